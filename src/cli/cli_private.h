@@ -116,6 +116,8 @@ DR_MUST enum dr_code dr_cli_print_plan(struct dr_cli *c, const struct dr_prepare
 /* Show the plan on the terminal and have it confirmed. */
 DR_MUST enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p,
                                     struct dr_err *err);
+/* The idempotency key on the command line, or NULL. */
+const char *dr_cli_idempotency_key(const struct dr_cli *c);
 /* Store the plan in the open queue. */
 DR_MUST enum dr_code dr_cli_put(struct dr_cli *c, const struct dr_prepared *p, enum dr_wish wish,
                                 int64_t *op_id_out, struct dr_err *err);

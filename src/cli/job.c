@@ -155,10 +155,16 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     return dr_cli_confirm(c, what, target, err);
 }
 
+const char *dr_cli_idempotency_key(const struct dr_cli *c)
+{
+    bool key_names_columns = c->command->action == dr_cli_sql_purge;
+    return dr_args_text(c->args, "idempotency-key",
+                        key_names_columns ? NULL : dr_args_text(c->args, "key", NULL));
+}
+
 enum dr_code dr_cli_put(struct dr_cli *c, const struct dr_prepared *p, enum dr_wish wish,
                         int64_t *op_id_out, struct dr_err *err)
 {
-    const struct dr_job_put put = {
-        .wish = wish, .by = c->who, .key = dr_args_text(c->args, "key", NULL)};
+    const struct dr_job_put put = {.wish = wish, .by = c->who, .key = dr_cli_idempotency_key(c)};
     return dr_job_store(c->queue, p, &put, op_id_out, NULL, &c->place, err);
 }

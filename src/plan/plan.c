@@ -240,7 +240,8 @@ static enum dr_code choose(struct dr_plan *p, struct dr_err *err)
 static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
 {
     p->arena = dr_arena_create(PLAN_BLOCK_BYTES);
-    if (p->arena == NULL) {
+    p->scope = json_array();
+    if (p->arena == NULL || p->scope == NULL) {
         return dr_fail_nomem(err);
     }
     p->pick = dr_arena_alloc(p->arena, ((size_t)p->survey->collection_count + 1) * sizeof *p->pick);
@@ -274,6 +275,9 @@ enum dr_code dr_plan_make(const struct dr_request *request, const struct dr_surv
     p->survey = survey;
     p->can = store_can;
     enum dr_code rc = fill_plan(p, err);
+    if (rc == DR_OK && p->is_scope_incomplete) {
+        rc = dr_fail_nomem(err);
+    }
     if (rc != DR_OK) {
         dr_plan_destroy(p);
         return rc;
@@ -288,6 +292,7 @@ void dr_plan_destroy(struct dr_plan *p)
         return;
     }
     json_decref(p->facts);
+    json_decref(p->scope);
     dr_arena_destroy(p->arena);
     dr_free(p);
 }

@@ -101,6 +101,8 @@ void dr_plan_end(struct dr_plan_iter *it);
  * `steps_max` steps (0: all), totals, the undo and the point of no return. */
 DR_MUST enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t steps_max,
                                    struct dr_str *out, struct dr_err *err);
+/* Prints the "scope" of a summary as lines of "label: text". NULL prints nothing. */
+void dr_plan_print_scope(const json_t *scope, struct dr_str *out);
 /* Summary as JSON (parts and totals), with all steps when `with_steps`. */
 DR_MUST enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **out,
                                      struct dr_err *err);

@@ -131,11 +131,17 @@ struct dr_plan {
     /* A plan that is a list: these are its steps, and there are no picks and runs. */
     const struct dr_plan_step *list;
     bool is_list;
-    bool is_atomic;     /* a failing step rolls the whole back */
-    uint32_t give_up_s; /* how long a step may fail; 0: for ever */
-    const char *about;  /* lines for people in place of the collections */
-    json_t *facts;      /* the same for programs, "layout" of the summary; owned */
+    bool is_atomic;           /* a failing step rolls the whole back */
+    uint32_t give_up_s;       /* how long a step may fail; 0: for ever */
+    const char *about;        /* lines for people in place of the collections */
+    json_t *facts;            /* the same for programs, "layout" of the summary; owned */
+    json_t *scope;            /* [{"label", "text"}]; owned */
+    bool is_scope_incomplete; /* a line could not be added */
 };
+
+/* scope.c: adds the line "label: text" to what the plan and every confirmation show. The text must
+ * be valid UTF-8. A failure sticks and fails dr_plan_make. */
+void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...) DR_PRINTF(3, 4);
 
 /* tenant_drop.c, purge.c: choose p->target and p->pick. */
 enum dr_code dr_plan_tenant_drop(struct dr_plan *p, struct dr_err *err);

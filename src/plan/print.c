@@ -130,6 +130,7 @@ static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *ou
     } else if (p->selection != NULL && p->has_chunk_table) {
         add_line(out, "where ", p->selection);
     }
+    dr_plan_print_scope(p->scope, out);
     if (r->note != NULL) {
         add_line(out, "note: ", r->note);
     }
