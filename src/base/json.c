@@ -13,7 +13,13 @@
 #include "base/mem.h"
 #include "base/str.h"
 
-enum { SHOWN_BYTES = 64, DISTANCE_MAX = 2, DISTANCE_KEY_BYTES_MAX = 48, KNOWN_TEXT_BYTES = 400 };
+enum {
+    SHOWN_BYTES = 64,
+    DISTANCE_MAX = 2,
+    DISTANCE_KEY_BYTES_MAX = 48,
+    KNOWN_TEXT_BYTES = 400,
+    EXPECTED_BYTES = 160,
+};
 
 /* Refuses too deep nesting with its place. jansson has a limit of its own (2048), but the code that
  * walks a document recursively wants a smaller one. */
@@ -415,6 +421,93 @@ bool dr_jr_duration(struct dr_jr *r, const char *key, bool is_required, uint64_t
         return false;
     }
     *ms_out = (uint64_t)(seconds * 1000.0 + 0.5);
+    return true;
+}
+
+/* Like refuse_value, but shows a string: its spelling is the mistake. */
+static void refuse_spelling(struct dr_jr *r, const char *key, const char *expected,
+                            const json_t *found)
+{
+    char text[SHOWN_BYTES];
+    if (!json_is_string(found)) {
+        refuse_value(r, key, expected, found);
+        return;
+    }
+    r->rc = dr_fail(r->err, DR_INPUT, "%s.%s: expected %s, found \"%s\"", r->path, key, expected,
+                    show_text(json_string_value(found), text, sizeof text));
+}
+
+/* The text of a string or the digits of a whole number; NULL for any other value. */
+static const char *scalar_text(const json_t *j, char *buf, size_t buf_bytes)
+{
+    return json_is_integer(j) ? describe(j, buf, buf_bytes) : json_string_value(j);
+}
+
+static bool read_quantity(struct dr_jr *r, const char *key, bool is_required,
+                          bool (*parse)(const char *, uint64_t *), uint64_t min, uint64_t max,
+                          uint64_t *out)
+{
+    char text[EXPECTED_BYTES];
+    uint64_t n = 0;
+    const json_t *value = get_value(r, key, is_required);
+    if (value == NULL) {
+        return false;
+    }
+    if (parse(scalar_text(value, text, sizeof text), &n) && n >= min && n <= max) {
+        *out = n;
+        return true;
+    }
+    const char *units = parse == dr_parse_size ? " (units: kB, MB, KiB, MiB)" : " (units: k, M, G)";
+    (void)snprintf(text, sizeof text, "a whole number from %" PRIu64 " to %" PRIu64 "%s", min, max,
+                   json_is_string(value) ? units : "");
+    refuse_spelling(r, key, text, value);
+    return false;
+}
+
+bool dr_jr_count(struct dr_jr *r, const char *key, bool is_required, uint64_t min, uint64_t max,
+                 uint64_t *out)
+{
+    return read_quantity(r, key, is_required, dr_parse_count, min, max, out);
+}
+
+bool dr_jr_size(struct dr_jr *r, const char *key, bool is_required, uint64_t min, uint64_t max,
+                uint64_t *bytes_out)
+{
+    return read_quantity(r, key, is_required, dr_parse_size, min, max, bytes_out);
+}
+
+bool dr_jr_span(struct dr_jr *r, const char *key, bool is_required, uint64_t unit_ms, uint64_t min,
+                uint64_t max, uint64_t *units_out)
+{
+    char text[EXPECTED_BYTES];
+    uint64_t n = 0;
+    const json_t *value = get_value(r, key, is_required);
+    if (value == NULL) {
+        return false;
+    }
+    if (dr_parse_span(scalar_text(value, text, sizeof text), unit_ms, &n) && n >= min && n <= max) {
+        *units_out = n;
+        return true;
+    }
+    (void)snprintf(text, sizeof text,
+                   "a whole number from %" PRIu64 " to %" PRIu64
+                   " (%s; or with a unit: ms, s, m, h, d, w)",
+                   min, max, dr_span_unit_name(unit_ms));
+    refuse_spelling(r, key, text, value);
+    return false;
+}
+
+bool dr_jr_date(struct dr_jr *r, const char *key, bool is_required, struct dr_date *out)
+{
+    char text[SHOWN_BYTES];
+    const json_t *value = get_value(r, key, is_required);
+    if (value == NULL) {
+        return false;
+    }
+    if (!dr_parse_date(scalar_text(value, text, sizeof text), out)) {
+        refuse_spelling(r, key, DR_DATE_FORMS, value);
+        return false;
+    }
     return true;
 }
 

@@ -8,7 +8,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/date.h"
 #include "base/err.h"
+#include "base/units.h"
 
 enum { DR_JSON_KEYS_MAX = 64, DR_JSON_BYTES_MAX = 4 * 1024 * 1024, DR_JSON_DEPTH_MAX = 32 };
 
@@ -54,6 +56,17 @@ bool dr_jr_array(struct dr_jr *r, const char *key, bool is_required, size_t item
 bool dr_jr_any(struct dr_jr *r, const char *key, bool is_required, const json_t **out);
 /* A duration: a string as dr_parse_duration_ms takes it, or a number of seconds. */
 bool dr_jr_duration(struct dr_jr *r, const char *key, bool is_required, uint64_t *ms_out);
+/* Like dr_jr_u64, and also a string with a unit: "10k" as a count, "4MB" as a size. */
+bool dr_jr_count(struct dr_jr *r, const char *key, bool is_required, uint64_t min, uint64_t max,
+                 uint64_t *out);
+bool dr_jr_size(struct dr_jr *r, const char *key, bool is_required, uint64_t min, uint64_t max,
+                uint64_t *bytes_out);
+/* A time span as a whole number of `unit_ms`, which is also the unit of `min`, `max` and of a bare
+ * number. With DR_DAY_MS, 14, "14d" and "2w" all give 14, and "36h" is refused. */
+bool dr_jr_span(struct dr_jr *r, const char *key, bool is_required, uint64_t unit_ms, uint64_t min,
+                uint64_t max, uint64_t *units_out);
+/* A string or a whole number as dr_parse_date reads it, so 20190101 is a day either way. */
+bool dr_jr_date(struct dr_jr *r, const char *key, bool is_required, struct dr_date *out);
 /* Refuse unknown keys (naming the nearest known one) and return the first mistake's code. */
 DR_MUST enum dr_code dr_jr_finish(struct dr_jr *r);
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/units.h"
 
 enum { STR_ROOM_FIRST = 64 };
 
@@ -301,28 +302,7 @@ char *dr_human_ms(uint64_t ms, char *buf, size_t buf_bytes)
 
 bool dr_parse_duration_ms(const char *text, uint64_t *ms_out)
 {
-    static const struct {
-        const char *unit;
-        uint64_t ms;
-    } units[] = {
-        {"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000},
-    };
-    uint64_t value = 0;
-    const char *unit = NULL;
-    if (text == NULL || !read_digits(text, &value, &unit)) {
-        return false;
-    }
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        if (strcmp(unit, units[i].unit) != 0) {
-            continue;
-        }
-        if (value > UINT64_MAX / units[i].ms) {
-            return false;
-        }
-        *ms_out = value * units[i].ms;
-        return true;
-    }
-    return false;
+    return dr_parse_span_ms(text, DR_SECOND_MS, ms_out);
 }
 
 void dr_copy_text(char *buf, size_t buf_bytes, const char *text)

@@ -41,7 +41,7 @@ bool dr_parse_i64(const char *text, int64_t *out);
 char *dr_human_count(uint64_t n, char *buf, size_t buf_bytes);
 char *dr_human_bytes(uint64_t n, char *buf, size_t buf_bytes);
 char *dr_human_ms(uint64_t ms, char *buf, size_t buf_bytes);
-/* "2h", "30m", "90s", "7d", "250ms" or plain seconds -> ms. False when it is none of these. */
+/* A time span (base/units.h) in which a bare number is seconds. */
 bool dr_parse_duration_ms(const char *text, uint64_t *ms_out);
 /* Copy with truncation, always terminated; buf_bytes > 0. */
 void dr_copy_text(char *buf, size_t buf_bytes, const char *text);

@@ -242,16 +242,17 @@ static enum dr_code join_urls(const struct dr_args *a, struct dr_str *out, struc
     return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* Digits are Unix seconds, anything else is left to the job's parser. */
+/* Unix seconds become a number; dates, 20190101 too, are left to the job's parser. */
 static enum dr_code add_time(const struct dr_args *a, const char *option, json_t *job,
                              struct dr_err *err)
 {
-    int64_t seconds = 0;
+    struct dr_date date;
     const char *text = dr_args_text(a, option, NULL);
     if (text == NULL) {
         return DR_OK;
     }
-    json_t *value = dr_parse_i64(text, &seconds) ? json_integer(seconds) : json_string(text);
+    bool is_number = text[0] != '@' && dr_parse_date(text, &date) && date.is_unix;
+    json_t *value = is_number ? json_integer(date.seconds) : json_string(text);
     return json_object_set_new(job, option, value) == 0
                ? DR_OK
                : dr_fail(err, DR_INPUT, "--%s: not valid UTF-8, or out of memory", option);

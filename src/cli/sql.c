@@ -74,6 +74,7 @@ static enum dr_code fill_job(const struct dr_args *a, json_t *job, struct dr_err
         {"url", "store"},
         {"table", "table"},
         {"where", "where"},
+        {"where-timezone", "where_timezone"},
         {"mode", "mode"},
         {"hold-days", "hold_days"},
         {"allow-no-key", "allow_no_key"},

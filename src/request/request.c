@@ -255,6 +255,30 @@ void dr_request_destroy(struct dr_request *r)
     dr_arena_destroy(r->arena); /* holds the request itself, too */
 }
 
+enum dr_code dr_request_warn(struct dr_request *r, struct dr_err *err, const char *fmt, ...)
+{
+    char text[DR_ERR_BYTES];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    for (uint32_t i = 0; i < r->warning_count; i++) {
+        if (strcmp(r->warning[i], text) == 0) {
+            return DR_OK;
+        }
+    }
+    if (r->warning_count == DR_REQUEST_WARNINGS_MAX) {
+        r->warning[DR_REQUEST_WARNINGS_MAX - 1] = "further warnings are not shown";
+        return DR_OK;
+    }
+    const char *copy = dr_arena_strdup(r->arena, text);
+    if (copy == NULL) {
+        return dr_fail_nomem(err);
+    }
+    r->warning[r->warning_count++] = copy;
+    return DR_OK;
+}
+
 const struct dr_filter *dr_request_filter(const struct dr_request *r)
 {
     return r->kind->filter(r);

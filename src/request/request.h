@@ -130,6 +130,8 @@ struct dr_table_job {
 
 struct dr_request_kind;
 
+enum { DR_REQUEST_WARNINGS_MAX = 16 };
+
 struct dr_request {
     struct dr_arena *arena; /* owns all that follows */
     const struct dr_request_kind *kind;
@@ -152,7 +154,10 @@ struct dr_request {
     uint32_t archive_days;
     const char *note; /* may be NULL */
     struct dr_tuning tuning;
-    json_t *json; /* the job as given, for the record; times normalised to seconds */
+    json_t *json;          /* the job as given, for the record; times normalised to seconds */
+    dr_wall_ms planned_at; /* the moment of the plan; set before the survey, 0 until then */
+    uint32_t warning_count;
+    const char *warning[DR_REQUEST_WARNINGS_MAX]; /* complete after dr_request_resolve */
 };
 
 /* Names nobody may erase: built-in ones (admin, config, local, system*, sqlite_*, drover_*) and
@@ -166,6 +171,10 @@ struct dr_protect {
 DR_MUST enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_request **out,
                                       struct dr_err *err);
 void dr_request_destroy(struct dr_request *r);
+/* Adds a sentence about something in the job that may not mean what its author thinks. A repeated
+ * warning is kept once. Fails only when memory is short. */
+DR_MUST enum dr_code dr_request_warn(struct dr_request *r, struct dr_err *err, const char *fmt, ...)
+    DR_PRINTF(3, 4);
 /* Guards that need no survey: protected names, empty and catch-all filters. DR_REFUSED + reason. */
 DR_MUST enum dr_code dr_request_guard(const struct dr_request *r, const struct dr_protect *protect,
                                       struct dr_err *err);
