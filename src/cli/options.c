@@ -61,7 +61,7 @@ static const struct dr_option *find_in(const struct dr_option *table, const char
 {
     for (const struct dr_option *o = table; o != NULL && o->name != NULL; o++) {
         if (strlen(o->name) == length && strncmp(o->name, name, length) == 0) {
-            return o;
+            return o->type == DR_OPT_ALIAS ? o - 1 : o;
         }
     }
     return NULL;
@@ -111,6 +111,7 @@ static enum dr_code check_value(const struct dr_option *o, const char *text, str
     switch (o->type) {
     case DR_OPT_FLAG:
     case DR_OPT_TEXT:
+    case DR_OPT_ALIAS:
         break;
     case DR_OPT_U64:
         wanted = dr_parse_u64(text, &u) ? NULL : "a whole number";

@@ -22,6 +22,7 @@ enum dr_option_type {
     DR_OPT_I64,
     DR_OPT_REAL,     /* 0 or more */
     DR_OPT_DURATION, /* "30d", "2h", plain seconds */
+    DR_OPT_ALIAS,    /* another spelling of the entry above; code sees only that entry */
 };
 
 /* A table of options ends with a zeroed entry. */

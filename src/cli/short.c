@@ -16,6 +16,7 @@ static json_t *value_of(const struct dr_given *given)
     case DR_OPT_FLAG:
         return json_true();
     case DR_OPT_TEXT:
+    case DR_OPT_ALIAS:
         return json_string(given->text);
     case DR_OPT_REAL:
         return json_real(strtod(given->text, NULL));
@@ -262,6 +263,7 @@ static enum dr_code fill_redis_job(const struct dr_args *a, json_t *job, struct 
 {
     static const struct dr_key_of own_keys[] = {
         {"marked", "marked"},
+        {"overlapping", "overlapping"},
         {"zero-values", "zero_values"},
         {"strategy", "strategy"},
         {"log-deleted", "log_deleted"},

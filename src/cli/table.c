@@ -57,8 +57,24 @@ static const struct dr_option global_options[] = {
         "report", "FILE", "write a JSON report there at the end, however it ends", DR_OPT_TEXT,    \
             false                                                                                  \
     }
+#define OPT_IDEMPOTENCY                                                                            \
+    {                                                                                              \
+        "idempotency-key", "TEXT", "the same key again gives the first operation", DR_OPT_TEXT,    \
+            false                                                                                  \
+    }
+#define OPT_DAEMON                                                                                 \
+    {"server", "URL", "have this daemon do it, instead of this data folder", DR_OPT_TEXT, false},  \
+    {                                                                                              \
+        "token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", DR_OPT_TEXT, false     \
+    }
+#define OPT_UNDO_SPEED                                                                             \
+    {"rate", "N", "items a second to put back (default: no limit)", DR_OPT_U64, false},            \
+    {                                                                                              \
+        "throttled", NULL, "keep the operation's rate, rests and quiet hours while rolling back",  \
+            DR_OPT_FLAG, false                                                                     \
+    }
 #define OPT_JOB                                                                                    \
-    OPT_REPORT, {"dry-run", NULL, "only show the plan", DR_OPT_FLAG, false},                       \
+    OPT_REPORT, OPT_IDEMPOTENCY, {"dry-run", NULL, "only show the plan", DR_OPT_FLAG, false},      \
         {"archive-days", "N", "keep what was erased this long (default 30)", DR_OPT_U64, false},   \
         {"drift", "R", "how far the count may stray from the plan, 0.5 is 50%", DR_OPT_REAL,       \
          false},                                                                                   \
@@ -75,18 +91,22 @@ static const struct dr_option no_options[] = {{0}};
 static const struct dr_option plan_options[] = {
     {"save", NULL, "store the plan; it runs only after drover run OP", DR_OPT_FLAG, false},
     {"steps", "N", "show N steps (default 20, 0 for all)", DR_OPT_U64, false},
+    OPT_IDEMPOTENCY,
     OPT_GUARDS,
     {0},
 };
 static const struct dr_option run_options[] = {
     {"dry-run", NULL, "only show the plan", DR_OPT_FLAG, false},
     OPT_REPORT,
+    OPT_IDEMPOTENCY,
+    OPT_DAEMON,
     OPT_GUARDS,
     {0},
 };
 static const struct dr_option submit_options[] = {
-    {"key", "TEXT", "submitting again with the same key gives the first operation", DR_OPT_TEXT,
-     false},
+    OPT_IDEMPOTENCY,
+    {"key", "TEXT", "the same as --idempotency-key", DR_OPT_ALIAS, false},
+    OPT_DAEMON,
     OPT_GUARDS,
     {0},
 };
@@ -184,9 +204,11 @@ static const struct dr_option redis_options[] = {
     {"application", "A", "only of this application; may be repeated", DR_OPT_TEXT, true},
     {"metric", "M", "only this metric; may be repeated", DR_OPT_TEXT, true},
     {"user", "U", "only of this end user; may be repeated", DR_OPT_TEXT, true},
-    {"from", "T", "start of the period: 2019-12-16, 2019-12-16T10:00+01:00 or Unix seconds",
+    {"from", "T", "start of the period (UTC): 2019-12-16, 2019-12-16T10:00+01:00 or Unix seconds",
      DR_OPT_TEXT, false},
-    {"to", "T", "its end; a day means the whole day", DR_OPT_TEXT, false},
+    {"to", "T", "its end, inclusive; a date means the whole day", DR_OPT_TEXT, false},
+    {"overlapping", NULL, "also lifetime totals and buckets that reach outside the period",
+     DR_OPT_FLAG, false},
     {"marked", NULL, "the services of the marked set, found by a scan", DR_OPT_FLAG, false},
     {"zero-values", NULL, "only keys whose value is 0, found by a scan", DR_OPT_FLAG, false},
     {"log-deleted", "FILE", "append \"key value\" for every key that is deleted", DR_OPT_TEXT,
@@ -287,14 +309,13 @@ static const struct dr_option sql_options[] = {
     {0},
 };
 #define OPT_TABLE_JOB                                                                              \
-    {"server", "URL", "have this daemon do it, instead of this data folder", DR_OPT_TEXT, false},  \
-        {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", DR_OPT_TEXT, false},  \
+    OPT_DAEMON,                                                                                    \
         {"give-up", "AGE", "a step that fails for so long rolls it all back", DR_OPT_DURATION,     \
          false},                                                                                   \
         {"dry-run", NULL, "only print the plan", DR_OPT_FLAG, false},                              \
         {"rehearse", NULL, "do every step and undo it again, and compare", DR_OPT_FLAG, false},    \
-        {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, false},                           \
-        {"key", "KEY", "idempotency key", DR_OPT_TEXT, false}, OPT_REPORT
+        {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, false}, OPT_IDEMPOTENCY,          \
+        {"key", "TEXT", "the same as --idempotency-key", DR_OPT_ALIAS, false}, OPT_REPORT
 static const struct dr_option table_create_options[] = {
     {"columns", "DDL", "what stands between the parentheses of CREATE TABLE", DR_OPT_TEXT, false},
     {"extra", "TEXT", "what stands behind them", DR_OPT_TEXT, false},
@@ -332,6 +353,7 @@ static const struct dr_option table_look_options[] = {
 static const struct dr_option reason_options[] = {OPT_REASON, {0}};
 static const struct dr_option stop_options[] = {
     {"now", NULL, "end the batch at hand and undo what was done", DR_OPT_FLAG, false},
+    OPT_UNDO_SPEED,
     OPT_REASON,
     {0},
 };
@@ -361,6 +383,7 @@ static const struct dr_option cleanup_options[] = {
 };
 static const struct dr_option rollback_options[] = {
     {"to", "STEP", "only what comes behind this step; it may run on from there", DR_OPT_U64, false},
+    OPT_UNDO_SPEED,
     OPT_REASON,
     {0},
 };
@@ -386,7 +409,9 @@ static const struct dr_command commands[] = {
     {"run", "JOB|OP", 1, 1, "work on a job, or go on with an operation",
      "With a job file: plans it, asks for the target's name, stores the plan durably and works on "
      "it here until it ends. With the number of an operation: goes on where it was, also after a "
-     "crash, a pause or a stop. Ctrl-C ends the batch at hand and keeps everything.",
+     "crash, a pause or a stop. Ctrl-C ends the batch at hand and keeps everything. A pause keeps "
+     "it waiting until resume. If a daemon owns the data folder, the daemon does the work and this "
+     "command follows it.",
      run_options, dr_cli_run},
     {"submit", "JOB", 1, 1, "store an approved job without working on it",
      "A running drover work picks it up, by priority and age; otherwise start one, or work on this "
@@ -547,7 +572,7 @@ static const struct dr_command commands[] = {
      "Reads every segment; exit code 7 names the first damaged or missing file.", no_options,
      dr_cli_archive_verify},
     {"archive restore", "OP", 1, 1, "the same as rollback", "See drover help rollback.",
-     reason_options, dr_cli_rollback},
+     rollback_options, dr_cli_rollback},
     {"archive expire", "[OP]", 0, 1, "remove archives; their operations cannot be undone any more",
      "OP, or with --due all whose time is over. Only operations that have ended; before its time "
      "the target's name is asked for.",

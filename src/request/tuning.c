@@ -137,6 +137,7 @@ enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct dr_tuning
     struct dr_jr jr;
     dr_jr_init(&jr, j, path, err);
     read_numbers(&jr, &changed);
+    (void)dr_jr_bool(&jr, "throttle_rollback", false, &changed.throttle_rollback);
     read_quiet(&jr, &changed);
     read_timezone(&jr, &changed);
     enum dr_code rc = dr_jr_finish(&jr);
@@ -214,6 +215,9 @@ json_t *dr_tuning_to_json(const struct dr_tuning *t)
     failed |= json_object_set_new(o, "sleep_ratio", json_real(t->sleep_ratio));
     failed |= json_object_set_new(o, "quiet", quiet_to_json(t));
     failed |= json_object_set_new(o, "timezone", json_string(print_zone(t, zone, sizeof zone)));
+    if (t->throttle_rollback) {
+        failed |= json_object_set_new(o, "throttle_rollback", json_true());
+    }
     if (failed != 0) {
         json_decref(o);
         return NULL;

@@ -37,6 +37,7 @@ struct dr_tuning {
     uint32_t per_node;        /* steps at once per node; default 1 */
     uint32_t lanes;           /* steps at once over all nodes; 0: no limit */
     int32_t priority;         /* -100..100, higher goes first; default 0 */
+    bool throttle_rollback;   /* rate, rests and quiet hours also hold back a rollback */
     enum dr_zone zone;
     int32_t zone_offset_min;
     uint32_t quiet_count;
