@@ -45,7 +45,8 @@ static const struct dr_option global_options[] = {
         {"quiet-hours", "WINDOW", "when not to work, \"Mon-Fri 08:00-18:00\"; may be repeated",    \
          DR_OPT_TEXT, true},                                                                       \
     {                                                                                              \
-        "timezone", "Z", "of the quiet hours: UTC, local or +HH:MM", DR_OPT_TEXT, false            \
+        "timezone", "Z", "of the quiet hours: Europe/Berlin, UTC, +02:00 (default: local)",        \
+            DR_OPT_TEXT, false                                                                     \
     }
 #define OPT_STORE                                                                                  \
     {"store", "URL", "the database, as sqlite:/srv/app/main.db", DR_OPT_TEXT, false},              \

@@ -5,7 +5,6 @@
  * too loud. */
 #include "request/tuning_private.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
@@ -15,8 +14,6 @@ enum {
     ALL_DAYS = 0x7f,
     DAY_MINUTES = 24 * 60,
     UNION_DAYS_MAX = 7,
-    SHIFT_STEP_S = 30 * 60,
-    SHIFT_MAX_S = 2 * 60 * 60,
 };
 
 static const char *const day_names[DAYS] = {"Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"};
@@ -143,31 +140,6 @@ void dr_tuning_print_quiet(const struct dr_quiet *q, struct dr_str *out)
 
 /* ---- instants ---- */
 
-static bool same_minute(const struct tm *a, const struct tm *b)
-{
-    return a->tm_min == b->tm_min && a->tm_hour == b->tm_hour && a->tm_mday == b->tm_mday &&
-           a->tm_mon == b->tm_mon && a->tm_year == b->tm_year;
-}
-
-/* The first or last instant at which local clocks show `wanted`; one that never happens (skipped by
- * a change to summer time) is what mktime makes of it. */
-static int64_t local_instant(const struct tm *wanted, bool is_last)
-{
-    struct tm shown = *wanted;
-    shown.tm_isdst = -1;
-    const time_t guess = mktime(&shown); /* also brings days beyond the month's end into range */
-    time_t best = guess;
-    for (int shift = -SHIFT_MAX_S; shift <= SHIFT_MAX_S; shift += SHIFT_STEP_S) {
-        const time_t other = guess + shift;
-        struct tm at;
-        if (localtime_r(&other, &at) != NULL && same_minute(&at, &shown) &&
-            (is_last ? other > best : other < best)) {
-            best = other;
-        }
-    }
-    return (int64_t)best;
-}
-
 /* Seconds since 1970 UTC at which the zone's clocks show `minutes` of the day `days` behind that
  * of `today`. */
 static int64_t instant_of(const struct dr_tuning *t, const struct tm *today, int days, int minutes,
@@ -180,32 +152,13 @@ static int64_t instant_of(const struct dr_tuning *t, const struct tm *today, int
         .tm_hour = minutes % DAY_MINUTES / 60,
         .tm_min = minutes % 60,
     };
-    switch (t->zone) {
-    case DR_ZONE_LOCAL:
-        return local_instant(&wanted, is_last);
-    case DR_ZONE_UTC:
-        return (int64_t)timegm(&wanted);
-    case DR_ZONE_FIXED:
-        return (int64_t)timegm(&wanted) - (int64_t)t->zone_offset_min * 60;
-    }
-    assert(false && "time zone");
-    return 0;
+    return dr_zone_instant(&t->zone, timegm(&wanted), is_last);
 }
 
 static bool show_day(const struct dr_tuning *t, int64_t at_s, struct tm *out)
 {
-    time_t shown = (time_t)at_s;
-    switch (t->zone) {
-    case DR_ZONE_LOCAL:
-        return localtime_r(&shown, out) != NULL;
-    case DR_ZONE_UTC:
-        return gmtime_r(&shown, out) != NULL;
-    case DR_ZONE_FIXED:
-        shown += (time_t)t->zone_offset_min * 60;
-        return gmtime_r(&shown, out) != NULL;
-    }
-    assert(false && "time zone");
-    return false;
+    const time_t shown = (time_t)(at_s + dr_zone_offset_s(&t->zone, at_s));
+    return gmtime_r(&shown, out) != NULL;
 }
 
 /* The latest end of all windows that cover `at_ms`; `at_ms` when none does. */

@@ -132,11 +132,15 @@ static void read_note(struct dr_jr *jr, struct dr_request *r)
 static void read_tuning(struct dr_jr *jr, struct dr_request *r)
 {
     dr_tuning_default(&r->tuning);
+    (void)dr_zone_load("local", &r->tuning.zone);
     const json_t *tuning = NULL;
     if (dr_jr_object(jr, "tuning", false, &tuning)) {
         char path[PATH_BYTES];
         (void)snprintf(path, sizeof path, "%.480s: tuning", jr->path);
         jr->rc = dr_tuning_parse(tuning, path, &r->tuning, jr->err);
+    }
+    if (r->tuning.zone.is_local) { /* by name, so that a process in another zone keeps to it */
+        dr_zone_here(&r->tuning.zone);
     }
     /* The job's own limit holds while it runs, too; the stricter one counts. */
     if (r->max_items != 0 && (r->tuning.max_items == 0 || r->tuning.max_items > r->max_items)) {
@@ -158,10 +162,10 @@ static void read_common(struct dr_jr *jr, struct dr_request *r)
     (void)dr_jr_bool(jr, "allow_scan", false, &r->allow_scan);
     (void)dr_jr_bool(jr, "irreversible", false, &r->irreversible);
     (void)dr_jr_bool(jr, "whole_collection", false, &r->whole_collection);
-    (void)dr_jr_u64(jr, "max_items", false, 0, INT64_MAX, &r->max_items);
+    (void)dr_jr_count(jr, "max_items", false, 0, INT64_MAX, &r->max_items);
     (void)dr_jr_real(jr, "drift", false, 0, DRIFT_MAX, &r->drift);
     uint64_t days = ARCHIVE_DAYS_DEFAULT;
-    (void)dr_jr_u64(jr, "archive_days", false, 1, ARCHIVE_DAYS_MAX, &days);
+    (void)dr_jr_span(jr, "archive_days", false, DR_DAY_MS, 1, ARCHIVE_DAYS_MAX, &days);
     r->archive_days = r->irreversible ? 0 : (uint32_t)days;
     read_note(jr, r);
     read_tuning(jr, r);

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the defaults and limits of what may be changed while an operation runs, and its JSON. Pure.
- */
+/* Owns the defaults and limits of what may be changed while an operation runs, and its JSON. */
 #include "request/tuning.h"
 
 #include <inttypes.h>
@@ -20,9 +19,7 @@ enum {
     PER_NODE_MAX = 1024,
     LANES_MAX = 1024,
     PRIORITY_MAX = 100,
-    ZONE_OFFSET_MAX = 18 * 60,
     SHOWN_BYTES = 64,
-    ZONE_BYTES = 16,
 };
 
 void dr_tuning_default(struct dr_tuning *t)
@@ -33,7 +30,6 @@ void dr_tuning_default(struct dr_tuning *t)
         .batch_bytes_max = UINT64_C(8) * 1024 * 1024,
         .batch_target_ms = 500,
         .per_node = 1,
-        .zone = DR_ZONE_UTC,
     };
 }
 
@@ -73,37 +69,17 @@ static void read_quiet(struct dr_jr *jr, struct dr_tuning *t)
     }
 }
 
-static bool read_zone(const char *text, enum dr_zone *zone, int32_t *offset)
-{
-    *offset = 0;
-    if (strcmp(text, "UTC") == 0 || strcmp(text, "local") == 0) {
-        *zone = text[0] == 'U' ? DR_ZONE_UTC : DR_ZONE_LOCAL;
-        return true;
-    }
-    const char *at = text;
-    if (*at != '+' && *at != '-') {
-        return false;
-    }
-    at++;
-    unsigned minutes = 0;
-    if (!dr_tuning_read_time(&at, &minutes) || *at != '\0' || minutes > ZONE_OFFSET_MAX) {
-        return false;
-    }
-    *zone = DR_ZONE_FIXED;
-    *offset = text[0] == '-' ? -(int32_t)minutes : (int32_t)minutes;
-    return true;
-}
-
 static void read_timezone(struct dr_jr *jr, struct dr_tuning *t)
 {
     const char *text = NULL;
     if (!dr_jr_string(jr, "timezone", false, &text)) {
         return;
     }
-    if (!read_zone(text, &t->zone, &t->zone_offset_min)) {
+    if (!dr_zone_load(text, &t->zone)) {
         char shown[SHOWN_BYTES];
         jr->rc = dr_fail(jr->err, DR_INPUT,
-                         "%s.timezone: expected \"UTC\", \"local\" or an offset such as "
+                         "%s.timezone: expected a name from the tzdata package such as "
+                         "\"Europe/Berlin\", \"UTC\", \"local\" or an offset such as "
                          "\"+02:00\" (at most 18:00), found \"%s\"",
                          jr->path, show_text(text, shown, sizeof shown));
     }
@@ -114,16 +90,16 @@ static void read_numbers(struct dr_jr *jr, struct dr_tuning *t)
     uint64_t per_node = t->per_node;
     uint64_t lanes = t->lanes;
     int64_t priority = t->priority;
-    (void)dr_jr_u64(jr, "rate", false, 0, RATE_MAX, &t->rate_items_s);
-    (void)dr_jr_u64(jr, "batch_items_min", false, 1, BATCH_ITEMS_MAX, &t->batch_items_min);
-    (void)dr_jr_u64(jr, "batch_items_max", false, 1, BATCH_ITEMS_MAX, &t->batch_items_max);
-    (void)dr_jr_u64(jr, "batch_bytes_max", false, BATCH_BYTES_MIN, BATCH_BYTES_MAX,
-                    &t->batch_bytes_max);
-    (void)dr_jr_u64(jr, "batch_target_ms", false, 1, BATCH_MS_MAX, &t->batch_target_ms);
-    (void)dr_jr_u64(jr, "max_items", false, 0, INT64_MAX, &t->max_items);
+    (void)dr_jr_count(jr, "rate", false, 0, RATE_MAX, &t->rate_items_s);
+    (void)dr_jr_count(jr, "batch_items_min", false, 1, BATCH_ITEMS_MAX, &t->batch_items_min);
+    (void)dr_jr_count(jr, "batch_items_max", false, 1, BATCH_ITEMS_MAX, &t->batch_items_max);
+    (void)dr_jr_size(jr, "batch_bytes_max", false, BATCH_BYTES_MIN, BATCH_BYTES_MAX,
+                     &t->batch_bytes_max);
+    (void)dr_jr_span(jr, "batch_target_ms", false, 1, 1, BATCH_MS_MAX, &t->batch_target_ms);
+    (void)dr_jr_count(jr, "max_items", false, 0, INT64_MAX, &t->max_items);
     (void)dr_jr_real(jr, "sleep_ratio", false, 0, SLEEP_RATIO_MAX, &t->sleep_ratio);
-    (void)dr_jr_u64(jr, "per_node", false, 1, PER_NODE_MAX, &per_node);
-    (void)dr_jr_u64(jr, "lanes", false, 0, LANES_MAX, &lanes);
+    (void)dr_jr_count(jr, "per_node", false, 1, PER_NODE_MAX, &per_node);
+    (void)dr_jr_count(jr, "lanes", false, 0, LANES_MAX, &lanes);
     (void)dr_jr_i64(jr, "priority", false, -PRIORITY_MAX, PRIORITY_MAX, &priority);
     t->per_node = (uint32_t)per_node;
     t->lanes = (uint32_t)lanes;
@@ -171,25 +147,8 @@ static json_t *quiet_to_json(const struct dr_tuning *t)
     return array;
 }
 
-static const char *print_zone(const struct dr_tuning *t, char *buf, size_t buf_bytes)
-{
-    const unsigned minutes = (unsigned)abs(t->zone_offset_min);
-    switch (t->zone) {
-    case DR_ZONE_UTC:
-        return "UTC";
-    case DR_ZONE_LOCAL:
-        return "local";
-    case DR_ZONE_FIXED:
-        (void)snprintf(buf, buf_bytes, "%c%02u:%02u", t->zone_offset_min < 0 ? '-' : '+',
-                       minutes / 60, minutes % 60);
-        return buf;
-    }
-    return "UTC";
-}
-
 json_t *dr_tuning_to_json(const struct dr_tuning *t)
 {
-    char zone[ZONE_BYTES];
     json_t *o = json_object();
     if (o == NULL) {
         return NULL;
@@ -214,7 +173,7 @@ json_t *dr_tuning_to_json(const struct dr_tuning *t)
     failed |= json_object_set_new(o, "priority", json_integer(t->priority));
     failed |= json_object_set_new(o, "sleep_ratio", json_real(t->sleep_ratio));
     failed |= json_object_set_new(o, "quiet", quiet_to_json(t));
-    failed |= json_object_set_new(o, "timezone", json_string(print_zone(t, zone, sizeof zone)));
+    failed |= json_object_set_new(o, "timezone", json_string(dr_zone_name(&t->zone)));
     if (t->throttle_rollback) {
         failed |= json_object_set_new(o, "throttle_rollback", json_true());
     }

@@ -5,7 +5,8 @@
  * "batch_bytes_max": 8388608, "batch_target_ms": 500, "per_node": 1, "lanes": 0, "priority": 0,
  * "max_items": 0, "sleep_ratio": 0.0, "quiet": ["Mon-Fri 08:00-20:00"], "timezone": "UTC"}.
  * `quiet` lists when NOT to work: "[days ]HH:MM-HH:MM", days "Mon", "Mon-Fri", "Sat,Sun"; a window
- * whose end is before its start goes over midnight. Time zone: "UTC", "local" or "+HH:MM". Pure. */
+ * whose end is before its start goes over midnight. Time zone: see dr_zone_load. Counts, sizes and
+ * spans may be strings with units. */
 #ifndef DR_REQUEST_TUNING_H
 #define DR_REQUEST_TUNING_H
 
@@ -15,6 +16,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/json.h"
+#include "base/zone.h"
 
 enum { DR_QUIET_MAX = 32 };
 
@@ -23,8 +25,6 @@ struct dr_quiet {
     uint16_t from_min; /* minute of the day, 0..1439 */
     uint16_t upto_min; /* 1..1440; <= from_min: ends on the next day */
 };
-
-enum dr_zone { DR_ZONE_UTC, DR_ZONE_LOCAL, DR_ZONE_FIXED };
 
 struct dr_tuning {
     uint64_t rate_items_s;    /* 0: no limit; over the whole operation */
@@ -38,12 +38,12 @@ struct dr_tuning {
     uint32_t lanes;           /* steps at once over all nodes; 0: no limit */
     int32_t priority;         /* -100..100, higher goes first; default 0 */
     bool throttle_rollback;   /* rate, rests and quiet hours also hold back a rollback */
-    enum dr_zone zone;
-    int32_t zone_offset_min;
+    struct dr_zone zone;      /* of the quiet hours */
     uint32_t quiet_count;
     struct dr_quiet quiet[DR_QUIET_MAX];
 };
 
+/* The zone is UTC, as in a stored tuning that names none; a new job gets the local zone. */
 void dr_tuning_default(struct dr_tuning *t);
 /* Change only what the object names (on top of what `t` holds); unknown keys and out-of-range
  * values are DR_INPUT with the path. `path` is shown in messages ("job.tuning"). */

@@ -329,7 +329,7 @@ static void parse_durations(void **state)
         assert_int_equal(ms, good[i].ms);
     }
     static const char *const bad[] = {
-        "", "h", "-1s", "1.5h", "2 h", "2H", "2hh", "1w", " 2h", "2h ", "18446744073709551615s"};
+        "", "h", "-1s", "1.5ms", "2M", "2hh", "1y", "1h30", "18446744073709551615s"};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         uint64_t ms = 1;
         assert_false(dr_parse_duration_ms(bad[i], &ms));

@@ -90,8 +90,8 @@ static void tuning_has_all_its_keys(void **state)
     assert_int_equal(t.per_node, 4);
     assert_int_equal(t.lanes, 5);
     assert_int_equal(t.priority, -9);
-    assert_int_equal(t.zone, DR_ZONE_FIXED);
-    assert_int_equal(t.zone_offset_min, -210);
+    assert_string_equal(dr_zone_name(&t.zone), "-03:30");
+    assert_int_equal(dr_zone_offset_s(&t.zone, 0), -210 * 60);
     assert_int_equal(t.quiet_count, 3);
     assert_int_equal(t.quiet[0].days, 0x1f);
     assert_int_equal(t.quiet[0].from_min, 480);
@@ -119,7 +119,7 @@ static void tuning_changes_only_what_it_names(void **state)
     assert_same_tuning(&t, &want);
     assert_int_equal(tune("{\"quiet\":[]}", &t, &err), DR_OK); /* the list as a whole */
     assert_int_equal(t.quiet_count, 0);
-    assert_int_equal(t.zone_offset_min, -210);
+    assert_int_equal(dr_zone_offset_s(&t.zone, 0), -210 * 60);
     /* A mistake anywhere changes nothing at all. */
     want = t;
     assert_int_equal(tune("{\"rate\":9,\"quiet\":[\"08:00-09:00\"],\"per_node\":0}", &t, &err),
@@ -140,7 +140,7 @@ static void every_tuning_mistake_names_its_place(void **state)
     } rows[] = {
         {"[]", "job: tuning: expected an object"},
         {"{\"rate\":1000000001}", "job: tuning.rate: "},
-        {"{\"rate\":\"5\"}", "job: tuning.rate: "},
+        {"{\"rate\":\"5x\"}", "job: tuning.rate: "},
         {"{\"batch_items_min\":0}", "job: tuning.batch_items_min: "},
         {"{\"batch_items_max\":1000001}", "job: tuning.batch_items_max: "},
         {"{\"batch_bytes_max\":1023}", "job: tuning.batch_bytes_max: "},
@@ -153,8 +153,8 @@ static void every_tuning_mistake_names_its_place(void **state)
         {"{\"quiet\":\"08:00-09:00\"}", "job: tuning.quiet: expected an array"},
         {"{\"quiet\":[7]}", "job: tuning.quiet[0]: "},
         {"{\"quiet\":[\"08:00-09:00\",\"x\\ty\"]}", "job: tuning.quiet[1]: "},
-        {"{\"timezone\":\"Europe/Berlin\"}", "job: tuning.timezone: "},
-        {"{\"timezone\":\"utc\"}", "job: tuning.timezone: "},
+        {"{\"timezone\":\"Europe/Nowhere\"}", "job: tuning.timezone: "},
+        {"{\"timezone\":\"UTC+2\"}", "job: tuning.timezone: "},
         {"{\"timezone\":\"+18:01\"}", "job: tuning.timezone: "},
         {"{\"timezone\":\"+2:00\"}", "job: tuning.timezone: "},
         {"{\"timezone\":\"+02:00x\"}", "job: tuning.timezone: "},
@@ -294,6 +294,9 @@ static void quiet_windows_hold_in_every_zone(void **state)
          {7, 6, 0}},
         {"{\"quiet\":[\"00:00-24:00\"]}", {3, 5, 30}, {10, 5, 30}}, /* for ever: ask in a week */
         {"{\"quiet\":[\"08:00-08:00\"]}", {3, 5, 30}, {10, 5, 30}},
+        /* Named zones, one in its winter and one in its summer. */
+        {"{\"quiet\":[\"08:00-20:00\"],\"timezone\":\"Europe/Berlin\"}", {0, 7, 0}, {0, 19, 0}},
+        {"{\"quiet\":[\"08:00-20:00\"],\"timezone\":\"Australia/Sydney\"}", {0, 7, 0}, {0, 9, 0}},
         /* Fixed offsets. */
         {"{\"quiet\":[\"Mon 08:00-20:00\"],\"timezone\":\"+02:00\"}", {0, 6, 0}, {0, 18, 0}},
         {"{\"quiet\":[\"Mon 08:00-20:00\"],\"timezone\":\"+02:00\"}", {0, 18, 0}, {-1, 0, 0}},
@@ -417,8 +420,8 @@ static void unions_agree_with_counting_minutes(void **state)
     for (int round = 0; round < 60; round++) {
         struct dr_tuning t;
         dr_tuning_default(&t);
-        t.zone = DR_ZONE_FIXED;
-        t.zone_offset_min = (int32_t)(round * 37 % 1440) - 720;
+        const int32_t offset_min = round * 37 % 1440 - 720;
+        dr_zone_fixed(offset_min * 60, &t.zone);
         t.quiet_count = 1 + (uint32_t)round % 6;
         for (uint32_t i = 0; i < t.quiet_count; i++) {
             random = random * 6364136223846793005u + 1442695040888963407u;
@@ -441,7 +444,7 @@ static void unions_agree_with_counting_minutes(void **state)
             }
         }
         for (int minute = 7 * 1440; minute < 14 * 1440; minute += 13) {
-            dr_wall_ms now = at(-7, 0, 0) + (minute - t.zone_offset_min) * 60000LL;
+            dr_wall_ms now = at(-7, 0, 0) + (minute - offset_min) * 60000LL;
             dr_wall_ms over = 0;
             int end = minute;
             while (end < minute + 7 * 1440 && is_quiet[end]) {
