@@ -62,6 +62,13 @@ static const char *node_of(const struct dr_plan *p, const struct dr_run *run, ui
     return c->sharding == DR_UNSHARDED ? c->chunk[0].node : p->survey->node[k];
 }
 
+/* A drop or an unmarking may only follow a range that is empty. */
+static bool is_live(const struct dr_pick *pick)
+{
+    bool is_unmarked = pick->stats != NULL && pick->stats->marked_set != NULL;
+    return pick->is_live && !pick->is_dropped && !is_unmarked;
+}
+
 static void fill_range(const struct dr_pick *pick, uint64_t k, struct dr_range *r)
 {
     const struct dr_collection *c = pick->collection;
@@ -72,6 +79,7 @@ static void fill_range(const struct dr_pick *pick, uint64_t k, struct dr_range *
                            .index = pick->index,
                            .filter = pick->filter,
                            .is_spec_of_request = pick->is_spec_of_request,
+                           .is_live = is_live(pick),
                            .epoch = c->epoch};
     if (pick->access == DR_BY_SHARD_RANGE || pick->access == DR_BY_SHARD_HASHED) {
         r->key_count = c->key_count;

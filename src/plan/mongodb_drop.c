@@ -560,6 +560,7 @@ static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c,
         rc = wants(p)->has_filter ? pick_filtered(p, c, f, pick, err)
                                   : pick_whole(p, c, f, pick, err);
     }
+    pick->is_live = true;
     pick->is_routed = true;
     pick->is_proved_alone = true;
     if (rc == DR_OK) {

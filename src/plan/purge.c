@@ -57,6 +57,7 @@ enum dr_code dr_plan_purge(struct dr_plan *p, struct dr_err *err)
         rc = dr_pick_warn(p, &p->pick[0], "other collections refer to it: they are not touched",
                           err);
     }
+    p->pick[0].is_live = true;
     p->pick_count = rc == DR_OK ? 1 : 0;
     return rc;
 }

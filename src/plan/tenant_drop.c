@@ -73,6 +73,7 @@ static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c, s
     if (rc == DR_OK) {
         rc = dr_pick_whole(p, c, pick, err);
     }
+    pick->is_live = true;
     if (rc == DR_OK && t->drop_when_empty && pick->work_count > 0) {
         rc = dr_pick_drop(p, pick, err);
     }

@@ -3,8 +3,8 @@
  *
  *   layout still fits -> read -> archive + fsync -> still mine -> erase -> mark
  *
- * Passes over the range repeat until one finds nothing, because rows may be written behind the
- * cursor and rows that changed between reading and erasing are left for the next pass. */
+ * Rows that changed between reading and erasing are left for the next pass over the range; pass.c
+ * decides when the passes end. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -12,7 +12,7 @@
 #include "obs/log.h"
 #include "step/step_private.h"
 
-enum { ZSTD_LEVEL = 1, BARREN_PASSES_MAX = 20, CONTEXT_BYTES = 1024 };
+enum { ZSTD_LEVEL = 1, CONTEXT_BYTES = 1024 };
 
 /* Where the archive's items come from, for whoever finds the file without the queue. */
 static enum dr_code make_context(const struct dr_step_run *run, char **out, struct dr_err *err)
@@ -112,8 +112,8 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     run->cursor.len = (uint32_t)l->mark.cursor_len;
     if (l->mark.cursor_len > 0) {
         memcpy(run->cursor.data, l->mark.cursor, l->mark.cursor_len);
-        run->is_pass_fruitful = true; /* what the pass found before is not stored: assume so */
     }
+    dr_passes_init(&run->passes, &l->mark);
     return DR_OK;
 }
 
@@ -141,30 +141,6 @@ static enum dr_code archive_batch(struct dr_step_run *run, const struct dr_batch
         rc = dr_fault_pass("erase.archived", err);
     }
     return rc;
-}
-
-/* The range holds nothing more behind the cursor: is another pass due, or is the step done? */
-static enum dr_code end_pass(struct dr_step_run *run, struct dr_step_report *report,
-                             struct dr_err *err)
-{
-    run->lease->mark.pass++;
-    run->cursor.len = 0;
-    /* A slice of a key sequence is walked once: its keys are named and not found, so nothing can
-     * turn up behind the cursor; a verify step looks at the end. */
-    if (!run->is_pass_fruitful || run->spec.range.access == DR_BY_KEYS) {
-        report->is_done = true;
-        return DR_OK;
-    }
-    run->barren = run->pass_erased > 0 ? 0 : run->barren + 1;
-    run->is_pass_fruitful = false;
-    run->pass_erased = 0;
-    if (run->barren >= BARREN_PASSES_MAX) {
-        return dr_fail(err, DR_CONFLICT,
-                       "%s on %s: %d passes in a row found items and could erase none of them, "
-                       "because they change all the time",
-                       run->spec.range.collection, run->spec.range.node, BARREN_PASSES_MAX);
-    }
-    return DR_OK;
 }
 
 /* The reply to an erase was lost. An archived batch is looked at when the step is begun again; of
@@ -208,7 +184,7 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
         m->done += tally.erased;
         m->archive_frames += run->spec.with_archive;
         m->archive_bytes = run->spec.with_archive ? length : 0;
-        run->pass_erased += tally.erased;
+        dr_passes_note(&run->passes, b, &tally);
         report->items = tally.erased;
     }
     return rc;
@@ -236,13 +212,16 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
         return rc;
     }
     if (is_look && b->count > 0) {
+        if (run->spec.range.is_live && dr_passes_is_cleared(&run->passes)) {
+            report->is_done = true; /* late items are no reason to wait for a higher limit */
+            return DR_OK;
+        }
         return dr_fail(err, DR_BRAKED, "%s on %s: items are left, but none may be erased now",
                        run->spec.range.collection, run->spec.range.node);
     }
     report->read = b->looked > b->count ? b->looked : b->count;
     report->bytes = b->bytes;
     if (b->count > 0) {
-        run->is_pass_fruitful = true;
         rc = erase_items(run, report, err);
     }
     if (rc != DR_OK) {
@@ -250,10 +229,11 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     }
     run->cursor = b->after;
     if (b->is_end) {
-        rc = end_pass(run, report, err);
+        run->cursor.len = 0;
     }
     dr_step_note_cursor(run, false);
-    return rc;
+    return dr_passes_advance(&run->passes, &run->spec.range, b->is_end, &run->lease->mark,
+                             &report->is_done, err);
 }
 
 const struct step_way *dr_step_way_erase(void)

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Steps of one batch: verify that a range is empty, run a text command. */
+/* Steps of one batch: verify a range, run a text command. */
 #include <inttypes.h>
 
 #include "step/step_private.h"
 
+/* The erase step has cleared the range (pass.c), so what is counted here came later. In a live
+ * range that is the next run's work. Any other range must be empty: a later step relies on it. */
 static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget *budget,
                                  struct dr_step_report *report, struct dr_err *err)
 {
@@ -16,7 +18,9 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
     if (rc == DR_OK) {
         rc = dr_store_count(run->env->store, &run->spec.range, &rows, err);
     }
-    if (rc == DR_OK && rows > 0) {
+    if (rc == DR_OK && run->spec.range.is_live) {
+        report->late = rows;
+    } else if (rc == DR_OK && rows > 0) {
         rc = dr_fail(err, DR_CONFLICT,
                      "%s on %s: %" PRIu64
                      " items are there after all was erased; something still writes them: stop "

@@ -38,6 +38,7 @@ struct dr_step_report {
     uint64_t items; /* erased or put back by this batch */
     uint64_t read;  /* items looked at */
     uint64_t bytes;
+    uint64_t late; /* verify: matches written behind the walk, left to the next run */
 };
 
 struct dr_step_run;

@@ -6,6 +6,34 @@
 #include "archive/archive.h"
 #include "step/step.h"
 
+struct key_set {
+    uint64_t *hash;
+    size_t count, room;
+    bool is_everything;
+};
+
+/* What the passes of an erase step have established (pass.c). */
+struct passes {
+    uint32_t number;          /* complete passes */
+    uint32_t stalled;         /* passes in a row that did not shrink `pending` */
+    struct key_set pending;   /* sorted; may have survived every complete pass */
+    struct key_set left;      /* pending keys that may have survived this pass too */
+    bool has_found;           /* in this pass */
+    uint64_t erased, skipped; /* in this pass */
+    uint64_t swept;           /* erased since the range was cleared */
+};
+void dr_passes_init(struct passes *p, const struct dr_progress_mark *mark);
+void dr_passes_fini(struct passes *p);
+/* True when everything that was selected at the plan's moment is gone. */
+bool dr_passes_is_cleared(const struct passes *p);
+/* Records the outcome of erasing a batch. */
+void dr_passes_note(struct passes *p, const struct dr_batch *batch, const struct dr_tally *tally);
+/* Call after every batch; `is_end` when it was the last of a pass. Updates mark->pass. DR_CONFLICT
+ * when pending items cannot be erased. */
+DR_MUST enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *range, bool is_end,
+                                       struct dr_progress_mark *mark, bool *is_done_out,
+                                       struct dr_err *err);
+
 struct dr_step_run {
     const struct dr_step_env *env;
     struct dr_lease *lease;
@@ -17,9 +45,7 @@ struct dr_step_run {
     struct dr_archive_item *items; /* the batch in the archive's words */
     uint64_t items_room;
     struct dr_cursor cursor;
-    bool is_pass_fruitful; /* this pass has found something: another one follows */
-    unsigned barren;       /* passes in a row that found items and erased none */
-    uint64_t pass_erased;
+    struct passes passes;
     bool has_open_frame; /* archived, outcome not known */
     /* restore */
     struct dr_archive_reader *reader;

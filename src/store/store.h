@@ -111,6 +111,7 @@ struct dr_range {
     bool is_spec_of_request; /* spec is the operation's request, stored once and not per step */
     uint64_t offset, length; /* DR_BY_KEYS: slice of the key sequence of `spec` */
     uint64_t epoch;          /* the layout the plan was made for */
+    bool is_live; /* matches written behind the walk may stay; otherwise it must end up empty */
 };
 
 /* A batch ends at whichever limit is met first; one item is always allowed. */

@@ -74,16 +74,17 @@ static void steps_refer_to_the_filter_and_the_hash_covers_it(void **state)
     struct world *w = make_filtered(FILTERED "}", SURVEYED("indexed", ",\"index\":\"status_1\""));
     make_plain(w);
     plan_ok(w);
-    expect_steps(w, true,
-                 "1 1 w0 30 erase acme.orders by index status_1 on a\n"
-                 "  + {\"archive\":true,\"range\":{\"access\":\"index\",\"collection\":"
-                 "\"acme.orders\",\"epoch\":7,\"index\":\"status_1\",\"node\":\"a\",\"spec\":"
-                 "\"request\"}}\n"
-                 "  - {\"do\":\"restore\"}\n  ! NULL\n"
-                 "2 1 w1 0 verify acme.orders by index status_1 on a\n"
-                 "  + {\"range\":{\"access\":\"index\",\"collection\":\"acme.orders\",\"epoch\":7,"
-                 "\"index\":\"status_1\",\"node\":\"a\",\"spec\":\"request\"}}\n"
-                 "  - {\"do\":\"nothing\"}\n  ! NULL\n");
+    expect_steps(
+        w, true,
+        "1 1 w0 30 erase acme.orders by index status_1 on a\n"
+        "  + {\"archive\":true,\"range\":{\"access\":\"index\",\"collection\":"
+        "\"acme.orders\",\"epoch\":7,\"index\":\"status_1\",\"live\":true,\"node\":\"a\",\"spec\":"
+        "\"request\"}}\n"
+        "  - {\"do\":\"restore\"}\n  ! NULL\n"
+        "2 1 w1 0 verify acme.orders by index status_1 on a\n"
+        "  + {\"range\":{\"access\":\"index\",\"collection\":\"acme.orders\",\"epoch\":7,"
+        "\"index\":\"status_1\",\"live\":true,\"node\":\"a\",\"spec\":\"request\"}}\n"
+        "  - {\"do\":\"nothing\"}\n  ! NULL\n");
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_INDEXED);
     uint64_t hash = dr_plan_hash(w->plan);
     free_world(w);

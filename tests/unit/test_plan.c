@@ -94,17 +94,18 @@ static void purge_by_shard_key_takes_only_chunks_that_can_match(void **state)
     (void)state;
     struct world *w = make_purge("orders", "{\"customer\": {\"ge\": 12, \"lt\": 20}}");
     plan_ok(w);
-    expect_steps(w, true,
-                 "1 1 erase w0 1 erase acme.orders chunk [10, 20) on s2\n"
-                 "  + {\"archive\":true,\"range\":{\"access\":\"shard-range\",\"collection\":"
-                 "\"acme.orders\",\"epoch\":7,\"filter\":{\"customer\":{\"ge\":12,\"lt\":20}},"
-                 "\"from\":[10],\"key\":[\"customer\"],\"node\":\"s2\",\"upto\":[20]}}\n"
-                 "  - {\"do\":\"restore\"}\n  ! NULL\n"
-                 "2 3 verify w1 0 verify acme.orders chunk [10, 20) on s2\n"
-                 "  + {\"range\":{\"access\":\"shard-range\",\"collection\":"
-                 "\"acme.orders\",\"epoch\":7,\"filter\":{\"customer\":{\"ge\":12,\"lt\":20}},"
-                 "\"from\":[10],\"key\":[\"customer\"],\"node\":\"s2\",\"upto\":[20]}}\n"
-                 "  - {\"do\":\"nothing\"}\n  ! NULL\n");
+    expect_steps(
+        w, true,
+        "1 1 erase w0 1 erase acme.orders chunk [10, 20) on s2\n"
+        "  + {\"archive\":true,\"range\":{\"access\":\"shard-range\",\"collection\":"
+        "\"acme.orders\",\"epoch\":7,\"filter\":{\"customer\":{\"ge\":12,\"lt\":20}},"
+        "\"from\":[10],\"key\":[\"customer\"],\"live\":true,\"node\":\"s2\",\"upto\":[20]}}\n"
+        "  - {\"do\":\"restore\"}\n  ! NULL\n"
+        "2 3 verify w1 0 verify acme.orders chunk [10, 20) on s2\n"
+        "  + {\"range\":{\"access\":\"shard-range\",\"collection\":"
+        "\"acme.orders\",\"epoch\":7,\"filter\":{\"customer\":{\"ge\":12,\"lt\":20}},"
+        "\"from\":[10],\"key\":[\"customer\"],\"live\":true,\"node\":\"s2\",\"upto\":[20]}}\n"
+        "  - {\"do\":\"nothing\"}\n  ! NULL\n");
     expect_part(w, DR_BY_CHUNK_RANGE, "1 of 3 chunks");
     free_world(w);
 

@@ -298,7 +298,7 @@ static void test_verify_fails_with_the_number_of_rows_left(void **state)
     struct hand h;
     (void)state;
     make_bed(&b, "none", 1, 1, 20);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, ", \"drop_when_empty\": true");
     make_hand(&h, &b, 10);
     take(&h, LEASE_LONG_MS);
     assert_int_equal(h.lease.kind, DR_STEP_ERASE);

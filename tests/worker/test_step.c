@@ -108,7 +108,7 @@ static void test_passes_go_on_until_one_finds_nothing(void **state)
     put_row(&b, 1, "written behind the cursor");
     MUST(&b, one_batch(&h));
     assert_false(h.report.is_done);
-    while (h.lease.mark.pass < 2) {
+    while (rows_now(&b) > 0) {
         assert_false(h.report.is_done);
         MUST(&b, one_batch(&h));
     }
