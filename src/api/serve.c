@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Owns the daemon: HTTP beside the pool, and their common end. */
+#include <stdio.h>
+#include <string.h>
+
 #include "api/api_private.h"
 #include "verbs/health.h"
 #include "verbs/mirror.h"
@@ -44,6 +47,16 @@ static enum dr_code run_pool(const struct dr_serve *s, struct dr_metrics *m, str
     return rc;
 }
 
+/* Lets commands on the same data folder find this daemon. s->listen has been checked. */
+static void announce(const struct dr_serve *s, unsigned port)
+{
+    char url[DR_NAME_BYTES];
+    const char *colon = strrchr(s->listen, ':');
+    int host_bytes = colon != NULL ? (int)(colon - s->listen) : 0;
+    (void)snprintf(url, sizeof url, "http://%.*s:%u", host_bytes, s->listen, port);
+    dr_queue_announce_daemon(s->queue, url);
+}
+
 enum dr_code dr_api_serve(const struct dr_serve *s, struct dr_err *err)
 {
     struct dr_metrics *own = NULL;
@@ -61,6 +74,7 @@ enum dr_code dr_api_serve(const struct dr_serve *s, struct dr_err *err)
         dr_log(s->log, DR_LOG_WARN, "no tokens: every program on this machine may do everything",
                "remedy=%s", "--tokens FILE");
     }
+    announce(s, dr_api_port(api));
     dr_log(s->log, DR_LOG_INFO, "serving", "listen=%s port=%u data=%s", s->listen,
            (unsigned)dr_api_port(api), dr_queue_data_dir(s->queue));
     if (dr_api_grpc_port(api) != 0) {

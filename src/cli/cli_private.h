@@ -47,6 +47,8 @@ struct dr_cli {
     struct dr_queue *queue; /* NULL until dr_cli_queue */
     struct dr_port *port;   /* NULL until dr_cli_world */
     struct dr_store_world world;
+    struct dr_owner owner; /* of the data folder, when last looked up */
+    bool is_following;     /* the owner does the work of this run */
     char who[DR_NAME_BYTES];
 };
 
@@ -97,7 +99,9 @@ DR_MUST enum dr_code dr_cli_rehearse(struct dr_cli *c, const struct dr_prepared 
  * is a sentence: "This erases 400,000 items of acme." */
 DR_MUST enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,
                                     struct dr_err *err);
-
+/* The same question below the lines of a plan's scope. Warnings show even when nothing is asked. */
+DR_MUST enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const char *what,
+                                          const char *target, struct dr_err *err);
 /* The same question for a stored operation that was never approved and never ran; else passes. */
 DR_MUST enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op,
                                        struct dr_err *err);
@@ -132,6 +136,18 @@ DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *n
 void dr_cli_catch_up_records(struct dr_cli *c);
 /* Become the one who works here; somebody else is named. */
 DR_MUST enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err);
+/* The same, but sets c->is_following instead of failing when the owner will do the work: a daemon,
+ * or the run that waits in the pause of `op` (NULL: a new operation). */
+DR_MUST enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op,
+                                        struct dr_err *err);
+
+/* --- submit.c -------------------------------------------------------------------------------- */
+/* Plans, confirms and stores `job`, which it takes. *op_id_out is 0 when nothing was due; that has
+ * then been reported. With `will_run`, nothing is stored unless the work can begin. */
+DR_MUST enum dr_code dr_cli_enqueue(struct dr_cli *c, json_t *job, const char *name, bool will_run,
+                                    int64_t *op_id_out, struct dr_err *err);
+/* Prints the result of dr_job_nothing_due_json as one line, or as JSON. */
+DR_MUST enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err);
 
 /* --- follow.c ----------------------------------------------------------------------------------
  */
@@ -142,9 +158,9 @@ void dr_cli_become_graceful(struct dr_cli *c);
 DR_MUST enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever,
                                  struct dr_err *err);
 /* Look on while somebody else works on the operation, until it ended or nobody works any more
- * (*ended_out tells). */
-DR_MUST enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool *ended_out,
-                                   struct dr_err *err);
+ * (*ended_out tells). With `waits_in_pause`, a pause by a person is not an end. */
+DR_MUST enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
+                                   bool *ended_out, struct dr_err *err);
 /* Say how it ended (summary, or the status as JSON) and give the exit code. */
 DR_MUST enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked,
                                      int *exit_out, struct dr_err *err);
@@ -159,6 +175,8 @@ DR_MUST enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *
                                         uint64_t took_ms, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc,
                                       int exit_code, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary,
+                                               uint64_t took_ms, struct dr_err *err);
 /* The table of collections and nodes, on standard error. */
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id);
 /* What the log is told about a run; op_id 0: a dry run. */

@@ -36,6 +36,31 @@ enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *targ
     return DR_OK;
 }
 
+enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const char *what,
+                                  const char *target, struct dr_err *err)
+{
+    struct dr_str lines;
+    bool will_ask = !c->is_yes && isatty(STDIN_FILENO) != 0;
+    dr_str_init(&lines);
+    dr_plan_print_scope(scope, will_ask ? NULL : "warning", &lines);
+    bool is_short = lines.is_short;
+    (void)fputs(dr_str_text(&lines), stderr);
+    dr_str_fini(&lines);
+    return is_short ? dr_fail_nomem(err) : dr_cli_confirm(c, what, target, err);
+}
+
+static enum dr_code confirm_stored(struct dr_cli *c, const struct dr_op *op, const char *what,
+                                   struct dr_err *err)
+{
+    json_t *summary = NULL;
+    enum dr_code rc = dr_job_read_summary(c->queue, op->id, &summary, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_confirm_scope(c, json_object_get(summary, "scope"), what, op->target, err);
+    }
+    json_decref(summary);
+    return rc;
+}
+
 enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
 {
     char what[WHAT_BYTES];
@@ -51,5 +76,5 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
                        dr_human_count(op->items_estimated, count, sizeof count), op->target,
                        op->is_irreversible ? ", without an archive and for ever" : "");
     }
-    return dr_cli_confirm(c, what, op->target, err);
+    return confirm_stored(c, op, what, err);
 }

@@ -73,12 +73,41 @@ enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
     return rc == DR_OK ? show_after(c, op.id, "it goes on", "run", err) : rc;
 }
 
+/* Stores --rate and --throttled. Called after the wish, so that a refused rollback changes nothing
+ * and the purge never runs at the rollback's rate. */
+static enum dr_code throttle_undo(struct dr_cli *c, int64_t op_id, struct dr_err *err)
+{
+    static const struct dr_key_of keys[] = {
+        {"rate", "rate"}, {"throttled", "throttle_rollback"}, {NULL, NULL}};
+    bool any = false;
+    json_t *whole = NULL;
+    json_t *changes = json_object();
+    enum dr_code rc =
+        changes == NULL ? dr_fail_nomem(err) : dr_cli_add_keys(c->args, keys, changes, &any, err);
+    if (rc == DR_OK && any) {
+        rc = dr_steer_tune(c->queue, op_id, changes, "rollback", c->who, &whole, err);
+    }
+    json_decref(whole);
+    json_decref(changes);
+    return rc;
+}
+
+static void say_if_owner_is_busy(struct dr_cli *c, int64_t op_id)
+{
+    dr_queue_owner(c->queue, &c->owner);
+    if (c->owner.op_id != 0 && c->owner.op_id != op_id) {
+        dr_cli_say(c,
+                   "the rollback starts when the other run ends (%s); to end it: drover stop %lld",
+                   c->owner.holder, (long long)c->owner.op_id);
+    }
+}
+
 /* Work on the undo here, or look on while the owner does it; if the owner dies meanwhile, take
  * over. */
 static enum dr_code undo_to_the_end(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
     bool is_ended = false;
-    enum dr_code rc = DR_OK;
+    enum dr_code rc = throttle_undo(c, op_id, err);
     while (rc == DR_OK && !is_ended) {
         c->place = DR_AT_DATA;
         rc = dr_queue_own(c->queue, err);
@@ -87,7 +116,8 @@ static enum dr_code undo_to_the_end(struct dr_cli *c, int64_t op_id, struct dr_e
         }
         if (rc == DR_BUSY) {
             dr_err_clear(err);
-            rc = dr_cli_follow(c, op_id, &is_ended, err);
+            say_if_owner_is_busy(c, op_id);
+            rc = dr_cli_follow(c, op_id, true, &is_ended, err);
         }
     }
     return rc;
@@ -124,6 +154,9 @@ enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     if (dr_args_has(c->args, "now")) {
         return undo(c, "stop --now", exit_out, err);
+    }
+    if (dr_args_has(c->args, "rate") || dr_args_has(c->args, "throttled")) {
+        return dr_fail(err, DR_USAGE, "--rate and --throttled are for the rollback of stop --now");
     }
     return wish_and_show(c, DR_WISH_STOP, "it ends after the batch at hand, what is done stays",
                          err);

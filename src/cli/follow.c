@@ -30,6 +30,7 @@ struct watcher {
     bool is_shown; /* not --quiet, and an operation to show */
     bool is_terminal;
     bool is_line_open; /* the cursor stands behind a progress line */
+    bool is_paused;    /* and the pause has been reported */
     bool is_seen;      /* op holds something */
     struct dr_progress progress;
     uint64_t version;
@@ -105,6 +106,25 @@ static bool refresh(struct watcher *w, dr_mono_ms now)
     return true;
 }
 
+/* One line when a pause begins and one when it ends, however long it lasts. */
+static void report_pause(struct watcher *w)
+{
+    const struct dr_op *op = &w->op;
+    long long id = (long long)op->id;
+    if (dr_op_is_paused_by_person(op) == w->is_paused) {
+        return;
+    }
+    w->is_paused = !w->is_paused;
+    close_line(w);
+    if (w->is_paused) {
+        dr_progress_wait(&w->progress, "paused");
+        dr_cli_say(w->c, "operation %lld is paused by %s%s%s; waiting for: drover resume %lld", id,
+                   op->wish_by, op->wish_reason[0] != '\0' ? ": " : "", op->wish_reason, id);
+    } else {
+        dr_cli_say(w->c, "the pause of operation %lld was ended by %s", id, op->wish_by);
+    }
+}
+
 static void on_tick(void *arg)
 {
     struct watcher *w = arg;
@@ -116,6 +136,10 @@ static void on_tick(void *arg)
     }
     (void)refresh(w, now);
     if (!w->is_seen) {
+        return;
+    }
+    report_pause(w);
+    if (w->is_paused) {
         return;
     }
     dr_show_progress_of(&w->op, &done, &total);
@@ -161,6 +185,7 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
         .threads = c->config.threads,
         .world = &c->world,
         .until_op = w->op_id,
+        .waits_in_pause = true,
         .is_forever = is_forever,
         .ask_stop = &c->stop->is_asked,
         .tick = on_tick,
@@ -212,6 +237,11 @@ enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struc
     }
     start_watcher(&w, c, op_id);
     dr_cli_become_graceful(c);
+    if (is_forever) {
+        dr_queue_announce_daemon(c->queue, NULL);
+    } else if (op_id != 0) {
+        dr_queue_announce_op(c->queue, op_id);
+    }
     log_begin(c, op_id);
     rc = run_pool(&w, is_forever, err);
     log_end(c, op_id, begin);
@@ -230,7 +260,8 @@ static bool is_asked(void *arg)
     return atomic_load(&c->stop->is_asked);
 }
 
-enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool *ended_out, struct dr_err *err)
+enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause, bool *ended_out,
+                           struct dr_err *err)
 {
     struct watcher w;
     char holder[DR_NAME_BYTES];
@@ -240,7 +271,8 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool *ended_out, str
     dr_cli_become_graceful(c);
     c->place = DR_AT_DATA;
     do {
-        if (refresh(&w, dr_mono_now()) && dr_op_status_is_resting(w.op.status)) {
+        if (refresh(&w, dr_mono_now()) && dr_op_status_is_resting(w.op.status) &&
+            !(waits_in_pause && dr_op_is_paused_by_person(&w.op))) {
             *ended_out = true;
             break;
         }
@@ -320,6 +352,11 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
                       "%s %lld\n",
                       (long long)op_id, dr_op_status_name(op.status),
                       is_undo_asked ? "rollback" : "run", (long long)op_id);
+    }
+    if (op.status == DR_O_PAUSED && !dr_op_is_paused_by_person(&op) && c->is_quiet &&
+        c->is_following) {
+        (void)fprintf(stderr, "drover: operation %lld is paused: %s\n", (long long)op_id,
+                      op.wish_reason);
     }
     if (*exit_out == DR_EXIT_BLOCKED && c->is_quiet) {
         (void)fprintf(stderr, "drover: operation %lld is %s; see drover explain %lld\n",

@@ -137,7 +137,7 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
         dr_str_init(&out);
         enum dr_code rc = dr_plan_print(p->plan, false, STEPS_SHOWN, &out, err);
         if (rc == DR_OK) {
-            (void)fputs(dr_str_text(&out), stderr);
+            (void)fprintf(stderr, "%s\n", dr_str_text(&out));
         }
         dr_str_fini(&out);
         if (rc != DR_OK) {
@@ -152,14 +152,12 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
                        dr_human_count(dr_plan_estimated(p->plan), count, sizeof count), target,
                        dr_plan_is_irreversible(p->plan) ? ", without an archive and for ever" : "");
     }
-    return dr_cli_confirm(c, what, target, err);
+    return dr_cli_confirm_scope(c, dr_plan_scope(p->plan), what, target, err);
 }
 
 const char *dr_cli_idempotency_key(const struct dr_cli *c)
 {
-    bool key_names_columns = c->command->action == dr_cli_sql_purge;
-    return dr_args_text(c->args, "idempotency-key",
-                        key_names_columns ? NULL : dr_args_text(c->args, "key", NULL));
+    return dr_args_text(c->args, "idempotency-key", NULL);
 }
 
 enum dr_code dr_cli_put(struct dr_cli *c, const struct dr_prepared *p, enum dr_wish wish,

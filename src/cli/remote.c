@@ -177,8 +177,8 @@ static enum dr_code read_answer(const char *url, const struct dr_http_answer *a,
     bool is_plain = a->status == 200 || a->status == 202;
     if (!is_plain) {
         rc = fail_answer(a, rc == DR_OK ? json : NULL, err);
-    } else if (rc == DR_OK && json_object_get(json, "wish") != NULL) {
-        *result_out = json_incref(json); /* an operation stands in no envelope */
+    } else if (rc == DR_OK && json_object_get(json, "target") != NULL) {
+        *result_out = json_incref(json); /* an operation, or "nothing due", has no envelope */
     } else if (rc != DR_OK || json_object_get(json, "result") == NULL) {
         rc = dr_fail(err, DR_UNREACHABLE, "%s: this is no answer of a catalog: %.100s", url,
                      a->detail);
@@ -215,7 +215,8 @@ enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *pat
 {
     char *authorization = NULL;
     char *text = body != NULL ? dr_json_text(body) : NULL;
-    const char *server = dr_args_text(c->args, "server", DR_CLI_SERVER);
+    const char *server =
+        dr_args_text(c->args, "server", c->owner.url[0] != '\0' ? c->owner.url : DR_CLI_SERVER);
     size_t length = strlen(server);
     *result_out = NULL;
     c->place = DR_AT_STORE;
@@ -230,6 +231,7 @@ enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *pat
         .method = method,
         .url = url,
         .authorization = authorization,
+        .idempotency_key = dr_cli_idempotency_key(c),
         .timeout_ms = REQUEST_MS + dr_args_u64(c->args, "timeout", 0) * 1000,
         .body = text,
         .body_bytes = text != NULL ? strlen(text) : 0,

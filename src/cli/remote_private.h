@@ -20,4 +20,13 @@ DR_MUST enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const c
 DR_MUST enum dr_code dr_cli_read_token(const char *option, const char *path, char **out,
                                        struct dr_err *err);
 
+/* send.c: confirms `job` and posts it. *op_out is the operation, with no id when nothing is due. */
+DR_MUST enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name,
+                                     json_t **op_out, struct dr_err *err);
+/* The same, then prints the operation's number, or follows it to its end. Both take `job`. */
+DR_MUST enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name,
+                                         struct dr_err *err);
+DR_MUST enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name,
+                                      int *exit_out, struct dr_err *err);
+
 #endif

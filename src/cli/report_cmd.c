@@ -32,6 +32,20 @@ enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan, ui
     return rc;
 }
 
+enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary, uint64_t took_ms,
+                                       struct dr_err *err)
+{
+    const char *path = dr_args_text(c->args, "report", NULL);
+    c->place = DR_AT_NOTHING;
+    if (path == NULL) {
+        return DR_OK;
+    }
+    json_t *report = dr_report_nothing_due(summary, took_ms);
+    enum dr_code rc = report == NULL ? dr_fail_nomem(err) : dr_report_write(path, report, err);
+    json_decref(report);
+    return rc;
+}
+
 static enum dr_code write_report(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
     json_t *report = NULL;

@@ -1,32 +1,47 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the verbs that plan and work: plan, run, submit, work. The order is part of the
- * promise: guards and plan, then the question, then the data folder, then ownership, then the put.
- */
+/* The verbs plan, run and work, and who does the work: this process or the folder's owner. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "cli/cli_private.h"
+#include "cli/remote_private.h"
 #include "verbs/mirror.h"
+#include "verbs/paths.h"
 
-enum { STEPS_SHOWN_DEFAULT = 20, HOLDER_BYTES = 256 };
+enum { STEPS_SHOWN_DEFAULT = 20 };
 
 enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
 {
     c->place = DR_AT_DATA;
     enum dr_code rc = dr_queue_own(c->queue, err);
-    if (rc == DR_BUSY) {
-        dr_wrap(err, "data folder %s is in use; steer from here, or wait", c->data_dir);
+    if (rc != DR_BUSY) {
+        return rc;
     }
-    return rc;
+    dr_queue_owner(c->queue, &c->owner);
+    return dr_fail(
+        err, DR_BUSY, "data folder %s is in use by another drover (%s); %s", c->data_dir,
+        c->owner.holder,
+        c->owner.is_daemon
+            ? "give it jobs with drover submit or --server URL, or end it first"
+            : "wait for it, queue the job with drover submit, or use another --data DIR");
 }
 
-static void say_if_nobody_works(const struct dr_cli *c, int64_t op_id)
+enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
 {
-    char holder[HOLDER_BYTES];
-    if (!dr_queue_is_owned(c->queue, holder, sizeof holder)) {
-        dr_cli_say(c, "nobody works on this data folder; start: drover run %lld", (long long)op_id);
+    enum dr_code rc = dr_cli_own(c, err);
+    bool is_awaited = op != NULL && op->id == c->owner.op_id && op->wish == DR_WISH_PAUSE;
+    c->is_following = rc == DR_BUSY && (c->owner.is_daemon || is_awaited);
+    if (!c->is_following) {
+        return rc;
     }
+    if (!is_awaited && op != NULL && dr_url_is_relative(op->store_url)) {
+        return dr_fail(err, DR_BUSY,
+                       "operation %lld names its store by a relative path, which the daemon may "
+                       "read differently; if both use the same directory: drover resume %lld",
+                       (long long)op->id, (long long)op->id);
+    }
+    dr_err_clear(err);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -41,7 +56,7 @@ enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return rc;
     }
     rc = dr_cli_prepare(c, job, c->word[0], &p, err);
-    if (rc == DR_OK && dr_args_has(c->args, "save")) {
+    if (rc == DR_OK && dr_args_has(c->args, "save") && !dr_job_is_nothing_due(&p)) {
         rc = dr_cli_queue(c, false, err);
         if (rc == DR_OK) {
             rc = dr_cli_put(c, &p, DR_WISH_HOLD, &op_id, err);
@@ -60,25 +75,30 @@ enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
     return rc;
 }
 
-/* Prepared and wanted: ask, own, store. Leaves the operation's number. */
-static enum dr_code store_approved(struct dr_cli *c, const struct dr_prepared *p, bool with_own,
-                                   int64_t *op_id_out, struct dr_err *err)
+/* If the owner ends first, this run ends too: taking over would keep a daemon from restarting. */
+static enum dr_code follow_owner(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    enum dr_code rc = dr_cli_approve(c, p, err);
+    bool is_ended = false;
+    dr_cli_say(c, "the owner of the data folder does the work (%s); following it%s",
+               c->owner.holder,
+               c->owner.is_daemon
+                   ? ". To return at once use drover submit; from another machine, --server URL"
+                   : "");
+    enum dr_code rc = dr_cli_follow(c, op_id, true, &is_ended, err);
     if (rc == DR_OK) {
-        rc = dr_cli_queue(c, false, err);
+        dr_cli_say_account(c, op_id);
     }
-    if (rc == DR_OK && with_own) {
-        rc = dr_cli_own(c, err);
-    }
-    return rc == DR_OK ? dr_cli_put(c, p, DR_WISH_RUN, op_id_out, err) : rc;
+    return rc;
 }
 
-/* Work on it until it ends, say how, and leave the report however it ended. */
+/* See it through to its end, say how it ended, and leave the report in any case. */
 static enum dr_code work_on(struct dr_cli *c, int64_t op_id, int *exit_out, struct dr_err *err)
 {
-    enum dr_code rc = dr_cli_pool(c, op_id, false, err);
-    rc = rc == DR_OK ? dr_cli_conclude(c, op_id, false, exit_out, err) : rc;
+    enum dr_code rc =
+        c->is_following ? follow_owner(c, op_id, err) : dr_cli_pool(c, op_id, false, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_conclude(c, op_id, false, exit_out, err);
+    }
     return dr_cli_report_op(c, op_id, rc, *exit_out, err);
 }
 
@@ -98,44 +118,46 @@ static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, 
     return rc;
 }
 
-enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
+/* --dry-run and --rehearse, which store no operation. Takes `job`. */
+static enum dr_code try_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                             struct dr_err *err)
 {
     struct dr_prepared p;
-    int64_t op_id = 0;
     dr_mono_ms begin = dr_mono_now();
-    bool is_dry_run = dr_args_has(c->args, "dry-run");
+    enum dr_code rc = dr_cli_prepare(c, job, name, &p, err);
+    if (rc == DR_OK && dr_args_has(c->args, "rehearse") && !dr_job_is_nothing_due(&p)) {
+        rc = dr_cli_rehearse(c, &p, exit_out, err);
+    } else if (rc == DR_OK) {
+        rc = show_dry_run(c, &p, begin, err);
+    }
+    dr_prepared_fini(&p);
+    return rc;
+}
+
+enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
+                            struct dr_err *err)
+{
+    int64_t op_id = 0;
+    if (dr_args_has(c->args, "server")) {
+        return dr_cli_run_there(c, job, name, exit_out, err);
+    }
     dr_cli_hide_urls(c->args); /* the job has them */
     enum dr_code rc = dr_cli_check_report(c, err);
     if (rc != DR_OK) {
         json_decref(job);
         return rc;
     }
-    rc = dr_cli_prepare(c, job, name, &p, err);
-    if (rc == DR_OK && p.plan != NULL && dr_plan_step_count(p.plan) == 0 && !is_dry_run &&
-        dr_cli_is_fleet(p.request->store_url)) {
-        rc = dr_cli_print_plan(c, &p, 0, STEPS_SHOWN_DEFAULT, err);
-        dr_prepared_fini(&p);
-        return rc; /* it is so already */
+    if (dr_args_has(c->args, "dry-run") || dr_args_has(c->args, "rehearse")) {
+        return try_job(c, job, name, exit_out, err);
     }
-    if (rc == DR_OK && dr_args_has(c->args, "rehearse")) {
-        rc = dr_cli_rehearse(c, &p, exit_out, err);
-        dr_prepared_fini(&p);
+    rc = dr_cli_enqueue(c, job, name, true, &op_id, err);
+    if (rc != DR_OK || op_id == 0) {
         return rc;
     }
-    if (rc == DR_OK && is_dry_run) {
-        rc = show_dry_run(c, &p, begin, err);
-    } else if (rc == DR_OK) {
-        rc = store_approved(c, &p, true, &op_id, err);
+    if (!c->is_following) { /* a repeat, or a job that the daemon planned, has not asked yet */
+        rc = dr_cli_own_or_join(c, NULL, err);
     }
-    /* A survey of a big cluster is big; the run may take days. */
-    dr_prepared_fini(&p);
-    if (rc != DR_OK || is_dry_run) {
-        return rc;
-    }
-    dr_cli_say(c, "operation %lld is stored; from another terminal: drover explain %lld",
-               (long long)op_id, (long long)op_id);
-    return work_on(c, op_id, exit_out, err);
+    return rc == DR_OK ? work_on(c, op_id, exit_out, err) : rc;
 }
 
 static bool is_over(const struct dr_op *op)
@@ -158,7 +180,8 @@ void dr_cli_catch_up_records(struct dr_cli *c)
 static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    static const char *const job_only[] = {"dry-run", "irreversible", "max-items", "allow-scan"};
+    static const char *const job_only[] = {"dry-run",    "irreversible", "max-items",
+                                           "allow-scan", "server",       "idempotency-key"};
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++) {
         if (dr_args_has(c->args, job_only[i])) {
             return dr_fail(err, DR_USAGE,
@@ -178,7 +201,7 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         rc = dr_cli_approve_op(c, &op, err);
     }
     if (rc == DR_OK) {
-        rc = dr_cli_own(c, err);
+        rc = dr_cli_own_or_join(c, &op, err);
     }
     if (rc == DR_OK) {
         rc = dr_queue_op(c->queue, op.id, &op, err); /* it may have moved while we asked */
@@ -205,32 +228,6 @@ enum dr_code dr_cli_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
     }
     enum dr_code rc = dr_cli_load_job(c, c->word[0], &job, err);
     return rc == DR_OK ? dr_cli_run_job(c, job, c->word[0], exit_out, err) : rc;
-}
-
-enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
-{
-    json_t *job = NULL;
-    struct dr_prepared p;
-    int64_t op_id = 0;
-    (void)exit_out;
-    enum dr_code rc = dr_cli_load_job(c, c->word[0], &job, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_cli_prepare(c, job, c->word[0], &p, err);
-    if (rc == DR_OK) {
-        rc = store_approved(c, &p, false, &op_id, err);
-    }
-    dr_prepared_fini(&p);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    say_if_nobody_works(c, op_id);
-    if (c->is_json) {
-        return dr_cli_put_json(json_pack("{s:I}", "operation", (json_int_t)op_id), err);
-    }
-    (void)printf("operation %lld\n", (long long)op_id);
-    return DR_OK;
 }
 
 enum dr_code dr_cli_work(struct dr_cli *c, int *exit_out, struct dr_err *err)

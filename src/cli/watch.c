@@ -16,7 +16,7 @@ static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *er
     bool is_told = false;
     enum dr_code rc = dr_cli_op(c, &op, err);
     while (rc == DR_OK && !is_ended) {
-        rc = dr_cli_follow(c, op.id, &is_ended, err);
+        rc = dr_cli_follow(c, op.id, false, &is_ended, err);
         if (rc == DR_OK && !is_ended && !is_told) {
             is_told = true;
             dr_cli_say(c, "nobody works on this data folder; start: drover run %lld",

@@ -275,8 +275,8 @@ enum dr_code dr_plan_make(const struct dr_request *request, const struct dr_surv
     p->survey = survey;
     p->can = store_can;
     enum dr_code rc = fill_plan(p, err);
-    if (rc == DR_OK && p->is_scope_incomplete) {
-        rc = dr_fail_nomem(err);
+    if (rc == DR_OK) {
+        rc = dr_plan_finish_scope(p, err);
     }
     if (rc != DR_OK) {
         dr_plan_destroy(p);

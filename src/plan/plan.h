@@ -101,8 +101,15 @@ void dr_plan_end(struct dr_plan_iter *it);
  * `steps_max` steps (0: all), totals, the undo and the point of no return. */
 DR_MUST enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t steps_max,
                                    struct dr_str *out, struct dr_err *err);
-/* Prints the "scope" of a summary as lines of "label: text". NULL prints nothing. */
-void dr_plan_print_scope(const json_t *scope, struct dr_str *out);
+/* What the plan selects, when, and what it keeps, in words: [{"label", "text"}]. Borrowed. */
+const json_t *dr_plan_scope(const struct dr_plan *p);
+/* As much of that as the request tells without a survey. Release with json_decref. */
+DR_MUST enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out,
+                                              struct dr_err *err);
+/* Prints a scope (may be NULL) as lines of "label: text": all, or those with `only_label`. */
+void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_str *out);
+/* One line, without its end, for the summary of a plan that has no steps. */
+void dr_plan_print_nothing_due(const json_t *summary, struct dr_str *out);
 /* Summary as JSON (parts and totals), with all steps when `with_steps`. */
 DR_MUST enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **out,
                                      struct dr_err *err);

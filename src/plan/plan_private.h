@@ -140,9 +140,11 @@ struct dr_plan {
     bool is_scope_incomplete; /* a line could not be added */
 };
 
-/* scope.c: adds the line "label: text" to what the plan and every confirmation show. The text must
- * be valid UTF-8. A failure sticks and fails dr_plan_make. */
+/* scope.c: adds the line "label: text" to what the plan and every confirmation show. A failure
+ * sticks and fails dr_plan_make. */
 void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...) DR_PRINTF(3, 4);
+/* Adds the lines that every kind has: filter, moment, start, hold, archive and warnings. */
+enum dr_code dr_plan_finish_scope(struct dr_plan *p, struct dr_err *err);
 
 /* tenant_drop.c, purge.c: choose p->target and p->pick. */
 enum dr_code dr_plan_tenant_drop(struct dr_plan *p, struct dr_err *err);

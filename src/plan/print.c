@@ -121,16 +121,7 @@ static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *ou
     bool has_store = r->store_url != NULL && !p->is_list;
     add_line(out, has_store ? " on " : "",
              has_store ? dr_url_redact(r->store_url, url, sizeof url) : "");
-    if (p->pick_count > 0 && p->pick[0].filter != NULL) {
-        dr_str_add(out, "where ");
-        dr_filter_print(p->pick[0].filter, out);
-        dr_str_addc(out, '\n');
-    } else if (p->where != NULL) {
-        add_line(out, "where ", p->where);
-    } else if (p->selection != NULL && p->has_chunk_table) {
-        add_line(out, "where ", p->selection);
-    }
-    dr_plan_print_scope(p->scope, out);
+    dr_plan_print_scope(p->scope, NULL, out);
     if (r->note != NULL) {
         add_line(out, "note: ", r->note);
     }
@@ -385,7 +376,7 @@ static void add_totals(const struct dr_plan *p, struct dr_str *out)
     char steps[CELL_BYTES], items[CELL_BYTES], total[CELL_BYTES];
     dr_str_addc(out, '\n');
     if (p->step_count == 0) {
-        dr_str_add(out, "nothing to do: 0 steps\n");
+        dr_str_add(out, "nothing due, so nothing to do: 0 steps\n");
         return;
     }
     if (p->is_list) {
@@ -417,7 +408,7 @@ enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t st
     if (p->about != NULL) {
         dr_str_add(out, p->about);
     }
-    if (!p->is_list) {
+    if (p->pick_count > 0) {
         add_parts(p, out);
     }
     enum dr_code rc = p->has_chunk_table ? dr_chunk_table_print(p, steps_max, out, err) : DR_OK;

@@ -130,6 +130,7 @@ static json_t *summary_json(const struct dr_plan *p)
         set_number(o, "steps", p->step_count) && set_number(o, "estimated", p->estimated) &&
         set(o, "estimate_known", json_boolean(p->is_estimate_known)) &&
         set_number(o, "total", p->total) && set_number(o, "archive_days", r->archive_days) &&
+        set(o, "nothing_due", json_boolean(p->step_count == 0)) &&
         set(o, "scope", json_deep_copy(p->scope)) && set(o, "parts", parts_json(p))) {
         return o;
     }

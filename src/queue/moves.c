@@ -20,6 +20,7 @@
 
 #include <assert.h>
 #include <stddef.h>
+#include <string.h>
 
 enum direction { FORWARD = 1, UNDO = 2, BOTH = 3 };
 
@@ -221,4 +222,9 @@ enum dr_op_status dr_op_status_of(enum dr_wish wish, const uint64_t count[DR_S_C
     }
     assert(false && "wish");
     return DR_O_PLANNED;
+}
+
+bool dr_op_is_paused_by_person(const struct dr_op *op)
+{
+    return op->status == DR_O_PAUSED && strcmp(op->wish_by, DR_BY_GUARD) != 0;
 }

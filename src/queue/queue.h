@@ -113,6 +113,11 @@ struct dr_op {
     uint64_t tuning_version;       /* goes up with each change */
 };
 
+/* The wish_by of an operation that paused itself at a limit. */
+#define DR_BY_GUARD "drover"
+/* Whether a person paused it, and so can be expected to resume it. Pure. */
+bool dr_op_is_paused_by_person(const struct dr_op *op);
+
 /* Derive the status. Pure. */
 enum dr_op_status dr_op_status_of(enum dr_wish wish, const uint64_t count[DR_S_COUNT]);
 
@@ -149,6 +154,18 @@ const char *dr_queue_data_dir(const struct dr_queue *q);
 DR_MUST enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err);
 /* Is somebody (else) running this data folder? holder gets "pid 123 on host, drover run". */
 bool dr_queue_is_owned(const struct dr_queue *q, char *holder, size_t holder_bytes);
+/* The owner says, once, what it works on: one operation, or everything as a daemon whose API is at
+ * `url` (NULL: it has none). If that cannot be written, others only see a folder in use. */
+void dr_queue_announce_op(struct dr_queue *q, int64_t op_id);
+void dr_queue_announce_daemon(struct dr_queue *q, const char *url);
+struct dr_owner {
+    char holder[2 * DR_NAME_BYTES];
+    char url[DR_NAME_BYTES]; /* of its API, or "" */
+    bool is_daemon;
+    int64_t op_id; /* the only operation it works on, or 0 */
+};
+/* What another process that owns the folder has announced. */
+void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out);
 
 /* --- putting ------------------------------------------------------------------------------- */
 struct dr_put {

@@ -23,12 +23,13 @@ enum dr_http_failure {
 };
 
 struct dr_http_request {
-    const char *method;        /* "DELETE" */
-    const char *url;           /* copied */
-    const char *authorization; /* value of the header, or NULL; copied; never logged */
-    uint64_t timeout_ms;       /* of the whole request */
-    void *tag;                 /* handed back */
-    const void *body;          /* copied; NULL: none */
+    const char *method;          /* "DELETE" */
+    const char *url;             /* copied */
+    const char *authorization;   /* value of the header, or NULL; copied; never logged */
+    const char *idempotency_key; /* value of the header, or NULL; copied */
+    uint64_t timeout_ms;         /* of the whole request */
+    void *tag;                   /* handed back */
+    const void *body;            /* copied; NULL: none */
     size_t body_bytes;
     const char *content_type; /* of the body; NULL: "application/octet-stream"; copied */
     size_t answer_bytes_max;  /* keep the answer's body up to so much; 0: only its first bytes */

@@ -169,14 +169,17 @@ static void tell_limits(struct telling *t)
     if (t->op->waiting[0] != '\0') {
         dr_str_addf(t->out, "It waits: %s\n", t->op->waiting);
     }
-    if (tuning->rate_items_s > 0) {
+    bool is_throttled = t->op->wish != DR_WISH_ROLLBACK || tuning->throttle_rollback;
+    if (is_throttled && tuning->rate_items_s > 0) {
         dr_str_addf(t->out,
                     "The rate is limited to %s items a second; drover tune %lld --rate N "
                     "changes it.\n",
                     dr_human_count(tuning->rate_items_s, count, sizeof count),
                     (long long)t->op->id);
     }
-    tell_quiet(t);
+    if (is_throttled) {
+        tell_quiet(t);
+    }
     dr_str_addf(t->out,
                 "At most %u step%s at once on a node, %s items or %s in a batch of about "
                 "%llu ms.\n",

@@ -7,18 +7,19 @@
 
 #include "base/mem.h"
 #include "obs/log.h"
+#include "verbs/paths.h"
 
 enum { URL_BYTES = 512, HASH_BYTES = 17 };
 
 #define ASKED_KEY "asked_hash"
 
-/* The job with the configuration's tuning beneath its own. Wrong types are left for the parser,
- * which knows how to say what is wrong with them. */
+/* A copy of the job with the configuration's tuning beneath its own. Wrong types are left for the
+ * parser, which knows how to say what is wrong with them. */
 static json_t *with_defaults(const struct dr_config *config, json_t *job)
 {
     json_t *own = json_object_get(job, "tuning");
     if (config->defaults == NULL || !json_is_object(job) || (own != NULL && !json_is_object(own))) {
-        return json_incref(job);
+        return json_copy(job);
     }
     json_t *merged = json_copy(job);
     json_t *tuning = json_copy((json_t *)config->defaults);
@@ -43,9 +44,16 @@ enum dr_code dr_job_parse(const struct dr_config *config, json_t *job, const cha
     if (effective == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_request_parse(effective, name, &out->request, err);
+    enum dr_code rc = dr_job_resolve_paths(effective, err);
+    if (rc == DR_OK) {
+        rc = dr_request_parse(effective, name, &out->request, err);
+    }
     json_decref(effective);
-    return rc == DR_OK ? dr_request_guard(out->request, &config->protect, err) : rc;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    out->request->planned_at = dr_wall_now();
+    return dr_request_guard(out->request, &config->protect, err);
 }
 
 static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
@@ -147,6 +155,28 @@ void dr_prepared_fini(struct dr_prepared *p)
     memset(p, 0, sizeof *p);
 }
 
+bool dr_job_is_nothing_due(const struct dr_prepared *p)
+{
+    return dr_plan_step_count(p->plan) == 0;
+}
+
+json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
+{
+    json_t *result = NULL;
+    struct dr_err ignored = {0};
+    if (dr_plan_to_json(p->plan, false, &result, &ignored) != DR_OK) {
+        return NULL;
+    }
+    json_t *ending =
+        json_pack("{s:s, s:n, s:n, s:{s:i, s:i, s:i, s:i}}", "status", "done", "operation", "id",
+                  "items", "estimated", 0, "done", 0, "undone", 0, "conflicts", 0);
+    if (json_object_update_new(result, ending) != 0) {
+        json_decref(result);
+        return NULL;
+    }
+    return result;
+}
+
 /* The stored texts of a put. */
 struct texts {
     char *request, *summary, *tuning;
@@ -210,16 +240,25 @@ static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_ou
     return dr_plan_next(f->steps, step, has_out, err);
 }
 
+enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
+                                 struct dr_err *err)
+{
+    char *text = NULL;
+    *out = NULL;
+    enum dr_code rc = dr_queue_texts(q, op_id, NULL, &text, NULL, err);
+    if (rc == DR_OK && text != NULL && text[0] != '\0') {
+        rc = dr_json_parse_upto("stored summary", text, strlen(text), strlen(text), out, err);
+    }
+    dr_free(text);
+    return rc;
+}
+
 /* Was the same asked for with `key` when operation `op_id` was put? */
 static enum dr_code check_same(struct dr_queue *q, int64_t op_id, const char *key,
                                const char *asked, struct dr_err *err)
 {
-    char *text = NULL;
     json_t *summary = NULL;
-    enum dr_code rc = dr_queue_texts(q, op_id, NULL, &text, NULL, err);
-    if (rc == DR_OK && text != NULL) {
-        rc = dr_json_parse("stored summary", text, strlen(text), &summary, err);
-    }
+    enum dr_code rc = dr_job_read_summary(q, op_id, &summary, err);
     const char *before = json_string_value(json_object_get(summary, ASKED_KEY));
     if (rc == DR_OK && (before == NULL || strcmp(before, asked) != 0)) {
         rc =
@@ -229,7 +268,6 @@ static enum dr_code check_same(struct dr_queue *q, int64_t op_id, const char *ke
                     key, (long long)op_id);
     }
     json_decref(summary);
-    dr_free(text);
     return rc;
 }
 

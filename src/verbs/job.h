@@ -44,6 +44,12 @@ DR_MUST enum dr_code dr_job_plan(const struct dr_config *config, const struct dr
                                  struct dr_err *err);
 void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
 
+/* A plan without steps is a success that is not stored and uses up no idempotency key. */
+bool dr_job_is_nothing_due(const struct dr_prepared *p);
+/* Its result: the plan's summary with the status "done", no operation and no items. NULL when
+ * memory is short. */
+json_t *dr_job_nothing_due_json(const struct dr_prepared *p);
+
 struct dr_job_put {
     enum dr_wish wish;
     const char *by;  /* user@host, or api:NAME */
@@ -63,5 +69,8 @@ DR_MUST enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *
  * done its work. */
 DR_MUST enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *asked,
                                  int64_t *op_id_out, struct dr_err *err);
+/* The summary stored with an operation, or NULL if it has none. Release with json_decref. */
+DR_MUST enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
+                                         struct dr_err *err);
 
 #endif

@@ -275,6 +275,21 @@ static int fill_plan(json_t *j, const json_t *summary, const struct dr_account *
     return bad | json_object_set_new(j, "notes", notes_of(summary));
 }
 
+json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
+{
+    static const struct dr_account empty;
+    json_t *j = json_object();
+    int bad = fill_plan(j, summary, &empty, took_ms);
+    bad |= json_object_set_new(j, "dry_run", json_false());
+    bad |= set_text(j, "status", "done");
+    bad |= json_object_set_new(j, "nothing_due", json_true());
+    if (bad != 0) {
+        json_decref(j);
+        return NULL;
+    }
+    return j;
+}
+
 enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **out,
                             struct dr_err *err)
 {

@@ -31,12 +31,41 @@ out:
     return rc;
 }
 
+/* Setting a limit during a rollback asks for a throttled rollback. The purge's other limits do not
+ * come back with it, except in a partial rollback, after which the purge needs them again. */
+static enum dr_code adapt_to_rollback(struct dr_queue *q, int64_t op_id, const json_t *changes,
+                                      struct dr_tuning *tuning, struct dr_err *err)
+{
+    struct dr_op op;
+    bool sets_limit = json_object_get(changes, "rate") != NULL ||
+                      json_object_get(changes, "sleep_ratio") != NULL ||
+                      json_object_get(changes, "quiet") != NULL;
+    if (!sets_limit || tuning->throttle_rollback) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    tuning->throttle_rollback = op.wish == DR_WISH_ROLLBACK || op.count[DR_S_UNDOING] > 0;
+    if (tuning->throttle_rollback && op.rollback_to == 0 &&
+        json_object_get(changes, "throttle_rollback") == NULL) {
+        tuning->rate_items_s = 0;
+        tuning->sleep_ratio = 0;
+        tuning->quiet_count = 0;
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *changes,
                            const char *path, const char *by, json_t **whole_out, struct dr_err *err)
 {
     struct dr_tuning tuning;
     *whole_out = NULL;
     enum dr_code rc = dr_steer_read_tuning(q, op_id, &tuning, err);
+    if (rc == DR_OK) {
+        rc = adapt_to_rollback(q, op_id, changes, &tuning, err);
+    }
     if (rc == DR_OK && changes != NULL) {
         rc = dr_tuning_parse(changes, path, &tuning, err);
     }

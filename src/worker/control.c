@@ -110,13 +110,13 @@ static enum dr_code load_texts(struct dr_control *c, struct op_control *o, struc
     enum dr_code rc =
         dr_queue_texts(c->queue, o->op_id, o->is_loaded ? NULL : &request, NULL, &tuning, err);
     if (rc == DR_OK) {
-        rc = parse_tuning(tuning, &o->tuning, err);
+        rc = parse_tuning(tuning, &o->stored_tuning, err);
     }
     if (rc == DR_OK && !o->is_loaded) {
         rc = parse_guards(request, o, err);
     }
     if (rc == DR_OK && tuning != NULL && tuning[0] != '\0') {
-        o->max_items = o->tuning.max_items; /* 0 is a word, too: it lifts the limit */
+        o->max_items = o->stored_tuning.max_items; /* 0 is a word, too: it lifts the limit */
     }
     dr_free(request);
     dr_free(tuning);
@@ -139,12 +139,20 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     /* A person who lets it go on has seen how far it strayed. */
     bool is_resumed = o->wish != DR_WISH_RUN && op->wish == DR_WISH_RUN;
     o->wish = op->wish;
-    o->tuning = fresh->tuning;
+    o->stored_tuning = fresh->stored_tuning;
+    o->tuning = fresh->stored_tuning;
     o->tuning_version = op->tuning_version;
     o->max_items = fresh->max_items;
     o->is_loaded = true;
     o->has_ended = dr_op_status_is_final(op->status);
-    if (is_resumed) {
+    /* A limit on erasing must not hold up the rollback that it may have prompted. */
+    bool is_rollback = op->wish == DR_WISH_ROLLBACK;
+    if (is_rollback && !o->tuning.throttle_rollback) {
+        o->tuning.rate_items_s = 0;
+        o->tuning.sleep_ratio = 0;
+        o->tuning.quiet_count = 0;
+    }
+    if (is_resumed || is_rollback) {
         o->guard_reason[0] = '\0';
         o->drift_limit = drift_limit_of(o);
     }
@@ -326,7 +334,7 @@ static void find_guard(struct op_control *o, bool is_more)
 static void pause_by_guard(struct dr_control *c, int64_t op_id, const char *why)
 {
     struct dr_err err;
-    enum dr_code rc = dr_queue_wish(c->queue, op_id, DR_WISH_PAUSE, "drover", why, &err);
+    enum dr_code rc = dr_queue_wish(c->queue, op_id, DR_WISH_PAUSE, DR_BY_GUARD, why, &err);
     if (rc != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "a guard could not pause its operation", &err);
     }

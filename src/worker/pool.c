@@ -196,7 +196,8 @@ static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err
     }
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(c->queue, c->until_op, op, err);
-    *out = rc == DR_OK && dr_op_status_is_resting(op->status);
+    *out = rc == DR_OK && dr_op_status_is_resting(op->status) &&
+           !(c->waits_in_pause && dr_op_is_paused_by_person(op));
     dr_free(op);
     return rc;
 }

@@ -54,8 +54,9 @@ struct op_control {
     int64_t op_id;
     enum dr_wish wish;
     uint64_t tuning_version;
-    struct dr_tuning tuning;
-    uint64_t max_items; /* 0: none */
+    struct dr_tuning stored_tuning;
+    struct dr_tuning tuning; /* in force: a rollback lifts the throttle */
+    uint64_t max_items;      /* 0: none */
     double drift;
     uint64_t estimated;
     uint64_t drift_limit; /* items_done beyond it pause the operation */

@@ -86,6 +86,7 @@ class Trial:
         run = self.drover.start(*self.args())
         self.case.until(lambda: "held until" in self.drover.run("explain", self.op)[1], 40)
         self.drover.must("pause", self.op)
+        run.terminate()  # a paused run waits, and would do the rollback itself
         self.drover.finish(run)
 
     def disturbed(self, arm):

@@ -122,6 +122,7 @@ class Trial:
         run = self.drover.start(*self.args())
         self.case.until_held(self.op)
         self.drover.must("pause", self.op)
+        run.terminate()  # a paused run waits, and would do the rollback itself
         self.drover.finish(run)
 
     def disturbed(self, arm):

@@ -14,7 +14,7 @@ import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
-from table_manticore_lib import COLUMNS, Case, Nodes, must
+from table_manticore_lib import Case, Nodes, must
 from table_lib import DONE, EARLY, INPUT_OR_REFUSED, REFUSED, ROLLED_BACK, UNHEALTHY, Failed
 
 SHARDS = 3
@@ -276,8 +276,6 @@ def pause_and_resume(case, rf):
     must(case.layout() == before, "it switches while it is paused")
     case.drover.must("resume", 2)
     code, out = case.drover.finish(run)
-    if code == EARLY:
-        code, out = case.drover.run("run", 2, "--yes", "--quiet")
     must(code == DONE and case.layout() != before, f"exit {code}: {out[-300:]}")
     case.check_all()
 

@@ -108,8 +108,6 @@ def pause_and_resume(case):
     case.drover.must("resume", 2)
     case.drover.must("tune", 2, "--rate", 100000, "--batch-max", 1000)
     code, out = case.drover.finish(run)
-    if code == EARLY:
-        code, out = case.drover.run("run", 2, "--yes", "--quiet")
     must(code == DONE, f"exit {code}: {out[-300:]}")
     finished(case)
 
@@ -185,11 +183,11 @@ def roll_back_in_part(case):
     run = case.drover.start(*case.rebalance_args(add=(4,), hold="1h"))
     until_held(case, 2)
     case.drover.must("pause", 2)
-    case.drover.finish(run)
     steps = case.drover.json("steps", 2)
     first = next(s["id"] for s in steps if s["title"].startswith("switch shard"))
     switched = layout(case)
     case.drover.must("rollback", 2, "--to", first, "--yes", "--quiet", wanted=rolled_in_part(case))
+    must(case.drover.finish(run)[0] == EARLY, "the paused run does not end as stopped")
     half = layout(case)
     must(half != switched, "nothing was taken back")
     case.check_rows_while_writing()

@@ -35,12 +35,8 @@ sleep 1
 b=$("$drover" status 1 --json | sed -n 's/.*"done": *\([0-9]*\).*/\1/p' | head -n 1)
 same "nothing moves while it is paused" "$b" "$a"
 expect 0 "explain says who paused it and why" 'lunch' -- "$drover" explain 1
-if kill -0 "$pid" 2>/dev/null; then
-    expect 0 "resume" -- "$drover" resume 1
-else # a foreground run ends when its operation is paused: go on as its message says
-    ended 8 "a paused run ends with 8"
-    start 1 --yes
-fi
+truth "the run waits in the pause" kill -0 "$pid"
+expect 0 "resume" -- "$drover" resume 1
 truth "it runs again" until_true 10 status_is 1 running
 expect 0 "tune without options only reads" 'rate' -- "$drover" tune 1
 expect 0 "tune" -- "$drover" tune 1 --rate 3000

@@ -179,6 +179,10 @@ static bool set_headers(struct open_request *r, const struct dr_http_request *re
     if (request->authorization != NULL && !add_header(r, "Authorization", request->authorization)) {
         return false;
     }
+    if (request->idempotency_key != NULL &&
+        !add_header(r, "Idempotency-Key", request->idempotency_key)) {
+        return false;
+    }
     /* No "Expect: 100-continue": waiting for leave to send costs more than sending. */
     if (request->body != NULL &&
         (!add_header(r, "Content-Type", type == NULL ? "application/octet-stream" : type) ||
