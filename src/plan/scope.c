@@ -10,8 +10,6 @@
 
 #include "base/units.h"
 
-enum { DATE_BYTES = 128 };
-
 static const char *text_of(const json_t *object, const char *key)
 {
     const char *text = json_string_value(json_object_get(object, key));
@@ -105,9 +103,10 @@ static void add_collections(struct dr_plan *p)
     add_text(p, "collections", &text);
 }
 
-static const char *date_text(const struct dr_request *r, dr_wall_ms at, char buf[DATE_BYTES])
+static const char *date_text(const struct dr_request *r, dr_wall_ms at,
+                             char buf[DR_ZONE_TIME_BYTES])
 {
-    return dr_zone_time_text(&r->tuning.zone, at, buf, DATE_BYTES);
+    return dr_zone_time_text(&r->tuning.zone, at, buf, DR_ZONE_TIME_BYTES);
 }
 
 /* "held for 90 minutes, until ...", in the largest unit that needs no rounding. */
@@ -121,7 +120,7 @@ static void add_period(struct dr_plan *p, const char *label, const char *verb, d
                  {DR_HOUR_MS, "hour"},
                  {DR_MINUTE_MS, "minute"},
                  {DR_SECOND_MS, "second"}};
-    char date[DATE_BYTES];
+    char date[DR_ZONE_TIME_BYTES];
     size_t u = 0;
     while (u + 1 < sizeof units / sizeof units[0] && ms % units[u].ms != 0) {
         u++;
@@ -154,7 +153,7 @@ static void add_schedule(struct dr_plan *p)
 {
     static const char table_prefix[] = "table.";
     const struct dr_request *r = p->request;
-    char date[DATE_BYTES];
+    char date[DR_ZONE_TIME_BYTES];
     dr_wall_ms start = 0;
     dr_wall_ms later = 0;
     if (!dr_tuning_is_quiet(&r->tuning, r->planned_at, &start)) {
@@ -180,7 +179,7 @@ static void add_schedule(struct dr_plan *p)
 static void add_dates_and_warnings(struct dr_plan *p, bool has_work)
 {
     const struct dr_request *r = p->request;
-    char date[DATE_BYTES];
+    char date[DR_ZONE_TIME_BYTES];
     if (r->planned_at != 0) {
         dr_plan_add_scope(p, "as of", "%s", date_text(r, r->planned_at, date));
     }

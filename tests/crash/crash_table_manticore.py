@@ -381,7 +381,8 @@ def table_of(bench):
             continue
         print(f"{change:17} {sort:11} {n[0]:6} {n[1]:10} {n[2]:12} {n[3]:7} {n[4]:6}")
     total = [sum(n[i] for n in bench.count.values()) for i in range(5)]
-    print(f"injected failures: {total[0]}, completed {total[1]}, rolled back {total[2]}, failed {total[3]}; came about {total[4]}"
+    print(f"injected failures: {total[0]}, completed {total[1]}, rolled back {total[2]}, failed {total[3]}; "
+          f"came about {total[4]}"
           + (f"; {bench.left_out} of the matrix left out, the time was over" if bench.left_out else ""))
     begun, whole = bench.rollbacks
     print(f"rollbacks: {begun}, whole {whole}: {100 * whole / max(1, begun):.1f} %")
