@@ -19,6 +19,7 @@ enum {
     SNAPSHOT_THRESHOLD = 1024,
     SNAPSHOT_TRAILING = 128,
     CONNECT_RETRY_MS = 250,
+    SNAPSHOT_RESEND_ELECTIONS = 5,
 };
 
 enum dr_code dr_loop_code(int raft_code)
@@ -345,6 +346,9 @@ static void configure_raft(struct dr_node *n)
     uint32_t beat_ms = c->heartbeat_ms == 0 ? (election_ms + 9) / 10 : c->heartbeat_ms;
     raft_set_election_timeout(&n->raft, election_ms);
     raft_set_heartbeat_timeout(&n->raft, beat_ms);
+    /* A peer whose snapshot was lost gets no entries until it is sent again: by default for 30 s,
+     * longer than any caller waits. */
+    raft_set_install_snapshot_timeout(&n->raft, SNAPSHOT_RESEND_ELECTIONS * election_ms);
     raft_set_pre_vote(&n->raft, true);
     raft_set_snapshot_threshold(&n->raft, c->snapshot_threshold == 0 ? SNAPSHOT_THRESHOLD
                                                                      : c->snapshot_threshold);

@@ -4,9 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "cluster/cluster_private.h"
 
-enum { ANNOUNCE_MS = 3000, JOIN_MS = 15000 };
+enum { ANNOUNCE_MS = 3000, JOIN_MS = 15000, ASK_AGAIN_MS = 100 };
 
 static uint32_t format_of(const struct dr_cluster *c)
 {
@@ -309,6 +310,41 @@ void dr_cluster_transfer_leader(struct dr_cluster *c, uint64_t id, struct dr_clu
     dr_reply_true(reply);
 }
 
+/* How far a leader that a quorum confirms has committed. DR_BUSY: no such leader answered. */
+static enum dr_code ask_confirmed_commit(struct dr_cluster *c, uint64_t timeout_ms,
+                                         uint64_t *index_out, struct dr_err *err)
+{
+    json_t *body = json_object();
+    struct dr_node_status *s = dr_calloc(1, sizeof *s);
+    enum dr_code rc = body == NULL || s == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_lead_or_ask(c, "barrier", body, timeout_ms, dr_lead_barrier, err);
+    if (rc == DR_OK) {
+        dr_node_status(c->node, s);
+        if (!dr_cluster_ask_commit(c, s, index_out)) {
+            rc = dr_fail(err, DR_BUSY, "the leader does not answer");
+        }
+    }
+    dr_free(s);
+    json_decref(body);
+    return rc;
+}
+
+/* The leader may change between the two questions; then the new one is asked both. */
+static enum dr_code find_commit(struct dr_cluster *c, uint64_t *index_out, struct dr_err *err)
+{
+    dr_mono_ms until = dr_mono_now() + DR_CLUSTER_TIMEOUT_MS;
+    enum dr_code rc = DR_BUSY;
+    for (dr_mono_ms left = DR_CLUSTER_TIMEOUT_MS; rc == DR_BUSY && left > 0;
+         left = until - dr_mono_now()) {
+        rc = ask_confirmed_commit(c, (uint64_t)left, index_out, err);
+        if (rc == DR_BUSY && dr_wait_ms(ASK_AGAIN_MS, dr_cluster_is_stopping, c)) {
+            return dr_fail(err, DR_STOPPED, "this peer is stopping");
+        }
+    }
+    return rc;
+}
+
 /* Catch up with what the cluster has agreed on; the leader sends the log or a snapshot by itself.
  */
 void dr_cluster_recover(struct dr_cluster *c, struct dr_cluster_reply *reply)
@@ -318,23 +354,11 @@ void dr_cluster_recover(struct dr_cluster *c, struct dr_cluster_reply *reply)
     if (!dr_reply_need_cluster(c, reply)) {
         return;
     }
-    json_t *body = json_object();
-    enum dr_code rc = body == NULL ? dr_fail_nomem(&err)
-                                   : dr_lead_or_ask(c, "barrier", body, DR_CLUSTER_TIMEOUT_MS,
-                                                    dr_lead_barrier, &err);
-    json_decref(body);
-    struct dr_node_status *s = dr_calloc(1, sizeof *s);
-    if (rc == DR_OK && s == NULL) {
-        rc = dr_fail_nomem(&err);
-    }
+    uint64_t index = 0;
+    enum dr_code rc = find_commit(c, &index, &err);
     if (rc == DR_OK) {
-        uint64_t index = 0;
-        dr_node_status(c->node, s);
-        rc = dr_cluster_ask_commit(c, s, &index)
-                 ? dr_node_wait_applied(c->node, index, DR_CLUSTER_TIMEOUT_MS, &err)
-                 : dr_fail(&err, DR_BUSY, "the leader does not answer");
+        rc = dr_node_wait_applied(c->node, index, DR_CLUSTER_TIMEOUT_MS, &err);
     }
-    dr_free(s);
     if (rc != DR_OK) {
         dr_reply_err(reply, &err);
         return;

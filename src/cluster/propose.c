@@ -290,7 +290,9 @@ enum dr_code dr_lead_or_ask(struct dr_cluster *c, const char *name, const json_t
             rc = ask_leader(c, answer.leader_id, name, body, left == 0 ? 1 : left, err);
         }
         left = time_left(until);
-        if (rc != DR_BUSY || left == 0) {
+        /* A barrier changes nothing, so one that a change of leader left open is safe to repeat. */
+        bool may_repeat = rc == DR_BUSY || (rc == DR_UNKNOWN && here == dr_lead_barrier);
+        if (!may_repeat || left == 0) {
             return rc;
         }
         uint64_t pause = dr_backoff_ms(&backoff, tries, dr_random());

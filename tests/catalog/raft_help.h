@@ -23,6 +23,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
+#include "support/ports.h"
 
 enum { PEERS_MAX = 6, LINE_BYTES = 4096, ANSWER_MS = 90000, TRIES_MAX = 200 };
 
@@ -48,19 +49,6 @@ static inline void start_cluster(struct cluster *c, const char *options)
     c->options = options;
     (void)snprintf(c->folder, sizeof c->folder, "/tmp/drover-raft-XXXXXX");
     assert_non_null(mkdtemp(c->folder));
-}
-
-/* A port that was free a moment ago; peers keep theirs over restarts. */
-static inline unsigned find_port(void)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t bytes = sizeof at;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_true(fd >= 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &bytes), 0);
-    (void)close(fd);
-    return ntohs(at.sin_port);
 }
 
 /* One line of answer, or a failed test when none comes. An end of file is an empty line. */
@@ -133,7 +121,7 @@ static inline void start_peer(struct cluster *c, unsigned id, const char *fault)
     struct peer *p = &c->peer[id];
     assert_int_equal(p->pid, 0);
     if (p->address[0] == '\0') {
-        (void)snprintf(p->address, sizeof p->address, "127.0.0.1:%u", find_port());
+        (void)snprintf(p->address, sizeof p->address, "127.0.0.1:%u", reserve_port());
         (void)snprintf(p->dir, sizeof p->dir, "%s/%u", c->folder, id);
         c->count = id > c->count ? id : c->count;
     }

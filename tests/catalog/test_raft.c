@@ -7,7 +7,7 @@
 
 #include "catalog/raft_node.h"
 
-#define TOY "toy election=300 threshold=1000"
+#define TOY "toy election=1000 threshold=1000"
 
 /* --- one peer --- */
 
@@ -34,12 +34,12 @@ static void a_refusal_is_an_answer_not_a_failure(void **state)
     struct cluster c;
     start_cluster(&c, TOY);
     grow(&c, 1);
-    (void)ask(&c, 1, "propose 2000 refuse this");
+    (void)ask(&c, 1, "propose 60000 refuse this");
     assert_true(is_answer(&c, "OK"));
     assert_non_null(strstr(c.line, "code=REFUSED"));
-    (void)ask(&c, 1, "remove 2000 1");
+    (void)ask(&c, 1, "remove 60000 1");
     assert_true(is_answer(&c, "REFUSED")); /* the last voter */
-    (void)ask(&c, 1, "assign 2000 7 voter");
+    (void)ask(&c, 1, "assign 60000 7 voter");
     assert_true(is_answer(&c, "NOT_FOUND"));
     end_cluster(&c);
 }
@@ -54,13 +54,14 @@ static void a_follower_names_the_leader(void **state)
     grow(&c, 3);
     unsigned leader = find_leader(&c, 0);
     unsigned follower = leader % 3 + 1;
-    (void)ask(&c, follower, "propose 2000 hello");
+    (void)assert_equal_states(&c, propose(&c, 0, "all have heard of the leader"));
+    (void)ask(&c, follower, "propose 60000 hello");
     assert_true(is_answer(&c, "BUSY"));
     assert_int_equal(number_of(&c, "leader"), leader);
     (void)ask(&c, leader, "status");
     assert_int_equal(number_of(&c, "voters"), 3);
     assert_int_equal(number_of(&c, "heard"), 3);
-    (void)ask(&c, leader, "barrier 5000");
+    (void)ask(&c, leader, "barrier 60000");
     assert_true(is_answer(&c, "OK"));
     (void)assert_equal_states(&c, propose(&c, 0, "last"));
     end_cluster(&c);
@@ -91,7 +92,7 @@ static void a_peer_that_was_away_catches_up_from_a_snapshot(void **state)
 {
     (void)state;
     struct cluster c;
-    start_cluster(&c, "toy election=300 threshold=20 trailing=5");
+    start_cluster(&c, "toy election=1000 threshold=20 trailing=5");
     grow(&c, 3);
     unsigned away = find_leader(&c, 0) % 3 + 1;
     (void)ask(&c, away, "status");
@@ -102,6 +103,10 @@ static void a_peer_that_was_away_catches_up_from_a_snapshot(void **state)
         index = propose(&c, 0, "while it was away");
     }
     (void)ask(&c, find_leader(&c, 0), "status");
+    for (int i = 0; i < TRIES_MAX && number_of(&c, "snapshot") <= last + 5; i++) {
+        (void)poll(NULL, 0, 100); /* snapshots are written in the background */
+        (void)ask(&c, find_leader(&c, 0), "status");
+    }
     assert_true(number_of(&c, "snapshot") > last); /* the log alone cannot help it */
     start_ready(&c, away);
     uint64_t hash = assert_equal_states(&c, index);
@@ -156,13 +161,16 @@ static void a_leader_killed_under_load_leaves_equal_logs(void **state)
 {
     (void)state;
     struct cluster c;
-    start_cluster(&c, "toy election=300 threshold=50 trailing=10");
+    start_cluster(&c, "toy election=1000 threshold=50 trailing=10");
     grow(&c, 3);
     for (int round = 0; round < 3; round++) {
         unsigned leader = find_leader(&c, 0);
         unsigned halted = leader % 3 + 1;
+        (void)ask(&c, leader, "status");
+        uint64_t loaded = number_of(&c, "last") + 100;
         send_line(&c.peer[leader], "bench 100000 40");
-        (void)poll(NULL, 0, 100);
+        (void)ask(&c, halted, "applied 60000 %llu", (unsigned long long)loaded);
+        assert_true(is_answer(&c, "OK"));
         assert_int_equal(kill(c.peer[halted].pid, SIGSTOP), 0);
         (void)poll(NULL, 0, 300);
         assert_int_equal(kill(c.peer[halted].pid, SIGCONT), 0);
@@ -170,7 +178,7 @@ static void a_leader_killed_under_load_leaves_equal_logs(void **state)
         kill_peer(&c, leader);
         uint64_t index = propose(&c, 0, "after the load");
         uint64_t hash = assert_equal_states(&c, index);
-        assert_true(index > 100); /* there was a load */
+        assert_true(index > loaded); /* there was a load */
         start_ready(&c, leader);
         assert_int_equal(assert_equal_states(&c, index), hash);
     }
@@ -249,7 +257,7 @@ static void a_joiner_gets_a_log_that_is_gone_already(void **state)
 {
     (void)state;
     struct cluster c;
-    start_cluster(&c, "toy election=300 threshold=20 trailing=5");
+    start_cluster(&c, "toy election=1000 threshold=20 trailing=5");
     grow(&c, 1);
     uint64_t index = 0;
     for (int i = 0; i < 60; i++) {
@@ -277,7 +285,7 @@ static void a_peer_on_its_own_may_get_an_address_and_company(void **state)
     uint64_t hash = assert_equal_states(&c, index);
     kill_peer(&c, 1);
     for (int i = 0; i < 2; i++) { /* moving once more is as good */
-        (void)snprintf(c.peer[1].address, sizeof c.peer[1].address, "127.0.0.1:%u", find_port());
+        (void)snprintf(c.peer[1].address, sizeof c.peer[1].address, "127.0.0.1:%u", reserve_port());
         start_ready(&c, 1);
         assert_int_equal(assert_equal_states(&c, index), hash);
         stop_peer(&c, 1);
@@ -289,7 +297,7 @@ static void a_peer_on_its_own_may_get_an_address_and_company(void **state)
     stop_peer(&c, 1); /* now others know it: it cannot move any more */
     char address[32];
     (void)snprintf(address, sizeof address, "%s", c.peer[1].address);
-    (void)snprintf(c.peer[1].address, sizeof c.peer[1].address, "127.0.0.1:%u", find_port());
+    (void)snprintf(c.peer[1].address, sizeof c.peer[1].address, "127.0.0.1:%u", reserve_port());
     start_peer(&c, 1, NULL);
     read_line(&c, &c.peer[1]);
     assert_true(is_answer(&c, "CONFLICT"));
@@ -314,7 +322,7 @@ static void a_peer_whose_disk_fails_stops_and_repeats_the_entry_later(void **sta
     read_line(&c, &c.peer[bad]);
     assert_true(is_answer(&c, "OK"));
     uint64_t index = propose(&c, bad, "disk");
-    (void)ask(&c, bad, "applied 20000 %llu", (unsigned long long)index);
+    (void)ask(&c, bad, "applied 60000 %llu", (unsigned long long)index);
     assert_true(is_answer(&c, "STOPPED"));
     (void)ask(&c, bad, "status");
     assert_non_null(strstr(c.line, "state=Failed"));

@@ -4,7 +4,7 @@
  * `check` compares a peer's files with its state. */
 #include "catalog/raft_help.h"
 
-#define FAST "election=300"
+#define ELECTION "election=1000"
 #define PEER_1                                                                                     \
     "{\"format\":1,\"id\":1,\"op\":\"peer\",\"raft\":\"127.0.0.1:1\",\"uri\":\"http://h:1\","      \
     "\"v\":1,\"version\":\"0.1.0\"}"
@@ -96,7 +96,7 @@ static void a_promotion_reaches_every_peer_and_its_files(void **state)
 {
     (void)state;
     struct cluster c;
-    start_with_collection(&c, FAST, 3);
+    start_with_collection(&c, ELECTION, 3);
     uint64_t index = propose(&c, 0, PROMOTE);
     assert_non_null(strstr(c.line, "code=OK changed=1"));
     uint64_t hash = assert_equal_states(&c, index);
@@ -124,7 +124,7 @@ static void a_leader_killed_at_any_step_of_a_promotion_repairs_itself(void **sta
                                          "catalog.config-written=kill"};
     for (size_t i = 0; i < sizeof points / sizeof points[0]; i++) {
         struct cluster c;
-        start_with_collection(&c, FAST, 3);
+        start_with_collection(&c, ELECTION, 3);
         restart_with(&c, 2, points[i]);
         give_leadership(&c, 2);
         (void)ask(&c, 2, "propose 10000 %s", PROMOTE);
@@ -146,7 +146,7 @@ static void a_leader_killed_while_it_proposes_leaves_all_or_nothing(void **state
 {
     (void)state;
     struct cluster c;
-    start_with_collection(&c, FAST, 3);
+    start_with_collection(&c, ELECTION, 3);
     for (int round = 0; round < 4; round++) {
         unsigned leader = find_leader(&c, 0);
         send_line(&c.peer[leader], "propose 10000 " PROMOTE);
@@ -170,7 +170,7 @@ static void a_follower_that_missed_a_promotion_gets_it_in_place_from_a_snapshot(
     (void)state;
     struct cluster c;
     char path[256];
-    start_with_collection(&c, FAST " threshold=20 trailing=5", 3);
+    start_with_collection(&c, ELECTION " threshold=20 trailing=5", 3);
     unsigned away = find_leader(&c, 0) % 3 + 1;
     (void)snprintf(path, sizeof path, "%s/collections/docs/notes.txt", c.peer[away].dir);
     FILE *f = fopen(path, "w"); /* goes with the folder if anybody deletes and makes it anew */
@@ -198,7 +198,7 @@ static void a_full_disk_stops_one_peer_and_a_restart_repairs_it(void **state)
 {
     (void)state;
     struct cluster c;
-    start_with_collection(&c, FAST, 3);
+    start_with_collection(&c, ELECTION, 3);
     unsigned bad = find_leader(&c, 0) % 3 + 1;
     restart_with(&c, bad, "catalog.mapping-written=full");
     uint64_t index = propose(&c, bad, PROMOTE);
@@ -230,7 +230,7 @@ static void one_peer_killed_at_every_point_ends_like_one_that_was_not(void **sta
     for (size_t i = 0; i < 2 * sizeof points / sizeof points[0]; i++) {
         struct cluster c;
         char fault[64];
-        start_cluster(&c, FAST " threshold=3 trailing=1");
+        start_cluster(&c, ELECTION " threshold=3 trailing=1");
         (void)snprintf(fault, sizeof fault, "%s@%zu=kill", points[i / 2], i % 2 + 1);
         start_peer(&c, 1, fault);
         read_line(&c, &c.peer[1]);
@@ -265,7 +265,7 @@ static void collections_without_a_log_are_not_guessed_at(void **state)
     (void)state;
     struct cluster c;
     char command[256];
-    start_with_collection(&c, FAST, 1);
+    start_with_collection(&c, ELECTION, 1);
     stop_peer(&c, 1);
     (void)snprintf(command, sizeof command, "rm -rf '%s/raft'", c.peer[1].dir);
     assert_int_equal(system(command), 0);

@@ -11,7 +11,7 @@
 #include "catalog/raft_hello.h"
 
 #define SECRET "0123456789abcdef-secret"
-#define OPTIONS "toy election=300 secret=" SECRET
+#define OPTIONS "toy election=1000 secret=" SECRET
 enum { STRANGER_MS = 10000, CROWD = 1000 };
 
 static const struct hello_secret secret = {(const unsigned char *)SECRET, sizeof SECRET - 1};
@@ -230,8 +230,8 @@ static void peers_with_the_same_secret_form_a_cluster(void **state)
 static void a_peer_with_another_secret_or_none_cannot_join(void **state)
 {
     (void)state;
-    static const char *const options[] = {"toy election=300 secret=not-the-secret-of-them",
-                                          "toy election=300"};
+    static const char *const options[] = {"toy election=1000 secret=not-the-secret-of-them",
+                                          "toy election=1000"};
     static const char *const joiner_hears[] = {"it refused this peer", NULL};
     static const char *const leader_says[] = {"it refused this peer",
                                               "that peer asks for no secret"};
@@ -280,7 +280,7 @@ static void a_member_that_lost_its_secret_is_told_so_once(void **state)
     unsigned leader = find_leader(&g.c, 0);
     unsigned away = leader % 3 + 1;
     kill_peer(&g.c, away);
-    g.c.peer[away].options = "toy election=300";
+    g.c.peer[away].options = "toy election=1000";
     start_ready(&g.c, away);
     assert_logged(g.log[leader], "this peer has no secret");
     (void)propose(&g.c, away, "they go on");

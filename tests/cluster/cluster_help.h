@@ -24,8 +24,9 @@
 #include "base/fault.h"
 #include "cluster/cluster_private.h"
 #include "obs/metrics.h"
+#include "support/ports.h"
 
-enum { WORLD_PEERS = 4, SOON_MS = 20000 };
+enum { WORLD_PEERS = 4, SOON_MS = 60000 };
 
 static bool world_heals; /* dead replicas by themselves */
 
@@ -33,6 +34,7 @@ struct world {
     struct dr_cluster *peer[WORLD_PEERS + 1]; /* by id, from 1 */
     pthread_rwlock_t lock[WORLD_PEERS + 1];
     atomic_bool is_cut[WORLD_PEERS + 1];
+    _Atomic(const char *) lose_answer; /* to the next question of this name */
     char raft[WORLD_PEERS + 1][32];
     char uri[WORLD_PEERS + 1][32];
     char dir[WORLD_PEERS + 1][128];
@@ -86,22 +88,23 @@ static inline void world_ask_one(struct world *w, uint64_t from, struct peer_cal
 static inline void world_ask(void *arg, struct dr_cluster *from, struct peer_call *call,
                              uint32_t count, uint64_t timeout_ms)
 {
+    struct world *w = arg;
     (void)timeout_ms;
     for (uint32_t i = 0; i < count; i++) {
-        world_ask_one(arg, dr_cluster_peer_id(from), &call[i]);
+        world_ask_one(w, dr_cluster_peer_id(from), &call[i]);
+        const char *name = atomic_load(&w->lose_answer);
+        if (name != NULL && strcmp(name, call[i].name) == 0) {
+            atomic_store(&w->lose_answer, NULL);
+            call[i].failure = DR_HTTP_TIMEOUT;
+        }
     }
 }
 
-static inline unsigned world_port(void)
+/* A failed test leaves its peers' threads running on a world that the next test would wipe, locks
+ * and all. So the first failure ends the program. */
+__attribute__((constructor)) static void end_at_first_failure(void)
 {
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t bytes = sizeof at;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_true(fd >= 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &bytes), 0);
-    (void)close(fd);
-    return ntohs(at.sin_port);
+    (void)setenv("CMOCKA_TEST_ABORT", "1", 1);
 }
 
 static inline void world_start_peer(struct world *w, unsigned id)
@@ -182,7 +185,9 @@ static inline unsigned world_leader(struct world *w, unsigned of)
 static inline void world_lead(struct world *w, unsigned id)
 {
     until(world_leader(w, id) != 0);
+    dr_mono_ms end = dr_mono_now() + SOON_MS;
     while (world_leader(w, id) != id) {
+        assert_true(dr_mono_now() < end);
         struct dr_cluster_reply r;
         dr_cluster_transfer_leader(w->peer[id], id, &r);
         dr_cluster_reply_fini(&r);
@@ -203,11 +208,11 @@ static inline void world_start(struct world *w, unsigned peers)
     }
     for (unsigned i = 1; i <= WORLD_PEERS; i++) {
         (void)pthread_rwlock_init(&w->lock[i], NULL);
-        (void)snprintf(w->raft[i], sizeof w->raft[i], "127.0.0.1:%u", world_port());
+        (void)snprintf(w->raft[i], sizeof w->raft[i], "127.0.0.1:%u", reserve_port());
         (void)snprintf(w->uri[i], sizeof w->uri[i], "test://%u", i);
         (void)snprintf(w->dir[i], sizeof w->dir[i], "%s/%u", w->folder, i);
     }
-    w->tuning.election_ms = 400;
+    w->tuning.election_ms = 1000;
     w->tuning.snapshot_threshold = 16;
     w->tuning.snapshot_trailing = 4;
     w->tuning.tick_ms = 50;

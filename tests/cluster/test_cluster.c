@@ -599,6 +599,27 @@ static void a_peer_that_was_away_past_the_log_is_promoted_by_snapshot(void **sta
     world_stop(&w);
 }
 
+static void recovery_and_promotion_ask_again_when_the_leaders_answer_is_lost(void **state)
+{
+    (void)state;
+    static const char *const question[] = {"barrier", "commit"};
+    world_start(&w, 3);
+    want(w.peer[1], dr_cluster_create_collection, "a", "{}", "true");
+    world_lead(&w, 1);
+    for (unsigned i = 0; i < 2; i++) {
+        struct dr_cluster_reply r;
+        atomic_store(&w.lose_answer, question[i]);
+        dr_cluster_recover(w.peer[2], &r);
+        assert_int_equal(r.class, DR_CLASS_OK);
+        assert_null(atomic_load(&w.lose_answer));
+        dr_cluster_reply_fini(&r);
+    }
+    atomic_store(&w.lose_answer, "barrier");
+    want(w.peer[2], dr_cluster_promote, "a", "{}", NULL);
+    assert_null(atomic_load(&w.lose_answer));
+    world_stop(&w);
+}
+
 static void peers_join_and_leave(void **state)
 {
     (void)state;
@@ -681,6 +702,7 @@ int main(void)
         cmocka_unit_test(any_peer_takes_a_change_and_all_have_it_when_it_answers),
         cmocka_unit_test(changes_go_on_after_the_leader_is_killed_and_it_comes_back),
         cmocka_unit_test(a_peer_that_was_away_past_the_log_is_promoted_by_snapshot),
+        cmocka_unit_test(recovery_and_promotion_ask_again_when_the_leaders_answer_is_lost),
         cmocka_unit_test(peers_join_and_leave),
         cmocka_unit_test(a_peer_with_a_taken_id_or_an_old_program_is_not_let_in),
     };

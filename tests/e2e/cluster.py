@@ -203,10 +203,9 @@ def one_round(c, name):
         keys = {k["key"] for k in p.get(f"{path}/shards")["shard_keys"]}
         same(f"keys at {p}", keys, {params["default_shard_key"]} | ({"eu"} if key[0] == 200 else set()))
         same(f"count at {p}", count(p, name), 60)
-        same(f"copies at {p}", sum(len(r["replicas"]) for r in p.ask(
-            "POST", f"{path}/route", {"ids": list(range(60)), "shard_key": params[
-                "default_shard_key"]})[1] if r["shard_id"] == at["shard_id"]),
-            sum(r["shard_id"] == at["shard_id"] for r in route) * (3 if move[0] == 200 else 2))
+        routed = p.ask("POST", f"{path}/route", {"ids": list(range(60)), "shard_key": params["default_shard_key"]})[1]
+        same(f"copies at {p}", sum(len(r["replicas"]) for r in routed if r["shard_id"] == at["shard_id"]),
+             sum(r["shard_id"] == at["shard_id"] for r in route) * (3 if move[0] == 200 else 2))
     return bool(done), key[0] == 200, move[0] == 200
 
 
@@ -228,8 +227,7 @@ def case_five_peers_lose_two_and_change_members():
     asker.start(fault="cluster.promote.before_propose=delay:700")
     wait_for("the asked one is ready", asker.is_ready)
     leader = c.leader()
-    victims = [p for p in c.peers if p not in (asker, leader)][:1] + ([leader] if leader is not asker
-                                                                    else [c.peers[4]])
+    victims = [p for p in c.peers if p not in (asker, leader)][:1] + [c.peers[4] if leader is asker else leader]
     cluster_faults.promote_behind_a_kill(asker, "five", lambda: [p.kill() for p in victims])
     refuse_another_key(asker, "five")
     same("writes go on", upsert(asker, "five", range(300, 400))[0], 200)
@@ -294,10 +292,10 @@ def run_case(name, case):
         traceback.print_exc(file=sys.stdout)
     print(f"{name[5:].replace('_', ' ')}: {Counted.checks - checks} checks, "
           f"{Counted.failed - failed} failed, {time.monotonic() - begun:.1f} s", flush=True)
-    if Counted.failed != failed and os.environ.get("LOGS"):
+    if Counted.failed != failed:
         for c in Cluster.all_tops:
             for p in c.peers:
-                print(f"--- {p}\n{p.tail(30)}")
+                print(f"--- {p}\n{p.tail(30 if os.environ.get('LOGS') else 3)}")
     for c in list(Cluster.all_tops):
         if c is not shared:
             c.close()

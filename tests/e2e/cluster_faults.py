@@ -262,8 +262,7 @@ def case_a_follower_comes_back_from_a_snapshot():
     applied = asker.state()[0]
     follower.start()
     wait_for("the follower is back", follower.is_ready)
-    truth("from a snapshot", restored_index(follower) > applied - 1400, (restored_index(follower),
-                                                                       applied))
+    truth("from a snapshot", restored_index(follower) > applied - 1400, (restored_index(follower), applied))
     same("changed in place", is_custom(follower, "behind"), True)
     same("its files are those it had", shard_files(follower), files)
     same("its points are those it had", points_here(follower, "behind"), points)

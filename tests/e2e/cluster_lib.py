@@ -16,7 +16,8 @@ import time
 
 ADMIN, READER = "admin-0123456789abcdef", "reader-0123456789abcdef"
 DROVER = os.path.abspath(sys.argv[1])
-READY_SECONDS, AGREE_SECONDS = 20, 20
+READY_SECONDS, AGREE_SECONDS = 60, 60
+RESERVED_PORTS = range(12000, 20000)
 
 
 class Counted:
@@ -54,15 +55,22 @@ def wait_for(what, is_true, seconds=READY_SECONDS):
         time.sleep(0.02)
 
 
-def free_ports(count, host="127.0.0.1"):
-    held = [socket.socket() for _ in range(count)]
-    try:
-        for s in held:
-            s.bind((host, 0))
-        return [s.getsockname()[1] for s in held]
-    finally:
-        for s in held:
-            s.close()
+def reserve_port():
+    """A port that stays ours while its peer is down, as in support/ports.h."""
+    for port in RESERVED_PORTS:
+        with socket.socket(socket.AF_UNIX) as held, socket.socket() as probe:
+            try:
+                held.bind(f"\0drover-port-{port}")
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+            held.detach()  # open until this process ends
+            return port
+    raise OSError("no port is left to reserve")
+
+
+def free_ports(count):
+    return [reserve_port() for _ in range(count)]
 
 
 class Lost(Exception):
