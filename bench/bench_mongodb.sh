@@ -50,7 +50,7 @@ drover() { "$build/drover" mongodb drop --uri "$URI" --database "$db" --batch-ma
 loop() { "$build/mongo_loop" "$URI" "$db" docs k "$batch" "$1"; }
 names="unbounded ids ids-key one drover drover-archive"
 for name in $names; do rm -f "$dir/$name"; done
-for r in $(seq "$rounds"); do
+for _ in $(seq "$rounds"); do
     for way in unbounded ids ids-key one; do run $way loop $way; done
     run drover drover --irreversible
     run drover-archive drover

@@ -96,7 +96,7 @@ by_scan() {
     "$build/drover" redis purge-stats --url "redis://127.0.0.1:$port" --service 1006 --strategy scan --yes --quiet "$@" >/dev/null
 }
 rm -f "$dir"/pipe "$dir"/bare "$dir"/keys "$dir"/keys-archive "$dir"/scan "$dir"/scan-archive
-for r in $(seq "$rounds"); do
+for _ in $(seq "$rounds"); do
     run pipe pipe
     run_bare
     job yes

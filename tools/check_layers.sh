@@ -7,20 +7,20 @@ set -eu
 root=${1:-src}
 fail=0
 
-rank() {
+find_rank() {
     case "$1" in
-    base) echo 0 ;;
-    obs) echo 1 ;;
-    store | archive | catalog) echo 2 ;;
-    request) echo 3 ;;
-    plan) echo 4 ;;
-    queue) echo 5 ;;
-    step) echo 6 ;;
-    worker | tokenserver | cluster) echo 7 ;;
-    verbs) echo 8 ;;
-    api | cli) echo 9 ;;
-    drover) echo 10 ;;
-    *) echo none ;;
+    base) rank=0 ;;
+    obs) rank=1 ;;
+    store | archive | catalog) rank=2 ;;
+    request) rank=3 ;;
+    plan) rank=4 ;;
+    queue) rank=5 ;;
+    step) rank=6 ;;
+    worker | tokenserver | cluster) rank=7 ;;
+    verbs) rank=8 ;;
+    api | cli) rank=9 ;;
+    drover) rank=10 ;;
+    *) rank=none ;;
     esac
 }
 
@@ -29,66 +29,82 @@ complain() {
     fail=1
 }
 
-for file in $(find "$root" -name '*.[ch]' | sort); do
+check_own_header() {
+    other=${include%%/*}
+    find_rank "$other"
+    theirs=$rank
+    case "$include" in
+    */*) ;;
+    *) complain "$file: \"$include\" has no folder; write it from src/" ; return ;;
+    esac
+    if [ "$theirs" = none ]; then
+        complain "$file: \"$include\" is in no known folder"
+    elif [ "$other" != "$folder" ] && [ "$theirs" -ge "$own" ]; then
+        complain "$file: $folder (rank $own) must not include \"$include\" (rank $theirs)"
+    fi
+    case "$include" in
+    *_private.h)
+        [ "${include%/*}" = "${path%/*}" ] ||
+            complain "$file: \"$include\" is private to ${include%/*}/"
+        ;;
+    esac
+    case "$folder,$include" in
+    # obs knows nothing of stores; the store core names its adapters in one file only.
+    store,store/sqlite/* | store,store/redis/* | store,store/mongodb/* | store,store/sql/* | store,store/memory/* | store,store/fault/* | \
+        store,store/fleet/* | store,store/manticore/*)
+        case "$path" in
+        store/store.c | "${include%/*}"/*) ;;
+        *) complain "$file: only store/store.c and the adapter itself include \"$include\"" ;;
+        esac
+        ;;
+    *,store/sqlite/* | *,store/redis/* | *,store/mongodb/* | *,store/sql/* | *,store/memory/* | *,store/fault/* | \
+        *,store/fleet/* | *,store/manticore/*)
+        complain "$file: adapters are reached through store/store.h, not \"$include\"" ;;
+    esac
+}
+
+check_library_header() {
+    case "$include" in
+    sqlite3.h) case "$path" in base/sql.[ch] | store/sqlite/* | queue/sqlite/*) ;;
+        *) complain "$file: <sqlite3.h> belongs behind base/sql.h, store/sqlite and queue/sqlite" ;; esac ;;
+    jansson.h) case "$path" in base/json.[ch]) ;;
+        *) complain "$file: <jansson.h> comes through base/json.h" ;; esac ;;
+    zstd.h) case "$path" in archive/*) ;;
+        *) complain "$file: <zstd.h> belongs to archive/" ;; esac ;;
+    grpc/* | protobuf-c/*) case "$path" in api/*) ;;
+        *) complain "$file: <$include> belongs to api/" ;; esac ;;
+    raft.h | raft/* | uv.h) case "$path" in catalog/raft_*) ;;
+        *) complain "$file: <$include> belongs to catalog/raft_*" ;; esac ;;
+    microhttpd.h) case "$path" in api/*) ;;
+        *) complain "$file: <microhttpd.h> belongs to api/" ;; esac ;;
+    openssl/*) case "$path" in tokenserver/* | store/mongodb/* | catalog/raft_transport*) ;;
+        *) complain "$file: <$include> belongs to tokenserver/, store/mongodb/ and catalog/raft_transport*" ;; esac ;;
+    mongoc*|bson*|hiredis*|mysql*|mariadb*|libpq*|curl/*) case "$path" in store/*/*) ;;
+        *) complain "$file: <$include> belongs to its folder in store/" ;; esac ;;
+    esac
+}
+
+# Lines of "FILE file", "FILE own HEADER" and "FILE library HEADER".
+list_includes() {
+    find "$root" -name '*.[ch]' -exec awk -F '["<>]' '
+        FNR == 1 { print FILENAME, "file" }
+        /^ *# *include *"/ { print FILENAME, "own", $2 }
+        /^ *# *include *</ { print FILENAME, "library", $2 }' {} + | sort
+}
+
+while read -r file kind include; do
     path=${file#"$root"/}
     folder=${path%%/*}
-    own=$(rank "$folder")
-    if [ "$own" = none ]; then
-        complain "$file: folder '$folder' has no rank (see ARCHITECTURE.md)"
-        continue
-    fi
-    for include in $(sed -n 's/^ *# *include *"\([^"]*\)".*/\1/p' "$file"); do
-        other=${include%%/*}
-        theirs=$(rank "$other")
-        case "$include" in
-        */*) ;;
-        *) complain "$file: \"$include\" has no folder; write it from src/" ; continue ;;
-        esac
-        if [ "$theirs" = none ]; then
-            complain "$file: \"$include\" is in no known folder"
-        elif [ "$other" != "$folder" ] && [ "$theirs" -ge "$own" ]; then
-            complain "$file: $folder (rank $own) must not include \"$include\" (rank $theirs)"
-        fi
-        case "$include" in
-        *_private.h)
-            [ "${include%/*}" = "${path%/*}" ] ||
-                complain "$file: \"$include\" is private to ${include%/*}/"
-            ;;
-        esac
-        case "$folder,$include" in
-        # obs knows nothing of stores; the store core names its adapters in one file only.
-        store,store/sqlite/* | store,store/redis/* | store,store/mongodb/* | store,store/sql/* | store,store/memory/* | store,store/fault/* | \
-            store,store/fleet/* | store,store/manticore/*)
-            case "$path" in
-            store/store.c | "${include%/*}"/*) ;;
-            *) complain "$file: only store/store.c and the adapter itself include \"$include\"" ;;
-            esac
-            ;;
-        *,store/sqlite/* | *,store/redis/* | *,store/mongodb/* | *,store/sql/* | *,store/memory/* | *,store/fault/* | \
-            *,store/fleet/* | *,store/manticore/*)
-            complain "$file: adapters are reached through store/store.h, not \"$include\"" ;;
-        esac
-    done
-    for include in $(sed -n 's/^ *# *include *<\([^>]*\)>.*/\1/p' "$file"); do
-        case "$include" in
-        sqlite3.h) case "$path" in base/sql.[ch] | store/sqlite/* | queue/sqlite/*) ;;
-            *) complain "$file: <sqlite3.h> belongs behind base/sql.h, store/sqlite and queue/sqlite" ;; esac ;;
-        jansson.h) case "$path" in base/json.[ch]) ;;
-            *) complain "$file: <jansson.h> comes through base/json.h" ;; esac ;;
-        zstd.h) case "$path" in archive/*) ;;
-            *) complain "$file: <zstd.h> belongs to archive/" ;; esac ;;
-        grpc/* | protobuf-c/*) case "$path" in api/*) ;;
-            *) complain "$file: <$include> belongs to api/" ;; esac ;;
-        raft.h | raft/* | uv.h) case "$path" in catalog/raft_*) ;;
-            *) complain "$file: <$include> belongs to catalog/raft_*" ;; esac ;;
-        microhttpd.h) case "$path" in api/*) ;;
-            *) complain "$file: <microhttpd.h> belongs to api/" ;; esac ;;
-        openssl/*) case "$path" in tokenserver/* | store/mongodb/* | catalog/raft_transport*) ;;
-            *) complain "$file: <$include> belongs to tokenserver/, store/mongodb/ and catalog/raft_transport*" ;; esac ;;
-        mongoc*|bson*|hiredis*|mysql*|mariadb*|libpq*|curl/*) case "$path" in store/*/*) ;;
-            *) complain "$file: <$include> belongs to its folder in store/" ;; esac ;;
-        esac
-    done
-done
+    find_rank "$folder"
+    own=$rank
+    case "$own,$kind" in
+    none,file) complain "$file: folder '$folder' has no rank (see ARCHITECTURE.md)" ;;
+    none,*) ;;
+    *,own) check_own_header ;;
+    *,library) check_library_header ;;
+    esac
+done <<LIST
+$(list_includes)
+LIST
 [ "$fail" = 0 ] && echo "layers: every include goes down"
 exit "$fail"

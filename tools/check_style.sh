@@ -1,48 +1,38 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # House rules a script can see: licence line, file length, function length, banned calls, sleeping,
-# folder READMEs, words that do not belong in the repository.
+# folder READMEs.
 set -eu
 fail=0
-complain() {
-    echo "$1" >&2
-    fail=1
-}
-files=$(git ls-files --cached --others --exclude-standard '*.c' '*.h')
-for file in $files; do
-    [ -f "$file" ] || continue
-    head -n 1 "$file" | grep -q 'SPDX-License-Identifier: Apache-2.0' ||
-        complain "$file:1: the first line names the licence (SPDX-License-Identifier: Apache-2.0)"
-    lines=$(wc -l <"$file")
-    [ "$lines" -le 800 ] || complain "$file: $lines lines; split it (800 at most)"
-    awk -v file="$file" '
-        /^[A-Za-z_].*\)$/ || /^[A-Za-z_].*\) *{$/ { name = $0; start = NR }
-        /^{/ { body = NR }
-        /^}/ { if (body && NR - body > 72) { printf "%s:%d: function of %d lines (70 at most)\n", file, body, NR - body - 1; bad = 1 } body = 0 }
-        END { exit bad }' "$file" >&2 || fail=1
+set --
+for file in $(git ls-files --cached --others --exclude-standard '*.c' '*.h'); do
+    if [ -f "$file" ]; then set -- "$@" "$file"; fi
 done
-for file in $(printf '%s\n' $files | grep '^src/'); do
-    case "$file" in src/base/mem.c) ;; *)
-        if grep -nE '(^|[^_a-zA-Z])(malloc|calloc|realloc|strdup|strndup|asprintf) *\(' "$file" |
-            grep -vE '^\S*[0-9]+: *(/?\*|//)' >&2; then
-            complain "$file: allocate through base/mem.h"
-        fi ;;
-    esac
-    if grep -nE '(^|[^_a-zA-Z])(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|gets) *\(' "$file" >&2; then
-        complain "$file: a banned function"
-    fi
-    case "$file" in src/base/backoff.c | src/base/fault.c) ;; *)
-        if grep -nE '(^|[^_a-zA-Z0-9])(usleep|nanosleep|clock_nanosleep|sleep) *\(' "$file" >&2; then
-            complain "$file: only base/backoff.c sleeps"
-        fi ;;
-    esac
-    if grep -nE '^extern [^"(]*[;=]' "$file" >&2; then
-        complain "$file: no extern variables"
-    fi
-done
+LC_ALL=C awk '
+    function complain(line, what) { printf "%s:%d: %s\n", FILENAME, line, what; bad = 1 }
+    FNR == 1 { body = 0 }
+    FNR == 1 && !/SPDX-License-Identifier: Apache-2.0/ {
+        complain(1, "the first line names the licence (SPDX-License-Identifier: Apache-2.0)")
+    }
+    FNR == 801 { complain(FNR, "more than 800 lines; split the file") }
+    /^[{]/ { body = FNR }
+    /^[}]/ {
+        if (body && FNR - body > 72) complain(body, "function of " (FNR - body - 1) " lines (70 at most)")
+        body = 0
+    }
+    FILENAME !~ /^src\// { next }
+    /(^|[^_a-zA-Z])(malloc|calloc|realloc|strdup|strndup|asprintf) *\(/ && !/^ *(\/?\*|\/\/)/ &&
+        FILENAME !~ /\/base\/mem\.c$/ { complain(FNR, "allocate through base/mem.h") }
+    /(^|[^_a-zA-Z])(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|gets) *\(/ { complain(FNR, "a banned function") }
+    /(^|[^_a-zA-Z0-9])(usleep|nanosleep|clock_nanosleep|sleep) *\(/ &&
+        FILENAME !~ /\/base\/(backoff|fault)\.c$/ { complain(FNR, "only base/backoff.c sleeps") }
+    /^extern [^"(]*[;=]/ { complain(FNR, "no extern variables") }
+    END { exit bad }' "$@" >&2 || fail=1
 for folder in src/*/; do
-    case "$folder" in src/drover/) continue ;; esac
-    [ -f "$folder/README.md" ] || complain "$folder: has no README.md"
+    if [ "$folder" != src/drover/ ] && [ ! -f "$folder/README.md" ]; then
+        echo "$folder: has no README.md" >&2
+        fail=1
+    fi
 done
 [ "$fail" = 0 ] && echo "style: as agreed"
 exit "$fail"

@@ -43,8 +43,8 @@ INSERT INTO base_text SELECT CONCAT(ELT(seq % 4 + 1, 'Öst', 'ost', 'West', 'sü
 """
 POSTGRES = """
 CREATE TABLE base_number (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, due int NOT NULL, kept varchar(40),
-    amount numeric, at timestamptz, flags bit(9), raw bytea, body text, ratio float8, small float4, doc jsonb, list int[],
-    doubled bigint GENERATED ALWAYS AS (due * 2) STORED);
+    amount numeric, at timestamptz, flags bit(9), raw bytea, body text, ratio float8, small float4, doc jsonb,
+    list int[], doubled bigint GENERATED ALWAYS AS (due * 2) STORED);
 CREATE INDEX due_idx ON base_number (due);
 INSERT INTO base_number (due, kept, amount, at, flags, raw, body, ratio, small, doc, list)
     SELECT n * 7919 % 10000, CASE WHEN n % 5 <> 0 THEN 'ä€𝄞 ' || n END, n::numeric / 7, timestamptz '2020-01-01 UTC' +

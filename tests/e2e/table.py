@@ -12,8 +12,8 @@ import time
 import traceback
 
 import table_moves as moves
-from table_lib import DONE, INPUT_OR_REFUSED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY, Case, Drover, Failed
-from table_moves import finished, layout, must, ready, until_held
+from table_lib import DONE, INPUT_OR_REFUSED, NOT_FOUND, REFUSED, ROLLED_BACK, Case, Drover, Failed
+from table_moves import finished, layout, must, until_held
 from shard_nodes import COLUMNS, KINDS, Nodes
 
 # --- making --------------------------------------------------------------------------------------
@@ -248,8 +248,8 @@ def main():
             nodes.stop()
             shutil.rmtree(top, ignore_errors=True)
         print(f"{kind}: {counts['written']} rows written and acknowledged, {counts['refused']} tries refused, a writer "
-              f"was refused for {counts['longest'] * 1000:.0f} ms at the longest, {counts['dead'] * 1000:.0f} ms where a "
-              f"node or drover died")
+              f"was refused for {counts['longest'] * 1000:.0f} ms at the longest, {counts['dead'] * 1000:.0f} ms "
+              "where a node or drover died")
         passed, failed = passed + counts["passed"], failed + counts["failed"]
     print(f"{passed} passed, {failed} failed")
     return 1 if failed or not passed else 0
