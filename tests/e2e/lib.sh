@@ -5,8 +5,15 @@ build=$(cd "${1:-build/test}" && pwd)
 drover=$build/drover
 top=$(mktemp -d)
 pids=
+# The number of a process that has ended may be another's by now. Ours are children, or carry this variable.
+export DROVER_TEST_OWNER="$top"
+is_ours() {
+    grep -qsx "PPid:.$$" "/proc/$1/status" || grep -qszxF "DROVER_TEST_OWNER=$top" "/proc/$1/environ"
+}
 cleanup() {
-    for p in $pids; do kill -9 "$p" 2>/dev/null || true; done
+    for p in $pids; do
+        if is_ours "$p"; then kill -9 "$p" 2>/dev/null || true; fi
+    done
     chmod -R u+w "$top" 2>/dev/null || true
     rm -rf "$top"
 }

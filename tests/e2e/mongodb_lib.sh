@@ -6,10 +6,12 @@ T=acme_e2e_drover
 S=status_e2e_drover
 eval "$("$here/../support/mongo_server.sh" start "$top/server")"
 [ -n "${KIND:-}" ] || { echo "no MongoDB to test with"; exit 1; }
-pids="$pids $(tr '\n' ' ' <"$top/server/pids")"
+pids="$pids $(cut -d : -f 1 "$top/server/pids")"
 echo "mongodb: $KIND ($ROUTER)"
 tool="python3 -S $here/../support/mongo_tool.py $ROUTER"
+# shellcheck disable=SC2034
 A=$($tool shards | sed -n 1p)
+# shellcheck disable=SC2034
 B=$($tool shards | sed -n 2p)
 is_standin() { [ "$KIND" = standin ]; }
 

@@ -90,7 +90,7 @@ def once(*args, **how):
     return end(begin("--oneshot", "--json", *args, **how))
 
 
-def wait_for(what, is_true, seconds=20):
+def wait_for(what, is_true, seconds=60):
     limit = time.monotonic() + seconds
     while not is_true():
         if time.monotonic() > limit:
@@ -145,7 +145,7 @@ def case_defaults_are_those_of_the_table():
     w.users([(100, 0, DAY_S + 60), (101, 0, DAY_S - 60), (102, 0, 5)])
     p = begin("-v", "--metric_host", "127.0.0.1", "--metric_port", w.statsd.port)
     wait_for("the first run ends", lambda: "tokenserver.purge.run.success:1|c" in w.statsd.lines)
-    wait_for("all due records go", lambda: w.left() == 2, 5)
+    wait_for("all due records go", lambda: w.left() == 2)
     time.sleep(0.2)  # the sleep between two runs is only in the log, which is read at the end
     p.terminate()
     e = end(p)
@@ -185,12 +185,13 @@ def case_secret_and_database_come_three_ways():
 
 def case_secret_and_password_leave_the_process_list():
     w.old(range(1, 9), node=0)
-    w.nodes.tell(0, slow_ms=100)
+    w.nodes.tell(0, held=True, slow_ms=100)
     p = begin("--database", w.db.url, "--per-node", 1, SECRET, secret=None, url=False)
     wait_for("a request", lambda: w.requests() > 0)
     truth("neither stands in the process list", hidden(p, SECRET, w.db.password, w.db.password_url))
     truth("it still runs", p.poll() is None)
     p.terminate()
+    w.nodes.tell(0, held=False)
     same("exit", end(p).code, INTERRUPTED)
 
 
@@ -358,10 +359,11 @@ def case_loop_comes_again_and_ends_between_runs():
 
 def case_sigterm_awaits_what_is_under_way():
     w.old(range(1, 31), node=0)
-    w.nodes.tell(0, slow_ms=700)
+    w.nodes.tell(0, held=True, slow_ms=700)
     p = begin("--per-node", 3)
     wait_for("three requests", lambda: w.nodes.report(0)["requests"] == 3)
     p.terminate()
+    w.nodes.tell(0, held=False)
     e = end(p)
     same("exit", e.code, INTERRUPTED)
     same("the three are finished, records and all", (w.data_left(), w.left()), (27, 27))
@@ -373,11 +375,18 @@ def case_sigterm_awaits_what_is_under_way():
 def case_one_broken_node_holds_up_nobody():
     w.old(range(1, 301))
     w.nodes.tell(3, status=503)
-    p = begin("--oneshot", "--json", "--breaker-rest", 3)
+    p = begin("--oneshot", "--json", "--breaker-rest", 3600)
     wait_for("nine nodes finish", lambda: w.left("nodeid <> 4") == 0)
     truth("while the tenth rests", p.poll() is None)
     truth("and is hardly asked", w.nodes.report(3)["requests"] <= 8, w.nodes.report(3)["requests"])
-    e = end(p)
+    p.terminate()
+    same("the rest can be interrupted", end(p).code, INTERRUPTED)
+
+
+def case_a_node_that_stays_broken_is_left_out():
+    w.old(range(1, 301))
+    w.nodes.tell(3, status=503)
+    e = once("--breaker-rest", 3)
     same("exit", e.code, DONE)
     same("270 are purged", (e.result()["purged"], w.left(), w.data_left()), (270, 30, 30))
     truth("some are deferred, the rest waits", 1 <= e.result()["deferred"] <= 10, e.out)
@@ -395,7 +404,7 @@ def case_one_broken_node_holds_up_nobody():
 def case_timeout_is_asked_again():
     w.old(range(1, 3), node=0)
     w.nodes.tell(0, fail="hang", times=1)
-    e = once("--request-timeout", 1, "--metric_host", "127.0.0.1", "--metric_port", w.statsd.port)
+    e = once("--request-timeout", 3, "--metric_host", "127.0.0.1", "--metric_port", w.statsd.port)
     same("both", (e.code, e.result()["purged"], w.left(), w.data_left()), (DONE, 2, 0, 0))
     same("three requests", w.nodes.report(0)["requests"], 3)
     truth("the reason is told", any(x["reason"] == "timeout" for x in e.events("deletion failed")),

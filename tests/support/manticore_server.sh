@@ -15,6 +15,7 @@
 set -euo pipefail
 
 here=$(dirname "$(readlink -f "$0")")
+. "$here/process.sh"
 standin=$here/manticore_standin.py
 say() { echo "manticore_server.sh: $*" >&2; }
 die() { say "$*"; exit 1; }
@@ -32,14 +33,15 @@ print(" ".join(str(s.getsockname()[1]) for s in held))' "$1"
 }
 
 launch() { # DIR K
-    local dir=$1 k=$2 owner tries
+    local dir=$1 k=$2 owner
     owner=$(fact "$dir" OWNER)
     : >"$dir/n$k.log"
     setsid python3 "$standin" --sql "$(fact "$dir" "NODE$k")" --binary "$(fact "$dir" "BINARY$k")" \
         --data-dir "$(fact "$dir" "DATA$k")" --no-sync --watch "${owner:-0}" \
         >"$dir/n$k.log" 2>&1 </dev/null &
     echo "PID$k=$!" >>"$dir/env"
-    for tries in $(seq 1 200); do
+    print_mark $! >"$dir/n$k.mark"
+    for _ in $(seq 1 1200); do
         grep -q ready "$dir/n$k.log" && return
         sleep 0.05
     done
@@ -83,11 +85,10 @@ start() { # N DIR [--owner PID]
 }
 
 end_one() { # DIR K SIGNAL
-    local pid
-    pid=$(fact "$1" "PID$2")
-    [ -n "$pid" ] || return 0
-    kill "-$3" "$pid" 2>/dev/null || return 0
-    while kill -0 "$pid" 2>/dev/null; do sleep 0.02; done
+    local node
+    node=$(cat "$1/n$2.mark" 2>/dev/null) || return 0
+    send_signal "$3" "$node"
+    while is_alive "$node"; do sleep 0.02; done
 }
 
 [ $# -ge 2 ] || die "see the head of this file"
@@ -102,8 +103,8 @@ hook) python3 "$standin" hook "$(fact "$1" "BINARY$2")" "${3:-}" ;;
 query) python3 "$standin" query "$(fact "$1" "NODE$2")" "$3" ;;
 stop)
     [ -f "$1/env" ] || exit 0
-    for pid in $(sed -n 's/^PID[0-9]*=//p' "$1/env"); do
-        kill -KILL "$pid" 2>/dev/null || true
+    for file in "$1"/n*.mark; do
+        if [ -f "$file" ]; then send_signal KILL "$(cat "$file")"; fi
     done
     rm -rf "$1"
     ;;

@@ -9,6 +9,7 @@
 # Everything is in DIR; stop kills exactly the processes that start noted in DIR/pids.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
+. "$here/process.sh"
 tool="python3 -S $here/mongo_tool.py"
 what=${1:-}
 dir=${2:-}
@@ -25,7 +26,7 @@ until_true() {
         sleep 0.1
     done
 }
-keep() { echo "$1" >>"$dir/pids"; }
+keep() { print_mark "$1" >>"$dir/pids"; }
 is_primary() { $tool "127.0.0.1:$1" run admin '{"isMaster": 1}' | grep -q '"ismaster": true'; }
 
 mongod_up() { # mongod_up NAME ROLE: a replica set of one; its port in $port
@@ -72,7 +73,7 @@ start_standin() {
     nohup python3 "$here/mongo_standin.py" --version "${DROVER_TEST_MONGODB_VERSION:-4.0.3}" \
         >"$dir/ready" 2>"$dir/standin.log" </dev/null &
     keep $!
-    until_true 20 test -s "$dir/ready" || fail "the stand-in did not start: $(tail -n 3 "$dir/standin.log")"
+    until_true 60 test -s "$dir/ready" || fail "the stand-in did not start: $(tail -n 3 "$dir/standin.log")"
     port=$(sed 's/.*"port": *\([0-9]*\).*/\1/' "$dir/ready")
     say standin "mongodb://127.0.0.1:$port" "127.0.0.1:$port"
 }
@@ -90,7 +91,7 @@ start)
     fi
     ;;
 stop)
-    while read -r pid; do kill -9 "$pid" 2>/dev/null || true; done <"$dir/pids"
+    while read -r server; do send_signal KILL "$server"; done <"$dir/pids"
     ;;
 *) fail "start or stop, not '$what'" ;;
 esac

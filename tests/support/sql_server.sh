@@ -13,10 +13,12 @@
 #   sql_server.sh again DIR     start it once more on the same port
 #   sql_server.sh stop DIR      stop it and remove DIR (harmless when there is none)
 #
+# SQL_SERVER_TEMPLATES names a folder where an empty data directory of each kind is kept and copied from.
 # Run by root, the servers run as an ordinary user (SQL_SERVER_USER, else "nobody").
 set -euo pipefail
 
 self=$(readlink -f "$0")
+. "$(dirname "$self")/process.sh"
 password='dr@ver:1/2%'
 password_url='dr%40ver%3A1%2F2%25'
 wait_tenths_max=600
@@ -62,12 +64,9 @@ free_port() {
     die "no free port between 20000 and 32000"
 }
 
-# A zombie is no server, unless threads of it are still on their way out ("Zl").
 is_running() { # dir
-    local pid state
-    pid=$(cat "$1/pid" 2>/dev/null) || return 1
-    [ -n "$pid" ] && state=$(ps -o stat= -p "$pid") || return 1
-    case $state in Z*l*) return 0 ;; Z*) return 1 ;; *) return 0 ;; esac
+    local server
+    { read -r server <"$1/mark"; } 2>/dev/null && is_alive "$server"
 }
 
 end_server() { # dir signal
@@ -98,6 +97,7 @@ launch() { # dir
     mapfile -t command <"$1/command"
     (cd "$1" && exec setsid "${as_user[@]}" "${command[@]}" </dev/null >>"$1/log" 2>&1 3>&- 4>&-) &
     echo $! >"$1/pid"
+    print_mark $! >"$1/mark"
     disown
 }
 
@@ -128,7 +128,8 @@ make_mariadb() { # dir
     local try
     for try in 1 2 3; do
         TMPDIR=$1 "${as_user[@]}" "$(find_program mariadb-install-db /usr/bin)" --no-defaults --datadir="$1/data" \
-            --auth-root-authentication-method=normal --skip-test-db >"$1/log" 2>&1 && return
+            --auth-root-authentication-method=normal --skip-test-db --innodb-log-file-size=32M \
+            >"$1/log" 2>&1 && return
         grep -iE 'error|signal|abort' "$1/log" >&2 || tail -20 "$1/log" >&2
         "${as_user[@]}" find "$1/data" -mindepth 1 -delete
     done
@@ -216,11 +217,30 @@ start_server() { # dir kind, server options
 
 # Stops the server when the process it was started for ends, however it ends.
 watch_owner() { # dir pid
-    # shellcheck disable=SC2016
-    setsid bash -c 'while kill -0 "$1" 2>/dev/null && [ -e "$3/pid" ]; do sleep 1; done
-        [ -e "$3/pid" ] && exec "$2" stop "$3"' watch "$2" "$self" "$1" \
-        </dev/null >/dev/null 2>&1 3>&- 4>&- &
+    setsid "$self" watch "$1" "$(print_mark "$2")" </dev/null >/dev/null 2>&1 3>&- 4>&- &
     disown
+}
+
+stop_after() { # dir mark
+    while is_alive "$2"; do
+        [ -e "$1/pid" ] || return 0
+        sleep 1
+    done
+    stop "$1"
+}
+
+# Initialising costs far more than copying. A template appears by a rename, so it is whole or absent.
+make_data() { # dir kind
+    local template=${SQL_SERVER_TEMPLATES:+$SQL_SERVER_TEMPLATES/$2} draft
+    if [ -d "$template" ]; then
+        cp -a "$template" "$1/data"
+        return
+    fi
+    "make_$2" "$1"
+    [ -n "$template" ] || return 0
+    draft=$(mktemp -d "$template.XXXXXX")
+    cp -aT "$1/data" "$draft"
+    mv -T "$draft" "$template" 2>/dev/null || rm -rf "$draft"
 }
 
 start() { # kind dir [--owner pid] options
@@ -239,7 +259,7 @@ start() { # kind dir [--owner pid] options
         "${as_user[@]}" test -w "$dir" || die "user '$server_user' cannot reach $dir"
     fi
     echo "$kind" >"$dir/kind"
-    "make_$kind" "$dir"
+    make_data "$dir" "$kind"
     start_server "$dir" "$kind" "$@"
     "fill_$kind" "$dir" || die "the $kind server in $dir cannot be prepared"
     write_env "$dir" "$kind"
@@ -272,6 +292,7 @@ case $verb in
 start) [ $# -ge 2 ] || die "start wants a kind and a folder"; start "$@" ;;
 halt) end_server "$(readlink -f "$1")" "$(halt_signal "$1")" ;;
 crash) end_server "$(readlink -f "$1")" "$(crash_signal "$1")" ;;
+watch) stop_after "$@" ;;
 again) again "$(readlink -f "$1")" ;;
 stop) [ -d "$1" ] || exit 0; stop "$(readlink -f "$1")" ;;
 *) die "unknown verb '$verb'" ;;

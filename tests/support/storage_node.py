@@ -10,6 +10,7 @@ the master secret up. What a node does is set by POST /__control with JSON, aske
 
     {"data": [1, 2]} or {"data_range": [from, upto]}   which uids have data (answers 404 for others)
     {"slow_ms": 50}                   before each answer
+    {"held": true}                    no answer until "held" is false again
     {"status": 503, "times": 2}       that many answers with this status, data kept; without
                                       "times": always; "status": 0 ends it
     {"apply": true}                   with "status": the data goes nevertheless
@@ -231,6 +232,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def serve_delete(self, node):
         mode = node.take_mode()
+        while node.mode.get("held"):
+            time.sleep(0.02)
         if mode.get("slow_ms"):
             time.sleep(mode["slow_ms"] / 1000)
         match = re.fullmatch(r"/1\.5/(-?\d+)", self.path)
