@@ -61,6 +61,7 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson>=2.14)
 pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.35)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
+pkg_check_modules(ICU REQUIRED IMPORTED_TARGET icu-uc)
 
 file(GLOB_RECURSE DROVER_SOURCES CONFIGURE_DEPENDS src/*.c)
 list(FILTER DROVER_SOURCES EXCLUDE REGEX
@@ -175,7 +176,7 @@ target_compile_definitions(libdrover PUBLIC _GNU_SOURCE DROVER_VERSION="${PROJEC
     $<$<BOOL:${DROVER_RAFT}>:DROVER_RAFT>
     $<$<BOOL:${DROVER_FAULTS}>:DROVER_FAULTS>)
 target_link_libraries(libdrover PUBLIC PkgConfig::JANSSON PkgConfig::SQLITE PkgConfig::ZSTD
-    PkgConfig::XXHASH Threads::Threads m)
+    PkgConfig::XXHASH PkgConfig::ICU Threads::Threads m)
 if(DROVER_STORE_REDIS)
     target_link_libraries(libdrover PUBLIC PkgConfig::HIREDIS)
 endif()
@@ -314,7 +315,7 @@ if(DROVER_FUZZ)
     target_include_directories(fuzzed PUBLIC src)
     target_compile_definitions(fuzzed PUBLIC _GNU_SOURCE DROVER_FAULTS DROVER_VERSION="${PROJECT_VERSION}")
     target_link_libraries(fuzzed PUBLIC PkgConfig::JANSSON PkgConfig::ZSTD PkgConfig::XXHASH PkgConfig::CRYPTO
-        Threads::Threads m)
+        PkgConfig::ICU Threads::Threads m)
     add_custom_target(fuzzers)
     file(GLOB FUZZERS CONFIGURE_DEPENDS tests/fuzz/fuzz_*.c)
     foreach(source IN LISTS FUZZERS)
