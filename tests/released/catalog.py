@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Catalogs of collections that the released daemon left behind, with their points and Raft files."""
+import json
+
+import snapshot
+from program import free_ports, request, same
+
+NAMES = ("catalog-peer", "catalog-snapshot")
+IDS = [1, 2, 3, 4, 5, 6, "550e8400-e29b-41d4-a716-446655440000"]
+VECTORS = {"vectors": {"size": 2, "distance": "Dot"}}
+ENTRIES_PER_SNAPSHOT = 1024
+
+
+def call(port, method, path, body=None):
+    status, text = request(port, method, path, body)
+    assert status == 200, f"{method} {path}: {status} {text}"
+    return json.loads(text)["result"]
+
+
+def serve(drover, name, ports):
+    peer = ["--raft-listen", f"127.0.0.1:{ports[1]}", "--bootstrap"] if name == "catalog-peer" else []
+    return drover.serve(ports[0], *peer)
+
+
+def upsert(port, collection, ids, **more):
+    points = [{"id": id_, "vector": [n, 0.5], "payload": {"n": n}} for n, id_ in enumerate(ids)]
+    call(port, "PUT", f"/collections/{collection}/points?wait=true", {"points": points, **more})
+
+
+def alias(port, action, **fields):
+    call(port, "POST", "/collections/aliases", {"actions": [{action: fields}]})
+
+
+def fill(port, name):
+    for collection in ("shop", "promoted", "gone"):
+        call(port, "PUT", f"/collections/{collection}", VECTORS | {"shard_number": 2})
+        upsert(port, collection, IDS)
+    call(port, "POST", "/collections/shop/points/delete?wait=true", {"points": [2]})
+    call(port, "PATCH", "/collections/shop", {"params": {"write_consistency_factor": 1}})
+    alias(port, "create_alias", collection_name="shop", alias_name="a0")
+    if name == "catalog-peer":
+        call(port, "POST", "/collections/promoted/sharding/promote_to_custom", {"default_shard_key": "old"})
+        call(port, "PUT", "/collections/keyed", VECTORS | {"shard_number": 1, "sharding_method": "custom"})
+        for key in ("eu", 12, "gone"):
+            call(port, "PUT", "/collections/keyed/shards", {"shard_key": key})
+        call(port, "POST", "/collections/keyed/shards/delete", {"shard_key": "gone"})
+        upsert(port, "keyed", IDS[:3], shard_key="eu")
+        upsert(port, "keyed", IDS[3:], shard_key=12)
+    else:
+        for n in range(ENTRIES_PER_SNAPSHOT):
+            alias(port, "rename_alias", old_alias_name=f"a{n % 2}", new_alias_name=f"a{1 - n % 2}")
+    call(port, "DELETE", "/collections/gone")
+
+
+def look(port):
+    found = {"aliases": call(port, "GET", "/aliases")["aliases"]}
+    for collection in call(port, "GET", "/collections")["collections"]:
+        path = f"/collections/{collection['name']}"
+        params = call(port, "GET", path)["config"]["params"]
+        shards = call(port, "GET", f"{path}/cluster")["local_shards"]
+        points = call(port, "POST", f"{path}/points", {"ids": IDS, "with_payload": True, "with_vector": True})
+        found[path] = {
+            "params": [params.get(key) for key in ("vectors", "shard_number", "sharding_method")],
+            "shards": [[s["shard_id"], s.get("shard_key"), s["state"], s["points_count"]] for s in shards],
+            "points": {str(p["id"]): [p["vector"], p["payload"]] for p in points}}
+    return found
+
+
+def record(new_drover, name):
+    drover, ports = new_drover(), free_ports(2)
+    with serve(drover, name, ports):
+        fill(ports[0], name)
+        drover.write("expected.json", json.dumps(look(ports[0])))
+    assert name == "catalog-peer" or any(drover.folder.rglob("snapshot-*")), "Raft took no snapshot"
+    snapshot.pack(drover.folder, name, ports)
+
+
+def check(new_drover, name):
+    """Everything is there, and still is after the new build has added to the log and was killed."""
+    drover, ports = new_drover(), free_ports(2)
+    snapshot.unpack(name, drover.folder, ports)
+    with serve(drover, name, ports):
+        same("opened", look(ports[0]), json.loads((drover.folder / "expected.json").read_text()))
+        upsert(ports[0], "shop", [100, 101])
+        same("count", call(ports[0], "POST", "/collections/shop/points/count", {})["count"], len(IDS) + 1)
+        alias(ports[0], "create_alias", collection_name="promoted", alias_name="new")
+        changed = look(ports[0])
+    with serve(drover, name, ports):
+        same("restarted", look(ports[0]), changed)

@@ -1,0 +1,327 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The databases that the stored operations work on. All are read without drover's help."""
+import contextlib
+import hashlib
+import json
+import os
+import re
+import socket
+import sqlite3
+import subprocess
+import sys
+
+import manticore_nodes
+import mongo_client
+import mongo_tool
+import sql_database
+import sql_wire
+from mongo_bson import Date, ejson, from_ejson
+from program import LIMIT_S, free_ports, wait_for
+from snapshot import load_sqlite
+
+manticore_nodes.START_S = LIMIT_S
+
+
+def digest(items):
+    lines = sorted(map(repr, items))
+    return f"{len(lines)} items, {hashlib.sha256(repr(lines).encode()).hexdigest()[:12]}"
+
+
+class Store:
+    """Subclasses add seed(folder), which makes the first data, and contents(folder), which describes the data."""
+    url, ports = None, ()
+
+    def __init__(self, top):
+        """Starts the server, if there is one."""
+
+    def prepare(self, folder):
+        """Called with each new working folder, before `ports` is read."""
+
+    def save(self, folder):
+        """Writes the server's data into the folder."""
+
+    def load(self, folder):
+        """Replaces the server's data by what save() wrote."""
+
+    def close(self):
+        """Stops the server."""
+
+
+class Sqlite(Store):
+    url = "sqlite:app.db"
+    OBJECTS = """SELECT type, name FROM sqlite_schema
+                 WHERE tbl_name NOT IN ('drover_shards', 'drover_collections', 'drover_pass', 'sqlite_sequence')"""
+
+    def seed(self, folder):
+        rows = ",".join(f"({n}, {n % 4}, 'it''s {n}', x'00ff{n:02x}', {n / 4 if n % 5 else 'NULL'})" for n in range(12))
+        load_sqlite(folder / "app.db", "CREATE TABLE log(id INTEGER PRIMARY KEY, age INT, note TEXT, raw BLOB, f REAL);"
+                                       f"INSERT INTO log VALUES {rows};")
+
+    def contents(self, folder):
+        found = {}
+        for path in folder.glob("*.db"):
+            with contextlib.closing(sqlite3.connect(path)) as db:
+                for kind, name in db.execute(self.OBJECTS).fetchall():
+                    rows = db.execute(f'SELECT * FROM "{name}"') if kind == "table" else None
+                    found[f"{path.name} {name}"] = digest(rows) if rows else kind
+        return found
+
+
+class ShardedSqlite(Sqlite):
+    url = "sqlite:layout.db"
+
+    def seed(self, folder):
+        load_sqlite(folder / "layout.db", """
+            CREATE TABLE drover_shards(name, path);
+            CREATE TABLE drover_collections(database, name, sharding, key, hash_column, primary_node, epoch);
+            CREATE TABLE drover_chunks(database, name, node, min, max);
+            INSERT INTO drover_shards VALUES ('s0', 's0.db'), ('s1', 's1.db');
+            INSERT INTO drover_collections VALUES ('acme', 'orders', 'range', '["k"]', NULL, 's0', 1);
+            INSERT INTO drover_chunks VALUES ('acme', 'orders', 's0', '[]', '[5]'),
+                                             ('acme', 'orders', 's1', '[5]', '[]');""")
+        for shard in (0, 1):
+            rows = ",".join(f"({n}, {n}, 'order {n}')" for n in range(5 * shard, 5 * shard + 5))
+            load_sqlite(folder / f"s{shard}.db", f"""
+                CREATE TABLE "acme.orders"(id INTEGER PRIMARY KEY, k INT, note TEXT DEFAULT 'a;b');
+                CREATE INDEX "acme.by_k" ON "acme.orders"(k);
+                CREATE UNIQUE INDEX "acme.by_note" ON "acme.orders"(note);
+                INSERT INTO "acme.orders" VALUES {rows};
+                CREATE TABLE "globex.orders" AS SELECT 1 AS id;""")
+
+
+class SqliteNodes(Sqlite):
+    """The nodes of a sharded table."""
+    url, columns = None, "id INTEGER PRIMARY KEY, v TEXT"
+
+    def seed(self, folder):
+        for name in ("n1", "n2", "n3"):
+            (folder / f"{name}.db").touch()
+
+    def node_url(self, name):
+        return f"sqlite:{name}.db"
+
+    def fill(self, drover):
+        for shard in drover.json("table", "status", "users")["shards"]:
+            rows = ",".join(f"({n}, 'user {n}')" for n in range(1, 13) if manticore_nodes.route(n, 2) == shard["shard"])
+            for name in shard["holders"]:
+                load_sqlite(drover.folder / f"{name}.db", f"INSERT INTO {shard['table']} VALUES {rows}")
+
+    @contextlib.contextmanager
+    def without(self, folder, name):
+        away = (folder / f"{name}.db").rename(folder / "away")
+        yield
+        away.rename(folder / f"{name}.db")
+
+
+class SqlServer(Store):
+    def __init__(self, top):
+        self.server = sql_database.Database(self.kind, top / self.kind)
+        self.url, self.ports = self.server.url, [self.server.port]
+        self.query = self.client(self.server.port, "drover", "drover", self.server.password, LIMIT_S).query
+
+    def tables(self):
+        rows = self.query(f"SELECT table_name FROM information_schema.tables WHERE table_schema = '{self.schema}'")
+        return [row[0] for row in rows]
+
+    def replace(self, script):
+        self.query("".join(f"DROP TABLE {name};" for name in self.tables()) + script + "SELECT 1")
+
+    def seed(self, folder):
+        rows = ",".join(f"({n}, {n % 4}, 'it''s {n}', {n / 4 if n % 5 else 'NULL'}, '2020-02-{n + 1:02}')"
+                        for n in range(12))
+        self.replace("CREATE TABLE log(id INT PRIMARY KEY, age INT, note VARCHAR(20), f DECIMAL(6, 2), seen DATE);"
+                     f"CREATE INDEX by_note ON log(note); INSERT INTO log VALUES {rows};")
+
+    def save(self, folder):
+        text = subprocess.check_output([*self.dump, "-h127.0.0.1", f"--port={self.server.port}", "drover"],
+                                       env=self.server.env, text=True)
+        (folder / "server.sql").write_text(re.sub(r"(?m)^((--|/\*|\\|SET |SELECT ).*)?\n", "", text))
+
+    def load(self, folder):
+        self.replace((folder / "server.sql").read_text())
+
+    def contents(self, folder):
+        found = {name: digest(map(tuple, self.query(f"SELECT * FROM {name}"))) for name in self.tables()}
+        return found | {"indexes": sorted(row[0] for row in self.query(self.indexes))}
+
+    def close(self):
+        self.server.stop()
+
+
+class MariaDb(SqlServer):
+    kind, schema, client = "mariadb", "drover", sql_wire.MariaDb
+    dump = ["mariadb-dump", "--no-defaults", "--compact", "-udrover"]
+    indexes = "SELECT index_name FROM information_schema.statistics WHERE table_schema = 'drover'"
+
+
+class Postgres(SqlServer):
+    kind, schema, client = "postgres", "public", sql_wire.Postgres
+    dump = ["pg_dump", "--rows-per-insert=100", "--no-owner", "--no-privileges", "-Udrover"]
+    indexes = "SELECT indexname FROM pg_indexes WHERE schemaname = 'public'"
+
+
+class Redis(Store):
+    MARKED = "set_with_services_marked_for_deletion"
+
+    def __init__(self, top):
+        self.ports = free_ports(1)
+        self.url = f"redis://127.0.0.1:{self.ports[0]}"
+        self.process = subprocess.Popen(["redis-server", "--bind", "127.0.0.1", "--port", str(self.ports[0]),
+                                         "--save", "", "--dir", top], stdout=subprocess.DEVNULL)
+        wait_for("Redis", lambda: socket.create_connection(("127.0.0.1", self.ports[0]))).close()
+
+    def call(self, *lines):
+        replies = subprocess.check_output(["redis-cli", "--json", "-p", str(self.ports[0])], text=True,
+                                          input="\n".join(lines) + "\n")
+        return [json.loads(reply) for reply in replies.splitlines()]
+
+    def seed(self, folder):
+        """The keys are spread over the generated sequence, so a change of its order leaves some behind."""
+        paths = ("metric:m", "response_code:404", "cinstance:a/metric:m", "uinstance:u/metric:m")
+        periods = ("eternity", "month:20191201", "week:20191216", "day:20191216", "hour:201912161", "day:20180101")
+        keys = [f"stats/{{service:7}}/{path}/{period}" for path in paths for period in periods]
+        keys += [f"stats/{{service:{service}}}/metric:m/eternity" for service in ("8", 'a "b')]
+        self.call("FLUSHALL", f"SADD {self.MARKED} 7 'a \"b'", *(f"SET '{key}' {n}" for n, key in enumerate(keys)))
+
+    def commands(self):
+        keys, marked = map(sorted, self.call("KEYS *", f"SMEMBERS {self.MARKED}"))
+        keys = [key for key in keys if key != self.MARKED]
+        values = self.call(*(f"GET '{key}'" for key in keys))
+        return ([f"SET '{key}' {value}" for key, value in zip(keys, values, strict=True)]
+                + [f"SADD {self.MARKED} '{service}'" for service in marked])
+
+    def save(self, folder):
+        (folder / "server.redis").write_text("\n".join(self.commands()))
+
+    def load(self, folder):
+        self.call("FLUSHALL", (folder / "server.redis").read_text())
+
+    def contents(self, folder):
+        return {"keys": digest(self.commands())}
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+
+
+class MongoDb(Store):
+    """Always the stand-in."""
+
+    def __init__(self, top):
+        self.process = subprocess.Popen([sys.executable, sql_database.HERE / "mongo_standin.py", "--with-parent"],
+                                        stdout=subprocess.PIPE)
+        self.ports = [json.loads(self.process.stdout.readline())["port"]]
+        self.url = f"mongodb://127.0.0.1:{self.ports[0]}"
+        self.client = mongo_client.Client(self.ports[0])
+
+    def replace(self, collections):
+        client = self.client
+        for database in ("acme", "status"):
+            client.run(database, {"dropDatabase": 1})
+        for name, c in collections.items():
+            client.admin(enableSharding="acme")
+            client.run("acme", {"create": name, **c["options"]})
+            if c["key"]:
+                client.admin(shardCollection=f"acme.{name}", key=c["key"])
+            if c["key"] == {"k": 1}:
+                client.admin(split=f"acme.{name}", middle={"k": 3})
+                mongo_tool.on_each(client, f"acme.{name}", [{"k": 0}, {"k": 3}], mongo_tool.shards(client))
+            if c["no_balance"]:
+                client.run("config", {"update": "collections",
+                                      "updates": [{"q": {"_id": f"acme.{name}"}, "u": {"$set": {"noBalance": True}}}]})
+            for index, key in c["indexes"].items():
+                client.run("acme", {"createIndexes": name, "indexes": [{"name": index, "key": key}]})
+            client.insert("acme", name, c["documents"])
+
+    def seed(self, folder):
+        common = {"options": {"validationAction": "warn"}, "no_balance": False, "indexes": {"by_at": {"at": 1}},
+                  "documents": [{"_id": n, "k": n, "age": n % 3, "at": Date(n)} for n in range(6)]}
+        keys = {"ranged": {"k": 1}, "hashed": {"k": "hashed"}, "plain": None}
+        self.replace({name: common | {"key": key} for name, key in keys.items()})
+
+    def collections(self):
+        found = {}
+        for info in self.client.all("acme", {"listCollections": 1}):
+            name = info["name"]
+            sharding = mongo_tool.metadata(self.client, f"acme.{name}") or {}
+            indexes = self.client.all("acme", {"listIndexes": name})
+            found[name] = {"options": info["options"], "key": sharding.get("key"),
+                           "no_balance": bool(sharding.get("noBalance")),
+                           "indexes": {i["name"]: i["key"] for i in indexes if i["name"] != "_id_"},
+                           "documents": self.client.find("acme", name, sort={"_id": 1})}
+        return ejson(found)
+
+    def save(self, folder):
+        (folder / "server.json").write_text(json.dumps(self.collections()))
+
+    def load(self, folder):
+        self.replace(from_ejson(json.loads((folder / "server.json").read_text())))
+
+    def contents(self, folder):
+        return {name: c | {"documents": digest(c["documents"])} for name, c in self.collections().items()}
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+
+
+class Manticore(Store):
+    """Always stand-ins. Their files are in the working folder."""
+    columns = "id bigint, v string"
+
+    def __init__(self, top):
+        self.nodes = {}
+
+    @property
+    def ports(self):
+        return [int(address.split(":")[1]) for node in self.nodes.values() for address in (node.sql, node.binary)]
+
+    def prepare(self, folder):
+        self.close()
+        addresses = [f"127.0.0.1:{port}" for port in free_ports(6)]
+        for number in (1, 2, 3):
+            node = manticore_nodes.Node(number, addresses.pop(), str(folder / f"n{number}"))
+            node.binary = addresses.pop()
+            self.nodes[node.name] = node
+
+    def seed(self, folder):
+        for node in self.nodes.values():
+            os.makedirs(node.folder, exist_ok=True)
+            node.start()
+
+    def load(self, folder):
+        self.seed(folder)
+        known = set()
+        for node in self.nodes.values():  # After all members were down, one of them has to start the cluster.
+            for name in node.clusters().keys() - known:
+                known.add(name)
+                node.ask(f"SET CLUSTER {name} GLOBAL 'pc.bootstrap' = 1")
+        wait_for("the clusters", lambda: all((c["status"], c["node_state"]) == ("primary", "synced")
+                                             for node in self.nodes.values() for c in node.clusters().values()))
+
+    def node_url(self, name):
+        return f"manticore://{self.nodes[name].sql}"
+
+    def fill(self, drover):
+        self.nodes["n1"].ask("INSERT INTO users (id, v) VALUES " + ",".join(f"({n}, 'u{n}')" for n in range(1, 13)))
+
+    @contextlib.contextmanager
+    def without(self, folder, name):
+        dead = self.nodes[name]
+        dead.die()
+        wait_for("the loss of the quorum",
+                 lambda: all(c["status"] != "primary" for c in self.nodes["n1"].clusters().values()))
+        yield
+        dead.start()
+
+    def contents(self, folder):
+        found = {}
+        for name, node in self.nodes.items():
+            found |= {f"{name} {t}": digest(node.rows(t).items()) for t in node.tables() | node.tables(True)}
+            found |= {f"{name} cluster {cluster}": sorted(c["tables"]) for cluster, c in node.clusters().items()}
+        return found
+
+    def close(self):
+        for node in self.nodes.values():
+            if node.process:
+                node.die()
