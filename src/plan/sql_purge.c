@@ -6,16 +6,15 @@
  *   drop      rename, hold until a date, drop: only the last has no undo
  *
  * Pure: reads request and survey, allocates from the plan's arena. */
-#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/clock.h"
 #include "plan/plan_private.h"
 #include "store/hold.h"
+#include "store/sqltext.h"
 
-enum { MANY_SHARE = 10, SORTED_ROWS_MAX = 10000, DATE_BYTES = 40, NUMBER_BYTES = 40 };
+enum { DATE_BYTES = 40, NUMBER_BYTES = 40 };
 
 static const char undo_nothing[] = "{\"do\":\"nothing\"}";
 
@@ -30,8 +29,7 @@ struct facts {
     const char *advice;
     bool is_unique;
     bool uses_index;
-    bool is_sorted_by_index; /* the index is used, but not in its order, for a few rows */
-    bool serves;             /* an index narrows what the expression selects */
+    bool serves; /* an index narrows what the expression selects */
     bool matches_all;
 };
 
@@ -46,27 +44,6 @@ static const char *text_of(const json_t *object, const char *key, const char *ab
 {
     const char *text = json_string_value(json_object_get(object, key));
     return text == NULL || text[0] == '\0' ? absent : text;
-}
-
-static bool is_name_byte(char c)
-{
-    return isalnum((unsigned char)c) != 0 || c == '_' || (unsigned char)c >= 0x80;
-}
-
-/* Does the expression name a column, outside of texts? */
-static bool names_column(const char *where, const char *column)
-{
-    size_t bytes = strlen(column);
-    bool is_in_text = false;
-    char before = ' ';
-    for (const char *at = where; *at != '\0'; before = *at, at++) {
-        is_in_text = *at == '\'' ? !is_in_text : is_in_text;
-        if (!is_in_text && !is_name_byte(before) && strncasecmp(at, column, bytes) == 0 &&
-            !is_name_byte(at[bytes])) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static enum dr_code list_key(struct dr_plan *p, struct facts *f, struct dr_err *err)
@@ -108,12 +85,14 @@ static enum dr_code read_facts(struct dr_plan *p, const struct dr_collection *c,
     f->uses_index = json_is_true(json_object_get(f->extra, "uses_index"));
     f->matches_all = json_is_true(json_object_get(f->extra, "matches_all"));
     rc = list_key(p, f, err);
-    /* The few rows that the walked index finds may be sorted for each batch. */
-    f->is_sorted_by_index = !f->uses_index && f->key_index != NULL &&
-                            c->rows_matched <= SORTED_ROWS_MAX &&
-                            names_column(f->plan, f->key_index);
-    f->serves = f->is_sorted_by_index || json_is_true(json_object_get(f->extra, "serves")) ||
-                (where != NULL && f->first_column != NULL && names_column(where, f->first_column));
+    /* The few rows that an index finds may be sorted for each batch. */
+    bool is_found_by_index =
+        json_is_true(json_object_get(f->extra, "other_index_serves")) ||
+        (!f->uses_index && f->key_index != NULL && dr_sql_has_name(f->plan, f->key_index));
+    f->serves = json_is_true(json_object_get(f->extra, "serves")) ||
+                (is_found_by_index && c->rows_matched <= DR_SQL_SORTED_ROWS_MAX) ||
+                (f->uses_index && where != NULL && f->first_column != NULL &&
+                 dr_sql_has_name(where, f->first_column));
     return rc;
 }
 
@@ -178,28 +157,29 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
 static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
                                const struct facts *f, struct dr_err *err)
 {
-    if (f->uses_index || f->is_sorted_by_index || f->key == NULL || c->rows_total == 0 ||
-        c->rows_matched == 0) {
+    if (p->request->allow_scan || f->uses_index || f->serves || f->key == NULL ||
+        c->rows_total == 0) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: the statement uses no index (%s): every batch would read or sort the whole "
-                   "table. Refresh the table's statistics (ANALYZE), or name with \"key\" (--key) "
-                   "columns that have an index",
+                   "table. Refresh the table's statistics (ANALYZE), name with \"key\" (--key) "
+                   "columns that have an index, or set \"allow_scan\": true (--allow-scan)",
                    p->target, f->plan);
 }
 
 /* --- strategy of rows ------------------------------------------------------------------------ */
 
-/* An index whose first column the expression names, other than the one that is walked. */
+/* An index whose first column the expression names, other than the one that the job chose. Without
+ * a choice the survey has tried them all. */
 static const struct dr_index *find_better(const struct dr_plan *p, const struct dr_collection *c,
                                           const struct facts *f)
 {
     for (uint32_t i = 0; i < c->index_count; i++) {
         const struct dr_index *x = &c->index[i];
         bool is_walked = f->key_index != NULL && strcmp(x->name, f->key_index) == 0;
-        if (!is_walked && !x->is_partial && x->field_count > 0 &&
-            names_column(wants(p)->where, x->field[0])) {
+        if (wants(p)->key_count > 0 && !is_walked && !x->is_partial && x->field_count > 0 &&
+            dr_sql_has_name(wants(p)->where, x->field[0])) {
             return x;
         }
     }
@@ -221,7 +201,7 @@ static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *
         return dr_fail(err, DR_REFUSED,
                        "%s: no index serves the expression, so scan (low) would read %s rows for "
                        "the %s that match. Set \"allow_scan\": true (--allow-scan) to accept that, "
-                       "or create an index and name its columns with \"key\" (--key)",
+                       "or create an index",
                        p->target, rows, matched);
     }
     return dr_fail(err, DR_REFUSED,
@@ -236,8 +216,7 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
 {
     char matched[NUMBER_BYTES];
     char rows[NUMBER_BYTES];
-    bool is_many =
-        c->rows_matched >= c->rows_total / MANY_SHARE + (c->rows_total % MANY_SHARE != 0);
+    bool is_many = dr_sql_is_many(c->rows_matched, c->rows_total);
     const char *walk = f->key == NULL ? "without a key, row by row"
                                       : dr_arena_printf(p->arena, "by %s key (%s)%s%s",
                                                         f->is_unique ? "the unique" : "the", f->key,
@@ -246,7 +225,7 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
     (void)dr_human_count(c->rows_matched, matched, sizeof matched);
     (void)dr_human_count(c->rows_total, rows, sizeof rows);
     pick->part.strategy = DR_BY_FULL_SCAN;
-    if (f->key != NULL && (f->uses_index || f->is_sorted_by_index)) {
+    if (f->key != NULL) {
         pick->part.strategy = f->uses_index && f->is_unique && is_many ? DR_BY_CHUNK_RANGE
                               : f->serves                              ? DR_BY_INDEXED
                                                                        : DR_BY_FULL_SCAN;
@@ -263,15 +242,60 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
     return pick->part.strategy == DR_BY_FULL_SCAN ? need_consent(p, c, f, err) : DR_OK;
 }
 
+static void add_rows_scope(struct dr_plan *p, const struct facts *f)
+{
+    const json_t *moment = json_object_get(f->extra, "moment");
+    const char *named = text_of(p->request->json, "where_timezone", NULL);
+    const char *owner = strcmp(f->dialect, "sqlite") == 0 ? "this machine's" : "the server's";
+    p->where = wants(p)->where;
+    if (!json_is_object(moment)) {
+        return;
+    }
+    dr_plan_add_scope(p, "time zone", "%s (%s)",
+                      named != NULL ? named : text_of(moment, "timezone", "?"),
+                      named != NULL ? "named by the job" : owner);
+    dr_plan_add_scope(p, "selected at",
+                      "%s by %s clock; rows that fall due later belong to the next run",
+                      text_of(moment, "local", "?"), owner);
+    const char *fixed = text_of(moment, "where", p->where);
+    if (strcmp(fixed, p->where) != 0) {
+        dr_plan_add_scope(p, "evaluated as", "%s", fixed);
+    }
+}
+
+/* What is wrong with the table itself is refused even on a night when nothing is due. */
+static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c,
+                                const struct facts *f, struct dr_err *err)
+{
+    enum dr_code rc = guard_cascades(p, f, err);
+    if (rc == DR_OK) {
+        rc = dr_plan_guard_collection(p, c, err);
+    }
+    return rc == DR_OK ? guard_key(p, f, err) : rc;
+}
+
 static enum dr_code pick_rows(struct dr_plan *p, const struct dr_collection *c,
                               const struct facts *f, struct dr_pick *pick, struct dr_err *err)
 {
-    enum dr_code rc = guard_cascades(p, f, err);
-    rc = rc == DR_OK ? dr_plan_guard_collection(p, c, err) : rc;
-    rc = rc == DR_OK ? guard_key(p, f, err) : rc;
-    rc = rc == DR_OK ? guard_all(p, c, f, err) : rc;
-    rc = rc == DR_OK ? guard_plan(p, c, f, err) : rc;
-    rc = rc == DR_OK ? choose_strategy(p, c, f, pick, err) : rc;
+    enum dr_code rc = guard_table(p, c, f, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    add_rows_scope(p, f);
+    if (c->rows_matched == 0 && c->chunk[0].is_rows_known) {
+        pick->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
+        pick->part.why = "no steps";
+        pick->part.warning = "no row matches"; /* warnings about the walk do not apply */
+        pick->is_estimate_known = true;
+        return DR_OK;
+    }
+    rc = guard_all(p, c, f, err);
+    if (rc == DR_OK) {
+        rc = guard_plan(p, c, f, err);
+    }
+    if (rc == DR_OK) {
+        rc = choose_strategy(p, c, f, pick, err);
+    }
     if (rc == DR_OK && f->key == NULL) {
         rc = dr_pick_warn(p, pick,
                           "without a key: of rows alike in every column one at a time goes, and "
@@ -286,7 +310,7 @@ static enum dr_code pick_rows(struct dr_plan *p, const struct dr_collection *c,
     pick->work_count = 1;
     pick->part.estimated = c->chunk[0].rows;
     pick->is_estimate_known = c->chunk[0].is_rows_known;
-    p->where = wants(p)->where;
+    pick->is_live = true;
     return rc;
 }
 
@@ -336,6 +360,7 @@ static enum dr_code add_drop(struct dr_plan *p, struct dr_pick *pick, struct dr_
                                   dr_arena_printf(p->arena, "rename to %s:", held), err);
     if (rc == DR_OK && want->hold_until > 0) {
         (void)dr_wall_text(want->hold_until, date, sizeof date);
+        dr_plan_add_scope(p, "hold", "kept as %s until %s, then dropped", held, date);
         rc = add_command(p, pick, DR_STAGE_VERIFY, &hold, NULL,
                          dr_arena_printf(p->arena, "hold until %s:", date), err);
     }
@@ -383,6 +408,8 @@ static enum dr_code pick_table(struct dr_plan *p, const struct dr_collection *c,
     if (rc != DR_OK) {
         return rc;
     }
+    dr_plan_add_scope(p, "rows", "all of %s%s", p->target,
+                      want->mode == DR_SQL_DROP ? ", and the table itself" : "");
     pick->part.strategy = DR_BY_CHUNK_RANGE;
     pick->part.estimated = c->rows_total;
     pick->is_estimate_known = true;
@@ -402,7 +429,8 @@ static enum dr_code pick_table(struct dr_plan *p, const struct dr_collection *c,
  * selects. */
 static enum dr_code keep_selection(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const keys[] = {"where", "key", "last_key", "mode", "allow_no_key"};
+    static const char *const keys[] = {"where",    "where_timezone", "key",
+                                       "last_key", "mode",           "allow_no_key"};
     json_t *chosen = json_object();
     enum dr_code rc = chosen == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof keys / sizeof keys[0]; i++) {

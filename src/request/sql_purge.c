@@ -3,16 +3,17 @@
  * unique key. What is selected stays in the job's JSON, where the adapter reads it. No state. */
 #include "request/request_private.h"
 
+#include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/clock.h"
 #include "store/hold.h"
 #include "store/sqltext.h"
 
-enum { REPLICAS_MAX = 16, HOLD_DAYS_MAX = 3650, WHERE_BYTES = 512 };
-
-#define DAY_MS INT64_C(86400000)
+enum { REPLICAS_MAX = 16, HOLD_DAYS_MAX = 3650, WHERE_BYTES = 512, OFFSET_BYTES = 16 };
 
 /* The store's own URL: a wrapping store may stand in front of it. NULL: no SQL store. */
 static const char *find_sql_url(const char *url)
@@ -117,24 +118,78 @@ static enum dr_code read_key(struct dr_jr *jr, struct dr_request *r, struct dr_e
                : dr_fail(err, DR_INPUT, "%s.key: expected at least one column", jr->path);
 }
 
+/* Offsets are stored as "+05:30", east of UTC, however they were written: PostgreSQL would take
+ * "UTC+5:30" for a zone in the west. The database judges names. */
+static enum dr_code read_zone(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const char *name = NULL;
+    char padded[OFFSET_BYTES];
+    int32_t seconds = 0;
+    if (!dr_jr_string(jr, "where_timezone", false, &name)) {
+        return jr->rc;
+    }
+    if (r->u.sql_purge.mode != DR_SQL_ROWS) {
+        return dr_fail(err, DR_INPUT, "%s.where_timezone: only with mode \"rows\"", jr->path);
+    }
+    bool has_prefix = strncasecmp(name, "UTC", 3) == 0 || strncasecmp(name, "GMT", 3) == 0;
+    const char *offset = has_prefix ? name + 3 : name;
+    if (!has_prefix && isalpha((unsigned char)name[0]) && dr_sql_is_zone_name(name)) {
+        return DR_OK;
+    }
+    json_t *zone = NULL;
+    if (has_prefix && offset[0] == '\0') {
+        zone = json_string("UTC");
+    } else {
+        bool is_short = offset[0] != '\0' && strcspn(offset + 1, ":") == 1;
+        (void)snprintf(padded, sizeof padded, "%c0%.8s", offset[0], is_short ? offset + 1 : "");
+        if (!dr_parse_utc_offset(is_short ? padded : offset, &seconds)) {
+            return dr_fail(
+                err, DR_INPUT,
+                "%s.where_timezone: expected a zone such as Europe/Berlin, UTC or +05:30",
+                jr->path);
+        }
+        zone = json_sprintf("%c%02d:%02d", seconds < 0 ? '-' : '+', abs(seconds) / 3600,
+                            abs(seconds) / 60 % 60);
+    }
+    return json_object_set_new(r->json, "where_timezone", zone) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+static bool parse_hold(const json_t *hold, uint64_t *ms_out)
+{
+    if (json_is_string(hold)) {
+        return dr_parse_span_ms(json_string_value(hold), DR_DAY_MS, ms_out) &&
+               *ms_out <= (uint64_t)HOLD_DAYS_MAX * DR_DAY_MS;
+    }
+    json_int_t days = json_is_integer(hold) ? json_integer_value(hold) : -1;
+    *ms_out = (uint64_t)days * DR_DAY_MS;
+    return days >= 0 && days <= HOLD_DAYS_MAX;
+}
+
 static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct dr_err *err)
 {
     const char *mode = "rows";
-    uint64_t days = 0;
+    uint64_t hold_ms = 0;
+    const json_t *hold = NULL;
     const json_t *until = NULL;
     (void)dr_jr_string(jr, "mode", false, &mode);
-    bool has_hold = dr_jr_u64(jr, "hold_days", false, 0, HOLD_DAYS_MAX, &days);
+    bool has_hold = dr_jr_any(jr, "hold_days", false, &hold);
     if (jr->rc != DR_OK) {
         return jr->rc;
     }
-    p->hold_days = (uint32_t)days;
+    if (has_hold && !parse_hold(hold, &hold_ms)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.hold_days: expected a number of days or a time span such as 7d, 2w or "
+                       "36h, of at most %d days",
+                       jr->path, HOLD_DAYS_MAX);
+    }
+    p->hold_days = (uint32_t)(hold_ms / DR_DAY_MS);
     bool has_date = dr_jr_any(jr, "hold_until", false, &until);
     if (has_date && (!json_is_integer(until) || json_integer_value(until) <= 0)) {
         return dr_fail(err, DR_INPUT, "%s.hold_until: expected milliseconds since 1970", jr->path);
     }
-    p->hold_until = has_date   ? json_integer_value(until)
-                    : days > 0 ? dr_wall_now() + (int64_t)days * DAY_MS
-                               : 0;
+    p->hold_until = has_date      ? json_integer_value(until)
+                    : hold_ms > 0 ? dr_wall_now() + (int64_t)hold_ms
+                                  : 0;
     p->mode = strcmp(mode, "truncate") == 0 ? DR_SQL_TRUNCATE
               : strcmp(mode, "drop") == 0   ? DR_SQL_DROP
                                             : DR_SQL_ROWS;
@@ -235,6 +290,7 @@ static enum dr_code parse_sql(struct dr_jr *jr, struct dr_request *r, struct dr_
     dr_request_read_name(jr, "table", r->arena, &p->table);
     (void)dr_jr_bool(jr, "allow_no_key", false, &p->allow_no_key);
     (void)dr_jr_any(jr, "last_key", false, &ignored);
+    (void)dr_jr_any(jr, "moment", false, &ignored); /* every survey replaces it */
     if (jr->rc == DR_OK && find_sql_url(r->store_url) == NULL) {
         return dr_fail(err, DR_INPUT,
                        "%s.store: this kind needs a mysql://, mariadb://, postgres:// or sqlite: "
@@ -257,7 +313,10 @@ static enum dr_code parse_sql(struct dr_jr *jr, struct dr_request *r, struct dr_
     if (rc == DR_OK) {
         rc = take_replicas(jr, r, err);
     }
-    return rc == DR_OK ? normalise(jr, r, err) : rc;
+    if (rc == DR_OK) {
+        rc = normalise(jr, r, err);
+    }
+    return rc == DR_OK ? read_zone(jr, r, err) : rc;
 }
 
 static enum dr_code guard_sql(const struct dr_request *r, struct dr_err *err)
@@ -284,16 +343,18 @@ static const struct dr_filter *no_filter(const struct dr_request *r)
     return NULL;
 }
 
-/* Put what the survey found out, the key and its greatest value, where the steps will read it. */
+/* Put what the survey found out, the key, its greatest value and the moment, where the steps will
+ * read it. */
 static enum dr_code resolve_sql(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
-    static const char *const taken[] = {"key", "last_key"};
+    static const char *const taken[] = {"key", "last_key", "moment"};
     json_t *extra = NULL;
     const char *text = s->extra == NULL ? "{}" : s->extra;
     enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
     for (size_t i = 0; rc == DR_OK && i < sizeof taken / sizeof taken[0]; i++) {
         json_t *value = json_object_get(extra, taken[i]);
-        if (json_array_size(value) > 0 && json_object_set(r->json, taken[i], value) != 0) {
+        if ((json_array_size(value) > 0 || json_is_object(value)) &&
+            json_object_set(r->json, taken[i], value) != 0) {
             rc = dr_fail_nomem(err);
         }
     }

@@ -178,7 +178,22 @@ static bool is_reading(const char *sql)
     return false;
 }
 
-static enum dr_code run_statement(struct dr_sqldb *db, const char *sql,
+static void leave_setting(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,
+                          bool has_failed)
+{
+    uint64_t ignored = 0;
+    if (db->impl == NULL ||
+        db->driver->run(db->impl, setting->leave, NULL, 0, &ignored, NULL, NULL, NULL) == DR_OK) {
+        return;
+    }
+    /* PostgreSQL runs nothing in a failed transaction, and its rollback takes the setting back. */
+    if (!has_failed || db->tx != TX_OPEN || dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES) {
+        disconnect(db);
+    }
+}
+
+/* `enter` runs first, unless it is NULL. */
+static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const char *sql,
                                   const struct dr_value *param, uint32_t param_count,
                                   uint64_t *affected, dr_sqldb_row_fn row, void *arg,
                                   struct dr_err *err)
@@ -188,7 +203,12 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *sql,
         return rc;
     }
     bool is_harmless = row != NULL && is_reading(sql);
-    rc = db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err);
+    if (enter != NULL) {
+        rc = db->driver->run(db->impl, enter, NULL, 0, affected, NULL, NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err);
+    }
     if (rc == DR_OK) {
         return rc;
     }
@@ -218,7 +238,7 @@ enum dr_code dr_sqldb_exec(struct dr_sqldb *db, const char *sql, const struct dr
 {
     uint64_t affected = 0;
     assert(sql != NULL);
-    enum dr_code rc = run_statement(db, sql, param, param_count, &affected, NULL, NULL, err);
+    enum dr_code rc = run_statement(db, NULL, sql, param, param_count, &affected, NULL, NULL, err);
     if (affected_out != NULL) {
         *affected_out = rc == DR_OK ? affected : 0;
     }
@@ -232,7 +252,22 @@ enum dr_code dr_sqldb_query(struct dr_sqldb *db, const char *sql, const struct d
     uint64_t affected = 0;
     assert(sql != NULL);
     assert(row != NULL);
-    return run_statement(db, sql, param, param_count, &affected, row, arg, err);
+    return run_statement(db, NULL, sql, param, param_count, &affected, row, arg, err);
+}
+
+enum dr_code dr_sqldb_run_with(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,
+                               const char *sql, const struct dr_value *param, uint32_t param_count,
+                               uint64_t *affected_out, dr_sqldb_row_fn row, void *arg,
+                               struct dr_err *err)
+{
+    uint64_t affected = 0;
+    enum dr_code rc =
+        run_statement(db, setting->enter, sql, param, param_count, &affected, row, arg, err);
+    leave_setting(db, setting, rc != DR_OK);
+    if (affected_out != NULL) {
+        *affected_out = rc == DR_OK ? affected : 0;
+    }
+    return rc;
 }
 
 struct first_value {

@@ -61,6 +61,17 @@ typedef enum dr_code (*dr_sqldb_row_fn)(void *arg, const struct dr_value *value,
 DR_MUST enum dr_code dr_sqldb_query(struct dr_sqldb *db, const char *sql,
                                     const struct dr_value *param, uint32_t param_count,
                                     dr_sqldb_row_fn row, void *arg, struct dr_err *err);
+/* Statements that change a setting of the session, and change it back. */
+struct dr_sqldb_setting {
+    const char *enter;
+    const char *leave;
+};
+/* A query, or an exec if `row` is NULL, under a setting. All three statements run on one
+ * connection, which is closed if the setting cannot be taken back. */
+DR_MUST enum dr_code dr_sqldb_run_with(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,
+                                       const char *sql, const struct dr_value *param,
+                                       uint32_t param_count, uint64_t *affected_out,
+                                       dr_sqldb_row_fn row, void *arg, struct dr_err *err);
 /* First column of the first row as INT or TEXT in the arena; *found_out false without a row. */
 DR_MUST enum dr_code dr_sqldb_value(struct dr_sqldb *db, const char *sql,
                                     const struct dr_value *param, uint32_t param_count,

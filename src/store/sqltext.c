@@ -3,8 +3,11 @@
  * write the same in a form that all dialects read alike. Pure. */
 #include "store/sqltext.h"
 
-#include <stdbool.h>
+#include <ctype.h>
 #include <string.h>
+#include <strings.h>
+
+enum { MANY_SHARE = 10, ZONE_BYTES_MAX = 128 };
 
 struct scan {
     const char *where;
@@ -113,4 +116,55 @@ enum dr_code dr_sql_check_expression(const char *where, const char *text, struct
         return dr_fail(err, DR_INPUT, "%s: %zu parentheses are not closed", where, depth);
     }
     return is_blank ? dr_fail(err, DR_INPUT, "%s: empty; it would match every row", where) : DR_OK;
+}
+
+static bool is_name_byte(char c)
+{
+    return isalnum((unsigned char)c) != 0 || c == '_' || (unsigned char)c >= 0x80;
+}
+
+bool dr_sql_has_name(const char *text, const char *name)
+{
+    size_t bytes = strlen(name);
+    bool is_in_text = false;
+    char before = ' ';
+    for (const char *at = text; *at != '\0'; before = *at, at++) {
+        is_in_text = *at == '\'' ? !is_in_text : is_in_text;
+        if (!is_in_text && !is_name_byte(before) && strncasecmp(at, name, bytes) == 0 &&
+            !is_name_byte(at[bytes])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+size_t dr_sql_token_bytes(const char *at)
+{
+    size_t len = 0;
+    if (*at == '\'' || *at == '"') {
+        while (at[len] == *at) { /* a doubled quote goes on */
+            const char *close = strchr(at + len + 1, *at);
+            len = close == NULL ? strlen(at) : (size_t)(close - at) + 1;
+        }
+        return len;
+    }
+    while (is_name_byte(at[len])) {
+        len++;
+    }
+    return len == 0 && *at != '\0' ? 1 : len;
+}
+
+bool dr_sql_is_many(uint64_t rows_matched, uint64_t rows_total)
+{
+    return rows_matched >= rows_total / MANY_SHARE + (rows_total % MANY_SHARE != 0);
+}
+
+bool dr_sql_is_zone_name(const char *name)
+{
+    size_t len = 0;
+    while (isalnum((unsigned char)name[len]) ||
+           (name[len] != '\0' && strchr("/_+-:<>,.", name[len]) != NULL)) {
+        len++;
+    }
+    return len > 0 && len <= ZONE_BYTES_MAX && name[len] == '\0';
 }

@@ -3,9 +3,16 @@
 #ifndef DR_STORE_SQLTEXT_H
 #define DR_STORE_SQLTEXT_H
 
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
 #include "base/err.h"
 
-enum { DR_SQL_EXPRESSION_BYTES_MAX = 16 * 1024 };
+enum {
+    DR_SQL_EXPRESSION_BYTES_MAX = 16 * 1024,
+    DR_SQL_SORTED_ROWS_MAX = 10000, /* so few rows may be sorted again for each batch */
+};
 
 /* Can `text` stand as (text) without ending the parentheses, the statement or the line? Refused
  * with DR_INPUT: nothing but blanks; a semicolon, a comment sign (-- # / * ) or a closing
@@ -15,5 +22,15 @@ enum { DR_SQL_EXPRESSION_BYTES_MAX = 16 * 1024 };
  * messages. */
 DR_MUST enum dr_code dr_sql_check_expression(const char *where, const char *text,
                                              struct dr_err *err);
+
+/* The length of the token at `at` in a checked expression: a word or number, something in quotes,
+ * or one other byte. 0 at the end. */
+size_t dr_sql_token_bytes(const char *at);
+/* Whether `name` stands in the text as a whole word, outside of single quotes. */
+bool dr_sql_has_name(const char *text, const char *name);
+/* Whether an expression selects so many rows, a tenth or more, that reading all is no waste. */
+bool dr_sql_is_many(uint64_t rows_matched, uint64_t rows_total);
+/* Whether a zone's name can stand between single quotes in every dialect. */
+bool dr_sql_is_zone_name(const char *name);
 
 #endif

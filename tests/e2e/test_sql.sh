@@ -106,7 +106,7 @@ refusals() {
     expect 4 "$dialect: injection by a semicolon" 'where' -- purge --table t --where '1=0; DROP TABLE neighbour' --yes
     expect 4 "$dialect: injection by a comment" 'where' -- purge --table t --where 'e < 40 -- x' --yes
     expect 3 "$dialect: all rows without consent" 'selects all' -- purge --table t --where 'id > 0' --yes
-    expect 3 "$dialect: few rows without an index" 'allow-scan' -- purge --table t --where "name = 'x'" --yes
+    expect 3 "$dialect: few rows without an index" 'allow-scan' -- purge --table t --where "name LIKE '% 1234'" --yes
     expect 3 "$dialect: a drop without consent" 'irreversible' -- purge --table t --mode drop --yes
     expect 11 "$dialect: a table that is not there" -- purge --table nowhere --where 'e < 40' --yes
     code=0

@@ -175,14 +175,16 @@ static void many_matches_are_walked_by_the_unique_key(void **state)
     assert_has(part_of(w)->why, "100 of 1,000 rows");
     assert_has(part_of(w)->why, "index range scan on PRIMARY");
     assert_int_equal(dr_plan_estimated(w->plan), 100);
-    expect_steps(w, "1 1 erase w0 100 erase shop.t on main\n"
-                    "  + {\"archive\":true,\"range\":{\"access\":\"scan\",\"collection\":\"shop.t\""
-                    ",\"epoch\":9,\"node\":\"main\",\"spec\":\"request\"}}\n"
-                    "  - {\"do\":\"restore\"}\n"
-                    "2 3 verify w1 0 verify shop.t on main\n"
-                    "  + {\"range\":{\"access\":\"scan\",\"collection\":\"shop.t\",\"epoch\":9,"
-                    "\"node\":\"main\",\"spec\":\"request\"}}\n"
-                    "  - {\"do\":\"nothing\"}\n");
+    expect_steps(
+        w,
+        "1 1 erase w0 100 erase shop.t on main\n"
+        "  + {\"archive\":true,\"range\":{\"access\":\"scan\",\"collection\":\"shop.t\""
+        ",\"epoch\":9,\"live\":true,\"node\":\"main\",\"spec\":\"request\"}}\n"
+        "  - {\"do\":\"restore\"}\n"
+        "2 3 verify w1 0 verify shop.t on main\n"
+        "  + {\"range\":{\"access\":\"scan\",\"collection\":\"shop.t\",\"epoch\":9,\"live\":true,"
+        "\"node\":\"main\",\"spec\":\"request\"}}\n"
+        "  - {\"do\":\"nothing\"}\n");
     free_world(w);
 }
 
@@ -199,11 +201,13 @@ static void few_matches_need_an_index_or_consent(void **state)
 
     /* Another index would serve it: it is named. */
     w = make_rows("\\\"expires\\\" < 5", 99);
+    w->request->u.sql_purge.key_count = 1;
     refuse(w, DR_REFUSED, "Index by_expiry");
     assert_has(w->err.msg, "--key expires");
     free_world(w);
     /* A name inside of a text is no column. */
     w = make_rows("kind = 'expires'", 99);
+    w->request->u.sql_purge.key_count = 1;
     assert_int_equal(plan(w), DR_REFUSED);
     assert_null(strstr(w->err.msg, "by_expiry"));
     free_world(w);
@@ -235,7 +239,6 @@ static void a_statement_without_an_index_is_refused(void **state)
 {
     (void)state;
     struct world *w = make_rows("expires < 5", 500);
-    w->request->allow_scan = true;
     set(w, "uses_index", "{\"v\":false}");
     set(w, "plan", "{\"v\":\"full table scan, then a sort\"}");
     refuse(w, DR_REFUSED, "uses no index (full table scan, then a sort)");
@@ -248,6 +251,9 @@ static void a_statement_without_an_index_is_refused(void **state)
     w->collection.rows_total = 50000;
     w->collection.rows_matched = 10001;
     refuse(w, DR_REFUSED, "uses no index");
+    w->request->allow_scan = true;
+    plan_ok(w);
+    assert_int_equal(part_of(w)->strategy, DR_BY_FULL_SCAN);
     free_world(w);
 }
 
@@ -323,6 +329,10 @@ static void an_empty_table_is_no_reason_to_refuse(void **state)
     w->collection.rows_total = 0;
     set(w, "uses_index", "{\"v\":false}");
     set(w, "last_key", "{\"v\":[]}");
+    plan_ok(w);
+    assert_int_equal(dr_plan_step_count(w->plan), 0);
+    /* An estimate of 0 proves nothing. */
+    w->chunk.is_rows_known = false;
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 2);
     free_world(w);

@@ -155,6 +155,10 @@ static void a_drop_is_held_until_a_date_that_is_stored(void **state)
     dr_free(text);
     dr_request_destroy(again);
     dr_request_destroy(r);
+    r = parse_sound(LITE ",\"mode\":\"drop\",\"hold_days\":\"1d12h\",\"irreversible\":true}");
+    assert_in_range(r->u.sql_purge.hold_until - 36 * INT64_C(3600000), before, dr_wall_now());
+    dr_request_destroy(r);
+    refuse(LITE ",\"mode\":\"drop\",\"hold_days\":\"soon\"}", "job.json.hold_days");
     r = parse_sound(LITE ",\"mode\":\"drop\",\"irreversible\":true}");
     assert_int_equal(r->u.sql_purge.hold_until, 0);
     assert_null(json_object_get(r->json, "hold_until"));

@@ -84,6 +84,7 @@ static const struct {
     {1065, DR_INPUT},       /* empty statement */
     {1149, DR_INPUT},       /* syntax */
     {1265, DR_INPUT},       /* truncated */
+    {1298, DR_INPUT},       /* unknown time zone */
     {1366, DR_INPUT},       /* wrong value */
     {1411, DR_INPUT},       /* wrong value of a function */
     {2008, DR_NOMEM},       /* client */

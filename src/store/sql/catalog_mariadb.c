@@ -83,6 +83,15 @@ static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t co
         c->param = dr_arena_printf(t->arena, "CAST(? AS DECIMAL(%lld,%lld))",
                                    (long long)sa_int(&v[5]), (long long)sa_int(&v[6]));
     }
+    /* The catalog shows "?" for a character it cannot hold; such a name would not be found. */
+    if (sa_is(&v[2], "enum") && strchr(c->type, '?') == NULL) {
+        c->is_sortable = true;
+        c->rank =
+            dr_arena_printf(t->arena, "FIELD(CAST(? AS BINARY), %s", c->type + strlen("enum("));
+        if (c->rank == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
     return c->param == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

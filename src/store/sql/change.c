@@ -105,6 +105,25 @@ static enum dr_code decode_keys(struct sa_change *c, struct dr_err *err)
     return DR_OK;
 }
 
+/* Was the item read without a key? Then its identity is all the values of its row, which is
+ * [count, names ..., values ...]. */
+static enum dr_code is_named_by_row(struct sa_change *c, const struct dr_item *item, bool *out,
+                                    struct dr_err *err)
+{
+    uint32_t count = 0;
+    uint32_t room = sa_row_room(c->walk.table);
+    struct dr_value *row = dr_arena_alloc(c->arena, room * sizeof *row);
+    enum dr_code rc = row == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_values_decode(item->value, item->value_len, row, room, &count, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_values_encode(row + count - count / 2, count / 2, &c->key_text);
+    *out = compare_keys(c->key_text.data, c->key_text.len, item->key, item->key_len) == 0;
+    return c->key_text.is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
 /* Rows are put back long after they were read: with the table as it is at this moment. */
 static enum dr_code find_table(struct sa_change *c, struct dr_err *err)
 {
@@ -115,6 +134,11 @@ static enum dr_code find_table(struct sa_change *c, struct dr_err *err)
     if (rc == DR_OK && c->walk.table->epoch != epoch) {
         sa_table_forget(c->store, name);
         rc = sa_table_get(c->store, name, &c->walk.table, err);
+    }
+    if (rc == DR_OK && c->walk.table->by_enum != NULL && c->batch->count > 0) {
+        bool is_keyless = true;
+        rc = is_named_by_row(c, &c->batch->item[0], &is_keyless, err);
+        c->walk.table = is_keyless ? c->walk.table : c->walk.table->by_enum;
     }
     return rc == DR_OK ? sa_table_usable(c->walk.table, true, err) : rc;
 }
@@ -176,7 +200,7 @@ uint64_t sa_keys_each(const struct sa_table *t)
 
 void sa_add_looked_columns(struct sa_change *c, struct sa_query *q)
 {
-    sa_add_key_columns(q, c->table);
+    sa_add_read_key(q, c->table);
     if (c->has_values) {
         dr_str_add(&q->text, ", ");
         sa_add_stored(q, c->table);
@@ -267,8 +291,9 @@ static enum dr_code mark_rest(struct sa_change *c, const uint64_t *pick, uint64_
     bool is_first = true;
     struct mark m = {.change = c, .state = state};
     sa_query_init(&q, c->store);
+    q.zone = is_selected ? c->walk.spec.zone : NULL;
     dr_str_add(&q.text, "SELECT ");
-    sa_add_key_columns(&q, c->table);
+    sa_add_read_key(&q, c->table);
     sa_add_from_key(&q, c->table);
     sa_add_and(&q, &is_first);
     sa_add_keys(&q, c->table, c->key, pick, 0, count);
@@ -299,6 +324,7 @@ static enum dr_code look_at_some(struct sa_change *c, const uint64_t *pick, uint
     bool is_locking = look == SA_LOOK_LOCK;
     c->strangers = 0;
     sa_query_init(&q, c->store);
+    q.zone = c->has_values ? NULL : c->walk.spec.zone;
     sa_add_look(c, &q);
     sa_add_from_key(&q, c->table);
     sa_add_and(&q, &is_first);

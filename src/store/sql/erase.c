@@ -135,10 +135,9 @@ static void add_span(struct sa_change *c, struct sa_query *q, bool *is_first)
             dr_str_add(&q->text, " AND ");
         }
         const struct sa_column *column = &t->column[t->key[equal]];
-        dr_str_addf(&q->text, "%s >= ", column->quoted);
-        sa_add_value(q, column, &first[equal]);
-        dr_str_addf(&q->text, " AND %s <= ", column->quoted);
-        sa_add_value(q, column, &last[equal]);
+        sa_add_compare(q, column, ">=", &first[equal]);
+        dr_str_add(&q->text, " AND ");
+        sa_add_compare(q, column, "<=", &last[equal]);
     }
     sa_add_selection(q, &c->walk, is_first);
 }
@@ -148,7 +147,7 @@ static enum dr_code lock_span(struct sa_change *c, bool *is_whole_out, struct dr
     struct sa_query q;
     bool is_first = true;
     c->strangers = 0;
-    sa_query_init(&q, c->store);
+    sa_query_init_in(&q, c->store, &c->walk);
     sa_add_look(c, &q);
     sa_add_from(&q, &c->walk);
     add_span(c, &q, &is_first);
@@ -169,7 +168,7 @@ static enum dr_code delete_span(struct sa_change *c, bool *is_done_out, struct d
     struct sa_query q;
     bool is_first = true;
     uint64_t affected = 0;
-    sa_query_init(&q, c->store);
+    sa_query_init_in(&q, c->store, &c->walk);
     dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
     add_span(c, &q, &is_first);
     sa_add_delete_order(&q, c->table, c->batch->count + 1); /* one more tells that it is too many */
@@ -200,7 +199,7 @@ static enum dr_code delete_and_look(struct sa_change *c, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    sa_query_init(&q, c->store);
+    sa_query_init_in(&q, c->store, &c->walk);
     dr_str_addf(&q.text, "%sDELETE FROM %s",
                 c->store->is_pg ? "" : "SET STATEMENT innodb_lock_wait_timeout=0 FOR ",
                 c->table->from);

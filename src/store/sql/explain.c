@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "store/sql/sql_private.h"
+#include "store/sqltext.h"
 
 enum { SAMPLE_ROWS = 1000, SMALL_TABLE_ROWS = 50000 };
 
@@ -15,6 +16,8 @@ static void make_query(struct sa_query *q, const struct sa_walk *w, const struct
     bool is_first = true;
     dr_str_addf(&q->text, "%s SELECT ", head);
     sa_add_stored(q, w->table);
+    q->must_not_sort = w->spec.must_not_sort;
+    q->returns_columns = false; /* it returns the plan */
     sa_add_from(q, w);
     if (at != NULL) {
         (void)sa_add_behind(q, w, at, w->ref_count - 1, &is_first);
@@ -51,6 +54,10 @@ static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t coun
     r->is_read = true;
     r->out->uses_index = is_key && is_sorted && !sa_is(type, "ALL");
     r->out->estimate = rows->type == DR_V_NULL ? -1 : sa_int(rows);
+    r->out->cost = r->out->estimate;
+    /* The index is forced, so it is the only possible key: listed if it gives a range at all. */
+    r->out->is_narrowed =
+        r->walk->index != NULL && sa_is(&v[4 + extra], r->walk->index->shown.name);
     const char *how = sa_is(type, "ALL")     ? "full table scan"
                       : sa_is(type, "index") ? "index scan in order"
                       : sa_is(type, "range") ? "index range scan"
@@ -67,7 +74,7 @@ static enum dr_code explain_mariadb(struct sa_store *s, const struct sa_walk *w,
 {
     struct sa_query q;
     struct reading r = {.walk = w, .out = out, .is_mysql = s->info->is_mysql};
-    sa_query_init(&q, s);
+    sa_query_init_in(&q, s, w);
     make_query(&q, w, at, "EXPLAIN");
     enum dr_code rc = sa_query_rows(s, &q, take_step, &r, err);
     sa_query_fini(&q);
@@ -81,6 +88,8 @@ struct finding {
     const char *index; /* of the scan of the table itself, NULL: none */
     const char *scan;
     int64_t rows;
+    double cost;
+    const char *condition; /* on the index; NULL: none */
 };
 
 static bool is_node(const json_t *plan, const char *type)
@@ -106,10 +115,13 @@ static const json_t *main_child(const json_t *plan)
 static void read_plan(const json_t *plan, struct finding *f)
 {
     for (int depth = 0; plan != NULL && depth < 32; depth++) {
-        f->has_sort = f->has_sort || is_node(plan, "Sort") || is_node(plan, "Incremental Sort");
+        /* An incremental sort only orders rows that are equal in the index. */
+        f->has_sort = f->has_sort || is_node(plan, "Sort");
         f->scan = json_string_value(json_object_get(plan, "Node Type"));
         f->index = json_string_value(json_object_get(plan, "Index Name"));
         f->rows = json_integer_value(json_object_get(plan, "Plan Rows"));
+        f->cost = json_number_value(json_object_get(plan, "Total Cost"));
+        f->condition = json_string_value(json_object_get(plan, "Index Cond"));
         plan = main_child(plan);
     }
 }
@@ -133,6 +145,10 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
     bool is_key = f.index != NULL && name != NULL &&
                   (strcmp(f.index, name) == 0 || r->walk->table->is_partitioned);
     r->out->uses_index = is_key && !f.has_sort;
+    r->out->is_narrowed = is_key && f.condition != NULL &&
+                          dr_sql_has_name(f.condition, r->walk->index->shown.field[0]);
+    r->out->has_other_index = !is_key && f.index != NULL;
+    r->out->cost = sa_int(&(struct dr_value){.type = DR_V_REAL, .r = f.cost});
     r->out->estimate = f.rows;
     (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%s%s", f.scan == NULL ? "?" : f.scan,
                    f.index == NULL ? "" : " on ", f.index == NULL ? "" : f.index,
@@ -147,10 +163,29 @@ static enum dr_code ask_postgres(struct sa_store *s, const struct sa_walk *w,
 {
     struct sa_query q;
     struct reading r = {.walk = w, .out = out};
-    sa_query_init(&q, s);
+    sa_query_init_in(&q, s, w);
     make_query(&q, w, at, "EXPLAIN (FORMAT JSON)");
     enum dr_code rc = sa_query_rows(s, &q, take_plan, &r, err);
     sa_query_fini(&q);
+    return rc;
+}
+
+/* The plan when reading an index in order is the only way left. */
+static enum dr_code ask_postgres_forced(struct sa_store *s, const struct sa_walk *w,
+                                        const struct dr_value *at, struct sa_explained *out,
+                                        struct dr_err *err)
+{
+    enum dr_code rc = dr_sqldb_begin(s->db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_sqldb_exec(s->db,
+                       "SELECT set_config('enable_seqscan', 'off', true), "
+                       "set_config('enable_bitmapscan', 'off', true), set_config('enable_sort', "
+                       "'off', true), set_config('jit', 'off', true)",
+                       NULL, 0, NULL, err);
+    rc = rc == DR_OK ? ask_postgres(s, w, at, out, err) : rc;
+    dr_sqldb_rollback(s->db);
     return rc;
 }
 
@@ -165,19 +200,10 @@ static enum dr_code explain_postgres(struct sa_store *s, const struct sa_walk *w
         return rc;
     }
     struct sa_explained large = {0};
-    rc = dr_sqldb_begin(s->db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_sqldb_exec(s->db,
-                       "SELECT set_config('enable_seqscan', 'off', true), "
-                       "set_config('enable_bitmapscan', 'off', true), set_config('enable_sort', "
-                       "'off', true)",
-                       NULL, 0, NULL, err);
-    rc = rc == DR_OK ? ask_postgres(s, w, at, &large, err) : rc;
-    dr_sqldb_rollback(s->db);
+    rc = ask_postgres_forced(s, w, at, &large, err);
     if (rc == DR_OK && large.uses_index) {
         large.estimate = out->estimate;
+        large.has_other_index = out->has_other_index;
         *out = large;
     }
     return rc;
@@ -193,4 +219,17 @@ enum dr_code sa_explain(struct sa_store *s, const struct sa_walk *w, const struc
         dr_wrap(err, "the plan of the statement");
     }
     return rc;
+}
+
+enum dr_code sa_try_index(struct sa_store *s, const struct sa_walk *w, const struct sa_index *x,
+                          struct sa_explained *out, struct dr_err *err)
+{
+    struct sa_walk tried = {.table = w->table,
+                            .spec = {.where = w->spec.where, .zone = w->spec.zone},
+                            .index = x,
+                            .ref_count = x->shown.field_count};
+    memcpy(tried.ref, x->column, sizeof x->column);
+    *out = (struct sa_explained){.estimate = -1};
+    return s->is_pg ? ask_postgres_forced(s, &tried, NULL, out, err)
+                    : explain_mariadb(s, &tried, NULL, out, err);
 }

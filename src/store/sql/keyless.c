@@ -69,7 +69,11 @@ static enum dr_code delete_one(struct sa_change *c, const struct dr_value *row, 
         dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
     }
     add_same_row(&q, c->table, row, &is_first);
-    sa_add_selection(&q, &c->walk, &is_first);
+    /* The row is compared as text in UTC. It equals a selected row in every column, so an
+     * expression of another zone is not asked again. */
+    if (c->walk.spec.zone == NULL) {
+        sa_add_selection(&q, &c->walk, &is_first);
+    }
     dr_str_add(&q.text, c->store->is_pg ? " LIMIT 1 FOR UPDATE SKIP LOCKED)" : " LIMIT 1");
     enum dr_code rc = sa_query_exec(c->store, &q, &affected, err);
     sa_query_fini(&q);

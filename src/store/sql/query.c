@@ -11,6 +11,12 @@ void sa_query_init(struct sa_query *q, const struct sa_store *s)
     dr_str_init(&q->text);
 }
 
+void sa_query_init_in(struct sa_query *q, const struct sa_store *s, const struct sa_walk *w)
+{
+    sa_query_init(q, s);
+    q->zone = w->spec.zone;
+}
+
 void sa_query_fini(struct sa_query *q)
 {
     dr_str_fini(&q->text);
@@ -23,6 +29,7 @@ void sa_query_clear(struct sa_query *q)
     dr_str_clear(&q->text);
     q->bind_count = 0;
     q->is_short = false;
+    q->returns_columns = false;
 }
 
 void sa_bind(struct sa_query *q, const struct dr_value *v)
@@ -60,14 +67,29 @@ void sa_add_value(struct sa_query *q, const struct sa_column *c, const struct dr
     sa_bind(q, &bound);
 }
 
+void sa_add_compare(struct sa_query *q, const struct sa_column *c, const char *sign,
+                    const struct dr_value *v)
+{
+    if (sa_is_shifted(q, c)) {
+        sa_add_shifted_compare(q, c, sign, v);
+        return;
+    }
+    dr_str_addf(&q->text, "%s %s ", c->quoted, sign);
+    if (c->rank != NULL && sign[0] != '=') {
+        dr_str_add(&q->text, c->rank);
+        sa_bind(q, v);
+        return;
+    }
+    sa_add_value(q, c, v);
+}
+
 void sa_add_equal(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
 {
     if (v->type == DR_V_NULL) {
         dr_str_addf(&q->text, "%s IS NULL", c->quoted);
         return;
     }
-    dr_str_addf(&q->text, "%s = ", c->quoted);
-    sa_add_value(q, c, v);
+    sa_add_compare(q, c, "=", v);
 }
 
 enum dr_code sa_query_check(const struct sa_query *q, struct dr_err *err)
@@ -79,6 +101,9 @@ enum dr_code sa_query_exec(struct sa_store *s, const struct sa_query *q, uint64_
                            struct dr_err *err)
 {
     enum dr_code rc = sa_query_check(q, err);
+    if (rc == DR_OK && q->zone != NULL) {
+        return sa_run_in_zone(s, q, affected, NULL, NULL, err);
+    }
     return rc == DR_OK
                ? dr_sqldb_exec(s->db, dr_str_text(&q->text), q->bind, q->bind_count, affected, err)
                : rc;
@@ -88,6 +113,9 @@ enum dr_code sa_query_rows(struct sa_store *s, const struct sa_query *q, dr_sqld
                            void *arg, struct dr_err *err)
 {
     enum dr_code rc = sa_query_check(q, err);
+    if (rc == DR_OK && (q->zone != NULL || q->must_not_sort)) {
+        return sa_run_in_zone(s, q, NULL, row, arg, err);
+    }
     return rc == DR_OK
                ? dr_sqldb_query(s->db, dr_str_text(&q->text), q->bind, q->bind_count, row, arg, err)
                : rc;

@@ -33,9 +33,18 @@ void sa_add_stored(struct sa_query *q, const struct sa_table *t)
     const char *comma = "";
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (!t->column[i].is_generated) {
-            dr_str_addf(&q->text, "%s%s", comma, t->column[i].quoted);
+            dr_str_add(&q->text, comma);
+            sa_add_read(q, &t->column[i]);
             comma = ", ";
         }
+    }
+}
+
+void sa_add_read_key(struct sa_query *q, const struct sa_table *t)
+{
+    for (uint32_t i = 0; i < t->key_count; i++) {
+        dr_str_add(&q->text, i == 0 ? "" : ", ");
+        sa_add_read(q, &t->column[t->key[i]]);
     }
 }
 
@@ -69,7 +78,7 @@ enum dr_code sa_key_decode(const struct sa_table *t, const struct dr_item *item,
 void sa_add_keys(struct sa_query *q, const struct sa_table *t, const struct dr_value *keys,
                  const uint64_t *pick, uint64_t from, uint64_t upto)
 {
-    if (t->key_count == 1) {
+    if (t->key_count == 1 && !sa_is_shifted(q, &t->column[t->key[0]])) {
         const struct sa_column *c = &t->column[t->key[0]];
         dr_str_addf(&q->text, "%s IN (", c->quoted);
         for (uint64_t i = from; i < upto; i++) {

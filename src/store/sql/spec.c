@@ -67,19 +67,68 @@ static enum dr_code read_table(const struct sa_store *s, const json_t *job, stru
     return out->collection == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
+static enum dr_code read_where(const json_t *object, struct dr_arena *a, const char **out,
+                               struct dr_err *err)
+{
+    const char *where = json_string_value(json_object_get(object, "where"));
+    if (where == NULL) {
+        return DR_OK;
+    }
+    *out = dr_arena_strdup(a, where);
+    return *out == NULL ? dr_fail_nomem(err) : dr_sql_check_expression("where", where, err);
+}
+
+static enum dr_code read_zone(const json_t *object, const char *key, struct dr_arena *a,
+                              const char **out, struct dr_err *err)
+{
+    const char *zone = json_string_value(json_object_get(object, key));
+    if (zone == NULL) {
+        return DR_OK;
+    }
+    if (!dr_sql_is_zone_name(zone)) {
+        return dr_fail(err, DR_INPUT, "%s: \"%.80s\" is not a time zone", key, zone);
+    }
+    *out = dr_arena_strdup(a, zone);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* A stored request without a moment was planned in UTC, and keeps that meaning. */
+static enum dr_code read_selection(const json_t *job, struct dr_arena *a, struct sa_spec *out,
+                                   struct dr_err *err)
+{
+    const json_t *moment = json_object_get(job, "moment");
+    const json_t *last_row = json_object_get(moment, "last_row");
+    const char *zone = "UTC";
+    enum dr_code rc = read_where(job, a, &out->written, err);
+    out->where = out->written;
+    if (rc == DR_OK) {
+        rc = read_where(moment, a, &out->where, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_zone(job, "where_timezone", a, &out->named_zone, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_zone(moment, "timezone", a, &zone, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    out->must_not_sort = json_is_true(json_object_get(moment, "must_not_sort"));
+    out->zone = sa_zone_unless_utc(zone);
+    return json_array_size(last_row) == 0 ? DR_OK
+                                          : dr_bound_from_json(last_row, a, &out->last_row, err);
+}
+
 static enum dr_code read_spec(const struct sa_store *s, const json_t *job, struct dr_arena *a,
                               struct sa_spec *out, struct dr_err *err)
 {
-    const char *where = json_string_value(json_object_get(job, "where"));
     const json_t *last = json_object_get(job, "last_key");
     if (!json_is_object(job)) {
         return dr_fail(err, DR_INPUT, "the request is no JSON object");
     }
     enum dr_code rc = read_table(s, job, a, out, err);
-    if (rc == DR_OK && where != NULL) {
-        rc = dr_sql_check_expression("where", where, err);
-        out->where = rc == DR_OK ? dr_arena_strdup(a, where) : NULL;
-        rc = rc == DR_OK && out->where == NULL ? dr_fail_nomem(err) : rc;
+    if (rc == DR_OK) {
+        rc = read_selection(job, a, out, err);
     }
     if (rc == DR_OK) {
         rc = read_key(json_object_get(job, "key"), a, out, err);

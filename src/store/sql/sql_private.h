@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "store/sqlclock.h"
 #include "store/sqldb.h"
 #include "store/store.h"
 
@@ -26,6 +27,7 @@ struct sa_column {
     const char *type;  /* for a cast: PostgreSQL without length, MariaDB the column's whole type */
     const char *param; /* what stands for a value of this column in a comparison: "?" and casts */
     const char *whole_type; /* as a CREATE TABLE has it */
+    const char *rank; /* ENUM: stands for the number of a value, by which it is sorted; else NULL */
     enum sa_class class;
     bool is_nullable;
     bool is_generated; /* computed: neither stored by us nor written */
@@ -38,6 +40,7 @@ struct sa_index {
     struct dr_index shown;
     int column[DR_KEY_PARTS_MAX];
     bool is_primary;
+    bool has_enum;
     bool is_strict; /* unique, whole, of columns that are never NULL: it names rows */
 };
 
@@ -64,6 +67,9 @@ struct sa_table {
     uint32_t key_count; /* 0: no usable key */
     int key[DR_KEY_PARTS_MAX];
     const char *key_index;
+    /* If every key holds an ENUM, this table has none and `by_enum` is the same table with one.
+     * Operations that allow "no key", and their archives, name such rows by all their columns. */
+    struct sa_table *by_enum;
     uint32_t child_count;
     struct sa_child *child;
     const char *triggers; /* names, separated by commas, or NULL */
@@ -114,14 +120,24 @@ struct sa_query {
     uint32_t bind_room;
     bool is_short;
     bool is_pg;
+    const char *zone;     /* the statement runs in this time zone; NULL: UTC */
+    bool must_not_sort;   /* PostgreSQL shall follow the index, whatever it estimates */
+    bool returns_columns; /* of the table, which must come back in UTC */
 };
+
+struct sa_walk;
 
 /* ---- query.c ---- */
 void sa_query_init(struct sa_query *q, const struct sa_store *s);
+/* For a statement that holds the walk's expression: it runs in the expression's time zone. */
+void sa_query_init_in(struct sa_query *q, const struct sa_store *s, const struct sa_walk *w);
 void sa_query_fini(struct sa_query *q);
 void sa_query_clear(struct sa_query *q);
 void sa_bind(struct sa_query *q, const struct dr_value *v); /* adds the value, no text */
 void sa_add_value(struct sa_query *q, const struct sa_column *c, const struct dr_value *v);
+/* "column < value", with any sign, in the order of the column's index. The value is not NULL. */
+void sa_add_compare(struct sa_query *q, const struct sa_column *c, const char *sign,
+                    const struct dr_value *v);
 void sa_add_equal(struct sa_query *q, const struct sa_column *c, const struct dr_value *v);
 enum dr_code sa_query_check(const struct sa_query *q, struct dr_err *err);
 enum dr_code sa_query_exec(struct sa_store *s, const struct sa_query *q, uint64_t *affected,
@@ -142,6 +158,20 @@ bool sa_is(const struct dr_value *v, const char *text); /* ASCII case does not m
 char *sa_quote(struct dr_arena *a, const char *name);
 enum dr_code sa_copy_value(struct dr_arena *a, const struct dr_value *from, struct dr_value *to,
                            struct dr_err *err);
+
+/* ---- zone.c, moment.c: the time zone and the moment of an expression ---- */
+/* Whether the statement would show the column in local time without an offset. */
+bool sa_is_shifted(const struct sa_query *q, const struct sa_column *c);
+/* Adds a column to the result, as a session in UTC would read it. */
+void sa_add_read(struct sa_query *q, const struct sa_column *c);
+void sa_add_shifted_compare(struct sa_query *q, const struct sa_column *c, const char *sign,
+                            const struct dr_value *v);
+enum dr_code sa_run_in_zone(struct sa_store *s, const struct sa_query *q, uint64_t *affected,
+                            dr_sqldb_row_fn row, void *arg, struct dr_err *err);
+const char *sa_zone_unless_utc(const char *zone);
+/* Fixes the walk's expression at the server's present time. The caller owns *moment_out. */
+enum dr_code sa_fix_moment(struct sa_store *s, struct sa_walk *w, struct dr_arena *a,
+                           json_t **moment_out, struct dr_err *err);
 
 /* ---- table.c, catalog_*.c: facts of a table ---- */
 /* "schema.table" in two parts; schema into the arena. */
@@ -178,12 +208,17 @@ enum dr_code sa_add_index_field(struct sa_table *t, const char *index, const cha
 
 /* ---- spec.c: what a request of kind sql.purge says ---- */
 struct sa_spec {
-    const char *collection; /* schema.table, NULL when the spec names none */
-    const char *where;      /* NULL: everything */
+    const char *collection;   /* schema.table, NULL when the spec names none */
+    const char *written;      /* the expression as the job has it; NULL: everything */
+    const char *where;        /* the same at the moment of the plan, if the request has one */
+    const char *named_zone;   /* what the job asks for; NULL: the server's */
+    const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
+    struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
     uint32_t key_count;
     const char *key[DR_KEY_PARTS_MAX];
     struct dr_bound last; /* inclusive; parts 0: no bound */
     bool allow_no_key;
+    bool must_not_sort; /* left to itself, PostgreSQL would sort the table for every batch */
 };
 enum dr_code sa_spec_parse(const struct sa_store *s, const char *text, struct dr_arena *a,
                            struct sa_spec *out, struct dr_err *err);
@@ -206,6 +241,8 @@ struct sa_walk {
 };
 enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct dr_arena *a,
                           struct sa_walk *out, struct dr_err *err);
+/* Orders the walk by the key of its spec. */
+enum dr_code sa_walk_by_key(struct sa_walk *w, struct dr_err *err);
 /* Adds " WHERE ..." or " AND ...": filter, where and last key. */
 void sa_add_and(struct sa_query *q, bool *is_first);
 void sa_add_selection(struct sa_query *q, const struct sa_walk *w, bool *is_first);
@@ -231,7 +268,8 @@ enum dr_code sa_find_node(const char *node, struct dr_err *err);
 void sa_row_encode(const struct sa_table *t, const struct dr_value *stored, struct dr_value *room,
                    struct dr_str *out);
 uint32_t sa_row_room(const struct sa_table *t); /* values that encoding needs room for */
-void sa_add_stored(struct sa_query *q, const struct sa_table *t); /* "a", "b", "c" */
+void sa_add_stored(struct sa_query *q, const struct sa_table *t);   /* "a", "b", "c" */
+void sa_add_read_key(struct sa_query *q, const struct sa_table *t); /* for a result */
 void sa_add_key_columns(struct sa_query *q, const struct sa_table *t);
 enum dr_code sa_key_decode(const struct sa_table *t, const struct dr_item *item,
                            struct dr_value *key, struct dr_err *err);
@@ -307,8 +345,14 @@ void sa_warn(struct dr_str *warning, const char *text);
 struct sa_explained {
     char plan[160];
     bool uses_index;
+    bool is_narrowed;     /* the conditions give a range of the walked index */
+    bool has_other_index; /* they give a range of another, which the server reads and sorts */
     int64_t estimate;
+    int64_t cost; /* comparable between the indexes of one table */
 };
+/* What the server would do with the expression alone, if it had to use this index. */
+enum dr_code sa_try_index(struct sa_store *s, const struct sa_walk *w, const struct sa_index *x,
+                          struct sa_explained *out, struct dr_err *err);
 enum dr_code sa_explain(struct sa_store *s, const struct sa_walk *w, const struct dr_value *at,
                         struct sa_explained *out, struct dr_err *err);
 /* NULL in *out with a warning where a table cannot be told exactly. */

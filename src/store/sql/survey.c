@@ -26,6 +26,8 @@ static enum dr_code copy_indexes(const struct sa_table *t, struct dr_arena *a,
     }
     for (uint32_t i = 0; i < t->index_count; i++) {
         x[i] = t->index[i].shown;
+        /* A filter compares an ENUM as text, which no index serves. */
+        x[i].is_partial = x[i].is_partial || t->index[i].has_enum;
         x[i].name = dr_arena_strdup(a, x[i].name);
         bool is_short = x[i].name == NULL;
         for (uint32_t k = 0; k < x[i].field_count; k++) {
@@ -59,7 +61,7 @@ static void warn_of_table(const struct sa_table *t, struct dr_str *warning)
         dr_str_addf(&text, "has triggers or rules: %s", t->triggers);
         sa_warn(warning, dr_str_text(&text));
     }
-    if (t->key_count == 0 && !t->is_view) {
+    if (t->key_count == 0 && t->by_enum == NULL && !t->is_view) {
         sa_warn(warning, "has no usable key: rows that are alike in every column cannot be told "
                          "apart, and are deleted one at a time if that is allowed");
     }

@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "store/sql/sql_private.h"
+#include "store/sqltext.h"
 
 enum { PARTITIONS_MAX = 200 };
 
@@ -106,7 +107,7 @@ static enum dr_code is_whole_partition(struct sa_store *s, const struct sa_walk 
         dr_sql_quote_name(&from, json_string_value(json_object_get(partition, "name")));
         dr_str_addc(&from, ')');
     }
-    sa_query_init(&q, s);
+    sa_query_init_in(&q, s, w);
     dr_str_addf(&q.text, "SELECT 1%s LIMIT 1", dr_str_text(&from));
     enum dr_code rc = from.is_short ? dr_fail_nomem(err) : sa_query_number(s, &q, &has_row, err);
     sa_query_clear(&q);
@@ -207,6 +208,8 @@ struct facts {
     json_t *partitions;
     struct dr_str advice;
     struct dr_str warning;
+    json_t *moment; /* NULL without an expression */
+    bool serves;    /* the walked index narrows what the expression selects */
     bool matches_all;
 };
 
@@ -224,14 +227,15 @@ static json_t *make_extra(const struct sa_store *s, const struct facts *f,
     const char *dialect = s->is_pg ? "postgres" : s->info->is_mysql ? "mysql" : "mariadb";
     return json_pack(
         "{s:s, s:o, s:o, s:s?, s:b, s:o, s:s, s:b, s:I, s:I, s:b, s:b, s:O, s:o, s:s?, "
-        "s:o}",
+        "s:o, s:O?, s:b, s:b}",
         "dialect", dialect, "version", version_text(s), "key", list_names(&f->walk), "key_index",
         x == NULL ? NULL : x->shown.name, "key_is_unique", x != NULL && x->is_strict, "last_key",
         list_values(&f->last), "plan", f->explained.plan, "uses_index", f->explained.uses_index,
         "estimate", (json_int_t)f->explained.estimate, "rows", (json_int_t)c->rows_matched,
         "matches_all", f->matches_all, "partitioned", t->is_partitioned, "partitions",
         f->partitions, "cascades", list_cascades(t), "advice",
-        f->advice.len > 0 ? dr_str_text(&f->advice) : NULL, "warnings", warnings);
+        f->advice.len > 0 ? dr_str_text(&f->advice) : NULL, "warnings", warnings, "moment",
+        f->moment, "serves", f->serves, "other_index_serves", f->explained.has_other_index);
 }
 
 /* ---- gathering ---- */
@@ -269,10 +273,6 @@ static enum dr_code explain_both(struct sa_store *s, struct facts *f, struct dr_
         f->explained.estimate = first.estimate;
         f->explained.uses_index = f->explained.uses_index && first.uses_index;
     }
-    if (rc == DR_OK && !f->explained.uses_index) {
-        sa_warn(&f->warning, "the statement does not follow an index: each batch would read or "
-                             "sort the whole table");
-    }
     return rc;
 }
 
@@ -283,7 +283,7 @@ static enum dr_code count_all(struct sa_store *s, struct facts *f, struct dr_col
     bool is_first = true;
     int64_t rows = 0;
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
-    sa_query_init(&q, s);
+    sa_query_init_in(&q, s, &f->walk);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", f->walk.table->from);
     enum dr_code rc = sa_query_number(s, &q, &rows, err);
     c->rows_total = (uint64_t)rows;
@@ -304,6 +304,114 @@ static enum dr_code count_all(struct sa_store *s, struct facts *f, struct dr_col
     chunk->rows = c->rows_matched;
     chunk->is_rows_known = rc == DR_OK;
     f->matches_all = c->rows_total > 0 && c->rows_matched >= c->rows_total;
+    return rc;
+}
+
+/* Of the indexes that narrow the expression, the one that reads the fewest rows; NULL: none does.
+ * Estimates only rank them. After a large purge they still count the deleted rows, so they must not
+ * rule an index out. */
+static enum dr_code find_serving(struct sa_store *s, const struct sa_walk *w, bool is_key_given,
+                                 const struct sa_index **out, struct dr_err *err)
+{
+    int64_t least = INT64_MAX;
+    *out = NULL;
+    for (uint32_t i = 0; i < w->table->index_count; i++) {
+        const struct sa_index *x = &w->table->index[i];
+        struct sa_explained tried;
+        if (x->shown.is_partial || !dr_sql_has_name(w->spec.where, x->shown.field[0]) ||
+            (x != w->index &&
+             (is_key_given || x->shown.field_count + w->table->key_count > DR_KEY_PARTS_MAX))) {
+            continue;
+        }
+        enum dr_code rc = sa_try_index(s, w, x, &tried, err);
+        if (rc == DR_NOT_FOUND) { /* an IGNORED or INVISIBLE index cannot be forced */
+            dr_err_clear(err);
+            continue;
+        }
+        if (rc != DR_OK) {
+            return rc;
+        }
+        if (tried.is_narrowed && (tried.cost < least || (tried.cost == least && x == w->index))) {
+            least = tried.cost;
+            *out = x;
+        }
+    }
+    return DR_OK;
+}
+
+/* Leaves the table's key for another index. The key's end still keeps later rows out. */
+static enum dr_code change_index(struct sa_store *s, struct facts *f, const struct sa_index *x,
+                                 struct dr_err *err)
+{
+    if (json_object_set_new(f->moment, "last_row", list_values(&f->last)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    f->walk.spec.last_row = f->walk.spec.last;
+    f->walk.spec.last.parts = 0;
+    f->first.count = 0;
+    f->last.count = 0;
+    f->walk.spec.key_count = x->shown.field_count;
+    for (uint32_t i = 0; i < x->shown.field_count; i++) {
+        f->walk.spec.key[i] = x->shown.field[i];
+    }
+    enum dr_code rc = sa_walk_by_key(&f->walk, err); /* as the steps will */
+    if (rc == DR_OK) {
+        rc = read_ends(s, f, err);
+    }
+    return rc == DR_OK ? explain_both(s, f, err) : rc;
+}
+
+/* PostgreSQL guesses that few rows match an expression it has no statistics for, and would read and
+ * sort the whole table for every batch. Along the key it reads the table once. */
+static enum dr_code forbid_sorting(struct sa_store *s, struct facts *f, uint64_t rows_matched,
+                                   struct dr_err *err)
+{
+    bool is_sort_cheap =
+        (f->serves || f->explained.has_other_index) && rows_matched <= DR_SQL_SORTED_ROWS_MAX;
+    if (!s->is_pg || f->moment == NULL || f->walk.index == NULL || !f->walk.index->is_strict ||
+        f->explained.uses_index || is_sort_cheap) {
+        return DR_OK;
+    }
+    f->walk.spec.must_not_sort = true;
+    if (json_object_set_new(f->moment, "must_not_sort", json_true()) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return explain_both(s, f, err);
+}
+
+/* The table's key is the fastest way while many rows match; otherwise look for an index. */
+static enum dr_code survey_walk(struct sa_store *s, struct facts *f, struct dr_arena *a,
+                                struct dr_collection *c, struct dr_err *err)
+{
+    struct sa_walk *w = &f->walk;
+    const struct sa_index *serving = NULL;
+    bool is_key_given = w->spec.key_count > 0 || w->spec.last.parts > 0;
+    enum dr_code rc = w->spec.written == NULL ? DR_OK : sa_fix_moment(s, w, a, &f->moment, err);
+    if (rc == DR_OK) {
+        rc = read_ends(s, f, err);
+    }
+    if (rc == DR_OK) {
+        rc = explain_both(s, f, err);
+    }
+    if (rc == DR_OK) {
+        rc = count_all(s, f, c, err);
+    }
+    bool is_key_best =
+        !is_key_given && f->explained.uses_index && dr_sql_is_many(c->rows_matched, c->rows_total);
+    if (rc == DR_OK && f->moment != NULL && w->index != NULL && !is_key_best) {
+        rc = find_serving(s, w, is_key_given, &serving, err);
+    }
+    if (rc == DR_OK && serving != NULL && serving != w->index) {
+        rc = change_index(s, f, serving, err);
+    }
+    f->serves = serving != NULL;
+    if (rc == DR_OK) {
+        rc = forbid_sorting(s, f, c->rows_matched, err);
+    }
+    if (rc == DR_OK && !f->explained.uses_index && !f->serves && !f->explained.has_other_index) {
+        sa_warn(&f->warning, "the statement does not follow an index: each batch would read or "
+                             "sort the whole table");
+    }
     return rc;
 }
 
@@ -334,9 +442,9 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     rc = rc == DR_OK && survey->database == NULL ? dr_fail_nomem(err) : rc;
     f->first.arena = a;
     f->last.arena = a;
-    rc = rc == DR_OK ? read_ends(s, f, err) : rc;
-    rc = rc == DR_OK ? explain_both(s, f, err) : rc;
-    rc = rc == DR_OK ? count_all(s, f, c, err) : rc;
+    if (rc == DR_OK) {
+        rc = survey_walk(s, f, a, c, err);
+    }
     if (rc == DR_OK && f->walk.table->is_partitioned) {
         rc = read_partitions(s, f->walk.table, f->partitions, err);
         if (rc == DR_OK && f->walk.spec.where != NULL) {
@@ -385,5 +493,6 @@ enum dr_code sa_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     dr_str_fini(&f.advice);
     dr_str_fini(&f.warning);
     json_decref(f.partitions);
+    json_decref(f.moment);
     return rc;
 }

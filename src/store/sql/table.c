@@ -78,17 +78,18 @@ enum dr_code sa_add_index_field(struct sa_table *t, const char *index, const cha
     x->column[x->shown.field_count] = column;
     x->shown.field[x->shown.field_count++] = c->name;
     x->shown.is_partial = x->shown.is_partial || is_unusable || !c->is_sortable;
+    x->has_enum = x->has_enum || c->rank != NULL;
     x->is_strict = x->is_strict && !x->shown.is_partial && !c->is_nullable;
     return DR_OK;
 }
 
 /* The primary key, else the strict index of fewest columns, by name among equals. */
-static void choose_key(struct sa_table *t)
+static void choose_key(struct sa_table *t, bool allow_enum)
 {
     const struct sa_index *best = NULL;
     for (uint32_t i = 0; i < t->index_count; i++) {
         const struct sa_index *x = &t->index[i];
-        if (!x->is_strict) {
+        if (!x->is_strict || (x->has_enum && !allow_enum)) {
             continue;
         }
         if (x->is_primary || best == NULL ||
@@ -101,9 +102,21 @@ static void choose_key(struct sa_table *t)
         t->key_index = best->shown.name;
         memcpy(t->key, best->column, sizeof t->key);
     }
+}
+
+static enum dr_code finish_table(struct sa_table *t, struct dr_err *err)
+{
     for (uint32_t i = 0; i < t->column_count; i++) {
         t->stored_count += !t->column[i].is_generated;
     }
+    choose_key(t, false);
+    struct sa_table by_enum = *t;
+    choose_key(&by_enum, true);
+    if (t->key_count > 0 || by_enum.key_count == 0) {
+        return DR_OK;
+    }
+    t->by_enum = dr_arena_memdup(t->arena, &by_enum, sizeof by_enum);
+    return t->by_enum == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* ---- names ---- */
@@ -239,11 +252,13 @@ enum dr_code sa_table_get(struct sa_store *s, const char *collection, struct sa_
     enum dr_code rc = create_table(collection, &t, err);
     rc = rc == DR_OK ? read_epoch(s, t->schema, t->name, &t->epoch, err) : rc;
     rc = rc != DR_OK ? rc : s->is_pg ? sa_load_postgres(s, t, err) : sa_load_mariadb(s, t, err);
+    if (rc == DR_OK) {
+        rc = finish_table(t, err);
+    }
     if (rc != DR_OK) {
         sa_table_destroy(t);
         return rc;
     }
-    choose_key(t);
     t->loaded_at = dr_mono_now();
     sa_table_destroy(s->table[s->table_next]);
     s->table[s->table_next] = t;

@@ -45,6 +45,7 @@ static void follow_index(struct sa_walk *w, const struct sa_index *x)
 {
     const struct sa_table *t = w->table;
     w->index = x;
+    w->ref_count = 0;
     for (uint32_t i = 0; i < x->shown.field_count; i++) {
         if (!has_ref(w, x->column[i])) {
             w->ref[w->ref_count++] = x->column[i];
@@ -103,7 +104,7 @@ static bool begins_with(const struct sa_table *t, const struct sa_index *x,
 }
 
 /* The key a request names: an index that begins with it, a strict and short one first. */
-static enum dr_code plan_key(struct sa_walk *w, struct dr_err *err)
+enum dr_code sa_walk_by_key(struct sa_walk *w, struct dr_err *err)
 {
     const struct sa_table *t = w->table;
     const struct sa_index *best = NULL;
@@ -121,6 +122,9 @@ static enum dr_code plan_key(struct sa_walk *w, struct dr_err *err)
         bool is_better =
             best == NULL || (x->is_strict && !best->is_strict) ||
             (x->is_strict == best->is_strict && x->shown.field_count < best->shown.field_count);
+        if (best != NULL && x->has_enum != best->has_enum) {
+            is_better = best->has_enum;
+        }
         best = is_better ? x : best;
     }
     if (best == NULL) {
@@ -155,6 +159,9 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
     *out = (struct sa_walk){.filter = r->filter};
     enum dr_code rc = sa_table_get(s, r->collection, &out->table, err);
     rc = rc == DR_OK ? sa_spec_parse(s, r->spec, a, &out->spec, err) : rc;
+    if (rc == DR_OK && out->table->by_enum != NULL && !out->spec.allow_no_key) {
+        out->table = out->table->by_enum;
+    }
     rc = rc == DR_OK ? sa_table_usable(out->table, out->spec.allow_no_key, err) : rc;
     rc = rc == DR_OK ? sa_filter_check(out->table, r->filter, err) : rc;
     if (rc != DR_OK) {
@@ -169,7 +176,7 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
         break;
     case DR_BY_SCAN:
         if (out->table->key_count > 0) {
-            rc = out->spec.key_count > 0 ? plan_key(out, err)
+            rc = out->spec.key_count > 0 ? sa_walk_by_key(out, err)
                                          : plan_index(out, out->table->key_index, err);
         }
         break;
@@ -210,18 +217,17 @@ static void add_less(struct sa_query *q, const struct sa_column *c, const struct
     if (may_be_null) {
         dr_str_addf(&q->text, "(%s IS NULL OR ", c->quoted);
     }
-    dr_str_addf(&q->text, "%s %s ", c->quoted, or_equal ? "<=" : "<");
-    sa_add_value(q, c, v);
+    sa_add_compare(q, c, or_equal ? "<=" : "<", v);
     dr_str_add(&q->text, may_be_null ? ")" : "");
 }
 
 /* Not behind the last key: a <= 1 AND (a < 1 OR (a = 1 AND b <= 2)). */
-static void add_last(struct sa_query *q, const struct sa_walk *w)
+static void add_last(struct sa_query *q, const struct sa_table *t, const int *column,
+                     const struct dr_bound *last)
 {
-    const struct dr_bound *last = &w->spec.last;
     uint32_t open = 0;
     for (uint32_t i = 0; i < last->parts; i++) {
-        const struct sa_column *c = ref_column(w, i);
+        const struct sa_column *c = &t->column[column[i]];
         add_less(q, c, &last->part[i], true);
         if (i + 1 == last->parts) {
             break;
@@ -242,7 +248,11 @@ void sa_add_selection(struct sa_query *q, const struct sa_walk *w, bool *is_firs
 {
     if (w->spec.last.parts > 0) {
         sa_add_and(q, is_first);
-        add_last(q, w);
+        add_last(q, w->table, w->ref, &w->spec.last);
+    }
+    if (w->spec.last_row.parts > 0 && w->spec.last_row.parts == w->table->key_count) {
+        sa_add_and(q, is_first);
+        add_last(q, w->table, w->table->key, &w->spec.last_row);
     }
     if (w->filter != NULL) {
         sa_add_and(q, is_first);
@@ -273,8 +283,8 @@ bool sa_add_behind(struct sa_query *q, const struct sa_walk *w, const struct dr_
         return true;
     }
     bool may_be_null = q->is_pg && c->is_nullable;
-    dr_str_addf(&q->text, may_be_null ? "(%s > " : "%s > ", c->quoted);
-    sa_add_value(q, c, &at[equal]);
+    dr_str_add(&q->text, may_be_null ? "(" : "");
+    sa_add_compare(q, c, ">", &at[equal]);
     if (may_be_null) {
         dr_str_addf(&q->text, " OR %s IS NULL)", c->quoted);
     }
@@ -334,7 +344,12 @@ enum dr_code sa_count(void *impl, const struct dr_range *r, uint64_t *out, struc
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sa_find_node(r->node, err);
     rc = rc == DR_OK ? sa_walk_plan(s, r, a, &w, err) : rc;
     if (rc == DR_OK) {
-        dr_str_addf(&q.text, "SELECT count(*) FROM %s", w.table->from);
+        q.zone = w.spec.zone;
+        dr_str_add(&q.text, "SELECT count(*)");
+        /* In the repeated hour MariaDB finds other rows with an index than without: count as the
+         * walk reads. */
+        add_from(&q, w.table,
+                 q.zone == NULL || w.is_by_key || w.index == NULL ? NULL : w.index->shown.name);
         sa_add_selection(&q, &w, &is_first);
         rc = sa_query_number(s, &q, &rows, err);
         *out = rows < 0 ? 0 : (uint64_t)rows;
@@ -396,7 +411,8 @@ static void add_select(struct scan *c, struct sa_query *q)
         sa_add_stored(q, t);
     }
     for (uint32_t i = 0; i < c->more_count; i++) {
-        dr_str_addf(&q->text, "%s%s", c->stored + i == 0 ? "" : ", ", t->column[c->more[i]].quoted);
+        dr_str_add(&q->text, c->stored + i == 0 ? "" : ", ");
+        sa_add_read(q, &t->column[c->more[i]]);
     }
 }
 
@@ -489,7 +505,8 @@ static enum dr_code read_range(struct scan *c, uint32_t number, bool *is_over_ou
     bool is_first = true;
     bool is_possible = true;
     uint64_t rows = rows_to_fetch(c);
-    sa_query_init(&q, c->store);
+    sa_query_init_in(&q, c->store, &c->walk);
+    q.must_not_sort = c->walk.spec.must_not_sort;
     add_select(c, &q);
     sa_add_from(&q, &c->walk);
     if (c->at_count > 0) {
@@ -519,7 +536,7 @@ static enum dr_code scan_keyless(struct scan *c, bool *is_end, struct dr_err *er
     int64_t total = 0;
     uint64_t given = c->at_count == 2 ? (uint64_t)c->at[0].i : 0;
     enum dr_code rc = DR_OK;
-    sa_query_init(&q, c->store);
+    sa_query_init_in(&q, c->store, &c->walk);
     if (c->at_count == 2) {
         total = c->at[1].i;
     } else {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "store/sqlite/moment.h"
 #include "store/sqlite/sqlite_private.h"
 
 /* Writable when the file allows it: a plan can be made for a file that may only be read. */
@@ -25,6 +26,9 @@ enum dr_code sq_connect(struct dr_sql *sql, const char *path, struct dr_err *err
     /* A misspelt name in double quotes shall be an error, not a text that may match every row. */
     (void)sqlite3_db_config(sql->db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
     rc = dr_sql_exec(sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err);
+    if (rc == DR_OK) {
+        rc = sq_add_zone_functions(sql, err);
+    }
     int64_t is_utf8 = 0;
     if (rc == DR_OK) {
         rc = dr_sql_int(sql, "SELECT encoding = 'UTF-8' FROM pragma_encoding", 0, &is_utf8, err);

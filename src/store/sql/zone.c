@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs statements that hold the user's expression in that expression's time zone, while every value
+ * that goes in or comes out stays in UTC. Local time repeats an hour each autumn, so it can neither
+ * be archived nor serve as a cursor. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "store/sql/sql_private.h"
+
+enum { SETTING_BYTES = 320, TIME_BYTES = 32, CLOCK_CHANGE_S_MAX = 3 * 3600 };
+
+/* ---- MariaDB: TIMESTAMP columns go by their seconds since 1970 ---- */
+
+bool sa_is_shifted(const struct sa_query *q, const struct sa_column *c)
+{
+    return q->zone != NULL && !q->is_pg && strncmp(c->type, "timestamp", 9) == 0;
+}
+
+void sa_add_read(struct sa_query *q, const struct sa_column *c)
+{
+    q->returns_columns = true;
+    if (!sa_is_shifted(q, c)) {
+        dr_str_add(&q->text, c->quoted);
+        return;
+    }
+    /* NULL and the zero date are the same in every zone. */
+    dr_str_addf(&q->text,
+                "CAST(IF(UNIX_TIMESTAMP(%s) > 0, TIMESTAMP '1970-01-01 00:00:00' + INTERVAL "
+                "UNIX_TIMESTAMP(%s) SECOND, %s) AS DATETIME(%c))",
+                c->quoted, c->quoted, c->quoted, c->type[9] == '(' ? c->type[10] : '0');
+}
+
+/* A bound in local time, which an index can serve. Near a change of the clock it is widened. */
+static void add_local_bound(struct sa_query *q, const struct sa_column *c, int64_t seconds,
+                            const char *fraction, bool is_lower)
+{
+    if (seconds <= CLOCK_CHANGE_S_MAX || seconds >= INT32_MAX - CLOCK_CHANGE_S_MAX) {
+        return; /* FROM_UNIXTIME would be NULL */
+    }
+    dr_str_addf(&q->text,
+                " AND %s %s FROM_UNIXTIME(%" PRId64 "%s %c IF(TIMESTAMPDIFF(SECOND, "
+                "FROM_UNIXTIME(%" PRId64 "), FROM_UNIXTIME(%" PRId64 ")) = %d, 0, %d))",
+                c->quoted, is_lower ? ">=" : "<=", seconds, fraction, is_lower ? '-' : '+',
+                seconds - CLOCK_CHANGE_S_MAX, seconds + CLOCK_CHANGE_S_MAX, 2 * CLOCK_CHANGE_S_MAX,
+                CLOCK_CHANGE_S_MAX);
+}
+
+void sa_add_shifted_compare(struct sa_query *q, const struct sa_column *c, const char *sign,
+                            const struct dr_value *v)
+{
+    char text[TIME_BYTES] = "";
+    struct tm tm = {0};
+    if (v->type == DR_V_TEXT && v->len > 0 && v->len < sizeof text) {
+        memcpy(text, v->data, v->len);
+    }
+    const char *rest = strptime(text, "%Y-%m-%d %H:%M:%S", &tm);
+    if (rest == NULL) { /* the zero date */
+        dr_str_addf(&q->text, "%s %s ", c->quoted, sign);
+        sa_add_value(q, c, v);
+        return;
+    }
+    int64_t seconds = timegm(&tm);
+    const char *fraction =
+        rest[0] == '.' && rest[1 + strspn(rest + 1, "0123456789")] == '\0' ? rest : "";
+    dr_str_addf(&q->text, "(%s IS NOT NULL AND IFNULL(UNIX_TIMESTAMP(%s), 0) %s %" PRId64 "%s",
+                c->quoted, c->quoted, sign, seconds, fraction);
+    if (sign[0] != '<') {
+        add_local_bound(q, c, seconds, fraction, true);
+    }
+    if (sign[0] != '>') {
+        add_local_bound(q, c, seconds, fraction, false);
+    }
+    dr_str_addc(&q->text, ')');
+}
+
+/* ---- PostgreSQL: the rows are selected first, then printed in UTC ---- */
+
+/* The count makes the server finish the selection before it changes the zone. That covers times
+ * inside arrays, ranges and records too. Parameters carry their offset and need nothing. */
+static void add_printed_in_utc(struct dr_str *out, const char *sql)
+{
+    bool is_select = strncmp(sql, "SELECT", 6) == 0; /* sqldb knows a read by this word */
+    dr_str_addf(out,
+                "%sWITH drover_rows AS MATERIALIZED (%s) SELECT * FROM drover_rows WHERE (SELECT "
+                "count(*) || set_config('TimeZone', 'UTC', true) FROM drover_rows) IS NOT NULL%s",
+                is_select ? "SELECT * FROM (" : "", sql, is_select ? ") drover_utc" : "");
+}
+
+enum dr_code sa_run_in_zone(struct sa_store *s, const struct sa_query *q, uint64_t *affected,
+                            dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+{
+    char enter[SETTING_BYTES];
+    struct dr_str sql;
+    struct dr_sqldb_setting setting = {
+        .enter = enter, .leave = s->is_pg ? "SET TimeZone = 'UTC'" : "SET time_zone = '+00:00'"};
+    const char *zone = q->zone == NULL ? "UTC" : q->zone;
+    if (q->must_not_sort) {
+        (void)snprintf(
+            enter, sizeof enter,
+            "SELECT set_config('TimeZone', '%s', false), set_config('enable_sort', 'off', false)",
+            zone);
+        setting.leave =
+            "SELECT set_config('TimeZone', 'UTC', false), set_config('enable_sort', NULL, false)";
+    } else {
+        (void)snprintf(enter, sizeof enter, "SET %s = '%s'", s->is_pg ? "TimeZone" : "time_zone",
+                       zone);
+    }
+    dr_str_init(&sql);
+    if (s->is_pg && q->zone != NULL && q->returns_columns) {
+        add_printed_in_utc(&sql, dr_str_text(&q->text));
+    } else {
+        dr_str_add(&sql, dr_str_text(&q->text));
+    }
+    enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
+                                   : dr_sqldb_run_with(s->db, &setting, sql.data, q->bind,
+                                                       q->bind_count, affected, row, arg, err);
+    dr_str_fini(&sql);
+    return rc;
+}
+
+const char *sa_zone_unless_utc(const char *zone)
+{
+    bool is_utc =
+        strcmp(zone, "UTC") == 0 || strcmp(zone, "Etc/UTC") == 0 || strcmp(zone, "+00:00") == 0;
+    return is_utc ? NULL : zone;
+}

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The moment and the time zone of an expression. SQLite knows only the zone of its process, so
+ * 'localtime' and 'utc' are done by functions that name the zone of the plan (store/sqlclock.c). */
+#include <math.h>
+#include <string.h>
+
+#include "base/zone.h"
+#include "store/sqlclock.h"
+#include "store/sqlite/moment.h"
+#include "store/sqltext.h"
+
+enum { DAY_S = 86400, GUESSES = 4, JULIAN_DAY_MAX = 5373485 };
+
+static const double julian_day_of_1970 = 2440587.5;
+
+/* Is the time written with "Z" or an offset behind it? */
+static bool has_offset(sqlite3_value *time)
+{
+    const char *text = (const char *)sqlite3_value_text(time);
+    const char *colon = text == NULL ? NULL : strchr(text, ':');
+    return colon != NULL && strpbrk(colon, "Zz+-") != NULL;
+}
+
+/* Guesses as SQLite does, so that a repeated or skipped hour gets the same answer. */
+static int64_t to_utc(const struct dr_zone *zone, int64_t local_s)
+{
+    int64_t guess = local_s;
+    for (int i = 1; i < GUESSES; i++) {
+        guess = local_s - dr_zone_offset_s(zone, guess);
+    }
+    return guess;
+}
+
+/* drover_localtime(zone, julian day) and drover_utc(zone, julian day, the time as written). */
+static void convert(sqlite3_context *context, int count, sqlite3_value **argument)
+{
+    double day = sqlite3_value_double(argument[1]);
+    if (sqlite3_value_type(argument[1]) == SQLITE_NULL || !(day >= 0 && day <= JULIAN_DAY_MAX)) {
+        return;
+    }
+    struct dr_zone *loaded = NULL;
+    const struct dr_zone *zone = sqlite3_get_auxdata(context, 0);
+    if (zone == NULL) {
+        const char *name = (const char *)sqlite3_value_text(argument[0]);
+        loaded = dr_malloc(sizeof *loaded);
+        if (loaded == NULL || name == NULL || !dr_zone_load(name, loaded)) {
+            dr_free(loaded);
+            sqlite3_result_error(context, "the time zone of the plan cannot be loaded", -1);
+            return;
+        }
+        zone = loaded;
+    }
+    int64_t at_s = (int64_t)floor(round((day - julian_day_of_1970) * DR_DAY_MS) / DR_SECOND_MS);
+    int64_t shift_s = 0;
+    if (count == 2) {
+        shift_s = dr_zone_offset_s(zone, at_s);
+    } else if (!has_offset(argument[2])) {
+        shift_s = to_utc(zone, at_s) - at_s;
+    }
+    sqlite3_result_double(context, day + (double)shift_s / DAY_S);
+    if (loaded != NULL) {
+        sqlite3_set_auxdata(context, 0, loaded, dr_free);
+    }
+}
+
+enum dr_code sq_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
+{
+    const int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_DIRECTONLY;
+    int rc =
+        sqlite3_create_function(sql->db, "drover_localtime", 2, flags, NULL, convert, NULL, NULL);
+    if (rc == SQLITE_OK) {
+        rc = sqlite3_create_function(sql->db, "drover_utc", 3, flags, NULL, convert, NULL, NULL);
+    }
+    return rc == SQLITE_OK ? DR_OK : dr_fail_nomem(err);
+}
+
+enum dr_code sq_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
+{
+    const char *where = json_string_value(json_object_get(job, "where"));
+    const char *named = json_string_value(json_object_get(job, "where_timezone"));
+    struct dr_zone zone;
+    if (where == NULL) {
+        return DR_OK;
+    }
+    bool is_known = true;
+    if (named == NULL || strcmp(named, "local") == 0) {
+        dr_zone_here(&zone);
+    } else {
+        is_known = dr_zone_load(named, &zone);
+    }
+    if (!is_known || !dr_sql_is_zone_name(dr_zone_name(&zone))) {
+        return dr_fail(err, DR_INPUT,
+                       "\"where_timezone\": this machine does not know the zone %.80s; give one "
+                       "such as Europe/Berlin or +01:00",
+                       named == NULL ? zone.name : named);
+    }
+    dr_wall_ms now = dr_wall_now();
+    const struct dr_sql_clock clock = {.dialect = DR_CLOCK_SQLITE,
+                                       .at_us = now * 1000,
+                                       .offset_s = dr_zone_offset_s(&zone, now / DR_SECOND_MS),
+                                       .zone = dr_zone_name(&zone)};
+    enum dr_code rc = dr_sql_check_expression("where", where, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_clock_fix(&clock, where, a, &where, err);
+    }
+    if (rc == DR_OK &&
+        json_object_set_new(job, "moment", dr_sql_clock_to_json(&clock, where)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc;
+}
