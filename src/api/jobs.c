@@ -76,6 +76,11 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p, con
     bool is_repeated = false;
     const struct dr_job_put put = {.wish = DR_WISH_RUN, .by = c->who, .key = key, .asked = asked};
     enum dr_code rc = plan_in_turn(c, p, err);
+    if (rc == DR_OK && dr_job_is_nothing_due(p)) {
+        c->status = MHD_HTTP_OK;
+        c->reply = dr_job_nothing_due_json(p);
+        return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
     if (rc == DR_OK && dr_plan_is_irreversible(p->plan)) {
         rc = may_be_irreversible(c, is_configured, err);
     }
@@ -126,7 +131,8 @@ enum dr_code dr_api_submit(struct dr_call *c, struct dr_err *err)
  * else is asked for. *out is the caller's also on failure. */
 static enum dr_code read_stats_body(const struct dr_call *c, json_t **out, struct dr_err *err)
 {
-    static const char *const keys[] = {"applications", "metrics", "users", "from", "to"};
+    static const char *const keys[] = {"applications", "metrics", "users",
+                                       "from",         "to",      "overlapping"};
     struct dr_jr r;
     const json_t *value = NULL;
     int bad = 0;

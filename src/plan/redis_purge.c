@@ -6,7 +6,7 @@
  *             them holds a key; in a cluster on the primary that owns the service's slot.
  *   scan      each node is read whole. In a cluster too: slots move while it runs.
  *
- * Generating reaches only values that are listed, a scan whatever a list leaves open. Pure. */
+ * Both select the same keys: a description that leaves values open can only be scanned. Pure. */
 #include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
@@ -14,9 +14,13 @@
 #include <string.h>
 
 #include "plan/plan_private.h"
+#include "plan/redis_scope_private.h"
 #include "store/keyseq.h"
 
 enum { PRIORITY_LOW = -10, ASKED_FACTOR = 2, STEPS_MAX = 10 * 1000 * 1000, SLOTS = 16384 };
+
+/* Up to this many keys are generated where a scan would be cheaper but is not allowed. */
+enum { ASKED_WITHOUT_SCAN_MAX = 10 * 1000 * 1000 };
 
 /* What the survey says in the adapter's own words. */
 struct facts {
@@ -110,18 +114,40 @@ static enum dr_code find_owners(struct dr_plan *p, const struct dr_collection *c
 
 /* --- which strategy -------------------------------------------------------------------------- */
 
-static bool is_list_empty(const struct dr_plan *p, const char *key)
+static bool can_scan(const struct dr_plan *p, const struct facts *f)
 {
-    return json_array_size(json_object_get(p->request->json, key)) == 0;
+    return f->has_scan && (p->can & DR_CAN_SCAN) != 0;
 }
 
-/* Why the keys cannot all be generated, or NULL. Users are optional in a description: where none
- * are named their keys are not meant to be generated. */
+static bool is_scan_allowed(const struct dr_plan *p)
+{
+    const struct dr_redis_purge *want = &p->request->u.redis_purge;
+    return p->request->allow_scan || want->marked || want->zero_values ||
+           want->strategy == DR_REDIS_SCAN;
+}
+
+/* The choice of "auto" where all keys can be generated. A job must not start to fail only because
+ * the server has shrunk and a scan has become the cheaper way. */
+static bool prefers_keys(const struct dr_plan *p, const struct dr_collection *c,
+                         const struct facts *f)
+{
+    const bool is_cheaper =
+        f->asked / ASKED_FACTOR + (f->asked % ASKED_FACTOR != 0) <= c->rows_total;
+    if (can_scan(p, f) && is_scan_allowed(p)) {
+        return is_cheaper && f->asked / p->request->u.redis_purge.partition_keys < STEPS_MAX;
+    }
+    return is_cheaper || f->asked <= ASKED_WITHOUT_SCAN_MAX;
+}
+
+/* Why the keys cannot all be generated, or NULL. */
 static const char *say_not_generated(const struct dr_plan *p, const struct facts *f,
                                      const struct dr_keyseq *seq)
 {
     if (f->generated == 0) {
         return "there is nothing to generate keys from (no period, or no values)";
+    }
+    if (!dr_keyseq_is_complete(seq)) {
+        return "applications or metrics are not listed: their keys cannot be generated";
     }
     if (f->generated >= INT64_MAX) {
         return "the description means more keys than can be counted";
@@ -151,17 +177,12 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
         return dr_fail(err, DR_REFUSED, "%s: strategy \"keys\" is not possible: %s", p->target,
                        obstacle);
     }
-    if (obstacle == NULL && wish == DR_REDIS_AUTO &&
-        (is_list_empty(p, "applications") || is_list_empty(p, "metrics"))) {
-        obstacle = "applications or metrics are not listed: their keys cannot be generated";
-    }
     if (wish == DR_REDIS_SCAN || obstacle != NULL) {
         *why_out = wish == DR_REDIS_SCAN
                        ? dr_arena_printf(p->arena, "asked for: reads %s keys", total)
                        : dr_arena_printf(p->arena, "%s: reads %s keys", obstacle, total);
     } else {
-        bool is_few = f->asked / ASKED_FACTOR + (f->asked % ASKED_FACTOR != 0) <= c->rows_total;
-        *is_by_keys_out = is_few || wish == DR_REDIS_KEYS;
+        *is_by_keys_out = wish == DR_REDIS_KEYS || prefers_keys(p, c, f);
         *why_out = dr_arena_printf(p->arena,
                                    *is_by_keys_out
                                        ? "asks for %s generated keys; a scan would read %s"
@@ -174,14 +195,12 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
 static enum dr_code guard_scan(const struct dr_plan *p, const struct dr_collection *c,
                                const struct facts *f, const char *why, struct dr_err *err)
 {
-    const struct dr_redis_purge *want = &p->request->u.redis_purge;
-    if (!f->has_scan || (p->can & DR_CAN_SCAN) == 0) {
+    if (!can_scan(p, f)) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "the server (a proxy?) does not know SCAN: refused, nothing deleted. Name "
                        "the servers behind it, or what keys can be generated from");
     }
-    if (p->request->allow_scan || want->marked || want->zero_values ||
-        want->strategy == DR_REDIS_SCAN) {
+    if (is_scan_allowed(p)) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
@@ -243,18 +262,8 @@ static void bound_estimate(const struct dr_collection *c, struct dr_pick *pick)
 static enum dr_code add_warnings(struct dr_plan *p, const struct facts *f, struct dr_pick *pick,
                                  struct dr_err *err)
 {
-    static const char *const lists[] = {"applications", "metrics", "users"};
     enum dr_code rc = DR_OK;
     const char *text = NULL;
-    for (size_t i = 0; rc == DR_OK && pick->stats->is_by_keys && i < 3; i++) {
-        if (is_list_empty(p, lists[i])) {
-            text = dr_arena_printf(p->arena,
-                                   "no %s are listed: keys with one stay; a scan would "
-                                   "find them",
-                                   lists[i]);
-            rc = text == NULL ? dr_fail_nomem(err) : dr_pick_warn(p, pick, text, err);
-        }
-    }
     const json_t *down = json_object_get(f->extra, "down");
     for (size_t i = 0; rc == DR_OK && i < json_array_size(down); i++) {
         const char *node = json_string_value(json_array_get(down, i));
@@ -323,9 +332,9 @@ static enum dr_code fill_pick(struct dr_plan *p, const struct dr_collection *c,
  */
 static enum dr_code keep_selection(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const keys[] = {"services", "applications", "metrics",
-                                       "users",    "from",         "to",
-                                       "layout",   "zero_values",  "overwrite"};
+    static const char *const keys[] = {"services",  "applications", "metrics", "users",
+                                       "from",      "to",           "layout",  "zero_values",
+                                       "overwrite", "overlapping"};
     json_t *chosen = json_object();
     enum dr_code rc = chosen == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof keys / sizeof keys[0]; i++) {
@@ -367,11 +376,21 @@ enum dr_code dr_plan_redis_purge(struct dr_plan *p, struct dr_err *err)
     }
     const struct dr_collection *c = &p->survey->collection[0];
     if (p->request->u.redis_purge.service_count == 0) {
-        return dr_fail(err, DR_INTERNAL, "%s: planned before the services were known", p->target);
+        dr_plan_add_scope(p, "services", "no service is marked for deletion");
+        return DR_OK;
     }
     enum dr_code rc = dr_plan_guard_collection(p, c, err);
     if (rc == DR_OK) {
         rc = dr_keyseq_create(p->request->json, "job", &seq, err);
+    }
+    if (rc == DR_OK && !dr_keyseq_has_buckets(seq)) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "%s: the period does not contain a whole bucket (an hour is 10:00:00 to "
+                     "10:59:59 UTC); make it longer, or set \"overlapping\": true",
+                     p->target);
+    }
+    if (rc == DR_OK) {
+        rc = dr_stats_add_scope(p, seq, err);
     }
     if (rc == DR_OK) {
         rc = read_facts(p, c, seq, &facts, err);

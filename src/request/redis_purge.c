@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kind "redis.purge-stats": statistics of services in Redis. What selects the keys (lists,
- * period, layout) is checked by making the key sequence once; the rest is read here. No state. */
-#include <ctype.h>
+ * period, layout) is checked by making the key sequence once; the rest is read here. No state.
+ *
+ * Workers parse stored jobs again, so parsing accepts whatever any version has stored. What only a
+ * new job must satisfy is checked by the guard. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,83 +18,49 @@ enum {
     FILE_BYTES_MAX = 4095,
     TARGET_NAMES_MAX = 3,
     DATABASE_MAX = 65535,
+    DAY_S = 86400,
+    DATE_NUMBER_MIN = 19000000, /* numbers in this range are meant as YYYYMMDD */
+    DATE_NUMBER_MAX = 20999999,
 };
 
 /* --- times ----------------------------------------------------------------------------------- */
 
-/* Does `text` look like `form`, with a digit for each 0? */
-static bool has_form(const char *text, const char *form)
-{
-    size_t i = 0;
-    while (form[i] != '\0' &&
-           (form[i] == '0' ? isdigit((unsigned char)text[i]) != 0 : text[i] == form[i])) {
-        i++; /* a shorter text ends in a NUL, which is neither */
-    }
-    return form[i] == '\0' && text[i] == '\0';
-}
-
-static int64_t number_at(const char *text, size_t digits)
-{
-    int64_t n = 0;
-    for (size_t i = 0; i < digits; i++) {
-        n = n * 10 + (text[i] - '0');
-    }
-    return n;
-}
-
-/* Days since 1970 by adding up whole years and months: a job has two of these. */
-static int64_t days_since_1970(int64_t year, int64_t month, int64_t day)
-{
-    static const int before[12] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334};
-    bool is_leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-    int64_t y = year - 1;
-    int64_t days = (y * 365 + y / 4 - y / 100 + y / 400) - 719162; /* of 1970-01-01 since 0001 */
-    return days + before[month - 1] + (is_leap && month > 2) + day - 1;
-}
-
-static int64_t days_in_month(int64_t year, int64_t month)
-{
-    return month == 12 ? 31 : days_since_1970(year, month + 1, 1) - days_since_1970(year, month, 1);
-}
-
-/* "2019-12-16", "2019-12-16T10:00:00Z". */
-static bool read_iso(const char *text, int64_t *seconds_out)
-{
-    bool is_date = has_form(text, "0000-00-00");
-    if (!is_date && !has_form(text, "0000-00-00T00:00:00Z")) {
-        return false;
-    }
-    int64_t year = number_at(text, 4);
-    int64_t month = number_at(text + 5, 2);
-    int64_t day = number_at(text + 8, 2);
-    int64_t hour = is_date ? 0 : number_at(text + 11, 2);
-    int64_t minute = is_date ? 0 : number_at(text + 14, 2);
-    int64_t second = is_date ? 0 : number_at(text + 17, 2);
-    if (year < 1970 || month < 1 || month > 12 || day < 1 || day > days_in_month(year, month) ||
-        hour > 23 || minute > 59 || second > 59) {
-        return false;
-    }
-    *seconds_out = days_since_1970(year, month, day) * 86400 + hour * 3600 + minute * 60 + second;
-    return true;
-}
-
-/* A time written as text becomes a number in the stored job; whether it is a good one is for the
- * key sequence to say, whichever way it was written. */
+/* Replaces "from" or "to" in `json` with seconds since 1970; a day as the end means its last
+ * second. The key sequence checks the result. A number that is not a usable date stays as it is. */
 static enum dr_code normalise_time(struct dr_jr *jr, const char *key, json_t *json,
                                    struct dr_err *err)
 {
+    const bool is_end = strcmp(key, "to") == 0;
     const json_t *value = NULL;
-    int64_t seconds = 0;
-    if (!dr_jr_any(jr, key, false, &value) || !json_is_string(value)) {
+    struct dr_date date;
+    if (!dr_jr_any(jr, key, false, &value)) {
+        return jr->rc;
+    }
+    if (json_is_integer(value)) {
+        char digits[24];
+        (void)snprintf(digits, sizeof digits, "%lld", (long long)json_integer_value(value));
+        const json_t *end = is_end ? NULL : json_object_get(json, "to");
+        if (!dr_parse_date(digits, &date) || date.seconds <= 0 ||
+            (json_is_integer(end) && date.seconds > json_integer_value(end))) {
+            return DR_OK;
+        }
+    } else if (!dr_jr_date(jr, key, true, &date)) {
+        return jr->rc;
+    }
+    const int64_t seconds = date.seconds + (is_end && date.is_whole_day ? DAY_S - 1 : 0);
+    return json_object_set_new(json, key, json_integer(seconds)) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+/* A number that normalise_time could not use as a date must not pass as a moment in 1970. */
+static enum dr_code guard_time(const struct dr_request *r, const char *key, struct dr_err *err)
+{
+    const long long number = json_integer_value(json_object_get(r->json, key));
+    if (number < DATE_NUMBER_MIN || number > DATE_NUMBER_MAX) {
         return DR_OK;
     }
-    if (!read_iso(json_string_value(value), &seconds)) {
-        return dr_fail(err, DR_INPUT,
-                       "%s.%s: expected seconds since 1970, or a time in UTC such as "
-                       "\"2019-12-16T10:00:00Z\" or \"2019-12-16\"",
-                       jr->path, key);
-    }
-    return json_object_set_new(json, key, json_integer(seconds)) == 0 ? DR_OK : dr_fail_nomem(err);
+    return dr_fail(err, DR_INPUT,
+                   "job.%s: %lld is not a valid date, or the period ends before it begins", key,
+                   number);
 }
 
 /* --- the other keys -------------------------------------------------------------------------- */
@@ -179,28 +147,33 @@ static enum dr_code copy_services(struct dr_request *r, const struct dr_keyseq *
 /* The keys that the sequence reads are only noted as known here. */
 static void note_keys(struct dr_jr *jr, struct dr_redis_purge *p)
 {
-    static const char *const keys[] = {"services", "applications", "metrics", "users", "layout"};
+    static const char *const keys[] = {"services", "applications", "metrics",
+                                       "users",    "layout",       "overlapping"};
+    uint64_t version = 0;
     const json_t *value = NULL;
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         (void)dr_jr_any(jr, keys[i], false, &value);
     }
+    (void)dr_jr_u64(jr, DR_KEYSEQ_VERSION_KEY, false, DR_KEYSEQ_VERSION, DR_KEYSEQ_VERSION,
+                    &version);
     (void)dr_jr_bool(jr, "marked", false, &p->marked);
     (void)dr_jr_bool(jr, "zero_values", false, &p->zero_values);
     (void)dr_jr_bool(jr, "overwrite", false, &p->overwrite);
     p->partition_keys = PARTITION_KEYS_DEFAULT;
-    (void)dr_jr_u64(jr, "partition_keys", false, 1, PARTITION_KEYS_MAX, &p->partition_keys);
+    (void)dr_jr_count(jr, "partition_keys", false, 1, PARTITION_KEYS_MAX, &p->partition_keys);
 }
 
 static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_keyseq *seq = NULL;
     r->json = json_deep_copy(jr->object);
-    if (r->json == NULL) {
+    if (r->json == NULL ||
+        json_object_set_new(r->json, DR_KEYSEQ_VERSION_KEY, json_integer(DR_KEYSEQ_VERSION)) != 0) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = normalise_time(jr, "from", r->json, err);
+    enum dr_code rc = normalise_time(jr, "to", r->json, err);
     if (rc == DR_OK) {
-        rc = normalise_time(jr, "to", r->json, err);
+        rc = normalise_time(jr, "from", r->json, err);
     }
     if (rc == DR_OK) {
         rc = dr_keyseq_create(r->json, jr->path, &seq, err);
@@ -250,7 +223,7 @@ static enum dr_code list_marked(const json_t *marked, struct dr_arena *a, const 
     for (size_t i = 0; i < size; i++) {
         name[i] = json_string_value(json_array_get(marked, i));
         if (name[i] == NULL) {
-            return dr_fail(err, DR_CORRUPT, "survey: a marked service that is no text");
+            return dr_fail(err, DR_CORRUPT, "survey: a marked service is not a string");
         }
     }
     qsort(name, size, sizeof *name, compare_names);
@@ -308,6 +281,20 @@ static enum dr_code take_marked(struct dr_request *r, const char **name, size_t 
     return rc;
 }
 
+/* No service is marked, so nothing is due, unless the set may be on a server that is down. */
+static enum dr_code take_none(struct dr_request *r, const json_t *extra, struct dr_err *err)
+{
+    const char *down = json_string_value(json_array_get(json_object_get(extra, "down"), 0));
+    if (down != NULL && !json_is_true(json_object_get(extra, "cluster"))) {
+        return dr_fail(
+            err, DR_UNREACHABLE,
+            "%s does not answer and may hold the set of marked services; try again when it is back",
+            down);
+    }
+    r->u.redis_purge.service_count = 0;
+    return DR_OK;
+}
+
 static enum dr_code resolve_stats(struct dr_request *r, const struct dr_survey *s,
                                   struct dr_err *err)
 {
@@ -323,9 +310,8 @@ static enum dr_code resolve_stats(struct dr_request *r, const struct dr_survey *
         rc = list_marked(json_object_get(extra, "marked"), r->arena, &name, &count, err);
     }
     if (rc == DR_OK && count == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND, "no service is marked for deletion: nothing to do");
-    }
-    if (rc == DR_OK && r->u.redis_purge.service_count > 0) {
+        rc = take_none(r, extra, err);
+    } else if (rc == DR_OK && r->u.redis_purge.service_count > 0) {
         rc = check_marked(&r->u.redis_purge, name, count, err);
     } else if (rc == DR_OK) {
         rc = take_marked(r, name, count, err);
@@ -338,9 +324,18 @@ static enum dr_code resolve_stats(struct dr_request *r, const struct dr_survey *
 
 static enum dr_code guard_stats(const struct dr_request *r, struct dr_err *err)
 {
-    (void)r; /* a sequence without a service is refused on parsing: there is no "all" to guard */
-    (void)err;
-    return DR_OK;
+    static const char *const lists[] = {"services", "applications", "metrics", "users"};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        const json_t *list = json_object_get(r->json, lists[i]);
+        if (list != NULL && json_array_size(list) == 0) {
+            return dr_fail(err, DR_INPUT,
+                           "job.%s: the list is empty, which never means all; name at least one, "
+                           "or leave the list out",
+                           lists[i]);
+        }
+    }
+    enum dr_code rc = guard_time(r, "to", err);
+    return rc == DR_OK ? guard_time(r, "from", err) : rc;
 }
 
 static const char *no_collection(const struct dr_request *r, uint32_t n)

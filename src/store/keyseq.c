@@ -23,8 +23,8 @@ static enum dr_code read_moment(const json_t *j, const char *path, const char *k
     }
     *out = json_integer_value(j);
     if (*out <= 0 || *out > at_max) {
-        return dr_fail(err, DR_INPUT, "%s.%s: %lld is no time: expected 1 to %lld seconds", path,
-                       key, (long long)*out, (long long)at_max);
+        return dr_fail(err, DR_INPUT, "%s.%s: %lld is not a valid time: expected 1 to %lld seconds",
+                       path, key, (long long)*out, (long long)at_max);
     }
     return DR_OK;
 }
@@ -48,16 +48,17 @@ static enum dr_code read_period(const json_t *job, const char *path, struct dr_k
     if (rc == DR_OK && s->from > s->to) {
         rc = dr_fail(err, DR_INPUT, "%s.from: out of order: it is later than \"to\"", path);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    s->has_period = true;
-    for (unsigned p = 0; p < KEYSEQ_PERIODS; p++) {
-        s->first[p] = dr_keyseq_period_number((enum dr_period)p, s->from);
-        s->periods[p] =
-            (uint64_t)(dr_keyseq_period_number((enum dr_period)p, s->to) - s->first[p]) + 1;
-    }
-    return DR_OK;
+    s->has_period = rc == DR_OK;
+    return rc;
+}
+
+static void read_rules(struct dr_jr *r, struct dr_keyseq *s)
+{
+    uint64_t version = 1;
+    (void)dr_jr_u64(r, DR_KEYSEQ_VERSION_KEY, false, 1, DR_KEYSEQ_VERSION, &version);
+    s->version = (uint32_t)version;
+    s->takes_overlapping = version == 1;
+    (void)dr_jr_bool(r, "overlapping", false, &s->takes_overlapping);
 }
 
 static enum dr_code read_lists(const json_t *job, const char *path, struct dr_keyseq *s,
@@ -67,6 +68,7 @@ static enum dr_code read_lists(const json_t *job, const char *path, struct dr_ke
     static const char *const dim[LIST_OF_LAYOUT] = {"service", "application", "metric", "user"};
     struct dr_jr r;
     dr_jr_init(&r, job, path, err);
+    read_rules(&r, s);
     for (uint32_t i = 0; i < LIST_OF_LAYOUT; i++) {
         s->list[i].dim = dim[i];
         dr_keyseq_read_list(&r, key[i], s, i);
@@ -226,6 +228,7 @@ static enum dr_code fill_sequence(const json_t *job, const char *path, struct dr
     if (rc != DR_OK) {
         return rc;
     }
+    dr_keyseq_set_scope(s);
     count_keys(s);
     return make_patterns(s, err);
 }
@@ -260,6 +263,11 @@ void dr_keyseq_destroy(struct dr_keyseq *s)
 uint64_t dr_keyseq_count(const struct dr_keyseq *s)
 {
     return s->count;
+}
+
+uint32_t dr_keyseq_version(const struct dr_keyseq *s)
+{
+    return s->version;
 }
 
 uint32_t dr_keyseq_service_count(const struct dr_keyseq *s)

@@ -10,8 +10,18 @@
  *    "values": {"code": ["200","2XX", ...]},
  *    "exclude": ["*cinstances*"], "prefix": "stats/", "marked_set": "set_with_..."}
  * A section's path may name the dimensions $service $application $metric $user and any of "values".
- * Its keys are the product of its dimensions' values with the periods that touch [from, to]; a key
+ * Its keys are the product of its dimensions' values with the selected buckets of time; a key
  * is PATH "/" GRANULARITY and, but for eternity, ":" PERIOD.
+ *
+ * Stored steps hold offsets into the sequence, so the meaning of a stored description must never
+ * change. Its "selection_version" says which rules apply:
+ *
+ *                            1 (or absent)                    2 (every new job)
+ *   buckets                  all that touch the period,       those wholly inside the period;
+ *                            and eternity                     with "overlapping" as in 1
+ *   list without values      all by scan, none generated      see dr_keyseq_extent()
+ *   "N/A" in a layout list   found by scan only               also generated
+ *   years of a service       not in the default layout        in the default layout
  *
  * Source of the key format: apisonator's stats keys (see docs/redis-stats.md). */
 #ifndef DR_STORE_KEYSEQ_H
@@ -28,6 +38,9 @@ enum dr_period { DR_P_ETERNITY, DR_P_YEAR, DR_P_MONTH, DR_P_WEEK, DR_P_DAY, DR_P
 
 enum { DR_KEYSEQ_KEY_BYTES_MAX = 1024, DR_KEYSEQ_VALUES_MAX = 100000, DR_KEYSEQ_SECTIONS_MAX = 32 };
 
+enum { DR_KEYSEQ_VERSION = 2 };
+#define DR_KEYSEQ_VERSION_KEY "selection_version"
+
 struct dr_keyseq;
 
 /* Build from a job's JSON (keys of other meaning are ignored). DR_INPUT names the field: from or to
@@ -39,6 +52,19 @@ void dr_keyseq_destroy(struct dr_keyseq *s); /* accepts NULL */
 /* Number of keys; saturates at INT64_MAX. 0 when the description lists nothing to generate from (no
  * period, or a dimension without values in every section): then only a scan can find the keys. */
 uint64_t dr_keyseq_count(const struct dr_keyseq *s);
+
+/* Which values of a dimension ("application", "metric", "user" or one of the layout) are selected.
+ * A list that is left out means all, with one exception: a description that names applications or
+ * end users selects only the named ones of both. DR_EXTENT_UNUSED: no section has the dimension. */
+enum dr_keyseq_extent { DR_EXTENT_UNUSED, DR_EXTENT_NONE, DR_EXTENT_LISTED, DR_EXTENT_ALL };
+enum dr_keyseq_extent dr_keyseq_extent(const struct dr_keyseq *s, const char *dimension);
+/* True if the sequence holds every selected key, so that it can be used in place of a scan. */
+bool dr_keyseq_is_complete(const struct dr_keyseq *s);
+/* True if the layout has keys that belong to neither an application nor an end user. */
+bool dr_keyseq_has_service_totals(const struct dr_keyseq *s);
+/* False if the period is too short to hold any bucket of the layout. */
+bool dr_keyseq_has_buckets(const struct dr_keyseq *s);
+uint32_t dr_keyseq_version(const struct dr_keyseq *s);
 
 /* A position in the sequence. Opens at `offset` in O(sections). */
 struct dr_keyseq_at {
@@ -59,8 +85,9 @@ void dr_keyseq_seek(struct dr_keyseq_at *at, const struct dr_keyseq *s, uint64_t
 bool dr_keyseq_next(struct dr_keyseq_at *at, const char **key_out, size_t *bytes_out);
 
 /* What a key is, for scans: does it belong to the layout, and to one of the description's services,
- * applications, metrics, users (an empty list: any) and period? Keys that the layout excludes, has
- * no section for, or whose fields or period are malformed are DR_KEY_ALIEN and never touched. */
+ * applications, metrics, users (see dr_keyseq_extent) and period? Keys that the layout excludes,
+ * has no section for, or whose fields or period are malformed are DR_KEY_ALIEN and never touched.
+ */
 enum dr_key_kind { DR_KEY_ALIEN, DR_KEY_OTHER, DR_KEY_SELECTED };
 enum dr_key_kind dr_keyseq_classify(const struct dr_keyseq *s, const char *key, size_t bytes);
 /* The services, for patterns and the marked set. */

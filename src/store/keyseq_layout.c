@@ -12,19 +12,20 @@
 enum { WHERE_BYTES = 512, DIM_BYTES_MAX = 32 };
 
 #define HEAD "{\"path\":\"stats/{service:$service}"
-#define FOR_SERVICES "\",\"periods\":[\"eternity\",\"month\",\"week\",\"day\",\"hour\"]}"
-#define FOR_OTHERS "\",\"periods\":[\"eternity\",\"year\",\"month\",\"week\",\"day\",\"hour\"]}"
+#define NO_YEARS "\",\"periods\":[\"eternity\",\"month\",\"week\",\"day\",\"hour\"]}"
+#define ALL_PERIODS "\",\"periods\":[\"eternity\",\"year\",\"month\",\"week\",\"day\",\"hour\"]}"
 
 /* 3scale's statistics. Keys of minutes are not named: they expire by themselves. */
-static const char shipped[] =
-    "{\"sections\":[" HEAD "/metric:$metric" FOR_SERVICES "," HEAD
-    "/response_code:$code" FOR_SERVICES "," HEAD "/cinstance:$application/metric:$metric" FOR_OTHERS
-    "," HEAD "/cinstance:$application/response_code:$code" FOR_OTHERS "," HEAD
-    "/uinstance:$user/metric:$metric" FOR_OTHERS "," HEAD
-    "/uinstance:$user/response_code:$code" FOR_OTHERS "],"
-    "\"values\":{\"code\":[\"200\",\"2XX\",\"403\",\"404\",\"4XX\",\"500\",\"503\",\"5XX\"]},"
-    "\"exclude\":[\"*cinstances*\"],\"prefix\":\"stats/\","
-    "\"marked_set\":\"set_with_services_marked_for_deletion\"}";
+#define SHIPPED(service_periods)                                                                   \
+    "{\"sections\":[" HEAD "/metric:$metric" service_periods "," HEAD                              \
+    "/response_code:$code" service_periods "," HEAD                                                \
+    "/cinstance:$application/metric:$metric" ALL_PERIODS "," HEAD                                  \
+    "/cinstance:$application/response_code:$code" ALL_PERIODS "," HEAD                             \
+    "/uinstance:$user/metric:$metric" ALL_PERIODS "," HEAD                                         \
+    "/uinstance:$user/response_code:$code" ALL_PERIODS "],"                                        \
+    "\"values\":{\"code\":[\"200\",\"2XX\",\"403\",\"404\",\"4XX\",\"500\",\"503\",\"5XX\"]},"     \
+    "\"exclude\":[\"*cinstances*\"],\"prefix\":\"stats/\","                                        \
+    "\"marked_set\":\"set_with_services_marked_for_deletion\"}"
 
 /* --- values ---------------------------------------------------------------------------------- */
 
@@ -316,9 +317,10 @@ static enum dr_code read_section(const json_t *j, const char *where, struct dr_k
 }
 
 /* What the job's layout does not say is as shipped. */
-static enum dr_code merge_layout(const json_t *layout, json_t **out, struct dr_err *err)
+static enum dr_code merge_layout(const json_t *layout, uint32_t version, json_t **out,
+                                 struct dr_err *err)
 {
-    json_t *all = json_loads(shipped, 0, NULL);
+    json_t *all = json_loads(version == 1 ? SHIPPED(NO_YEARS) : SHIPPED(ALL_PERIODS), 0, NULL);
     *out = all;
     if (all == NULL || (layout != NULL && json_object_update(all, (json_t *)layout) != 0)) {
         return dr_fail_nomem(err);
@@ -352,7 +354,7 @@ enum dr_code dr_keyseq_read_layout(const json_t *layout, const char *path, struc
     json_t *all = NULL;
     struct dr_jr r;
     assert(s->list_count == LIST_OF_LAYOUT);
-    enum dr_code rc = merge_layout(layout, &all, err);
+    enum dr_code rc = merge_layout(layout, s->version, &all, err);
     if (rc != DR_OK) {
         goto out;
     }

@@ -66,6 +66,21 @@ bool dr_keyseq_has_value(const struct keyseq_list *l, const char *text, size_t b
     return l->count > 0 && l->slot[find_slot(l, text, bytes)] != 0;
 }
 
+/* Keeps `text`. Returns false if the list already has that value. */
+static bool insert_value(struct keyseq_list *l, const char *text)
+{
+    const uint32_t bytes = (uint32_t)strlen(text);
+    uint32_t slot = find_slot(l, text, bytes);
+    if (l->slot[slot] != 0) {
+        return false;
+    }
+    l->text[l->count] = text;
+    l->bytes[l->count] = bytes;
+    l->bytes_max = bytes > l->bytes_max ? bytes : l->bytes_max;
+    l->slot[slot] = ++l->count;
+    return true;
+}
+
 static enum dr_code add_value(struct dr_keyseq *s, struct keyseq_list *l, const json_t *j,
                               const char *where, struct dr_err *err)
 {
@@ -77,15 +92,9 @@ static enum dr_code add_value(struct dr_keyseq *s, struct keyseq_list *l, const 
     if (rc != DR_OK) {
         return rc;
     }
-    const uint32_t bytes = (uint32_t)strlen(text);
-    uint32_t slot = find_slot(l, text, bytes);
-    if (l->slot[slot] != 0) {
+    if (!insert_value(l, text)) {
         return dr_fail(err, DR_INPUT, "%s: \"%.64s\" is named twice; name it once", where, text);
     }
-    l->text[l->count] = text;
-    l->bytes[l->count] = bytes;
-    l->bytes_max = bytes > l->bytes_max ? bytes : l->bytes_max;
-    l->slot[slot] = ++l->count;
     return DR_OK;
 }
 
@@ -114,10 +123,13 @@ void dr_keyseq_read_list(struct dr_jr *r, const char *key, struct dr_keyseq *s, 
     if (!dr_jr_array(r, key, false, DR_KEYSEQ_VALUES_MAX, &array) || json_array_size(array) == 0) {
         return;
     }
-    r->rc = make_room(s, l, json_array_size(array), r->err);
+    r->rc = make_room(s, l, json_array_size(array) + 1, r->err);
     for (size_t i = 0; r->rc == DR_OK && i < json_array_size(array); i++) {
         char where[WHERE_BYTES];
         (void)snprintf(where, sizeof where, "%.400s.%.64s[%zu]", r->path, key, i);
         r->rc = add_value(s, l, json_array_get(array, i), where, r->err);
+    }
+    if (r->rc == DR_OK && at >= LIST_OF_LAYOUT && s->version > 1) {
+        (void)insert_value(l, "N/A"); /* any field of the layout can have this value */
     }
 }

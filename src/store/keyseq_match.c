@@ -114,12 +114,11 @@ static bool is_selected(const struct dr_keyseq *s, const struct keyseq_section *
     for (uint32_t i = 0; i < sec->dim_count; i++) {
         const uint32_t at = sec->dim[i];
         const struct keyseq_list *l = &s->list[at];
-        bool is_any = at >= LIST_OF_LAYOUT || (at != LIST_SERVICE && l->count == 0);
-        if (!is_any && !dr_keyseq_has_value(l, value[at].text, value[at].bytes)) {
+        if (!l->is_open && !dr_keyseq_has_value(l, value[at].text, value[at].bytes)) {
             return false;
         }
     }
-    if (!s->has_period || p == DR_P_ETERNITY) {
+    if (!s->has_period) {
         return true;
     }
     int64_t number = dr_keyseq_period_number(p, start);

@@ -23,6 +23,7 @@ enum { LIST_SERVICE, LIST_APPLICATION, LIST_METRIC, LIST_USER, LIST_OF_LAYOUT };
 
 struct keyseq_list {
     const char *dim; /* "service": what a path calls it */
+    bool is_open;    /* every value is selected, not only the listed ones */
     uint32_t count;
     const char **text;
     uint32_t *bytes;
@@ -53,6 +54,8 @@ struct keyseq_section {
 
 struct dr_keyseq {
     struct dr_arena *arena; /* owns all but itself */
+    uint32_t version;       /* of the selection rules; see keyseq.h */
+    bool takes_overlapping; /* eternity and buckets partly outside the period are selected */
     uint32_t list_count;
     struct keyseq_list list[KEYSEQ_LISTS_MAX];
     uint32_t section_count;
@@ -66,8 +69,8 @@ struct dr_keyseq {
     const char **pattern; /* one per service */
     bool has_period;
     int64_t from, to;                 /* seconds, both inside */
-    int64_t first[KEYSEQ_PERIODS];    /* number of the period that holds `from` */
-    uint64_t periods[KEYSEQ_PERIODS]; /* how many touch [from, to] */
+    int64_t first[KEYSEQ_PERIODS];    /* number of the first selected bucket */
+    uint64_t periods[KEYSEQ_PERIODS]; /* how many buckets are selected */
     uint64_t per_service;
     uint64_t count;
 };
@@ -94,6 +97,10 @@ DR_MUST enum dr_code dr_keyseq_copy_text(const json_t *j, const char *where, str
 /* keyseq_layout.c: sections, values, excludes, prefix and marked set of "layout". */
 DR_MUST enum dr_code dr_keyseq_read_layout(const json_t *layout, const char *path,
                                            struct dr_keyseq *s, struct dr_err *err);
+
+/* keyseq_scope.c: decides which lists are open and which buckets are selected, once lists, period
+ * and layout have been read. */
+void dr_keyseq_set_scope(struct dr_keyseq *s);
 
 /* keyseq_match.c: does an exclude hit this text? */
 const char *dr_keyseq_find_exclude(const struct dr_keyseq *s, const char *text);

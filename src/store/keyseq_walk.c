@@ -117,12 +117,17 @@ static void leave_period(struct dr_keyseq_at *at)
 {
     const struct keyseq_section *sec = &at->seq->section[at->section];
     enum dr_period old = sec->period[at->period];
-    if (at->period + 1 == sec->period_count) {
+    uint32_t next = at->period + 1;
+    while (next < sec->period_count && at->seq->periods[sec->period[next]] == 0) {
+        next++;
+    }
+    if (next == sec->period_count) {
         dr_keyseq_seek(at, at->seq, at->offset);
         return;
     }
     size_t head = strlen(dr_keyseq_period_name(old)) + (old == DR_P_ETERNITY ? 1 : 2);
-    enum dr_period p = sec->period[++at->period];
+    enum dr_period p = sec->period[next];
+    at->period = next;
     at->in_period = 0;
     at->in_section++;
     at->start = dr_keyseq_period_start(p, at->seq->first[p]);

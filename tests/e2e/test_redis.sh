@@ -21,7 +21,7 @@ serve() {
     until_true 20 up "$p" || { echo "redis-server on $p did not start"; tail -n 5 "$top/r$p/log"; exit 1; }
 }
 purge() { "$drover" redis purge-stats "$@"; }
-period="--from 2019-12-10 --to 2019-12-12T23:59:59Z"
+period="--from 2019-12-10 --to 2019-12-12 --overlapping"
 all_apps="--application app0 --application app1 --metric m0 --metric m1"
 
 # --- bad input: the field's name, nothing enqueued -------------------------------------------------

@@ -153,14 +153,17 @@ if "$drover" version | grep -qw redis && command -v redis-server >/dev/null; the
     printf '{"redis_stats": {"store": "redis://127.0.0.1:%s", "archive_days": 3}}' "$redis" >"$DROVER_DATA/drover.json"
     keys() { redis-cli -p "$redis" --scan --pattern "$1" | wc -l; }
     start
-    span='"metrics":["m1"],"users":[],"from":1576454400,"to":1576627199'
-    for wrong in '"applications":"a1"' '"applications":[1]' '"metrics":"m1","applications":[]'; do
+    span='"metrics":["m1"],"from":1576454400,"to":1576627199'
+    for wrong in '"applications":"a1"' '"applications":[1]' '"metrics":"m1","applications":[]' '"applications":[]' '"metrics":[]'; do
         truth "a bad list" http 400 DELETE /services/1006/stats "{$wrong,\"from\":10,\"to\":20}"
         truth "is named" has '"field":"(applications|metrics)'
     done
-    truth "from after to" http 400 DELETE /services/1006/stats '{"applications":["a1"],"metrics":["m1"],"users":[],"from":20,"to":10}'
-    truth "from zero" http 400 DELETE /services/1006/stats '{"applications":["a1"],"metrics":["m1"],"users":[],"from":0,"to":10}'
+    truth "from after to" http 400 DELETE /services/1006/stats '{"applications":["a1"],"metrics":["m1"],"from":20,"to":10}'
+    truth "from zero" http 400 DELETE /services/1006/stats '{"applications":["a1"],"metrics":["m1"],"from":0,"to":10}'
     truth "names from" has '"field":"from"'
+    truth "no marked service is a success" http 200 POST /operations \
+        "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://127.0.0.1:$redis\",\"marked\":true}"
+    truth "with nothing due" has '"nothing_due":true'
     truth "nothing was stored" http 404 GET /operations/5
     truth "one application" http 202 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}" "Idempotency-Key: s-1"
     truth "the next ones" http 202 DELETE /services/1006/stats "{\"applications\":[\"a2\",\"a3\"],$span}" "Idempotency-Key: s-2"

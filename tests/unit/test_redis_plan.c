@@ -19,7 +19,8 @@
 #include "store/keyseq.h"
 
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h1:1\","
-#define DAY "\"from\":1576454400,\"to\":1576540799" /* 2019-12-16: 1 + 1 + 1 + 1 + 24 periods */
+/* All that touches 2019-12-16: eternity, a year, a month, a week, a day and 24 hours. */
+#define DAY "\"from\":1576454400,\"to\":1576540799,\"overlapping\":true"
 #define LISTS "\"applications\":[\"a\"],\"metrics\":[\"m\"],"
 
 enum { NODES_MAX = 3, CAN_ALL = 0xffff };
@@ -146,7 +147,7 @@ static void expect_part(const struct world *w, enum dr_strategy strategy, const 
     assert_has(dr_plan_part_at(w->plan, 0)->why, why);
 }
 
-/* One metric and one application for one day, no codes: 28 keys + 29 keys of one service. */
+/* One metric and one application for one day, no codes: 29 keys + 29 keys of one service. */
 #define NO_CODES ",\"layout\":{\"values\":{\"code\":[]}}"
 
 static void slices_do_not_cross_services(void **state)
@@ -162,37 +163,37 @@ static void slices_do_not_cross_services(void **state)
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":40,\"node\":\"h1:1\",\"offset\":0,\"spec\":\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "2 1 -10 w0 17? erase stats of service s1 keys [40, 57) on h1:1\n"
+        "2 1 -10 w0 18? erase stats of service s1 keys [40, 58) on h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
-        "\"epoch\":1,\"length\":17,\"node\":\"h1:1\",\"offset\":40,\"spec\":\"request\"}}\n"
+        "\"epoch\":1,\"length\":18,\"node\":\"h1:1\",\"offset\":40,\"spec\":\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
         "3 1 -10 w0 40? erase stats of service s2 keys [0, 40) on h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
-        "\"epoch\":1,\"length\":40,\"node\":\"h1:1\",\"offset\":57,\"spec\":\"request\"}}\n"
+        "\"epoch\":1,\"length\":40,\"node\":\"h1:1\",\"offset\":58,\"spec\":\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "4 1 -10 w0 17? erase stats of service s2 keys [40, 57) on h1:1\n"
+        "4 1 -10 w0 18? erase stats of service s2 keys [40, 58) on h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
-        "\"epoch\":1,\"length\":17,\"node\":\"h1:1\",\"offset\":97,\"spec\":\"request\"}}\n"
+        "\"epoch\":1,\"length\":18,\"node\":\"h1:1\",\"offset\":98,\"spec\":\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
         "5 3 -10 w1 0 verify stats of service s1 keys [0, 40) on h1:1\n"
         "  + {\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":40,\"node\":\"h1:1\",\"offset\":0,\"spec\":\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n"
-        "6 3 -10 w2 0 verify stats of service s1 keys [40, 57) on h1:1\n"
+        "6 3 -10 w2 0 verify stats of service s1 keys [40, 58) on h1:1\n"
         "  + {\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
-        "\"epoch\":1,\"length\":17,\"node\":\"h1:1\",\"offset\":40,\"spec\":\"request\"}}\n"
+        "\"epoch\":1,\"length\":18,\"node\":\"h1:1\",\"offset\":40,\"spec\":\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n"
         "7 3 -10 w3 0 verify stats of service s2 keys [0, 40) on h1:1\n"
         "  + {\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
-        "\"epoch\":1,\"length\":40,\"node\":\"h1:1\",\"offset\":57,\"spec\":\"request\"}}\n"
+        "\"epoch\":1,\"length\":40,\"node\":\"h1:1\",\"offset\":58,\"spec\":\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n"
-        "8 3 -10 w4 0 verify stats of service s2 keys [40, 57) on h1:1\n"
+        "8 3 -10 w4 0 verify stats of service s2 keys [40, 58) on h1:1\n"
         "  + {\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
-        "\"epoch\":1,\"length\":17,\"node\":\"h1:1\",\"offset\":97,\"spec\":\"request\"}}\n"
+        "\"epoch\":1,\"length\":18,\"node\":\"h1:1\",\"offset\":98,\"spec\":\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n");
-    expect_part(w, DR_BY_KEY_LIST, "asks for 114 generated keys; a scan would read 1,000");
-    assert_has(dr_plan_part_at(w->plan, 0)->warning, "no users are listed");
-    assert_int_equal(dr_plan_estimated(w->plan), 114);
+    expect_part(w, DR_BY_KEY_LIST, "asks for 116 generated keys; a scan would read 1,000");
+    assert_null(dr_plan_part_at(w->plan, 0)->warning);
+    assert_int_equal(dr_plan_estimated(w->plan), 116);
     free_world(w);
 }
 
@@ -208,13 +209,13 @@ static void every_stand_alone_server_is_asked(void **state)
     w->chunk[1].rows = 0;
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 -10 w0 57? erase stats of service s1 keys [0, 57) on h1:1\n"
-                 "2 1 -10 w0 0 erase stats of service s1 keys [0, 57) on h2:2\n"
-                 "3 1 -10 w0 57? erase stats of service s1 keys [0, 57) on h3:3\n"
-                 "4 3 -10 w1 0 verify stats of service s1 keys [0, 57) on h1:1\n"
-                 "5 3 -10 w2 0 verify stats of service s1 keys [0, 57) on h2:2\n"
-                 "6 3 -10 w3 0 verify stats of service s1 keys [0, 57) on h3:3\n");
-    assert_has(dr_plan_part_at(w->plan, 0)->why, "asks for 171 generated keys");
+                 "1 1 -10 w0 58? erase stats of service s1 keys [0, 58) on h1:1\n"
+                 "2 1 -10 w0 0 erase stats of service s1 keys [0, 58) on h2:2\n"
+                 "3 1 -10 w0 58? erase stats of service s1 keys [0, 58) on h3:3\n"
+                 "4 3 -10 w1 0 verify stats of service s1 keys [0, 58) on h1:1\n"
+                 "5 3 -10 w2 0 verify stats of service s1 keys [0, 58) on h2:2\n"
+                 "6 3 -10 w3 0 verify stats of service s1 keys [0, 58) on h3:3\n");
+    assert_has(dr_plan_part_at(w->plan, 0)->why, "asks for 174 generated keys");
     assert_has(dr_plan_part_at(w->plan, 0)->warning, "h3:3 does not answer");
     assert_int_equal(dr_plan_no_return(w->plan), 1);
     free_world(w);
@@ -232,7 +233,7 @@ static void in_a_cluster_only_the_owner_is_asked(void **state)
         "]}}");
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 12);
-    expect_part(w, DR_BY_KEY_LIST, "asks for 342 generated keys; a scan would read 3,000");
+    expect_part(w, DR_BY_KEY_LIST, "asks for 348 generated keys; a scan would read 3,000");
     struct dr_str text;
     dr_str_init(&text);
     list_steps(w->plan, false, &text);
@@ -245,7 +246,7 @@ static void in_a_cluster_only_the_owner_is_asked(void **state)
         int node = slot < 100 ? 1 : slot < 200 ? 2 : slot <= 5460 ? 1 : slot <= 10922 ? 2 : 3;
         seen |= 1U << node;
         (void)snprintf(line, sizeof line,
-                       "w0 57? erase stats of service s%d keys [0, 57) on h%d:%d\n", i, node, node);
+                       "w0 58? erase stats of service s%d keys [0, 58) on h%d:%d\n", i, node, node);
         assert_has(dr_str_text(&text), line);
     }
     assert_int_equal(seen, 14); /* the names chosen here reach all three */
@@ -362,10 +363,14 @@ static void scans_need_consent_and_a_server_that_knows_them(void **state)
            "nothing to generate");
     refuse(HEAD "\"services\":[\"s\"],\"strategy\":\"keys\"}", 5, NULL, DR_REFUSED,
            "strategy \"keys\" is not possible");
-    refuse(HEAD "\"marked\":true}", 5, "{\"marked\":[]}", DR_NOT_FOUND, "no service is marked");
-    refuse(HEAD
-           "\"services\":[\"s\"],\"metrics\":[\"m\"],\"strategy\":\"keys\",\"partition_keys\":1,"
-           "\"from\":1,\"to\":253402300799}",
+    refuse(HEAD "\"services\":[\"s\"],\"metrics\":[\"m\"],\"strategy\":\"keys\"," DAY "}", 5, NULL,
+           DR_REFUSED, "are not listed");
+    refuse(HEAD "\"services\":[\"s\"]," LISTS "\"from\":10,\"to\":20}", 5, NULL, DR_REFUSED,
+           "whole bucket");
+    refuse(HEAD "\"services\":[\"s\"]," LISTS "\"from\":1,\"to\":253402300799}", 5, NULL,
+           DR_REFUSED, "allow_scan");
+    refuse(HEAD "\"services\":[\"s\"]," LISTS "\"strategy\":\"keys\",\"partition_keys\":1,"
+                "\"from\":1,\"to\":253402300799}",
            5, NULL, DR_REFUSED, "partition_keys");
     struct world *w =
         make_world(HEAD "\"services\":[\"s\"]," LISTS DAY "}", 1, 9000, "{\"scan\":false}");
@@ -383,16 +388,20 @@ static void the_cheaper_strategy_is_chosen_and_can_be_forced(void **state)
     (void)state;
     struct world *w =
         make_world(HEAD "\"services\":[\"s1\"]," LISTS DAY NO_CODES ",\"allow_scan\":true}", 1, 29,
-                   "{}"); /* 57 generated keys */
+                   "{}"); /* 58 generated keys */
     plan_ok(w);
-    expect_part(w, DR_BY_KEY_LIST, "asks for 57 generated keys; a scan would read 29");
+    expect_part(w, DR_BY_KEY_LIST, "asks for 58 generated keys; a scan would read 29");
     assert_int_equal(dr_plan_estimated(w->plan), 29); /* no more than there are */
     w->chunk[0].rows = w->collection.rows_total = 28;
     plan_ok(w);
-    expect_part(w, DR_BY_FULL_SCAN, "to ask for 57 generated keys is more than to read all 28");
+    expect_part(w, DR_BY_FULL_SCAN, "to ask for 58 generated keys is more than to read all 28");
+    w->request->allow_scan = false; /* a server that has shrunk does not make the job fail */
+    plan_ok(w);
+    expect_part(w, DR_BY_KEY_LIST, "58");
+    w->request->allow_scan = true;
     w->request->u.redis_purge.strategy = DR_REDIS_KEYS;
     plan_ok(w);
-    expect_part(w, DR_BY_KEY_LIST, "57");
+    expect_part(w, DR_BY_KEY_LIST, "58");
     w->request->u.redis_purge.strategy = DR_REDIS_SCAN;
     w->chunk[0].rows = w->collection.rows_total = 1000;
     plan_ok(w);
@@ -440,10 +449,10 @@ static void print_reads_well(void **state)
     assert_int_equal(dr_plan_print(w->plan, true, 0, &text, &w->err), DR_OK);
     assert_has(dr_str_text(&text), "redis.purge-stats of service 1006 on redis://h1:1\n");
     assert_has(dr_str_text(&text),
-               "db0.stats   key-list  high            2  up to 57  3,000,000\n"
-               "    why: asks for 57 generated keys; a scan would read 3,000,000"
+               "db0.stats   key-list  high            2  up to 58  3,000,000\n"
+               "    why: asks for 58 generated keys; a scan would read 3,000,000"
                "\n");
-    assert_has(dr_str_text(&text), "total: 2 steps, up to 57 of 3,000,000 items to erase\n");
+    assert_has(dr_str_text(&text), "total: 2 steps, up to 58 of 3,000,000 items to erase\n");
     dr_str_clear(&text);
     free_world(w);
     w = make_world(HEAD "\"services\":[\"1006\"],\"allow_scan\":true}", 2, 3000000, "{}");
@@ -562,7 +571,7 @@ static void expect_cover(const char *job, uint32_t nodes)
 static void slices_cover_the_sequence_once_per_server(void **state)
 {
     (void)state;
-    static const unsigned sizes[] = {1, 2, 7, 57, 284, 1000};
+    static const unsigned sizes[] = {1, 2, 7, 58, 284, 1000};
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         for (uint32_t nodes = 1; nodes <= NODES_MAX; nodes++) {
             char job[400];

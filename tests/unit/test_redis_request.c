@@ -143,15 +143,21 @@ static void times_are_stored_as_seconds(void **state)
     static const struct {
         const char *text;
         int64_t seconds;
+        bool is_day;
     } rows[] = {
-        {"2019-12-16T10:00:00Z", 1576490400},
-        {"2019-12-16", 1576454400},
-        {"2010-05-06T17:24:22Z", 1273166662},
-        {"2020-02-29", 1582934400},
-        {"2000-02-29", 951782400},
-        {"2100-03-01", 4107542400},
-        {"1970-01-01T00:00:01Z", 1},
-        {"2024-12-31T23:59:59Z", 1735689599},
+        {"2019-12-16T10:00:00Z", 1576490400, false},
+        {"2019-12-16 10:00:00", 1576490400, false},
+        {"2019-12-16T11:00:00+01:00", 1576490400, false},
+        {"1576490400", 1576490400, false},
+        {"2019-12-16", 1576454400, true},
+        {"20191216", 1576454400, true},
+        {"2019/12/16", 1576454400, true},
+        {"2010-05-06T17:24:22Z", 1273166662, false},
+        {"2020-02-29", 1582934400, true},
+        {"2000-02-29", 951782400, true},
+        {"2100-03-01", 4107542400, true},
+        {"1970-01-01T00:00:01Z", 1, false},
+        {"2024-12-31T23:59:59Z", 1735689599, false},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char text[300];
@@ -160,14 +166,16 @@ static void times_are_stored_as_seconds(void **state)
                        rows[i].text);
         struct dr_request *r = parse_sound(text);
         assert_int_equal(stored(r, "from"), rows[i].seconds);
-        assert_int_equal(stored(r, "to"), rows[i].seconds);
+        assert_int_equal(stored(r, "to"), rows[i].seconds + (rows[i].is_day ? 86399 : 0));
         dr_request_destroy(r);
     }
     struct dr_request *r = parse_sound(HEAD "\"services\":[\"a\"],\"from\":\"2019-12-16\",\"to\":"
                                             "1576500000}");
     char *json = dr_request_json_text(r);
-    assert_string_equal(json, "{\"from\":1576454400,\"kind\":\"redis.purge-stats\",\"services\":"
-                              "[\"a\"],\"store\":\"redis://h:6379\",\"to\":1576500000}");
+    assert_string_equal(
+        json,
+        "{\"from\":1576454400,\"kind\":\"redis.purge-stats\",\"selection_version\":2,\"services\":"
+        "[\"a\"],\"store\":\"redis://h:6379\",\"to\":1576500000}");
     struct dr_request *again = parse_sound(json); /* as the workers do */
     char *same = dr_request_json_text(again);
     assert_string_equal(same, json);
@@ -204,7 +212,7 @@ static void mistakes_name_their_field(void **state)
         {"\"services\":[\"a\"],\"from\":1,\"to\":\"2019-12-00\"}", "job.json.to"},
         {"\"services\":[\"a\"],\"from\":1,\"to\":\"2019-12-32\"}", "job.json.to"},
         {"\"services\":[\"a\"],\"from\":1,\"to\":\"2019-12-16T24:00:00Z\"}", "job.json.to"},
-        {"\"services\":[\"a\"],\"from\":1,\"to\":\"2019-12-16T10:00:00\"}", "job.json.to"},
+        {"\"services\":[\"a\"],\"from\":1,\"to\":\"16/12/2019\"}", "job.json.to"},
         {"\"services\":[\"a\"],\"from\":1,\"to\":\"2019-12-16T10:00:00Zx\"}", "job.json.to"},
         {"\"services\":[\"a\"],\"from\":1,\"to\":\"1969-12-16\"}", "job.json.to"},
         {"\"services\":[\"a\"],\"marked\":1}", "job.json.marked"},
@@ -251,6 +259,38 @@ static void services_can_be_protected(void **state)
     dr_request_destroy(r);
 }
 
+static void a_number_can_be_a_date(void **state)
+{
+    (void)state;
+    struct dr_request *r =
+        parse_sound(HEAD "\"services\":[\"a\"],\"from\":20191216,\"to\":20191216}");
+    assert_int_equal(stored(r, "from"), 1576454400);
+    assert_int_equal(stored(r, "to"), 1576540799);
+    dr_request_destroy(r);
+}
+
+/* Workers parse stored jobs; only new jobs pass the guard. */
+static void doubtful_jobs_are_refused_when_new_and_readable_when_stored(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {HEAD "\"services\":[],\"marked\":true}", "job.services"},
+        {HEAD "\"services\":[\"a\"],\"applications\":[]}", "job.applications"},
+        {HEAD "\"services\":[\"a\"],\"metrics\":[]}", "job.metrics"},
+        {HEAD "\"services\":[\"a\"],\"users\":[]}", "job.users"},
+        {HEAD "\"services\":[\"a\"],\"from\":20190231,\"to\":20191231}", "job.from"},
+        {HEAD "\"services\":[\"a\"],\"from\":20190101,\"to\":20191232}", "job.to"},
+        {HEAD "\"services\":[\"a\"],\"from\":20190101,\"to\":1500000000}", "job.from"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct dr_err err = {0};
+        struct dr_request *r = parse_sound(rows[i][0]);
+        assert_int_equal(dr_request_guard(r, NULL, &err), DR_INPUT);
+        assert_has(err.msg, rows[i][1]);
+        dr_request_destroy(r);
+    }
+}
+
 static enum dr_code resolve(struct dr_request *r, const char *extra, struct dr_err *err)
 {
     const struct dr_survey survey = {.database = "db0", .extra = extra};
@@ -262,8 +302,8 @@ static void marked_services_come_from_the_set(void **state)
     (void)state;
     struct dr_err err = {0};
     struct dr_request *r = parse_sound(HEAD "\"marked\":true}");
-    assert_int_equal(resolve(r, "{\"marked\":[]}", &err), DR_NOT_FOUND);
-    assert_int_equal(resolve(r, NULL, &err), DR_NOT_FOUND);
+    assert_int_equal(resolve(r, "{\"marked\":[]}", &err), DR_OK);
+    assert_int_equal(resolve(r, "{\"marked\":[],\"down\":[\"h:1\"]}", &err), DR_UNREACHABLE);
     assert_int_equal(resolve(r, "{\"marked\":[1]}", &err), DR_CORRUPT);
     assert_int_equal(resolve(r, "{\"marked\":[\"a/b\"]}", &err), DR_INPUT);
     assert_has(err.msg, "marked set.services[0]");
@@ -273,7 +313,7 @@ static void marked_services_come_from_the_set(void **state)
     assert_string_equal(r->u.redis_purge.service[0], "a");
     assert_string_equal(r->u.redis_purge.service[2], "z");
     char *json = dr_request_json_text(r);
-    assert_has(json, "\"marked\":true,\"services\":[\"a\",\"b\",\"z\"]");
+    assert_has(json, "\"marked\":true,\"selection_version\":2,\"services\":[\"a\",\"b\",\"z\"]");
     assert_int_equal(guard(r, "z", &err), DR_REFUSED);
     struct dr_request *again = parse_sound(json);
     assert_int_equal(again->u.redis_purge.service_count, 3);
@@ -329,6 +369,8 @@ int main(void)
         cmocka_unit_test(targets_are_short),
         cmocka_unit_test(times_are_stored_as_seconds),
         cmocka_unit_test(mistakes_name_their_field),
+        cmocka_unit_test(a_number_can_be_a_date),
+        cmocka_unit_test(doubtful_jobs_are_refused_when_new_and_readable_when_stored),
         cmocka_unit_test(services_can_be_protected),
         cmocka_unit_test(marked_services_come_from_the_set),
         cmocka_unit_test(missing_memory_is_reported_at_every_place),

@@ -21,7 +21,8 @@ struct picked {
     size_t count;
     struct dr_item *item;
     const char **type;
-    size_t *index; /* place among the candidates */
+    size_t *index;    /* place among the candidates */
+    bool needs_types; /* the types are still unchecked */
 };
 
 enum dr_code rd_unwatch_all(struct rd_store *s, struct dr_err *err)
@@ -63,10 +64,31 @@ static void pick(struct picked *p, const struct dr_item *item, const char *type,
     p->index[p->count++] = index;
 }
 
-/* Keep those whose EXISTS of a whole run is not zero: where hardly any generated key is there, this
- * is nearly all the work. */
-static enum dr_code pick_existing(struct rd_store *s, const char *node, const struct dr_item *item,
-                                  size_t count, struct picked *out, struct dr_err *err)
+/* Reads the reply of EXISTS or MGET for `count` keys. MGET says exactly which of them are strings;
+ * any other reply only says that some may exist, and sets `needs_types`. */
+static enum dr_code pick_run(const struct rd_call *call, const struct dr_item *item, size_t first,
+                             size_t count, struct picked *out, struct dr_err *err)
+{
+    const redisReply *r = call->reply;
+    const bool is_exact = r->type == REDIS_REPLY_ARRAY && r->elements == count;
+    const bool is_moving = rd_is_error(r, "TRYAGAIN"); /* some here, some there: look at each */
+    if (!is_exact && !is_moving && r->type != REDIS_REPLY_INTEGER) {
+        return rd_fail_reply(call->to, r, "looking up keys", err);
+    }
+    out->needs_types = out->needs_types || !is_exact;
+    for (size_t i = 0; i < count; i++) {
+        if (is_exact ? r->element[i]->type == REDIS_REPLY_STRING : is_moving || r->integer > 0) {
+            pick(out, &item[first + i], "string", first + i);
+        }
+    }
+    return DR_OK;
+}
+
+/* Looks up whole runs of keys with `command`, EXISTS or MGET. Where hardly any generated key is
+ * there, this is nearly all the work. */
+static enum dr_code pick_existing(struct rd_store *s, const char *node, const char *command,
+                                  const struct dr_item *item, size_t count, struct picked *out,
+                                  struct dr_err *err)
 {
     enum { RUN = 64 };
     struct rd_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
@@ -76,7 +98,7 @@ static enum dr_code pick_existing(struct rd_store *s, const char *node, const st
     for (size_t i = 0; rc == DR_OK && i < count;) {
         size_t run = rd_run_length(s, item, i, count, RUN);
         first[calls] = i;
-        rc = rd_call_make(s, &call[calls++], "EXISTS", &item[i], run, err);
+        rc = rd_call_make(s, &call[calls++], command, &item[i], run, err);
         i += run;
     }
     if (rc != DR_OK) {
@@ -85,15 +107,7 @@ static enum dr_code pick_existing(struct rd_store *s, const char *node, const st
     first[calls] = count;
     rc = rd_exchange(s, node, call, calls, NULL, err);
     for (size_t c = 0; rc == DR_OK && c < calls; c++) {
-        const redisReply *r = call[c].reply;
-        bool is_moving = rd_is_error(r, "TRYAGAIN"); /* some here, some there: look at each */
-        if (r->type != REDIS_REPLY_INTEGER && !is_moving) {
-            rc = rd_fail_reply(call[c].to, r, "EXISTS", err);
-        } else if (is_moving || r->integer > 0) {
-            for (size_t i = first[c]; i < first[c + 1]; i++) {
-                pick(out, &item[i], "string", i);
-            }
-        }
+        rc = pick_run(&call[c], item, first[c], first[c + 1] - first[c], out, err);
     }
     rd_calls_free(call, calls);
     return rc;
@@ -145,13 +159,17 @@ static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *ran
         return rc;
     }
     if (needs_types && !is_scan) {
-        rc = pick_existing(s, range->node, item, count, out, err);
+        rc = pick_existing(s, range->node, "EXISTS", item, count, out, err);
+    } else if (!is_scan && dr_keyseq_version(p->seq) > 1) {
+        /* Only strings, as in a scan. MGET is much cheaper than one TYPE per counter. */
+        rc = pick_existing(s, range->node, "MGET", item, count, out, err);
     } else {
+        out->needs_types = needs_types;
         for (size_t i = 0; i < count; i++) {
             pick(out, &item[i], p->type[0], i);
         }
     }
-    if (rc == DR_OK && needs_types) {
+    if (rc == DR_OK && out->needs_types) {
         rc = keep_types(s, range->node, p, out, err);
     }
     return rc == DR_OK && p->zero_values ? keep_zeroes(s, range->node, out, err) : rc;
