@@ -39,6 +39,11 @@ job lists '{"kind":"redis.purge-stats","store":"redis://127.0.0.1:'"$a"'","servi
 expect 4 "metrics that are no texts" 'metrics' -- "$drover" run "$top/lists" --yes
 expect 4 "no service and no mark" 'service' -- "$drover" redis purge-stats $url --metric m0 $period --yes
 expect 5 "a server that is not there" -- "$drover" redis purge-stats --url redis://127.0.0.1:1 --service 1006 --metric m0 $period --yes
+job empty '{"kind":"redis.purge-stats","store":"redis://127.0.0.1:'"$a"'","services":["1006"],"applications":[],"allow_scan":true}'
+expect 4 "an empty list" 'applications' -- "$drover" run "$top/empty" --yes
+expect 4 "an empty name" 'application' -- purge $url --service 1006 --application "" --allow-scan --yes
+expect 0 "no marked service is a success" -- purge $url --marked --yes
+same "said in one line" "$(wc -l <"$out")" 1
 truth "nothing was enqueued" [ ! -e "$DROVER_DATA/queue.db" ]
 same "and nothing touched" "$($tool digest "$a")" "$before"
 
@@ -60,6 +65,36 @@ expect 0 "again" -- purge $url --service 1006 --application app0 --metric m0 $pe
 redis-cli -p "$a" set 'stats/{service:1006}/metric:m0/eternity' 42 >/dev/null
 expect 0 "rollback with a key written meanwhile" -- "$drover" rollback 2 --yes --quiet
 same "which is not overwritten" "$(redis-cli -p "$a" get 'stats/{service:1006}/metric:m0/eternity')" 42
+
+# --- a past period of a service that is still in use ---------------------------------------------------
+fresh
+redis-cli -p "$a" flushall >/dev/null
+put() { for k in "$@"; do echo "set stats/{service:7}/$k 5"; done | redis-cli -p "$a" >/dev/null; }
+put metric:m/eternity cinstance:a/metric:m/eternity cinstance:a/metric:m/week:20181231 metric:m/year:20190101 \
+    cinstance:a/metric:m/hour:20190201 cinstance:b/metric:m/day:20190105 uinstance:u/metric:m/day:20190105
+redis-cli -p "$a" rpush 'stats/{service:7}/metric:m/day:20190106' not-a-counter >/dev/null
+kept=$($tool digest "$a")
+january="--service 7 --application a --metric m --from 20190101 --to 2019/01/31"
+for way in "keys" "scan" "keys --irreversible" "scan --irreversible" "auto"; do
+    put metric:m/month:20190101 cinstance:a/metric:m/hour:2019013123 cinstance:a/response_code:N/A/week:20190107
+    expect 0 "January by $way" -- purge $url $january --strategy $way --yes --quiet
+    same "$way deletes January and nothing else" "$($tool digest "$a")" "$kept"
+done
+expect 0 "the plan shows the period" '2019-01-01 00:00:00 UTC to 2019-01-31 23:59:59 UTC' -- purge $url $january --dry-run
+truth "and whose keys" grep -q 'application a, no end users' "$out"
+expect 0 "the plan says what is left out" 'all applications, all end users, service totals and response codes too' -- \
+    purge $url --service 7 --allow-scan --dry-run
+late='stats/{service:7}/cinstance:a/metric:m/day:20190105'
+redis-cli -p "$a" -r -1 -i 0.05 incr "$late" >/dev/null &
+writer=$!
+pids="$pids $writer"
+for way in keys scan; do
+    expect 0 "late reports for the period do not block $way" -- purge $url $january --strategy $way --yes --quiet
+done
+kill "$writer"
+wait "$writer" 2>/dev/null
+expect 0 "the whole service" -- purge $url --service 7 --allow-scan --yes --quiet
+same "leaves only the key that is not a counter" "$(redis-cli -p "$a" dbsize)" 1
 
 # --- three servers, marked services, one of them dying -----------------------------------------------
 fresh
