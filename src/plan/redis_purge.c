@@ -319,6 +319,8 @@ static enum dr_code fill_pick(struct dr_plan *p, const struct dr_collection *c,
         rc = cut_slices(p, c, f, seq, s, pick, err);
     }
     if (rc == DR_OK) {
+        /* A moving slot can hide from the scan of a cluster: keys left there may not be new. */
+        pick->is_live = is_by_keys || !f->is_cluster;
         bound_estimate(c, pick);
         rc = add_warnings(p, f, pick, err);
     }
@@ -491,11 +493,11 @@ bool dr_stats_text(const struct dr_range *r, enum dr_step_kind kind, bool with_a
     int bytes = snprintf(
         text, sizeof text,
         "{%s\"range\":{\"access\":\"keys\",\"collection\":\"%s\",\"epoch\":%" PRIu64
-        ",\"length\":%" PRIu64 ",\"node\":\"%s\",\"offset\":%" PRIu64 ",\"spec\":\"request\"}}",
+        ",\"length\":%" PRIu64 ",%s\"node\":\"%s\",\"offset\":%" PRIu64 ",\"spec\":\"request\"}}",
         kind != DR_STEP_ERASE ? ""
         : with_archive        ? "\"archive\":true,"
                               : "\"archive\":false,",
-        r->collection, r->epoch, r->length, r->node, r->offset);
+        r->collection, r->epoch, r->length, r->is_live ? "\"live\":true," : "", r->node, r->offset);
     if (bytes < 0 || (size_t)bytes >= sizeof text) {
         return false;
     }

@@ -170,6 +170,7 @@ same "and all is back" "$($tool digest "$b")" "$whole"
 # --- a cluster of three primaries -----------------------------------------------------------------------
 fresh
 nodes=
+n1='' n2='' n3=''
 for i in 1 2 3; do
     n=$(port)
     serve "$n" --cluster-enabled yes --cluster-node-timeout 2000

@@ -17,6 +17,7 @@ port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0));
 url=http://127.0.0.1:$port
 token=$operator
 
+# shellcheck disable=SC2120
 start() { # start [OPTION...]: the daemon, until it is ready
     "$drover" serve --listen "127.0.0.1:$port" --tokens "$top/tokens" "$@" >"$top/serve.out" 2>&1 &
     pid=$!
