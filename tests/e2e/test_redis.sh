@@ -85,11 +85,11 @@ truth "and whose keys" grep -q 'application a, no end users' "$out"
 expect 0 "the plan says what is left out" 'all applications, all end users, service totals and response codes too' -- \
     purge $url --service 7 --allow-scan --dry-run
 late='stats/{service:7}/cinstance:a/metric:m/day:20190105'
-redis-cli -p "$a" -r -1 -i 0.05 incr "$late" >/dev/null &
+redis-cli -p "$a" -r -1 -i 0.005 incr "$late" >/dev/null &
 writer=$!
 pids="$pids $writer"
 for way in keys scan; do
-    expect 0 "late reports for the period do not block $way" -- purge $url $january --strategy $way --yes --quiet
+    expect 0 "late reports for the period do not block $way" -- purge $url $january --strategy $way --irreversible --yes --quiet
 done
 kill "$writer"
 wait "$writer" 2>/dev/null
