@@ -9,7 +9,6 @@ import signal
 import socket
 import string
 import struct
-import subprocess
 import time
 
 import operations
@@ -20,6 +19,8 @@ from snapshot import DAY_MS
 LISTS = pathlib.Path(__file__).resolve().parent / "surface"
 NAMES = ("surface",)
 TOKENS = {role: f"{role}-0123456789abcdef" for role in ("read", "operate", "admin", "peer")}
+DATA, HEADERS, SETTINGS = 0, 1, 4  # HTTP/2 frames
+END_STREAM, END_HEADERS = 1, 4  # and their flags
 SAMPLES = {"N": "2", "S": "2", "R": "0.5", "STEP": "2", "UID": "2", "PORT": "8125", "AGE": "2h", "DURATION": "2s",
            "T": "2019-12-16", "Z": "UTC", "WINDOW": "Mon-Fri 08:00-18:00", "LEVEL": "warn", "JSON": "{}",
            "EXTJSON": "{}", "FILE": "drover-data/drover.json", "URL": "sqlite:app.db"}
@@ -79,15 +80,28 @@ def protobuf(message):
     return out
 
 
+def frame(kind, flags, stream, payload=b""):
+    return len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload
+
+
 def try_grpc(port, line):
+    """Only a call that succeeds gets a message in reply. Uses bare HTTP/2, because curl loses early replies."""
     expected, call, message = line.split(" ", 2)
     data = protobuf(ast.literal_eval(message))
-    headers = subprocess.run(
-        ["curl", "-sS", "--noproxy", "*", "--http2-prior-knowledge", "-D-", "-o/dev/null", "--data-binary", "@-",
-         "-Hcontent-type: application/grpc", "-Hte: trailers", f"-Hapi-key: {TOKENS['admin']}",
-         f"http://127.0.0.1:{port}/{call}"], input=struct.pack(">BI", 0, len(data)) + data,
-        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=LIMIT_S, check=False).stdout.decode()
-    same(headers, re.findall(r"grpc-status: (\d+)", headers), [expected])
+    headers = {":method": "POST", ":scheme": "http", ":path": f"/{call}", ":authority": "localhost", "te": "trailers",
+               "content-type": "application/grpc", "api-key": TOKENS["admin"]}
+    block = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in headers.items()).encode()
+    with socket.create_connection(("127.0.0.1", port), LIMIT_S) as connection, connection.makefile("rb") as reply:
+        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
+                           + frame(HEADERS, END_HEADERS, 1, block)
+                           + frame(DATA, END_STREAM, 1, struct.pack(">BI", 0, len(data)) + data))
+        kind, flags, outcome = None, 0, "fails"
+        while not (kind == HEADERS and flags & END_STREAM):
+            length, kind, flags, _ = struct.unpack(">3sBBI", reply.read(9))
+            payload = reply.read(int.from_bytes(length, "big"))
+            if kind == DATA:
+                outcome = "succeeds"
+    same(payload, outcome, expected)
 
 
 def read(name, values):
