@@ -4,15 +4,12 @@
  * Lines "ROLE:TOKEN" or "ROLE:NAME:TOKEN", empty ones and those that begin with # are skipped; or
  * JSON, [{"role": "operate", "name": "console", "token": "..."}]. A name is what the audit shows.
  */
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "api/api_private.h"
-#include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 enum {
     TOKENS_MAX = 256,
@@ -144,7 +141,7 @@ static enum dr_code parse_lines(struct dr_tokens *t, const char *path, char *tex
         if (end != NULL) {
             *end++ = '\0';
         }
-        line[strcspn(line, "\r")] = '\0';
+        line += strspn(line, " \t");
         (void)snprintf(where, sizeof where, "%.400s:%u", path, ++number);
         if (line[0] != '\0' && line[0] != '#') {
             rc = add_line(t, where, number, line, err);
@@ -185,56 +182,29 @@ static enum dr_code parse_json(struct dr_tokens *t, const char *path, const char
     return rc;
 }
 
-/* The opened file is what is looked at and read, so that nobody can change it in between. */
-static enum dr_code read_private(const char *path, char *text, size_t *bytes_out,
-                                 struct dr_err *err)
-{
-    int fd = -1;
-    struct stat st;
-    enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
-    if (rc != DR_OK) {
-        return dr_fail(err, DR_INPUT, "tokens file %s: cannot be opened", path);
-    }
-    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
-        rc = dr_fail(err, DR_INPUT, "tokens file %s: is no plain file", path);
-    } else if ((st.st_mode & (S_IRWXO | S_IWGRP)) != 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "tokens file %s: others may read it, or the group may change it; first: chmod "
-                     "600 %s",
-                     path, path);
-    } else if (st.st_size >= FILE_BYTES_MAX) {
-        rc = dr_fail(err, DR_INPUT, "tokens file %s: larger than %d bytes", path, FILE_BYTES_MAX);
-    } else {
-        rc = dr_file_read_at(fd, path, 0, text, FILE_BYTES_MAX - 1, bytes_out, err);
-    }
-    (void)close(fd);
-    return rc;
-}
-
 enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_err *err)
 {
-    size_t bytes = 0;
-    struct dr_tokens *t = dr_calloc(1, sizeof *t);
-    char *text = dr_calloc(1, FILE_BYTES_MAX);
+    char *text = NULL;
     *out = NULL;
-    enum dr_code rc = t == NULL || text == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = read_private(path, text, &bytes, err);
+    enum dr_code rc = dr_text_load_private(path, FILE_BYTES_MAX, &text, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "tokens file");
+        return rc;
     }
-    if (rc == DR_OK && strlen(text) != bytes) {
-        rc = dr_fail(err, DR_INPUT, "tokens file %s: holds a NUL byte", path);
-    }
-    if (rc == DR_OK) {
-        bool is_json = text[strspn(text, " \t\r\n")] == '[';
-        rc = is_json ? parse_json(t, path, text, err) : parse_lines(t, path, text, err);
+    const size_t bytes = strlen(text);
+    struct dr_tokens *t = dr_calloc(1, sizeof *t);
+    if (t == NULL) {
+        rc = dr_fail_nomem(err);
+    } else if (text[strspn(text, " \t\n")] == '[') {
+        rc = parse_json(t, path, text, err);
+    } else {
+        rc = parse_lines(t, path, text, err);
     }
     if (rc == DR_OK && t->count == 0) {
         rc = dr_fail(err, DR_INPUT, "tokens file %s: holds no token, so nobody could do anything",
                      path);
     }
-    if (text != NULL) {
-        explicit_bzero(text, FILE_BYTES_MAX);
-    }
+    explicit_bzero(text, bytes);
     dr_free(text);
     if (rc != DR_OK) {
         dr_tokens_destroy(t);

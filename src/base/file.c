@@ -221,8 +221,8 @@ enum dr_code dr_file_sync(int fd, const char *path, struct dr_err *err)
 }
 
 /* Reads to the end in growing pieces: a pipe or /proc file does not know its size before. */
-static enum dr_code read_whole(int fd, const char *path, size_t bytes_max, char **data_out,
-                               size_t *bytes_out, struct dr_err *err)
+enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char **data_out,
+                                size_t *bytes_out, struct dr_err *err)
 {
     char *data = NULL;
     size_t room = 0;
@@ -273,7 +273,7 @@ enum dr_code dr_file_load(const char *path, size_t bytes_max, char **data_out, s
     if (rc != DR_OK) {
         return rc;
     }
-    rc = read_whole(fd, path, bytes_max, data_out, bytes_out, err);
+    rc = dr_file_read_whole(fd, path, bytes_max, data_out, bytes_out, err);
     close_fd(fd);
     return rc;
 }

@@ -25,6 +25,9 @@ DR_MUST enum dr_code dr_file_sync(int fd, const char *path, struct dr_err *err);
 /* Whole file into a fresh NUL-terminated block (dr_free); refused above `bytes_max`. */
 DR_MUST enum dr_code dr_file_load(const char *path, size_t bytes_max, char **data_out,
                                   size_t *bytes_out, struct dr_err *err);
+/* The same from an open file or pipe. */
+DR_MUST enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char **data_out,
+                                        size_t *bytes_out, struct dr_err *err);
 /* Write beside, fsync, rename over, fsync the folder. */
 DR_MUST enum dr_code dr_file_replace(const char *path, const void *data, size_t bytes,
                                      struct dr_err *err);

@@ -9,9 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/text.h"
 
 enum {
     SHOWN_BYTES = 64,
@@ -56,6 +56,31 @@ static enum dr_code check_depth(const char *name, const char *text, size_t bytes
     return DR_OK;
 }
 
+/* Names what editors put into a file and people cannot see, by the token that jansson quotes. */
+static const char *likely_cause(const json_error_t *error)
+{
+    static const struct {
+        const char *sign, *cause;
+    } causes[] = {
+        {"unable to decode byte", "; the text is not UTF-8 (Windows-1252?), save it as UTF-8"},
+        {"near '\u201c", "; that is a typographic quote, write \""},
+        {"near '\u201d", "; that is a typographic quote, write \""},
+        {"near '\u201e", "; that is a typographic quote, write \""},
+        {"near '\u00a0", "; that is a no-break space, write a plain one"},
+        {"near '\u200b", "; that is a zero-width space, remove it"},
+        {"near '/'", "; JSON has no comments"},
+        {"near '#'", "; JSON has no comments"},
+        {"string or '}' expected near '}'", "; remove the comma before it"},
+        {"invalid escape", "; a backslash is written \\\\"},
+    };
+    for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
+        if (strstr(error->text, causes[i].sign) != NULL) {
+            return causes[i].cause;
+        }
+    }
+    return "";
+}
+
 enum dr_code dr_json_parse(const char *name, const char *text, size_t bytes, json_t **out,
                            struct dr_err *err)
 {
@@ -89,23 +114,39 @@ enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes
             *at = ' ';
         }
     }
-    return dr_fail(err, DR_INPUT, "%s:%d:%d: %s", name, error.line, error.column, error.text);
+    return dr_fail(err, DR_INPUT, "%s:%d:%d: %s%s", name, error.line, error.column, error.text,
+                   likely_cause(&error));
+}
+
+enum dr_code dr_json_parse_saved(const char *name, const char *data, size_t bytes, size_t bytes_max,
+                                 json_t **out, struct dr_err *err)
+{
+    char *text = NULL;
+    if (bytes > bytes_max || !dr_text_needs_decoding(data, bytes)) {
+        return dr_json_parse_upto(name, data, bytes, bytes_max, out, err);
+    }
+    *out = NULL;
+    enum dr_code rc = dr_text_decode(name, data, bytes, &text, err);
+    if (rc == DR_OK) {
+        rc = dr_json_parse_upto(name, text, strlen(text), bytes_max, out, err);
+    }
+    dr_free(text);
+    return rc;
 }
 
 enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err *err)
 {
     *out = NULL;
     char *text = NULL;
-    size_t bytes = 0;
-    enum dr_code rc = dr_file_load(path, DR_JSON_BYTES_MAX, &text, &bytes, err);
+    enum dr_code rc = dr_text_load(path, DR_JSON_BYTES_MAX, &text, err);
     if (rc == DR_REFUSED) {
-        return dr_fail(err, DR_INPUT, "%s: JSON file of more than %d bytes", path,
+        return dr_fail(err, DR_INPUT, "%s: JSON file of more than %d bytes", dr_text_source(path),
                        DR_JSON_BYTES_MAX);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    rc = dr_json_parse(path, text, bytes, out, err);
+    rc = dr_json_parse(dr_text_source(path), text, strlen(text), out, err);
     dr_free(text);
     return rc;
 }

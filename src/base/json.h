@@ -21,6 +21,10 @@ DR_MUST enum dr_code dr_json_parse(const char *name, const char *text, size_t by
 /* The same for texts that may be larger than DR_JSON_BYTES_MAX. */
 DR_MUST enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes,
                                         size_t bytes_max, json_t **out, struct dr_err *err);
+/* The same for a text that a person may have saved with a byte-order mark or as UTF-16. */
+DR_MUST enum dr_code dr_json_parse_saved(const char *name, const char *data, size_t bytes,
+                                         size_t bytes_max, json_t **out, struct dr_err *err);
+/* Reads a file as base/text.h does; "-" is standard input. */
 DR_MUST enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err *err);
 /* Compact text with sorted keys (stable); caller frees with dr_free. NULL when memory is short. */
 char *dr_json_text(const json_t *j);

@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/bare.h"
 #include "cli/cli_private.h"
 #include "cli/help.h"
+#include "cli/reword.h"
 
 static const struct dr_option *options_of_words(void *arg, const char *const *word,
                                                 uint32_t word_count)
@@ -136,6 +138,16 @@ static enum dr_exit flush_output(enum dr_exit code)
     return code == DR_EXIT_DONE ? DR_EXIT_FULL : code;
 }
 
+static void print_error(const struct dr_cli *c, const char *message)
+{
+    char text[DR_ERR_BYTES];
+    const bool is_from_file = c->command != NULL && c->command->action == dr_cli_mongodb_drop &&
+                              dr_args_has(c->args, "config");
+    (void)fflush(stdout);
+    (void)fprintf(stderr, "drover: %s\n",
+                  is_from_file ? message : dr_cli_reword(c->command, message, text, sizeof text));
+}
+
 int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_serve_fn *serve)
 {
     struct dr_err err = {0};
@@ -156,12 +168,12 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
         rc = dr_cli_init(&c, &err);
     }
     if (rc == DR_OK) {
+        dr_cli_print_bare_warnings(&c);
         rc = c.command->action(&c, &exit_code, &err);
     }
     if (rc != DR_OK) {
         exit_code = (int)dr_exit_of(rc, c.place);
-        (void)fflush(stdout);
-        (void)fprintf(stderr, "drover: %s\n", err.msg[0] != '\0' ? err.msg : dr_code_text(rc));
+        print_error(&c, err.msg[0] != '\0' ? err.msg : dr_code_text(rc));
     }
     dr_cli_fini(&c);
     return (int)flush_output((enum dr_exit)exit_code);

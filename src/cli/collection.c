@@ -7,9 +7,10 @@
 #include <string.h>
 
 #include "cli/cli_private.h"
+#include "cli/names.h"
 #include "cli/remote_private.h"
 
-enum { ROUTE_IDS_MAX = DR_ARGS_WORDS_MAX, KEY_TEXT_BYTES = 300 };
+enum { KEY_TEXT_BYTES = 300 };
 
 /* "/collections/NAME" and what follows it. */
 static enum dr_code make_path(const struct dr_cli *c, const char *behind, char **out,
@@ -314,20 +315,23 @@ static void print_routes(const json_t *list)
 enum dr_code dr_cli_collection_route(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     json_t *result = NULL;
-    json_t *ids = json_array();
+    json_t *ids = NULL;
     const char *key = dr_args_text(c->args, "shard-key", NULL);
     (void)exit_out;
-    int rc_json = ids == NULL ? -1 : 0;
-    for (uint32_t i = 1; rc_json == 0 && i < c->word_count; i++) {
-        rc_json = json_array_append_new(ids, key_of(c->word[i]));
+    enum dr_code rc = dr_cli_ids(c, &ids, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    int rc_json = 0;
+    for (size_t i = 0; rc_json == 0 && i < json_array_size(ids); i++) {
+        rc_json = json_array_set_new(ids, i, key_of(json_string_value(json_array_get(ids, i))));
     }
     json_t *body = json_pack("{s:o}", "ids", ids);
     if (rc_json == 0 && body != NULL && key != NULL) {
         rc_json = json_object_set_new(body, "shard_key", key_of(key));
     }
-    enum dr_code rc = rc_json != 0 || body == NULL
-                          ? dr_fail(err, DR_USAGE, "an id or key is not valid UTF-8")
-                          : ask(c, "POST", "/route", body, &result, err);
+    rc = rc_json != 0 || body == NULL ? dr_fail(err, DR_USAGE, "an id or key is not valid UTF-8")
+                                      : ask(c, "POST", "/route", body, &result, err);
     json_decref(body);
     if (rc == DR_OK && c->is_json) {
         return dr_cli_put_json(result, err);

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/file.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/text.h"
 #include "cli/cli_private.h"
 
 enum {
@@ -26,15 +26,12 @@ enum {
 
 static enum dr_code load_secret(const char *where, const char *path, char **out, struct dr_err *err)
 {
-    size_t length = 0;
-    enum dr_code rc = dr_file_load(path, SECRET_BYTES_MAX, out, &length, err);
+    enum dr_code rc = dr_text_load(path, SECRET_BYTES_MAX, out, err);
     if (rc != DR_OK) {
         dr_wrap(err, "%s", where);
         return rc == DR_NOMEM ? rc : DR_INPUT;
     }
-    while (length > 0 && strchr(" \t\r\n", (*out)[length - 1]) != NULL) {
-        (*out)[--length] = '\0';
-    }
+    dr_text_keep_first_line(*out);
     return DR_OK;
 }
 
@@ -145,7 +142,7 @@ static enum dr_code read_speed(struct dr_jr *jr, json_t *job, struct dr_err *err
 {
     uint64_t per_batch = PER_BATCH_DEFAULT;
     bool is_concurrent = false;
-    (void)dr_jr_u64(jr, "deletes_per_batch", false, 1, PER_BATCH_MAX, &per_batch);
+    (void)dr_jr_count(jr, "deletes_per_batch", false, 1, PER_BATCH_MAX, &per_batch);
     (void)dr_jr_bool(jr, "concurrent_deletion_enabled", false, &is_concurrent);
     if (jr->rc != DR_OK) {
         return jr->rc;
@@ -180,7 +177,8 @@ enum dr_code dr_mongodb_order_read(const json_t *config, const char *name,
     (void)dr_jr_string(&jr, "config_db_name", false, &o->config_db);
     (void)dr_jr_bool(&jr, "dry_run", false, &o->is_dry_run);
     (void)dr_jr_string(&jr, "log_file", false, &o->log_file);
-    (void)dr_jr_u64(&jr, "rebalance_check_seconds", false, 1, REBALANCE_S_MAX, &o->rebalance_s);
+    (void)dr_jr_span(&jr, "rebalance_check_seconds", false, DR_SECOND_MS, 1, REBALANCE_S_MAX,
+                     &o->rebalance_s);
     (void)dr_jr_object(&jr, "writeConcern", false, &o->write_concern);
     if (rc == DR_OK) {
         rc = read_level(&jr, o, err);
@@ -286,7 +284,7 @@ static enum dr_code add_write_concern(const struct dr_mongodb_order *o, const ch
     dr_jr_init(&jr, o->write_concern != NULL ? o->write_concern : none, path, err);
     enum dr_code rc = read_members(&jr, members, sizeof members, &is_w_named, err);
     bool is_j_named = dr_jr_bool(&jr, "j", false, &is_journaled);
-    bool has_timeout = dr_jr_u64(&jr, "wtimeout", false, 1, WTIMEOUT_MS_MAX, &ms);
+    bool has_timeout = dr_jr_span(&jr, "wtimeout", false, 1, 1, WTIMEOUT_MS_MAX, &ms);
     if (rc == DR_OK) {
         rc = dr_jr_finish(&jr);
     }

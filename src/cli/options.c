@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "base/units.h"
 
 enum { SUGGEST_BYTES_MAX = 64, SHOWN_BYTES_MAX = 80 };
 
@@ -67,6 +68,11 @@ static const struct dr_option *find_in(const struct dr_option *table, const char
     return NULL;
 }
 
+const struct dr_option *dr_option_find(const struct dr_option *table, const char *name)
+{
+    return find_in(table, name, strlen(name));
+}
+
 static void find_nearest(const struct dr_option *table, const char *name, unsigned *best,
                          const char **nearest)
 {
@@ -103,29 +109,71 @@ static bool is_real(const char *text)
     return end != text && *end == '\0' && errno == 0 && isfinite(value) && value >= 0;
 }
 
-static enum dr_code check_value(const struct dr_option *o, const char *text, struct dr_err *err)
+bool dr_option_number(const struct dr_option *o, const char *text, uint64_t *out)
 {
+    uint64_t ms = 0;
+    if (o->type == DR_OPT_DAYS || o->type == DR_OPT_MS) {
+        return dr_parse_span(text, o->type == DR_OPT_DAYS ? DR_DAY_MS : 1, out);
+    }
+    if (o->type != DR_OPT_DURATION && o->type != DR_OPT_SIGNED_DURATION) {
+        return o->type == DR_OPT_SIZE ? dr_parse_size(text, out) : dr_parse_count(text, out);
+    }
+    if (!dr_parse_duration_ms(text, &ms)) {
+        return false;
+    }
+    *out = ms / DR_SECOND_MS + (ms % DR_SECOND_MS != 0);
+    return true;
+}
+
+static bool read_signed(const struct dr_option *o, const char *text, int64_t *out)
+{
+    const bool is_negative = text[0] == '-';
+    uint64_t size = 0;
+    if (dr_parse_i64(text, out)) {
+        return true;
+    }
+    if (o->type != DR_OPT_SIGNED_DURATION || !dr_option_number(o, text + is_negative, &size)) {
+        return false;
+    }
+    *out = is_negative ? -(int64_t)size : (int64_t)size;
+    return true;
+}
+
+/* What the option wants instead of `text`; NULL when the text is good. */
+static const char *wanted_instead(const struct dr_option *o, const char *text)
+{
+    static const char duration[] = "a duration such as 90s, 1h30m, 7d or 1w";
     uint64_t u;
     int64_t i;
-    const char *wanted = NULL;
     switch (o->type) {
     case DR_OPT_FLAG:
     case DR_OPT_TEXT:
+    case DR_OPT_NAME:
     case DR_OPT_ALIAS:
         break;
     case DR_OPT_U64:
-        wanted = dr_parse_u64(text, &u) ? NULL : "a whole number";
-        break;
+        return dr_option_number(o, text, &u) ? NULL : "a whole number such as 500, 10k or 1M";
+    case DR_OPT_SIZE:
+        return dr_option_number(o, text, &u) ? NULL : "a size such as 4096, 64kB, 4MB or 4MiB";
     case DR_OPT_I64:
-        wanted = dr_parse_i64(text, &i) ? NULL : "a whole number";
-        break;
+        return read_signed(o, text, &i) ? NULL : "a whole number";
     case DR_OPT_REAL:
-        wanted = is_real(text) ? NULL : "a number, 0 or more";
-        break;
+        return is_real(text) ? NULL : "a number, 0 or more";
     case DR_OPT_DURATION:
-        wanted = dr_parse_duration_ms(text, &u) ? NULL : "a duration such as 30d, 12h or 90s";
-        break;
+        return dr_option_number(o, text, &u) ? NULL : duration;
+    case DR_OPT_SIGNED_DURATION:
+        return read_signed(o, text, &i) ? NULL : duration;
+    case DR_OPT_DAYS:
+        return dr_option_number(o, text, &u) ? NULL : "whole days, such as 30, 30d or 2w";
+    case DR_OPT_MS:
+        return dr_option_number(o, text, &u) ? NULL : "a duration such as 500ms or 2s";
     }
+    return NULL;
+}
+
+static enum dr_code check_value(const struct dr_option *o, const char *text, struct dr_err *err)
+{
+    const char *wanted = wanted_instead(o, text);
     if (wanted != NULL) {
         return dr_fail(err, DR_USAGE, "--%s wants %s, not \"%.40s\"", o->name, wanted, text);
     }
@@ -139,7 +187,9 @@ static enum dr_code keep_option(struct dr_args *a, const struct dr_option *o, co
         return dr_fail(err, DR_USAGE, "--%s is given twice", o->name);
     }
     if (a->given_count == DR_ARGS_OPTIONS_MAX) {
-        return dr_fail(err, DR_USAGE, "more than %d options", DR_ARGS_OPTIONS_MAX);
+        return dr_fail(err, DR_USAGE,
+                       "more than %d options; give \"-\" and pass the names on standard input",
+                       DR_ARGS_OPTIONS_MAX);
     }
     if (text != NULL) {
         enum dr_code rc = check_value(o, text, err);
@@ -148,6 +198,19 @@ static enum dr_code keep_option(struct dr_args *a, const struct dr_option *o, co
         }
     }
     a->given[a->given_count++] = (struct dr_given){.option = o, .text = text};
+    return DR_OK;
+}
+
+static enum dr_code note_dash(struct dr_args *a, const char *text, struct dr_err *err)
+{
+    if (strcmp(text, "-") != 0) {
+        return DR_OK;
+    }
+    if (a->stdin_dash != NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "\"-\" is given twice, but standard input can be read only once");
+    }
+    a->stdin_dash = text;
     return DR_OK;
 }
 
@@ -180,6 +243,9 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
         return dr_fail(err, DR_USAGE, "--%s needs a value: --%s %s", o->name, o->name, o->value);
     }
     *at += 1;
+    if (o->type == DR_OPT_NAME && note_dash(a, argv[*at], err) != DR_OK) {
+        return DR_USAGE;
+    }
     return keep_option(a, o, argv[*at], err);
 }
 
@@ -197,8 +263,12 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
         }
         if (is_words_only || text[0] != '-' || text[1] == '\0') {
             if (out->word_count == DR_ARGS_WORDS_MAX) {
-                return dr_fail(err, DR_USAGE, "more than %d words; see drover help",
+                return dr_fail(err, DR_USAGE,
+                               "more than %d words; give \"-\" and pass the ids on standard input",
                                DR_ARGS_WORDS_MAX);
+            }
+            if (!is_words_only && note_dash(out, text, err) != DR_OK) {
+                return DR_USAGE;
             }
             out->word[out->word_count++] = text;
             continue;
@@ -225,24 +295,25 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
     return DR_OK;
 }
 
-bool dr_args_has(const struct dr_args *a, const char *name)
+static const struct dr_given *find_given(const struct dr_args *a, const char *name, uint32_t n)
 {
     for (uint32_t i = 0; i < a->given_count; i++) {
-        if (strcmp(a->given[i].option->name, name) == 0) {
-            return true;
+        if (strcmp(a->given[i].option->name, name) == 0 && n-- == 0) {
+            return &a->given[i];
         }
     }
-    return false;
+    return NULL;
+}
+
+bool dr_args_has(const struct dr_args *a, const char *name)
+{
+    return find_given(a, name, 0) != NULL;
 }
 
 const char *dr_args_nth(const struct dr_args *a, const char *name, uint32_t n)
 {
-    for (uint32_t i = 0; i < a->given_count; i++) {
-        if (strcmp(a->given[i].option->name, name) == 0 && n-- == 0) {
-            return a->given[i].text;
-        }
-    }
-    return NULL;
+    const struct dr_given *given = find_given(a, name, n);
+    return given != NULL ? given->text : NULL;
 }
 
 const char *dr_args_text(const struct dr_args *a, const char *name, const char *absent)
@@ -253,7 +324,14 @@ const char *dr_args_text(const struct dr_args *a, const char *name, const char *
 
 uint64_t dr_args_u64(const struct dr_args *a, const char *name, uint64_t absent)
 {
-    const char *text = dr_args_nth(a, name, 0);
+    const struct dr_given *given = find_given(a, name, 0);
     uint64_t value = absent;
-    return text != NULL && dr_parse_u64(text, &value) ? value : absent;
+    return given != NULL && dr_option_number(given->option, given->text, &value) ? value : absent;
+}
+
+int64_t dr_args_i64(const struct dr_args *a, const char *name, int64_t absent)
+{
+    const struct dr_given *given = find_given(a, name, 0);
+    int64_t value = absent;
+    return given != NULL && read_signed(given->option, given->text, &value) ? value : absent;
 }

@@ -13,16 +13,21 @@
 
 #include "base/err.h"
 
-enum { DR_ARGS_WORDS_MAX = 16, DR_ARGS_OPTIONS_MAX = 256, DR_SUGGEST_DISTANCE_MAX = 3 };
+enum { DR_ARGS_WORDS_MAX = 12000, DR_ARGS_OPTIONS_MAX = 12000, DR_SUGGEST_DISTANCE_MAX = 3 };
 
 enum dr_option_type {
     DR_OPT_FLAG, /* no value */
     DR_OPT_TEXT,
-    DR_OPT_U64,
+    DR_OPT_NAME, /* one of a list; "-" reads the list from standard input */
+    DR_OPT_U64,  /* "5000", "10k" */
+    DR_OPT_SIZE, /* bytes: "4MB" */
     DR_OPT_I64,
-    DR_OPT_REAL,     /* 0 or more */
-    DR_OPT_DURATION, /* "30d", "2h", plain seconds */
-    DR_OPT_ALIAS,    /* another spelling of the entry above; code sees only that entry */
+    DR_OPT_REAL,            /* 0 or more */
+    DR_OPT_DURATION,        /* "30d", "2h", plain seconds */
+    DR_OPT_SIGNED_DURATION, /* the same, and "-1h" */
+    DR_OPT_DAYS,            /* "2w", plain days */
+    DR_OPT_MS,              /* "2s", plain milliseconds */
+    DR_OPT_ALIAS,           /* another spelling of the entry above; code sees only that entry */
 };
 
 /* A table of options ends with a zeroed entry. */
@@ -44,6 +49,9 @@ struct dr_args {
     uint32_t word_count;
     struct dr_given given[DR_ARGS_OPTIONS_MAX];
     uint32_t given_count;
+    /* The word or value "-" that stands for standard input, or NULL. Compare by address: after
+     * `--`, and in `--name=-`, a dash is a name like any other. */
+    const char *stdin_dash;
 };
 
 /* Options of the command that the words so far name, or NULL when they name none (yet). */
@@ -56,10 +64,16 @@ DR_MUST enum dr_code dr_args_parse(int argc, const char *const *argv,
                                    const struct dr_option *global, dr_options_of options_of,
                                    void *arg, struct dr_args *out, struct dr_err *err);
 
+/* NULL when `table` has no option of that name. An alias gives the option that it stands for. */
+const struct dr_option *dr_option_find(const struct dr_option *table, const char *name);
+/* A count, size or span in the option's own unit. A part of a second counts as a whole one. */
+bool dr_option_number(const struct dr_option *o, const char *text, uint64_t *out);
+
 bool dr_args_has(const struct dr_args *a, const char *name);
 /* The first value of an option, or `absent`. */
 const char *dr_args_text(const struct dr_args *a, const char *name, const char *absent);
 uint64_t dr_args_u64(const struct dr_args *a, const char *name, uint64_t absent);
+int64_t dr_args_i64(const struct dr_args *a, const char *name, int64_t absent);
 /* The n-th value of an option that may be given more than once; NULL behind the last. */
 const char *dr_args_nth(const struct dr_args *a, const char *name, uint32_t n);
 

@@ -6,6 +6,7 @@
 
 #include "base/str.h"
 #include "cli/cli_private.h"
+#include "cli/names.h"
 
 /* The value of an option as JSON by its type; it was checked when the options were parsed. */
 static json_t *value_of(const struct dr_given *given)
@@ -16,6 +17,7 @@ static json_t *value_of(const struct dr_given *given)
     case DR_OPT_FLAG:
         return json_true();
     case DR_OPT_TEXT:
+    case DR_OPT_NAME:
     case DR_OPT_ALIAS:
         return json_string(given->text);
     case DR_OPT_REAL:
@@ -23,13 +25,16 @@ static json_t *value_of(const struct dr_given *given)
     case DR_OPT_I64:
         return dr_parse_i64(given->text, &i) ? json_integer(i) : NULL;
     case DR_OPT_U64:
+    case DR_OPT_SIZE:
+    case DR_OPT_DURATION:
+    case DR_OPT_SIGNED_DURATION:
+    case DR_OPT_DAYS:
+    case DR_OPT_MS:
         /* A number that JSON cannot hold becomes a text, which the parser refuses by name. */
-        if (dr_parse_u64(given->text, &u) && u <= INT64_MAX) {
+        if (dr_option_number(given->option, given->text, &u) && u <= INT64_MAX) {
             return json_integer((json_int_t)u);
         }
         return json_string(given->text);
-    case DR_OPT_DURATION:
-        return dr_parse_duration_ms(given->text, &u) ? json_integer((json_int_t)(u / 1000)) : NULL;
     }
     return NULL;
 }
@@ -58,18 +63,22 @@ enum dr_code dr_cli_add_list(const struct dr_args *a, const char *option, const 
                              bool skips_empty, json_t *object, struct dr_err *err)
 {
     json_t *list = json_array();
-    const char *text;
-    for (uint32_t n = 0; list != NULL && (text = dr_args_nth(a, option, n)) != NULL; n++) {
-        bool is_left_out = skips_empty && text[0] == '\0';
-        if (!is_left_out && json_array_append_new(list, json_string(text)) != 0) {
-            json_decref(list);
-            list = NULL;
+    enum dr_code rc = json_object_set_new(object, key, list) == 0 ? DR_OK : dr_fail_nomem(err);
+    for (uint32_t i = 0; rc == DR_OK && i < a->given_count; i++) {
+        const char *text = a->given[i].text;
+        if (strcmp(a->given[i].option->name, option) != 0 || (skips_empty && text[0] == '\0')) {
+            continue;
+        }
+        if (text == a->stdin_dash) {
+            rc = dr_cli_read_names(list, err);
+        } else if (json_array_append_new(list, json_string(text)) != 0) {
+            rc = dr_fail(err, DR_INPUT, "not valid UTF-8, or out of memory");
         }
     }
-    if (list == NULL || json_object_set_new(object, key, list) != 0) {
-        return dr_fail(err, DR_INPUT, "--%s: not valid UTF-8, or out of memory", option);
+    if (rc != DR_OK) {
+        dr_wrap(err, "--%s", option);
     }
-    return DR_OK;
+    return rc;
 }
 
 static const struct dr_key_of speed_keys[] = {

@@ -35,8 +35,8 @@ static const struct dr_option global_options[] = {
     {"rate", "N", "items a second over all nodes, 0 for no limit", DR_OPT_U64, false},             \
         {"batch-min", "N", "items of the smallest batch", DR_OPT_U64, false},                      \
         {"batch-max", "N", "items of the largest batch", DR_OPT_U64, false},                       \
-        {"batch-bytes", "N", "bytes of the largest batch", DR_OPT_U64, false},                     \
-        {"target-ms", "N", "how long a batch should take", DR_OPT_U64, false},                     \
+        {"batch-bytes", "SIZE", "bytes of the largest batch", DR_OPT_SIZE, false},                 \
+        {"target-ms", "MS", "how long a batch should take", DR_OPT_MS, false},                     \
         {"per-node", "N", "steps at the same time on one node", DR_OPT_U64, false},                \
         {"lanes", "N", "steps at the same time over all nodes, 0 for no limit", DR_OPT_U64,        \
          false},                                                                                   \
@@ -76,7 +76,8 @@ static const struct dr_option global_options[] = {
     }
 #define OPT_JOB                                                                                    \
     OPT_REPORT, OPT_IDEMPOTENCY, {"dry-run", NULL, "only show the plan", DR_OPT_FLAG, false},      \
-        {"archive-days", "N", "keep what was erased this long (default 30)", DR_OPT_U64, false},   \
+        {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS,       \
+         false},                                                                                   \
         {"drift", "R", "how far the count may stray from the plan, 0.5 is 50%", DR_OPT_REAL,       \
          false},                                                                                   \
     {                                                                                              \
@@ -148,7 +149,8 @@ static const struct dr_option serve_options[] = {
     {"server", "URL", "the daemon's API (default http://127.0.0.1:8350)", DR_OPT_TEXT, false},     \
         {"token-file", "FILE", "the token's file (default $DROVER_TOKEN)", DR_OPT_TEXT, false},    \
     {                                                                                              \
-        "timeout", "S", "seconds the cluster may take (default 10)", DR_OPT_U64, false             \
+        "timeout", "DURATION", "how long the cluster may take (default 10s)", DR_OPT_DURATION,     \
+            false                                                                                  \
     }
 static const struct dr_option remote_options[] = {OPT_REMOTE, {0}};
 static const struct dr_option collection_create_options[] = {
@@ -179,7 +181,8 @@ static const struct dr_option collection_keys_options[] = {
     {0},
 };
 static const struct dr_option tenant_drop_options[] = {
-    {"collection", "NAME", "only this collection; may be repeated", DR_OPT_TEXT, true},
+    {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,
+     true},
     {"drop-when-empty", NULL, "remove the empty collections as well", DR_OPT_FLAG, false},
     OPT_STORE,
     OPT_JOB,
@@ -201,10 +204,11 @@ static const struct dr_option purge_options[] = {
 static const struct dr_option redis_options[] = {
     {"url", "URL", "redis://host:port[/db]; may be repeated for several servers", DR_OPT_TEXT,
      true},
-    {"service", "ID", "whose statistics; may be repeated", DR_OPT_TEXT, true},
-    {"application", "A", "only of this application; may be repeated", DR_OPT_TEXT, true},
-    {"metric", "M", "only this metric; may be repeated", DR_OPT_TEXT, true},
-    {"user", "U", "only of this end user; may be repeated", DR_OPT_TEXT, true},
+    {"service", "ID", "whose statistics; repeat it, or - for standard input", DR_OPT_NAME, true},
+    {"application", "A", "only of this application; repeat it, or - for standard input",
+     DR_OPT_NAME, true},
+    {"metric", "M", "only this metric; repeat it, or - for standard input", DR_OPT_NAME, true},
+    {"user", "U", "only of this end user; repeat it, or - for standard input", DR_OPT_NAME, true},
     {"from", "T", "start of the period (UTC): 2019-12-16, 2019-12-16T10:00+01:00 or Unix seconds",
      DR_OPT_TEXT, false},
     {"to", "T", "its end, inclusive; a date means the whole day", DR_OPT_TEXT, false},
@@ -226,13 +230,14 @@ static const struct dr_option tokenserver_options[] = {
     {"database", "URL", "mysql:// or postgres:// (default $SYNC_TOKENSERVER__DATABASE_URL)",
      DR_OPT_TEXT, false},
     {"secret-file", "FILE", "the first line is the master secret", DR_OPT_TEXT, false},
-    {"purge-interval", "S", "seconds to sleep between runs (default 3600)", DR_OPT_U64, false},
-    {"grace-period", "S", "seconds a record stays after it was replaced (default 86400)",
-     DR_OPT_I64, false},
+    {"purge-interval", "DURATION", "sleep between runs (default 1h)", DR_OPT_DURATION, false},
+    {"grace-period", "DURATION", "how long a replaced record stays (default 1d)",
+     DR_OPT_SIGNED_DURATION, false},
     {"max-per-loop", "N", "records fetched at a time (default 10)", DR_OPT_U64, false},
     {"max-offset", "N", "begin the run at a random offset up to N (default 0)", DR_OPT_U64, false},
     {"max-records", "N", "end after N records, 0 for no limit", DR_OPT_U64, false},
-    {"request-timeout", "S", "seconds for one request to a node (default 60)", DR_OPT_U64, false},
+    {"request-timeout", "DURATION", "limit for one request to a node (default 60s)",
+     DR_OPT_DURATION, false},
     {"oneshot", NULL, "one run, then end", DR_OPT_FLAG, false},
     {"dryrun", NULL, "only say what would be done: no request, no write", DR_OPT_FLAG, false},
     {"force", NULL, "also records whose node is down", DR_OPT_FLAG, false},
@@ -247,7 +252,8 @@ static const struct dr_option tokenserver_options[] = {
     {"per-node", "N", "requests at once to one node (default 4)", DR_OPT_U64, false},
     {"breaker-failures", "N", "failures in a row after which a node rests (default 5)", DR_OPT_U64,
      false},
-    {"breaker-rest", "S", "seconds it rests at first (default 60)", DR_OPT_U64, false},
+    {"breaker-rest", "DURATION", "how long it rests at first (default 60s)", DR_OPT_DURATION,
+     false},
     {0},
 };
 static const struct dr_option mongodb_options[] = {
@@ -255,7 +261,8 @@ static const struct dr_option mongodb_options[] = {
      false},
     {"uri", "URI", "the cluster's router: mongodb://host:27017", DR_OPT_TEXT, false},
     {"database", "NAME", "the tenant's database", DR_OPT_TEXT, false},
-    {"collection", "NAME", "only this collection; may be repeated", DR_OPT_TEXT, true},
+    {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,
+     true},
     {"filter", "EXTJSON", "only documents that match, in extended JSON; needs one --collection",
      DR_OPT_TEXT, false},
     {"config-uri", "URI", "where the cluster's metadata is read (default: --uri)", DR_OPT_TEXT,
@@ -300,7 +307,8 @@ static const struct dr_option sql_options[] = {
     {"replica", "URL", "wait while this replica lags; may be repeated", DR_OPT_TEXT, true},
     {"mode", "rows|truncate|drop", "the rows of --where (default), or the whole table", DR_OPT_TEXT,
      false},
-    {"hold-days", "N", "drop: keep the table by another name this long first", DR_OPT_U64, false},
+    {"hold-days", "DAYS", "drop: keep the table by another name this long first", DR_OPT_DAYS,
+     false},
     {"allow-no-key", NULL, "a table without a key: rows one at a time, by all columns", DR_OPT_FLAG,
      false},
     {"whole-table", NULL, "consent to an expression that selects every row", DR_OPT_FLAG, false},
@@ -331,9 +339,10 @@ static const struct dr_option table_create_options[] = {
 };
 static const struct dr_option table_rebalance_options[] = {
     {"add", "[NAME=]URL", "a new node; may be repeated", DR_OPT_TEXT, true},
-    {"remove", "NODE", "a node that leaves, or is given up; may be repeated", DR_OPT_TEXT, true},
+    {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
+     DR_OPT_NAME, true},
     {"hold", "AGE", "keep what was replaced for so long (default 1h)", DR_OPT_DURATION, false},
-    {"fence-ms", "N", "the longest that writes to a shard may wait (default 2000)", DR_OPT_U64,
+    {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
      false},
     OPT_TABLE_JOB,
     OPT_SPEED,
@@ -441,8 +450,10 @@ static const struct dr_command commands[] = {
      "All shards get the default shard key; no point moves. Asks for the name first. Repeating it "
      "with the same key changes nothing. docs/promotion-rollback.md says what a way back takes.",
      collection_promote_options, dr_cli_collection_promote},
-    {"collection route", "NAME ID...", 2, 16, "say which shard and peers hold these ids",
-     "An id is a number, a UUID or a text.", collection_route_options, dr_cli_collection_route},
+    {"collection route", "NAME ID...", 2, DR_ARGS_WORDS_MAX,
+     "say which shard and peers hold these ids",
+     "An id is a number, a UUID or a text. - reads ids from standard input, one per line.",
+     collection_route_options, dr_cli_collection_route},
     {"collection keys", "NAME", 1, 1, "list, make or drop shard keys",
      "A key of digits is a number: 12. The text of the same digits is written with quotes: "
      "'\"12\"'. --drop asks for the key first.",
@@ -500,9 +511,9 @@ static const struct dr_command commands[] = {
     {"table status", "[NAME]", 0, 1, "list sharded tables, or show where a table's shards are",
      "As of the last change that this data folder, or the daemon at --server, knows.",
      table_look_options, dr_cli_table_status},
-    {"table route", "NAME ID...", 2, 16, "say which shard and nodes hold these rows",
+    {"table route", "NAME ID...", 2, DR_ARGS_WORDS_MAX, "say which shard and nodes hold these rows",
      "The first node is to be written first, then the others; a refused write means that the shard "
-     "moved: ask again.",
+     "moved: ask again. - reads ids from standard input, one per line.",
      table_look_options, dr_cli_table_route},
     {"status", "[OP]", 0, 1, "list operations, or show one", "Without OP: newest first.",
      no_options, dr_cli_status},

@@ -5,10 +5,9 @@
 #include <string.h>
 
 #include "catalog/table.h"
+#include "cli/names.h"
 #include "cli/remote_private.h"
 #include "cluster/port.h"
-
-enum { ANSWER_IDS_MAX = DR_ARGS_WORDS_MAX };
 
 /* --node NAME=URL or URL. A name has no colon, a URL begins with one behind its scheme. */
 static json_t *node_of(const char *text)
@@ -124,7 +123,7 @@ enum dr_code dr_cli_table_rebalance(struct dr_cli *c, int *exit_out, struct dr_e
 enum dr_code dr_cli_table_drop(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     static const struct dr_key_of keys[] = {
-        {"hold", "hold_s"}, {"if-exists", "if_exists"}, {NULL, NULL}};
+        {"hold", "hold_s"}, {"give-up", "give_up_s"}, {"if-exists", "if_exists"}, {NULL, NULL}};
     json_t *job = NULL;
     enum dr_code rc = start(c, "table.drop", keys, &job, err);
     return go(c, job, rc, exit_out, err);
@@ -279,7 +278,8 @@ enum dr_code dr_cli_table_status(struct dr_cli *c, int *exit_out, struct dr_err 
 
 /* What an application asks: where does this row live? From the files of the data folder, or from a
  * daemon. */
-static enum dr_code route_here(struct dr_cli *c, json_t **out, struct dr_err *err)
+static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out,
+                               struct dr_err *err)
 {
     json_t *list = NULL;
     enum dr_code rc = read_tables(c, &list, err);
@@ -292,12 +292,12 @@ static enum dr_code route_here(struct dr_cli *c, json_t **out, struct dr_err *er
     }
     const json_t *shards = json_object_get(t, "shards");
     json_t *answer = rc == DR_OK ? json_array() : NULL;
-    for (uint32_t i = 1; rc == DR_OK && i < c->word_count; i++) {
-        uint32_t n =
-            dr_table_route((uint32_t)json_array_size(shards), c->word[i], strlen(c->word[i]));
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(ids); i++) {
+        const char *id = json_string_value(json_array_get(ids, i));
+        uint32_t n = dr_table_route((uint32_t)json_array_size(shards), id, strlen(id));
         json_t *shard = json_array_get(shards, n);
         json_t *one =
-            json_pack("{s:s,s:i,s:O,s:O,s:O}", "id", c->word[i], "shard", (int)n, "table",
+            json_pack("{s:s,s:i,s:O,s:O,s:O}", "id", id, "shard", (int)n, "table",
                       json_object_get(shard, "table"), "holders", json_object_get(shard, "holders"),
                       "version", json_object_get(t, "version"));
         if (json_array_append_new(answer, one) != 0) {
@@ -313,17 +313,11 @@ static enum dr_code route_here(struct dr_cli *c, json_t **out, struct dr_err *er
     return DR_OK;
 }
 
-static enum dr_code route_there(struct dr_cli *c, json_t **out, struct dr_err *err)
+static enum dr_code route_there(struct dr_cli *c, const json_t *ids, json_t **out,
+                                struct dr_err *err)
 {
     struct dr_str path;
-    json_t *ids = json_array();
-    for (uint32_t i = 1; ids != NULL && i < c->word_count; i++) {
-        if (json_array_append_new(ids, json_string(c->word[i])) != 0) {
-            json_decref(ids);
-            ids = NULL;
-        }
-    }
-    json_t *body = ids == NULL ? NULL : json_pack("{s:o}", "ids", ids);
+    json_t *body = json_pack("{s:O}", "ids", ids);
     dr_str_init(&path);
     dr_str_add(&path, "/tables/");
     dr_str_add_percent(&path, c->word[0]);
@@ -347,8 +341,13 @@ enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *
     size_t i;
     json_t *one;
     (void)exit_out;
-    enum dr_code rc =
-        dr_args_has(c->args, "server") ? route_there(c, &answer, err) : route_here(c, &answer, err);
+    json_t *ids = NULL;
+    enum dr_code rc = dr_cli_ids(c, &ids, err);
+    if (rc == DR_OK) {
+        rc = dr_args_has(c->args, "server") ? route_there(c, ids, &answer, err)
+                                            : route_here(c, ids, &answer, err);
+    }
+    json_decref(ids);
     if (rc != DR_OK) {
         return rc;
     }

@@ -233,11 +233,18 @@ static void read_text(struct dr_jr *jr, struct dr_request *r, const char *key, s
     }
 }
 
-static void read_number(struct dr_jr *jr, const char *key, bool is_required, uint64_t min,
-                        uint64_t max, uint64_t absent, uint32_t *out)
+static void read_number(struct dr_jr *jr, const char *key, uint64_t max, uint32_t *out)
+{
+    uint64_t n = 0;
+    (void)dr_jr_u64(jr, key, true, 1, max, &n);
+    *out = (uint32_t)n;
+}
+
+static void read_span(struct dr_jr *jr, const char *key, uint64_t unit_ms, uint64_t min,
+                      uint64_t max, uint64_t absent, uint32_t *out)
 {
     uint64_t n = absent;
-    (void)dr_jr_u64(jr, key, is_required, min, max, &n);
+    (void)dr_jr_span(jr, key, false, unit_ms, min, max, &n);
     *out = (uint32_t)n;
 }
 
@@ -246,9 +253,9 @@ static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct 
     struct dr_table_job *t = &r->u.table;
     read_text(jr, r, "columns", COLUMNS_BYTES_MAX, true, &t->columns);
     read_text(jr, r, "extra", EXTRA_BYTES_MAX, false, &t->extra);
-    read_number(jr, "shards", true, 1, SHARDS_MAX, 0, &t->shards);
-    read_number(jr, "rf", true, 1, RF_MAX, 0, &t->rf);
-    read_number(jr, "timeout_s", false, 1, SECONDS_MAX, TIMEOUT_S, &t->give_up_s);
+    read_number(jr, "shards", SHARDS_MAX, &t->shards);
+    read_number(jr, "rf", RF_MAX, &t->rf);
+    read_span(jr, "timeout_s", DR_SECOND_MS, 1, SECONDS_MAX, TIMEOUT_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_not_exists", false, &t->if_exists);
     return jr->rc == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc;
 }
@@ -256,9 +263,9 @@ static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct 
 static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_table_job *t = &r->u.table;
-    read_number(jr, "hold_s", false, 0, SECONDS_MAX, REBALANCE_HOLD_S, &t->hold_s);
-    read_number(jr, "fence_ms", false, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
-    read_number(jr, "give_up_s", false, 0, SECONDS_MAX, REBALANCE_GIVE_UP_S, &t->give_up_s);
+    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_HOLD_S, &t->hold_s);
+    read_span(jr, "fence_ms", 1, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
+    read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_GIVE_UP_S, &t->give_up_s);
     enum dr_code rc = jr->rc == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
     return rc == DR_OK ? read_remove(jr, r, err) : rc;
 }
@@ -267,8 +274,8 @@ static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr
 {
     struct dr_table_job *t = &r->u.table;
     (void)err;
-    read_number(jr, "hold_s", false, 0, SECONDS_MAX, DROP_HOLD_S, &t->hold_s);
-    read_number(jr, "give_up_s", false, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
+    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_HOLD_S, &t->hold_s);
+    read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_exists", false, &t->if_exists);
     return jr->rc;
 }

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Detects the encoding of a text and cleans its lines. No state; any thread. */
+#include "base/text.h"
+
+#include <fcntl.h>
+#include <iconv.h>
+#include <stdint.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+
+static const char utf8_mark[] = "\xef\xbb\xbf";
+enum { MARK_BYTES = sizeof utf8_mark - 1, CTRL_Z = 0x1a };
+
+/* By the byte-order mark, or by the zero bytes of two leading ASCII characters. NULL: UTF-8. */
+static const char *wide_encoding(const char *data, size_t bytes)
+{
+    if (bytes >= 4 && memcmp(data, "\xff\xfe\0\0", 4) == 0) {
+        return "UTF-32LE";
+    }
+    if (bytes >= 4 && memcmp(data, "\0\0\xfe\xff", 4) == 0) {
+        return "UTF-32BE";
+    }
+    if ((bytes >= 2 && memcmp(data, "\xff\xfe", 2) == 0) ||
+        (bytes >= 4 && data[1] == 0 && data[3] == 0)) {
+        return "UTF-16LE";
+    }
+    if ((bytes >= 2 && memcmp(data, "\xfe\xff", 2) == 0) ||
+        (bytes >= 4 && data[0] == 0 && data[2] == 0)) {
+        return "UTF-16BE";
+    }
+    return NULL;
+}
+
+bool dr_text_needs_decoding(const char *data, size_t bytes)
+{
+    return wide_encoding(data, bytes) != NULL ||
+           (bytes >= MARK_BYTES && memcmp(data, utf8_mark, MARK_BYTES) == 0);
+}
+
+/* `to` has room for twice the bytes. Returns the length of the result, or SIZE_MAX. */
+static size_t convert(const char *encoding, const char *data, size_t bytes, char *to)
+{
+    char *from = (char *)data; /* iconv only reads it */
+    char *end = to;
+    size_t room = 2 * bytes;
+    iconv_t converter = iconv_open("UTF-8", encoding);
+    if ((intptr_t)converter == -1) {
+        return SIZE_MAX;
+    }
+    const size_t result = iconv(converter, &from, &bytes, &end, &room);
+    (void)iconv_close(converter);
+    return result == SIZE_MAX ? SIZE_MAX : (size_t)(end - to);
+}
+
+static void clean_lines(char *text, size_t length)
+{
+    char *to = text;
+    if (length > 0 && text[length - 1] == CTRL_Z) {
+        text[length - 1] = '\0';
+    }
+    for (const char *line = text; *line != '\0';) {
+        /* On any line: files that were joined keep their marks. */
+        while (strncmp(line, utf8_mark, MARK_BYTES) == 0) {
+            line += MARK_BYTES;
+        }
+        size_t kept = strcspn(line, "\r\n");
+        const char *end = line + kept;
+        const size_t end_bytes = end[0] == '\r' && end[1] == '\n' ? 2 : end[0] != '\0';
+        while (kept > 0 && (line[kept - 1] == ' ' || line[kept - 1] == '\t')) {
+            kept--;
+        }
+        memmove(to, line, kept);
+        to += kept;
+        if (end_bytes > 0) {
+            *to++ = '\n';
+        }
+        line = end + end_bytes;
+    }
+    memset(to, 0, (size_t)(text + length - to));
+}
+
+enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, char **out,
+                            struct dr_err *err)
+{
+    const char *encoding = wide_encoding(data, bytes);
+    size_t length = bytes;
+    char *text = dr_calloc(bytes + 1, encoding == NULL ? 1 : 2);
+    *out = NULL;
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (encoding == NULL) {
+        memcpy(text, data, bytes);
+    } else {
+        length = convert(encoding, data, bytes, text);
+    }
+    if (length != strlen(text)) {
+        dr_text_wipe(text);
+        return length == SIZE_MAX
+                   ? dr_fail(err, DR_INPUT,
+                             "%s: begins like %s but cannot be read as that; save it as UTF-8",
+                             name, encoding)
+                   : dr_fail(err, DR_INPUT, "%s: holds a NUL byte; save it as UTF-8 text", name);
+    }
+    clean_lines(text, length);
+    *out = text;
+    return DR_OK;
+}
+
+static enum dr_code read_text(int fd, const char *name, size_t bytes_max, char **out,
+                              struct dr_err *err)
+{
+    char *data = NULL;
+    size_t bytes = 0;
+    enum dr_code rc = dr_file_read_whole(fd, name, bytes_max, &data, &bytes, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_text_decode(name, data, bytes, out, err);
+    explicit_bzero(data, bytes);
+    dr_free(data);
+    return rc;
+}
+
+const char *dr_text_source(const char *path)
+{
+    return strcmp(path, "-") == 0 ? "standard input" : path;
+}
+
+enum dr_code dr_text_load(const char *path, size_t bytes_max, char **out, struct dr_err *err)
+{
+    int fd = -1;
+    *out = NULL;
+    if (strcmp(path, "-") == 0) {
+        return read_text(STDIN_FILENO, dr_text_source(path), bytes_max, out, err);
+    }
+    enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
+    if (rc == DR_OK) {
+        rc = read_text(fd, path, bytes_max, out, err);
+        (void)close(fd);
+    }
+    return rc;
+}
+
+/* The open file is both checked and read, so that nobody can swap it in between. */
+enum dr_code dr_text_load_private(const char *path, size_t bytes_max, char **out,
+                                  struct dr_err *err)
+{
+    int fd = -1;
+    struct stat st;
+    *out = NULL;
+    enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
+    if (rc != DR_OK) {
+        return dr_fail(err, DR_INPUT, "%s cannot be opened", path);
+    }
+    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
+        rc = dr_fail(err, DR_INPUT, "%s is not a plain file", path);
+    } else if ((st.st_mode & (S_IRWXO | S_IWGRP)) != 0) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "others may read %s, or the group may change it; first: chmod 600 %s", path,
+                     path);
+    } else if ((uint64_t)st.st_size > bytes_max) {
+        rc = dr_fail(err, DR_INPUT, "%s is larger than %zu bytes", path, bytes_max);
+    } else {
+        rc = read_text(fd, path, bytes_max, out, err);
+    }
+    (void)close(fd);
+    return rc;
+}
+
+void dr_text_keep_first_line(char *text)
+{
+    const size_t length = strlen(text);
+    const char *line = text + strspn(text, "\n");
+    const size_t kept = strcspn(line, "\n");
+    memmove(text, line, kept);
+    explicit_bzero(text + kept, length - kept);
+}
+
+void dr_text_wipe(char *text)
+{
+    if (text != NULL) {
+        explicit_bzero(text, strlen(text));
+        dr_free(text);
+    }
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The one reader of text that people save: jobs, configurations, tokens, secrets and lists of
+ * names. Any thread. No message shows any of the text. */
+#ifndef DR_BASE_TEXT_H
+#define DR_BASE_TEXT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/err.h"
+
+/* Whether `data` begins with a byte-order mark or like UTF-16 or UTF-32 without one. */
+bool dr_text_needs_decoding(const char *data, size_t bytes);
+/* Makes a clean copy (dr_free): UTF-16 and UTF-32 become UTF-8, every line ends in "\n", and
+ * byte-order marks, blanks at the end of a line and a final Ctrl-Z are dropped. DR_INPUT for broken
+ * UTF-16 and for a NUL character. `name` is shown in messages. */
+DR_MUST enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, char **out,
+                                    struct dr_err *err);
+/* Reads and decodes a file; "-" is standard input. DR_REFUSED above `bytes_max`. */
+DR_MUST enum dr_code dr_text_load(const char *path, size_t bytes_max, char **out,
+                                  struct dr_err *err);
+/* The same for a plain file that others cannot read and its group cannot change (else DR_REFUSED).
+ * A file that is missing or too large is DR_INPUT. */
+DR_MUST enum dr_code dr_text_load_private(const char *path, size_t bytes_max, char **out,
+                                          struct dr_err *err);
+/* "standard input" for "-", else `path`. */
+const char *dr_text_source(const char *path);
+/* Keeps only the first line that is not empty, and overwrites the rest. */
+void dr_text_keep_first_line(char *text);
+/* Overwrites and frees a secret. Accepts NULL. */
+void dr_text_wipe(char *text);
+
+#endif

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Words the warnings about time spans without a unit. Runs in the main thread. */
+#include "cli/bare.h"
+
+#include <stdio.h>
+#include <string.h>
+
+bool dr_cli_bare_warning(const struct dr_given *given, char *buf, size_t buf_bytes)
+{
+    const struct dr_option *o = given->option;
+    uint64_t seconds = 0;
+    if ((o->type != DR_OPT_DURATION && o->type != DR_OPT_SIGNED_DURATION) ||
+        !dr_is_bare_number(given->text) || !dr_option_number(o, given->text, &seconds) ||
+        seconds == 0 || seconds > UINT32_MAX) {
+        return false;
+    }
+    const unsigned n = (unsigned)seconds;
+    const char *plural = n == 1 ? "" : "s";
+    if (strcmp(o->name, "hold") != 0) {
+        (void)snprintf(buf, buf_bytes,
+                       "--%s %u means %u second%s; write %us, or another unit (m, h, d)", o->name,
+                       n, n, plural, n);
+        return true;
+    }
+    struct dr_zone zone;
+    char until[DR_ZONE_TIME_BYTES];
+    dr_zone_here(&zone);
+    (void)dr_zone_time_text(&zone, dr_wall_now() + (int64_t)n * DR_SECOND_MS, until, sizeof until);
+    (void)snprintf(buf, buf_bytes, "--hold %u: held for %u second%s, until %s; for days write %ud",
+                   n, n, plural, until, n);
+    return true;
+}
+
+enum dr_code dr_cli_add_bare_warnings(const struct dr_cli *c, struct dr_request *r,
+                                      struct dr_err *err)
+{
+    char text[DR_BARE_WARNING_BYTES];
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < c->args->given_count; i++) {
+        if (dr_cli_bare_warning(&c->args->given[i], text, sizeof text)) {
+            rc = dr_request_warn(r, err, "%s", text);
+        }
+    }
+    return rc;
+}
+
+static void print_section(const json_t *section, const char *path, const char *const *key)
+{
+    for (; *key != NULL; key++) {
+        const json_t *value = json_object_get(section, *key);
+        if (json_number_value(value) > 0 || dr_is_bare_number(json_string_value(value))) {
+            (void)fprintf(stderr,
+                          "warning: %s.%s in the configuration has no unit and means seconds; "
+                          "write it like \"90s\" or \"7d\"\n",
+                          path, *key);
+        }
+    }
+}
+
+static void print_config(const json_t *config)
+{
+    static const char *const alerts[] = {"stuck", "repeat", NULL};
+    static const char *const tend[] = {"node_wait", "health_every", "clusters_every", NULL};
+    static const char *const ages[] = {"clusters", "groups", "queue", "state", NULL};
+    print_section(json_object_get(config, "alerts"), "alerts", alerts);
+    print_section(json_object_get(config, "tend"), "tend", tend);
+    print_section(json_object_get(json_object_get(config, "tend"), "ages"), "tend.ages", ages);
+}
+
+void dr_cli_print_bare_warnings(const struct dr_cli *c)
+{
+    char text[DR_BARE_WARNING_BYTES];
+    const bool plans_here = dr_option_find(c->command->options, "idempotency-key") != NULL &&
+                            !dr_args_has(c->args, "server");
+    /* The token server's purge warns in its log, which programs read. */
+    if (plans_here || c->command->action == dr_cli_tokenserver_purge) {
+        return;
+    }
+    for (uint32_t i = 0; i < c->args->given_count; i++) {
+        if (dr_cli_bare_warning(&c->args->given[i], text, sizeof text)) {
+            (void)fprintf(stderr, "warning: %s\n", text);
+        }
+    }
+    if (c->command->action == dr_cli_serve || c->command->action == dr_cli_alerts_check) {
+        print_config(c->config.json);
+    }
+}

@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Replaces the keys of a job in a message with options. No state. */
+#include "cli/reword.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/str.h"
+
+enum { KEY_BYTES = 48 };
+
+static const char key_letters[] = "abcdefghijklmnopqrstuvwxyz_";
+
+/* Every other key has the name of its option, with underscores for dashes. */
+static const struct {
+    const char *key, *option;
+} renamed[] = {
+    {"applications", "application"},
+    {"batch_bytes_max", "batch-bytes"},
+    {"batch_items_max", "batch-max"},
+    {"batch_items_min", "batch-min"},
+    {"batch_target_ms", "target-ms"},
+    {"collections", "collection"},
+    {"give_up_s", "give-up"},
+    {"hold_s", "hold"},
+    {"metrics", "metric"},
+    {"nodes", "node"},
+    {"quiet", "quiet-hours"},
+    {"replicas", "replica"},
+    {"services", "service"},
+    {"status_store", "status-uri"},
+    {"store", "uri"},
+    {"store", "url"},
+    {"timeout_s", "give-up"},
+    {"users", "user"},
+    {"whole_collection", "whole-table"},
+};
+
+static const struct dr_option *option_of(const struct dr_command *command, const char *at,
+                                         size_t length)
+{
+    char key[KEY_BYTES];
+    (void)snprintf(key, sizeof key, "%.*s", (int)length, at);
+    for (size_t i = 0; i < sizeof renamed / sizeof renamed[0]; i++) {
+        const struct dr_option *o = dr_option_find(command->options, renamed[i].option);
+        if (o != NULL && strcmp(renamed[i].key, key) == 0) {
+            return o;
+        }
+    }
+    for (char *c = strchr(key, '_'); c != NULL; c = strchr(c, '_')) {
+        *c = '-';
+    }
+    return dr_option_find(command->options, key);
+}
+
+static bool skip(const char **at, const char *prefix)
+{
+    const bool is_there = strncmp(*at, prefix, strlen(prefix)) == 0;
+    *at += is_there ? strlen(prefix) : 0;
+    return is_there;
+}
+
+/* Rewrites the place at the start of a message. Returns the rest of the text. */
+static const char *reword_place(const struct dr_command *command, const char *text,
+                                struct dr_str *out)
+{
+    const char *at = text;
+    if (!skip(&at, "job.") && !skip(&at, "job: tuning.") && !skip(&at, "tune.")) {
+        return text;
+    }
+    const size_t length = strspn(at, key_letters);
+    const struct dr_option *o = option_of(command, at, length);
+    if (o == NULL) {
+        return text;
+    }
+    dr_str_addf(out, "--%s", o->name);
+    return at + length;
+}
+
+static bool follows_advice(const char *text, const char *at)
+{
+    static const char *const words[] = {" with ", " without ", " set ",       " Set ",  " use ",
+                                        " give ", " add ",     " leave out ", " needs "};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        const size_t length = strlen(words[i]);
+        if ((size_t)(at - text) >= length && strncmp(at - length, words[i], length) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Writes a JSON string, or a list of strings, as an option's value. Returns the rest. */
+static const char *reword_value(const char *at, struct dr_str *out)
+{
+    const char *end = *at == '"' ? strchr(at + 1, '"') : *at == '[' ? strchr(at, ']') : NULL;
+    dr_str_addc(out, ' ');
+    if (end == NULL || (*at == '"' && memchr(at, ' ', (size_t)(end - at)) != NULL)) {
+        return at;
+    }
+    for (at++; at < end; at++) {
+        if (*at != '"' && !(*at == ' ' && at[-1] == ',')) {
+            dr_str_addc(out, *at);
+        }
+    }
+    return end + 1;
+}
+
+/* Rewrites the key that opens at `quote`. Returns the rest, or NULL when there is no such key. */
+static const char *reword_key(const struct dr_command *command, const char *text, const char *quote,
+                              struct dr_str *out)
+{
+    const size_t length = strspn(quote + 1, key_letters);
+    const char *at = quote + 1 + length;
+    const struct dr_option *o = skip(&at, "\"") ? option_of(command, quote + 1, length) : NULL;
+    if (o == NULL || (quote > text && quote[-1] != ' ' && quote[-1] != '(')) {
+        return NULL;
+    }
+    const bool is_set = o->type == DR_OPT_FLAG && skip(&at, ": true");
+    const bool has_value =
+        o->type != DR_OPT_FLAG && strncmp(at, ": ", 2) == 0 && strspn(at + 2, "\"[0123456789") > 0;
+    if (!is_set && !has_value && memchr(quote + 1, '_', length) == NULL &&
+        !follows_advice(text, quote)) {
+        return NULL;
+    }
+    dr_str_addf(out, "--%s", o->name);
+    return has_value ? reword_value(at + 2, out) : at;
+}
+
+char *dr_cli_reword(const struct dr_command *command, const char *text, char *buf, size_t buf_bytes)
+{
+    struct dr_str out;
+    if (command == NULL || strstr(command->args, "JOB") != NULL) {
+        dr_copy_text(buf, buf_bytes, text);
+        return buf;
+    }
+    dr_str_init(&out);
+    for (const char *at = reword_place(command, text, &out); *at != '\0';) {
+        const char *rest = *at == '"' ? reword_key(command, text, at, &out) : NULL;
+        if (rest != NULL) {
+            at = rest;
+        } else {
+            dr_str_addc(&out, *at++);
+        }
+    }
+    dr_copy_text(buf, buf_bytes, out.is_short ? text : dr_str_text(&out));
+    dr_str_fini(&out);
+    return buf;
+}
