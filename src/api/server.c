@@ -302,8 +302,8 @@ static enum dr_code parse_body(struct dr_call *c, struct dr_err *err)
                    ? dr_fail(err, DR_INPUT, "body: is empty, a JSON object is needed")
                    : DR_OK;
     }
-    enum dr_code rc = dr_json_parse_upto("body", dr_str_text(&c->body), c->body.len,
-                                         body_bytes_max(c), &c->json, err);
+    enum dr_code rc = dr_json_parse_saved("body", dr_str_text(&c->body), c->body.len,
+                                          body_bytes_max(c), &c->json, err);
     dr_str_fini(&c->body); /* it may be large, and the work may take long */
     dr_str_init(&c->body);
     if (rc == DR_OK && !json_is_object(c->json)) {

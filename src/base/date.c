@@ -130,10 +130,7 @@ bool dr_parse_date(const char *text, struct dr_date *out)
     if (text == NULL || strlen(text) >= sizeof trimmed) {
         return false;
     }
-    dr_copy_text(trimmed, sizeof trimmed, text + strspn(text, " "));
-    for (size_t end = strlen(trimmed); end > 0 && trimmed[end - 1] == ' '; end--) {
-        trimmed[end - 1] = '\0';
-    }
+    dr_copy_trimmed(trimmed, sizeof trimmed, text);
     if (!is_compact_date(trimmed) && dr_parse_i64(trimmed + (trimmed[0] == '@'), &seconds)) {
         *out = (struct dr_date){.seconds = seconds, .is_unix = true};
         return true;

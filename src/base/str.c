@@ -312,3 +312,11 @@ void dr_copy_text(char *buf, size_t buf_bytes, const char *text)
     memcpy(buf, text, length);
     buf[length] = '\0';
 }
+
+void dr_copy_trimmed(char *buf, size_t buf_bytes, const char *text)
+{
+    dr_copy_text(buf, buf_bytes, text + strspn(text, " "));
+    for (size_t end = strlen(buf); end > 0 && buf[end - 1] == ' '; end--) {
+        buf[end - 1] = '\0';
+    }
+}

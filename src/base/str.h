@@ -45,5 +45,7 @@ char *dr_human_ms(uint64_t ms, char *buf, size_t buf_bytes);
 bool dr_parse_duration_ms(const char *text, uint64_t *ms_out);
 /* Copy with truncation, always terminated; buf_bytes > 0. */
 void dr_copy_text(char *buf, size_t buf_bytes, const char *text);
+/* The same without the spaces at both ends. */
+void dr_copy_trimmed(char *buf, size_t buf_bytes, const char *text);
 
 #endif

@@ -70,10 +70,9 @@ static void print_config(const json_t *config)
 void dr_cli_print_bare_warnings(const struct dr_cli *c)
 {
     char text[DR_BARE_WARNING_BYTES];
-    const bool plans_here = dr_option_find(c->command->options, "idempotency-key") != NULL &&
-                            !dr_args_has(c->args, "server");
+    const bool has_plan = dr_option_find(c->command->options, "idempotency-key") != NULL;
     /* The token server's purge warns in its log, which programs read. */
-    if (plans_here || c->command->action == dr_cli_tokenserver_purge) {
+    if (has_plan || c->command->action == dr_cli_tokenserver_purge) {
         return;
     }
     for (uint32_t i = 0; i < c->args->given_count; i++) {

@@ -14,7 +14,7 @@ bool dr_cli_bare_warning(const struct dr_given *given, char *buf, size_t buf_byt
 /* Adds the warnings to a request, whose plan and confirmation then show them. */
 DR_MUST enum dr_code dr_cli_add_bare_warnings(const struct dr_cli *c, struct dr_request *r,
                                               struct dr_err *err);
-/* Prints the warnings of a command that makes no plan here, and those about its configuration. */
+/* Prints the warnings of a command that makes no plan, and those about its configuration. */
 void dr_cli_print_bare_warnings(const struct dr_cli *c);
 
 #endif

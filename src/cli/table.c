@@ -75,7 +75,8 @@ static const struct dr_option global_options[] = {
             DR_OPT_FLAG, false                                                                     \
     }
 #define OPT_JOB                                                                                    \
-    OPT_REPORT, OPT_IDEMPOTENCY, {"dry-run", NULL, "only show the plan", DR_OPT_FLAG, false},      \
+    OPT_REPORT, OPT_IDEMPOTENCY, OPT_DAEMON,                                                       \
+        {"dry-run", NULL, "only show the plan", DR_OPT_FLAG, false},                               \
         {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS,       \
          false},                                                                                   \
         {"drift", "R", "how far the count may stray from the plan, 0.5 is 50%", DR_OPT_REAL,       \

@@ -38,34 +38,6 @@ static enum dr_code add_nodes(const struct dr_args *a, const char *option, const
 
 /* --- a job, here or at a daemon -------------------------------------------------------------- */
 
-/* The daemon plans, stores and works; what it answers is the operation. */
-static enum dr_code submit_there(struct dr_cli *c, json_t *job, struct dr_err *err)
-{
-    json_t *op = NULL;
-    if (dr_args_has(c->args, "dry-run")) {
-        json_decref(job);
-        return dr_fail(err, DR_USAGE, "--dry-run plans here; it makes no sense with --server");
-    }
-    const char *target = json_string_value(json_object_get(job, "table"));
-    const char *kind = json_string_value(json_object_get(job, "kind"));
-    char what[256];
-    (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.", kind, target);
-    enum dr_code rc = dr_cli_confirm(c, what, target, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_remote(c, "POST", "/operations", job, &op, err);
-    }
-    json_decref(job);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    if (c->is_json) {
-        return dr_cli_put_json(op, err);
-    }
-    (void)printf("operation %lld\n", (long long)json_integer_value(json_object_get(op, "id")));
-    json_decref(op);
-    return DR_OK;
-}
-
 static enum dr_code go(struct dr_cli *c, json_t *job, enum dr_code rc, int *exit_out,
                        struct dr_err *err)
 {
@@ -73,7 +45,7 @@ static enum dr_code go(struct dr_cli *c, json_t *job, enum dr_code rc, int *exit
         json_decref(job);
         return rc;
     }
-    return dr_args_has(c->args, "server") ? submit_there(c, job, err)
+    return dr_args_has(c->args, "server") ? dr_cli_submit_there(c, job, "job", err)
                                           : dr_cli_run_job(c, job, "job", exit_out, err);
 }
 

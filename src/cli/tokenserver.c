@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Owns `drover tokenserver purge`: options, the secret and where it may be seen, the log's form.
  * The purge itself lives in tokenserver/. It needs no data folder: the database is the queue. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
+#include "base/text.h"
+#include "cli/bare.h"
 #include "cli/cli_private.h"
 #ifdef DROVER_TOKENSERVER
 #include "obs/statsd.h"
@@ -32,39 +32,20 @@ struct given {
     char *database_url; /* owned, wiped */
 };
 
-static void wipe_and_free(char *text)
-{
-    if (text != NULL) {
-        explicit_bzero(text, strlen(text));
-        dr_free(text);
-    }
-}
-
 static enum dr_code read_secret_file(const char *path, char **out, struct dr_err *err)
 {
-    char line[SECRET_BYTES_MAX];
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return dr_fail_errno(err, errno, "open --secret-file", path);
+    enum dr_code rc = dr_text_load(path, SECRET_BYTES_MAX, out, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "--secret-file");
+        return rc == DR_REFUSED ? DR_INPUT : rc;
     }
-    (void)setvbuf(file, NULL, _IONBF, 0); /* no copy of the secret in a buffer of stdio */
-    size_t bytes = fread(line, 1, sizeof line - 1, file);
-    bool is_failed = ferror(file) != 0;
-    bool is_long = bytes == sizeof line - 1;
-    (void)fclose(file);
-    line[bytes] = '\0';
-    line[strcspn(line, "\r\n")] = '\0';
-    *out = is_failed || is_long || line[0] == '\0' ? NULL : dr_strdup(line);
-    bool is_empty = line[0] == '\0';
-    explicit_bzero(line, sizeof line);
-    if (is_failed) {
-        return dr_fail(err, DR_IO, "--secret-file: %s cannot be read", path);
+    dr_text_keep_first_line(*out);
+    if (**out == '\0') {
+        return dr_fail(err, DR_INPUT,
+                       "--secret-file: %s is empty; its first line must be the master secret",
+                       path);
     }
-    if (is_empty || is_long) {
-        return dr_fail(err, DR_INPUT, "--secret-file: the first line of %s is %s", path,
-                       is_empty ? "empty; it shall be the master secret" : "too long");
-    }
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code take_secret(const struct dr_cli *c, struct given *g, struct dr_err *err)
@@ -111,13 +92,6 @@ static enum dr_code take_database(const struct dr_cli *c, struct given *g, struc
     return DR_OK;
 }
 
-static int64_t take_i64(const struct dr_args *a, const char *name, int64_t absent)
-{
-    int64_t value = absent;
-    const char *text = dr_args_text(a, name, NULL);
-    return text != NULL && dr_parse_i64(text, &value) ? value : absent;
-}
-
 static uint32_t take_u32(const struct dr_args *a, const char *name, uint32_t absent)
 {
     uint64_t value = dr_args_u64(a, name, absent);
@@ -128,7 +102,7 @@ static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_
                                  struct dr_err *err)
 {
     o->purge_interval_s = dr_args_u64(a, "purge-interval", o->purge_interval_s);
-    o->grace_period_s = take_i64(a, "grace-period", o->grace_period_s);
+    o->grace_period_s = dr_args_i64(a, "grace-period", o->grace_period_s);
     o->max_per_loop = dr_args_u64(a, "max-per-loop", o->max_per_loop);
     o->max_offset = dr_args_u64(a, "max-offset", o->max_offset);
     o->max_records = dr_args_u64(a, "max-records", o->max_records);
@@ -138,9 +112,9 @@ static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_
     o->is_forced = dr_args_has(a, "force");
     o->override_node = dr_args_text(a, "override_node", NULL);
     o->has_range_start = dr_args_has(a, "range_start");
-    o->range_start = take_i64(a, "range_start", 0);
+    o->range_start = dr_args_i64(a, "range_start", 0);
     o->has_range_end = dr_args_has(a, "range_end");
-    o->range_end = take_i64(a, "range_end", 0);
+    o->range_end = dr_args_i64(a, "range_end", 0);
     o->requests_max = take_u32(a, "concurrency", o->requests_max);
     o->requests_per_node_max = take_u32(a, "per-node", o->requests_per_node_max);
     o->breaker_failures = take_u32(a, "breaker-failures", o->breaker_failures);
@@ -230,6 +204,16 @@ static enum dr_code log_ending(struct dr_cli *c, struct dr_log *log, enum dr_cod
     return DR_OK;
 }
 
+static void log_bare_warnings(const struct dr_args *a, struct dr_log *log)
+{
+    char text[DR_BARE_WARNING_BYTES];
+    for (uint32_t i = 0; i < a->given_count; i++) {
+        if (dr_cli_bare_warning(&a->given[i], text, sizeof text)) {
+            dr_log(log, DR_LOG_WARN, "time span without a unit", "msg=%s", text);
+        }
+    }
+}
+
 static enum dr_code run_purge(struct dr_cli *c, const struct given *g, int *exit_out,
                               struct dr_err *err)
 {
@@ -239,6 +223,7 @@ static enum dr_code run_purge(struct dr_cli *c, const struct given *g, int *exit
     struct dr_tokenserver_result result = {0};
     enum dr_code rc = make_log(c, &log, err);
     if (rc == DR_OK) {
+        log_bare_warnings(c->args, log);
         rc = make_statsd(c, &statsd, err);
     }
     if (rc == DR_OK && g->options.override_node != NULL && !g->options.is_forced) {
@@ -279,8 +264,8 @@ enum dr_code dr_cli_tokenserver_purge(struct dr_cli *c, int *exit_out, struct dr
         g.options.database_url = g.database_url;
         rc = run_purge(c, &g, exit_out, err);
     }
-    wipe_and_free(g.secret);
-    wipe_and_free(g.database_url);
+    dr_text_wipe(g.secret);
+    dr_text_wipe(g.database_url);
     return rc;
 }
 #endif

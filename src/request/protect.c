@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/str.h"
+#include "base/unicode.h"
 
 static const char *const built_in[] = {"admin",   "config",   "local",
                                        "system*", "sqlite_*", "drover_*"};
@@ -19,13 +20,26 @@ static enum dr_code refuse_name(const char *name, const char *pattern, const cha
                    name, pattern, whose);
 }
 
+/* A pattern protects a name however the accents of either are encoded, and despite stray spaces
+ * around the pattern. */
+static bool is_protected_by(const char *pattern, const char *name)
+{
+    char trimmed[DR_COMPOSED_BYTES];
+    char composed_pattern[DR_COMPOSED_BYTES];
+    char composed_name[DR_COMPOSED_BYTES];
+    dr_copy_trimmed(trimmed, sizeof trimmed, pattern);
+    return dr_glob_match(pattern, name) ||
+           dr_glob_match(dr_unicode_compose(trimmed, composed_pattern),
+                         dr_unicode_compose(name, composed_name));
+}
+
 static enum dr_code guard_configured(const char *name, const struct dr_protect *protect,
                                      struct dr_err *err)
 {
     const uint32_t count = protect == NULL ? 0 : protect->count;
     assert(count <= DR_PROTECT_MAX);
     for (uint32_t i = 0; i < count; i++) {
-        if (dr_glob_match(protect->pattern[i], name)) {
+        if (is_protected_by(protect->pattern[i], name)) {
             return refuse_name(name, protect->pattern[i], "\"protect\" of the configuration", err);
         }
     }

@@ -224,7 +224,8 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct par
     if (r->json == NULL) {
         r->json = json_deep_copy(job);
     }
-    return p->target == NULL || r->json == NULL ? dr_fail_nomem(err) : DR_OK;
+    return p->target == NULL || r->json == NULL ? dr_fail_nomem(err)
+                                                : dr_request_check_spelling(r, err);
 }
 
 enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_request **out,

@@ -53,7 +53,7 @@
 #include "store/filter.h"
 #include "store/store.h"
 
-enum { DR_COLLECTIONS_MAX = 1000, DR_PROTECT_MAX = 64 };
+enum { DR_COLLECTIONS_MAX = 5000, DR_PROTECT_MAX = 64 };
 
 struct dr_tenant_drop {
     uint32_t collection_count; /* 0: all of the database */
@@ -154,8 +154,9 @@ struct dr_request {
     uint32_t archive_days;
     const char *note; /* may be NULL */
     struct dr_tuning tuning;
-    json_t *json;          /* the job as given, for the record; times normalised to seconds */
-    dr_wall_ms planned_at; /* the moment of the plan; set before the survey, 0 until then */
+    json_t *json;              /* the job as given, for the record; times normalised to seconds */
+    dr_wall_ms planned_at;     /* the moment of the plan; set before the survey, 0 until then */
+    const char *spelling_hint; /* the first warning about look-alike text, or NULL */
     uint32_t warning_count;
     const char *warning[DR_REQUEST_WARNINGS_MAX]; /* complete after dr_request_resolve */
 };
@@ -175,6 +176,8 @@ void dr_request_destroy(struct dr_request *r);
  * warning is kept once. Fails only when memory is short. */
 DR_MUST enum dr_code dr_request_warn(struct dr_request *r, struct dr_err *err, const char *fmt, ...)
     DR_PRINTF(3, 4);
+/* When a survey or plan failed with `rc` and look-alike text may be why, adds that to `err`. */
+void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_err *err);
 /* Guards that need no survey: protected names, empty and catch-all filters. DR_REFUSED + reason. */
 DR_MUST enum dr_code dr_request_guard(const struct dr_request *r, const struct dr_protect *protect,
                                       struct dr_err *err);

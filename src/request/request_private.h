@@ -43,6 +43,8 @@ const struct dr_request_kind *dr_request_kind_table_create(void);
 const struct dr_request_kind *dr_request_kind_table_rebalance(void);
 const struct dr_request_kind *dr_request_kind_table_drop(void);
 
+/* Warns about decomposed accents and invisible blanks in what r->json selects by. */
+DR_MUST enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err);
 /* A required name of a database or collection, copied into the arena. */
 void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out);
 /* "collections", when the job has it: names, each once, at least one ("none" must never be read as

@@ -54,9 +54,9 @@ enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, s
     dr_jr_init(&r, j, "alerts", err);
     (void)dr_jr_real(&r, "rollback_failure_rate", false, 0, 1, &out->rollback_failure_rate);
     (void)dr_jr_duration(&r, "stuck", false, &out->stuck_ms);
-    (void)dr_jr_u64(&r, "orphans", false, 0, COUNT_MAX, &out->orphans);
-    (void)dr_jr_u64(&r, "queue_depth", false, 0, COUNT_MAX, &out->queue_depth);
-    (void)dr_jr_u64(&r, "failed_last_hour", false, 0, COUNT_MAX, &out->failed_last_hour);
+    (void)dr_jr_count(&r, "orphans", false, 0, COUNT_MAX, &out->orphans);
+    (void)dr_jr_count(&r, "queue_depth", false, 0, COUNT_MAX, &out->queue_depth);
+    (void)dr_jr_count(&r, "failed_last_hour", false, 0, COUNT_MAX, &out->failed_last_hour);
     (void)dr_jr_string(&r, "webhook", false, &out->webhook);
     (void)dr_jr_string(&r, "command", false, &out->command);
     (void)dr_jr_duration(&r, "repeat", false, &out->repeat_ms);

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Unicode normalization, over ICU. An accented letter can be one character or a letter and a
+ * combining mark; the two look the same, but databases tell them apart. Pure. */
+#ifndef DR_BASE_UNICODE_H
+#define DR_BASE_UNICODE_H
+
+enum { DR_COMPOSED_BYTES = 8192 };
+
+/* Returns the composed form (NFC) of `text`, written into `buf`. Returns `text` itself when that is
+ * composed already, is not UTF-8 or does not fit. */
+const char *dr_unicode_compose(const char *text, char buf[DR_COMPOSED_BYTES]);
+
+#endif
