@@ -35,6 +35,7 @@ struct world {
     pthread_rwlock_t lock[WORLD_PEERS + 1];
     atomic_bool is_cut[WORLD_PEERS + 1];
     _Atomic(const char *) lose_answer; /* to the next question of this name */
+    atomic_bool are_writes_held;       /* on their way to another peer */
     char raft[WORLD_PEERS + 1][32];
     char uri[WORLD_PEERS + 1][32];
     char dir[WORLD_PEERS + 1][128];
@@ -91,6 +92,9 @@ static inline void world_ask(void *arg, struct dr_cluster *from, struct peer_cal
     struct world *w = arg;
     (void)timeout_ms;
     for (uint32_t i = 0; i < count; i++) {
+        while (atomic_load(&w->are_writes_held) && strcmp(call[i].name, "points/write") == 0) {
+            (void)dr_wait_ms(10, NULL, NULL);
+        }
         world_ask_one(w, dr_cluster_peer_id(from), &call[i]);
         const char *name = atomic_load(&w->lose_answer);
         if (name != NULL && strcmp(name, call[i].name) == 0) {

@@ -435,6 +435,7 @@ static void a_promotion_is_refused_while_a_shard_is_transferred(void **state)
     unsigned from = strcmp(replica_state(w.peer[1], "a", 0, 1), "none") == 0 ? 2 : 1;
     char op[160];
     assert_true(put_points(w.peer[1], "a", 0, 10, NULL));
+    atomic_store(&w.are_writes_held, true);
     dr_fault_arm("cluster.shard.write@1=error,cluster.shard.write@2=error,"
                  "cluster.shard.write@3=error,cluster.shard.write@4=error");
     (void)snprintf(op, sizeof op,
@@ -443,6 +444,7 @@ static void a_promotion_is_refused_while_a_shard_is_transferred(void **state)
     want(w.peer[1], dr_cluster_cluster_op, "a", op, "true");
     until(transfer_count(w.peer[2], "a") == 1);
     refuse(w.peer[2], dr_cluster_promote, "a", "{}", DR_CLASS_BAD_REQUEST, "being transferred");
+    atomic_store(&w.are_writes_held, false);
     until(transfer_count(w.peer[2], "a") == 0); /* the copy goes on where it failed */
     dr_fault_arm(NULL);
     assert_string_equal(replica_state(w.peer[2], "a", 0, 3 - from), "Active");

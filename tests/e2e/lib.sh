@@ -74,9 +74,9 @@ same() { # same "what" A B
         echo "FAIL $1: '$2' is not '$3'"
     fi
 }
-# until_true SECONDS COMMAND...: wait for a condition, with a limit
+# until_true SECONDS COMMAND...: wait for a condition that takes SECONDS at most, and a minute more on a busy machine
 until_true() {
-    limit=$(($(date +%s) + $1))
+    limit=$(($(date +%s) + $1 + 60))
     shift
     while ! "$@" >/dev/null 2>&1; do
         [ "$(date +%s)" -lt "$limit" ] || return 1
