@@ -131,7 +131,7 @@ static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct d
         return dr_fail(
             err, DR_REFUSED,
             "%s: no usable key: no primary key and no unique index over columns that are "
-            "never NULL. Add one, or set \"allow_no_key\": true (--allow-no-key) to take "
+            "never NULL. Add one, or set \"allow_no_key\": true to take "
             "rows one at a time by all their columns, which is slow",
             p->target);
     }
@@ -147,9 +147,9 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
     }
     return dr_fail(
         err, DR_REFUSED,
-        "%s: the expression selects all %s rows. %s%sFor a whole table --mode truncate or "
-        "--mode drop is one step instead of many, and so is dropping a partition; set "
-        "\"whole_collection\": true (--whole-table) if row by row is what is meant",
+        "%s: the expression selects all %s rows. %s%sFor a whole table \"mode\": \"truncate\" or "
+        "\"mode\": \"drop\" is one step instead of many, and so is dropping a partition; set "
+        "\"whole_collection\": true if row by row is what is meant",
         p->target, dr_human_count(c->rows_total, rows, sizeof rows),
         f->advice == NULL ? "" : f->advice, f->advice == NULL ? "" : ". ");
 }
@@ -163,8 +163,8 @@ static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: the statement uses no index (%s): every batch would read or sort the whole "
-                   "table. Refresh the table's statistics (ANALYZE), name with \"key\" (--key) "
-                   "columns that have an index, or set \"allow_scan\": true (--allow-scan)",
+                   "table. Refresh the table's statistics (ANALYZE), name with \"key\" "
+                   "columns that have an index, or set \"allow_scan\": true",
                    p->target, f->plan);
 }
 
@@ -200,14 +200,14 @@ static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *
     if (better == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "%s: no index serves the expression, so scan (low) would read %s rows for "
-                       "the %s that match. Set \"allow_scan\": true (--allow-scan) to accept that, "
+                       "the %s that match. Set \"allow_scan\": true to accept that, "
                        "or create an index",
                        p->target, rows, matched);
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: a walk by its key would scan (low) %s rows for the %s that match. Index %s "
-                   "fits better: name its columns with \"key\" (--key %s), or set \"allow_scan\": "
-                   "true (--allow-scan)",
+                   "fits better: use \"key\": [\"%s\"], or set \"allow_scan\": "
+                   "true",
                    p->target, rows, matched, better->name, better->field[0]);
 }
 
@@ -382,18 +382,19 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
         return dr_fail(err, DR_REFUSED,
                        "%s: other tables refer to it, so the server would refuse %s or they would "
                        "lose what they refer to; purge the children first and drop their "
-                       "constraints, or use mode \"rows\"",
+                       "constraints, or use \"mode\": \"rows\"",
                        p->target, is_drop ? "to drop it" : "TRUNCATE");
     }
     if (!is_drop && strcmp(f->dialect, "sqlite") == 0) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: SQLite has no TRUNCATE; use --mode drop, or --mode rows with "
-                       "--whole-table",
-                       p->target);
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s: SQLite has no TRUNCATE; use \"mode\": \"drop\", or \"mode\": \"rows\" with "
+            "\"whole_collection\": true",
+            p->target);
     }
     if ((p->can & DR_CAN_COMMAND) == 0) {
-        return dr_fail(err, DR_UNSUPPORTED, "%s: this store runs no commands; use mode \"rows\"",
-                       p->target);
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "%s: this store runs no commands; use \"mode\": \"rows\"", p->target);
     }
     return DR_OK;
 }

@@ -193,7 +193,7 @@ static void few_matches_need_an_index_or_consent(void **state)
     (void)state;
     struct world *w = make_rows("kind = 'x'", 99);
     refuse(w, DR_REFUSED, "would read 1,000 rows for the 99 that match");
-    assert_has(w->err.msg, "--allow-scan");
+    assert_has(w->err.msg, "\"allow_scan\": true");
     w->request->allow_scan = true;
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_FULL_SCAN);
@@ -203,7 +203,7 @@ static void few_matches_need_an_index_or_consent(void **state)
     w = make_rows("\\\"expires\\\" < 5", 99);
     w->request->u.sql_purge.key_count = 1;
     refuse(w, DR_REFUSED, "Index by_expiry");
-    assert_has(w->err.msg, "--key expires");
+    assert_has(w->err.msg, "\"key\": [\"expires\"]");
     free_world(w);
     /* A name inside of a text is no column. */
     w = make_rows("kind = 'expires'", 99);
@@ -242,7 +242,7 @@ static void a_statement_without_an_index_is_refused(void **state)
     set(w, "uses_index", "{\"v\":false}");
     set(w, "plan", "{\"v\":\"full table scan, then a sort\"}");
     refuse(w, DR_REFUSED, "uses no index (full table scan, then a sort)");
-    assert_has(w->err.msg, "--key");
+    assert_has(w->err.msg, "\"key\"");
     /* The walked index finds the rows, but they are sorted for each batch: only while they are few.
      */
     set(w, "plan", "{\"v\":\"Bitmap Index Scan on PRIMARY, then a sort\"}");
@@ -266,7 +266,7 @@ static void a_table_without_a_key_needs_to_be_allowed(void **state)
     set(w, "uses_index", "{\"v\":false}");
     refuse(w, DR_REFUSED, "no usable key");
     w->request->u.sql_purge.allow_no_key = true;
-    refuse(w, DR_REFUSED, "--allow-scan");
+    refuse(w, DR_REFUSED, "\"allow_scan\": true");
     w->request->allow_scan = true;
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_FULL_SCAN);
@@ -281,8 +281,8 @@ static void all_rows_need_consent_and_bring_advice(void **state)
     set(w, "matches_all", "{\"v\":true}");
     set(w, "advice", "{\"v\":\"partition p1 can be dropped\"}");
     refuse(w, DR_REFUSED, "selects all 1,000 rows");
-    assert_has(w->err.msg, "--mode truncate");
-    assert_has(w->err.msg, "--mode drop");
+    assert_has(w->err.msg, "\"mode\": \"truncate\"");
+    assert_has(w->err.msg, "\"mode\": \"drop\"");
     assert_has(w->err.msg, "partition p1 can be dropped");
     w->request->whole_collection = true;
     plan_ok(w);
@@ -356,7 +356,7 @@ static void truncate_is_one_step_without_undo(void **state)
     refuse(w, DR_REFUSED, "other tables refer to it");
     w->collection.has_reference = false;
     set(w, "dialect", "{\"v\":\"sqlite\"}");
-    refuse(w, DR_REFUSED, "SQLite has no TRUNCATE; use --mode drop");
+    refuse(w, DR_REFUSED, "SQLite has no TRUNCATE; use \"mode\": \"drop\"");
     free_world(w);
 }
 
