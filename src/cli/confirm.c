@@ -36,17 +36,48 @@ enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *targ
     return DR_OK;
 }
 
+static bool will_ask(const struct dr_cli *c)
+{
+    return !c->is_yes && isatty(STDIN_FILENO) != 0;
+}
+
 enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const char *what,
                                   const char *target, struct dr_err *err)
 {
     struct dr_str lines;
-    bool will_ask = !c->is_yes && isatty(STDIN_FILENO) != 0;
     dr_str_init(&lines);
-    dr_plan_print_scope(scope, will_ask ? NULL : "warning", &lines);
+    dr_plan_print_scope(scope, will_ask(c) ? NULL : "warning", &lines);
     bool is_short = lines.is_short;
     (void)fputs(dr_str_text(&lines), stderr);
     dr_str_fini(&lines);
     return is_short ? dr_fail_nomem(err) : dr_cli_confirm(c, what, target, err);
+}
+
+/* For a plan that was stored without a scope. */
+static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op, json_t **out,
+                                        struct dr_err *err)
+{
+    char *text = NULL;
+    json_t *job = NULL;
+    struct dr_request *request = NULL;
+    enum dr_code rc = dr_queue_texts(c->queue, op->id, &text, NULL, NULL, err);
+    if (rc == DR_OK && text != NULL) {
+        rc = dr_json_parse("stored job", text, strlen(text), &job, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_request_parse(job, "stored job", &request, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_steer_read_tuning(c->queue, op->id, &request->tuning, err);
+    }
+    if (rc == DR_OK) {
+        request->planned_at = op->created_at;
+        rc = dr_plan_scope_of_request(request, out, err);
+    }
+    dr_request_destroy(request);
+    json_decref(job);
+    dr_free(text);
+    return rc;
 }
 
 static enum dr_code confirm_stored(struct dr_cli *c, const struct dr_op *op, const char *what,
@@ -54,9 +85,14 @@ static enum dr_code confirm_stored(struct dr_cli *c, const struct dr_op *op, con
 {
     json_t *summary = NULL;
     enum dr_code rc = dr_job_read_summary(c->queue, op->id, &summary, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_confirm_scope(c, json_object_get(summary, "scope"), what, op->target, err);
+    json_t *scope = json_incref(json_object_get(summary, "scope"));
+    if (rc == DR_OK && scope == NULL && will_ask(c)) {
+        rc = scope_of_stored_job(c, op, &scope, err);
     }
+    if (rc == DR_OK) {
+        rc = dr_cli_confirm_scope(c, scope, what, op->target, err);
+    }
+    json_decref(scope);
     json_decref(summary);
     return rc;
 }

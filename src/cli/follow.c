@@ -288,6 +288,18 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
     return rc;
 }
 
+static void say_late(struct dr_cli *c, int64_t op_id)
+{
+    char count[32];
+    uint64_t late = 0;
+    struct dr_err ignored = {0};
+    if (dr_queue_late(c->queue, op_id, &late, &ignored) == DR_OK && late > 0) {
+        dr_cli_say(c,
+                   "%s items were written or came to match during the run; the next run takes them",
+                   dr_human_count(late, count, sizeof count));
+    }
+}
+
 /* One line for people: what happened, to how much, and what may come next. */
 static void say_ending(struct dr_cli *c, const struct dr_op *op)
 {
@@ -317,6 +329,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
                    op->wish_reason[0] != '\0' ? "; " : "", (long long)op->id);
         break;
     case DR_O_DONE:
+        say_late(c, op->id);
         if (dr_show_is_undo_possible(op) && op->archive_until == 0) {
             dr_cli_say(c, "it can be undone: drover rollback %lld", (long long)op->id);
         } else if (dr_show_is_undo_possible(op)) {

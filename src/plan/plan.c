@@ -93,7 +93,7 @@ static enum dr_code guard_items(const struct dr_plan *p, struct dr_err *err)
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: %" PRIu64 " items would be erased, max_items allows %" PRIu64
-                   "; narrow the job or raise max_items",
+                   "; narrow the job or raise \"max_items\"",
                    p->target, p->estimated, limit);
 }
 

@@ -382,6 +382,13 @@ struct dr_audit {
 DR_MUST enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after,
                                      struct dr_audit *a, uint32_t max, uint32_t *count_out,
                                      struct dr_err *err);
+/* Records in the audit that a verify step found matches which are left to the next run. Durable. */
+DR_MUST enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id,
+                                        uint64_t items, struct dr_err *err);
+/* Their sum. A step that was repeated after a crash counts once. */
+DR_MUST enum dr_code dr_queue_late(struct dr_queue *q, int64_t op_id, uint64_t *items_out,
+                                   struct dr_err *err);
+
 /* --- rollback history, workers, what health asks -----------------------------------------------
  */
 /* One rollback: begun by a wish, a partial one, or by the failure of a step of an atomic operation.

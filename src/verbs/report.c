@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "obs/log.h"
 #include "verbs/account.h"
+#include "verbs/job.h"
 #include "verbs/show.h"
 
 enum { PATH_BYTES = 4096, WHEN_BYTES = 40, URL_BYTES = 512, HMS_BYTES = 40, NUMBER_BYTES = 32 };
@@ -122,6 +123,7 @@ struct sources {
     struct dr_op op;
     struct dr_account *account;
     json_t *summary; /* NULL: none is stored */
+    uint64_t late;
 };
 
 static void drop_sources(struct sources *s)
@@ -133,15 +135,17 @@ static void drop_sources(struct sources *s)
 static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sources *s,
                                  struct dr_err *err)
 {
-    char *text = NULL;
     *s = (struct sources){.account = NULL};
     enum dr_code rc = dr_queue_op(q, op_id, &s->op, err);
-    rc = rc == DR_OK ? dr_account_make(q, op_id, &s->account, err) : rc;
-    rc = rc == DR_OK ? dr_queue_texts(q, op_id, NULL, &text, NULL, err) : rc;
-    if (rc == DR_OK && text != NULL) {
-        rc = dr_json_parse("stored summary", text, strlen(text), &s->summary, err);
+    if (rc == DR_OK) {
+        rc = dr_account_make(q, op_id, &s->account, err);
     }
-    dr_free(text);
+    if (rc == DR_OK) {
+        rc = dr_job_read_summary(q, op_id, &s->summary, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_late(q, op_id, &s->late, err);
+    }
     if (rc != DR_OK) {
         drop_sources(s);
     }
@@ -166,6 +170,7 @@ static int fill_op(json_t *j, const struct dr_queue *q, const struct sources *s)
     bad |= set_number(j, "erased", op->items_done);
     bad |= set_number(j, "put_back", op->items_undone);
     bad |= set_number(j, "conflicts", op->items_conflict);
+    bad |= set_number(j, "late", s->late);
     bad |= set_account(j, s->account);
     bad |= set_archive(j, q, op, s->account);
     return bad | json_object_set_new(j, "notes", notes_of(s->summary));
@@ -277,11 +282,15 @@ static int fill_plan(json_t *j, const json_t *summary, const struct dr_account *
 
 json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
 {
+    static const char *const counts[] = {"erased", "put_back", "conflicts", "late"};
     static const struct dr_account empty;
     json_t *j = json_object();
     int bad = fill_plan(j, summary, &empty, took_ms);
     bad |= json_object_set_new(j, "dry_run", json_false());
     bad |= set_text(j, "status", "done");
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        bad |= set_number(j, counts[i], 0);
+    }
     bad |= json_object_set_new(j, "nothing_due", json_true());
     if (bad != 0) {
         json_decref(j);

@@ -285,6 +285,9 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         (void)dr_wait_ms(IDLE_WAIT_MS, is_disturbed, &f); /* others may give back what they hold */
         return dr_fail(err, DR_STOPPED, "max_items is spent or spoken for");
     }
+    if (rc == DR_OK && report.late > 0) {
+        rc = dr_queue_note_late(w->pool->config->queue, l->op_id, l->step_id, report.late, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

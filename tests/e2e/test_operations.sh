@@ -44,6 +44,9 @@ moment=$(grep '^as of' "$out")
 expect 3 "the question for a stored plan shows its filter" '^where .*601' -- \
     python3 "$here/confirm.py" no "$drover" run 1
 truth "and the moment it was planned" grep -qF "$moment" "$out"
+sqlite3 "$DROVER_DATA/queue.db" "UPDATE texts SET summary_json = json_remove(summary_json, '$.scope')"
+expect 3 "a plan stored without a scope shows its job" '^filter: .*601' -- \
+    python3 "$here/confirm.py" no "$drover" run 1
 expect 3 "--quiet keeps the scope in the question" '^archive: kept' -- \
     python3 "$here/confirm.py" no "$drover" run fast --quiet
 

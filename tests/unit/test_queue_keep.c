@@ -101,6 +101,23 @@ static void what_is_made_a_second_time_is_cleaned_a_second_time(void **state)
     free_rig(r);
 }
 
+static void late_items_of_a_repeated_step_count_once(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    uint64_t late = 1;
+    add_many(r, 2, "s1", 1);
+    int64_t id = put(r);
+    OK(r, dr_queue_late(r->q, id, &late, &r->err));
+    assert_int_equal(late, 0);
+    OK(r, dr_queue_note_late(r->q, id, 1, 5, &r->err));
+    OK(r, dr_queue_note_late(r->q, id, 2, 1000, &r->err));
+    OK(r, dr_queue_note_late(r->q, id, 1, 7, &r->err));
+    OK(r, dr_queue_late(r->q, id, &late, &r->err));
+    assert_int_equal(late, 1007);
+    free_rig(r);
+}
+
 static void the_audit_knows_who_did_what(void **state)
 {
     (void)state;
@@ -393,6 +410,7 @@ int main(void)
         cmocka_unit_test(an_expired_archive_refuses_rollback),
         cmocka_unit_test(a_cleanup_is_on_record_before_its_step_runs_and_due_after_the_end),
         cmocka_unit_test(what_is_made_a_second_time_is_cleaned_a_second_time),
+        cmocka_unit_test(late_items_of_a_repeated_step_count_once),
         cmocka_unit_test(the_audit_knows_who_did_what),
         cmocka_unit_test(tuning_is_stored_and_numbered),
         cmocka_unit_test(an_operation_says_why_nothing_moves),

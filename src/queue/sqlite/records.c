@@ -209,6 +209,37 @@ enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after, s
     return rc;
 }
 
+enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id, uint64_t items,
+                                struct dr_err *err)
+{
+    char by[DR_NAME_BYTES];
+    char what[DR_NAME_BYTES];
+    (void)snprintf(by, sizeof by, "verify step %lld", (long long)step_id);
+    (void)snprintf(what, sizeof what, "%llu late items are left to the next run",
+                   (unsigned long long)items);
+    return dr_queue_audit(q, op_id, by, what, err);
+}
+
+enum dr_code dr_queue_late(struct dr_queue *q, int64_t op_id, uint64_t *items_out,
+                           struct dr_err *err)
+{
+    /* CAST reads the number at the start of the line. */
+    static const char sql[] = "SELECT sum(CAST(what AS INTEGER)) FROM audit WHERE id IN"
+                              " (SELECT max(id) FROM audit WHERE op_id=?"
+                              " AND \"by\" GLOB 'verify step *' GROUP BY \"by\")";
+    sqlite3_stmt *st = NULL;
+    bool has_row = false;
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+    }
+    *items_out = has_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
+    (void)sqlite3_reset(st);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc;
+}
+
 /* --- retention ---------------------------------------------------------------------------------
  */
 
