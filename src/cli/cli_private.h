@@ -111,6 +111,9 @@ DR_MUST enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op,
 /* Read a job file, "-" is standard input. */
 DR_MUST enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out,
                                      struct dr_err *err);
+/* dr_job_parse, with warnings about the options that were typed. Takes the reference to `job`. */
+DR_MUST enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
+                                      struct dr_prepared *out, struct dr_err *err);
 /* dr_job_prepare with this call's configuration and place. Takes the reference to `job`. */
 DR_MUST enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
                                     struct dr_prepared *out, struct dr_err *err);

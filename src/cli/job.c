@@ -5,35 +5,11 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "cli/bare.h"
 #include "cli/cli_private.h"
+#include "cli/reword.h"
 
-enum { READ_BYTES = 64 * 1024, STEPS_SHOWN = 6, WHAT_BYTES = 512 };
-
-static enum dr_code load_stdin(json_t **out, struct dr_err *err)
-{
-    struct dr_str text;
-    char buf[READ_BYTES];
-    enum dr_code rc;
-    dr_str_init(&text);
-    for (size_t got; (got = fread(buf, 1, sizeof buf, stdin)) > 0;) {
-        dr_str_addn(&text, buf, got);
-        if (text.len > DR_JSON_BYTES_MAX) {
-            rc = dr_fail(err, DR_INPUT, "standard input: a job of more than %d bytes",
-                         DR_JSON_BYTES_MAX);
-            goto out;
-        }
-    }
-    if (ferror(stdin) != 0) {
-        rc = dr_fail(err, DR_INPUT, "standard input: cannot be read");
-    } else if (text.is_short) {
-        rc = dr_fail_nomem(err);
-    } else {
-        rc = dr_json_parse("standard input", dr_str_text(&text), text.len, out, err);
-    }
-out:
-    dr_str_fini(&text);
-    return rc;
-}
+enum { STEPS_SHOWN = 6, WHAT_BYTES = 512, WARNING_BYTES = 1024 };
 
 /* What the command line adds to a job, as if it had been written there. */
 static enum dr_code add_overrides(const struct dr_cli *c, json_t *job, struct dr_err *err)
@@ -60,20 +36,15 @@ static enum dr_code add_overrides(const struct dr_cli *c, json_t *job, struct dr
 
 enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, struct dr_err *err)
 {
-    enum dr_code rc;
     *out = NULL;
     c->place = DR_AT_NOTHING;
-    if (strcmp(path, "-") == 0) {
-        rc = load_stdin(out, err);
-    } else {
-        rc = dr_json_load(path, out, err);
-        /* A file the operator names is input: its absence is no missing operation, and its
-         * permissions are no unreachable store. */
-        if (rc == DR_NOT_FOUND) {
-            rc = dr_fail(err, DR_INPUT, "%s: there is no such job file", path);
-        } else if (rc == DR_DENIED || rc == DR_READONLY || rc == DR_IO) {
-            rc = DR_INPUT;
-        }
+    enum dr_code rc = dr_json_load(path, out, err);
+    /* A file the operator names is input: its absence is no missing operation, and its
+     * permissions are no unreachable store. */
+    if (rc == DR_NOT_FOUND) {
+        rc = dr_fail(err, DR_INPUT, "%s: there is no such job file", path);
+    } else if (rc == DR_DENIED || rc == DR_READONLY || rc == DR_IO) {
+        rc = DR_INPUT;
     }
     if (rc == DR_OK && json_is_object(*out)) {
         rc = add_overrides(c, *out, err);
@@ -85,11 +56,30 @@ enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, s
     return rc;
 }
 
+enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
+                              struct dr_prepared *out, struct dr_err *err)
+{
+    char text[WARNING_BYTES];
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_job_parse(&c->config, job, name, out, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    struct dr_request *r = out->request;
+    for (uint32_t i = 0; i < r->warning_count; i++) {
+        r->warning[i] =
+            dr_arena_strdup(r->arena, dr_cli_reword(c->command, r->warning[i], text, sizeof text));
+        if (r->warning[i] == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return dr_cli_add_bare_warnings(c, r, err);
+}
+
 enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
                             struct dr_prepared *out, struct dr_err *err)
 {
-    c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_job_parse(&c->config, job, name, out, err);
+    enum dr_code rc = dr_cli_parse_job(c, job, name, out, err);
     if (rc == DR_OK && dr_cli_is_fleet(out->request->store_url)) {
         rc = dr_cli_world(c, dr_args_has(c->args, "dry-run") || c->command->action == dr_cli_plan,
                           err);

@@ -3,15 +3,11 @@
  * means for the exit code. */
 #include "cli/remote_private.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#include "base/file.h"
+#include "base/text.h"
 #ifdef DROVER_HTTP
 #include "store/http.h"
 #endif
@@ -19,7 +15,7 @@
 enum {
     TOKEN_BYTES_MIN = 16,
     TOKEN_BYTES_MAX = 127,
-    TOKEN_FILE_BYTES = 512,
+    TOKEN_FILE_BYTES = 64 * 1024,
     REQUEST_MS = 60 * 1000,
     WAIT_MS = 200,
     ANSWER_BYTES_MAX = 64 * 1024 * 1024,
@@ -28,41 +24,24 @@ enum {
 
 enum dr_code dr_cli_read_token(const char *option, const char *path, char **out, struct dr_err *err)
 {
-    char text[TOKEN_FILE_BYTES] = "";
-    struct stat st;
-    size_t bytes = 0;
-    int fd = -1;
+    char *text = NULL;
     *out = NULL;
-    enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
+    enum dr_code rc = dr_text_load_private(path, TOKEN_FILE_BYTES, &text, err);
     if (rc != DR_OK) {
-        return dr_fail(err, DR_INPUT, "--%s: %s cannot be opened", option, path);
+        dr_wrap(err, "--%s", option);
+        return rc;
     }
-    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
-        rc = dr_fail(err, DR_INPUT, "--%s: %s is no plain file", option, path);
-    } else if ((st.st_mode & (S_IRWXO | S_IWGRP)) != 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "--%s: others may read %s, or the group may change it; first: chmod 600 %s",
-                     option, path, path);
-    } else {
-        rc = dr_file_read_at(fd, path, 0, text, sizeof text - 1, &bytes, err);
-    }
-    (void)close(fd);
-    text[bytes < sizeof text ? bytes : 0] = '\0';
-    text[strcspn(text, "\r\n")] = '\0';
+    dr_text_keep_first_line(text);
     size_t length = strlen(text);
-    if (rc == DR_OK &&
-        (length < TOKEN_BYTES_MIN || length > TOKEN_BYTES_MAX || strcspn(text, " \t") != length)) {
-        rc = dr_fail(err, DR_INPUT,
-                     "--%s: the first line of %s is no token of %d to %d characters; make one "
-                     "with: openssl rand -hex 24",
-                     option, path, TOKEN_BYTES_MIN, TOKEN_BYTES_MAX);
+    if (length < TOKEN_BYTES_MIN || length > TOKEN_BYTES_MAX || strcspn(text, " \t") != length) {
+        dr_text_wipe(text);
+        return dr_fail(err, DR_INPUT,
+                       "--%s: the first line of %s must be a token of %d to %d characters; make "
+                       "one with: openssl rand -hex 24",
+                       option, path, TOKEN_BYTES_MIN, TOKEN_BYTES_MAX);
     }
-    if (rc == DR_OK) {
-        *out = dr_strdup(text);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
-    }
-    explicit_bzero(text, sizeof text);
-    return rc;
+    *out = text;
+    return DR_OK;
 }
 
 #ifndef DROVER_HTTP

@@ -138,10 +138,10 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
                             struct dr_err *err)
 {
     int64_t op_id = 0;
+    dr_cli_hide_urls(c->args); /* the job has them */
     if (dr_args_has(c->args, "server")) {
         return dr_cli_run_there(c, job, name, exit_out, err);
     }
-    dr_cli_hide_urls(c->args); /* the job has them */
     enum dr_code rc = dr_cli_check_report(c, err);
     if (rc != DR_OK) {
         json_decref(job);

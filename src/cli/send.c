@@ -29,8 +29,7 @@ static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name,
     char what[WHAT_BYTES];
     struct dr_prepared p;
     json_t *scope = NULL;
-    c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_job_parse(&c->config, json_incref(job), name, &p, err);
+    enum dr_code rc = dr_cli_parse_job(c, json_incref(job), name, &p, err);
     if (rc == DR_OK) {
         rc = dr_plan_scope_of_request(p.request, &scope, err);
     }

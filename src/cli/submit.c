@@ -11,14 +11,16 @@
 enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err)
 {
     struct dr_str line;
-    if (c->is_json) {
-        return dr_cli_put_json(json_incref(result), err);
-    }
     dr_str_init(&line);
-    dr_plan_print_nothing_due(result, &line);
-    dr_cli_say(c, "%s", dr_str_text(&line));
+    if (c->is_json || c->is_quiet) {
+        dr_plan_print_scope(json_object_get(result, "scope"), "warning", &line);
+    } else {
+        dr_plan_print_nothing_due(result, &line);
+        dr_str_addc(&line, '\n');
+    }
+    (void)fputs(dr_str_text(&line), stderr);
     dr_str_fini(&line);
-    return DR_OK;
+    return c->is_json ? dr_cli_put_json(json_incref(result), err) : DR_OK;
 }
 
 static enum dr_code end_with_nothing_due(struct dr_cli *c, json_t *result, dr_mono_ms begin,

@@ -111,8 +111,9 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
     return rc;
 }
 
-enum dr_code dr_job_plan(const struct dr_config *config, const struct dr_store_world *world,
-                         struct dr_prepared *p, enum dr_place *place_out, struct dr_err *err)
+static enum dr_code survey_and_plan(const struct dr_config *config,
+                                    const struct dr_store_world *world, struct dr_prepared *p,
+                                    enum dr_place *place_out, struct dr_err *err)
 {
     char shown[URL_BYTES];
     *place_out = DR_AT_STORE;
@@ -134,6 +135,16 @@ enum dr_code dr_job_plan(const struct dr_config *config, const struct dr_store_w
         rc = dr_plan_make(p->request, p->survey, dr_store_can(p->store), &p->plan, err);
     }
     return rc == DR_OK ? check_commands(p, err) : rc;
+}
+
+enum dr_code dr_job_plan(const struct dr_config *config, const struct dr_store_world *world,
+                         struct dr_prepared *p, enum dr_place *place_out, struct dr_err *err)
+{
+    enum dr_code rc = survey_and_plan(config, world, p, place_out, err);
+    if (rc != DR_OK) {
+        dr_request_explain(p->request, rc, err);
+    }
+    return rc;
 }
 
 enum dr_code dr_job_prepare(const struct dr_config *config, const struct dr_store_world *world,

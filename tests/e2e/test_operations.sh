@@ -127,6 +127,7 @@ same "all rows are back" "$(rows)" 1000
 expect 0 "run --server follows to the end" 'is done: 600' -- d run fast --yes --server "$url" --idempotency-key k
 same "its paths are the daemon's" "$(rows) $(rows elsewhere/app.db)" "1000 400"
 expect 0 "the key reaches the daemon" '^operation 3' -- d submit fast --yes --server "$url" --key k
+expect 0 "nothing due at the daemon" '^nothing due' -- d run none --yes --server "$url"
 : >node.db
 expect 0 "a table job goes to the daemon" 'is done' -- \
     d table create logs --columns 'id BIGINT PRIMARY KEY' --shards 1 --rf 1 --node sqlite:node.db --yes
