@@ -89,7 +89,7 @@ redis-cli -p "$a" -r -1 -i 0.005 incr "$late" >/dev/null &
 writer=$!
 pids="$pids $writer"
 for way in keys scan; do
-    expect 0 "late reports for the period do not block $way" -- purge $url $january --strategy $way --irreversible --yes --quiet
+    expect 0 "late reports for the period do not block $way" -- purge $url $january --strategy $way --yes --quiet
 done
 kill "$writer"
 wait "$writer" 2>/dev/null
