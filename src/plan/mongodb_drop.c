@@ -93,21 +93,17 @@ static enum dr_code refuse_named(const struct dr_plan *p, const struct dr_collec
 
 /* --- shards that are done -------------------------------------------------------------------- */
 
-/* The shards whose status documents say completed, and what is on them. */
+/* The shards that status documents call completed and that are still empty. */
 struct completed {
-    const json_t *shard; /* {"SHARD": "when"}, NULL: none */
-    uint64_t chunks, rows;
-    bool are_rows_known;
+    json_t *shard; /* {"SHARD": "when"}, NULL: none */
+    uint64_t chunks;
     struct dr_str names;
     unsigned shown;
-    const char *last; /* the shard named last */
 };
 
 static void note_completed(struct completed *d, const struct dr_chunk *chunk)
 {
     d->chunks++;
-    d->rows += chunk->rows;
-    d->are_rows_known = d->are_rows_known && chunk->is_rows_known;
     char mark[256];
     (void)snprintf(mark, sizeof mark, "%.100s (%.60s)", chunk->node,
                    json_is_string(json_object_get(d->shard, chunk->node))
@@ -138,6 +134,12 @@ static enum dr_code list_open_chunks(struct dr_plan *p, const struct dr_collecti
     if (open == NULL) {
         return dr_fail_nomem(err);
     }
+    /* A status document describes an earlier run: what was written since is this run's work. */
+    for (uint64_t i = 0; i < c->chunk_count; i++) {
+        if (c->chunk[i].rows > 0 || !c->chunk[i].is_rows_known) {
+            (void)json_object_del(d->shard, c->chunk[i].node);
+        }
+    }
     *count_out = 0;
     for (uint64_t i = 0; i < c->chunk_count; i++) {
         if (json_object_get(d->shard, c->chunk[i].node) == NULL) {
@@ -150,29 +152,11 @@ static enum dr_code list_open_chunks(struct dr_plan *p, const struct dr_collecti
     return d->names.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* Somebody who reads only "completed" must also read that documents are there. */
-static const char *say_completed(struct dr_arena *a, struct completed *d)
-{
-    char number[40];
-    const char *there = "";
-    if (!d->are_rows_known) {
-        there = "; whether documents are there now is not known";
-    } else if (d->rows > 0) {
-        there = dr_arena_printf(a, "; but %s documents are there now",
-                                dr_human_count(d->rows, number, sizeof number));
-    }
-    return there == NULL ? NULL
-                         : dr_arena_printf(a,
-                                           "completed on %s per status documents%s; --again "
-                                           "(\"again\": true) takes it",
-                                           dr_str_text(&d->names), there);
-}
-
 /* --- counting -------------------------------------------------------------------------------- */
 
 /* Rows of a step whose own were not counted are its share of those that the collection has beyond
  * what was counted, so that the sum of the steps stays right. */
-static void share_rows(struct dr_plan *p, struct dr_pick *pick, uint64_t elsewhere, bool is_counted)
+static void share_rows(struct dr_plan *p, struct dr_pick *pick, bool is_counted)
 {
     uint64_t sum = 0;
     uint64_t unknown = 0;
@@ -182,7 +166,6 @@ static void share_rows(struct dr_plan *p, struct dr_pick *pick, uint64_t elsewhe
         unknown += !work->is_rows_known;
     }
     uint64_t matched = pick->collection->rows_matched;
-    matched = matched > elsewhere ? matched - elsewhere : 0;
     if (unknown > 0 && matched > sum) {
         pick->share = (matched - sum + unknown - 1) / unknown;
         p->is_shared = true;
@@ -204,7 +187,9 @@ static enum dr_code leave_out_completed(struct dr_plan *p, struct dr_pick *pick,
     if (rc != DR_OK || d->chunks == 0) {
         return rc;
     }
-    const char *why = say_completed(p->arena, d);
+    const char *why = dr_arena_printf(
+        p->arena, "completed on %s per status documents; --again (\"again\": true) takes it",
+        dr_str_text(&d->names));
     if (why == NULL) {
         return dr_fail_nomem(err);
     }
@@ -216,26 +201,15 @@ static enum dr_code leave_out_completed(struct dr_plan *p, struct dr_pick *pick,
     return dr_pick_warn(p, pick, why, err);
 }
 
-/* Documents on a shard that is left out would keep the collection from being empty. */
-static enum dr_code drop_if_wanted(struct dr_plan *p, struct dr_pick *pick,
-                                   const struct completed *d, struct dr_err *err)
-{
-    if (!wants(p)->drop_when_empty || pick->work_count == 0) {
-        return DR_OK;
-    }
-    if (d->chunks > 0 && (d->rows > 0 || !d->are_rows_known)) {
-        return dr_pick_warn(p, pick, "not dropped: shards that are left out may hold documents",
-                            err);
-    }
-    return dr_pick_drop(p, pick, err);
-}
-
 static enum dr_code pick_whole(struct dr_plan *p, const struct dr_collection *c,
                                const struct facts *f, struct dr_pick *pick, struct dr_err *err)
 {
-    struct completed d = {.are_rows_known = true};
+    struct completed d = {0};
     dr_str_init(&d.names);
-    d.shard = wants(p)->again ? NULL : json_object_get(f->collection, "completed");
+    /* A drop needs every shard verified by this run. */
+    d.shard = wants(p)->again || wants(p)->drop_when_empty
+                  ? NULL
+                  : json_object_get(f->collection, "completed");
     enum dr_code rc = dr_pick_whole(p, c, pick, err);
     if (rc == DR_OK && pick->work_count > 0) {
         rc = leave_out_completed(p, pick, &d, err);
@@ -244,8 +218,8 @@ static enum dr_code pick_whole(struct dr_plan *p, const struct dr_collection *c,
         if (c->sharding == DR_UNSHARDED) {
             pick->part.strategy = DR_BY_FULL_SCAN; /* no consent: all of it goes in any case */
         }
-        share_rows(p, pick, d.rows, false);
-        rc = drop_if_wanted(p, pick, &d, err);
+        share_rows(p, pick, false);
+        rc = wants(p)->drop_when_empty ? dr_pick_drop(p, pick, err) : DR_OK;
     }
     dr_str_fini(&d.names);
     return rc;
@@ -256,10 +230,13 @@ static enum dr_code pick_whole(struct dr_plan *p, const struct dr_collection *c,
 static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                  struct dr_err *err)
 {
+    if (c->filter_error != NULL) {
+        return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
+    }
     if (c->rows_total > 0 && c->rows_matched >= c->rows_total && !p->request->whole_collection) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every document (%" PRIu64
-                       "); set \"whole_collection\": true (--whole-collection) if that is meant",
+                       "); set \"whole_collection\": true if that is meant",
                        c->name, c->rows_total);
     }
     return DR_OK;
@@ -304,7 +281,7 @@ static enum dr_code pick_chunks(struct dr_plan *p, struct dr_pick *pick, enum dr
     pick->part.why = why;
     pick->access = is_hashed ? DR_BY_SHARD_HASHED : DR_BY_SHARD_RANGE;
     pick->work_count = c->chunk_count;
-    share_rows(p, pick, 0, true);
+    share_rows(p, pick, true);
     return DR_OK;
 }
 
@@ -317,8 +294,8 @@ static enum dr_code need_consent(const struct dr_plan *p, const struct dr_collec
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: %s, so %s (%s) would go through %s documents on %" PRIu32
-                   " shard%s. Set \"allow_scan\": true (--allow-scan) to accept that, or create an "
-                   "index, or set \"temp_index\": true (--temp-index)",
+                   " shard%s. Set \"allow_scan\": true to accept that, or create an "
+                   "index, or set \"temp_index\": true",
                    c->name, why, dr_strategy_name(strategy), dr_strategy_efficiency(strategy),
                    dr_human_count(c->rows_total, rows, sizeof rows),
                    c->sharding == DR_UNSHARDED ? 1 : p->survey->node_count,
@@ -395,7 +372,7 @@ static enum dr_code pick_temp_index(struct dr_plan *p, struct dr_pick *pick, str
     if (field == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "%s: no index can serve this filter, it compares no field that every "
-                       "match has; set \"allow_scan\": true (--allow-scan) to read all documents",
+                       "match has; set \"allow_scan\": true to read all documents",
                        c->name);
     }
     if ((p->can & bits) != bits) {
@@ -560,6 +537,9 @@ static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c,
         rc = wants(p)->has_filter ? pick_filtered(p, c, f, pick, err)
                                   : pick_whole(p, c, f, pick, err);
     }
+    if (rc == DR_OK && wants(p)->has_filter && c->is_counted && c->rows_matched == 0) {
+        rc = dr_pick_nothing(p, c, "nothing matches the filter", pick, err);
+    }
     pick->is_live = true;
     pick->is_routed = true;
     pick->is_proved_alone = true;
@@ -593,7 +573,12 @@ static enum dr_code drop_database(struct dr_plan *p, struct dr_err *err)
 /* Steps refer to the filter without repeating it, so that the plan's hash must cover it. */
 static enum dr_code keep_selection(struct dr_plan *p, struct dr_err *err)
 {
-    if (!wants(p)->has_filter) {
+    const struct dr_mongodb_drop *want = wants(p);
+    if (!want->has_filter) {
+        dr_plan_add_scope(p, "documents", "all, in %s%s",
+                          want->collection_count == 0 ? "every collection"
+                                                      : "the named collections",
+                          want->drop_when_empty ? "; emptied collections are dropped" : "");
         return DR_OK;
     }
     char *text = dr_json_text_in_order(json_object_get(p->request->json, "filter"));

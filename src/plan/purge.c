@@ -26,6 +26,9 @@ static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collec
     if (no_field != NULL) { /* the store's words for it, perhaps behind another warning */
         return dr_fail(err, DR_INPUT, "%s %s; correct the filter", c->name, no_field);
     }
+    if (c->filter_error != NULL) {
+        return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
+    }
     if (c->rows_total > 0 && c->rows_matched >= c->rows_total && !p->request->whole_collection) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every row (%" PRIu64 "); set \"whole_collection\": "
@@ -51,7 +54,13 @@ enum dr_code dr_plan_purge(struct dr_plan *p, struct dr_err *err)
         rc = guard_filter(p, c, want->filter, err);
     }
     if (rc == DR_OK) {
-        rc = dr_pick_filtered(p, c, want->filter, want->temp_index, &p->pick[0], err);
+        const struct dr_filter *fitted = c->filter != NULL ? c->filter : want->filter;
+        rc = dr_pick_filtered(p, c, fitted, want->temp_index, &p->pick[0], err);
+    }
+    /* After the strategy's guards, so that a job fails on its first trial and not on a later night.
+     */
+    if (rc == DR_OK && c->is_counted && c->rows_matched == 0) {
+        rc = dr_pick_nothing(p, c, "nothing matches the filter", &p->pick[0], err);
     }
     if (rc == DR_OK && c->has_reference) {
         rc = dr_pick_warn(p, &p->pick[0], "other collections refer to it: they are not touched",

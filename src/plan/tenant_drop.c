@@ -70,6 +70,9 @@ static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c, s
         return dr_pick_nothing(p, c, "belongs to the database system: left alone", pick, err);
     }
     enum dr_code rc = dr_plan_guard_collection(p, c, err);
+    if (rc == DR_OK && c->is_counted && c->rows_total == 0 && !t->drop_when_empty) {
+        return dr_pick_nothing(p, c, "it is empty", pick, err);
+    }
     if (rc == DR_OK) {
         rc = dr_pick_whole(p, c, pick, err);
     }

@@ -220,6 +220,23 @@ static enum dr_code guard_drop(const struct dr_request *r, struct dr_err *err)
     return rc == DR_OK && r->u.mongodb_drop.has_filter ? guard_filter(r, err) : rc;
 }
 
+/* Steps read the filter from the stored request, so it must be the one that the survey counted
+ * with: values converted, and $$NOW replaced by a date. */
+static enum dr_code resolve_drop(struct dr_request *r, const struct dr_survey *s,
+                                 struct dr_err *err)
+{
+    const char *text = s->collection_count == 1 ? s->collection[0].filter_text : NULL;
+    json_t *filter = NULL;
+    if (text == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_json_parse("filter", text, strlen(text), &filter, err);
+    if (rc == DR_OK && json_object_set_new(r->json, "filter", filter) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc;
+}
+
 static const char *collection_of_drop(const struct dr_request *r, uint32_t n)
 {
     const struct dr_mongodb_drop *d = &r->u.mongodb_drop;
@@ -247,6 +264,7 @@ const struct dr_request_kind *dr_request_kind_mongodb_drop(void)
         .needs_spec = true,
         .keeps_order = true,
         .parse = parse_drop,
+        .resolve = resolve_drop,
         .guard = guard_drop,
         .collection = collection_of_drop,
         .filter = no_filter,

@@ -83,6 +83,12 @@ struct dr_collection {
     const char *create_text; /* commands that make it again, newline separated, or NULL */
     const char *drop_text;   /* command that drops it when empty, or NULL */
     const char *warning;     /* something a person should know, or NULL */
+    /* The survey's filter with its values fitted to this collection (filter_fit.h). The counts are
+     * those of this filter, and so the steps must use it. NULL: as it was given. */
+    const struct dr_filter *filter;
+    const char *filter_text;  /* the same for a filter in the adapter's own language */
+    const char *filter_error; /* why the filter cannot match this collection, or NULL */
+    bool is_counted;          /* rows_matched is an exact count */
 };
 
 struct dr_survey {

@@ -115,14 +115,12 @@ truth "the view stays" [ -n "$(digest seen)" ]
 truth "the report has the sum" grep -Eq '"(done|deleted)": *1873' "$top/report"
 truth "the log has the end" grep -q 'run ends op=1' "$top/drop.log"
 
-# completed ones are not taken again, unless asked to
-$tool fill "$T" ranged 0 2 '{"k": "$n"}'
+# completed shards are skipped only while they are empty
 expect 0 "completed ones are skipped, with a warning" 'completed' -- "$drover" mongodb drop --config "$top/plan"
-drop plan >"$out" 2>&1
-same "what is completed stays completed" "$(left)" 2
-drop plan --again >"$out" 2>&1
-same "--again ends well" $? 0
-same "--again takes them" "$(left)" 0
+$tool fill "$T" ranged 0 2 '{"k": "$n"}'
+expect 0 "the same job on the next night" -- drop plan
+same "it takes what was written since" "$(left)" 0
+expect 0 "--again walks the empty ones too" 'erase .*hashed' -- "$drover" mongodb drop --config "$top/plan" --again
 
 # --- undo --------------------------------------------------------------------------------------------------
 expect 0 "rollback" -- "$drover" rollback 1 --yes --quiet
@@ -243,6 +241,26 @@ conf broadcast '"collections": ["ranged"], "filter": {"_id": 3}'
 expect 3 "a broadcast needs consent" 'allow-scan' -- drop broadcast
 conf every '"collections": ["plain"], "filter": {"_id": {"$exists": true}}'
 expect 3 "a filter that matches everything needs consent" 'whole' -- drop every --allow-scan
+# values of another type than their field's, and the clock
+fresh
+$tool fill "$T" typed 0 6 '{"n": "$n", "old": true, "at": {"$date": {"$numberLong": "1000"}}}'
+$tool fill "$T" typed 6 2 '{"n": "$n", "old": false, "at": {"$date": {"$numberLong": "9000000000000"}}}'
+typed() { conf typed '"collections": ["typed"], "filter": '"$1"; }
+typed '{"at": {"$lt": "2020-01-01"}}'
+expect 4 "text against dates" '"at" is of type date' -- drop typed --allow-scan
+typed '{"$or": [{"n": {"$lt": "1"}}, {"n": {"$in": ["1"]}}]}'
+expect 0 "numbers in quotes" -- drop typed --allow-scan
+same "they are converted" "$(count typed)" 6
+printf '{"kind": "purge", "store": "%s", "database": "%s", "collection": "typed", "allow_scan": true,
+    "filter": {"n": {"ge": "5"}, "old": true}}' "$URI" "$T" >"$top/neutral"
+expect 0 "a neutral filter" -- "$drover" run "$top/neutral" --yes --quiet
+same "its values are converted too" "$(count typed)" 5
+typed '{"$expr": {"$lt": ["$at", "$$NOW"]}}'
+expect 0 "the plan shows the moment" 'date":"2[0-9-]+T' -- "$drover" mongodb drop --config "$top/typed" --allow-scan
+expect 0 "a filter with the clock" -- drop typed --allow-scan
+same "the future stays" "$(count typed)" 2
+expect 0 "nothing is due" -- drop typed --allow-scan
+$tool run "$T" '{"drop": "typed"}' >/dev/null
 # with a temporary index, killed while it is there
 fresh
 $tool drop "$S"

@@ -133,16 +133,16 @@ static void completed_shards_are_left_out_until_asked_again(void **state)
     free_world(w);
 }
 
-static void documents_on_a_completed_shard_are_warned_of(void **state)
+static void documents_on_a_completed_shard_are_erased(void **state)
 {
     (void)state;
     struct world *w = make_world(ORDERS "}", DONE_ON_A);
     plan_ok(w);
-    assert_has(part_of(w, "acme.orders")->warning, "but 200 documents are there now");
-    assert_int_equal(dr_plan_estimated(w->plan), 100);
+    assert_int_equal(dr_plan_estimated(w->plan), 300);
+    w->chunk[ORDERS_AT][0].rows = w->chunk[ORDERS_AT][2].rows = 0;
     w->chunk[ORDERS_AT][2].is_rows_known = false;
     plan_ok(w);
-    assert_has(part_of(w, "acme.orders")->warning, "whether documents are there now is not known");
+    assert_int_equal(dr_plan_step_count(w->plan), 6);
     free_world(w);
 }
 
@@ -152,6 +152,10 @@ static void a_collection_that_is_completed_everywhere_has_no_steps(void **state)
     struct world *w = make_world(
         JOB "}", "{\"collections\":{\"acme.orders\":{\"completed\":{\"a\":\"t1\",\"b\":\"t2\"}},"
                  "\"acme.settings\":{\"completed\":{\"a\":\"t3\"}}}}");
+    for (int i = 0; i < 3; i++) {
+        w->chunk[ORDERS_AT][i].rows = 0;
+    }
+    w->chunk[SETTINGS][0].rows = 0;
     plan_ok(w);
     assert_int_equal(part_of(w, "acme.orders")->steps, 0);
     assert_has(part_of(w, "acme.orders")->warning, "completed on a (t1), b (t2)");
@@ -198,16 +202,15 @@ static void the_database_goes_last_and_only_with_all_of_its_collections(void **s
     free_world(w);
 }
 
-static void a_collection_with_documents_on_a_left_out_shard_is_not_dropped(void **state)
+static void a_drop_verifies_completed_shards_too(void **state)
 {
     (void)state;
     struct world *w = make_world(ORDERS ",\"drop_when_empty\":true}", DONE_ON_A);
     plan_ok(w);
-    assert_int_equal(dr_plan_step_count(w->plan), 2);
-    assert_has(part_of(w, "acme.orders")->warning, "not dropped");
+    assert_int_equal(dr_plan_step_count(w->plan), 7);
     w->chunk[ORDERS_AT][0].rows = w->chunk[ORDERS_AT][2].rows = 0;
     plan_ok(w);
-    assert_int_equal(dr_plan_step_count(w->plan), 3);
+    assert_int_equal(dr_plan_step_count(w->plan), 7);
     free_world(w);
 }
 
@@ -389,10 +392,10 @@ int main(void)
         cmocka_unit_test(only_named_collections_are_worked_on),
         cmocka_unit_test(a_chunk_that_could_not_be_counted_is_still_erased),
         cmocka_unit_test(completed_shards_are_left_out_until_asked_again),
-        cmocka_unit_test(documents_on_a_completed_shard_are_warned_of),
+        cmocka_unit_test(documents_on_a_completed_shard_are_erased),
         cmocka_unit_test(a_collection_that_is_completed_everywhere_has_no_steps),
         cmocka_unit_test(the_database_goes_last_and_only_with_all_of_its_collections),
-        cmocka_unit_test(a_collection_with_documents_on_a_left_out_shard_is_not_dropped),
+        cmocka_unit_test(a_drop_verifies_completed_shards_too),
         cmocka_unit_test(the_balancer_rests_and_is_put_back_whatever_happens),
         cmocka_unit_test(a_balancer_that_somebody_else_stopped_stays_stopped),
         cmocka_unit_test(a_move_under_way_is_told_with_its_collection),

@@ -19,8 +19,11 @@ struct listed {
 struct work {
     struct mg_store *s;
     struct dr_survey *survey;
-    const bson_t *query; /* NULL: everything */
-    const json_t *only;  /* names, NULL: all */
+    const bson_t *query;             /* NULL: everything */
+    const struct dr_filter *neutral; /* the query's source: this, or */
+    const json_t *native;
+    bson_t *fitted;     /* owns `query` once it is fitted to a collection */
+    const json_t *only; /* names, NULL: all */
     bool wants_sizes;
     json_t *completed;        /* {collection: {SHARD: time}} */
     json_t *collections;      /* of extra */
@@ -375,6 +378,19 @@ static enum dr_code add_extra(struct work *w, const char *name, const char *not_
     return is_ok ? DR_OK : dr_fail_nomem(err);
 }
 
+static enum dr_code fit_query(struct work *w, struct dr_collection *to, struct dr_err *err)
+{
+    struct dr_arena *a = w->survey->arena;
+    bson_t *query = NULL;
+    enum dr_code rc = w->neutral != NULL ? mg_fit_neutral(w->s, w->neutral, a, to, &query, err)
+                                         : mg_fit_native(w->s, w->native, a, to, &query, err);
+    if (rc == DR_OK) {
+        bson_destroy(w->fitted);
+        w->query = w->fitted = query;
+    }
+    return rc;
+}
+
 static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t *indexes,
                               struct mg_use *use, struct dr_collection *to, struct dr_str *warning,
                               struct dr_err *err)
@@ -389,6 +405,10 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
         rc = DR_OK;
     }
     if (w->query != NULL) {
+        rc = fit_query(w, to, err);
+    }
+    if (rc == DR_OK && w->query != NULL) {
+        to->is_counted = true;
         rc = mg_use_choose(w->s, w->query, indexes, has_collation, to->rows_total, use, err);
     }
     const struct mg_use *chosen = w->query == NULL ? NULL : use;
@@ -616,6 +636,7 @@ static enum dr_code run_survey(struct work *w, struct dr_err *err)
     for (uint32_t i = 0; i < w->listed_count; i++) {
         bson_destroy(w->listed[i].doc);
     }
+    bson_destroy(w->fitted);
     dr_free(w->listed);
     dr_str_fini(&w->unreadable);
     json_decref(w->collections);
@@ -627,7 +648,7 @@ enum dr_code mg_survey(void *impl, const char *database, const struct dr_filter 
                        struct dr_survey *survey, struct dr_err *err)
 {
     bson_t *query = NULL;
-    struct work w = {.s = impl, .survey = survey, .wants_sizes = true};
+    struct work w = {.s = impl, .survey = survey, .neutral = filter, .wants_sizes = true};
     enum dr_code rc = DR_OK;
     if (survey->database == NULL) {
         survey->database = dr_arena_strdup(survey->arena, database);
@@ -654,6 +675,7 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     if (rc == DR_OK) {
         const char *database = json_string_value(json_object_get(job, "database"));
         survey->database = database == NULL ? NULL : dr_arena_strdup(survey->arena, database);
+        w.native = json_object_get(job, "filter");
         w.only = json_object_get(job, "collections");
         w.wants_sizes = !json_is_false(json_object_get(job, "chunk_sizes"));
         w.completed = completed;

@@ -48,6 +48,15 @@ DR_MUST enum dr_code mg_use_choose(struct mg_store *s, const bson_t *query, cons
 bool mg_chunk_can_match(const struct mg_coll *c, const bson_t *query, bool has_collation,
                         const bson_t *chunk);
 
+/* ---- survey_fit.c ---- */
+/* Fit a filter to s->coll. They set c->filter or c->filter_text, perhaps c->filter_error, and give
+ * the query to count with, which the caller destroys. */
+DR_MUST enum dr_code mg_fit_neutral(struct mg_store *s, const struct dr_filter *f,
+                                    struct dr_arena *a, struct dr_collection *c, bson_t **query_out,
+                                    struct dr_err *err);
+DR_MUST enum dr_code mg_fit_native(struct mg_store *s, const json_t *filter, struct dr_arena *a,
+                                   struct dr_collection *c, bson_t **query_out, struct dr_err *err);
+
 /* ---- survey_text.c ---- */
 /* Commands that make the collection again, a line each: create, createIndexes, and for a sharded
  * one enableSharding and shardCollection. `listed` as listCollections gives it. Arena-owned. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/filter_fit.h"
 #include "store/sql/sql_private.h"
 
 enum { WARNING_BYTES_MAX = 4096, BYTES_STEP = 1 << 20 };
@@ -143,13 +144,67 @@ static const char *missing_field(const struct sa_table *t, const struct dr_filte
     return NULL;
 }
 
-static enum dr_code count_rows(struct sa_store *s, struct sa_table *t,
+/* Only the server knows which texts it reads as a time. MariaDB makes NULL of any other. */
+static enum dr_code check_time(struct sa_store *s, const struct sa_column *c,
+                               const struct dr_value *v, struct dr_err *err)
+{
+    struct sa_query q;
+    int64_t valid = 0;
+    sa_query_init(&q, s);
+    bool is_time_of_day = strcspn(c->type, "(") == strlen("time") && c->type[0] == 't';
+    dr_str_addf(&q.text, "SELECT count(CAST(? AS %s))",
+                s->is_pg         ? c->type
+                : is_time_of_day ? "TIME(6)"
+                                 : "DATETIME(6)");
+    sa_bind(&q, v);
+    enum dr_code rc = sa_query_number(s, &q, &valid, err);
+    sa_query_fini(&q);
+    if (rc == DR_OK ? valid > 0 : dr_code_retry(rc) != DR_RETRY_NEVER) {
+        return rc;
+    }
+    dr_err_clear(err);
+    return dr_fail(err, DR_INPUT,
+                   "column \"%s\" is of type %s and cannot be compared with \"%.*s\"; write a time "
+                   "such as \"2024-01-31 12:00:00\"",
+                   c->name, c->type, (int)v->len, (const char *)v->data);
+}
+
+static enum dr_code fit_filter(struct sa_store *s, const struct sa_table *t,
+                               const struct dr_filter *f, struct dr_arena *a,
+                               struct dr_collection *c, struct dr_err *err)
+{
+    static const enum dr_field_class classes[] = {
+        [SA_INT] = DR_FIELD_NUMBER,   [SA_FLOAT] = DR_FIELD_NUMBER, [SA_DECIMAL] = DR_FIELD_NUMBER,
+        [SA_TEXT] = DR_FIELD_TEXT,    [SA_BLOB] = DR_FIELD_BLOB,    [SA_TIME] = DR_FIELD_LITERAL,
+        [SA_PLAIN] = DR_FIELD_LITERAL};
+    struct dr_field_type type[DR_FILTER_TERMS_MAX];
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; i < f->term_count; i++) {
+        const struct dr_term *term = &f->term[i];
+        const struct sa_column *column = &t->column[sa_column_find(t, term->field)];
+        type[i] = (struct dr_field_type){classes[column->class], column->type};
+        for (uint32_t k = 0; rc == DR_OK && k < term->value_count; k++) {
+            if (column->class == SA_TIME && term->value[k].type == DR_V_TEXT) {
+                rc = check_time(s, column, &term->value[k], err);
+            }
+        }
+    }
+    rc = dr_filter_keep_error(rc, a, c, err);
+    return rc == DR_OK ? dr_filter_fit(f, type, a, c, err) : rc;
+}
+
+static enum dr_code count_rows(struct sa_store *s, struct sa_table *t, struct dr_arena *a,
                                const struct dr_filter *filter, struct dr_collection *c,
                                struct dr_str *warning, struct dr_err *err)
 {
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     const char *missing = missing_field(t, filter);
-    enum dr_code rc = count_table(s, t, NULL, &c->rows_total, err);
+    enum dr_code rc =
+        filter != NULL && missing == NULL ? fit_filter(s, t, filter, a, c, err) : DR_OK;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = count_table(s, t, NULL, &c->rows_total, err);
     if (rc != DR_OK) {
         c->rows_total = t->rows_estimate < 0 ? 0 : (uint64_t)t->rows_estimate;
         return soften(rc, warning, err);
@@ -160,8 +215,9 @@ static enum dr_code count_rows(struct sa_store *s, struct sa_table *t,
         c->rows_matched = 0;
     } else if (filter != NULL) {
         rc = sa_filter_check(t, filter, err);
-        rc = rc == DR_OK ? count_table(s, t, filter, &c->rows_matched, err) : rc;
+        rc = rc == DR_OK ? count_table(s, t, c->filter, &c->rows_matched, err) : rc;
     }
+    c->is_counted = rc == DR_OK;
     chunk->is_rows_known = rc == DR_OK;
     chunk->rows = c->rows_matched;
     return soften(rc, warning, err);
@@ -246,7 +302,7 @@ static enum dr_code survey_table(struct sa_store *s, const char *name,
     enum dr_code rc = sa_table_get(s, name, &t, err);
     rc = rc == DR_OK ? sa_describe(s, t, survey->arena, c, &warning, err) : rc;
     if (rc == DR_OK && !t->is_view) {
-        rc = count_rows(s, t, filter, c, &warning, err);
+        rc = count_rows(s, t, survey->arena, filter, c, &warning, err);
     }
     sa_add_blind(s, &warning);
     if (rc == DR_OK && warning.len > 0) {

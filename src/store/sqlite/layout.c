@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "base/json.h"
-#include "store/sqlite/sqlite_private.h"
+#include "store/sqlite/fit_private.h"
 
 enum { NAMES_SHOWN_MAX = 5, WARNING_BYTES_MAX = 2000 };
 
@@ -222,6 +222,7 @@ static enum dr_code is_shadow(struct surveyor *v, struct sq_node *n, bool *out, 
 static enum dr_code soften(struct surveyor *v, enum dr_code rc, struct dr_err *err)
 {
     if (rc != DR_OK && rc != DR_NOMEM) {
+        v->at->is_counted = false;
         warn(v, err->msg);
         dr_err_clear(err);
         return DR_OK;
@@ -335,7 +336,7 @@ static enum dr_code count_chunks(struct surveyor *v, const char *node, bool is_m
             continue;
         }
         struct dr_range r;
-        make_range(v, &chunk[i], v->filter, &r);
+        make_range(v, &chunk[i], v->at->filter, &r);
         enum dr_code rc = is_matchable ? sq_count(v->store, &r, &chunk[i].rows, err) : DR_OK;
         chunk[i].is_rows_known = rc == DR_OK;
         *is_known_out = *is_known_out && rc == DR_OK;
@@ -368,7 +369,7 @@ static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const stru
         rc = missing != NULL ? DR_OK : sq_filter_check(t, v->filter, v->at->name, err);
         matched = 0;
         if (rc == DR_OK && missing == NULL) {
-            rc = sq_count_table(n, t, v->filter, &matched, err);
+            rc = sq_count_table(n, t, v->at->filter, &matched, err);
         }
     }
     rc = rc == DR_OK ? count_chunks(v, n->name, missing == NULL, &sum, &is_known, err) : rc;
@@ -422,8 +423,13 @@ static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
     enum dr_code rc = DR_OK;
     bool is_spread = v->at->sharding != DR_UNSHARDED;
     dr_str_clear(&v->warning);
-    /* The primary first: it describes the table. */
-    rc = survey_node(v, v->primary, err);
+    v->at->is_counted = true;
+    if (v->filter != NULL) {
+        rc = sq_filter_fit(v->store, v->survey, v->table, v->filter, v->at, err);
+    }
+    if (rc == DR_OK) { /* the primary first: it describes the table */
+        rc = survey_node(v, v->primary, err);
+    }
     for (uint32_t i = 0; rc == DR_OK && is_spread && i < v->survey->node_count; i++) {
         if (strcmp(v->survey->node[i], v->primary) != 0) {
             rc = survey_node(v, v->survey->node[i], err);

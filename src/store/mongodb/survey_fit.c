@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Settles a filter's meaning during the survey: values are fitted to the types of their fields, and
+ * $$NOW becomes the server's present time. A field has a type only if all documents agree on it.
+ * Reads only. */
+#include <string.h>
+#include <time.h>
+
+#include "store/filter_fit.h"
+#include "store/mongodb/survey_private.h"
+
+static struct dr_field_type type_of(bson_type_t type)
+{
+    static const struct {
+        bson_type_t bson;
+        struct dr_field_type type; /* named as $type takes it */
+    } types[] = {
+        {BSON_TYPE_INT32, {DR_FIELD_NUMBER, "number"}},
+        {BSON_TYPE_INT64, {DR_FIELD_NUMBER, "number"}},
+        {BSON_TYPE_DOUBLE, {DR_FIELD_NUMBER, "number"}},
+        {BSON_TYPE_DECIMAL128, {DR_FIELD_NUMBER, "number"}},
+        {BSON_TYPE_UTF8, {DR_FIELD_TEXT, "string"}},
+        {BSON_TYPE_BOOL, {DR_FIELD_BOOL, "bool"}},
+        {BSON_TYPE_DATE_TIME, {DR_FIELD_TAGGED, "date"}},
+        {BSON_TYPE_TIMESTAMP, {DR_FIELD_TAGGED, "timestamp"}},
+        {BSON_TYPE_OID, {DR_FIELD_TAGGED, "objectId"}},
+    };
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        if (types[i].bson == type) {
+            return types[i].type;
+        }
+    }
+    return (struct dr_field_type){DR_FIELD_ANY, NULL};
+}
+
+/* The type of a field in one document; the others are only asked when a value disagrees. */
+struct field {
+    const char *name;
+    struct dr_field_type type;
+    bool is_sampled, is_confirmed;
+};
+
+/* Takes the query. */
+static enum dr_code find_one(struct mg_store *s, bson_t *query, bson_t **out, struct dr_err *err)
+{
+    enum dr_code rc = mg_find_one(s, s->coll.database, s->coll.name, query, NULL, out, err);
+    bson_destroy(query);
+    return rc;
+}
+
+static enum dr_code learn_type(struct mg_store *s, struct field *f, const struct dr_value *v,
+                               struct dr_err *err)
+{
+    bson_t *doc = NULL;
+    bson_iter_t it;
+    enum dr_code rc = DR_OK;
+    if (!f->is_sampled) {
+        f->is_sampled = true;
+        rc = find_one(s, BCON_NEW(f->name, "{", "$ne", BCON_NULL, "}"), &doc, err);
+        if (doc != NULL && mg_find_path(doc, f->name, &it)) {
+            f->type = type_of(bson_iter_type(&it));
+        }
+        bson_destroy(doc);
+        doc = NULL;
+    }
+    if (rc != DR_OK || f->is_confirmed || f->type.class == DR_FIELD_ANY ||
+        f->type.class == dr_filter_value_class(v)) {
+        return rc;
+    }
+    f->is_confirmed = true;
+    rc = find_one(s,
+                  BCON_NEW(f->name, "{", "$ne", BCON_NULL, "$not", "{", "$type",
+                           BCON_UTF8(f->type.name), "}", "}"),
+                  &doc, err);
+    if (doc != NULL) {
+        f->type.class = DR_FIELD_ANY;
+    }
+    bson_destroy(doc);
+    return rc;
+}
+
+enum dr_code mg_fit_neutral(struct mg_store *s, const struct dr_filter *f, struct dr_arena *a,
+                            struct dr_collection *c, bson_t **query_out, struct dr_err *err)
+{
+    struct dr_field_type type[DR_FILTER_TERMS_MAX];
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; i < f->term_count; i++) {
+        struct field field = {.name = f->term[i].field};
+        for (uint32_t k = 0; rc == DR_OK && k < f->term[i].value_count; k++) {
+            rc = learn_type(s, &field, &f->term[i].value[k], err);
+        }
+        type[i] = field.type;
+    }
+    if (rc == DR_OK) {
+        rc = dr_filter_fit(f, type, a, c, err);
+    }
+    return rc == DR_OK ? mg_query_from_filter(c->filter, query_out, err) : rc;
+}
+
+/* ---- filters in extended JSON ---- */
+
+struct rewrite {
+    struct mg_store *store;
+    struct dr_arena *arena;
+    json_t *now; /* read at the first $$NOW */
+};
+
+/* What a JSON value means at its place in the filter. */
+struct place {
+    enum { IN_QUERY, IN_FIELD, IN_OPERAND, IN_EXPRESSION, IN_OTHER } kind;
+    struct field *field;
+    enum dr_filter_op op;
+};
+
+static enum dr_code read_clock(struct rewrite *w, struct dr_err *err)
+{
+    bson_t reply;
+    bson_iter_t it;
+    bson_t *command = BCON_NEW("isMaster", BCON_INT32(1));
+    enum dr_code rc = mg_run(w->store, "admin", command, false, false, &reply, "isMaster", err);
+    int64_t ms =
+        rc == DR_OK && bson_iter_init_find(&it, &reply, "localTime") ? bson_iter_date_time(&it) : 0;
+    bson_destroy(command);
+    bson_destroy(&reply);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    char text[32];
+    struct tm parts;
+    time_t seconds = (time_t)(ms / 1000);
+    if (ms <= 0 || gmtime_r(&seconds, &parts) == NULL ||
+        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts) == 0) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "the server does not report its time; write a date in place of $$NOW");
+    }
+    w->now = json_pack("{s:o}", "$date", json_sprintf("%s.%03dZ", text, (int)(ms % 1000)));
+    return w->now == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code fit_operand(struct rewrite *w, struct place at, const json_t *j, json_t **out,
+                                struct dr_err *err)
+{
+    struct dr_value v;
+    enum dr_code rc = dr_value_from_json(j, w->arena, &v, err);
+    if (rc == DR_OK) {
+        rc = learn_type(w->store, at.field, &v, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_filter_fit_value(at.field->name, at.op, &at.field->type, w->arena, &v, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    *out = at.field->type.class == DR_FIELD_BOOL ? json_boolean(json_integer_value(j) != 0)
+                                                 : dr_value_to_json(&v);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* The place of the member `field->name` of an object that stands at `at`. */
+static struct place enter_member(struct place at, struct field *field)
+{
+    static const struct {
+        const char *name;
+        enum dr_filter_op op;
+    } comparisons[] = {{"$eq", DR_F_EQ}, {"$ne", DR_F_NE},  {"$lt", DR_F_LT}, {"$lte", DR_F_LE},
+                       {"$gt", DR_F_GT}, {"$gte", DR_F_GE}, {"$in", DR_F_IN}, {"$nin", DR_F_IN}};
+    const char *key = field->name;
+    if (at.kind == IN_QUERY && key[0] != '$') {
+        return (struct place){IN_FIELD, field, DR_F_EQ};
+    }
+    if (at.kind == IN_QUERY && strcmp(key, "$expr") == 0) {
+        return (struct place){.kind = IN_EXPRESSION};
+    }
+    for (size_t i = 0; at.kind == IN_FIELD && i < sizeof comparisons / sizeof comparisons[0]; i++) {
+        if (strcmp(key, comparisons[i].name) == 0) {
+            return (struct place){IN_OPERAND, at.field, comparisons[i].op};
+        }
+    }
+    bool is_logical = strcmp(key, "$and") == 0 || strcmp(key, "$or") == 0 ||
+                      strcmp(key, "$nor") == 0 || strcmp(key, "$not") == 0;
+    bool stays = at.kind == IN_EXPRESSION ? strcmp(key, "$literal") != 0 : is_logical;
+    return stays ? at : (struct place){.kind = IN_OTHER};
+}
+
+/* Rewrites containers in place. *out is set when `j` itself must be replaced. */
+static enum dr_code rewrite(struct rewrite *w, struct place at, json_t *j, json_t **out,
+                            struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    *out = NULL;
+    if (at.field != NULL && (json_is_string(j) || json_is_number(j))) {
+        return fit_operand(w, at, j, out, err);
+    }
+    if (at.kind == IN_EXPRESSION && json_is_string(j) &&
+        strcmp(json_string_value(j), "$$NOW") == 0) {
+        rc = w->now == NULL ? read_clock(w, err) : DR_OK;
+        *out = json_incref(w->now);
+        return rc;
+    }
+    json_t *changed = NULL;
+    bool is_list = at.field == NULL || at.op == DR_F_IN;
+    for (size_t i = 0; rc == DR_OK && is_list && i < json_array_size(j); i++) {
+        rc = rewrite(w, at, json_array_get(j, i), &changed, err);
+        if (changed != NULL) {
+            (void)json_array_set_new(j, i, changed);
+        }
+    }
+    for (void *it = json_object_iter(j); rc == DR_OK && it != NULL;
+         it = json_object_iter_next(j, it)) {
+        struct field field = {.name = json_object_iter_key(it)};
+        rc = rewrite(w, enter_member(at, &field), json_object_iter_value(it), &changed, err);
+        if (changed != NULL) {
+            (void)json_object_iter_set_new(j, it, changed);
+        }
+    }
+    return rc;
+}
+
+enum dr_code mg_fit_native(struct mg_store *s, const json_t *filter, struct dr_arena *a,
+                           struct dr_collection *c, bson_t **query_out, struct dr_err *err)
+{
+    struct rewrite w = {.store = s, .arena = a};
+    json_t *copy = json_deep_copy(filter);
+    json_t *unused = NULL;
+    bson_error_t e;
+    if (copy == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = rewrite(&w, (struct place){.kind = IN_QUERY}, copy, &unused, err);
+    rc = dr_filter_keep_error(rc, a, c, err);
+    char *text = dr_json_text_in_order(copy);
+    c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
+    dr_free(text);
+    json_decref(copy);
+    json_decref(w.now);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (c->filter_text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *query_out = bson_new_from_json((const uint8_t *)c->filter_text, -1, &e);
+    return *query_out == NULL ? dr_fail(err, DR_INPUT, "filter: %.300s", e.message) : DR_OK;
+}

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Fitting a filter to the values that a table holds. */
+#ifndef DR_STORE_SQLITE_FIT_PRIVATE_H
+#define DR_STORE_SQLITE_FIT_PRIVATE_H
+
+#include "store/sqlite/sqlite_private.h"
+
+/* dr_filter_fit with the types that the table holds on the survey's nodes. */
+enum dr_code sq_filter_fit(struct sq_store *s, const struct dr_survey *survey, const char *table,
+                           const struct dr_filter *f, struct dr_collection *c, struct dr_err *err);
+
+#endif
