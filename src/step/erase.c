@@ -190,6 +190,24 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
     return rc;
 }
 
+static enum dr_code advance(struct dr_step_run *run, bool is_end, struct dr_step_report *report,
+                            struct dr_err *err)
+{
+    const struct dr_range *range = &run->spec.range;
+    enum dr_code rc =
+        dr_passes_advance(&run->passes, range, is_end, &run->lease->mark, &report->is_done, err);
+    /* A key store has no locks: a key that outlasts all passes was written during each of them,
+     * and the verify step reports it like any other late write. */
+    bool is_key_store =
+        (dr_store_can(run->env->store) & (DR_CAN_KEY_LIST | DR_CAN_INDEX)) == DR_CAN_KEY_LIST;
+    if (rc == DR_CONFLICT && range->is_live && is_key_store) {
+        dr_err_clear(err);
+        report->is_done = true;
+        return DR_OK;
+    }
+    return rc;
+}
+
 static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget *budget,
                                 struct dr_step_report *report, struct dr_err *err)
 {
@@ -232,8 +250,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
         run->cursor.len = 0;
     }
     dr_step_note_cursor(run, false);
-    return dr_passes_advance(&run->passes, &run->spec.range, b->is_end, &run->lease->mark,
-                             &report->is_done, err);
+    return advance(run, b->is_end, report, err);
 }
 
 const struct step_way *dr_step_way_erase(void)
