@@ -104,19 +104,22 @@ static enum dr_code fail_restore(struct rd_call *call, struct dr_err *err)
     return rd_fail_reply(call->to, r, "RESTORE", err);
 }
 
-/* Something is there already. The same thing? */
-static enum dr_code judge_busy_key(struct rd_store *s, const char *node, const struct dr_item *item,
-                                   const struct rd_value *was, struct dr_tally *tally,
-                                   struct dr_err *err)
+/* Compares keys that already exist with what was archived. After a lost reply that is the whole
+ * batch, so they are read in one round trip. */
+static enum dr_code judge_busy_keys(struct rd_store *s, const char *node,
+                                    const struct dr_item *item, const struct rd_value *was,
+                                    size_t count, struct dr_tally *tally, struct dr_err *err)
 {
     struct rd_look look = {0};
-    enum dr_code rc = rd_look(s, node, item, 1, false, &look, err);
-    if (rc == DR_OK && look.value[0].payload == NULL) {
-        rc = dr_fail(err, DR_BUSY, "redis: a key came and went while it was restored");
-    } else if (rc == DR_OK) {
-        bool is_same = rd_value_same(s, was, &look.value[0]);
-        tally->same += is_same;
-        tally->conflicts += !is_same;
+    enum dr_code rc = rd_look(s, node, item, count, false, &look, err);
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        if (look.value[i].payload == NULL) {
+            rc = dr_fail(err, DR_BUSY, "redis: a key came and went while it was restored");
+        } else {
+            bool is_same = rd_value_same(s, &was[i], &look.value[i]);
+            tally->same += is_same;
+            tally->conflicts += !is_same;
+        }
     }
     rd_look_free(&look);
     return rc;
@@ -130,9 +133,11 @@ static enum dr_code restore_some(struct rd_store *s, const char *node, const str
     struct rd_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
     struct rd_value *value = dr_arena_alloc(s->scratch, count * sizeof *value);
     size_t *of = dr_arena_alloc(s->scratch, count * sizeof *of);
+    struct dr_item *busy = dr_arena_alloc(s->scratch, count * sizeof *busy);
+    size_t busy_count = 0;
     size_t calls = 0;
     int64_t now = dr_wall_now();
-    if (call == NULL || value == NULL || of == NULL) {
+    if (call == NULL || value == NULL || of == NULL || busy == NULL) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = DR_OK;
@@ -153,12 +158,16 @@ static enum dr_code restore_some(struct rd_store *s, const char *node, const str
         if (call[c].reply->type == REDIS_REPLY_STATUS) {
             tally->restored++;
         } else if (rd_is_error(call[c].reply, "BUSYKEY")) {
-            rc = judge_busy_key(s, node, &item[of[c]], &value[of[c]], tally, err);
+            busy[busy_count] = item[of[c]];
+            value[busy_count++] = value[of[c]];
         } else {
             rc = fail_restore(&call[c], err);
         }
     }
     rd_calls_free(call, calls);
+    if (rc == DR_OK && busy_count > 0) {
+        rc = judge_busy_keys(s, node, busy, value, busy_count, tally, err);
+    }
     return rc;
 }
 
