@@ -10,6 +10,7 @@ enum { WHERE_BYTES = 512 };
 struct list {
     const char **name;
     uint32_t count;
+    json_t *seen; /* the names as a set */
 };
 
 /* Take over the i-th name. */
@@ -31,13 +32,11 @@ read_member(const struct dr_jr *jr, const json_t *array, size_t i, struct dr_are
     if (rc != DR_OK) {
         return rc;
     }
-    for (uint32_t k = 0; k < list->count; k++) {
-        if (strcmp(list->name[k], name) == 0) {
-            return dr_fail(err, DR_INPUT, "%s: \"%s\" is named twice; name it once", where, name);
-        }
+    if (json_object_get(list->seen, name) != NULL) {
+        return dr_fail(err, DR_INPUT, "%s: \"%s\" is named twice; name it once", where, name);
     }
     const char *copy = dr_arena_strdup(a, name);
-    if (copy == NULL) {
+    if (copy == NULL || json_object_set_new(list->seen, name, json_true()) != 0) {
         return dr_fail_nomem(err);
     }
     list->name[list->count++] = copy;
@@ -68,10 +67,12 @@ enum dr_code dr_request_read_collections(struct dr_jr *jr, struct dr_arena *a,
     if (list.name == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = DR_OK;
+    list.seen = json_object();
+    enum dr_code rc = list.seen == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         rc = read_member(jr, array, i, a, check, &list, err);
     }
+    json_decref(list.seen);
     *name_out = list.name;
     *count_out = list.count;
     return rc;
