@@ -219,9 +219,9 @@ static const struct {
     {"{\"table\":\"t\",\"filter\":[]}", "job.filter: expected an object, found array"},
     {"{\"table\":\"t\",\"windows\":{}}", "job.windows: expected an array, found object"},
     {"{\"table\":\"t\",\"windows\":[1,2,3]}", "job.windows: expected at most 2 items, found 3"},
-    {"{\"table\":\"t\",\"pause\":\"2 hours\"}",
+    {"{\"table\":\"t\",\"pause\":\"2 moons\"}",
      "job.pause: expected a duration such as \"90s\", \"30m\", \"2h\" or a number of seconds, "
-     "found \"2 hours\""},
+     "found \"2 moons\""},
     {"{\"table\":\"t\",\"pause\":-1}",
      "job.pause: expected a duration such as \"90s\", \"30m\", \"2h\" or a number of seconds, "
      "found -1"},

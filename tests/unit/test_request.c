@@ -244,7 +244,8 @@ static void every_mistake_names_its_place(void **state)
         {"{" DROP ",\"drift\":-0.1}", "job.json.drift: expected a number from 0 to 1000"},
         {"{" DROP ",\"drift\":1001}", "job.json.drift: expected a number from 0 to 1000"},
         {"{" DROP ",\"archive_days\":0}", "job.json.archive_days: expected a whole number from 1"},
-        {"{" DROP ",\"archive_days\":3651}", "from 1 to 3650, found 3651"},
+        {"{" DROP ",\"archive_days\":3651}",
+         "from 1 to 3650 (days; or with a unit: ms, s, m, h, d, w), found 3651"},
         {"{" DROP ",\"note\":7}", "job.json.note: expected a string"},
         {"{" DROP ",\"note\":\"a\\nb\"}", "job.json.note: expected at most 1000 bytes"},
         {"{" DROP ",\"tuning\":7}", "job.json.tuning: expected an object"},
@@ -304,7 +305,7 @@ static void lists_end_at_their_limit(void **state)
         assert_int_equal(rc, count > DR_COLLECTIONS_MAX ? DR_INPUT : DR_OK);
         dr_request_destroy(r);
     }
-    assert_has(err.msg, "job.json.collections: expected at most 1000 items");
+    assert_has(err.msg, "job.json.collections: expected at most 5000 items");
 }
 
 /* ---- guards ---- */
