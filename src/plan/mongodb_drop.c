@@ -236,7 +236,7 @@ static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collec
     if (c->rows_total > 0 && c->rows_matched >= c->rows_total && !p->request->whole_collection) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every document (%" PRIu64
-                       "); set \"whole_collection\": true (--whole-collection) if that is meant",
+                       "); set \"whole_collection\": true if that is meant",
                        c->name, c->rows_total);
     }
     return DR_OK;
@@ -294,8 +294,8 @@ static enum dr_code need_consent(const struct dr_plan *p, const struct dr_collec
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: %s, so %s (%s) would go through %s documents on %" PRIu32
-                   " shard%s. Set \"allow_scan\": true (--allow-scan) to accept that, or create an "
-                   "index, or set \"temp_index\": true (--temp-index)",
+                   " shard%s. Set \"allow_scan\": true to accept that, or create an "
+                   "index, or set \"temp_index\": true",
                    c->name, why, dr_strategy_name(strategy), dr_strategy_efficiency(strategy),
                    dr_human_count(c->rows_total, rows, sizeof rows),
                    c->sharding == DR_UNSHARDED ? 1 : p->survey->node_count,
@@ -372,7 +372,7 @@ static enum dr_code pick_temp_index(struct dr_plan *p, struct dr_pick *pick, str
     if (field == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "%s: no index can serve this filter, it compares no field that every "
-                       "match has; set \"allow_scan\": true (--allow-scan) to read all documents",
+                       "match has; set \"allow_scan\": true to read all documents",
                        c->name);
     }
     if ((p->can & bits) != bits) {

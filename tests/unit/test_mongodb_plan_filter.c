@@ -105,7 +105,7 @@ static void reading_everything_needs_consent(void **state)
     make_plain(w);
     refuse(w, DR_REFUSED, "on 1 shard.");
     w = make_filtered(FILTERED "}", SURVEYED("broadcast", ",\"index\":\"status_1\""));
-    refuse(w, DR_REFUSED, "--allow-scan");
+    refuse(w, DR_REFUSED, "\"allow_scan\": true");
     w = make_filtered(FILTERED ",\"allow_scan\":true}", SURVEYED("scan", ""));
     plan_ok(w);
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_FULL_SCAN);
