@@ -236,9 +236,9 @@ filter scan plain '{"r": {"$exists": false}}' 300 --allow-scan
 filter broadcast ranged '{"_id": {"$in": [3, 400, -2]}}' 600 --allow-scan
 filter indexed plain '{"g": 7, "r": {"$exists": true}}' 318
 conf scan '"collections": ["plain"], "filter": {"r": {"$exists": false}}'
-expect 3 "a scan needs consent" 'allow-scan' -- drop scan
+expect 3 "a scan needs consent" 'allow_scan' -- drop scan
 conf broadcast '"collections": ["ranged"], "filter": {"_id": 3}'
-expect 3 "a broadcast needs consent" 'allow-scan' -- drop broadcast
+expect 3 "a broadcast needs consent" 'allow_scan' -- drop broadcast
 conf every '"collections": ["plain"], "filter": {"_id": {"$exists": true}}'
 expect 3 "a filter that matches everything needs consent" 'whole' -- drop every --allow-scan
 # values of another type than their field's, and the clock
