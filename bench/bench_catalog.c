@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "catalog/catalog.h"
+#include "collections/catalog/catalog.h"
 
 enum { LOOKUPS = 4000000, BATCH = 1000, ROUNDS = 5 };
 

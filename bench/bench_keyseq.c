@@ -12,8 +12,8 @@
 
 #include "base/clock.h"
 #include "base/str.h"
-#include "plan/plan.h"
-#include "store/keyseq.h"
+#include "engine/plan/plan.h"
+#include "jobs/redis_stats/keyseq.h"
 
 enum { ROUNDS_MAX = 31, SEEKS = 2000000, CLASSIFIED = 2000000, PARTITION_KEYS = 10 };
 

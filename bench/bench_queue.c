@@ -18,7 +18,7 @@
 
 #include "base/clock.h"
 #include "base/sql.h"
-#include "queue/queue.h"
+#include "engine/queue/queue.h"
 
 enum { ROUNDS_MAX = 31, LEASE_MAX = 1024, THREADS_MAX = 8, MEMORY_STEPS = 1000000 };
 

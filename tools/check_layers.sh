@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# The walls of the house: fails where an #include goes up the ranks, reaches into a private header of
-# another folder, or brings in a client library outside its store. Keep the table as in ARCHITECTURE.md.
+# Fails where an #include goes up or sideways between folders, reaches into another folder's private header,
+# or brings in a client library outside its store. The floors are those of ARCHITECTURE.md.
 # `tools/check_layers.sh DIR` checks another tree (the checker's own test does that).
 set -eu
 root=${1:-src}
@@ -11,15 +11,12 @@ find_rank() {
     case "$1" in
     base) rank=0 ;;
     obs) rank=1 ;;
-    store | archive | catalog) rank=2 ;;
-    request) rank=3 ;;
-    plan) rank=4 ;;
-    queue) rank=5 ;;
-    step) rank=6 ;;
-    worker | tokenserver | cluster) rank=7 ;;
-    verbs) rank=8 ;;
-    api | cli) rank=9 ;;
-    drover) rank=10 ;;
+    store) rank=2 ;;
+    engine | raft) rank=3 ;;
+    jobs | tables | collections | tokenserver) rank=4 ;;
+    care) rank=5 ;;
+    api | cli) rank=6 ;;
+    drover) rank=7 ;;
     *) rank=none ;;
     esac
 }
@@ -51,34 +48,34 @@ check_own_header() {
     case "$folder,$include" in
     # obs knows nothing of stores; the store core names its adapters in one file only.
     store,store/sqlite/* | store,store/redis/* | store,store/mongodb/* | store,store/sql/* | store,store/memory/* | store,store/fault/* | \
-        store,store/fleet/* | store,store/manticore/*)
+        store,store/manticore/*)
         case "$path" in
         store/store.c | "${include%/*}"/*) ;;
         *) complain "$file: only store/store.c and the adapter itself include \"$include\"" ;;
         esac
         ;;
     *,store/sqlite/* | *,store/redis/* | *,store/mongodb/* | *,store/sql/* | *,store/memory/* | *,store/fault/* | \
-        *,store/fleet/* | *,store/manticore/*)
+        *,store/manticore/*)
         complain "$file: adapters are reached through store/store.h, not \"$include\"" ;;
     esac
 }
 
 check_library_header() {
     case "$include" in
-    sqlite3.h) case "$path" in base/sql.[ch] | store/sqlite/* | queue/sqlite/*) ;;
+    sqlite3.h) case "$path" in base/sql.[ch] | store/sqlite/* | engine/queue/sqlite/*) ;;
         *) complain "$file: <sqlite3.h> belongs behind base/sql.h, store/sqlite and queue/sqlite" ;; esac ;;
     jansson.h) case "$path" in base/json.[ch]) ;;
         *) complain "$file: <jansson.h> comes through base/json.h" ;; esac ;;
-    zstd.h) case "$path" in archive/*) ;;
+    zstd.h) case "$path" in engine/archive/*) ;;
         *) complain "$file: <zstd.h> belongs to archive/" ;; esac ;;
     grpc/* | protobuf-c/*) case "$path" in api/*) ;;
         *) complain "$file: <$include> belongs to api/" ;; esac ;;
-    raft.h | raft/* | uv.h) case "$path" in catalog/raft_*) ;;
-        *) complain "$file: <$include> belongs to catalog/raft_*" ;; esac ;;
+    raft.h | raft/* | uv.h) case "$path" in raft/*) ;;
+        *) complain "$file: <$include> belongs to raft/*" ;; esac ;;
     microhttpd.h) case "$path" in api/*) ;;
         *) complain "$file: <microhttpd.h> belongs to api/" ;; esac ;;
-    openssl/*) case "$path" in tokenserver/* | store/mongodb/* | catalog/raft_transport*) ;;
-        *) complain "$file: <$include> belongs to tokenserver/, store/mongodb/ and catalog/raft_transport*" ;; esac ;;
+    openssl/*) case "$path" in tokenserver/* | store/mongodb/* | raft/transport*) ;;
+        *) complain "$file: <$include> belongs to tokenserver/, store/mongodb/ and raft/transport*" ;; esac ;;
     mongoc*|bson*|hiredis*|mysql*|mariadb*|libpq*|curl/*) case "$path" in store/*/*) ;;
         *) complain "$file: <$include> belongs to its folder in store/" ;; esac ;;
     esac

@@ -7,7 +7,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 tree() {
     rm -rf "$dir/src"
-    mkdir -p "$dir/src/base" "$dir/src/queue" "$dir/src/worker" "$dir/src/store/sqlite"
+    mkdir -p "$dir/src/base" "$dir/src/engine" "$dir/src/tables" "$dir/src/store/sqlite"
     printf '#include "%s"\n' "$2" >"$dir/src/$1"
 }
 expect() {
@@ -21,12 +21,13 @@ expect() {
         exit 1
     }
 }
-expect 0 worker/a.c queue/queue.h
-expect 1 queue/a.c worker/worker.h
+expect 0 tables/a.c engine/queue/queue.h
+expect 1 engine/a.c jobs/jobs.h
+expect 1 tables/a.c collections/catalog/catalog.h
 expect 1 base/a.c obs/log.h
-expect 1 worker/a.c queue/queue_private.h
-expect 1 worker/a.c store/sqlite/sqlite_store.h
+expect 1 tables/a.c engine/queue/queue_private.h
+expect 1 tables/a.c store/sqlite/sqlite_store.h
 expect 0 store/store.c store/sqlite/sqlite_store.h
-expect 1 worker/a.c a.h
-printf '#include <sqlite3.h>\n' >"$dir/src/worker/a.c"
+expect 1 tables/a.c a.h
+printf '#include <sqlite3.h>\n' >"$dir/src/tables/a.c"
 ! "$here/check_layers.sh" "$dir/src" >/dev/null 2>&1 || exit 1

@@ -8,8 +8,8 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "care/serve.h"
 #include "obs/metrics.h"
-#include "verbs/serve.h"
 
 enum {
     DR_API_BODY_BYTES_MAX = 1024 * 1024,

@@ -10,7 +10,7 @@
 
 #include "api/api.h"
 #include "base/json.h"
-#include "cluster/cluster.h"
+#include "collections/peer/cluster.h"
 
 enum {
     DR_DOOR_TEXT_BYTES = 512,

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Owns the requests about health: looking at it, acting on it, cleaning up, alerts, and the history
- * of rollbacks. The work is verbs/health.h's. */
+ * of rollbacks. The work is care/health.h's. */
 #include <string.h>
 
 #include "api/api_private.h"
 #include "base/mem.h"
-#include "verbs/health.h"
+#include "care/health.h"
 
 enum { RUNS_DEFAULT = 50, RUNS_MAX = 200, WHATS_MAX = 8 };
 

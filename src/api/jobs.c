@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "api/api_private.h"
-#include "verbs/job.h"
-#include "verbs/show.h"
+#include "engine/operation/job.h"
+#include "engine/operation/show.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */
 static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated,

@@ -8,9 +8,9 @@
 #include "api/api_private.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "cluster/cluster.h"
-#include "verbs/health.h"
-#include "verbs/steer.h"
+#include "care/health.h"
+#include "collections/peer/cluster.h"
+#include "engine/operation/steer.h"
 
 enum { READY_MS = 500, RUNS_SEEN = 256 };
 

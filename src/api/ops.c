@@ -5,9 +5,9 @@
 
 #include "api/api_private.h"
 #include "base/mem.h"
-#include "verbs/explain.h"
-#include "verbs/show.h"
-#include "verbs/steer.h"
+#include "engine/operation/explain.h"
+#include "engine/operation/show.h"
+#include "engine/operation/steer.h"
 
 enum { OPS_DEFAULT = 50, OPS_MAX = 200, STEPS_DEFAULT = 100, STEPS_MAX = 500 };
 

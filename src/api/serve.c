@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "api/api_private.h"
-#include "verbs/health.h"
-#include "verbs/mirror.h"
-#include "worker/worker.h"
+#include "care/health.h"
+#include "care/mirror.h"
+#include "engine/worker/worker.h"
 
 static enum dr_code run_pool(const struct dr_serve *s, struct dr_metrics *m, struct dr_err *err)
 {

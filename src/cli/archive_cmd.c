@@ -5,10 +5,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "archive/archive.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/cli_private.h"
+#include "engine/archive/archive.h"
 
 enum { PATH_BYTES = 4096, WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160 };
 

@@ -9,7 +9,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "verbs/serve.h"
+#include "care/serve.h"
 
 /* Shared with main's signal handler. While `is_graceful` is false the handler ends the process at
  * once; while it is true somebody looks at `is_asked`, and the handler only sets that. */

@@ -10,24 +10,24 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/str.h"
+#include "care/config.h"
+#include "care/serve.h"
 #include "cli/cli.h"
+#include "cli/commands.h"
 #include "cli/exits.h"
 #include "cli/options.h"
-#include "cli/table.h"
+#include "engine/operation/explain.h"
+#include "engine/operation/job.h"
+#include "engine/operation/show.h"
+#include "engine/operation/steer.h"
+#include "engine/plan/plan.h"
+#include "engine/queue/queue.h"
+#include "engine/request/request.h"
 #include "obs/log.h"
-#include "plan/plan.h"
-#include "queue/queue.h"
-#include "request/request.h"
 #include "store/store.h"
 #include "store/world.h"
-#include "verbs/config.h"
-#include "verbs/explain.h"
-#include "verbs/job.h"
-#include "verbs/serve.h"
-#include "verbs/show.h"
-#include "verbs/steer.h"
 
-struct dr_port; /* cluster/port.h */
+struct dr_port; /* tables/port.h */
 
 struct dr_cli {
     const struct dr_args *args;

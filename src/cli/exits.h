@@ -6,8 +6,8 @@
 #include <stdbool.h>
 
 #include "base/err.h"
-#include "queue/queue.h"
-#include "verbs/place.h"
+#include "engine/operation/place.h"
+#include "engine/queue/queue.h"
 
 #define DR_EXIT_MAP(X)                                                                             \
     X(DONE, 0, "done as asked")                                                                    \

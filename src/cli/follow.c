@@ -10,10 +10,10 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "care/mirror.h"
 #include "cli/cli_private.h"
+#include "engine/worker/worker.h"
 #include "obs/progress.h"
-#include "verbs/mirror.h"
-#include "worker/worker.h"
 
 enum {
     POLL_MS = 100,

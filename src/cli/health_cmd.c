@@ -6,8 +6,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "care/health.h"
 #include "cli/cli_private.h"
-#include "verbs/health.h"
 
 enum { RUNS_PAGE = 64, WHEN_BYTES = 40, HOLDER_BYTES = 256 };
 

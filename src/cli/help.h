@@ -7,7 +7,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
-#include "cli/table.h"
+#include "cli/commands.h"
 
 void dr_help_overview(struct dr_str *out);
 /* The commands that begin with this word; false when none has a second one. */

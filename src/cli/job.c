@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what the command line adds to verbs/job.h: the job's file, its options, the question. */
+/* Owns what the command line adds to engine/operation/job.h: the job's file, its options, the
+ * question. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "care/account.h"
+#include "care/report.h"
 #include "cli/cli_private.h"
-#include "verbs/account.h"
-#include "verbs/report.h"
 
 enum { ROWS_SHOWN = 60, HMS_BYTES = 40 };
 

@@ -14,7 +14,7 @@
 
 #include <stddef.h>
 
-#include "cli/table.h"
+#include "cli/commands.h"
 
 /* Returns buf. Keys stay as they are when the command reads a job file or has no such option. */
 char *dr_cli_reword(const struct dr_command *command, const char *text, char *buf,

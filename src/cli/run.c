@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "care/mirror.h"
 #include "cli/remote_private.h"
-#include "verbs/mirror.h"
-#include "verbs/paths.h"
+#include "engine/operation/paths.h"
 
 enum { STEPS_SHOWN_DEFAULT = 20 };
 

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "cli/remote_private.h"
-#include "cluster/port.h"
+#include "tables/port.h"
 #ifdef DROVER_RAFT
-#include "cluster/cluster.h"
+#include "collections/peer/cluster.h"
 #endif
 
 enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512 };

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cli/remote_private.h"
-#include "verbs/paths.h"
+#include "engine/operation/paths.h"
 
 enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err)
 {

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "cli/cli_private.h"
-#include "cluster/port.h"
+#include "tables/port.h"
 
 enum { PATH_BYTES = 4096 };
 

@@ -10,7 +10,7 @@
 #ifdef DROVER_FAULTS
 #include "store/fault/fault_store.h"
 #endif
-#include "store/fleet/fleet_store.h"
+#include "tables/runner/fleet_store.h"
 #ifdef DROVER_STORE_MANTICORE
 #include "store/manticore/manticore_store.h"
 #endif

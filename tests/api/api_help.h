@@ -28,7 +28,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "queue/queue.h"
+#include "engine/queue/queue.h"
 #include "store/memory/memory_store.h"
 
 #define READER "reader-0123456789abcdef"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stands in for cluster/: the tests of the doors see what was asked, and say what is answered.
- * Every function of cluster/cluster.h, and the verbs about tables, are here, so that the library's
- * own is not linked. Include it in one file of a program. */
+ * Every function of collections/peer/cluster.h, and the verbs about tables, are here, so that the
+ * library's own is not linked. Include it in one file of a program. */
 #ifndef DR_TESTS_API_FAKE_CLUSTER_H
 #define DR_TESTS_API_FAKE_CLUSTER_H
 
@@ -12,8 +12,8 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "cluster/cluster.h"
-#include "cluster/port.h"
+#include "collections/peer/cluster.h"
+#include "tables/port.h"
 
 struct dr_cluster {
     pthread_mutex_t mutex;

@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "catalog/catalog.h"
+#include "collections/catalog/catalog.h"
 
 struct world {
     struct dr_catalog *c;

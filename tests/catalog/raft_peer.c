@@ -23,7 +23,7 @@
 #include "base/fault.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "catalog/raft_node.h"
+#include "raft/node.h"
 
 /* --- the toy machine --- */
 

@@ -18,7 +18,7 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "catalog/catalog.h"
+#include "collections/catalog/catalog.h"
 
 enum { OPERATIONS_MAX = 400, ALLOCATIONS_MAX = 20000 };
 

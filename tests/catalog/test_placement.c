@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "catalog/table.h"
+#include "tables/catalog/table.h"
 
 enum { NODES_MAX = 64, TEXT_BYTES = 16 * 1024 };
 

@@ -5,7 +5,7 @@
 
 #include <pthread.h>
 
-#include "catalog/raft_node.h"
+#include "raft/node.h"
 
 #define TOY "toy election=1000 threshold=1000"
 

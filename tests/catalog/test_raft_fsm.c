@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 
 #include "catalog/catalog_world.h"
-#include "catalog/raft_node.h"
+#include "raft/node.h"
 
 enum { LATER = 1000 }; /* an index behind all entries */
 

@@ -8,7 +8,7 @@
 #include <fcntl.h>
 #include <sys/resource.h>
 
-#include "catalog/raft_hello.h"
+#include "raft/hello.h"
 
 #define SECRET "0123456789abcdef-secret"
 #define OPTIONS "toy election=1000 secret=" SECRET

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "catalog/raft_private.h"
+#include "raft/raft_private.h"
 
 /* A block of exactly these bytes, so that a sanitizer sees any step beyond them. */
 static struct raft_buffer copy_of(const void *data, size_t bytes)

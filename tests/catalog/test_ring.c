@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of catalog/ids.h and catalog/ring.h. The vectors are published ones: data lie where
- * these numbers say, so none of them may ever change. */
+/* The promises of collections/catalog/ids.h and collections/catalog/ring.h. The vectors are
+ * published ones: data lie where these numbers say, so none of them may ever change. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,8 +12,8 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "catalog/ids.h"
-#include "catalog/ring.h"
+#include "collections/catalog/ids.h"
+#include "collections/catalog/ring.h"
 
 static const char sample_uuid[] = "550e8400-e29b-41d4-a716-446655440000";
 

@@ -3,7 +3,7 @@
  * entries that come twice, two replicas that stay equal, snapshots that come back whole. */
 #include "catalog/catalog_world.h"
 
-#include "catalog/table.h"
+#include "tables/catalog/table.h"
 
 #define U1 "11111111-0000-4000-8000-000000000001"
 #define U2 "11111111-0000-4000-8000-000000000002"

@@ -7,7 +7,7 @@
 
 #include "base/fault.h"
 #include "base/file.h"
-#include "catalog/table.h"
+#include "tables/catalog/table.h"
 
 #define U1 "11111111-0000-4000-8000-000000000001"
 #define OP1 "22222222-0000-4000-8000-000000000001"

@@ -22,7 +22,7 @@
 
 #include "base/backoff.h"
 #include "base/fault.h"
-#include "cluster/cluster_private.h"
+#include "collections/peer/cluster_private.h"
 #include "obs/metrics.h"
 #include "support/ports.h"
 

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "catalog/catalog.h"
-#include "catalog/table.h"
+#include "collections/catalog/catalog.h"
+#include "tables/catalog/table.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

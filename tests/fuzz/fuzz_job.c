@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/json.h"
-#include "request/request.h"
+#include "engine/request/request.h"
 
 static void expect(int is_so)
 {

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "catalog/raft_hello.h"
+#include "raft/hello.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -2,9 +2,9 @@
 /* The plans for Manticore's tables on real statements: from every prefix of a plan the way back
  * leaves all nodes as they were, rows included, and the whole way leads to the layout that was
  * asked for. */
+#include "engine/plan/plan.h"
+#include "engine/request/request.h"
 #include "manticore/manticore_help.h"
-#include "plan/plan.h"
-#include "request/request.h"
 
 static const char *const names[MT_NODES] = {"n1", "n2", "n3"};
 

@@ -32,7 +32,7 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/str.h"
-#include "store/keyseq.h"
+#include "jobs/redis_stats/keyseq.h"
 #include "store/redis/redis_store.h"
 
 enum { SERVERS_MAX = 12, WAIT_MS_MAX = 20000 };

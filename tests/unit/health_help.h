@@ -5,10 +5,10 @@
 #define TESTS_UNIT_HEALTH_HELP_H
 
 #include "base/json.h"
+#include "care/health.h"
 #include "store/shard.h"
 #include "store/world.h"
 #include "unit/queue_help.h"
-#include "verbs/health.h"
 
 #define TABLE_UUID "11111111-1111-4111-8111-111111111111"
 #define CREATE_UUID "22222222-2222-4222-8222-222222222222"

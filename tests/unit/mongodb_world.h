@@ -16,7 +16,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
-#include "plan/plan.h"
+#include "engine/plan/plan.h"
 
 #define JOB "{\"kind\":\"mongodb.drop\",\"store\":\"mongodb://h:1\",\"database\":\"acme\""
 #define ORDERS JOB ",\"collections\":[\"orders\"]"

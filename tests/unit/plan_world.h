@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "plan/plan.h"
+#include "engine/plan/plan.h"
 
 enum { COLLECTIONS = 4, CHUNKS = 8, CAN_ALL = 0xffff };
 

@@ -18,8 +18,8 @@
 #include "base/fault.h"
 #include "base/mem.h"
 #include "base/sql.h"
-#include "queue/moves.h"
-#include "queue/queue.h"
+#include "engine/queue/moves.h"
+#include "engine/queue/queue.h"
 
 enum { PLAN_MAX = 40, LEASE_MS = 600000 };
 

@@ -4,8 +4,8 @@
 #include "unit/queue_help.h"
 
 #include "base/file.h"
-#include "verbs/account.h"
-#include "verbs/report.h"
+#include "care/account.h"
+#include "care/report.h"
 
 static const char *query_of(struct rig *r, const char *collection)
 {

@@ -10,10 +10,10 @@
 #include <cmocka.h>
 
 #include "base/str.h"
+#include "cli/commands.h"
 #include "cli/exits.h"
 #include "cli/help.h"
 #include "cli/options.h"
-#include "cli/table.h"
 
 static const struct dr_option global_options[] = {
     {"data", "DIR", "folder", DR_OPT_TEXT, false},

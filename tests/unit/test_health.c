@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of verbs/health.h about looking, recovering and cleaning up. */
+/* The promises of care/health.h about looking, recovering and cleaning up. */
 #include "unit/health_help.h"
 
 #define HOUR "3600000"

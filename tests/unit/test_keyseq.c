@@ -15,7 +15,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
-#include "store/keyseq.h"
+#include "jobs/redis_stats/keyseq.h"
 
 enum { HOUR = 3600, DAY = 86400 };
 

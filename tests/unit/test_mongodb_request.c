@@ -12,7 +12,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
-#include "request/request.h"
+#include "engine/request/request.h"
 
 #define HEAD "{\"kind\":\"mongodb.drop\",\"store\":\"mongodb://h:27017\","
 #define ACME HEAD "\"database\":\"acme\""

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "worker/worker_private.h"
+#include "engine/worker/worker_private.h"
 
 static struct dr_tuning tuning_of(uint64_t min, uint64_t max, uint64_t target_ms)
 {

@@ -14,8 +14,8 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "plan/plan.h"
-#include "request/request.h"
+#include "engine/plan/plan.h"
+#include "engine/request/request.h"
 
 #define OPERATION "5f2a9c3e-1111-4222-8333-444455556666"
 

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "plan/plan.h"
-#include "request/request.h"
+#include "engine/plan/plan.h"
+#include "engine/request/request.h"
 #include "store/store.h"
 
 static const char create_job[] =

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "base/sql.h"
-#include "queue/queue.h"
+#include "engine/queue/queue.h"
 
 enum { STEPS = 12 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of queue/moves.c: each move of a step, and what an operation's status is. */
+/* The promises of engine/queue/moves.c: each move of a step, and what an operation's status is. */
 #include "unit/queue_help.h"
 
 /* Written from the promises, not from the code: 'F' forward only, 'U' undo only, 'B' both. */

@@ -15,8 +15,8 @@
 
 #include "base/mem.h"
 #include "base/str.h"
-#include "plan/plan.h"
-#include "store/keyseq.h"
+#include "engine/plan/plan.h"
+#include "jobs/redis_stats/keyseq.h"
 
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h1:1\","
 /* All that touches 2019-12-16: eternity, a year, a month, a week, a day and 24 hours. */

@@ -12,7 +12,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
-#include "request/request.h"
+#include "engine/request/request.h"
 
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h:6379\","
 

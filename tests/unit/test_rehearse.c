@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of verbs/rehearse.h, on real nodes and a real catalog: what was made is gone at the
+/* The promises of tables/rehearse.h, on real nodes and a real catalog: what was made is gone at the
  * end, a rollback command that leaves something behind is named, and nobody goes past the point of
  * no return. */
+#include "engine/worker/worker.h"
+#include "tables/rehearse.h"
 #include "unit/health_help.h"
-#include "verbs/rehearse.h"
-#include "worker/worker.h"
 
 #ifdef DROVER_RAFT
-#include "cluster/port.h"
+#include "tables/port.h"
 
 struct theatre {
     struct town *t;

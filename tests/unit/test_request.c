@@ -14,7 +14,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "request/request.h"
+#include "engine/request/request.h"
 
 enum { LOOP_MAX = 500 };
 

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "plan/plan.h"
+#include "engine/plan/plan.h"
 
 #define EXTRA                                                                                      \
     "{\"dialect\":\"mariadb\",\"version\":\"10.11.6\",\"key\":[\"id\"],\"key_index\":\"PRIMARY\"," \

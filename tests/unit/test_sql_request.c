@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "request/request.h"
+#include "engine/request/request.h"
 
 #define LITE "{\"kind\":\"sql.purge\",\"store\":\"sqlite:/a.db\",\"table\":\"t\""
 #define MARIA "{\"kind\":\"sql.purge\",\"store\":\"mysql://u:p@h:3306/shop\",\"table\":\"t\""

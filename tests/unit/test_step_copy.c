@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copy steps, and rollback commands that are looked at before they are run: a lease in the hand,
  * the fleet beneath. */
-#include "step/step.h"
+#include "engine/step/step.h"
 #include "unit/fleet_world.h"
 
 static enum dr_code answer; /* of still_mine */

@@ -15,7 +15,7 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "request/tuning.h"
+#include "engine/request/tuning.h"
 
 enum { LOOP_MAX = 500 };
 

@@ -7,9 +7,9 @@
 #include "unit/queue_help.h"
 
 #include "base/backoff.h"
+#include "care/mirror.h"
 #include "store/fault/fault_store.h"
 #include "store/memory/memory_store.h"
-#include "verbs/mirror.h"
 
 enum { PATIENCE_MS = 20000, SHORT_MS = 20, NEVER_MS = 3600000, QUIET_MS = 300 };
 

@@ -15,15 +15,15 @@
 
 #include <cmocka.h>
 
-#include "archive/archive.h"
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "base/str.h"
-#include "plan/plan.h"
-#include "step/step.h"
+#include "engine/archive/archive.h"
+#include "engine/plan/plan.h"
+#include "engine/step/step.h"
+#include "engine/worker/worker.h"
 #include "store/fault/fault_store.h"
 #include "store/memory/memory_store.h"
-#include "worker/worker.h"
 
 #define ORDERS "acme.orders"
 

@@ -7,7 +7,7 @@
 #include <hiredis/hiredis.h>
 
 #include "base/str.h"
-#include "store/keyseq.h"
+#include "jobs/redis_stats/keyseq.h"
 #include "store/redis/redis_store.h"
 
 enum {

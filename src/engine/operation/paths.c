@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes the file names in a job absolute. Any thread. */
+#include "engine/operation/paths.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+static const char sqlite_scheme[] = "sqlite:";
+
+/* The path that follows `prefix`, if it is relative; otherwise NULL. */
+static const char *relative_path(const char *text, const char *prefix)
+{
+    size_t skip = strlen(prefix);
+    if (text == NULL || strncmp(text, prefix, skip) != 0) {
+        return NULL;
+    }
+    return text[skip] == '/' || text[skip] == '\0' ? NULL : text + skip;
+}
+
+bool dr_url_is_relative(const char *url)
+{
+    return relative_path(url, sqlite_scheme) != NULL;
+}
+
+static enum dr_code resolve(json_t *object, const char *key, const char *prefix, struct dr_err *err)
+{
+    char directory[PATH_MAX];
+    const char *path = relative_path(json_string_value(json_object_get(object, key)), prefix);
+    if (path == NULL) {
+        return DR_OK;
+    }
+    if (getcwd(directory, sizeof directory) == NULL) {
+        return dr_fail_errno(err, errno, "find the working directory for", path);
+    }
+    const char *parent = strcmp(directory, "/") == 0 ? "" : directory;
+    if (json_object_set_new(object, key, json_sprintf("%s%s/%s", prefix, parent, path)) != 0) {
+        return dr_fail(err, DR_INPUT, "%s: the full path is not valid UTF-8, or out of memory",
+                       key);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
+{
+    enum dr_code rc = resolve(job, "store", sqlite_scheme, err);
+    return rc == DR_OK ? resolve(job, "log_deleted", "", err) : rc;
+}
+
+enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err)
+{
+    json_t *added = json_object_get(job, "add");
+    json_t *nodes = added != NULL ? added : json_object_get(job, "nodes");
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+        json_t *node = json_array_get(nodes, i);
+        const char *url = json_string_value(json_object_get(node, "url"));
+        const char *path = relative_path(url, sqlite_scheme);
+        if (path != NULL && json_object_get(node, "name") == NULL &&
+            json_object_set_new(node, "name", json_string(path)) != 0) {
+            return dr_fail_nomem(err);
+        }
+        rc = resolve(node, "url", sqlite_scheme, err);
+    }
+    return rc;
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* File names in a job. A daemon or a later run has another working directory, where a relative name
+ * could mean another database. Any thread. */
+#ifndef DR_ENGINE_OPERATION_PATHS_H
+#define DR_ENGINE_OPERATION_PATHS_H
+
+#include "base/json.h"
+
+/* Whether `url` names an SQLite file by a relative path. Accepts NULL. */
+bool dr_url_is_relative(const char *url);
+/* Makes "store" and "log_deleted" absolute, in place. Wrong types are left for the parser. */
+DR_MUST enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err);
+/* The same for the nodes of a table job. The nodes keep their names. */
+DR_MUST enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err);
+
+#endif

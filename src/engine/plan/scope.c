@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The scope of a plan in words: what is selected, at which moment, and what is kept until when. It
+ * is held as JSON, so that a stored plan shows the same lines as a new one. Pure. */
+#include "engine/plan/plan_private.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/units.h"
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+/* Names from a store need not be valid UTF-8; then only their ASCII is kept. */
+static json_t *text_to_json(char *text)
+{
+    json_t *value = json_string(text);
+    if (value != NULL) {
+        return value;
+    }
+    for (char *at = text; *at != '\0'; at++) {
+        if ((unsigned char)*at > 0x7f) {
+            *at = '?';
+        }
+    }
+    return json_string(text);
+}
+
+void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    int length = vsnprintf(NULL, 0, fmt, args);
+    va_end(args);
+    char *text = length < 0 ? NULL : dr_malloc((size_t)length + 1);
+    if (text == NULL) {
+        p->is_scope_incomplete = true;
+        return;
+    }
+    va_start(args, fmt);
+    (void)vsnprintf(text, (size_t)length + 1, fmt, args);
+    va_end(args);
+    json_t *line = json_pack("{s:s, s:o}", "label", label, "text", text_to_json(text));
+    size_t place = strcmp(label, "where") == 0 ? 0 : json_array_size(p->scope);
+    if (json_array_insert_new(p->scope, place, line) != 0) {
+        p->is_scope_incomplete = true;
+    }
+    dr_free(text);
+}
+
+static bool has_label(const struct dr_plan *p, const char *label)
+{
+    for (size_t i = 0; i < json_array_size(p->scope); i++) {
+        if (strcmp(text_of(json_array_get(p->scope, i), "label"), label) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds `text` unless it is empty, and releases it. */
+static void add_text(struct dr_plan *p, const char *label, struct dr_str *text)
+{
+    p->is_scope_incomplete = p->is_scope_incomplete || text->is_short;
+    if (text->len > 0) {
+        dr_plan_add_scope(p, label, "%s", dr_str_text(text));
+    }
+    dr_str_fini(text);
+}
+
+static void add_where(struct dr_plan *p)
+{
+    struct dr_str text;
+    dr_str_init(&text);
+    if (p->pick_count > 0 && p->pick[0].filter != NULL) {
+        dr_filter_print(p->pick[0].filter, &text);
+    } else if (p->where != NULL) {
+        dr_str_add(&text, p->where);
+    } else if (p->selection != NULL && p->has_chunk_table) {
+        dr_str_add(&text, p->selection);
+    }
+    add_text(p, "where", &text);
+}
+
+/* Only where the target is a whole database and so does not name them. */
+static void add_collections(struct dr_plan *p)
+{
+    struct dr_str text;
+    dr_str_init(&text);
+    for (uint32_t i = 0; i < p->pick_count; i++) {
+        const struct dr_pick *pick = &p->pick[i];
+        bool is_named = pick->stats != NULL || strcmp(pick->part.collection, p->target) == 0;
+        if (pick->part.steps > 0 && !is_named) {
+            dr_str_addf(&text, "%s%s%s", text.len > 0 ? ", " : "", pick->part.collection,
+                        pick->is_dropped ? " (then dropped)" : "");
+        }
+    }
+    add_text(p, "collections", &text);
+}
+
+static const char *date_text(const struct dr_request *r, dr_wall_ms at,
+                             char buf[DR_ZONE_TIME_BYTES])
+{
+    return dr_zone_time_text(&r->tuning.zone, at, buf, DR_ZONE_TIME_BYTES);
+}
+
+/* "held for 90 minutes, until ...", in the largest unit that needs no rounding. */
+static void add_period(struct dr_plan *p, const char *label, const char *verb, dr_wall_ms from,
+                       uint64_t ms, const char *remark)
+{
+    static const struct {
+        uint64_t ms;
+        const char *name;
+    } units[] = {{DR_DAY_MS, "day"},
+                 {DR_HOUR_MS, "hour"},
+                 {DR_MINUTE_MS, "minute"},
+                 {DR_SECOND_MS, "second"}};
+    char date[DR_ZONE_TIME_BYTES];
+    size_t u = 0;
+    while (u + 1 < sizeof units / sizeof units[0] && ms % units[u].ms != 0) {
+        u++;
+    }
+    uint64_t count = ms / units[u].ms;
+    dr_plan_add_scope(p, label, "%s for %" PRIu64 " %s%s, until %s%s", verb, count, units[u].name,
+                      count == 1 ? "" : "s", date_text(p->request, from + (dr_wall_ms)ms, date),
+                      remark);
+}
+
+static void add_table_hold(struct dr_plan *p, dr_wall_ms start)
+{
+    const struct dr_request *r = p->request;
+    uint64_t ms = (uint64_t)r->u.table.hold_s * DR_SECOND_MS;
+    if (r->u.table.what == DR_TABLE_CREATE) {
+        return;
+    }
+    if (ms == 0) {
+        dr_plan_add_scope(p, "hold", "none; what goes out of use is dropped at once");
+        return;
+    }
+    add_period(p, "hold", "held", r->planned_at, ms, "; then dropped for good");
+    if (r->planned_at + (dr_wall_ms)ms <= start) {
+        dr_plan_add_scope(p, "warning",
+                          "the hold ends before the quiet hours do, so nothing would be held");
+    }
+}
+
+static void add_schedule(struct dr_plan *p)
+{
+    static const char table_prefix[] = "table.";
+    const struct dr_request *r = p->request;
+    char date[DR_ZONE_TIME_BYTES];
+    dr_wall_ms start = 0;
+    dr_wall_ms later = 0;
+    if (!dr_tuning_is_quiet(&r->tuning, r->planned_at, &start)) {
+        start = r->planned_at;
+    }
+    if (dr_tuning_is_quiet(&r->tuning, start, &later)) {
+        dr_plan_add_scope(p, "warning",
+                          "the quiet hours cover the whole week; it would never start");
+    } else if (r->tuning.quiet_count > 0) {
+        dr_plan_add_scope(p, "quiet hours", "would start at %s%s", date_text(r, start, date),
+                          start == r->planned_at ? " (now)" : "");
+    }
+    if (strncmp(r->kind_name, table_prefix, strlen(table_prefix)) == 0) {
+        add_table_hold(p, start);
+    } else if (r->irreversible) {
+        dr_plan_add_scope(p, "archive", "none; what is erased cannot be put back");
+    } else {
+        add_period(p, "archive", "kept", start, (uint64_t)r->archive_days * DR_DAY_MS,
+                   " or later (counted from the end of the run)");
+    }
+}
+
+static void add_dates_and_warnings(struct dr_plan *p, bool has_work)
+{
+    const struct dr_request *r = p->request;
+    char date[DR_ZONE_TIME_BYTES];
+    if (r->planned_at != 0) {
+        dr_plan_add_scope(p, "as of", "%s", date_text(r, r->planned_at, date));
+    }
+    if (r->planned_at != 0 && has_work) {
+        add_schedule(p);
+    }
+    for (uint32_t i = 0; i < r->warning_count; i++) {
+        dr_plan_add_scope(p, "warning", "%s", r->warning[i]);
+    }
+}
+
+enum dr_code dr_plan_finish_scope(struct dr_plan *p, struct dr_err *err)
+{
+    add_where(p);
+    if (!has_label(p, "collections")) {
+        add_collections(p);
+    }
+    add_dates_and_warnings(p, p->step_count > 0);
+    return p->is_scope_incomplete ? dr_fail_nomem(err) : DR_OK;
+}
+
+const json_t *dr_plan_scope(const struct dr_plan *p)
+{
+    return p->scope;
+}
+
+enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, struct dr_err *err)
+{
+    /* The keys of a job that select data. None of them holds a URL, which may have a password. */
+    static const char *const keys[] = {"collections",  "filter",     "where",    "where_timezone",
+                                       "mode",         "hold_days",  "services", "marked",
+                                       "applications", "metrics",    "users",    "from",
+                                       "to",           "zero_values"};
+    struct dr_plan p = {.request = r, .scope = json_array()};
+    *out = NULL;
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        const json_t *value = json_object_get(r->json, keys[i]);
+        char *text = value != NULL ? dr_json_text(value) : NULL;
+        if (text != NULL) {
+            dr_plan_add_scope(&p, keys[i], "%s", text);
+        } else if (value != NULL) {
+            p.is_scope_incomplete = true;
+        }
+        dr_free(text);
+    }
+    add_dates_and_warnings(&p, true);
+    if (p.is_scope_incomplete) {
+        json_decref(p.scope);
+        return dr_fail_nomem(err);
+    }
+    *out = p.scope;
+    return DR_OK;
+}
+
+static void print_after(const char *lead, const char *text, struct dr_str *out)
+{
+    if (text[0] != '\0') {
+        dr_str_add(out, lead);
+        dr_print_cell(out, text, 0, false);
+    }
+}
+
+void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_str *out)
+{
+    for (size_t i = 0; i < json_array_size(scope); i++) {
+        const json_t *line = json_array_get(scope, i);
+        const char *label = text_of(line, "label");
+        if (only_label == NULL || strcmp(label, only_label) == 0) {
+            print_after("", label, out);
+            print_after(strcmp(label, "where") == 0 ? " " : ": ", text_of(line, "text"), out);
+            dr_str_addc(out, '\n');
+        }
+    }
+}
+
+void dr_plan_print_nothing_due(const json_t *summary, struct dr_str *out)
+{
+    const json_t *parts = json_object_get(summary, "parts");
+    const json_t *scope = json_object_get(summary, "scope");
+    print_after("nothing due: ", text_of(summary, "kind"), out);
+    print_after(" of ", text_of(summary, "target"), out);
+    print_after("; ", text_of(json_array_get(parts, 0), "warning"), out);
+    for (size_t i = 0; i < json_array_size(scope); i++) {
+        const json_t *line = json_array_get(scope, i);
+        if (strcmp(text_of(line, "label"), "warning") == 0) {
+            print_after("; warning: ", text_of(line, "text"), out);
+        }
+    }
+}

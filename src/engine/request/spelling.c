@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Warns about text in a job that looks like other text: decomposed accents, and blanks around a
+ * name. The text is never changed. A store may hold both spellings, and once one of them is erased,
+ * a guess would erase the other on the next night. No state; any thread. */
+#include <string.h>
+
+#include "base/unicode.h"
+#include "engine/request/request_private.h"
+
+/* The keys that decide what is selected. */
+static const struct {
+    const char *key;
+    bool is_name;
+} selecting[] = {
+    {"database", true}, {"collection", true}, {"collections", true},  {"table", true},
+    {"key", true},      {"services", true},   {"applications", true}, {"metrics", true},
+    {"users", true},    {"filter", false},    {"where", false},
+};
+
+static const char *oddity_of_text(const char *text, bool is_name)
+{
+    char composed[DR_COMPOSED_BYTES];
+    const size_t length = strlen(text);
+    if (dr_unicode_compose(text, composed) != text) {
+        return "decomposed accents (Unicode NFD)";
+    }
+    if (is_name && length > 0 && (text[0] == ' ' || text[length - 1] == ' ')) {
+        return "a space at the start or end of a name";
+    }
+    if (strstr(text, "\u00a0") != NULL || strstr(text, "\u200b") != NULL) {
+        return "a no-break or zero-width space";
+    }
+    return NULL;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): at most DR_JSON_DEPTH_MAX deep */
+static const char *oddity_of(json_t *j, bool is_name)
+{
+    const char *found = json_is_string(j) ? oddity_of_text(json_string_value(j), is_name) : NULL;
+    for (size_t i = 0; found == NULL && i < json_array_size(j); i++) {
+        found = oddity_of(json_array_get(j, i), is_name);
+    }
+    for (void *at = json_object_iter(j); found == NULL && at != NULL;
+         at = json_object_iter_next(j, at)) {
+        found = oddity_of_text(json_object_iter_key(at), true);
+        if (found == NULL) {
+            found = oddity_of(json_object_iter_value(at), is_name);
+        }
+    }
+    return found;
+}
+
+enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof selecting / sizeof selecting[0]; i++) {
+        const char *found =
+            oddity_of(json_object_get(r->json, selecting[i].key), selecting[i].is_name);
+        if (found == NULL) {
+            continue;
+        }
+        rc = dr_request_warn(r, err,
+                             "the text given with \"%s\" has %s and is used exactly so; retype it "
+                             "unless it is stored that way",
+                             selecting[i].key, found);
+        if (rc == DR_OK && r->spelling_hint == NULL) {
+            r->spelling_hint = r->warning[r->warning_count - 1];
+        }
+    }
+    return rc;
+}
+
+void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_err *err)
+{
+    if ((rc == DR_NOT_FOUND || rc == DR_INPUT) && r->spelling_hint != NULL) {
+        (void)dr_fail(err, rc, "%s; %s", err->msg, r->spelling_hint);
+    }
+}

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides when the passes of an erase step end. Runs on the step's thread.
+ *
+ * An item that was selected at the plan's moment is found by every complete pass until it is
+ * erased. So it can only still exist if every pass so far had it in a batch that left something
+ * behind. Such items are "pending". When none is pending the range is "cleared": whatever matches
+ * from then on was written or changed behind the walk. */
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "engine/step/step_private.h"
+
+enum {
+    LIVE_PASSES = 3,
+    PASSES_MAX = 20,
+    SWEEP_ITEMS_MIN = 100,
+    SWEEP_DIVISOR = 4,
+    KEYS_FIRST = 1024,
+    KEYS_MAX = 1024 * 1024
+};
+
+/* The mark's `pass` is saved together with the cursor, so these facts survive a crash. The keys do
+ * not: a new holder assumes that every item is pending. */
+enum {
+    PASS_NUMBER_MASK = (1 << 29) - 1,
+    PASS_IS_CLEAN = 1 << 29, /* nothing before the cursor is pending */
+    PASS_IS_CLEARED = 1 << 30
+};
+
+static int compare_hashes(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a;
+    uint64_t y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+static bool has_key(const struct key_set *set, uint64_t hash)
+{
+    return set->is_everything || (set->count > 0 && bsearch(&hash, set->hash, set->count,
+                                                            sizeof hash, compare_hashes) != NULL);
+}
+
+static bool is_empty(const struct key_set *set)
+{
+    return !set->is_everything && set->count == 0;
+}
+
+/* A set that cannot grow stands for all keys, which costs another pass and forgets nothing. */
+static void add_key(struct key_set *set, uint64_t hash)
+{
+    if (set->count == set->room) {
+        size_t room = set->room == 0 ? KEYS_FIRST : set->room * 2;
+        uint64_t *grown = room > KEYS_MAX ? NULL : dr_realloc(set->hash, room * sizeof *grown);
+        if (grown == NULL) {
+            set->is_everything = true;
+            return;
+        }
+        set->hash = grown;
+        set->room = room;
+    }
+    set->hash[set->count++] = hash;
+}
+
+void dr_passes_init(struct passes *p, const struct dr_progress_mark *mark)
+{
+    bool is_resumed = mark->cursor_len > 0;
+    *p = (struct passes){.number = mark->pass & PASS_NUMBER_MASK, .has_found = is_resumed};
+    p->pending.is_everything = (mark->pass & PASS_IS_CLEARED) == 0;
+    p->left.is_everything = is_resumed && (mark->pass & PASS_IS_CLEAN) == 0;
+}
+
+void dr_passes_fini(struct passes *p)
+{
+    dr_free(p->pending.hash);
+    dr_free(p->left.hash);
+}
+
+bool dr_passes_is_cleared(const struct passes *p)
+{
+    return is_empty(&p->pending);
+}
+
+void dr_passes_note(struct passes *p, const struct dr_batch *batch, const struct dr_tally *tally)
+{
+    p->has_found = true;
+    p->swept += dr_passes_is_cleared(p) ? tally->erased : 0;
+    p->erased += tally->erased;
+    p->skipped += tally->changed;
+    for (uint64_t i = 0; tally->changed > 0 && i < batch->count; i++) {
+        uint64_t hash = XXH3_64bits(batch->item[i].key, batch->item[i].key_len);
+        if (has_key(&p->pending, hash)) {
+            add_key(&p->left, hash);
+        }
+    }
+}
+
+static void start_next_pass(struct passes *p)
+{
+    bool has_progress = p->left.is_everything
+                            ? p->erased > 0
+                            : p->pending.is_everything || p->left.count < p->pending.count;
+    if (p->left.count > 1) {
+        qsort(p->left.hash, p->left.count, sizeof *p->left.hash, compare_hashes);
+    }
+    dr_free(p->pending.hash);
+    *p = (struct passes){.number = (p->number + 1) & PASS_NUMBER_MASK,
+                         .pending = p->left,
+                         .stalled = has_progress ? 0 : p->stalled + 1,
+                         .swept = p->swept};
+}
+
+/* A cleared range is swept again for items that an update moved behind the cursor. Generated keys
+ * cannot move. */
+static uint32_t passes_wanted(const struct dr_range *range)
+{
+    if (range->access == DR_BY_KEYS) {
+        return 1;
+    }
+    return range->is_live ? LIVE_PASSES : PASSES_MAX;
+}
+
+static enum dr_code end_pass(struct passes *p, const struct dr_range *range, bool *is_done_out,
+                             struct dr_err *err)
+{
+    bool has_found = p->has_found;
+    unsigned long long skipped = p->skipped;
+    start_next_pass(p);
+    if (dr_passes_is_cleared(p)) {
+        *is_done_out = !has_found || p->number >= passes_wanted(range);
+    } else if (p->stalled >= PASSES_MAX) {
+        return dr_fail(err, DR_CONFLICT,
+                       "%s on %s: %llu items could not be erased in %d passes, because they are "
+                       "locked or they change all the time; retry when they are no longer in use",
+                       range->collection, range->node, skipped, PASSES_MAX);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *range, bool is_end,
+                               struct dr_progress_mark *mark, bool *is_done_out, struct dr_err *err)
+{
+    *is_done_out = false;
+    enum dr_code rc = is_end ? end_pass(p, range, is_done_out, err) : DR_OK;
+    /* A sweep does not chase a fast writer, which would also trip the drift guard. */
+    if (range->is_live && p->swept > SWEEP_ITEMS_MIN + mark->done / SWEEP_DIVISOR) {
+        *is_done_out = true;
+    }
+    mark->pass = p->number | (is_empty(&p->left) ? PASS_IS_CLEAN : 0U) |
+                 (dr_passes_is_cleared(p) ? PASS_IS_CLEARED : 0U);
+    return rc;
+}

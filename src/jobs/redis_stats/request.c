@@ -1,0 +1,392 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "redis.purge-stats": statistics of services in Redis. What selects the keys (lists,
+ * period, layout) is checked by making the key sequence once; the rest is read here. No state.
+ *
+ * Workers parse stored jobs again, so parsing accepts whatever any version has stored. What only a
+ * new job must satisfy is checked by the guard. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/str.h"
+#include "engine/request/request_private.h"
+#include "jobs/redis_stats/keyseq.h"
+
+enum {
+    PARTITION_KEYS_DEFAULT = 10000,
+    PARTITION_KEYS_MAX = 1000000,
+    FILE_BYTES_MAX = 4095,
+    TARGET_NAMES_MAX = 3,
+    DATABASE_MAX = 65535,
+    DAY_S = 86400,
+    DATE_NUMBER_MIN = 19000000, /* numbers in this range are meant as YYYYMMDD */
+    DATE_NUMBER_MAX = 20999999,
+};
+
+/* --- times ----------------------------------------------------------------------------------- */
+
+/* Replaces "from" or "to" in `json` with seconds since 1970; a day as the end means its last
+ * second. The key sequence checks the result. A number that is not a usable date stays as it is. */
+static enum dr_code normalise_time(struct dr_jr *jr, const char *key, json_t *json,
+                                   struct dr_err *err)
+{
+    const bool is_end = strcmp(key, "to") == 0;
+    const json_t *value = NULL;
+    struct dr_date date;
+    if (!dr_jr_any(jr, key, false, &value)) {
+        return jr->rc;
+    }
+    if (json_is_integer(value)) {
+        char digits[24];
+        (void)snprintf(digits, sizeof digits, "%lld", (long long)json_integer_value(value));
+        const json_t *end = is_end ? NULL : json_object_get(json, "to");
+        if (!dr_parse_date(digits, &date) || date.seconds <= 0 ||
+            (json_is_integer(end) && date.seconds > json_integer_value(end))) {
+            return DR_OK;
+        }
+    } else if (!dr_jr_date(jr, key, true, &date)) {
+        return jr->rc;
+    }
+    const int64_t seconds = date.seconds + (is_end && date.is_whole_day ? DAY_S - 1 : 0);
+    return json_object_set_new(json, key, json_integer(seconds)) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+/* A number that normalise_time could not use as a date must not pass as a moment in 1970. */
+static enum dr_code guard_time(const struct dr_request *r, const char *key, struct dr_err *err)
+{
+    const long long number = json_integer_value(json_object_get(r->json, key));
+    if (number < DATE_NUMBER_MIN || number > DATE_NUMBER_MAX) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_INPUT,
+                   "job.%s: %lld is not a valid date, or the period ends before it begins", key,
+                   number);
+}
+
+/* --- the other keys -------------------------------------------------------------------------- */
+
+/* "db<N>" of redis://.../N. The URL's other parts are for the adapter to judge. */
+static enum dr_code read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    static const char scheme[] = "redis://";
+    uint64_t number = 0;
+    const char *url = strstr(r->store_url, scheme); /* a wrapping store may stand in front */
+    if (url == NULL) {
+        return dr_fail(err, DR_INPUT, "%s.store: this kind needs a redis:// URL", jr->path);
+    }
+    const char *secret = strrchr(url, '@');
+    const char *slash = strchr(secret == NULL ? url + strlen(scheme) : secret, '/');
+    if (slash != NULL && slash[1] != '\0' &&
+        (!dr_parse_u64(slash + 1, &number) || number > DATABASE_MAX)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.store: behind the hosts only \"/\" and the number of a "
+                       "database may stand",
+                       jr->path);
+    }
+    r->database = dr_arena_printf(r->arena, "db%u", (unsigned)number);
+    return r->database == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code read_strategy(struct dr_jr *jr, struct dr_redis_purge *p, struct dr_err *err)
+{
+    static const char *const names[] = {"auto", "keys", "scan"};
+    const char *name = NULL;
+    if (!dr_jr_string(jr, "strategy", false, &name)) {
+        return jr->rc;
+    }
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(names[i], name) == 0) {
+            p->strategy = (enum dr_redis_strategy)i;
+            return DR_OK;
+        }
+    }
+    return dr_fail(err, DR_INPUT, "%s.strategy: expected \"auto\", \"keys\" or \"scan\"", jr->path);
+}
+
+static enum dr_code read_log(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const char *name = NULL;
+    if (!dr_jr_string(jr, "log_deleted", false, &name)) {
+        return jr->rc;
+    }
+    size_t bytes = strlen(name);
+    for (size_t i = 0; i < bytes; i++) {
+        if ((unsigned char)name[i] < ' ' || name[i] == 0x7f) {
+            bytes = 0;
+        }
+    }
+    if (bytes == 0 || bytes > FILE_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.log_deleted: expected the name of a file, without control characters",
+                       jr->path);
+    }
+    r->u.redis_purge.log_deleted = dr_arena_strdup(r->arena, name);
+    return r->u.redis_purge.log_deleted == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* The services in the order of the job, from the sequence that has checked them. */
+static enum dr_code copy_services(struct dr_request *r, const struct dr_keyseq *seq,
+                                  struct dr_err *err)
+{
+    struct dr_redis_purge *p = &r->u.redis_purge;
+    const uint32_t count = dr_keyseq_service_count(seq);
+    p->service = dr_arena_alloc(r->arena, ((size_t)count + 1) * sizeof *p->service);
+    if (p->service == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (p->service_count = 0; p->service_count < count; p->service_count++) {
+        const char *name = dr_arena_strdup(r->arena, dr_keyseq_service(seq, p->service_count));
+        if (name == NULL) {
+            return dr_fail_nomem(err);
+        }
+        p->service[p->service_count] = name;
+    }
+    return DR_OK;
+}
+
+/* The keys that the sequence reads are only noted as known here. */
+static void note_keys(struct dr_jr *jr, struct dr_redis_purge *p)
+{
+    static const char *const keys[] = {"services", "applications", "metrics",
+                                       "users",    "layout",       "overlapping"};
+    uint64_t version = 0;
+    const json_t *value = NULL;
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        (void)dr_jr_any(jr, keys[i], false, &value);
+    }
+    (void)dr_jr_u64(jr, DR_KEYSEQ_VERSION_KEY, false, DR_KEYSEQ_VERSION, DR_KEYSEQ_VERSION,
+                    &version);
+    (void)dr_jr_bool(jr, "marked", false, &p->marked);
+    (void)dr_jr_bool(jr, "zero_values", false, &p->zero_values);
+    (void)dr_jr_bool(jr, "overwrite", false, &p->overwrite);
+    p->partition_keys = PARTITION_KEYS_DEFAULT;
+    (void)dr_jr_count(jr, "partition_keys", false, 1, PARTITION_KEYS_MAX, &p->partition_keys);
+}
+
+static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_keyseq *seq = NULL;
+    r->json = json_deep_copy(jr->object);
+    if (r->json == NULL ||
+        json_object_set_new(r->json, DR_KEYSEQ_VERSION_KEY, json_integer(DR_KEYSEQ_VERSION)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = normalise_time(jr, "to", r->json, err);
+    if (rc == DR_OK) {
+        rc = normalise_time(jr, "from", r->json, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_keyseq_create(r->json, jr->path, &seq, err);
+    }
+    if (rc == DR_OK) {
+        rc = copy_services(r, seq, err);
+    }
+    dr_keyseq_destroy(seq);
+    return rc;
+}
+
+static enum dr_code parse_stats(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    note_keys(jr, &r->u.redis_purge);
+    enum dr_code rc = jr->rc;
+    if (rc == DR_OK) {
+        rc = read_database(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_strategy(jr, &r->u.redis_purge, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_log(jr, r, err);
+    }
+    return rc == DR_OK ? read_selection(jr, r, err) : rc;
+}
+
+/* --- marked services ------------------------------------------------------------------------- */
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* The names of the set, sorted (a set has no order, but equal jobs shall make equal plans), once.
+ */
+static enum dr_code list_marked(const json_t *marked, struct dr_arena *a, const char ***name_out,
+                                size_t *count_out, struct dr_err *err)
+{
+    const size_t size = json_array_size(marked);
+    const char **name = dr_arena_alloc(a, (size + 1) * sizeof *name);
+    *name_out = name;
+    *count_out = 0;
+    if (name == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < size; i++) {
+        name[i] = json_string_value(json_array_get(marked, i));
+        if (name[i] == NULL) {
+            return dr_fail(err, DR_CORRUPT, "survey: a marked service is not a string");
+        }
+    }
+    qsort(name, size, sizeof *name, compare_names);
+    for (size_t i = 0; i < size; i++) {
+        if (*count_out == 0 || strcmp(name[*count_out - 1], name[i]) != 0) {
+            name[(*count_out)++] = name[i];
+        }
+    }
+    return DR_OK;
+}
+
+/* Services that the job names beside "marked" must be marked, or undo would mark them. */
+static enum dr_code check_marked(const struct dr_redis_purge *p, const char **name, size_t count,
+                                 struct dr_err *err)
+{
+    for (uint32_t i = 0; i < p->service_count; i++) {
+        if (bsearch(&p->service[i], name, count, sizeof *name, compare_names) == NULL) {
+            return dr_fail(err, DR_REFUSED,
+                           "service %s is not marked for deletion; leave out \"marked\" or the "
+                           "service",
+                           p->service[i]);
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code take_marked(struct dr_request *r, const char **name, size_t count,
+                                struct dr_err *err)
+{
+    struct dr_keyseq *seq = NULL;
+    json_t *json = json_deep_copy(r->json);
+    json_t *list = json_array();
+    enum dr_code rc = json == NULL || list == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        if (json_array_append_new(list, json_string(name[i])) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    if (rc == DR_OK && json_object_set(json, "services", list) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_keyseq_create(json, "marked set", &seq, err); /* a set may hold anything */
+    }
+    if (rc == DR_OK) {
+        rc = copy_services(r, seq, err);
+    }
+    if (rc == DR_OK) {
+        json_decref(r->json);
+        r->json = json_incref(json);
+    }
+    dr_keyseq_destroy(seq);
+    json_decref(list);
+    json_decref(json);
+    return rc;
+}
+
+/* No service is marked, so nothing is due, unless the set may be on a server that is down. */
+static enum dr_code take_none(struct dr_request *r, const json_t *extra, struct dr_err *err)
+{
+    const char *down = json_string_value(json_array_get(json_object_get(extra, "down"), 0));
+    if (down != NULL && !json_is_true(json_object_get(extra, "cluster"))) {
+        return dr_fail(
+            err, DR_UNREACHABLE,
+            "%s does not answer and may hold the set of marked services; try again when it is back",
+            down);
+    }
+    r->u.redis_purge.service_count = 0;
+    return DR_OK;
+}
+
+static enum dr_code resolve_stats(struct dr_request *r, const struct dr_survey *s,
+                                  struct dr_err *err)
+{
+    const char *text = s->extra == NULL ? "{}" : s->extra;
+    const char **name = NULL;
+    size_t count = 0;
+    json_t *extra = NULL;
+    if (!r->u.redis_purge.marked) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
+    if (rc == DR_OK) {
+        rc = list_marked(json_object_get(extra, "marked"), r->arena, &name, &count, err);
+    }
+    if (rc == DR_OK && count == 0) {
+        rc = take_none(r, extra, err);
+    } else if (rc == DR_OK && r->u.redis_purge.service_count > 0) {
+        rc = check_marked(&r->u.redis_purge, name, count, err);
+    } else if (rc == DR_OK) {
+        rc = take_marked(r, name, count, err);
+    }
+    json_decref(extra);
+    return rc;
+}
+
+/* --- the kind -------------------------------------------------------------------------------- */
+
+static enum dr_code guard_stats(const struct dr_request *r, struct dr_err *err)
+{
+    static const char *const lists[] = {"services", "applications", "metrics", "users"};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        const json_t *list = json_object_get(r->json, lists[i]);
+        if (list != NULL && json_array_size(list) == 0) {
+            return dr_fail(err, DR_INPUT,
+                           "job.%s: the list is empty, which never means all; name at least one, "
+                           "or leave the list out",
+                           lists[i]);
+        }
+    }
+    enum dr_code rc = guard_time(r, "to", err);
+    return rc == DR_OK ? guard_time(r, "from", err) : rc;
+}
+
+static const char *no_collection(const struct dr_request *r, uint32_t n)
+{
+    (void)r;
+    (void)n;
+    return NULL;
+}
+
+static const char *service_of_stats(const struct dr_request *r, uint32_t n)
+{
+    const struct dr_redis_purge *p = &r->u.redis_purge;
+    return n < p->service_count ? p->service[n] : NULL;
+}
+
+static const struct dr_filter *no_filter(const struct dr_request *r)
+{
+    (void)r;
+    return NULL;
+}
+
+static const char *make_stats_target(const struct dr_request *r)
+{
+    const struct dr_redis_purge *p = &r->u.redis_purge;
+    if (p->marked) {
+        return dr_arena_strdup(r->arena, "marked services");
+    }
+    if (p->service_count > TARGET_NAMES_MAX) {
+        return dr_arena_printf(r->arena, "%u services", p->service_count);
+    }
+    const char *text = dr_arena_printf(
+        r->arena, "%s %s", p->service_count == 1 ? "service" : "services", p->service[0]);
+    for (uint32_t i = 1; i < p->service_count && text != NULL; i++) {
+        text = dr_arena_printf(r->arena, "%s, %s", text, p->service[i]);
+    }
+    return text;
+}
+
+const struct dr_request_kind *dr_request_kind_redis_purge(void)
+{
+    static const struct dr_request_kind kind = {
+        .name = "redis.purge-stats",
+        .has_own_database = true,
+        .needs_spec = true,
+        .parse = parse_stats,
+        .guard = guard_stats,
+        .collection = no_collection,
+        .filter = no_filter,
+        .guarded_name = service_of_stats,
+        .resolve = resolve_stats,
+        .make_target = make_stats_target,
+    };
+    return &kind;
+}
