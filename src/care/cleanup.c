@@ -62,13 +62,8 @@ static enum dr_code run_record(struct dr_queue *q, const struct dr_store_world *
                                const struct dr_cleanup *c, json_t *errors, struct dr_err *err)
 {
     struct dr_err failure = {0};
-    struct dr_store *store = NULL;
     char what[DR_NAME_BYTES + 64];
-    enum dr_code did = dr_store_open_in(world, c->store_url, &store, &failure);
-    if (did == DR_OK) {
-        did = dr_store_command(store, c->node, c->command, &failure);
-    }
-    dr_store_close(store);
+    enum dr_code did = dr_session_run_once(world, c->store_url, c->node, c->command, &failure);
     if (did != DR_OK) {
         (void)snprintf(what, sizeof what, "operation %lld on %s", (long long)c->op_id, c->node);
         enum dr_code rc = add_error(errors, what, failure.msg, err);

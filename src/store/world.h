@@ -6,7 +6,7 @@
 
 #include "base/err.h"
 #include "base/json.h"
-#include "store/store.h"
+#include "engine/runner.h"
 
 /* The catalog as the fleet sees it; made by cluster/ (tables/port.h). Any thread. */
 struct dr_catalog_port {
@@ -23,9 +23,7 @@ struct dr_catalog_port {
     enum dr_code (*change)(void *arg, const json_t *entry, struct dr_err *err);
 };
 
-struct dr_store_world {
-    const struct dr_catalog_port *catalog; /* NULL: this process has none */
-};
+#define dr_store_world dr_context
 
 /* dr_store_open within a world (NULL: an empty one). "fleet:" needs a catalog; all else is the
  * same.

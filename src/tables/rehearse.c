@@ -247,7 +247,7 @@ static enum dr_code print_store(struct stage *t, json_t *lines, struct dr_err *e
     struct dr_store *s = NULL;
     struct dr_survey *survey = NULL;
     const struct dr_request *r = t->p->request;
-    enum dr_code rc = dr_store_open_in(t->world, r->store_url, &s, err);
+    enum dr_code rc = dr_store_open(r->store_url, &s, err);
     rc = rc == DR_OK ? dr_store_survey(s, r->database, NULL, &survey, err) : rc;
     for (uint32_t i = 0; rc == DR_OK && i < survey->collection_count; i++) {
         rc = print_collection(&survey->collection[i], lines, err);
@@ -322,7 +322,8 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
                               .arg = t};
     struct dr_step_run *run = NULL;
     struct dr_step_report report = {0};
-    enum dr_code rc = dr_store_open_in(t->world, l->store_url, &env.store, err);
+    enum dr_code rc = dr_session_open(t->world, dr_runner_find(l->store_url, l->query),
+                                      l->store_url, &env.session, err);
     rc = rc == DR_OK ? dr_layout_create(&env.layout, err) : rc;
     rc = rc == DR_OK ? dr_batch_create(&env.batch, err) : rc;
     rc = rc == DR_OK ? dr_step_begin(&env, l, &run, err) : rc;
@@ -333,7 +334,7 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
     dr_step_end(run);
     dr_batch_destroy(env.batch);
     dr_layout_destroy(env.layout);
-    dr_store_close(env.store);
+    dr_session_close(&env.session);
     return rc;
 }
 

@@ -12,8 +12,10 @@
 #include <sys/wait.h>
 
 #include "base/backoff.h"
+#include "engine/step/step.h"
 #include "store/shard.h"
-#include "store/world.h"
+#include "tables/port.h"
+#include "tables/runner/runner.h"
 #include "unit/sqlite_store_help.h"
 
 #define OWNER "11111111-1111-4111-8111-111111111111"
@@ -171,7 +173,7 @@ static enum dr_code fake_change(void *arg, const json_t *entry, struct dr_err *e
 
 static const struct dr_catalog_port fake_port = {
     .read = fake_read, .list = fake_list, .change = fake_change};
-static const struct dr_store_world fake_world = {.catalog = &fake_port};
+static const struct dr_context fake_world = {.catalog = &fake_port};
 
 /* ---- nodes ---- */
 
@@ -262,19 +264,19 @@ static DR_UNUSED const char *holders_now(void)
 
 static DR_UNUSED enum dr_code try_command(const char *node, const char *text)
 {
-    struct dr_store *s = NULL;
-    must(dr_store_open_in(&fake_world, "fleet:", &s, &err));
-    enum dr_code rc = dr_store_command(s, node, text, &err);
-    dr_store_close(s);
+    struct dr_session s;
+    must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err));
+    enum dr_code rc = dr_session_command(&s, node, text, &err);
+    dr_session_close(&s);
     return rc;
 }
 
 static DR_UNUSED enum dr_code try_check(const char *node, const char *text, bool is_now)
 {
-    struct dr_store *s = NULL;
-    must(dr_store_open_in(&fake_world, "fleet:", &s, &err));
-    enum dr_code rc = dr_store_check(s, node, text, is_now, &err);
-    dr_store_close(s);
+    struct dr_session s;
+    must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err));
+    enum dr_code rc = dr_session_check(&s, node, text, is_now, &err);
+    dr_session_close(&s);
     return rc;
 }
 
@@ -304,19 +306,21 @@ static DR_UNUSED const char *turn_text(const char *verb, const char *from, const
 static DR_UNUSED uint64_t do_copy(const char *verb, const char *from, const char *to)
 {
     char text[800];
-    struct dr_store *s = NULL;
+    struct dr_session s;
     struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
-    struct dr_copied copied = {0};
+    struct dr_step_report copied = {0};
     uint64_t rows = 0;
     struct dr_budget budget = {.items_max = 50, .bytes_max = 1 << 20, .ms_max = 1000};
     (void)snprintf(text, sizeof text, "{\"fleet\":\"%s\",\"shard\":%s,\"from\":%s,\"to\":[%s]%s}",
                    verb, SHARD, from, to, strcmp(verb, "follow") == 0 ? ",\"left_max\":5" : "");
-    must(dr_store_open_in(&fake_world, "fleet:", &s, &err));
-    while (!copied.is_end) {
-        must(dr_store_copy(s, text, &budget, cursor, &copied, &err));
-        rows += copied.rows;
+    must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err));
+    while (!copied.is_done) {
+        copied = (struct dr_step_report){0};
+        must(dr_table_runner.batch(s.impl, NULL, &(struct dr_lease){.query = text}, &budget, cursor,
+                                   &copied, &err));
+        rows += copied.items;
     }
-    dr_store_close(s);
+    dr_session_close(&s);
     dr_free(cursor);
     return rows;
 }

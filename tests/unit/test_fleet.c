@@ -194,10 +194,10 @@ static bool run_and_die(const char *text, const char *fault)
 static int be_child(const char *text)
 {
     dr_copy_text(folder, sizeof folder, getenv("FLEET_FOLDER"));
-    struct dr_store *s = NULL;
-    enum dr_code rc = dr_store_open_in(&fake_world, "fleet:", &s, &err);
-    rc = rc == DR_OK ? dr_store_command(s, "n0", text, &err) : rc;
-    dr_store_close(s);
+    struct dr_session s;
+    enum dr_code rc = dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err);
+    rc = rc == DR_OK ? dr_session_command(&s, "n0", text, &err) : rc;
+    dr_session_close(&s);
     if (rc != DR_OK) {
         (void)fprintf(stderr, "child: %s\n", err.msg);
     }
@@ -594,21 +594,20 @@ static void other_texts_go_to_the_nodes_own_store(void **state)
     assert_int_equal(try_command("catalog", "{\"fleet\":\"hold-until\",\"until\":99999999999999}"),
                      DR_BRAKED);
     must_run("catalog", "{\"fleet\":\"hold-until\",\"until\":1}");
-    struct dr_store *alone = NULL;
-    assert_int_equal(dr_store_open("fleet:", &alone, &err), DR_REFUSED);
+    struct dr_session alone;
+    assert_int_equal(dr_session_open(NULL, &dr_table_runner, "fleet:", &alone, &err), DR_REFUSED);
 }
 
 static void a_survey_tells_of_every_node(void **state)
 {
     (void)state;
-    struct dr_store *s = NULL;
+    struct dr_session s;
     struct dr_survey *survey = NULL;
     json_t *extra = NULL;
     make_world("n0,n1");
     (void)unlink(node_path(3));
-    must(dr_store_open_in(&fake_world, "fleet:", &s, &err));
-    must(dr_store_survey_spec(s, "{\"kind\":\"table.rebalance\",\"table\":\"users\"}", &survey,
-                              &err));
+    must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err));
+    must(dr_table_survey(&s, "{\"kind\":\"table.rebalance\",\"table\":\"users\"}", &survey, &err));
     must(dr_json_parse("extra", survey->extra, strlen(survey->extra), &extra, &err));
     const json_t *nodes = json_object_get(extra, "nodes");
     assert_int_equal(json_array_size(nodes), NODES);
@@ -627,12 +626,12 @@ static void a_survey_tells_of_every_node(void **state)
     assert_int_equal(survey->collection[0].rows_total, ROWS_BEFORE);
     json_decref(extra);
     dr_survey_destroy(survey);
-    assert_int_equal(dr_store_survey_spec(s,
-                                          "{\"kind\":\"table.rebalance\",\"table\":\"users\","
-                                          "\"add\":[\"mysql://u:secret@h/d\"]}",
-                                          &survey, &err),
+    assert_int_equal(dr_table_survey(&s,
+                                     "{\"kind\":\"table.rebalance\",\"table\":\"users\","
+                                     "\"add\":[\"mysql://u:secret@h/d\"]}",
+                                     &survey, &err),
                      DR_REFUSED);
-    dr_store_close(s);
+    dr_session_close(&s);
 }
 
 int main(int argc, char **argv)

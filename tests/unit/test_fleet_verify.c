@@ -11,24 +11,25 @@ static uint64_t rows_read;
 static enum dr_code try_steps(const char *verb, const char *from, const char *to, uint64_t items)
 {
     char text[800];
-    struct dr_store *s = NULL;
+    struct dr_session s;
     struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
-    struct dr_copied copied = {0};
+    struct dr_step_report copied = {0};
     enum dr_code rc = DR_OK;
     struct dr_budget budget = {.items_max = items, .bytes_max = 64 << 20, .ms_max = 1000};
     rows_read = 0;
     (void)snprintf(text, sizeof text, "{\"fleet\":\"%s\",\"shard\":%s,\"from\":%s,\"to\":[%s]%s}",
                    verb, SHARD, from, to, strcmp(verb, "follow") == 0 ? ",\"left_max\":50" : "");
-    must(dr_store_open_in(&fake_world, "fleet:", &s, &err));
-    must(dr_store_check(s, "n1", text, true, &err));
-    for (int busy = 0; !copied.is_end && (rc == DR_OK || rc == DR_BUSY) && busy < 50;) {
-        copied = (struct dr_copied){0};
-        rc = dr_store_copy(s, text, &budget, cursor, &copied, &err);
+    must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err));
+    must(dr_session_check(&s, "n1", text, true, &err));
+    for (int busy = 0; !copied.is_done && (rc == DR_OK || rc == DR_BUSY) && busy < 50;) {
+        copied = (struct dr_step_report){0};
+        rc = dr_table_runner.batch(s.impl, NULL, &(struct dr_lease){.query = text}, &budget, cursor,
+                                   &copied, &err);
         busy += rc == DR_BUSY;
         rows_read += copied.read;
-        assert_true(strcmp(verb, "verify") != 0 || copied.rows == 0); /* nothing is copied */
+        assert_true(strcmp(verb, "verify") != 0 || copied.items == 0); /* nothing is copied */
     }
-    dr_store_close(s);
+    dr_session_close(&s);
     dr_free(cursor);
     return rc;
 }

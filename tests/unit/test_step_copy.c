@@ -13,7 +13,7 @@ static enum dr_code still_mine(void *arg, struct dr_err *e)
 }
 
 struct hand {
-    struct dr_store *store;
+    struct dr_session session;
     struct dr_step_env env;
     struct dr_lease lease;
     struct dr_step_run *run;
@@ -24,8 +24,8 @@ static void take(struct hand *h, enum dr_step_kind kind, const char *query, cons
 {
     *h = (struct hand){0};
     answer = DR_OK;
-    must(dr_store_open_in(&fake_world, "fleet:", &h->store, &err));
-    h->env = (struct dr_step_env){.store = h->store, .still_mine = still_mine};
+    must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &h->session, &err));
+    h->env = (struct dr_step_env){.session = h->session, .still_mine = still_mine};
     h->lease = (struct dr_lease){.kind = kind,
                                  .step_id = 7,
                                  .is_undo = undo != NULL,
@@ -55,7 +55,7 @@ static void give_back(struct hand *h)
     dr_free(h->lease.query);
     dr_free(h->lease.rollback_query);
     dr_free(h->lease.mark.cursor);
-    dr_store_close(h->store);
+    dr_session_close(&h->session);
 }
 
 static const char copy_query[] =

@@ -40,7 +40,7 @@ static DR_UNUSED void make_hand(struct hand *h, struct bed *b, uint64_t items_ma
     MUST(b, dr_store_open(b->url, &h->store, &b->err));
     MUST(b, dr_layout_create(&h->layout, &b->err));
     MUST(b, dr_batch_create(&h->batch, &b->err));
-    h->env = (struct dr_step_env){.store = h->store,
+    h->env = (struct dr_step_env){.session.store = h->store,
                                   .layout = h->layout,
                                   .batch = h->batch,
                                   .data_dir = b->dir,

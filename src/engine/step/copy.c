@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Steps that copy: batch by batch, the cursor in the lease's mark. What is copied, from where and
- * where to, is the command's text and the store's business; a batch may be repeated from an older
- * cursor. */
+/* Steps that a kind's runner does batch by batch, such as copying a shard. The engine keeps the
+ * cursor in the lease's mark; a batch may be repeated from an older cursor. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -10,6 +9,10 @@
 static enum dr_code begin_copy(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_progress_mark *m = &run->lease->mark;
+    if (run->env->session.runner == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "step %" PRId64 " has no runner in this drover",
+                       run->lease->step_id);
+    }
     if (m->cursor_len > DR_CURSOR_BYTES_MAX) {
         return dr_fail(err, DR_CORRUPT, "step %" PRId64 ": a stored cursor of %zu bytes",
                        run->lease->step_id, m->cursor_len);
@@ -25,20 +28,18 @@ static enum dr_code begin_copy(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code batch_copy(struct dr_step_run *run, const struct dr_budget *budget,
                                struct dr_step_report *report, struct dr_err *err)
 {
-    struct dr_copied copied = {0};
+    const struct dr_session *s = &run->env->session;
     struct dr_lease *l = run->lease;
     enum dr_code rc = run->env->still_mine(run->env->arg, err);
-    rc = rc == DR_OK ? dr_store_copy(run->env->store, l->query, budget, &run->cursor, &copied, err)
-                     : rc;
+    if (rc == DR_OK) {
+        rc = s->runner->batch(s->impl, run->env, l, budget, &run->cursor, report, err);
+    }
     if (rc != DR_OK) {
+        *report = (struct dr_step_report){0}; /* a batch that failed does not count */
         return rc;
     }
-    l->mark.done += copied.rows;
-    dr_step_note_cursor(run, copied.is_end);
-    report->items = copied.rows;
-    report->read = copied.rows + copied.read;
-    report->bytes = copied.bytes;
-    report->is_done = copied.is_end;
+    *(l->is_undo ? &l->mark.undone : &l->mark.done) += report->items;
+    dr_step_note_cursor(run, report->is_done);
     return DR_OK;
 }
 

@@ -40,7 +40,7 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
         rc = dr_step_batch_from_frame(batch, item, count, err);
     }
     if (rc == DR_OK) {
-        rc = dr_store_probe(run->env->store, &run->spec.range, batch, &tally, err);
+        rc = dr_store_probe(run->env->session.store, &run->spec.range, batch, &tally, err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "finding out what frame %" PRIu64 " of step %" PRId64 " has erased", n,
@@ -100,7 +100,8 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
                      l->mark.cursor_len);
     }
     if (rc == DR_OK) {
-        rc = dr_layout_check(run->env->layout, run->env->store, &run->spec.range, false, err);
+        rc = dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false,
+                             err);
     }
     if (rc == DR_OK && run->spec.with_archive) {
         rc = open_archive(run, err);
@@ -149,7 +150,8 @@ static void count_lost_reply(struct dr_step_run *run)
 {
     struct dr_err err;
     struct dr_tally seen = {0};
-    if (dr_store_probe(run->env->store, &run->spec.range, run->env->batch, &seen, &err) == DR_OK) {
+    if (dr_store_probe(run->env->session.store, &run->spec.range, run->env->batch, &seen, &err) ==
+        DR_OK) {
         run->lease->mark.done += seen.absent;
     }
 }
@@ -172,7 +174,7 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
         rc = dr_fault_pass("erase.before", err);
     }
     if (rc == DR_OK) {
-        rc = dr_store_erase(run->env->store, &run->spec.range, b, &tally, err);
+        rc = dr_store_erase(run->env->session.store, &run->spec.range, b, &tally, err);
         /* Generated keys need not have been there: their absence says nothing. */
         if (rc == DR_UNKNOWN && !run->spec.with_archive && run->spec.range.access != DR_BY_KEYS) {
             count_lost_reply(run);
@@ -198,8 +200,8 @@ static enum dr_code advance(struct dr_step_run *run, bool is_end, struct dr_step
         dr_passes_advance(&run->passes, range, is_end, &run->lease->mark, &report->is_done, err);
     /* A key store has no locks: a key that outlasts all passes was written during each of them,
      * and the verify step reports it like any other late write. */
-    bool is_key_store =
-        (dr_store_can(run->env->store) & (DR_CAN_KEY_LIST | DR_CAN_INDEX)) == DR_CAN_KEY_LIST;
+    bool is_key_store = (dr_store_can(run->env->session.store) &
+                         (DR_CAN_KEY_LIST | DR_CAN_INDEX)) == DR_CAN_KEY_LIST;
     if (rc == DR_CONFLICT && range->is_live && is_key_store) {
         dr_err_clear(err);
         report->is_done = true;
@@ -218,10 +220,11 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     own.with_values = run->spec.with_archive;
     enum dr_code rc = run->has_open_frame ? resolve_open_frames(run, err) : DR_OK;
     if (rc == DR_OK) {
-        rc = dr_layout_check(run->env->layout, run->env->store, &run->spec.range, false, err);
+        rc = dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false,
+                             err);
     }
     if (rc == DR_OK) {
-        rc = dr_store_scan(run->env->store, &run->spec.range, &own, &run->cursor, b, err);
+        rc = dr_store_scan(run->env->session.store, &run->spec.range, &own, &run->cursor, b, err);
     }
     if (rc == DR_OK) {
         rc = dr_fault_pass("erase.read", err);

@@ -65,7 +65,8 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         rc = open_reader(run, err);
     }
     if (rc == DR_OK && run->reader != NULL && dr_archive_frame_count(run->reader) > 0) {
-        rc = dr_layout_check(run->env->layout, run->env->store, &run->spec.range, true, err);
+        rc =
+            dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, true, err);
         if (rc == DR_OK) {
             rc = resolve_last_frames(run, err);
         }
@@ -104,7 +105,8 @@ static enum dr_code find_changed(struct dr_step_run *run, const struct dr_archiv
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
         rc = dr_step_batch_from_frame(run->env->batch, &item[i], 1, err);
         if (rc == DR_OK) {
-            rc = dr_store_probe(run->env->store, &run->spec.range, run->env->batch, &tally, err);
+            rc = dr_store_probe(run->env->session.store, &run->spec.range, run->env->batch, &tally,
+                                err);
         }
         if (rc == DR_OK && tally.same == 0) {
             struct key_ref *k = &key[(*count_out)++];
@@ -191,7 +193,7 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct dr
         rc = dr_fault_pass("restore.before", err);
     }
     if (rc == DR_OK) {
-        rc = dr_store_restore(run->env->store, &run->spec.range, b, tally, err);
+        rc = dr_store_restore(run->env->session.store, &run->spec.range, b, tally, err);
     }
     if (rc == DR_OK) {
         dr_fault_mark("restore.after");

@@ -13,10 +13,11 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
     (void)budget;
     enum dr_code rc = dr_step_parse(run, err);
     if (rc == DR_OK) {
-        rc = dr_layout_check(run->env->layout, run->env->store, &run->spec.range, false, err);
+        rc = dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false,
+                             err);
     }
     if (rc == DR_OK) {
-        rc = dr_store_count(run->env->store, &run->spec.range, &rows, err);
+        rc = dr_store_count(run->env->session.store, &run->spec.range, &rows, err);
     }
     if (rc == DR_OK && run->spec.range.is_live) {
         report->late = rows;
@@ -36,7 +37,7 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
 static enum dr_code check_undo(const struct dr_step_run *run, bool *is_done, struct dr_err *err)
 {
     const struct dr_lease *l = run->lease;
-    enum dr_code rc = dr_store_check(run->env->store, l->node, l->rollback_query, true, err);
+    enum dr_code rc = dr_session_check(&run->env->session, l->node, l->rollback_query, true, err);
     *is_done = rc == DR_NOT_FOUND;
     if (*is_done) {
         dr_err_clear(err);
@@ -60,8 +61,8 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
         rc = check_undo(run, &is_undone, err);
     }
     if (rc == DR_OK && !is_undone) {
-        rc = dr_store_command(run->env->store, l->node, l->is_undo ? l->rollback_query : l->query,
-                              err);
+        rc = dr_session_command(&run->env->session, l->node,
+                                l->is_undo ? l->rollback_query : l->query, err);
     }
     report->is_done = rc == DR_OK;
     return rc;

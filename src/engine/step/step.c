@@ -37,7 +37,7 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_way 
     }
     /* Stores have commands in JSON as well; none of them begins with "do". */
     if (strncmp(l->rollback_query, own_undo, strlen(own_undo)) != 0) {
-        *out = dr_step_way_command();
+        *out = l->kind == DR_STEP_COPY ? dr_step_way_copy() : dr_step_way_command();
         return DR_OK;
     }
     enum dr_code rc =

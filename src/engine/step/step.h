@@ -11,7 +11,7 @@
 
 #include "base/err.h"
 #include "engine/queue/queue.h"
-#include "store/store.h"
+#include "engine/runner.h"
 
 /* What is known of a store's layout beyond the plan; kept by a thread beside its store handle, so
  * that a changed epoch costs one survey and not one per step. */
@@ -20,9 +20,9 @@ DR_MUST enum dr_code dr_layout_create(struct dr_layout **out, struct dr_err *err
 void dr_layout_destroy(struct dr_layout *l);
 
 struct dr_step_env {
-    struct dr_store *store;   /* of the lease's URL */
-    struct dr_layout *layout; /* of that store */
-    struct dr_batch *batch;   /* scratch */
+    struct dr_session session; /* for the lease's URL and command; borrowed */
+    struct dr_layout *layout;  /* of that store */
+    struct dr_batch *batch;    /* scratch */
     const char *data_dir;
     /* The operation's request, for steps whose command refers to it; borrowed for the run's life.
      */

@@ -23,16 +23,18 @@ enum {
 static void close_store(struct worker_store *s)
 {
     dr_layout_destroy(s->layout);
-    dr_store_close(s->store);
+    dr_session_close(&s->session);
     dr_free(s->url);
     *s = (struct worker_store){0};
 }
 
-static enum dr_code open_store(struct worker *w, const char *url, struct worker_store **out,
-                               struct dr_err *err)
+static enum dr_code open_store(struct worker *w, const struct dr_lease *l,
+                               struct worker_store **out, struct dr_err *err)
 {
+    const char *url = l->store_url;
+    const struct dr_runner *runner = dr_runner_find(url, l->query);
     for (unsigned i = 0; i < w->store_count; i++) {
-        if (strcmp(w->store[i].url, url) == 0) {
+        if (strcmp(w->store[i].url, url) == 0 && w->store[i].session.runner == runner) {
             *out = &w->store[i];
             return DR_OK;
         }
@@ -46,7 +48,7 @@ static enum dr_code open_store(struct worker *w, const char *url, struct worker_
     *s = (struct worker_store){.url = dr_strdup(url)};
     enum dr_code rc = s->url == NULL ? dr_fail_nomem(err) : dr_layout_create(&s->layout, err);
     if (rc == DR_OK) {
-        rc = dr_store_open_in(w->pool->config->world, url, &s->store, err);
+        rc = dr_session_open(w->pool->config->world, runner, url, &s->session, err);
     }
     if (rc != DR_OK) {
         close_store(s);
@@ -60,12 +62,11 @@ static enum dr_code open_store(struct worker *w, const char *url, struct worker_
 /* After a failure that may lie in the connection, the next try makes a new one. */
 static void forget_store(struct worker *w, const char *url)
 {
-    for (unsigned i = 0; i < w->store_count; i++) {
+    for (unsigned i = w->store_count; i-- > 0;) {
         if (strcmp(w->store[i].url, url) == 0) {
             close_store(&w->store[i]);
             memmove(&w->store[i], &w->store[i + 1], (w->store_count - i - 1) * sizeof w->store[0]);
             w->store_count--;
-            return;
         }
     }
 }
@@ -183,7 +184,7 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
     if (strcmp(s->health_node, l->node) == 0 && dr_mono_now() < s->health_until) {
         return DR_OK;
     }
-    enum dr_code rc = dr_store_health(s->store, l->node, &h, err);
+    enum dr_code rc = dr_session_health(&s->session, l->node, &h, err);
     if (rc != DR_OK) {
         dr_wrap(err, "no reading of %s's health", l->node);
         return rc;
@@ -312,14 +313,14 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_err
     struct ask ask = {.worker = w, .lease = l};
     struct op_control o;
     bool is_done = false;
-    enum dr_code rc = open_store(w, l->store_url, &s, err);
+    enum dr_code rc = open_store(w, l, &s, err);
     if (rc == DR_OK) {
         rc = ask_brakes(w, s, l, &o, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    struct dr_step_env env = {.store = s->store,
+    struct dr_step_env env = {.session = s->session,
                               .layout = s->layout,
                               .batch = w->batch,
                               .data_dir = dr_queue_data_dir(w->pool->config->queue),

@@ -155,7 +155,7 @@ struct worker {
     unsigned store_count;
     struct worker_store {
         char *url;
-        struct dr_store *store;
+        struct dr_session session;
         struct dr_layout *layout;
         char health_node[DR_NAME_BYTES];
         dr_mono_ms health_until; /* a good reading of health_node holds until then */

@@ -367,3 +367,32 @@ const struct dr_store_ops *dr_store_fleet_ops(void)
 {
     return &ops;
 }
+
+static enum dr_code open_fleet(const struct dr_context *context, struct dr_store *store,
+                               void **impl_out, struct dr_err *err)
+{
+    (void)store;
+    return dr_store_fleet_open(context, scheme, impl_out, err);
+}
+
+static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                              const struct dr_budget *budget, struct dr_cursor *cursor,
+                              struct dr_step_report *report, struct dr_err *err)
+{
+    struct dr_copied c = {0};
+    (void)env;
+    enum dr_code rc = fl_copy(impl, lease->query, budget, cursor, &c, err);
+    *report = (struct dr_step_report){
+        .is_done = c.is_end, .items = c.rows, .read = c.rows + c.read, .bytes = c.bytes};
+    return rc;
+}
+
+const struct dr_runner dr_table_runner = {
+    .name = "fleet",
+    .open = open_fleet,
+    .close = close_fleet,
+    .health = read_health,
+    .check = fl_check,
+    .command = fl_command,
+    .batch = run_batch,
+};

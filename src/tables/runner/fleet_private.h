@@ -4,9 +4,10 @@
 #define DR_TABLES_RUNNER_FLEET_PRIVATE_H
 
 #include "base/json.h"
+#include "engine/step/step.h"
 #include "store/shard.h"
-#include "store/store.h"
 #include "store/world.h"
+#include "tables/runner/runner.h"
 
 #define FL_CATALOG_NODE "catalog"
 #define FL_INNER_NODE "main" /* what a node's own store calls itself */

@@ -369,3 +369,22 @@ enum dr_code fl_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     json_decref(p.nodes);
     return rc;
 }
+
+enum dr_code dr_table_survey(const struct dr_session *session, const char *spec,
+                             struct dr_survey **out, struct dr_err *err)
+{
+    struct dr_survey *survey = dr_calloc(1, sizeof *survey);
+    *out = NULL;
+    if (survey == NULL) {
+        return dr_fail_nomem(err);
+    }
+    survey->arena = dr_arena_create(RECORDS_BLOCK_BYTES);
+    enum dr_code rc = survey->arena == NULL ? dr_fail_nomem(err)
+                                            : fl_survey_spec(session->impl, spec, survey, err);
+    if (rc != DR_OK) {
+        dr_survey_destroy(survey);
+        return rc;
+    }
+    *out = survey;
+    return DR_OK;
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sends each command to the runner of its kind, or to the store. */
+#include "engine/runner.h"
+
+#include <string.h>
+
+#include "tables/runner/runner.h"
+
+static bool owns_url(const struct dr_runner *r, const char *url)
+{
+    size_t bytes = strlen(r->name);
+    return strncmp(url, r->name, bytes) == 0 && url[bytes] == ':';
+}
+
+static bool owns_command(const struct dr_runner *r, const char *text)
+{
+    size_t bytes = strlen(r->name);
+    return text != NULL && strncmp(text, "{\"", 2) == 0 && strncmp(text + 2, r->name, bytes) == 0 &&
+           text[2 + bytes] == '"';
+}
+
+const struct dr_runner *dr_runner_find(const char *url, const char *command)
+{
+    const struct dr_runner *r = &dr_table_runner;
+    return owns_url(r, url) || owns_command(r, command) ? r : NULL;
+}
+
+enum dr_code dr_session_open(const struct dr_context *context, const struct dr_runner *runner,
+                             const char *url, struct dr_session *out, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    *out = (struct dr_session){.runner = runner};
+    if (runner == NULL || !owns_url(runner, url)) {
+        rc = dr_store_open(url, &out->store, err);
+    }
+    if (rc == DR_OK && runner != NULL) {
+        rc = runner->open(context, out->store, &out->impl, err);
+    }
+    if (rc != DR_OK) {
+        dr_session_close(out);
+    }
+    return rc;
+}
+
+void dr_session_close(struct dr_session *s)
+{
+    if (s->runner != NULL && s->impl != NULL) {
+        s->runner->close(s->impl);
+    }
+    dr_store_close(s->store);
+    *s = (struct dr_session){0};
+}
+
+static bool is_for_runner(const struct dr_session *s, const char *text)
+{
+    return s->runner != NULL && (s->store == NULL || owns_command(s->runner, text));
+}
+
+enum dr_code dr_session_health(const struct dr_session *s, const char *node, struct dr_health *out,
+                               struct dr_err *err)
+{
+    *out = (struct dr_health){0};
+    return is_for_runner(s, NULL) ? s->runner->health(s->impl, node, out, err)
+                                  : dr_store_health(s->store, node, out, err);
+}
+
+enum dr_code dr_session_check(const struct dr_session *s, const char *node, const char *text,
+                              bool is_now, struct dr_err *err)
+{
+    if (node == NULL || node[0] == '\0' || text == NULL || text[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "a command needs a node and a text");
+    }
+    return is_for_runner(s, text) ? s->runner->check(s->impl, node, text, is_now, err)
+                                  : dr_store_check(s->store, node, text, is_now, err);
+}
+
+enum dr_code dr_session_command(const struct dr_session *s, const char *node, const char *text,
+                                struct dr_err *err)
+{
+    return is_for_runner(s, text) ? s->runner->command(s->impl, node, text, err)
+                                  : dr_store_command(s->store, node, text, err);
+}
+
+enum dr_code dr_session_run_once(const struct dr_context *context, const char *url,
+                                 const char *node, const char *text, struct dr_err *err)
+{
+    struct dr_session s;
+    enum dr_code rc = dr_session_open(context, dr_runner_find(url, text), url, &s, err);
+    if (rc == DR_OK) {
+        rc = dr_session_command(&s, node, text, err);
+    }
+    dr_session_close(&s);
+    return rc;
+}

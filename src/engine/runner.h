@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runners: how a kind of operation runs steps of its own, instead of or on top of a store.
+ *
+ * A kind names its runner (engine/kind.h). The runner called NAME gets
+ * - every step of an operation whose URL is "NAME:". Such an operation has no single store.
+ * - every step whose command starts with {"NAME": in an operation on an ordinary store.
+ *
+ * A session is the open store, the open runner, or both. It belongs to one thread at a time. */
+#ifndef DR_ENGINE_RUNNER_H
+#define DR_ENGINE_RUNNER_H
+
+#include "store/store.h"
+
+struct dr_catalog_port;
+struct dr_lease;
+struct dr_step_env;
+struct dr_step_report;
+
+/* What the process lends to surveys and runners. The engine only passes it on. */
+struct dr_context {
+    const struct dr_catalog_port *catalog; /* NULL: this process has none */
+};
+
+struct dr_runner {
+    const char *name;
+    /* Borrows `context` (may be NULL) and `store` (NULL for the URL "NAME:") until close. */
+    enum dr_code (*open)(const struct dr_context *context, struct dr_store *store, void **impl_out,
+                         struct dr_err *err);
+    void (*close)(void *impl);
+    /* As dr_store_health. Called only where the operation has no store. */
+    enum dr_code (*health)(void *impl, const char *node, struct dr_health *out, struct dr_err *err);
+    /* As dr_store_check and dr_store_command. */
+    enum dr_code (*check)(void *impl, const char *node, const char *text, bool is_now,
+                          struct dr_err *err);
+    enum dr_code (*command)(void *impl, const char *node, const char *text, struct dr_err *err);
+    /* Does one bounded batch of a DR_STEP_COPY step, or of its undo, moves the cursor and fills the
+     * zeroed report. The engine saves the cursor and counts report->items. A batch may be repeated
+     * from an older cursor. */
+    enum dr_code (*batch)(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                          const struct dr_budget *budget, struct dr_cursor *cursor,
+                          struct dr_step_report *report, struct dr_err *err);
+};
+
+/* The runner of a command (may be NULL) in an operation on `url`. NULL: the store runs it. */
+const struct dr_runner *dr_runner_find(const char *url, const char *command);
+
+struct dr_session {
+    struct dr_store *store;         /* NULL where the URL is the runner's */
+    const struct dr_runner *runner; /* NULL: a store alone */
+    void *impl;
+};
+
+/* Opens `runner` (may be NULL) and the store at `url`. After a failure *out is zeroed. */
+DR_MUST enum dr_code dr_session_open(const struct dr_context *context,
+                                     const struct dr_runner *runner, const char *url,
+                                     struct dr_session *out, struct dr_err *err);
+void dr_session_close(struct dr_session *s); /* accepts a zeroed one */
+
+/* As their namesakes in store.h, answered by the runner or the store. */
+DR_MUST enum dr_code dr_session_health(const struct dr_session *s, const char *node,
+                                       struct dr_health *out, struct dr_err *err);
+DR_MUST enum dr_code dr_session_check(const struct dr_session *s, const char *node,
+                                      const char *text, bool is_now, struct dr_err *err);
+DR_MUST enum dr_code dr_session_command(const struct dr_session *s, const char *node,
+                                        const char *text, struct dr_err *err);
+
+/* Runs one command in a session of its own, as clean-up records need it. */
+DR_MUST enum dr_code dr_session_run_once(const struct dr_context *context, const char *url,
+                                         const char *node, const char *text, struct dr_err *err);
+
+#endif
