@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How a kind of operation appears on the command line and in the HTTP API. These are constant
+ * descriptions: cli/ and api/ turn them into commands, help, completion and routes. */
+#ifndef DR_ENGINE_OPTION_H
+#define DR_ENGINE_OPTION_H
+
+#include <stdbool.h>
+
+#include "base/err.h"
+#include "base/json.h"
+#include "obs/log.h"
+
+enum dr_option_type {
+    DR_OPT_FLAG, /* no value */
+    DR_OPT_TEXT,
+    DR_OPT_NAME, /* one of a list; "-" reads the list from standard input */
+    DR_OPT_JSON,
+    DR_OPT_U64,  /* "5000", "10k" */
+    DR_OPT_SIZE, /* bytes: "4MB" */
+    DR_OPT_I64,
+    DR_OPT_REAL,            /* 0 or more */
+    DR_OPT_DURATION,        /* "30d", "2h", plain seconds */
+    DR_OPT_SIGNED_DURATION, /* the same, and "-1h" */
+    DR_OPT_DAYS,            /* "2w", plain days */
+    DR_OPT_MS,              /* "2s", plain milliseconds */
+    DR_OPT_ALIAS,           /* another spelling of the entry above; code sees only that entry */
+};
+
+/* A table of options ends with a zeroed entry. */
+struct dr_option {
+    const char *name;  /* without dashes */
+    const char *value; /* placeholder in the help; NULL for a flag */
+    const char *help;
+    enum dr_option_type type;
+    bool is_many; /* may be repeated; its values become a list */
+    bool is_required;
+    bool is_url; /* hidden from the process list when it holds a password */
+    /* An empty value means "none". Elsewhere it stays in the list and is refused: an unset shell
+     * variable must not widen what is erased. */
+    bool skips_empty;
+    const char *key; /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
+};
+
+/* A job that is being built from a command line. */
+struct dr_draft {
+    json_t *job;    /* holds the kind and every option that names a key */
+    json_t *given;  /* the value of every option that was given, by the option's name */
+    json_t *config; /* the file of --config, for a form that reads one; else NULL */
+    bool is_dry_run;
+    const char *log_file; /* borrowed from `config`; NULL: drover's own log */
+    enum dr_log_level log_level;
+    bool is_log_level_given;
+};
+
+/* An HTTP route that starts a job. The job is a section of drover's configuration, which names the
+ * store, plus the {id} of the path and the keys of the body. Lists end with NULL. */
+struct dr_form_route {
+    const char *method, *path;
+    const char *name;       /* operationId */
+    const char *config_key; /* the section */
+    const char *id_key;     /* gets a list with the {id} */
+    const char *const *body_keys;
+    /* Refused in the section, where they would change every job without the sender seeing it. */
+    const char *const *sender_keys;
+    bool allows_scan; /* the default of "allow_scan" */
+};
+
+/* The short form of a kind: a command that builds a job from its options and runs it. */
+struct dr_form {
+    const char *command; /* one or two words */
+    const char *summary; /* one line, no full stop */
+    const char *help;
+    const struct dr_option *options;
+    const char *name_key; /* the job's key for a NAME after the command; NULL: it takes none */
+    const char *title;    /* announces the start and end of a run under this name; may be NULL */
+    bool reads_config;    /* --config names a file for `finish`, in place of the required options */
+    bool is_detached;     /* with --server, prints the operation's number instead of following it */
+    /* Does what the table cannot express. It may also change the job's kind. May be NULL. */
+    enum dr_code (*finish)(struct dr_draft *draft, struct dr_err *err);
+    const struct dr_form_route *route; /* may be NULL */
+};
+
+#endif

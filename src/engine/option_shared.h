@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rows that several option tables include, so that the same thing has the same name everywhere. */
+#ifndef DR_ENGINE_OPTION_SHARED_H
+#define DR_ENGINE_OPTION_SHARED_H
+
+#include "engine/option.h"
+
+/* clang-format off */
+#define DR_OPTIONS_GUARDS \
+    {"irreversible", NULL, "archive nothing: faster, and no rollback", DR_OPT_FLAG, \
+     .key = "irreversible"}, \
+    {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64, \
+     .key = "max_items"}, \
+    {"allow-scan", NULL, "consent to reading whole collections", DR_OPT_FLAG, \
+     .key = "allow_scan"}
+
+#define DR_OPTIONS_SPEED \
+    {"rate", "N", "items a second over all nodes, 0 for no limit", DR_OPT_U64, \
+     .key = "tuning.rate"}, \
+    {"batch-min", "N", "items of the smallest batch", DR_OPT_U64, \
+     .key = "tuning.batch_items_min"}, \
+    {"batch-max", "N", "items of the largest batch", DR_OPT_U64, \
+     .key = "tuning.batch_items_max"}, \
+    {"batch-bytes", "SIZE", "bytes of the largest batch", DR_OPT_SIZE, \
+     .key = "tuning.batch_bytes_max"}, \
+    {"target-ms", "MS", "how long a batch should take", DR_OPT_MS, \
+     .key = "tuning.batch_target_ms"}, \
+    {"per-node", "N", "steps at the same time on one node", DR_OPT_U64, \
+     .key = "tuning.per_node"}, \
+    {"lanes", "N", "steps at the same time over all nodes, 0 for no limit", DR_OPT_U64, \
+     .key = "tuning.lanes"}, \
+    {"priority", "N", "-100 to 100, higher goes first", DR_OPT_I64, .key = "tuning.priority"}, \
+    {"sleep-ratio", "R", "rest R times a batch's duration after it", DR_OPT_REAL, \
+     .key = "tuning.sleep_ratio"}, \
+    {"quiet-hours", "WINDOW", "when not to work, \"Mon-Fri 08:00-18:00\"; may be repeated", \
+     DR_OPT_TEXT, .key = "tuning.quiet", .is_many = true, .skips_empty = true}, \
+    {"timezone", "Z", "of the quiet hours: Europe/Berlin, UTC, +02:00 (default: local)", \
+     DR_OPT_TEXT, .key = "tuning.timezone"}
+
+#define DR_OPTIONS_STORE \
+    {"store", "URL", "the database, as sqlite:/srv/app/main.db", DR_OPT_TEXT, .key = "store", \
+     .is_required = true, .is_url = true}, \
+    {"database", "NAME", "the database (tenant) in it", DR_OPT_TEXT, .key = "database", \
+     .is_required = true}
+
+#define DR_OPTIONS_REPORT \
+    {"report", "FILE", "write a JSON report there at the end, however it ends", \
+     .type = DR_OPT_TEXT}
+
+#define DR_OPTIONS_IDEMPOTENCY \
+    {"idempotency-key", "TEXT", "the same key again gives the first operation", \
+     .type = DR_OPT_TEXT}
+
+#define DR_OPTIONS_DAEMON \
+    {"server", "URL", "have this daemon do it, instead of this data folder", \
+     .type = DR_OPT_TEXT}, \
+    {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", .type = DR_OPT_TEXT}
+
+/* What every kind that erases has. */
+#define DR_OPTIONS_ERASE \
+    DR_OPTIONS_REPORT, \
+    DR_OPTIONS_IDEMPOTENCY, \
+    DR_OPTIONS_DAEMON, \
+    {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG}, \
+    {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS, \
+     .key = "archive_days"}, \
+    {"drift", "R", "how far the count may stray from the plan, 0.5 is 50%", DR_OPT_REAL, \
+     .key = "drift"}, \
+    {"note", "TEXT", "why; kept with the operation", DR_OPT_TEXT, .key = "note"}, \
+    DR_OPTIONS_GUARDS, \
+    DR_OPTIONS_SPEED
+/* clang-format on */
+
+#endif

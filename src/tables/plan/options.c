@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the commands `drover table create`, `rebalance` and `drop`. Runs in the main thread. */
+#include <string.h>
+
+#include "engine/option_shared.h"
+
+/* clang-format off */
+#define OPT_TABLE_JOB(give_up_key) \
+    DR_OPTIONS_DAEMON, \
+    {"give-up", "AGE", "a step that fails for so long rolls it all back", DR_OPT_DURATION, \
+     .key = (give_up_key)}, \
+    {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
+    {"rehearse", NULL, "do every step and undo it again, and compare", .type = DR_OPT_FLAG}, \
+    {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
+    DR_OPTIONS_IDEMPOTENCY, \
+    {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS}, \
+    DR_OPTIONS_REPORT
+/* clang-format on */
+
+static const struct dr_option create_options[] = {
+    {"columns", "DDL", "what stands between the parentheses of CREATE TABLE", DR_OPT_TEXT,
+     .key = "columns", .is_required = true},
+    {"extra", "TEXT", "what stands behind them", DR_OPT_TEXT, .key = "extra"},
+    {"shards", "N", "into how many pieces, 1 to 3000", DR_OPT_U64, .key = "shards",
+     .is_required = true},
+    {"rf", "N", "on how many nodes each piece is", DR_OPT_U64, .key = "rf", .is_required = true},
+    {"node", "[NAME=]URL", "sqlite:, mysql://, postgres:// or manticore://; repeat it", DR_OPT_TEXT,
+     .key = "nodes", .is_many = true, .is_required = true, .is_url = true},
+    {"if-not-exists", NULL, "do nothing when the table is there", DR_OPT_FLAG,
+     .key = "if_not_exists"},
+    OPT_TABLE_JOB("timeout_s"),
+    DR_OPTIONS_SPEED,
+    {0},
+};
+
+static const struct dr_option rebalance_options[] = {
+    {"add", "[NAME=]URL", "a new node; may be repeated", DR_OPT_TEXT, .key = "add", .is_many = true,
+     .is_url = true},
+    {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
+     DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
+    {"hold", "AGE", "keep what was replaced for so long (default 1h)", DR_OPT_DURATION,
+     .key = "hold_s"},
+    {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
+     .key = "fence_ms"},
+    OPT_TABLE_JOB("give_up_s"),
+    DR_OPTIONS_SPEED,
+    {0},
+};
+
+static const struct dr_option drop_options[] = {
+    {"hold", "AGE", "keep it out of use for so long first (default 1d)", DR_OPT_DURATION,
+     .key = "hold_s"},
+    {"if-exists", NULL, "do nothing when there is none", DR_OPT_FLAG, .key = "if_exists"},
+    OPT_TABLE_JOB("give_up_s"),
+    DR_OPTIONS_SPEED,
+    {0},
+};
+
+/* --node NAME=URL or URL. A name has no colon, a URL begins with one behind its scheme. */
+static json_t *node_of(const char *text)
+{
+    const char *equals = strchr(text, '=');
+    const char *colon = strchr(text, ':');
+    if (equals != NULL && (colon == NULL || equals < colon)) {
+        return json_pack("{s:s%,s:s}", "name", text, (size_t)(equals - text), "url", equals + 1);
+    }
+    return json_pack("{s:s}", "url", text);
+}
+
+static enum dr_code convert_nodes(struct dr_draft *d, struct dr_err *err)
+{
+    json_t *nodes = json_object_get(d->job, "nodes");
+    if (nodes == NULL) {
+        nodes = json_object_get(d->job, "add");
+    }
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        json_t *node = node_of(json_string_value(json_array_get(nodes, i)));
+        if (json_array_set_new(nodes, i, node) != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return DR_OK;
+}
+
+const struct dr_form dr_table_create_form = {
+    .command = "table create",
+    .summary = "make a sharded table on several nodes",
+    .help = "A table NAME_sN for each shard, on --rf nodes each. Any failure rolls the whole back "
+            "by itself. Needs --columns, --shards, --rf and --node; all nodes are of one kind "
+            "(docs/sharded-tables.md).",
+    .options = create_options,
+    .name_key = "table",
+    .is_detached = true,
+    .finish = convert_nodes,
+};
+
+const struct dr_form dr_table_rebalance_form = {
+    .command = "table rebalance",
+    .summary = "move shards to new nodes, off leaving ones, or level them",
+    .help =
+        "Each shard is copied while it is written to, followed, switched over within --fence-ms, "
+        "held and then dropped at its old place. Can be paused, stopped and rolled back until the "
+        "hold is over. A node that does not answer is given up only when --remove names it.",
+    .options = rebalance_options,
+    .name_key = "table",
+    .is_detached = true,
+    .finish = convert_nodes,
+};
+
+const struct dr_form dr_table_drop_form = {
+    .command = "table drop",
+    .summary = "drop a sharded table after holding it",
+    .help = "Its shards are renamed out of use first, and dropped when the hold is over; until "
+            "then drover rollback OP brings it back.",
+    .options = drop_options,
+    .name_key = "table",
+    .is_detached = true,
+};
