@@ -16,6 +16,9 @@
 
 #include "base/mem.h"
 #include "engine/plan/plan.h"
+#include "engine/request/parse.h"
+#include "jobs/purge/kind.h"
+#include "jobs/tenant_drop/kind.h"
 
 enum { COLLECTIONS = 4, CHUNKS = 8, CAN_ALL = 0xffff };
 
@@ -23,6 +26,8 @@ enum { COLLECTIONS = 4, CHUNKS = 8, CAN_ALL = 0xffff };
 struct world {
     struct dr_arena *arena;
     struct dr_request request;
+    struct dr_purge purge;
+    struct dr_tenant_drop tenant_drop;
     struct dr_survey survey;
     struct dr_collection collection[COLLECTIONS];
     struct dr_chunk chunk[COLLECTIONS][CHUNKS];
@@ -100,6 +105,9 @@ static DR_UNUSED struct world *make_world(const char *kind)
     w->survey = (struct dr_survey){
         .database = "acme", .node_count = 2, .node = w->node, .collection = w->collection};
     w->request.kind_name = kind;
+    w->request.kind = dr_kinds_find(kind);
+    w->request.arena = w->arena;
+    w->request.details = strcmp(kind, "purge") == 0 ? (void *)&w->purge : &w->tenant_drop;
     w->request.database = "acme";
     w->request.store_url = "sqlite:/data/cluster.db";
     w->request.archive_days = 30;
@@ -130,12 +138,18 @@ static const struct dr_filter *filter(struct world *w, const char *json)
     return f;
 }
 
+static void name_collection(struct world *w, const char *name)
+{
+    w->purge.collection = name;
+    assert_int_equal(dr_request_set_collection(&w->request, &w->purge.collection, &w->err), DR_OK);
+}
+
 /* A purge of acme.`collection` that matches 50 of its rows. */
 static DR_UNUSED struct world *make_purge(const char *collection, const char *json)
 {
     struct world *w = make_world("purge");
-    w->request.u.purge.collection = collection;
-    w->request.u.purge.filter = filter(w, json);
+    name_collection(w, collection);
+    w->request.filter = filter(w, json);
     for (int i = 0; i < COLLECTIONS; i++) {
         w->collection[i].rows_matched = w->collection[i].rows_total > 5 ? 50 : 1;
         for (int k = 0; k < CHUNKS; k++) {

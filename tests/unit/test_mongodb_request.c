@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "engine/request/request.h"
+#include "jobs/mongodb_drop/kind.h"
 
 #define HEAD "{\"kind\":\"mongodb.drop\",\"store\":\"mongodb://h:27017\","
 #define ACME HEAD "\"database\":\"acme\""
@@ -83,16 +84,16 @@ static void all_keys_are_read(void **state)
         "\"temp_index\":true,\"stop_balancer\":true,\"again\":true,\"chunk_sizes\":false,"
         "\"status_store\":\"mongodb://s:1\",\"status_database\":\"alcatraz\",\"allow_scan\":true,"
         "\"whole_collection\":true,\"irreversible\":true,\"note\":\"n\"}");
-    const struct dr_mongodb_drop *d = &r->u.mongodb_drop;
+    const struct dr_mongodb_drop *d = r->details;
     assert_string_equal(r->kind_name, "mongodb.drop");
     assert_string_equal(r->database, "acme");
-    assert_int_equal(d->collection_count, 1);
-    assert_string_equal(d->collection[0], "orders");
+    assert_int_equal(r->collections.count, 1);
+    assert_string_equal(r->collections.name[0], "orders");
     assert_true(d->has_filter && d->temp_index && d->stop_balancer && d->again);
     assert_false(d->drop_when_empty);
     assert_true(r->allow_scan && r->whole_collection && r->irreversible);
-    assert_true(dr_request_needs_spec(r));
-    assert_null(dr_request_filter(r)); /* extended JSON is not the neutral filter */
+    assert_true(r->kind->needs_spec);
+    assert_null(r->filter); /* extended JSON is not the neutral filter */
     assert_string_equal(dr_request_target(r), "acme.orders");
     assert_int_equal(dr_request_guard(r, NULL, &err), DR_OK);
     dr_request_destroy(r);
@@ -103,8 +104,8 @@ static void only_store_and_database_are_needed(void **state)
     (void)state;
     struct dr_err err = {0};
     struct dr_request *r = parse_sound(ACME "}");
-    const struct dr_mongodb_drop *d = &r->u.mongodb_drop;
-    assert_int_equal(d->collection_count, 0);
+    const struct dr_mongodb_drop *d = r->details;
+    assert_int_equal(r->collections.count, 0);
     assert_false(d->has_filter || d->temp_index || d->stop_balancer || d->again ||
                  d->drop_when_empty || r->allow_scan || r->whole_collection);
     assert_string_equal(dr_request_target(r), "acme");
@@ -112,7 +113,7 @@ static void only_store_and_database_are_needed(void **state)
     dr_request_destroy(r);
     r = parse_sound(ACME ",\"collections\":[\"a\",\"b\"],\"drop_when_empty\":true}");
     assert_string_equal(dr_request_target(r), "acme");
-    assert_true(r->u.mongodb_drop.drop_when_empty);
+    assert_true(dr_mongodb_drop_of(r)->drop_when_empty);
     dr_request_destroy(r);
 }
 

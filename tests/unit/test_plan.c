@@ -41,9 +41,9 @@ static void step_texts_are_exact(void **state)
     (void)state;
     struct world *w = make_world("tenant.drop");
     static const char *names[] = {"settings"};
-    w->request.u.tenant_drop.collection = names;
-    w->request.u.tenant_drop.collection_count = 1;
-    w->request.u.tenant_drop.drop_when_empty = true;
+    w->request.collections.name = names;
+    w->request.collections.count = 1;
+    w->tenant_drop.drop_when_empty = true;
     w->collection[2].drop_text = "DROP TABLE \"acme.settings\"";
     w->collection[2].create_text = "CREATE TABLE \"acme.settings\"(id)";
     plan_ok(w);
@@ -75,7 +75,7 @@ static void referred_collections_come_after_those_that_refer(void **state)
     w->collection[1].has_reference = true;
     w->chunk[1][0].upto = bound1(max_key);
     w->collection[1].chunk_count = 1;
-    w->request.u.tenant_drop.drop_when_empty = true;
+    w->tenant_drop.drop_when_empty = true;
     plan_ok(w);
     expect_steps(w, false,
                  "1 1 erase w0 5 erase acme.settings on s1\n"
@@ -149,7 +149,7 @@ static void purge_by_hashed_key_takes_the_chunk_of_the_hash(void **state)
     assert_has(dr_str_text(&text), node);
     dr_str_fini(&text);
     expect_part(w, DR_BY_CHUNK_HASHED, "1 of 2 chunks");
-    w->request.u.purge.filter = filter(w, "{\"user\": {\"gt\": 42}}"); /* a hash has no order */
+    w->request.filter = filter(w, "{\"user\": {\"gt\": 42}}"); /* a hash has no order */
     refuse(w, DR_REFUSED, "allow_scan");
     free_world(w);
 }
@@ -188,7 +188,7 @@ static void temporary_index_is_made_used_and_removed(void **state)
 {
     (void)state;
     struct world *w = make_purge("settings", "{\"a\\\"b\": {\"lt\": 5}, \"note\": {\"ne\": 1}}");
-    w->request.u.purge.temp_index = true;
+    w->purge.temp_index = true;
     w->collection[2].drop_text = "DROP TABLE \"acme.settings\";";
     plan_ok(w);
     struct dr_str text;
@@ -237,7 +237,7 @@ static void reading_everything_needs_consent(void **state)
                  "2 1 erase w0 1 erase acme.orders by reading all on s2\n"
                  "3 3 verify w1 0 verify acme.orders by reading all on s1\n"
                  "4 3 verify w2 0 verify acme.orders by reading all on s2\n");
-    w->request.u.purge.collection = "settings";
+    name_collection(w, "settings");
     plan_ok(w);
     expect_part(w, DR_BY_FULL_SCAN, "every row on s1");
     free_world(w);
@@ -252,8 +252,8 @@ static void views_system_and_triggers_are_refused_by_name(void **state)
     static const char *names[] = {"orders"};
     w->collection[1].has_triggers = true;
     refuse(w, DR_REFUSED, "acme.orders has triggers");
-    w->request.u.tenant_drop.collection = names;
-    w->request.u.tenant_drop.collection_count = 1;
+    w->request.collections.name = names;
+    w->request.collections.count = 1;
     refuse(w, DR_REFUSED, "trigger");
     w->collection[1].has_triggers = false;
     w->collection[1].is_view = true;
@@ -303,13 +303,13 @@ static void filters_that_say_too_much_or_nonsense_are_refused(void **state)
     w->collection[1].warning = "one count failed; has no field \"customr\"";
     refuse(w, DR_INPUT, "acme.orders has no field \"customr\"");
     w->collection[1].warning = NULL;
-    w->request.u.purge.collection = "nothere";
+    name_collection(w, "nothere");
     refuse(w, DR_NOT_FOUND, "acme.nothere");
     static const struct dr_filter empty = {0};
-    w->request.u.purge.collection = "orders";
-    w->request.u.purge.filter = &empty;
+    name_collection(w, "orders");
+    w->request.filter = &empty;
     refuse(w, DR_REFUSED, "empty filter");
-    w->request.u.purge.filter = filter(w, "{\"customer\": {\"ge\": 0}}");
+    w->request.filter = filter(w, "{\"customer\": {\"ge\": 0}}");
     w->request.whole_collection = false;
     w->collection[1].rows_total = 0; /* an empty collection matches nothing, not everything */
     w->collection[1].rows_matched = 0;
@@ -356,7 +356,7 @@ static void what_the_store_cannot_is_said(void **state)
         w->collection[i].drop_text = "DROP TABLE \"x\"";
         w->collection[i].create_text = "CREATE TABLE \"x\"(id)";
     }
-    w->request.u.tenant_drop.drop_when_empty = true;
+    w->tenant_drop.drop_when_empty = true;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         uint32_t can = (uint32_t)CAN_ALL & ~cases[i].bit;
         struct dr_plan *p = NULL;
@@ -396,7 +396,7 @@ static void irreversible_plans_name_the_point_of_no_return(void **state)
 {
     (void)state;
     struct world *w = make_purge("settings", "{\"a\": 5}");
-    w->request.u.purge.temp_index = true;
+    w->purge.temp_index = true;
     w->request.irreversible = true;
     w->collection[2].drop_text = "DROP TABLE \"settings\"";
     plan_ok(w);
@@ -534,7 +534,7 @@ static void every_failed_allocation_is_reported(void **state)
         make_world("tenant.drop"), make_purge("orders", "{\"customer\": {\"in\": [1, 2, 30]}}"),
         make_purge("orders", "{\"status\": 5}"), make_purge("settings", "{\"status\": 5}")};
     add_indexes(w[2], 1);
-    w[3]->request.u.purge.temp_index = true;
+    w[3]->purge.temp_index = true;
     w[3]->collection[2].drop_text = "DROP TABLE \"x\"";
     w[0]->collection[1].has_reference = true;
     w[0]->collection[1].warning = "careful";

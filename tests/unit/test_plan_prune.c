@@ -147,8 +147,8 @@ static void no_chunk_with_a_match_is_left_out(void **state)
         struct world *w = make_world("purge");
         random_layout(w, is_hashed);
         struct dr_filter f = random_filter(values);
-        w->request.u.purge.collection = "orders";
-        w->request.u.purge.filter = &f;
+        name_collection(w, "orders");
+        w->request.filter = &f;
         w->request.allow_scan = true;
         plan_ok(w);
         const struct dr_collection *c = &w->collection[1];

@@ -17,6 +17,7 @@
 #include "base/str.h"
 #include "engine/plan/plan.h"
 #include "jobs/redis_stats/keyseq.h"
+#include "jobs/redis_stats/kind.h"
 
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h1:1\","
 /* All that touches 2019-12-16: eternity, a year, a month, a week, a day and 24 hours. */
@@ -407,10 +408,10 @@ static void the_cheaper_strategy_is_chosen_and_can_be_forced(void **state)
     plan_ok(w);
     expect_part(w, DR_BY_KEY_LIST, "58");
     w->request->allow_scan = true;
-    w->request->u.redis_purge.strategy = DR_REDIS_KEYS;
+    dr_redis_stats_of(w->request)->strategy = DR_REDIS_KEYS;
     plan_ok(w);
     expect_part(w, DR_BY_KEY_LIST, "58");
-    w->request->u.redis_purge.strategy = DR_REDIS_SCAN;
+    dr_redis_stats_of(w->request)->strategy = DR_REDIS_SCAN;
     w->chunk[0].rows = w->collection.rows_total = 1000;
     plan_ok(w);
     expect_part(w, DR_BY_FULL_SCAN, "asked for: reads 1,000 keys");

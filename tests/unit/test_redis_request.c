@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "engine/request/request.h"
+#include "jobs/redis_stats/kind.h"
 
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h:6379\","
 
@@ -77,7 +78,7 @@ static void all_keys_are_read(void **state)
         "\"2019-12-16T10:00:00Z\",\"zero_values\":true,\"overwrite\":true,\"strategy\":\"scan\","
         "\"partition_keys\":77,\"log_deleted\":\"/tmp/log\",\"layout\":{\"types\":[\"string\"]},"
         "\"allow_scan\":true,\"irreversible\":true,\"max_items\":5,\"note\":\"n\"}");
-    const struct dr_redis_purge *p = &r->u.redis_purge;
+    const struct dr_redis_stats *p = r->details;
     assert_string_equal(r->kind_name, "redis.purge-stats");
     assert_string_equal(r->database, "db7");
     assert_int_equal(p->service_count, 2);
@@ -92,21 +93,21 @@ static void all_keys_are_read(void **state)
     assert_true(r->allow_scan && r->irreversible);
     assert_int_equal(r->max_items, 5);
     assert_int_equal(r->archive_days, 0);
-    assert_true(dr_request_needs_spec(r));
-    assert_null(dr_request_filter(r));
+    assert_true(r->kind->needs_spec);
+    assert_null(r->filter);
     assert_string_equal(dr_request_target(r), "services b, a");
     dr_request_destroy(r);
     r = parse_sound(HEAD "\"services\":[\"1006\"]}");
     assert_string_equal(r->database, "db0");
-    assert_int_equal(r->u.redis_purge.partition_keys, 10000);
-    assert_int_equal(r->u.redis_purge.strategy, DR_REDIS_AUTO);
-    assert_null(r->u.redis_purge.log_deleted);
+    assert_int_equal(dr_redis_stats_of(r)->partition_keys, 10000);
+    assert_int_equal(dr_redis_stats_of(r)->strategy, DR_REDIS_AUTO);
+    assert_null(dr_redis_stats_of(r)->log_deleted);
     assert_string_equal(dr_request_target(r), "service 1006");
     dr_request_destroy(r);
     r = parse_sound(
         "{\"kind\":\"purge\",\"store\":\"sqlite:x\",\"database\":\"d\",\"collection\":\"c\""
         ",\"filter\":{\"a\":1}}");
-    assert_false(dr_request_needs_spec(r));
+    assert_false(r->kind->needs_spec);
     dr_request_destroy(r);
 }
 
@@ -307,16 +308,16 @@ static void marked_services_come_from_the_set(void **state)
     assert_int_equal(resolve(r, "{\"marked\":[1]}", &err), DR_CORRUPT);
     assert_int_equal(resolve(r, "{\"marked\":[\"a/b\"]}", &err), DR_INPUT);
     assert_has(err.msg, "marked set.services[0]");
-    assert_int_equal(r->u.redis_purge.service_count, 0);
+    assert_int_equal(dr_redis_stats_of(r)->service_count, 0);
     assert_int_equal(resolve(r, "{\"marked\":[\"z\",\"b\",\"z\",\"a\"]}", &err), DR_OK);
-    assert_int_equal(r->u.redis_purge.service_count, 3);
-    assert_string_equal(r->u.redis_purge.service[0], "a");
-    assert_string_equal(r->u.redis_purge.service[2], "z");
+    assert_int_equal(dr_redis_stats_of(r)->service_count, 3);
+    assert_string_equal(dr_redis_stats_of(r)->service[0], "a");
+    assert_string_equal(dr_redis_stats_of(r)->service[2], "z");
     char *json = dr_request_json_text(r);
     assert_has(json, "\"marked\":true,\"selection_version\":2,\"services\":[\"a\",\"b\",\"z\"]");
     assert_int_equal(guard(r, "z", &err), DR_REFUSED);
     struct dr_request *again = parse_sound(json);
-    assert_int_equal(again->u.redis_purge.service_count, 3);
+    assert_int_equal(dr_redis_stats_of(again)->service_count, 3);
     dr_free(json);
     dr_request_destroy(again);
     dr_request_destroy(r);
@@ -325,12 +326,12 @@ static void marked_services_come_from_the_set(void **state)
     assert_int_equal(resolve(r, "{\"marked\":[\"a\"]}", &err), DR_REFUSED);
     assert_has(err.msg, "service b is not marked");
     assert_int_equal(resolve(r, "{\"marked\":[\"a\",\"b\"]}", &err), DR_OK);
-    assert_int_equal(r->u.redis_purge.service_count, 1);
+    assert_int_equal(dr_redis_stats_of(r)->service_count, 1);
     dr_request_destroy(r);
 
     r = parse_sound(HEAD "\"services\":[\"b\"]}"); /* not marked: the set does not matter */
     assert_int_equal(resolve(r, "{\"marked\":[\"a\"]}", &err), DR_OK);
-    assert_int_equal(r->u.redis_purge.service_count, 1);
+    assert_int_equal(dr_redis_stats_of(r)->service_count, 1);
     dr_request_destroy(r);
     r = parse_sound("{\"kind\":\"tenant.drop\",\"store\":\"sqlite:x\",\"database\":\"d\"}");
     assert_int_equal(resolve(r, NULL, &err), DR_OK);
@@ -354,7 +355,7 @@ static void missing_memory_is_reported_at_every_place(void **state)
         }
         (void)dr_mem_fail_at(0);
         assert_true(rc == DR_OK || rc == DR_NOMEM);
-        assert_true(rc != DR_OK || r->u.redis_purge.service_count == 2);
+        assert_true(rc != DR_OK || dr_redis_stats_of(r)->service_count == 2);
         dr_request_destroy(r);
         assert_true(n < 1000);
     }

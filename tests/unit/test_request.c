@@ -15,6 +15,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "engine/request/request.h"
+#include "jobs/purge/kind.h"
+#include "jobs/tenant_drop/kind.h"
 
 enum { LOOP_MAX = 500 };
 
@@ -82,10 +84,10 @@ static void a_drop_has_all_its_keys(void **state)
     assert_string_equal(r->kind_name, "tenant.drop");
     assert_string_equal(r->store_url, "sqlite:/x.db");
     assert_string_equal(r->database, "acme");
-    assert_int_equal(r->u.tenant_drop.collection_count, 2);
-    assert_string_equal(r->u.tenant_drop.collection[0], "a");
-    assert_string_equal(r->u.tenant_drop.collection[1], "b.c");
-    assert_true(r->u.tenant_drop.drop_when_empty);
+    assert_int_equal(r->collections.count, 2);
+    assert_string_equal(r->collections.name[0], "a");
+    assert_string_equal(r->collections.name[1], "b.c");
+    assert_true(dr_tenant_drop_of(r)->drop_when_empty);
     assert_true(r->allow_scan);
     assert_true(r->whole_collection);
     assert_false(r->irreversible);
@@ -94,7 +96,7 @@ static void a_drop_has_all_its_keys(void **state)
     assert_int_equal(r->archive_days, 3);
     assert_string_equal(r->note, "ticket 7");
     assert_int_equal(r->tuning.rate_items_s, 5);
-    assert_null(dr_request_filter(r));
+    assert_null(r->filter);
     assert_string_equal(dr_request_target(r), "acme");
     assert_string_equal(json_string_value(json_object_get(r->json, "note")), "ticket 7");
     dr_request_destroy(r);
@@ -107,10 +109,10 @@ static void a_purge_has_all_its_keys(void **state)
         "{\"kind\":\"purge\",\"store\":\"memory:x\",\"database\":\"acme\",\"collection\":"
         "\"orders\",\"filter\":{\"id\":{\"ge\":3,\"lt\":9}},\"temp_index\":true}");
     assert_string_equal(r->kind_name, "purge");
-    assert_string_equal(r->u.purge.collection, "orders");
-    assert_true(r->u.purge.temp_index);
-    assert_ptr_equal(dr_request_filter(r), r->u.purge.filter);
-    assert_int_equal(dr_request_filter(r)->term_count, 2);
+    assert_string_equal(dr_purge_of(r)->collection, "orders");
+    assert_true(dr_purge_of(r)->temp_index);
+    assert_non_null(r->filter);
+    assert_int_equal(r->filter->term_count, 2);
     assert_string_equal(dr_request_target(r), "acme.orders");
     dr_request_destroy(r);
 }
@@ -120,8 +122,8 @@ static void what_is_left_out_has_its_default(void **state)
     (void)state;
     struct dr_request *r =
         parse_sound("{\"kind\":\"tenant.drop\",\"store\":\"sqlite:x\",\"database\":\"acme\"}");
-    assert_int_equal(r->u.tenant_drop.collection_count, 0);
-    assert_false(r->u.tenant_drop.drop_when_empty);
+    assert_int_equal(r->collections.count, 0);
+    assert_false(dr_tenant_drop_of(r)->drop_when_empty);
     assert_false(r->allow_scan);
     assert_false(r->irreversible);
     assert_false(r->whole_collection);
@@ -171,12 +173,12 @@ static void the_stricter_item_limit_counts(void **state)
 static void the_list_of_kinds_is_true(void **state)
 {
     (void)state;
-    assert_string_equal(dr_request_kinds(),
+    assert_string_equal(dr_kinds_names(),
                         "tenant.drop purge redis.purge-stats sql.purge mongodb.drop table.create "
                         "table.rebalance table.drop");
     struct dr_err err = {0};
     struct dr_request *r = NULL;
-    const char *at = dr_request_kinds();
+    const char *at = dr_kinds_names();
     while (*at != '\0') {
         int length = (int)strcspn(at, " ");
         char text[100];

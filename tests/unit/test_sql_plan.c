@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "engine/plan/plan.h"
+#include "jobs/sql_purge/kind.h"
 
 #define EXTRA                                                                                      \
     "{\"dialect\":\"mariadb\",\"version\":\"10.11.6\",\"key\":[\"id\"],\"key_index\":\"PRIMARY\"," \
@@ -201,13 +202,13 @@ static void few_matches_need_an_index_or_consent(void **state)
 
     /* Another index would serve it: it is named. */
     w = make_rows("\\\"expires\\\" < 5", 99);
-    w->request->u.sql_purge.key_count = 1;
+    dr_sql_purge_of(w->request)->key_count = 1;
     refuse(w, DR_REFUSED, "Index by_expiry");
     assert_has(w->err.msg, "\"key\": [\"expires\"]");
     free_world(w);
     /* A name inside of a text is no column. */
     w = make_rows("kind = 'expires'", 99);
-    w->request->u.sql_purge.key_count = 1;
+    dr_sql_purge_of(w->request)->key_count = 1;
     assert_int_equal(plan(w), DR_REFUSED);
     assert_null(strstr(w->err.msg, "by_expiry"));
     free_world(w);
@@ -265,7 +266,7 @@ static void a_table_without_a_key_needs_to_be_allowed(void **state)
     set(w, "key_index", "{\"v\":null}");
     set(w, "uses_index", "{\"v\":false}");
     refuse(w, DR_REFUSED, "no usable key");
-    w->request->u.sql_purge.allow_no_key = true;
+    dr_sql_purge_of(w->request)->allow_no_key = true;
     refuse(w, DR_REFUSED, "\"allow_scan\": true");
     w->request->allow_scan = true;
     plan_ok(w);

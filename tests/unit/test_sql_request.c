@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "engine/request/request.h"
+#include "jobs/sql_purge/kind.h"
 
 #define LITE "{\"kind\":\"sql.purge\",\"store\":\"sqlite:/a.db\",\"table\":\"t\""
 #define MARIA "{\"kind\":\"sql.purge\",\"store\":\"mysql://u:p@h:3306/shop\",\"table\":\"t\""
@@ -78,7 +79,7 @@ static void a_whole_job_is_read(void **state)
     struct dr_request *r =
         parse_sound(MARIA ",\"database\":\"shop2\",\"where\":\"a < 5\",\"key\":[\"a\",\"b\"],"
                           "\"allow_no_key\":true,\"whole_collection\":true,\"allow_scan\":true}");
-    const struct dr_sql_purge *p = &r->u.sql_purge;
+    const struct dr_sql_purge *p = r->details;
     assert_string_equal(r->kind_name, "sql.purge");
     assert_string_equal(dr_request_target(r), "shop2.t");
     assert_string_equal(p->table, "t");
@@ -88,8 +89,8 @@ static void a_whole_job_is_read(void **state)
     assert_true(p->allow_no_key && r->whole_collection && r->allow_scan);
     assert_int_equal(p->mode, DR_SQL_ROWS);
     assert_int_equal(p->hold_until, 0);
-    assert_true(dr_request_needs_spec(r));
-    assert_null(dr_request_filter(r));
+    assert_true(r->kind->needs_spec);
+    assert_null(r->filter);
     dr_request_destroy(r);
 }
 
@@ -144,23 +145,23 @@ static void a_drop_is_held_until_a_date_that_is_stored(void **state)
     int64_t before = dr_wall_now();
     struct dr_request *r = parse_sound(LITE ",\"mode\":\"drop\",\"hold_days\":2,"
                                             "\"irreversible\":true}");
-    int64_t until = r->u.sql_purge.hold_until;
+    int64_t until = dr_sql_purge_of(r)->hold_until;
     assert_true(until >= before + 2 * INT64_C(86400000));
     assert_true(until <= dr_wall_now() + 2 * INT64_C(86400000));
     assert_int_equal(json_integer_value(json_object_get(r->json, "hold_until")), until);
     /* What is stored means the same date whenever it is read again. */
     char *text = dr_request_json_text(r);
     struct dr_request *again = parse_sound(text);
-    assert_int_equal(again->u.sql_purge.hold_until, until);
+    assert_int_equal(dr_sql_purge_of(again)->hold_until, until);
     dr_free(text);
     dr_request_destroy(again);
     dr_request_destroy(r);
     r = parse_sound(LITE ",\"mode\":\"drop\",\"hold_days\":\"1d12h\",\"irreversible\":true}");
-    assert_in_range(r->u.sql_purge.hold_until - 36 * INT64_C(3600000), before, dr_wall_now());
+    assert_in_range(dr_sql_purge_of(r)->hold_until - 36 * INT64_C(3600000), before, dr_wall_now());
     dr_request_destroy(r);
     refuse(LITE ",\"mode\":\"drop\",\"hold_days\":\"soon\"}", "job.json.hold_days");
     r = parse_sound(LITE ",\"mode\":\"drop\",\"irreversible\":true}");
-    assert_int_equal(r->u.sql_purge.hold_until, 0);
+    assert_int_equal(dr_sql_purge_of(r)->hold_until, 0);
     assert_null(json_object_get(r->json, "hold_until"));
     dr_request_destroy(r);
 }
@@ -209,7 +210,7 @@ static void the_survey_fills_in_key_and_last_key(void **state)
     assert_has(text, "\"key\":[\"id\"]");
     assert_has(text, "\"last_key\":[41]");
     struct dr_request *again = parse_sound(text);
-    assert_int_equal(again->u.sql_purge.key_count, 1);
+    assert_int_equal(dr_sql_purge_of(again)->key_count, 1);
     dr_free(text);
     dr_request_destroy(again);
     s.extra = "not json";

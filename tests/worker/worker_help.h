@@ -214,7 +214,7 @@ static DR_UNUSED int64_t put_plan(struct bed *b, const struct dr_request *r, con
     struct steps steps = {.indexes = job->indexes};
     int64_t op = 0;
     MUST(b, dr_store_open(b->plain, &store, &b->err));
-    MUST(b, dr_store_survey(store, "acme", dr_request_filter(r), &survey, &b->err));
+    MUST(b, dr_store_survey(store, "acme", r->filter, &survey, &b->err));
     MUST(b, dr_plan_make(r, survey, dr_store_can(store), &plan, &b->err));
     MUST(b, dr_plan_begin(plan, &steps.it, &b->err));
     json_t *tuning = dr_tuning_to_json(&r->tuning);

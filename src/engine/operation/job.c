@@ -56,19 +56,6 @@ enum dr_code dr_job_parse(const struct dr_config *config, json_t *job, const cha
     return dr_request_guard(out->request, &config->protect, err);
 }
 
-static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
-{
-    if (!dr_request_needs_spec(p->request)) {
-        return dr_store_survey(p->store, p->request->database, dr_request_filter(p->request),
-                               &p->survey, err);
-    }
-    char *spec = dr_request_json_text(p->request);
-    enum dr_code rc =
-        spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(p->store, spec, &p->survey, err);
-    dr_free(spec);
-    return rc;
-}
-
 /* One command before it is stored: does the store understand it? */
 static enum dr_code check_command(struct dr_store *s, const struct dr_plan_step *step,
                                   const char *text, const char *what, struct dr_err *err)
@@ -121,7 +108,7 @@ static enum dr_code survey_and_plan(const struct dr_config *config,
     if (rc != DR_OK) {
         return rc;
     }
-    rc = survey(p, err);
+    rc = dr_request_survey(p->request, p->store, &p->survey, err);
     if (rc != DR_OK) {
         dr_wrap(err, "survey of %s", dr_url_redact(p->request->store_url, shown, sizeof shown));
         return rc;

@@ -11,24 +11,12 @@
  *
  * Pure: no clock, file, socket or thread. A finished plan is read-only, so any thread may read. */
 #include "engine/plan/plan_private.h"
-#include "tables/plan/plan_private.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
 enum { PLAN_BLOCK_BYTES = 16 * 1024 };
-
-/* One line per operation kind: its file fills p->target and p->pick. */
-static const struct {
-    const char *name;
-    enum dr_code (*choose)(struct dr_plan *p, struct dr_err *err);
-} kinds[] = {
-    {"tenant.drop", dr_plan_tenant_drop},       {"purge", dr_plan_purge},
-    {"redis.purge-stats", dr_plan_redis_purge}, {"mongodb.drop", dr_plan_mongodb_drop},
-    {"sql.purge", dr_plan_sql_purge},           {"table.create", dr_plan_table},
-    {"table.rebalance", dr_plan_table},         {"table.drop", dr_plan_table},
-};
 
 static const char *const step_kinds[DR_STEP_KIND_COUNT] = {[DR_STEP_ERASE] = "erase",
                                                            [DR_STEP_VERIFY] = "verify",
@@ -226,17 +214,6 @@ static void sum_up(struct dr_plan *p)
     }
 }
 
-static enum dr_code choose(struct dr_plan *p, struct dr_err *err)
-{
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (strcmp(kinds[i].name, p->request->kind_name) == 0) {
-            return kinds[i].choose(p, err);
-        }
-    }
-    return dr_fail(err, DR_UNSUPPORTED, "\"%s\": no planner for this kind of operation",
-                   p->request->kind_name);
-}
-
 static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
 {
     p->arena = dr_arena_create(PLAN_BLOCK_BYTES);
@@ -248,7 +225,14 @@ static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
     if (p->pick == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = choose(p, err);
+    const char *extra = p->survey->extra == NULL ? "{}" : p->survey->extra;
+    p->target = dr_request_target(p->request);
+    p->is_estimate_known = true;
+    enum dr_code rc = dr_json_parse("survey", extra, strlen(extra), &p->extra, err);
+    if (rc == DR_OK) {
+        rc = p->request->kind->plan(p, err);
+    }
+    p->is_list = p->is_atomic;
     if (rc != DR_OK) {
         return rc;
     }
@@ -291,6 +275,7 @@ void dr_plan_destroy(struct dr_plan *p)
     if (p == NULL) {
         return;
     }
+    json_decref(p->extra);
     json_decref(p->facts);
     json_decref(p->scope);
     dr_arena_destroy(p->arena);

@@ -6,7 +6,8 @@
 #ifndef DR_ENGINE_PLAN_PLAN_PRIVATE_H
 #define DR_ENGINE_PLAN_PLAN_PRIVATE_H
 
-#include "engine/plan/plan.h"
+#include "engine/plan/builder.h"
+#include "jobs/redis_stats/kind.h"
 
 /* What a run of steps does to its collection. */
 enum dr_role {
@@ -53,7 +54,7 @@ enum { DR_TOLD_PER_PICK = 3 };
 
 /* Keys that a description selects: how a pick's steps share them (redis_purge.c). */
 struct dr_stats {
-    const struct dr_redis_purge *want;
+    const struct dr_redis_stats *want;
     const char *target;   /* "service 1006", for titles of scans */
     bool is_by_keys;      /* slices of the key sequence; otherwise each node is scanned */
     uint64_t per_service; /* generated keys of one service */
@@ -108,41 +109,6 @@ struct dr_run {
 
 enum { DR_RUNS_PER_PICK = 4 + 2 * DR_ASIDES_PER_PICK + DR_TOLD_PER_PICK };
 
-struct dr_plan {
-    struct dr_arena *arena;
-    const struct dr_request *request;
-    const struct dr_survey *survey;
-    uint32_t can;
-    const char *target; /* database or database.collection */
-    struct dr_pick *pick;
-    uint32_t pick_count;
-    struct dr_run *run;
-    uint32_t run_count;
-    uint64_t step_count;
-    uint64_t estimated;
-    uint64_t total;
-    bool is_estimate_known;
-    bool is_upper_bound;   /* estimates say "at most": nobody can count beforehand */
-    bool is_shared;        /* estimates of steps say "about": only their sum was counted */
-    bool has_chunk_table;  /* shown before the steps */
-    const char *where;     /* what is selected, in the store's language, for people; or NULL */
-    const char *selection; /* text that steps refer to and the hash covers, or NULL */
-    int64_t no_return;
-    uint64_t hash;
-    /* A plan that is a list: these are its steps, and there are no picks and runs. */
-    const struct dr_plan_step *list;
-    bool is_list;
-    bool is_atomic;           /* a failing step rolls the whole back */
-    uint32_t give_up_s;       /* how long a step may fail; 0: for ever */
-    const char *about;        /* lines for people in place of the collections */
-    json_t *facts;            /* the same for programs, "layout" of the summary; owned */
-    json_t *scope;            /* [{"label", "text"}]; owned */
-    bool is_scope_incomplete; /* a line could not be added */
-};
-
-/* scope.c: adds the line "label: text" to what the plan and every confirmation show. A failure
- * sticks and fails dr_plan_make. */
-void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...) DR_PRINTF(3, 4);
 /* Adds the lines that every kind has: filter, moment, start, hold, archive and warnings. */
 enum dr_code dr_plan_finish_scope(struct dr_plan *p, struct dr_err *err);
 

@@ -39,7 +39,7 @@ void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ..
     va_end(args);
     char *text = length < 0 ? NULL : dr_malloc((size_t)length + 1);
     if (text == NULL) {
-        p->is_scope_incomplete = true;
+        p->is_short = true;
         return;
     }
     va_start(args, fmt);
@@ -48,7 +48,7 @@ void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ..
     json_t *line = json_pack("{s:s, s:o}", "label", label, "text", text_to_json(text));
     size_t place = strcmp(label, "where") == 0 ? 0 : json_array_size(p->scope);
     if (json_array_insert_new(p->scope, place, line) != 0) {
-        p->is_scope_incomplete = true;
+        p->is_short = true;
     }
     dr_free(text);
 }
@@ -66,7 +66,7 @@ static bool has_label(const struct dr_plan *p, const char *label)
 /* Adds `text` unless it is empty, and releases it. */
 static void add_text(struct dr_plan *p, const char *label, struct dr_str *text)
 {
-    p->is_scope_incomplete = p->is_scope_incomplete || text->is_short;
+    p->is_short = p->is_short || text->is_short;
     if (text->len > 0) {
         dr_plan_add_scope(p, label, "%s", dr_str_text(text));
     }
@@ -131,13 +131,10 @@ static void add_period(struct dr_plan *p, const char *label, const char *verb, d
                       remark);
 }
 
-static void add_table_hold(struct dr_plan *p, dr_wall_ms start)
+static void add_hold(struct dr_plan *p, dr_wall_ms start)
 {
     const struct dr_request *r = p->request;
-    uint64_t ms = (uint64_t)r->u.table.hold_s * DR_SECOND_MS;
-    if (r->u.table.what == DR_TABLE_CREATE) {
-        return;
-    }
+    uint64_t ms = (uint64_t)p->hold_s * DR_SECOND_MS;
     if (ms == 0) {
         dr_plan_add_scope(p, "hold", "none; what goes out of use is dropped at once");
         return;
@@ -151,7 +148,6 @@ static void add_table_hold(struct dr_plan *p, dr_wall_ms start)
 
 static void add_schedule(struct dr_plan *p)
 {
-    static const char table_prefix[] = "table.";
     const struct dr_request *r = p->request;
     char date[DR_ZONE_TIME_BYTES];
     dr_wall_ms start = 0;
@@ -166,11 +162,11 @@ static void add_schedule(struct dr_plan *p)
         dr_plan_add_scope(p, "quiet hours", "would start at %s%s", date_text(r, start, date),
                           start == r->planned_at ? " (now)" : "");
     }
-    if (strncmp(r->kind_name, table_prefix, strlen(table_prefix)) == 0) {
-        add_table_hold(p, start);
+    if (p->has_hold) {
+        add_hold(p, start);
     } else if (r->irreversible) {
         dr_plan_add_scope(p, "archive", "none; what is erased cannot be put back");
-    } else {
+    } else if (r->archive_days > 0) {
         add_period(p, "archive", "kept", start, (uint64_t)r->archive_days * DR_DAY_MS,
                    " or later (counted from the end of the run)");
     }
@@ -198,7 +194,7 @@ enum dr_code dr_plan_finish_scope(struct dr_plan *p, struct dr_err *err)
         add_collections(p);
     }
     add_dates_and_warnings(p, p->step_count > 0);
-    return p->is_scope_incomplete ? dr_fail_nomem(err) : DR_OK;
+    return p->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 const json_t *dr_plan_scope(const struct dr_plan *p)
@@ -221,12 +217,12 @@ enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, 
         if (text != NULL) {
             dr_plan_add_scope(&p, keys[i], "%s", text);
         } else if (value != NULL) {
-            p.is_scope_incomplete = true;
+            p.is_short = true;
         }
         dr_free(text);
     }
     add_dates_and_warnings(&p, true);
-    if (p.is_scope_incomplete) {
+    if (p.is_short) {
         json_decref(p.scope);
         return dr_fail_nomem(err);
     }

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "engine/request/request_private.h"
+#include "engine/request/parse.h"
 
 enum { WHERE_BYTES = 512 };
 

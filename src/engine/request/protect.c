@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Owns the names that nobody may erase and the order of the guards. No state. */
-#include "engine/request/request_private.h"
+#include "engine/request/parse.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -75,20 +75,12 @@ enum dr_code dr_request_guard(const struct dr_request *r, const struct dr_protec
                               struct dr_err *err)
 {
     enum dr_code rc = guard_name(r->database, protect, err);
-    for (uint32_t n = 0; rc == DR_OK; n++) {
-        const char *collection = r->kind->collection(r, n);
-        if (collection == NULL) {
-            break;
-        }
-        rc = guard_collection(r->database, collection, protect, err);
+    for (uint32_t i = 0; rc == DR_OK && i < r->collections.count; i++) {
+        rc = guard_collection(r->database, r->collections.name[i], protect, err);
     }
     /* The built-in patterns are names of databases: a service may well be called "admin". */
-    for (uint32_t n = 0; rc == DR_OK && r->kind->guarded_name != NULL; n++) {
-        const char *name = r->kind->guarded_name(r, n);
-        if (name == NULL) {
-            break;
-        }
-        rc = guard_configured(name, protect, err);
+    for (uint32_t i = 0; rc == DR_OK && i < r->guarded.count; i++) {
+        rc = guard_configured(r->guarded.name[i], protect, err);
     }
-    return rc == DR_OK ? r->kind->guard(r, err) : rc;
+    return rc == DR_OK && r->kind->guard != NULL ? r->kind->guard(r, err) : rc;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the list of kinds, the keys that all kinds share, and a request's life. Text is copied: the
+/* Owns the keys that all kinds share, and a request's life. Text is copied: the
  * job may go right after parsing. No state; any thread. */
-#include "engine/request/request_private.h"
+#include "engine/request/parse.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -18,25 +18,6 @@ enum {
     PATH_BYTES = 512,
     SHOWN_BYTES = 64,
 };
-
-/* What parse hands out is the first member; the rest is nobody else's. */
-struct parsed_request {
-    struct dr_request open;
-    const char *target;
-};
-
-static const struct dr_request_kind *(*const kinds[])(void) = {
-    dr_request_kind_tenant_drop,     dr_request_kind_purge,        dr_request_kind_redis_purge,
-    dr_request_kind_sql_purge,       dr_request_kind_mongodb_drop, dr_request_kind_table_create,
-    dr_request_kind_table_rebalance, dr_request_kind_table_drop,
-};
-enum { KIND_COUNT = sizeof kinds / sizeof kinds[0] };
-
-const char *dr_request_kinds(void)
-{
-    return "tenant.drop purge redis.purge-stats sql.purge mongodb.drop table.create "
-           "table.rebalance table.drop";
-}
 
 static bool has_control_char(const char *text)
 {
@@ -189,29 +170,30 @@ static void read_kind(struct dr_jr *jr, struct dr_request *r)
     if (!dr_jr_string(jr, "kind", true, &name)) {
         return;
     }
-    for (size_t i = 0; i < KIND_COUNT; i++) {
-        const struct dr_request_kind *kind = kinds[i]();
-        if (strcmp(kind->name, name) == 0) {
-            r->kind = kind;
-            r->kind_name = kind->name;
-            return;
-        }
+    r->kind = dr_kinds_find(name);
+    if (r->kind != NULL) {
+        r->kind_name = r->kind->name;
+        return;
     }
     char shown[SHOWN_BYTES];
     jr->rc = dr_fail(jr->err, DR_INPUT, "%s.kind: unknown kind \"%s\"; known are: %s", jr->path,
-                     show_text(name, shown, sizeof shown), dr_request_kinds());
+                     show_text(name, shown, sizeof shown), dr_kinds_names());
 }
 
-static enum dr_code fill_request(const json_t *job, const char *name, struct parsed_request *p,
+static enum dr_code fill_request(const json_t *job, const char *name, struct dr_request *r,
                                  struct dr_err *err)
 {
-    struct dr_request *r = &p->open;
     struct dr_jr jr;
     dr_jr_init(&jr, job, name, err);
     read_kind(&jr, r);
     if (jr.rc != DR_OK) { /* without a kind nobody can say which keys are known */
         return jr.rc;
     }
+    r->details = dr_arena_alloc(r->arena, r->kind->details_bytes);
+    if (r->details == NULL) {
+        return dr_fail_nomem(err);
+    }
+    memset(r->details, 0, r->kind->details_bytes);
     read_common(&jr, r);
     enum dr_code rc = jr.rc == DR_OK ? r->kind->parse(&jr, r, err) : jr.rc;
     if (rc == DR_OK) {
@@ -220,12 +202,10 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct par
     if (rc != DR_OK) {
         return rc;
     }
-    p->target = r->kind->make_target(r);
     if (r->json == NULL) {
         r->json = json_deep_copy(job);
     }
-    return p->target == NULL || r->json == NULL ? dr_fail_nomem(err)
-                                                : dr_request_check_spelling(r, err);
+    return r->json == NULL ? dr_fail_nomem(err) : dr_request_check_spelling(r, err);
 }
 
 enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_request **out,
@@ -236,17 +216,17 @@ enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_req
     if (arena == NULL) {
         return dr_fail_nomem(err);
     }
-    struct parsed_request *p = dr_arena_alloc(arena, sizeof *p);
-    if (p == NULL) {
+    struct dr_request *r = dr_arena_alloc(arena, sizeof *r);
+    if (r == NULL) {
         dr_arena_destroy(arena);
         return dr_fail_nomem(err);
     }
-    *p = (struct parsed_request){.open = {.arena = arena, .drift = 0.5}};
-    enum dr_code rc = fill_request(job, name, p, err);
+    *r = (struct dr_request){.arena = arena, .drift = 0.5};
+    enum dr_code rc = fill_request(job, name, r, err);
     if (rc == DR_OK) {
-        *out = &p->open;
+        *out = r;
     } else {
-        dr_request_destroy(&p->open);
+        dr_request_destroy(r);
     }
     return rc;
 }
@@ -284,21 +264,32 @@ enum dr_code dr_request_warn(struct dr_request *r, struct dr_err *err, const cha
     return DR_OK;
 }
 
-const struct dr_filter *dr_request_filter(const struct dr_request *r)
-{
-    return r->kind->filter(r);
-}
-
 const char *dr_request_target(const struct dr_request *r)
 {
-    const struct parsed_request *p = (const struct parsed_request *)r;
-    assert(p->target != NULL);
-    return p->target;
+    return r->target != NULL ? r->target : r->database;
 }
 
-bool dr_request_needs_spec(const struct dr_request *r)
+enum dr_code dr_request_set_collection(struct dr_request *r, const char **name, struct dr_err *err)
 {
-    return r->kind->needs_spec;
+    r->collections = (struct dr_names){.count = 1, .name = name};
+    r->target = dr_arena_printf(r->arena, "%s.%s", r->database, *name);
+    return r->target == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *store,
+                               struct dr_survey **out, struct dr_err *err)
+{
+    if (r->kind->survey != NULL) {
+        return r->kind->survey(r, store, out, err);
+    }
+    if (!r->kind->needs_spec) {
+        return dr_store_survey(store, r->database, r->filter, out, err);
+    }
+    char *spec = dr_request_json_text(r);
+    enum dr_code rc =
+        spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
+    dr_free(spec);
+    return rc;
 }
 
 char *dr_request_json_text(const struct dr_request *r)

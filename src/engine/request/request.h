@@ -1,45 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Requests: what a person wants, one struct per operation kind, parsed and guarded before anything
- * else happens. A new kind is one file here (a struct dr_request_kind) and one in plan/.
- *
- * Kinds now:
- *  "tenant.drop": {"kind", "store": URL, "database": NAME, "collections": [NAMES, optional],
- *                  "drop_when_empty": bool}
- *  "purge":       {"kind", "store", "database", "collection": NAME, "filter": {...},
- *                  "temp_index": bool}
- *  "redis.purge-stats": {"kind", "store": "redis://...", "services", "applications", "metrics",
- *                  "users": [TEXTS], "from", "to": T, "marked", "zero_values", "overwrite": bool,
- *                  "layout": {...}, "log_deleted": FILE, "strategy": "auto"|"keys"|"scan",
- *                  "partition_keys": N}. T: seconds since 1970, or UTC "2019-12-16[T10:00:00Z]" (a
- *                  date alone is its first second). See jobs/redis_stats/keyseq.h and
- * docs/redis-stats.md. "mongodb.drop": {"kind", "store": "mongodb://...", "database",
- * "collections": [NAMES, optional], "filter": {extended JSON, needs exactly one collection},
- * "temp_index", "drop_when_empty", "stop_balancer", "again", "chunk_sizes" (default on): bools,
- *                  "status_store": URI (default: store), "status_database": NAME (default: none,
- *                  then no status documents)}. The store's URL may carry drover.configUri,
- *                  drover.configDb and drover.rebalanceCheck: see store/mongodb/README.md.
- *  "sql.purge":    {"kind", "store": "mysql:..." | "postgres:..." | "sqlite:...", "database": NAME
- *                  (MariaDB: default the URL's; PostgreSQL: the schema, default "public"; SQLite:
- *                  "main"), "table": NAME, "where": SQL EXPRESSION, "key": [COLUMNS] (default: the
- *                  primary key or the best unique key), "allow_no_key": bool, "replicas": [URLs],
- *                  "mode": "rows" | "truncate" | "drop", "hold_days": N (drop: renamed first;
- *                  "hold_until": ms since 1970, the same as a date)}.
- *  "table.create": {"kind", "table": NAME, "columns": DDL between the parentheses, "extra": TEXT,
- *                  "shards": N, "rf": M, "nodes": [{"url", "name" (default: from the URL)}],
- *                  "timeout_s": S (default 30: then it gives up and rolls itself back),
- *                  "if_not_exists": bool}
- *  "table.rebalance": {"kind", "table", "add": [{"url", "name"}], "remove": [NAMES or URLs],
- *                  "hold_s": S (default 3600: how long the source of a move is kept),
- *                  "fence_ms": N (default 2000: the longest that writes to a shard may wait),
- *                  "give_up_s": S (default 1800)}. Without add and remove: heal what failed nodes
- *                  held, and level.
- *  "table.drop":   {"kind", "table", "hold_s": S (default 86400), "if_exists": bool}
- *                  Tables have no "store": it is "fleet:", the nodes stand in the job or the
- *                  catalog. dr_request_resolve puts "operation" and "uuid" there. See
- *                  docs/sharded-tables.md.
- * Common, all optional: "allow_scan", "irreversible", "whole_collection" (consent to a filter that
- * matches every row), "max_items", "drift" (how far the matched count may stray from the plan: 0.5
- * is 50%, default 0.5), "archive_days" (default 30), "note", "tuning": {...}. */
+/* A request is a parsed and checked job. The keys that all kinds share are read here (README.md
+ * lists them); a kind reads its own keys into `details`. */
 #ifndef DR_ENGINE_REQUEST_REQUEST_H
 #define DR_ENGINE_REQUEST_REQUEST_H
 
@@ -49,103 +10,36 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "engine/kind.h"
+#include "engine/request/table.h"
 #include "engine/request/tuning.h"
 #include "store/filter.h"
 #include "store/store.h"
 
 enum { DR_COLLECTIONS_MAX = 5000, DR_PROTECT_MAX = 64 };
 
-struct dr_tenant_drop {
-    uint32_t collection_count; /* 0: all of the database */
-    const char **collection;   /* without the database's name */
-    bool drop_when_empty;
+struct dr_names {
+    uint32_t count;
+    const char **name;
 };
-
-struct dr_purge {
-    const char *collection;
-    const struct dr_filter *filter;
-    bool temp_index;
-};
-
-/* What is selected, and where status documents go, stands in the request's JSON: the adapter reads
- * it from there. */
-struct dr_mongodb_drop {
-    uint32_t collection_count; /* 0: all of the database */
-    const char **collection;   /* without the database's name */
-    bool has_filter;
-    bool temp_index;
-    bool drop_when_empty;
-    bool stop_balancer; /* per collection, while it is worked on; always put back */
-    bool again;         /* also what the status documents call completed */
-};
-
-enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
-
-/* "where" and "key" stand in the request's JSON, where the adapter reads them; dr_request_resolve
- * puts "key" and "last_key" (the greatest key at planning: rows inserted later are not chased)
- * there. */
-struct dr_sql_purge {
-    const char *table;
-    const char *where;
-    uint32_t key_count; /* as given; 0: to be chosen */
-    const char *key[DR_KEY_PARTS_MAX];
-    bool allow_no_key;
-    enum dr_sql_mode mode;
-    uint32_t hold_days;
-    int64_t hold_until; /* ms since 1970; 0: the table is dropped as soon as it is out of use */
-};
-
-enum dr_redis_strategy { DR_REDIS_AUTO, DR_REDIS_KEYS, DR_REDIS_SCAN };
-
-/* What selects the keys stands in the request's JSON, which dr_keyseq_create reads. */
-struct dr_redis_purge {
-    uint32_t service_count; /* 0 until dr_request_resolve when `marked` */
-    const char **service;
-    bool marked;             /* the services are those of the marked set, and leave it at the end */
-    bool zero_values;        /* of the selected keys only those whose value is 0 */
-    bool overwrite;          /* undo puts back what was there over what is there now */
-    const char *log_deleted; /* file for each deleted key and value, or NULL */
-    enum dr_redis_strategy strategy;
-    uint64_t partition_keys; /* generated keys of one step */
-};
-
-enum { DR_TABLE_NODES_PER_JOB_MAX = 256 };
-struct dr_table_job_node {
-    const char *url;
-    const char *name;
-};
-enum dr_table_what { DR_TABLE_CREATE, DR_TABLE_REBALANCE, DR_TABLE_DROP };
-struct dr_table_job {
-    enum dr_table_what what;
-    const char *table;
-    const char *columns, *extra;
-    uint32_t shards, rf;
-    uint32_t node_count; /* create: nodes; rebalance: those to add */
-    struct dr_table_job_node *node;
-    uint32_t remove_count;
-    const char **remove; /* names */
-    uint32_t hold_s, fence_ms, give_up_s;
-    bool if_exists; /* drop: if_exists; create: if_not_exists */
-};
-
-struct dr_request_kind;
 
 enum { DR_REQUEST_WARNINGS_MAX = 16 };
 
 struct dr_request {
     struct dr_arena *arena; /* owns all that follows */
-    const struct dr_request_kind *kind;
+    const struct dr_kind *kind;
     const char *kind_name;
     const char *store_url;
     const char *database;
-    union {
-        struct dr_tenant_drop tenant_drop;
-        struct dr_purge purge;
-        struct dr_redis_purge redis_purge;
-        struct dr_mongodb_drop mongodb_drop;
-        struct dr_sql_purge sql_purge;
-        struct dr_table_job table;
-    } u;
+
+    /* Set by the kind's `parse`, all optional. */
+    void *details;               /* the kind's own struct */
+    const char *target;          /* what the operator types to confirm; by default the database */
+    struct dr_names collections; /* those that the job names, without the database */
+    struct dr_names guarded;     /* other names that the configuration may protect */
+    const struct dr_filter *filter; /* what the survey counts with */
+    DR_REQUEST_TABLE
+
     bool allow_scan;
     bool irreversible;
     bool whole_collection;
@@ -168,6 +62,12 @@ struct dr_protect {
     const char *pattern[DR_PROTECT_MAX];
 };
 
+/* What the configuration says about every job. */
+struct dr_job_rules {
+    struct dr_protect protect;
+    const json_t *defaults; /* tuning beneath a job's own, or NULL */
+};
+
 /* Parse and check a job. `name` (file name or "job") is shown in messages with the place. */
 DR_MUST enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_request **out,
                                       struct dr_err *err);
@@ -181,24 +81,17 @@ void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_e
 /* Guards that need no survey: protected names, empty and catch-all filters. DR_REFUSED + reason. */
 DR_MUST enum dr_code dr_request_guard(const struct dr_request *r, const struct dr_protect *protect,
                                       struct dr_err *err);
-/* The filter the survey shall count with, or NULL. */
-const struct dr_filter *dr_request_filter(const struct dr_request *r);
+/* Looks at the store in the way the kind asks for. Only reads; blocks. */
+DR_MUST enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *store,
+                                       struct dr_survey **out, struct dr_err *err);
 /* What the operator types to confirm: the database, or database.collection. Arena-owned. */
 const char *dr_request_target(const struct dr_request *r);
-/* Does the request's own JSON say what is looked for? Then survey by dr_store_survey_spec. */
-bool dr_request_needs_spec(const struct dr_request *r);
 /* The text to store as the operation's request and to survey with. Free with dr_free; NULL when
  * memory is short. */
 char *dr_request_json_text(const struct dr_request *r);
-/* Fill in what only the survey knows: the services of the marked set, into `u` and `json`. Call it
- * between survey and plan, whatever the kind, and dr_request_guard once more behind it: the names
- * are new. DR_NOT_FOUND when nothing is marked, DR_REFUSED when a service named is not marked. */
+/* Fills in what only the survey knows. Call it between survey and plan, and then dr_request_guard
+ * again, because the survey may have brought new names. */
 DR_MUST enum dr_code dr_request_resolve(struct dr_request *r, const struct dr_survey *s,
                                         struct dr_err *err);
-/* "sqlite", "mysql", "postgres" or "manticore" by a node's URL; NULL: nodes are not of that kind.
- */
-const char *dr_table_engine_of(const char *url);
-/* Names of the kinds known, separated by spaces: "tenant.drop purge ...". */
-const char *dr_request_kinds(void);
 
 #endif

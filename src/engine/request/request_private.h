@@ -3,9 +3,7 @@
 #ifndef DR_ENGINE_REQUEST_REQUEST_PRIVATE_H
 #define DR_ENGINE_REQUEST_REQUEST_PRIVATE_H
 
-#include "engine/request/request.h"
-
-enum { DR_REQUEST_NAME_BYTES_MAX = 120, DR_REQUEST_NOTE_BYTES_MAX = 1000 };
+#include "engine/request/parse.h"
 
 struct dr_request_kind {
     const char *name;
@@ -34,26 +32,8 @@ struct dr_request_kind {
     const char *(*make_target)(const struct dr_request *r);
 };
 
-const struct dr_request_kind *dr_request_kind_tenant_drop(void);
-const struct dr_request_kind *dr_request_kind_purge(void);
-const struct dr_request_kind *dr_request_kind_redis_purge(void);
-const struct dr_request_kind *dr_request_kind_sql_purge(void);
-const struct dr_request_kind *dr_request_kind_mongodb_drop(void);
 const struct dr_request_kind *dr_request_kind_table_create(void);
 const struct dr_request_kind *dr_request_kind_table_rebalance(void);
 const struct dr_request_kind *dr_request_kind_table_drop(void);
-
-/* Warns about decomposed accents and invisible blanks in what r->json selects by. */
-DR_MUST enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err);
-/* A required name of a database or collection, copied into the arena. */
-void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out);
-/* "collections", when the job has it: names, each once, at least one ("none" must never be read as
- * "all"). `check` may be NULL and looks at each name as well. Into the arena. */
-DR_MUST enum dr_code dr_request_read_collections(
-    struct dr_jr *jr, struct dr_arena *a,
-    enum dr_code (*check)(const char *where, const char *name, struct dr_err *err),
-    const char ***name_out, uint32_t *count_out, struct dr_err *err);
-/* The same check for a name that is no value of a key of its own; `where` is its path. */
-DR_MUST enum dr_code dr_request_check_name(const char *where, const char *name, struct dr_err *err);
 
 #endif

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/unicode.h"
-#include "engine/request/request_private.h"
+#include "engine/request/parse.h"
 
 /* The keys that decide what is selected. */
 static const struct {

@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "engine/plan/plan_private.h"
+#include "jobs/mongodb_drop/kind.h"
 
 enum { NAMES_SHOWN = 6 };
 
@@ -26,7 +27,7 @@ static const char *text_of(const json_t *object, const char *key)
 
 static const struct dr_mongodb_drop *wants(const struct dr_plan *p)
 {
-    return &p->request->u.mongodb_drop;
+    return p->request->details;
 }
 
 /* "acme.orders" of database "acme" is "orders". */
@@ -39,9 +40,8 @@ static const char *short_name(const struct dr_plan *p, const struct dr_collectio
 
 static bool is_named(const struct dr_plan *p, const struct dr_collection *c)
 {
-    const struct dr_mongodb_drop *want = wants(p);
-    for (uint32_t i = 0; i < want->collection_count; i++) {
-        if (strcmp(want->collection[i], short_name(p, c)) == 0) {
+    for (uint32_t i = 0; i < p->request->collections.count; i++) {
+        if (strcmp(p->request->collections.name[i], short_name(p, c)) == 0) {
             return true;
         }
     }
@@ -50,15 +50,15 @@ static bool is_named(const struct dr_plan *p, const struct dr_collection *c)
 
 static enum dr_code check_names(const struct dr_plan *p, struct dr_err *err)
 {
-    const struct dr_mongodb_drop *want = wants(p);
-    for (uint32_t i = 0; i < want->collection_count; i++) {
+    for (uint32_t i = 0; i < p->request->collections.count; i++) {
         bool is_there = false;
         for (uint32_t k = 0; k < p->survey->collection_count && !is_there; k++) {
-            is_there = strcmp(short_name(p, &p->survey->collection[k]), want->collection[i]) == 0;
+            is_there = strcmp(short_name(p, &p->survey->collection[k]),
+                              p->request->collections.name[i]) == 0;
         }
         if (!is_there) {
             return dr_fail(err, DR_NOT_FOUND, "%s.%s: no such collection", p->request->database,
-                           want->collection[i]);
+                           p->request->collections.name[i]);
         }
     }
     return DR_OK;
@@ -525,7 +525,7 @@ static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c,
 {
     const char *left_alone = say_left_alone(c, f);
     enum dr_code rc = DR_OK;
-    if (wants(p)->collection_count > 0) {
+    if (p->request->collections.count > 0) {
         rc = refuse_named(p, c, f, err);
     } else if (left_alone != NULL) {
         const char *why = dr_arena_strdup(p->arena, left_alone);
@@ -553,7 +553,7 @@ static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c,
 static enum dr_code drop_database(struct dr_plan *p, struct dr_err *err)
 {
     const struct dr_mongodb_drop *want = wants(p);
-    if (!want->drop_when_empty || want->collection_count > 0) {
+    if (!want->drop_when_empty || p->request->collections.count > 0) {
         return DR_OK;
     }
     for (uint32_t i = 0; i < p->pick_count; i++) {
@@ -576,8 +576,8 @@ static enum dr_code keep_selection(struct dr_plan *p, struct dr_err *err)
     const struct dr_mongodb_drop *want = wants(p);
     if (!want->has_filter) {
         dr_plan_add_scope(p, "documents", "all, in %s%s",
-                          want->collection_count == 0 ? "every collection"
-                                                      : "the named collections",
+                          p->request->collections.count == 0 ? "every collection"
+                                                             : "the named collections",
                           want->drop_when_empty ? "; emptied collections are dropped" : "");
         return DR_OK;
     }
@@ -596,7 +596,7 @@ static enum dr_code pick_all(struct dr_plan *p, const json_t *extra, struct dr_e
         const struct dr_collection *c = &p->survey->collection[i];
         struct facts f = {.extra = extra, .collection = json_object_get(all, c->name)};
         f.filter = json_object_get(f.collection, "filter");
-        if (wants(p)->collection_count > 0 && !is_named(p, c)) {
+        if (p->request->collections.count > 0 && !is_named(p, c)) {
             continue;
         }
         with_data += say_left_alone(c, &f) == NULL;
@@ -610,7 +610,7 @@ static enum dr_code pick_all(struct dr_plan *p, const json_t *extra, struct dr_e
     return rc;
 }
 
-enum dr_code dr_plan_mongodb_drop(struct dr_plan *p, struct dr_err *err)
+enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
     const char *text = p->survey->extra == NULL ? "{}" : p->survey->extra;
     json_t *extra = NULL;

@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "engine/request/request_private.h"
+#include "engine/request/parse.h"
+#include "jobs/mongodb_drop/kind.h"
 
 enum { WHERE_BYTES = 512, DATABASE_BYTES_MAX = 63, DEPTH_MAX = 64 };
 
@@ -70,17 +71,18 @@ static const char *find_bad_operator(const json_t *json, unsigned depth)
     return found;
 }
 
-static enum dr_code read_filter(struct dr_jr *jr, struct dr_mongodb_drop *d, struct dr_err *err)
+static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
+    struct dr_mongodb_drop *d = r->details;
     const json_t *filter = NULL;
     if (!dr_jr_object(jr, "filter", false, &filter)) {
         return jr->rc;
     }
     d->has_filter = true;
-    if (d->collection_count != 1) {
+    if (r->collections.count != 1) {
         return dr_fail(err, DR_INPUT,
                        "%s.filter: needs exactly one collection in \"collections\", found %u",
-                       jr->path, d->collection_count);
+                       jr->path, r->collections.count);
     }
     if (d->drop_when_empty) {
         return dr_fail(err, DR_INPUT,
@@ -98,7 +100,7 @@ static enum dr_code guard_filter(const struct dr_request *r, struct dr_err *err)
         return dr_fail(err, DR_REFUSED,
                        "\"filter\": {} matches every document; leave the key out if all of %s.%s "
                        "shall go",
-                       r->database, r->u.mongodb_drop.collection[0]);
+                       r->database, r->collections.name[0]);
     }
     const char *bad = find_bad_operator(filter, 0);
     if (bad != NULL) {
@@ -180,9 +182,9 @@ static enum dr_code forget_status(const struct dr_jr *jr, struct dr_request *r, 
 
 /* --- the kind -------------------------------------------------------------------------------- */
 
-static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    struct dr_mongodb_drop *d = &r->u.mongodb_drop;
+    struct dr_mongodb_drop *d = r->details;
     bool has_sizes = true;
     (void)dr_jr_bool(jr, "temp_index", false, &d->temp_index);
     (void)dr_jr_bool(jr, "drop_when_empty", false, &d->drop_when_empty);
@@ -197,11 +199,14 @@ static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr
     }
     enum dr_code rc = check_database(jr, "database", r->database, err);
     if (rc == DR_OK) {
-        rc = dr_request_read_collections(jr, r->arena, check_collection, &d->collection,
-                                         &d->collection_count, err);
+        rc = dr_request_read_collections(jr, r->arena, check_collection, &r->collections.name,
+                                         &r->collections.count, err);
     }
     if (rc == DR_OK) {
-        rc = read_filter(jr, d, err);
+        rc = read_filter(jr, r, err);
+    }
+    if (rc == DR_OK && r->collections.count == 1) {
+        rc = dr_request_set_collection(r, r->collections.name, err);
     }
     if (rc == DR_OK && d->temp_index && !d->has_filter) {
         rc = dr_fail(err, DR_INPUT,
@@ -214,16 +219,16 @@ static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr
     return rc == DR_OK && d->has_filter ? forget_status(jr, r, err) : rc;
 }
 
-static enum dr_code guard_drop(const struct dr_request *r, struct dr_err *err)
+enum dr_code dr_mongodb_drop_guard(const struct dr_request *r, struct dr_err *err)
 {
     enum dr_code rc = guard_status(r, err);
-    return rc == DR_OK && r->u.mongodb_drop.has_filter ? guard_filter(r, err) : rc;
+    return rc == DR_OK && dr_mongodb_drop_of(r)->has_filter ? guard_filter(r, err) : rc;
 }
 
 /* Steps read the filter from the stored request, so it must be the one that the survey counted
  * with: values converted, and $$NOW replaced by a date. */
-static enum dr_code resolve_drop(struct dr_request *r, const struct dr_survey *s,
-                                 struct dr_err *err)
+enum dr_code dr_mongodb_drop_resolve(struct dr_request *r, const struct dr_survey *s,
+                                     struct dr_err *err)
 {
     const char *text = s->collection_count == 1 ? s->collection[0].filter_text : NULL;
     json_t *filter = NULL;
@@ -235,40 +240,4 @@ static enum dr_code resolve_drop(struct dr_request *r, const struct dr_survey *s
         rc = dr_fail_nomem(err);
     }
     return rc;
-}
-
-static const char *collection_of_drop(const struct dr_request *r, uint32_t n)
-{
-    const struct dr_mongodb_drop *d = &r->u.mongodb_drop;
-    return n < d->collection_count ? d->collection[n] : NULL;
-}
-
-static const struct dr_filter *no_filter(const struct dr_request *r)
-{
-    (void)r; /* it is extended JSON, which only the adapter reads */
-    return NULL;
-}
-
-static const char *make_drop_target(const struct dr_request *r)
-{
-    const struct dr_mongodb_drop *d = &r->u.mongodb_drop;
-    return d->collection_count == 1
-               ? dr_arena_printf(r->arena, "%s.%s", r->database, d->collection[0])
-               : dr_arena_strdup(r->arena, r->database);
-}
-
-const struct dr_request_kind *dr_request_kind_mongodb_drop(void)
-{
-    static const struct dr_request_kind kind = {
-        .name = "mongodb.drop",
-        .needs_spec = true,
-        .keeps_order = true,
-        .parse = parse_drop,
-        .resolve = resolve_drop,
-        .guard = guard_drop,
-        .collection = collection_of_drop,
-        .filter = no_filter,
-        .make_target = make_drop_target,
-    };
-    return &kind;
 }

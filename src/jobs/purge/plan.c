@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* "purge": what a filter selects in one collection. */
 #include "engine/plan/plan_private.h"
+#include "jobs/purge/kind.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -38,9 +39,9 @@ static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collec
     return DR_OK;
 }
 
-enum dr_code dr_plan_purge(struct dr_plan *p, struct dr_err *err)
+enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    const struct dr_purge *want = &p->request->u.purge;
+    const struct dr_purge *want = p->request->details;
     p->target = dr_arena_printf(p->arena, "%s.%s", p->request->database, want->collection);
     if (p->target == NULL) {
         return dr_fail_nomem(err);
@@ -51,10 +52,10 @@ enum dr_code dr_plan_purge(struct dr_plan *p, struct dr_err *err)
     }
     enum dr_code rc = dr_plan_guard_collection(p, c, err);
     if (rc == DR_OK) {
-        rc = guard_filter(p, c, want->filter, err);
+        rc = guard_filter(p, c, p->request->filter, err);
     }
     if (rc == DR_OK) {
-        const struct dr_filter *fitted = c->filter != NULL ? c->filter : want->filter;
+        const struct dr_filter *fitted = c->filter != NULL ? c->filter : p->request->filter;
         rc = dr_pick_filtered(p, c, fitted, want->temp_index, &p->pick[0], err);
     }
     /* After the strategy's guards, so that a job fails on its first trial and not on a later night.

@@ -15,6 +15,7 @@
 
 #include "engine/plan/plan_private.h"
 #include "jobs/redis_stats/keyseq.h"
+#include "jobs/redis_stats/kind.h"
 #include "jobs/redis_stats/scope_private.h"
 
 enum { PRIORITY_LOW = -10, ASKED_FACTOR = 2, STEPS_MAX = 10 * 1000 * 1000, SLOTS = 16384 };
@@ -121,7 +122,7 @@ static bool can_scan(const struct dr_plan *p, const struct facts *f)
 
 static bool is_scan_allowed(const struct dr_plan *p)
 {
-    const struct dr_redis_purge *want = &p->request->u.redis_purge;
+    const struct dr_redis_stats *want = p->request->details;
     return p->request->allow_scan || want->marked || want->zero_values ||
            want->strategy == DR_REDIS_SCAN;
 }
@@ -134,7 +135,7 @@ static bool prefers_keys(const struct dr_plan *p, const struct dr_collection *c,
     const bool is_cheaper =
         f->asked / ASKED_FACTOR + (f->asked % ASKED_FACTOR != 0) <= c->rows_total;
     if (can_scan(p, f) && is_scan_allowed(p)) {
-        return is_cheaper && f->asked / p->request->u.redis_purge.partition_keys < STEPS_MAX;
+        return is_cheaper && f->asked / dr_redis_stats_of(p->request)->partition_keys < STEPS_MAX;
     }
     return is_cheaper || f->asked <= ASKED_WITHOUT_SCAN_MAX;
 }
@@ -165,7 +166,7 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
                                     const struct facts *f, const struct dr_keyseq *seq,
                                     bool *is_by_keys_out, const char **why_out, struct dr_err *err)
 {
-    const enum dr_redis_strategy wish = p->request->u.redis_purge.strategy;
+    const enum dr_redis_strategy wish = dr_redis_stats_of(p->request)->strategy;
     const char *obstacle = say_not_generated(p, f, seq);
     const char *asked = count_text(p->arena, f->asked);
     const char *total = count_text(p->arena, c->rows_total);
@@ -310,7 +311,7 @@ static enum dr_code fill_pick(struct dr_plan *p, const struct dr_collection *c,
     if (s == NULL) {
         return dr_fail_nomem(err);
     }
-    *s = (struct dr_stats){.want = &p->request->u.redis_purge, .target = p->target};
+    *s = (struct dr_stats){.want = p->request->details, .target = p->target};
     enum dr_code rc = choose_strategy(p, c, f, seq, &is_by_keys, &pick->part.why, err);
     if (rc == DR_OK && !is_by_keys) {
         rc = guard_scan(p, c, f, pick->part.why, err);
@@ -368,7 +369,7 @@ static enum dr_code read_facts(const struct dr_plan *p, const struct dr_collecti
     return DR_OK;
 }
 
-enum dr_code dr_plan_redis_purge(struct dr_plan *p, struct dr_err *err)
+enum dr_code dr_redis_stats_plan(struct dr_plan *p, struct dr_err *err)
 {
     struct dr_keyseq *seq = NULL;
     struct facts facts = {0};
@@ -377,7 +378,7 @@ enum dr_code dr_plan_redis_purge(struct dr_plan *p, struct dr_err *err)
         return dr_fail(err, DR_CORRUPT, "%s: the survey names no server", p->target);
     }
     const struct dr_collection *c = &p->survey->collection[0];
-    if (p->request->u.redis_purge.service_count == 0) {
+    if (dr_redis_stats_of(p->request)->service_count == 0) {
         dr_plan_add_scope(p, "services", "no service is marked for deletion");
         return DR_OK;
     }

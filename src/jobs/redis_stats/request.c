@@ -9,8 +9,9 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "engine/request/request_private.h"
+#include "engine/request/parse.h"
 #include "jobs/redis_stats/keyseq.h"
+#include "jobs/redis_stats/kind.h"
 
 enum {
     PARTITION_KEYS_DEFAULT = 10000,
@@ -87,7 +88,7 @@ static enum dr_code read_database(struct dr_jr *jr, struct dr_request *r, struct
     return r->database == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code read_strategy(struct dr_jr *jr, struct dr_redis_purge *p, struct dr_err *err)
+static enum dr_code read_strategy(struct dr_jr *jr, struct dr_redis_stats *p, struct dr_err *err)
 {
     static const char *const names[] = {"auto", "keys", "scan"};
     const char *name = NULL;
@@ -120,15 +121,15 @@ static enum dr_code read_log(struct dr_jr *jr, struct dr_request *r, struct dr_e
                        "%s.log_deleted: expected the name of a file, without control characters",
                        jr->path);
     }
-    r->u.redis_purge.log_deleted = dr_arena_strdup(r->arena, name);
-    return r->u.redis_purge.log_deleted == NULL ? dr_fail_nomem(err) : DR_OK;
+    dr_redis_stats_of(r)->log_deleted = dr_arena_strdup(r->arena, name);
+    return dr_redis_stats_of(r)->log_deleted == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* The services in the order of the job, from the sequence that has checked them. */
 static enum dr_code copy_services(struct dr_request *r, const struct dr_keyseq *seq,
                                   struct dr_err *err)
 {
-    struct dr_redis_purge *p = &r->u.redis_purge;
+    struct dr_redis_stats *p = r->details;
     const uint32_t count = dr_keyseq_service_count(seq);
     p->service = dr_arena_alloc(r->arena, ((size_t)count + 1) * sizeof *p->service);
     if (p->service == NULL) {
@@ -141,11 +142,12 @@ static enum dr_code copy_services(struct dr_request *r, const struct dr_keyseq *
         }
         p->service[p->service_count] = name;
     }
+    r->guarded = (struct dr_names){.count = count, .name = p->service};
     return DR_OK;
 }
 
 /* The keys that the sequence reads are only noted as known here. */
-static void note_keys(struct dr_jr *jr, struct dr_redis_purge *p)
+static void note_keys(struct dr_jr *jr, struct dr_redis_stats *p)
 {
     static const char *const keys[] = {"services", "applications", "metrics",
                                        "users",    "layout",       "overlapping"};
@@ -185,20 +187,44 @@ static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struc
     return rc;
 }
 
-static enum dr_code parse_stats(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+static const char *make_stats_target(const struct dr_request *r)
 {
-    note_keys(jr, &r->u.redis_purge);
+    const struct dr_redis_stats *p = r->details;
+    if (p->marked) {
+        return dr_arena_strdup(r->arena, "marked services");
+    }
+    if (p->service_count > TARGET_NAMES_MAX) {
+        return dr_arena_printf(r->arena, "%u services", p->service_count);
+    }
+    const char *text = dr_arena_printf(
+        r->arena, "%s %s", p->service_count == 1 ? "service" : "services", p->service[0]);
+    for (uint32_t i = 1; i < p->service_count && text != NULL; i++) {
+        text = dr_arena_printf(r->arena, "%s, %s", text, p->service[i]);
+    }
+    return text;
+}
+
+enum dr_code dr_redis_stats_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    note_keys(jr, r->details);
     enum dr_code rc = jr->rc;
     if (rc == DR_OK) {
         rc = read_database(jr, r, err);
     }
     if (rc == DR_OK) {
-        rc = read_strategy(jr, &r->u.redis_purge, err);
+        rc = read_strategy(jr, r->details, err);
     }
     if (rc == DR_OK) {
         rc = read_log(jr, r, err);
     }
-    return rc == DR_OK ? read_selection(jr, r, err) : rc;
+    if (rc == DR_OK) {
+        rc = read_selection(jr, r, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    r->target = make_stats_target(r);
+    return r->target == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* --- marked services ------------------------------------------------------------------------- */
@@ -236,7 +262,7 @@ static enum dr_code list_marked(const json_t *marked, struct dr_arena *a, const 
 }
 
 /* Services that the job names beside "marked" must be marked, or undo would mark them. */
-static enum dr_code check_marked(const struct dr_redis_purge *p, const char **name, size_t count,
+static enum dr_code check_marked(const struct dr_redis_stats *p, const char **name, size_t count,
                                  struct dr_err *err)
 {
     for (uint32_t i = 0; i < p->service_count; i++) {
@@ -291,18 +317,18 @@ static enum dr_code take_none(struct dr_request *r, const json_t *extra, struct 
             "%s does not answer and may hold the set of marked services; try again when it is back",
             down);
     }
-    r->u.redis_purge.service_count = 0;
+    dr_redis_stats_of(r)->service_count = 0;
     return DR_OK;
 }
 
-static enum dr_code resolve_stats(struct dr_request *r, const struct dr_survey *s,
-                                  struct dr_err *err)
+enum dr_code dr_redis_stats_resolve(struct dr_request *r, const struct dr_survey *s,
+                                    struct dr_err *err)
 {
     const char *text = s->extra == NULL ? "{}" : s->extra;
     const char **name = NULL;
     size_t count = 0;
     json_t *extra = NULL;
-    if (!r->u.redis_purge.marked) {
+    if (!dr_redis_stats_of(r)->marked) {
         return DR_OK;
     }
     enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
@@ -311,8 +337,8 @@ static enum dr_code resolve_stats(struct dr_request *r, const struct dr_survey *
     }
     if (rc == DR_OK && count == 0) {
         rc = take_none(r, extra, err);
-    } else if (rc == DR_OK && r->u.redis_purge.service_count > 0) {
-        rc = check_marked(&r->u.redis_purge, name, count, err);
+    } else if (rc == DR_OK && dr_redis_stats_of(r)->service_count > 0) {
+        rc = check_marked(r->details, name, count, err);
     } else if (rc == DR_OK) {
         rc = take_marked(r, name, count, err);
     }
@@ -322,7 +348,7 @@ static enum dr_code resolve_stats(struct dr_request *r, const struct dr_survey *
 
 /* --- the kind -------------------------------------------------------------------------------- */
 
-static enum dr_code guard_stats(const struct dr_request *r, struct dr_err *err)
+enum dr_code dr_redis_stats_guard(const struct dr_request *r, struct dr_err *err)
 {
     static const char *const lists[] = {"services", "applications", "metrics", "users"};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
@@ -336,57 +362,4 @@ static enum dr_code guard_stats(const struct dr_request *r, struct dr_err *err)
     }
     enum dr_code rc = guard_time(r, "to", err);
     return rc == DR_OK ? guard_time(r, "from", err) : rc;
-}
-
-static const char *no_collection(const struct dr_request *r, uint32_t n)
-{
-    (void)r;
-    (void)n;
-    return NULL;
-}
-
-static const char *service_of_stats(const struct dr_request *r, uint32_t n)
-{
-    const struct dr_redis_purge *p = &r->u.redis_purge;
-    return n < p->service_count ? p->service[n] : NULL;
-}
-
-static const struct dr_filter *no_filter(const struct dr_request *r)
-{
-    (void)r;
-    return NULL;
-}
-
-static const char *make_stats_target(const struct dr_request *r)
-{
-    const struct dr_redis_purge *p = &r->u.redis_purge;
-    if (p->marked) {
-        return dr_arena_strdup(r->arena, "marked services");
-    }
-    if (p->service_count > TARGET_NAMES_MAX) {
-        return dr_arena_printf(r->arena, "%u services", p->service_count);
-    }
-    const char *text = dr_arena_printf(
-        r->arena, "%s %s", p->service_count == 1 ? "service" : "services", p->service[0]);
-    for (uint32_t i = 1; i < p->service_count && text != NULL; i++) {
-        text = dr_arena_printf(r->arena, "%s, %s", text, p->service[i]);
-    }
-    return text;
-}
-
-const struct dr_request_kind *dr_request_kind_redis_purge(void)
-{
-    static const struct dr_request_kind kind = {
-        .name = "redis.purge-stats",
-        .has_own_database = true,
-        .needs_spec = true,
-        .parse = parse_stats,
-        .guard = guard_stats,
-        .collection = no_collection,
-        .filter = no_filter,
-        .guarded_name = service_of_stats,
-        .resolve = resolve_stats,
-        .make_target = make_stats_target,
-    };
-    return &kind;
 }

@@ -83,7 +83,7 @@ static void add_period(struct dr_plan *p, const json_t *job)
 
 enum dr_code dr_stats_add_scope(struct dr_plan *p, const struct dr_keyseq *seq, struct dr_err *err)
 {
-    const struct dr_redis_purge *want = &p->request->u.redis_purge;
+    const struct dr_redis_stats *want = p->request->details;
     const json_t *job = p->request->json;
     struct dr_str services;
     struct dr_str selection;

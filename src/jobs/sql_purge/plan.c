@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "engine/plan/plan_private.h"
+#include "jobs/sql_purge/kind.h"
 #include "store/hold.h"
 #include "store/sqltext.h"
 
@@ -35,7 +36,7 @@ struct facts {
 
 static const struct dr_sql_purge *wants(const struct dr_plan *p)
 {
-    return &p->request->u.sql_purge;
+    return p->request->details;
 }
 
 /* --- facts ----------------------------------------------------------------------------------- */
@@ -458,7 +459,7 @@ static const struct dr_collection *find_table(const struct dr_plan *p)
     return NULL;
 }
 
-enum dr_code dr_plan_sql_purge(struct dr_plan *p, struct dr_err *err)
+enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     struct dr_pick *pick = &p->pick[0];
     struct facts f = {.dialect = "?", .plan = "?"};

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kind "sql.purge": the rows of one SQL table that an expression selects, walked by an ordered
  * unique key. What is selected stays in the job's JSON, where the adapter reads it. No state. */
-#include "engine/request/request_private.h"
+#include "engine/request/parse.h"
+#include "jobs/sql_purge/kind.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -77,7 +78,7 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
 {
     char where[WHERE_BYTES];
     const char *text = NULL;
-    struct dr_sql_purge *p = &r->u.sql_purge;
+    struct dr_sql_purge *p = r->details;
     bool is_rows = p->mode == DR_SQL_ROWS;
     if (!dr_jr_string(jr, "where", is_rows, &text)) {
         return jr->rc;
@@ -96,7 +97,7 @@ static enum dr_code read_key(struct dr_jr *jr, struct dr_request *r, struct dr_e
 {
     char where[WHERE_BYTES];
     const json_t *array = NULL;
-    struct dr_sql_purge *p = &r->u.sql_purge;
+    struct dr_sql_purge *p = r->details;
     if (!dr_jr_array(jr, "key", false, DR_KEY_PARTS_MAX, &array)) {
         return jr->rc;
     }
@@ -128,7 +129,7 @@ static enum dr_code read_zone(struct dr_jr *jr, struct dr_request *r, struct dr_
     if (!dr_jr_string(jr, "where_timezone", false, &name)) {
         return jr->rc;
     }
-    if (r->u.sql_purge.mode != DR_SQL_ROWS) {
+    if (dr_sql_purge_of(r)->mode != DR_SQL_ROWS) {
         return dr_fail(err, DR_INPUT, "%s.where_timezone: only with mode \"rows\"", jr->path);
     }
     bool has_prefix = strncasecmp(name, "UTC", 3) == 0 || strncasecmp(name, "GMT", 3) == 0;
@@ -272,20 +273,20 @@ static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, stru
         return dr_fail_nomem(err);
     }
     /* A table that goes as a whole is never walked. */
-    if (r->u.sql_purge.mode != DR_SQL_ROWS &&
+    if (dr_sql_purge_of(r)->mode != DR_SQL_ROWS &&
         json_object_set_new(r->json, "allow_no_key", json_true()) != 0) {
         return dr_fail_nomem(err);
     }
-    if (r->u.sql_purge.hold_until == 0) {
+    if (dr_sql_purge_of(r)->hold_until == 0) {
         return DR_OK;
     }
-    json_t *until = json_integer(r->u.sql_purge.hold_until);
+    json_t *until = json_integer(dr_sql_purge_of(r)->hold_until);
     return json_object_set_new(r->json, "hold_until", until) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-static enum dr_code parse_sql(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    struct dr_sql_purge *p = &r->u.sql_purge;
+    struct dr_sql_purge *p = r->details;
     const json_t *ignored = NULL;
     dr_request_read_name(jr, "table", r->arena, &p->table);
     (void)dr_jr_bool(jr, "allow_no_key", false, &p->allow_no_key);
@@ -305,6 +306,9 @@ static enum dr_code parse_sql(struct dr_jr *jr, struct dr_request *r, struct dr_
         rc = read_database(jr, r, err);
     }
     if (rc == DR_OK) {
+        rc = dr_request_set_collection(r, &p->table, err);
+    }
+    if (rc == DR_OK) {
         rc = read_where(jr, r, err);
     }
     if (rc == DR_OK) {
@@ -319,9 +323,9 @@ static enum dr_code parse_sql(struct dr_jr *jr, struct dr_request *r, struct dr_
     return rc == DR_OK ? read_zone(jr, r, err) : rc;
 }
 
-static enum dr_code guard_sql(const struct dr_request *r, struct dr_err *err)
+enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
 {
-    const struct dr_sql_purge *p = &r->u.sql_purge;
+    const struct dr_sql_purge *p = r->details;
     if (p->mode != DR_SQL_ROWS && !r->irreversible) {
         return dr_fail(err, DR_REFUSED,
                        "%s.%s: %s cannot be undone%s; say \"irreversible\": true when that is "
@@ -332,20 +336,10 @@ static enum dr_code guard_sql(const struct dr_request *r, struct dr_err *err)
     return DR_OK;
 }
 
-static const char *table_of_sql(const struct dr_request *r, uint32_t n)
-{
-    return n == 0 ? r->u.sql_purge.table : NULL;
-}
-
-static const struct dr_filter *no_filter(const struct dr_request *r)
-{
-    (void)r;
-    return NULL;
-}
-
 /* Put what the survey found out, the key, its greatest value and the moment, where the steps will
  * read it. */
-static enum dr_code resolve_sql(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
+enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,
+                                  struct dr_err *err)
 {
     static const char *const taken[] = {"key", "last_key", "moment"};
     json_t *extra = NULL;
@@ -360,25 +354,4 @@ static enum dr_code resolve_sql(struct dr_request *r, const struct dr_survey *s,
     }
     json_decref(extra);
     return rc;
-}
-
-static const char *make_sql_target(const struct dr_request *r)
-{
-    return dr_arena_printf(r->arena, "%s.%s", r->database, r->u.sql_purge.table);
-}
-
-const struct dr_request_kind *dr_request_kind_sql_purge(void)
-{
-    static const struct dr_request_kind kind = {
-        .name = "sql.purge",
-        .has_own_database = true,
-        .needs_spec = true,
-        .parse = parse_sql,
-        .guard = guard_sql,
-        .collection = table_of_sql,
-        .filter = no_filter,
-        .resolve = resolve_sql,
-        .make_target = make_sql_target,
-    };
-    return &kind;
 }

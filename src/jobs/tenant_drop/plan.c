@@ -2,6 +2,7 @@
 /* "tenant.drop": everything a database holds, or the collections named. Walks the survey, not the
  * names, so that a collection named twice is worked on once. */
 #include "engine/plan/plan_private.h"
+#include "jobs/tenant_drop/kind.h"
 
 #include <string.h>
 
@@ -13,28 +14,27 @@ static bool is_named(const struct dr_collection *c, const char *database, const 
            strcmp(c->name + length + 1, name) == 0;
 }
 
-static bool is_wanted(const struct dr_request *r, const struct dr_collection *c)
+static bool is_wanted(const struct dr_plan *p, const struct dr_collection *c)
 {
-    const struct dr_tenant_drop *t = &r->u.tenant_drop;
-    for (uint32_t i = 0; i < t->collection_count; i++) {
-        if (is_named(c, r->database, t->collection[i])) {
+    for (uint32_t i = 0; i < p->request->collections.count; i++) {
+        if (is_named(c, p->request->database, p->request->collections.name[i])) {
             return true;
         }
     }
-    return t->collection_count == 0;
+    return p->request->collections.count == 0;
 }
 
 static enum dr_code check_names(const struct dr_plan *p, struct dr_err *err)
 {
-    const struct dr_tenant_drop *t = &p->request->u.tenant_drop;
-    for (uint32_t i = 0; i < t->collection_count; i++) {
+    for (uint32_t i = 0; i < p->request->collections.count; i++) {
         bool is_there = false;
         for (uint32_t k = 0; k < p->survey->collection_count && !is_there; k++) {
-            is_there = is_named(&p->survey->collection[k], p->request->database, t->collection[i]);
+            is_there = is_named(&p->survey->collection[k], p->request->database,
+                                p->request->collections.name[i]);
         }
         if (!is_there) {
             return dr_fail(err, DR_NOT_FOUND, "%s.%s: no such collection", p->request->database,
-                           t->collection[i]);
+                           p->request->collections.name[i]);
         }
     }
     return DR_OK;
@@ -62,11 +62,11 @@ enum dr_code dr_pick_drop(struct dr_plan *p, struct dr_pick *pick, struct dr_err
 static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c, struct dr_pick *pick,
                              struct dr_err *err)
 {
-    const struct dr_tenant_drop *t = &p->request->u.tenant_drop;
-    if (t->collection_count == 0 && c->is_view) {
+    const struct dr_tenant_drop *t = p->request->details;
+    if (p->request->collections.count == 0 && c->is_view) {
         return dr_pick_nothing(p, c, "a view holds no data: left alone", pick, err);
     }
-    if (t->collection_count == 0 && c->is_system) {
+    if (p->request->collections.count == 0 && c->is_system) {
         return dr_pick_nothing(p, c, "belongs to the database system: left alone", pick, err);
     }
     enum dr_code rc = dr_plan_guard_collection(p, c, err);
@@ -82,7 +82,7 @@ static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c, s
     }
     if (rc == DR_OK && c->has_reference) {
         rc = dr_pick_warn(p, pick,
-                          t->collection_count == 0
+                          p->request->collections.count == 0
                               ? "other collections refer to it: erased after them"
                               : "other collections refer to it, perhaps ones that stay",
                           err);
@@ -90,7 +90,7 @@ static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c, s
     return rc;
 }
 
-enum dr_code dr_plan_tenant_drop(struct dr_plan *p, struct dr_err *err)
+enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct dr_survey *s = p->survey;
     p->target = p->request->database;
@@ -100,7 +100,7 @@ enum dr_code dr_plan_tenant_drop(struct dr_plan *p, struct dr_err *err)
     }
     uint32_t with_data = 0;
     for (uint32_t i = 0; i < s->collection_count; i++) {
-        if (!is_wanted(p->request, &s->collection[i])) {
+        if (!is_wanted(p, &s->collection[i])) {
             continue;
         }
         rc = pick_one(p, &s->collection[i], &p->pick[p->pick_count], err);

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The registry of kinds. Written at start-up, read-only afterwards. */
+#include "engine/kind.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { KINDS_MAX = 32, NAME_BYTES = 32 };
+
+static const struct dr_kind *kinds[KINDS_MAX];
+static size_t kind_count;
+static char names[KINDS_MAX * NAME_BYTES];
+
+void dr_kinds_register(const struct dr_kind *const *list)
+{
+    for (; *list != NULL; list++) {
+        const char *name = (*list)->name;
+        if (dr_kinds_find(name) != NULL) {
+            continue;
+        }
+        assert(kind_count < KINDS_MAX && strlen(name) < NAME_BYTES);
+        kinds[kind_count++] = *list;
+        size_t used = strlen(names);
+        (void)snprintf(names + used, sizeof names - used, "%s%s", used > 0 ? " " : "", name);
+    }
+}
+
+const struct dr_kind *dr_kinds_find(const char *name)
+{
+    for (size_t i = 0; i < kind_count; i++) {
+        if (strcmp(kinds[i]->name, name) == 0) {
+            return kinds[i];
+        }
+    }
+    return NULL;
+}
+
+const struct dr_kind *dr_kinds_at(size_t i)
+{
+    return i < kind_count ? kinds[i] : NULL;
+}
+
+const char *dr_kinds_names(void)
+{
+    return names;
+}
+
+const struct dr_kind_words *dr_kinds_words(const char *name)
+{
+    static const struct dr_kind_words general = {"erase", "erases", "erased", "items"};
+    const struct dr_kind *kind = dr_kinds_find(name);
+    return kind != NULL ? &kind->say : &general;
+}
+
+void dr_kinds_builtin(void);
+__attribute__((constructor)) static void register_builtin(void)
+{
+    dr_kinds_builtin();
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Kinds of operation. The engine knows a kind only by its description here; the program registers
+ * the descriptions at start-up. jobs/README.md says how to add one. */
+#ifndef DR_ENGINE_KIND_H
+#define DR_ENGINE_KIND_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/err.h"
+
+struct dr_form;
+struct dr_jr;
+struct dr_plan;
+struct dr_request;
+struct dr_runner;
+struct dr_store;
+struct dr_survey;
+
+/* For plans, questions, progress and reports. */
+struct dr_kind_words {
+    const char *verb;  /* "erase" */
+    const char *does;  /* "erases" */
+    const char *done;  /* "erased" */
+    const char *items; /* "rows" */
+};
+
+/* A job key that decides what is selected. It must not hold a URL, which may have a password. */
+struct dr_kind_key {
+    const char *name;
+    bool holds_names;  /* a space around a value is probably a mistake */
+    bool is_in_target; /* need not be shown in a confirmation */
+};
+
+struct dr_kind {
+    const char *name;    /* the "kind" of a job */
+    const char *summary; /* one line, for help, manual and OpenAPI */
+    struct dr_kind_words say;
+    const struct dr_form *form;     /* its command line, or NULL */
+    const struct dr_runner *runner; /* runs its steps; NULL: the engine does, on the job's store */
+
+    const struct dr_kind_key *selecting; /* ends with a NULL name; may be NULL */
+    const char *file_key;                /* a job key that names a local file, or NULL */
+    const char *fixed_store;             /* the store of all its jobs; NULL: the job names it */
+    bool has_own_database;               /* `parse` sets r->database; otherwise the job names it */
+    bool needs_spec;      /* the store surveys by the job's JSON, not by database and filter */
+    bool keeps_order;     /* the order of keys in the job's JSON has a meaning */
+    size_t details_bytes; /* size of r->details, which `parse` receives zeroed */
+
+    /* The functions are called in this order. Only `parse` and `plan` are required. */
+
+    /* Reads the kind's own keys (engine/request/parse.h). A mistake sticks in `jr` or is returned.
+     * Stored jobs are parsed again, so it must accept whatever any version has stored. */
+    enum dr_code (*parse)(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+    /* Refuses a new job without looking at the store. Called again after `resolve`. */
+    enum dr_code (*guard)(const struct dr_request *r, struct dr_err *err);
+    /* Replaces the store's own survey. Only reads. */
+    enum dr_code (*survey)(const struct dr_request *r, struct dr_store *store,
+                           struct dr_survey **out, struct dr_err *err);
+    /* Adds to the request what only the survey knows. */
+    enum dr_code (*resolve)(struct dr_request *r, const struct dr_survey *s, struct dr_err *err);
+    /* Adds the steps (engine/plan/builder.h). Pure. */
+    enum dr_code (*plan)(struct dr_plan *p, struct dr_err *err);
+};
+
+/* Registers a list that ends with NULL and keeps its pointers. A kind that is already registered is
+ * skipped. Call it before starting threads; the other functions are for any thread. */
+void dr_kinds_register(const struct dr_kind *const *list);
+const struct dr_kind *dr_kinds_find(const char *name); /* NULL: unknown */
+const struct dr_kind *dr_kinds_at(size_t i);           /* NULL after the last one */
+/* All names, separated by spaces. */
+const char *dr_kinds_names(void);
+/* The words of a kind; general ones if the name is unknown. */
+const struct dr_kind_words *dr_kinds_words(const char *name);
+
+#endif

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Helpers for a kind's `parse` and `resolve`. */
+#ifndef DR_ENGINE_REQUEST_PARSE_H
+#define DR_ENGINE_REQUEST_PARSE_H
+
+#include "engine/request/request.h"
+
+enum { DR_REQUEST_NAME_BYTES_MAX = 120, DR_REQUEST_NOTE_BYTES_MAX = 1000 };
+
+/* Warns about decomposed accents and invisible blanks in what r->json selects by. */
+DR_MUST enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err);
+/* A required name of a database or collection, copied into the arena. */
+void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out);
+/* "collections", when the job has it: names, each once, at least one ("none" must never be read as
+ * "all"). `check` may be NULL and looks at each name as well. Into the arena. */
+DR_MUST enum dr_code dr_request_read_collections(
+    struct dr_jr *jr, struct dr_arena *a,
+    enum dr_code (*check)(const char *where, const char *name, struct dr_err *err),
+    const char ***name_out, uint32_t *count_out, struct dr_err *err);
+/* The same check for a name that is no value of a key of its own; `where` is its path. */
+DR_MUST enum dr_code dr_request_check_name(const char *where, const char *name, struct dr_err *err);
+/* Makes `*name`, which must live as long as the request, its only collection and its target. */
+DR_MUST enum dr_code dr_request_set_collection(struct dr_request *r, const char **name,
+                                               struct dr_err *err);
+
+#endif

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists the kinds: one line for each folder. */
+#include "jobs/jobs.h"
+
+#define KINDS(X)                                                                                   \
+    X(dr_tenant_drop_kind)                                                                         \
+    X(dr_purge_kind)                                                                               \
+    X(dr_redis_stats_kind)                                                                         \
+    X(dr_sql_purge_kind)                                                                           \
+    X(dr_mongodb_drop_kind)
+
+#define DECLARE(kind) extern const struct dr_kind kind;
+#define ADDRESS(kind) &(kind),
+
+KINDS(DECLARE)
+
+const struct dr_kind *const dr_jobs_kinds[] = {KINDS(ADDRESS) NULL};

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "mongodb.drop". Its job keys are listed in jobs/README.md. */
+#ifndef DR_JOBS_MONGODB_DROP_KIND_H
+#define DR_JOBS_MONGODB_DROP_KIND_H
+
+#include "engine/request/request.h"
+
+/* The adapter reads the filter and the place of status documents from the job's JSON. */
+struct dr_mongodb_drop {
+    bool has_filter;
+    bool temp_index;
+    bool drop_when_empty;
+    bool stop_balancer; /* per collection, while it is worked on; always put back */
+    bool again;         /* also what the status documents call completed */
+};
+
+static inline struct dr_mongodb_drop *dr_mongodb_drop_of(const struct dr_request *r)
+{
+    return r->details;
+}
+
+enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_mongodb_drop_guard(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_mongodb_drop_resolve(struct dr_request *r, const struct dr_survey *s,
+                                     struct dr_err *err);
+enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err);
+
+#endif

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the kind "purge" to the rest of drover. */
+#include "jobs/purge/kind.h"
+
+static const struct dr_kind_key selecting[] = {
+    {.name = "database", .holds_names = true, .is_in_target = true},
+    {.name = "collection", .holds_names = true, .is_in_target = true},
+    {.name = "filter"},
+    {0},
+};
+
+const struct dr_kind dr_purge_kind = {
+    .name = "purge",
+    .summary = "Erase what a filter selects in one collection",
+    .say = {"erase", "erases", "erased", "items"},
+    .selecting = selecting,
+    .details_bytes = sizeof(struct dr_purge),
+    .parse = dr_purge_parse,
+    .guard = dr_purge_guard,
+    .plan = dr_purge_plan,
+};

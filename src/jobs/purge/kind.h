@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "purge". Its job keys are listed in jobs/README.md. */
+#ifndef DR_JOBS_PURGE_KIND_H
+#define DR_JOBS_PURGE_KIND_H
+
+#include "engine/request/request.h"
+
+struct dr_purge {
+    const char *collection;
+    bool temp_index;
+};
+
+static inline struct dr_purge *dr_purge_of(const struct dr_request *r)
+{
+    return r->details;
+}
+
+enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err);
+
+#endif

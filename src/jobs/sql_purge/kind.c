@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the kind "sql.purge" to the rest of drover. */
+#include "jobs/sql_purge/kind.h"
+
+static const struct dr_kind_key selecting[] = {
+    {.name = "database", .holds_names = true, .is_in_target = true},
+    {.name = "table", .holds_names = true, .is_in_target = true},
+    {.name = "key", .holds_names = true, .is_in_target = true},
+    {.name = "where"},
+    {.name = "where_timezone"},
+    {.name = "mode"},
+    {.name = "hold_days"},
+    {0},
+};
+
+const struct dr_kind dr_sql_purge_kind = {
+    .name = "sql.purge",
+    .summary = "Erase the rows of an SQL table that an expression selects",
+    .say = {"erase", "erases", "erased", "rows"},
+    .selecting = selecting,
+    .has_own_database = true,
+    .needs_spec = true,
+    .details_bytes = sizeof(struct dr_sql_purge),
+    .parse = dr_sql_purge_parse,
+    .guard = dr_sql_purge_guard,
+    .resolve = dr_sql_purge_resolve,
+    .plan = dr_sql_purge_plan,
+};

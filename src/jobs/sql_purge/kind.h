@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "sql.purge". Its job keys are listed in jobs/README.md. */
+#ifndef DR_JOBS_SQL_PURGE_KIND_H
+#define DR_JOBS_SQL_PURGE_KIND_H
+
+#include "engine/request/request.h"
+
+enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
+
+/* "where" and "key" stand in the request's JSON, where the adapter reads them; dr_request_resolve
+ * puts "key" and "last_key" (the greatest key at planning: rows inserted later are not chased)
+ * there. */
+struct dr_sql_purge {
+    const char *table;
+    const char *where;
+    uint32_t key_count; /* as given; 0: to be chosen */
+    const char *key[DR_KEY_PARTS_MAX];
+    bool allow_no_key;
+    enum dr_sql_mode mode;
+    uint32_t hold_days;
+    int64_t hold_until; /* ms since 1970; 0: the table is dropped as soon as it is out of use */
+};
+
+static inline struct dr_sql_purge *dr_sql_purge_of(const struct dr_request *r)
+{
+    return r->details;
+}
+
+enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,
+                                  struct dr_err *err);
+enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err);
+
+#endif
