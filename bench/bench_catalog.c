@@ -135,7 +135,7 @@ static void measure_promotion(uint32_t shards)
         struct dr_catalog *c = NULL;
         struct dr_peer peer = {.id = 1, .format = DR_CATALOG_FORMAT};
         json_t *body = json_pack("{s:i}", "shard_number", (int)shards);
-        must(dr_catalog_create(&c, &err), &err);
+        must(dr_catalog_create(NULL, &c, &err), &err);
         must(dr_entry_peer(&peer, &text, &err), &err);
         (void)apply(&c, text, 1);
         dr_free(text);

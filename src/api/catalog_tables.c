@@ -3,7 +3,7 @@
 #include "api/rest_private.h"
 
 #ifdef DROVER_RAFT
-#include "tables/port.h"
+#include "care/catalog.h"
 
 static enum dr_code run_verb(struct dr_call *c, dr_cluster_verb *verb, struct dr_err *err)
 {

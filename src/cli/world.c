@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "care/catalog.h"
 #include "cli/cli_private.h"
-#include "tables/port.h"
 
 enum { PATH_BYTES = 4096 };
 

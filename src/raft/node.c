@@ -104,18 +104,19 @@ enum dr_code dr_node_note_address(struct dr_node *n, struct dr_err *err)
 static enum dr_code settle_identity(struct dr_node *n, struct dr_err *err)
 {
     char *path = dr_asprintf("%s/peer.json", n->dir);
-    char *files = dr_asprintf("%s/collections", n->dir);
+    const char *folder = n->fsm.folder;
+    char *files = dr_asprintf("%s/%s", n->dir, folder == NULL ? "" : folder);
     enum dr_code rc = DR_OK;
     if (path == NULL || files == NULL) {
         rc = dr_fail_nomem(err);
         goto out;
     }
     n->is_fresh = is_empty_folder(n->raft_dir);
-    if (n->is_fresh && n->is_catalog && !is_empty_folder(files)) {
+    if (n->is_fresh && folder != NULL && !is_empty_folder(files)) {
         rc = dr_fail(err, DR_CONFLICT,
-                     "%s has collections but %s has no log: either bring the log back, or move the "
-                     "collections away",
-                     files, n->raft_dir);
+                     "%s has %s but %s has no log: either bring the log back, or move the "
+                     "%s away",
+                     files, folder, n->raft_dir, folder);
         goto out;
     }
     rc = access(path, F_OK) == 0 ? compare_peer(path, n->config.id, n->address, &n->is_moved, err)
@@ -239,21 +240,15 @@ enum dr_code dr_node_create(const struct dr_node_config *config, struct dr_node 
 {
     *out = NULL;
     enum dr_code rc = check_config(config, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    struct dr_node *n = alloc_node(config);
+    struct dr_node *n = rc == DR_OK ? alloc_node(config) : NULL;
     if (n == NULL) {
-        return dr_fail_nomem(err);
+        if (config->fsm->destroy != NULL) {
+            config->fsm->destroy(config->fsm->arg);
+        }
+        return rc == DR_OK ? dr_fail_nomem(err) : rc;
     }
-    n->is_catalog = config->fsm == NULL;
+    n->fsm = *config->fsm;
     rc = take_folder(n, err);
-    if (rc == DR_OK && config->fsm == NULL) {
-        rc = dr_catalog_fsm_create(n->dir, config->log, config->on_change, config->on_change_arg,
-                                   &n->fsm, err);
-    } else if (rc == DR_OK) {
-        n->fsm = *config->fsm; /* ours from here on, not before: a caller frees it on failure */
-    }
     if (rc != DR_OK) {
         dr_node_destroy(n);
         return rc;
@@ -331,11 +326,6 @@ void dr_node_stop(struct dr_node *n)
 }
 
 /* --- looking --- */
-
-struct dr_catalog *dr_node_catalog(const struct dr_node *n)
-{
-    return n->is_catalog ? dr_catalog_fsm_state(&n->fsm) : NULL;
-}
 
 void dr_node_status(struct dr_node *n, struct dr_node_status *out)
 {

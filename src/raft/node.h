@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One Raft peer: libraft over libuv in a thread of its own, driving a state machine.
  *
- * The state machine is an interface (struct dr_fsm); the catalog's is made by dr_catalog_fsm_create
- * (raft_fsm.c) and is what a node gets when none is given. The node owns the log, the snapshots,
- * the listener and the waiting callers; consensus itself is libraft's.
+ * The state machine is an interface (struct dr_fsm) that the caller brings. The node owns the log,
+ * the snapshots, the listener and the waiting callers; consensus itself is libraft's.
  *
  * Any thread may call anything here; calls that wait say so. Callbacks run on the node's thread and
  * must not call back into the node.
@@ -20,8 +19,8 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "collections/catalog/catalog.h"
 #include "obs/log.h"
+#include "raft/entry.h"
 
 enum {
     DR_NODE_ADDRESS_BYTES_MAX = 64, /* IPv4 and port */
@@ -37,6 +36,9 @@ enum {
 /* A state machine. All calls but snapshot_encode come from the node's thread, in log order. */
 struct dr_fsm {
     void *arg;
+    /* The machine's files below the node's dir, or NULL. Files there without a log mean that the
+     * log was lost, and the node refuses to start. */
+    const char *folder;
     /* Apply one committed entry. The code is about this machine: anything but DR_OK stops the peer
      * with the entry not applied. A refusal is DR_OK with result->code set. The text is not
      * NUL-terminated. */
@@ -54,15 +56,6 @@ struct dr_fsm {
     void (*destroy)(void *arg); /* may be NULL */
 };
 
-/* The catalog as a state machine: entries by dr_catalog_apply, files below `dir` written before an
- * entry counts as applied. `on_change` (may be NULL) sees every new state on the node's thread. */
-typedef void (*dr_node_change_fn)(void *arg, const struct dr_catalog *c);
-DR_MUST enum dr_code dr_catalog_fsm_create(const char *dir, struct dr_log *log,
-                                           dr_node_change_fn on_change, void *on_change_arg,
-                                           struct dr_fsm *out, struct dr_err *err);
-/* A reference to the state of a machine that dr_catalog_fsm_create made. Any thread. */
-struct dr_catalog *dr_catalog_fsm_state(const struct dr_fsm *fsm);
-
 struct dr_node_config {
     uint64_t id;           /* 1 .. 2^53, the same for ever */
     const char *listen;    /* "127.0.0.1:7010", as the others reach it; NULL: no listener, a
@@ -72,16 +65,14 @@ struct dr_node_config {
                               bytes; copied, never logged. NULL: whoever reaches the listener is
                               believed, so it has to be on loopback */
     bool is_open;          /* without a secret: allow an address other than loopback all the same */
-    const char *dir;       /* made when missing; holds raft/, peer.json, collections/ */
+    const char *dir;       /* made when missing; holds raft/ and peer.json */
     bool is_bootstrap;     /* a no-op once there is a log */
     uint32_t election_ms;  /* 0: 1000 */
     uint32_t heartbeat_ms; /* 0: a tenth of it */
     uint32_t snapshot_threshold; /* entries; 0: 1024 */
     uint32_t snapshot_trailing;  /* entries kept behind a snapshot; 0: 128 */
     struct dr_log *log;          /* borrowed; may be NULL */
-    const struct dr_fsm *fsm;    /* copied; NULL: the catalog. The node destroys it. */
-    dr_node_change_fn on_change; /* for the catalog */
-    void *on_change_arg;
+    const struct dr_fsm *fsm;    /* copied; the node destroys it, also when create fails */
     void (*on_failed)(void *arg, const struct dr_err *why); /* the peer has stopped for good */
     void *on_failed_arg;
 };
@@ -128,7 +119,7 @@ struct dr_node_answer {
 struct dr_node;
 
 /* Makes folders and takes the folder's lock (DR_BUSY when another process has it); starts nothing.
- * DR_CONFLICT when the folder belongs to another id, or has a catalog's files but no log. */
+ * DR_CONFLICT when the folder belongs to another id, or has the machine's files but no log. */
 DR_MUST enum dr_code dr_node_create(const struct dr_node_config *config, struct dr_node **out,
                                     struct dr_err *err);
 /* Load the log and start the thread. Returns when the peer runs, or why it cannot. A single voter
@@ -171,8 +162,6 @@ DR_MUST enum dr_code dr_node_remove(struct dr_node *n, uint64_t id, uint32_t tim
 DR_MUST enum dr_code dr_node_transfer(struct dr_node *n, uint64_t id, uint32_t timeout_ms,
                                       struct dr_node_answer *answer, struct dr_err *err);
 
-/* The newest state (dr_catalog_unref), never waiting for a change. NULL with another machine. */
-struct dr_catalog *dr_node_catalog(const struct dr_node *n);
 void dr_node_status(struct dr_node *n, struct dr_node_status *out);
 /* Wait until this peer has applied `index`; DR_BUSY when time runs out, DR_STOPPED. */
 DR_MUST enum dr_code dr_node_wait_applied(struct dr_node *n, uint64_t index, uint32_t timeout_ms,

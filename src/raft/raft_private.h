@@ -49,7 +49,6 @@ struct node_batch {
 struct dr_node {
     struct dr_node_config config;
     struct dr_fsm fsm;
-    bool is_catalog;
     char *dir, *raft_dir, *address, *bind, *secret;
     int lock_fd;
     bool is_fresh;   /* no log was there */

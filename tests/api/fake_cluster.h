@@ -12,8 +12,8 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "care/catalog.h"
 #include "collections/peer/cluster.h"
-#include "tables/port.h"
 
 struct dr_cluster {
     pthread_mutex_t mutex;
@@ -162,14 +162,6 @@ const struct dr_catalog_port *dr_port_catalog(struct dr_port *p)
 void dr_port_destroy(struct dr_port *p)
 {
     (void)p;
-}
-
-enum dr_code dr_port_read_files(const char *data_dir, json_t **out, struct dr_err *err)
-{
-    (void)data_dir;
-    (void)err;
-    *out = json_array();
-    return DR_OK;
 }
 
 enum dr_code dr_cluster_start(const struct dr_cluster_config *config, struct dr_cluster **out,

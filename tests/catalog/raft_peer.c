@@ -23,6 +23,7 @@
 #include "base/fault.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "collections/peer/machine.h"
 #include "raft/node.h"
 
 /* --- the toy machine --- */
@@ -105,6 +106,7 @@ static enum dr_code toy_restore(void *arg, uint64_t index, const char *text, siz
 /* --- the commands --- */
 
 static struct dr_node *node;
+static struct dr_fsm machine;
 static struct toy toy;
 static bool is_toy;
 
@@ -141,7 +143,7 @@ static void run_hash(void)
     struct dr_err err = {0};
     uint64_t hash = atomic_load(&shown_hash);
     enum dr_code rc = DR_OK;
-    struct dr_catalog *c = dr_node_catalog(node);
+    struct dr_catalog *c = is_toy ? NULL : dr_catalog_fsm_state(&machine);
     if (c != NULL) {
         rc = dr_catalog_hash(c, &hash, &err);
     }
@@ -153,7 +155,7 @@ static void run_check(const char *dir)
 {
     struct dr_err err = {0};
     bool is_half = false;
-    struct dr_catalog *c = dr_node_catalog(node);
+    struct dr_catalog *c = is_toy ? NULL : dr_catalog_fsm_state(&machine);
     enum dr_code rc = dr_catalog_check_files(dir, c, &is_half, &err);
     dr_catalog_unref(c);
     (void)printf("%s half=%d msg=%s\n", dr_code_name(rc), is_half, err.msg);
@@ -335,10 +337,14 @@ static int serve(struct dr_log *log, struct dr_node_config *config)
                          .snapshot_end = toy_end,
                          .restore = toy_restore};
     config->log = log;
-    config->fsm = is_toy ? &fsm : NULL;
+    config->fsm = is_toy ? &fsm : &machine;
     toy.hash = 14695981039346656037u;
     atomic_store(&shown_hash, toy.hash);
-    enum dr_code rc = dr_node_create(config, &node, &err);
+    enum dr_code rc =
+        is_toy ? DR_OK : dr_catalog_fsm_create(NULL, config->dir, log, NULL, NULL, &machine, &err);
+    if (rc == DR_OK) {
+        rc = dr_node_create(config, &node, &err);
+    }
     if (rc == DR_OK) {
         rc = dr_node_start(node, &err);
     }

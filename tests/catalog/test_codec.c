@@ -49,7 +49,7 @@ static void a_snapshot_comes_back_as_it_was(void **state)
     size_t bytes = 0;
     open_rich(&w);
     char *text = encode(w.c, &bytes);
-    assert_int_equal(dr_catalog_decode(text, bytes, &back, &err), DR_OK);
+    assert_int_equal(dr_catalog_decode(NULL, text, bytes, &back, &err), DR_OK);
     size_t again_bytes = 0;
     char *again = encode(back, &again_bytes);
     assert_string_equal(text, again);
@@ -109,7 +109,7 @@ static void cut_or_flipped_texts_are_refused_or_another_sound_state(void **state
     for (size_t cut = 0; cut < bytes; cut++) {
         struct dr_catalog *c = NULL;
         struct dr_err err = {0};
-        assert_int_equal(dr_catalog_decode(text, cut, &c, &err), DR_CORRUPT);
+        assert_int_equal(dr_catalog_decode(NULL, text, cut, &c, &err), DR_CORRUPT);
         assert_null(c);
         assert_says(err.msg, "catalog snapshot");
     }
@@ -119,7 +119,7 @@ static void cut_or_flipped_texts_are_refused_or_another_sound_state(void **state
         struct dr_err err = {0};
         char kept = text[at];
         text[at] = (char)(kept ^ (char)(1 + at % 7));
-        enum dr_code rc = dr_catalog_decode(text, bytes, &c, &err);
+        enum dr_code rc = dr_catalog_decode(NULL, text, bytes, &c, &err);
         assert_true(rc == DR_OK || rc == DR_CORRUPT || rc == DR_UNSUPPORTED);
         refused += rc == DR_OK ? 0 : 1;
         dr_catalog_unref(c);
@@ -179,7 +179,7 @@ static void states_that_cannot_be_are_refused(void **state)
         char *text = dr_json_text(j);
         struct dr_catalog *c = NULL;
         struct dr_err err = {0};
-        enum dr_code rc = dr_catalog_decode(text, strlen(text), &c, &err);
+        enum dr_code rc = dr_catalog_decode(NULL, text, strlen(text), &c, &err);
         if (rc != (is_good ? DR_OK : DR_CORRUPT)) {
             print_error("%s\n%s\n", text, err.msg);
             fail();
@@ -196,7 +196,7 @@ static void a_newer_format_is_not_called_damage(void **state)
     static const char text[] = "{\"v\":3,\"whatever\":[]}";
     struct dr_catalog *c = NULL;
     struct dr_err err = {0};
-    assert_int_equal(dr_catalog_decode(text, strlen(text), &c, &err), DR_UNSUPPORTED);
+    assert_int_equal(dr_catalog_decode(NULL, text, strlen(text), &c, &err), DR_UNSUPPORTED);
     assert_says(err.msg, "update");
 }
 
@@ -299,7 +299,7 @@ static void short_memory_spoils_no_snapshot(void **state)
     for (uint64_t n = 1; was_met; n++) {
         struct dr_catalog *c = NULL;
         (void)dr_mem_fail_at(n);
-        enum dr_code rc = dr_catalog_decode(text, bytes, &c, &err);
+        enum dr_code rc = dr_catalog_decode(NULL, text, bytes, &c, &err);
         was_met = dr_mem_fail_at(0) >= n;
         assert_int_equal(c == NULL, rc != DR_OK);
         if (rc == DR_OK) {

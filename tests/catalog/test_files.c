@@ -67,7 +67,7 @@ static struct dr_catalog *empty_state(void)
 {
     struct dr_catalog *c = NULL;
     struct dr_err err = {0};
-    assert_int_equal(dr_catalog_create(&c, &err), DR_OK);
+    assert_int_equal(dr_catalog_create(NULL, &c, &err), DR_OK);
     return after_entry(c, "{\"v\":1,\"op\":\"peer\",\"id\":1,\"format\":1,\"uri\":\"http://h:1\","
                           "\"raft\":\"127.0.0.1:1\",\"version\":\"0.1.0\"}");
 }

@@ -65,7 +65,7 @@ static void a_million_ids_keep_their_shard(void **state)
     assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
     assert_int_equal(dr_catalog_encode(w.c, &text, &bytes, &err), DR_OK);
     dr_catalog_unref(w.c);
-    assert_int_equal(dr_catalog_decode(text, bytes, &w.c, &err), DR_OK);
+    assert_int_equal(dr_catalog_decode(NULL, text, bytes, &w.c, &err), DR_OK);
     dr_free(text);
     struct dr_shard_key key = text_key("default");
     const struct dr_ring *old = dr_catalog_find(before, "c")->key_ring[0].ring;

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "catalog/catalog_world.h"
+#include "collections/peer/machine.h"
 #include "raft/node.h"
 
 enum { LATER = 1000 }; /* an index behind all entries */
@@ -25,7 +26,8 @@ static void open_machine(struct machine *m)
     memset(m, 0, sizeof *m);
     (void)snprintf(m->dir, sizeof m->dir, "/tmp/drover-fsm-XXXXXX");
     assert_non_null(mkdtemp(m->dir));
-    assert_int_equal(dr_catalog_fsm_create(m->dir, NULL, count_shown, m, &m->fsm, &err), DR_OK);
+    assert_int_equal(dr_catalog_fsm_create(NULL, m->dir, NULL, count_shown, m, &m->fsm, &err),
+                     DR_OK);
 }
 
 static void close_machine(struct machine *m)

@@ -490,7 +490,9 @@ static enum dr_code try_node(const char *listen, const char *secret_text, bool i
     char command[64];
     struct dr_node *node = NULL;
     assert_non_null(mkdtemp(dir));
+    const struct dr_fsm never_started = {0};
     const struct dr_node_config config = {.id = 1,
+                                          .fsm = &never_started,
                                           .listen = listen,
                                           .secret = secret_text,
                                           .is_open = is_open,

@@ -201,7 +201,7 @@ static void restart(struct world *w)
     struct dr_err err = {0};
     assert_int_equal(dr_catalog_encode(w->c, &text, &bytes, &err), DR_OK);
     dr_catalog_unref(w->c);
-    assert_int_equal(dr_catalog_decode(text, bytes, &w->c, &err), DR_OK);
+    assert_int_equal(dr_catalog_decode(NULL, text, bytes, &w->c, &err), DR_OK);
     dr_free(text);
 }
 

@@ -46,7 +46,7 @@ static int close_world(void **state)
 
 static const struct dr_table_info *table(void)
 {
-    return dr_catalog_table(w.c, "t");
+    return dr_table_set_find(dr_catalog_section(w.c), "t");
 }
 
 static void check_round_trip(const struct dr_catalog *c)
@@ -58,7 +58,7 @@ static void check_round_trip(const struct dr_catalog *c)
     size_t bytes = 0;
     size_t again_bytes = 0;
     assert_int_equal(dr_catalog_encode(c, &text, &bytes, &err), DR_OK);
-    if (dr_catalog_decode(text, bytes, &back, &err) != DR_OK) {
+    if (dr_catalog_decode(&dr_table_section, text, bytes, &back, &err) != DR_OK) {
         print_error("%s\n%s\n", err.msg, text);
         fail();
     }
@@ -123,10 +123,10 @@ static void a_new_table_is_made_and_becomes_ready(void **state)
     assert_string_equal(t->what, "");
     assert_int_equal(t->version, 1);
     assert_int_equal(t->changed_at_index, w.index - 1);
-    assert_int_equal(dr_catalog_table_count(w.c), 1);
-    assert_ptr_equal(dr_catalog_table_at(w.c, 0), t);
-    assert_null(dr_catalog_table_at(w.c, 1));
-    assert_null(dr_catalog_table(w.c, "s"));
+    assert_int_equal(dr_table_set_count(dr_catalog_section(w.c)), 1);
+    assert_ptr_equal(dr_table_set_at(dr_catalog_section(w.c), 0), t);
+    assert_null(dr_table_set_at(dr_catalog_section(w.c), 1));
+    assert_null(dr_table_set_find(dr_catalog_section(w.c), "s"));
 }
 
 static void what_is_being_made_can_be_released(void **state)
@@ -218,7 +218,7 @@ static void a_drop_can_be_taken_back_until_it_is_done(void **state)
     refuses(MOVE("table_remove", "t", U1, OP2), DR_CONFLICT, "drop it first");
     moves(MOVE("table_drop", "t", U1, OP2));
     moves(MOVE("table_remove", "t", U1, OP2));
-    assert_int_equal(dr_catalog_table_count(w.c), 0);
+    assert_int_equal(dr_table_set_count(dr_catalog_section(w.c)), 0);
 }
 
 /* --- refusals --- */
@@ -416,7 +416,7 @@ static void new_tables_are_checked_in_all_their_parts(void **state)
         json_decref(list);
         json_decref(entry);
     }
-    assert_int_equal(dr_catalog_table_count(w.c), 0);
+    assert_int_equal(dr_table_set_count(dr_catalog_section(w.c)), 0);
 }
 
 /* --- what is seen of it --- */
@@ -524,7 +524,7 @@ static void a_state_without_tables_has_the_text_it_always_had(void **state)
     struct dr_catalog *c = NULL;
     char *text = NULL;
     size_t bytes = 0;
-    assert_int_equal(dr_catalog_decode(bare, strlen(bare), &c, &err), DR_OK);
+    assert_int_equal(dr_catalog_decode(&dr_table_section, bare, strlen(bare), &c, &err), DR_OK);
     assert_int_equal(dr_catalog_encode(c, &text, &bytes, &err), DR_OK);
     assert_string_equal(text, bare);
     dr_free(text);
@@ -545,9 +545,9 @@ static void a_state_without_tables_has_the_text_it_always_had(void **state)
 static void old_peers_are_seen_before_they_meet_a_table(void **state)
 {
     (void)state;
-    assert_true(dr_catalog_all_understand(w.c, DR_CATALOG_FORMAT_TABLES));
+    assert_true(dr_catalog_all_understand(w.c, dr_table_section.format));
     assert_int_equal(add_peer(&w, 9, DR_CATALOG_FORMAT_FIRST), DR_OK);
-    assert_false(dr_catalog_all_understand(w.c, DR_CATALOG_FORMAT_TABLES));
+    assert_false(dr_catalog_all_understand(w.c, dr_table_section.format));
 }
 
 static void damaged_snapshots_are_refused_not_believed(void **state)
@@ -566,7 +566,7 @@ static void damaged_snapshots_are_refused_not_believed(void **state)
             struct dr_catalog *c = NULL;
             char before = text[i];
             text[i] = instead[k];
-            enum dr_code rc = dr_catalog_decode(text, bytes, &c, &err);
+            enum dr_code rc = dr_catalog_decode(&dr_table_section, text, bytes, &c, &err);
             text[i] = before;
             if (rc == DR_OK) {
                 check_round_trip(c);
@@ -578,7 +578,7 @@ static void damaged_snapshots_are_refused_not_believed(void **state)
             dr_catalog_unref(c);
         }
         struct dr_catalog *cut = NULL;
-        assert_int_not_equal(dr_catalog_decode(text, i, &cut, &err), DR_OK);
+        assert_int_not_equal(dr_catalog_decode(&dr_table_section, text, i, &cut, &err), DR_OK);
     }
     assert_true(refused > bytes);
     dr_free(text);
@@ -653,7 +653,7 @@ static void replicas_that_apply_the_same_are_the_same(void **state)
             char *text = NULL;
             size_t bytes = 0;
             assert_int_equal(dr_catalog_encode(other.c, &text, &bytes, &err), DR_OK);
-            assert_int_equal(dr_catalog_decode(text, bytes, &back, &err), DR_OK);
+            assert_int_equal(dr_catalog_decode(&dr_table_section, text, bytes, &back, &err), DR_OK);
             dr_free(text);
             dr_catalog_unref(other.c);
             other.c = back;

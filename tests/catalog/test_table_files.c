@@ -40,7 +40,7 @@ static int close_world(void **state)
 
 static const struct dr_table_info *table(void)
 {
-    return dr_catalog_table(w.c, "t");
+    return dr_table_set_find(dr_catalog_section(w.c), "t");
 }
 
 static void must(const char *entry)

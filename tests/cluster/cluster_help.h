@@ -22,9 +22,10 @@
 
 #include "base/backoff.h"
 #include "base/fault.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 #include "obs/metrics.h"
 #include "support/ports.h"
+#include "tables/catalog/table.h"
 
 enum { WORLD_PEERS = 4, SOON_MS = 60000 };
 
@@ -116,7 +117,8 @@ static inline void world_start_peer(struct world *w, unsigned id)
     struct dr_err err = {0};
     char join[32];
     (void)snprintf(join, sizeof join, "test://%u", id == 1 ? 2 : 1);
-    const struct dr_cluster_config config = {.dir = w->dir[id],
+    const struct dr_cluster_config config = {.section = &dr_table_section,
+                                             .dir = w->dir[id],
                                              .raft_id = id,
                                              .raft_listen = w->raft[id],
                                              .api_uri = w->uri[id],

@@ -10,7 +10,7 @@
 
 #include "base/fault.h"
 #include "base/file.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 #include "sql/sql_help.h"
 
 enum {

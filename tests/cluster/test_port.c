@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of tables/port.h, on real peers: records are read back after a restart, refusals
+/* The promises of care/catalog.h, on real peers: records are read back after a restart, refusals
  * come through, the lazy peer starts when it is asked and only then, files can be read without a
  * peer, old peers keep tables out; and the verbs about tables. */
 #include "cluster/cluster_help.h"
 
 #include "base/file.h"
-#include "tables/port.h"
+#include "care/catalog.h"
 
 #define U1 "11111111-0000-4000-8000-000000000001"
 #define OP1 "22222222-0000-4000-8000-000000000001"
@@ -92,7 +92,8 @@ static struct dr_cluster *start_alone(void)
     struct dr_err err = {0};
     struct dr_cluster *c = NULL;
     (void)snprintf(dir, sizeof dir, "%s/cluster", folder);
-    const struct dr_cluster_config config = {.dir = dir, .raft_id = 7, .is_bootstrap = true};
+    const struct dr_cluster_config config = {
+        .section = &dr_table_section, .dir = dir, .raft_id = 7, .is_bootstrap = true};
     if (dr_cluster_start(&config, &c, &err) != DR_OK) {
         print_error("%s\n", err.msg);
         fail();

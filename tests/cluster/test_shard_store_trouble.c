@@ -282,7 +282,7 @@ static void want_state(const struct dr_catalog *c, const char *wanted)
     uint64_t hash_again = 1;
     sql_must(dr_catalog_encode(c, &text, &bytes, &err), &err);
     assert_string_equal(text, wanted);
-    sql_must(dr_catalog_decode(text, bytes, &again, &err), &err);
+    sql_must(dr_catalog_decode(NULL, text, bytes, &again, &err), &err);
     sql_must(dr_catalog_hash(c, &hash, &err), &err);
     sql_must(dr_catalog_hash(again, &hash_again, &err), &err);
     assert_true(hash == hash_again);
@@ -297,7 +297,7 @@ static void a_state_without_stores_is_as_it_was_and_one_with_them_comes_back(voi
     struct dr_catalog *c = NULL;
     struct dr_peer peer = {.id = 2, .format = 1, .uri = "http://b", .raft = "b:1", .version = "1"};
     char *entry = NULL;
-    sql_must(dr_catalog_create(&c, &err), &err);
+    sql_must(dr_catalog_create(NULL, &c, &err), &err);
     assert_int_equal(apply_text(&c, 1,
                                 "{\"v\":1,\"op\":\"peer\",\"id\":2,\"uri\":\"http://b\","
                                 "\"raft\":\"b:1\",\"format\":1,\"version\":\"1\"}"),

@@ -28,7 +28,7 @@ static void check_round_trip(const struct dr_catalog *c)
     size_t text_bytes = 0;
     size_t again_bytes = 0;
     must(dr_catalog_encode(c, &text, &text_bytes, &err) == DR_OK);
-    must(dr_catalog_decode(text, text_bytes, &back, &err) == DR_OK);
+    must(dr_catalog_decode(&dr_table_section, text, text_bytes, &back, &err) == DR_OK);
     must(dr_catalog_encode(back, &again, &again_bytes, &err) == DR_OK);
     must(text_bytes == again_bytes && memcmp(text, again, text_bytes) == 0);
     dr_free(text);
@@ -55,10 +55,10 @@ static void check_routes(const struct dr_catalog *c)
 /* Every table can be shown, its secrets or not, and has a place for every row. */
 static void check_tables(const struct dr_catalog *c)
 {
-    for (uint32_t i = 0; i < dr_catalog_table_count(c); i++) {
-        const struct dr_table_info *t = dr_catalog_table_at(c, i);
+    for (uint32_t i = 0; i < dr_table_set_count(dr_catalog_section(c)); i++) {
+        const struct dr_table_info *t = dr_table_set_at(dr_catalog_section(c), i);
         uint32_t shard = dr_table_route(t->shard_count, "42", 2);
-        must(dr_catalog_table(c, t->name) == t);
+        must(dr_table_set_find(dr_catalog_section(c), t->name) == t);
         must(shard < t->shard_count && t->shard[shard].holder_count > 0);
         for (uint32_t k = 0; k < t->shard[shard].holder_count; k++) {
             must(t->shard[shard].holder[k] < t->node_count);
@@ -95,14 +95,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     const char *text = (const char *)data;
     const char *line = bytes == 0 ? NULL : memchr(text, '\n', bytes);
     size_t first = line == NULL ? bytes : (size_t)(line - text);
-    enum dr_code rc = dr_catalog_decode(text, first, &c, &err);
+    enum dr_code rc = dr_catalog_decode(&dr_table_section, text, first, &c, &err);
     if (rc == DR_OK) {
         check_round_trip(c);
         check_routes(c);
         check_tables(c);
     } else {
         must(err.msg[0] != '\0' && c == NULL);
-        must(dr_catalog_create(&c, &err) == DR_OK);
+        must(dr_catalog_create(&dr_table_section, &c, &err) == DR_OK);
     }
     check_entry(c, text, first);
     if (line != NULL) {

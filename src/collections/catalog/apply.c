@@ -5,14 +5,10 @@
  *
  * What is wrong with an entry is its own affair (result), what is wrong with this machine is the
  * caller's (return code): an entry that cannot be understood must not stop the log. */
-#include <assert.h>
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "collections/catalog/catalog_private.h"
-#include "tables/catalog/table_private.h"
 
 enum { APPLY_BLOCK_BYTES = 64 * 1024 };
 
@@ -22,10 +18,7 @@ static enum dr_code apply_nothing(struct dr_apply *a)
     return DR_OK;
 }
 
-static const struct {
-    const char *op;
-    dr_apply_op *apply;
-} operations[] = {
+static const struct dr_apply_named operations[] = {
     {"abort_resharding", dr_apply_abort_resharding},
     {"abort_transfer", dr_apply_abort_transfer},
     {"aliases", dr_apply_aliases},
@@ -46,29 +39,9 @@ static const struct {
     {"restart_transfer", dr_apply_restart_transfer},
     {"start_resharding", dr_apply_start_resharding},
     {"start_transfer", dr_apply_start_transfer},
-    {"table_begin", dr_apply_table_begin},
-    {"table_cancel", dr_apply_table_cancel},
-    {"table_drop", dr_apply_table_drop},
-    {"table_end", dr_apply_table_end},
-    {"table_ready", dr_apply_table_ready},
-    {"table_release", dr_apply_table_release},
-    {"table_remove", dr_apply_table_remove},
-    {"table_reserve", dr_apply_table_reserve},
-    {"table_switch", dr_apply_table_switch},
-    {"table_undrop", dr_apply_table_undrop},
     {"update_collection", dr_apply_update_collection},
+    {0},
 };
-
-enum dr_code dr_apply_refuse(struct dr_apply *a, enum dr_code code, const char *fmt, ...)
-{
-    va_list args;
-    assert(code != DR_OK);
-    a->result->code = code;
-    va_start(args, fmt);
-    (void)vsnprintf(a->result->message, sizeof a->result->message, fmt, args);
-    va_end(args);
-    return DR_OK;
-}
 
 const struct dr_collection *dr_apply_collection(struct dr_apply *a)
 {
@@ -81,11 +54,11 @@ const struct dr_collection *dr_apply_collection(struct dr_apply *a)
         (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
         return NULL;
     }
-    if (!dr_catalog_position(a->c, name, &at)) {
+    if (!dr_catalog_position(a->before, name, &at)) {
         (void)dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` doesn't exist!", name);
         return NULL;
     }
-    const struct dr_collection *c = dr_catalog_collection(a->c, at);
+    const struct dr_collection *c = dr_catalog_collection(a->before, at);
     if (strcmp(c->info.uuid, uuid) != 0) {
         (void)dr_apply_refuse(a, DR_CONFLICT,
                               "Collection `%s` was deleted and created again since this was asked "
@@ -94,14 +67,6 @@ const struct dr_collection *dr_apply_collection(struct dr_apply *a)
         return NULL;
     }
     return c;
-}
-
-bool dr_apply_fields_end(struct dr_apply *a)
-{
-    if (a->result->code == DR_OK && dr_jr_finish(&a->fields) != DR_OK) {
-        (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
-    }
-    return a->result->code == DR_OK;
 }
 
 bool dr_apply_key(struct dr_apply *a, const char *field, bool is_required, struct dr_shard_key *out)
@@ -124,14 +89,14 @@ enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_draft *d,
     }
     d->info.changed_at_index = a->index;
     enum dr_code rc = dr_draft_freeze(d, old, &made, a->err);
-    if (rc == DR_OK && a->out == NULL) {
-        rc = dr_catalog_clone(a->c, a->index, 1, &a->out, a->err);
+    if (rc == DR_OK) {
+        rc = dr_apply_clone(a);
     }
     if (rc != DR_OK) {
         dr_collection_unref(made);
         return rc;
     }
-    dr_catalog_put(a->out, made);
+    dr_catalog_put(a->after, made);
     return DR_OK;
 }
 
@@ -174,7 +139,7 @@ enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers, const j
     for (size_t i = 0; i < json_array_size(peers); i++) {
         const json_t *id = json_array_get(peers, i);
         if (!json_is_integer(id) ||
-            dr_catalog_peer(a->c, (uint64_t)json_integer_value(id)) == NULL) {
+            dr_catalog_peer(a->before, (uint64_t)json_integer_value(id)) == NULL) {
             return dr_apply_refuse(a, DR_INPUT, "placement contains unknown peers: [%" PRId64 "]",
                                    (int64_t)json_integer_value(id));
         }
@@ -196,33 +161,63 @@ enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers, const j
     return DR_OK;
 }
 
-/* The function for the entry's operation; NULL: refused. */
-static dr_apply_op *find_operation(struct dr_apply *a, const json_t *entry)
+static dr_apply_op *find_named(const struct dr_apply_named *list, const char *op)
+{
+    while (list->op != NULL && strcmp(list->op, op) != 0) {
+        list++;
+    }
+    return list->apply;
+}
+
+/* Runs an operation on the section's state, and puts the result into a new catalog. */
+static enum dr_code apply_to_section(struct dr_apply *a, dr_apply_op *apply)
+{
+    const struct dr_catalog *c = a->before;
+    a->before = c->section_state;
+    enum dr_code rc = apply(a);
+    void *spare = a->after;
+    a->before = c;
+    a->after = NULL;
+    if (rc == DR_OK && a->result->changed) {
+        rc = dr_apply_clone(a);
+    }
+    if (a->after != NULL) {
+        dr_apply_after(a)->section_state = spare;
+        spare = c->section_state; /* the reference that the clone took */
+    }
+    if (spare != NULL) {
+        c->section->unref(spare);
+    }
+    return rc;
+}
+
+static enum dr_code apply_parsed(struct dr_apply *a, const json_t *entry)
 {
     uint64_t version = 0;
     const char *op = NULL;
     dr_jr_init(&a->fields, entry, "entry", &a->input_err);
     (void)dr_jr_u64(&a->fields, "v", true, 1, (uint64_t)INT64_MAX, &version);
     if (a->fields.rc == DR_OK && version > DR_CATALOG_FORMAT) {
-        (void)dr_apply_refuse(a, DR_UNSUPPORTED,
-                              "the entry has format %" PRIu64
-                              ", this peer understands up to %d: update it",
-                              version, DR_CATALOG_FORMAT);
-        return NULL;
+        return dr_apply_refuse(a, DR_UNSUPPORTED,
+                               "the entry has format %" PRIu64
+                               ", this peer understands up to %d: update it",
+                               version, DR_CATALOG_FORMAT);
     }
     (void)dr_jr_string(&a->fields, "op", true, &op);
     if (a->fields.rc != DR_OK) {
-        (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
-        return NULL;
+        return dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
     }
-    for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++) {
-        if (strcmp(operations[i].op, op) == 0) {
-            return operations[i].apply;
-        }
+    const struct dr_section *section = dr_apply_before(a)->section;
+    dr_apply_op *apply = find_named(operations, op);
+    if (apply != NULL) {
+        return apply(a);
     }
-    (void)dr_apply_refuse(a, DR_UNSUPPORTED,
-                          "no operation is called \"%.64s\" here: update this peer", op);
-    return NULL;
+    apply = section == NULL ? NULL : find_named(section->operations, op);
+    if (apply != NULL) {
+        return apply_to_section(a, apply);
+    }
+    return dr_apply_refuse(a, DR_UNSUPPORTED,
+                           "no operation is called \"%.64s\" here: update this peer", op);
 }
 
 static enum dr_code apply_text(struct dr_apply *a, const char *entry, size_t bytes)
@@ -233,17 +228,14 @@ static enum dr_code apply_text(struct dr_apply *a, const char *entry, size_t byt
                                     "an entry of %zu bytes; at most %d "
                                     "are accepted",
                                     bytes, DR_ENTRY_BYTES_MAX)
-                          : dr_catalog_parse(entry, bytes, &parsed, &a->input_err);
+                          : dr_entry_parse(entry, bytes, &parsed, &a->input_err);
     if (rc == DR_NOMEM) {
         return dr_fail_nomem(a->err);
     }
     if (rc != DR_OK) {
         return dr_apply_refuse(a, DR_INPUT, "entry: %s", a->input_err.msg);
     }
-    dr_apply_op *apply = find_operation(a, parsed);
-    if (apply != NULL) {
-        rc = apply(a);
-    }
+    rc = apply_parsed(a, parsed);
     json_decref(parsed);
     return rc;
 }
@@ -254,7 +246,7 @@ enum dr_code dr_catalog_apply(const struct dr_catalog *c, uint64_t index, const 
 {
     *out = NULL;
     memset(result, 0, sizeof *result);
-    struct dr_apply a = {.c = c, .index = index, .result = result, .err = err};
+    struct dr_apply a = {.before = c, .index = index, .result = result, .err = err};
     a.arena = dr_arena_create(APPLY_BLOCK_BYTES);
     if (a.arena == NULL) {
         return dr_fail_nomem(err);
@@ -262,18 +254,18 @@ enum dr_code dr_catalog_apply(const struct dr_catalog *c, uint64_t index, const 
     enum dr_code rc = apply_text(&a, entry, bytes);
     dr_arena_destroy(a.arena);
     if (rc != DR_OK) {
-        dr_catalog_unref(a.out);
+        dr_catalog_unref(a.after);
         json_decref(result->value);
         memset(result, 0, sizeof *result);
         return rc;
     }
     if (result->code != DR_OK) { /* refused, perhaps with some of the work done */
-        dr_catalog_unref(a.out);
-        a.out = NULL;
+        dr_catalog_unref(a.after);
+        a.after = NULL;
         json_decref(result->value);
         result->value = NULL;
     }
-    result->changed = a.out != NULL;
-    *out = a.out != NULL ? a.out : dr_catalog_ref(c);
+    result->changed = a.after != NULL;
+    *out = a.after != NULL ? a.after : dr_catalog_ref(c);
     return DR_OK;
 }

@@ -65,21 +65,21 @@ static bool check_name_is_free(struct dr_apply *a, const struct dr_draft *d, boo
 {
     uint32_t at = 0;
     *is_repeat_out = false;
-    if (dr_catalog_position(a->c, d->info.name, &at)) {
-        *is_repeat_out = strcmp(a->c->collection[at]->info.uuid, d->info.uuid) == 0;
+    if (dr_catalog_position(a->before, d->info.name, &at)) {
+        *is_repeat_out = strcmp(dr_apply_before(a)->collection[at]->info.uuid, d->info.uuid) == 0;
         if (!*is_repeat_out) {
             (void)dr_apply_refuse(a, DR_EXISTS, "Collection `%s` already exists!", d->info.name);
         }
         return *is_repeat_out;
     }
-    if (dr_alias_table_find(a->c->aliases, d->info.name) != NULL) {
+    if (dr_alias_table_find(dr_apply_before(a)->aliases, d->info.name) != NULL) {
         (void)dr_apply_refuse(a, DR_INPUT,
                               "Can't create collection with name %s. Alias with the same name "
                               "already exists",
                               d->info.name);
         return false;
     }
-    if (a->c->count >= DR_COLLECTIONS_PER_CATALOG_MAX) {
+    if (dr_apply_before(a)->count >= DR_COLLECTIONS_PER_CATALOG_MAX) {
         (void)dr_apply_refuse(a, DR_REFUSED, "there are %d collections, the most that fit",
                               DR_COLLECTIONS_PER_CATALOG_MAX);
         return false;
@@ -129,7 +129,7 @@ enum dr_code dr_apply_create_collection(struct dr_apply *a)
 /* The aliases but those of collection `gone` (may be NULL). */
 static enum dr_code keep_aliases(struct dr_apply *a, const char *gone, struct dr_alias_table **out)
 {
-    const struct dr_alias_table *t = a->c->aliases;
+    const struct dr_alias_table *t = dr_apply_before(a)->aliases;
     struct dr_alias *kept = dr_arena_alloc(a->arena, (t->count + 1) * sizeof *kept);
     uint32_t count = 0;
     if (kept == NULL) {
@@ -161,10 +161,10 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
     if (!dr_apply_fields_end(a)) {
         return DR_OK;
     }
-    if (!dr_catalog_position(a->c, name, &at)) {
+    if (!dr_catalog_position(a->before, name, &at)) {
         return set_value(a, json_false());
     }
-    if (uuid == NULL || strcmp(a->c->collection[at]->info.uuid, uuid) != 0) {
+    if (uuid == NULL || strcmp(dr_apply_before(a)->collection[at]->info.uuid, uuid) != 0) {
         return dr_apply_refuse(a, DR_CONFLICT,
                                "Collection `%s` was created since its deletion was asked for: look "
                                "at it and ask again",
@@ -172,15 +172,15 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
     }
     enum dr_code rc = keep_aliases(a, name, &aliases);
     if (rc == DR_OK) {
-        rc = dr_catalog_clone(a->c, a->index, 0, &a->out, a->err);
+        rc = dr_apply_clone(a);
     }
     if (rc != DR_OK) {
         dr_alias_table_unref(aliases);
         return rc;
     }
-    dr_catalog_take_out(a->out, at);
-    dr_alias_table_unref(a->out->aliases);
-    a->out->aliases = aliases;
+    dr_catalog_take_out(a->after, at);
+    dr_alias_table_unref(dr_apply_after(a)->aliases);
+    dr_apply_after(a)->aliases = aliases;
     return set_value(a, json_true());
 }
 
@@ -297,7 +297,7 @@ static bool put_alias(struct dr_apply *a, struct alias_list *l, struct dr_alias 
         (void)dr_apply_refuse(a, DR_INPUT, "the alias: %s", why.msg);
         return false;
     }
-    if (dr_catalog_position(a->c, alias.name, &at)) {
+    if (dr_catalog_position(a->before, alias.name, &at)) {
         (void)dr_apply_refuse(a, DR_EXISTS, "Collection `%s` already exists!", alias.name);
         return false;
     }
@@ -325,8 +325,8 @@ static bool create_alias(struct dr_apply *a, struct alias_list *l, const json_t 
         (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
         return false;
     }
-    if (!dr_catalog_position(a->c, alias.collection, &at) ||
-        strcmp(a->c->collection[at]->info.uuid, uuid) != 0) {
+    if (!dr_catalog_position(a->before, alias.collection, &at) ||
+        strcmp(dr_apply_before(a)->collection[at]->info.uuid, uuid) != 0) {
         (void)dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` doesn't exist!", alias.collection);
         return false;
     }
@@ -379,7 +379,7 @@ enum dr_code dr_apply_aliases(struct dr_apply *a)
 {
     const json_t *actions = NULL;
     struct dr_alias_table *table = NULL;
-    const struct dr_alias_table *old = a->c->aliases;
+    const struct dr_alias_table *old = dr_apply_before(a)->aliases;
     (void)dr_jr_array(&a->fields, "actions", true, DR_ALIAS_ACTIONS_MAX, &actions);
     if (!dr_apply_fields_end(a)) {
         return DR_OK;
@@ -401,12 +401,12 @@ enum dr_code dr_apply_aliases(struct dr_apply *a)
         dr_alias_table_unref(table);
         return rc;
     }
-    rc = dr_catalog_clone(a->c, a->index, 0, &a->out, a->err);
+    rc = dr_apply_clone(a);
     if (rc != DR_OK) {
         dr_alias_table_unref(table);
         return rc;
     }
-    dr_alias_table_unref(a->out->aliases);
-    a->out->aliases = table;
+    dr_alias_table_unref(dr_apply_after(a)->aliases);
+    dr_apply_after(a)->aliases = table;
     return DR_OK;
 }

@@ -320,9 +320,10 @@ static enum dr_code promote(struct dr_apply *a, const struct dr_collection *c,
         return rc;
     }
     uint32_t at = 0;
-    bool is_there = dr_catalog_position(a->out, c->info.name, &at);
-    assert(is_there && a->out->collection[at]->box[0] == c->box[0]); /* the very same ring */
-    return tell_promotion(a, &a->out->collection[at]->info, key, true);
+    bool is_there = dr_catalog_position(a->after, c->info.name, &at);
+    assert(is_there &&
+           dr_apply_after(a)->collection[at]->box[0] == c->box[0]); /* the very same ring */
+    return tell_promotion(a, &dr_apply_after(a)->collection[at]->info, key, true);
 }
 
 enum dr_code dr_apply_promote(struct dr_apply *a)

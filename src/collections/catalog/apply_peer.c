@@ -13,7 +13,7 @@ static bool read_text(struct dr_apply *a, const char *field, bool is_required, c
 {
     const char *text = "";
     (void)dr_jr_string(&a->fields, field, is_required, &text);
-    if (strlen(text) >= buf_bytes || !dr_catalog_is_clean_text(text, strlen(text))) {
+    if (strlen(text) >= buf_bytes || !dr_entry_is_clean_text(text, strlen(text))) {
         (void)dr_apply_refuse(a, DR_INPUT,
                               "entry.%s: has at most %zu bytes and no control characters", field,
                               buf_bytes - 1);
@@ -34,22 +34,22 @@ static enum dr_code set_peers(struct dr_apply *a, const struct dr_peer *peer, ui
 {
     struct dr_peer_table *table = NULL;
     enum dr_code rc = dr_peer_table_create(peer, count, &table, a->err);
-    if (rc == DR_OK && a->out == NULL) {
-        rc = dr_catalog_clone(a->c, a->index, 0, &a->out, a->err);
+    if (rc == DR_OK) {
+        rc = dr_apply_clone(a);
     }
     if (rc != DR_OK) {
         dr_peer_table_unref(table);
         return rc;
     }
-    dr_peer_table_unref(a->out->peers);
-    a->out->peers = table;
+    dr_peer_table_unref(dr_apply_after(a)->peers);
+    dr_apply_after(a)->peers = table;
     return DR_OK;
 }
 
 /* The peers but the one with this id, with room for one more; NULL: short of memory. */
 static struct dr_peer *copy_others(struct dr_apply *a, uint64_t id, uint32_t *count_out)
 {
-    const struct dr_peer_table *t = a->c->peers;
+    const struct dr_peer_table *t = dr_apply_before(a)->peers;
     struct dr_peer *copy = dr_arena_alloc(a->arena, ((size_t)t->count + 1) * sizeof *copy);
     *count_out = 0;
     for (uint32_t i = 0; copy != NULL && i < t->count; i++) {
@@ -75,7 +75,7 @@ static const struct dr_collection_info *find_promoted(const struct dr_catalog *c
 static bool check_format(struct dr_apply *a, const struct dr_peer *p)
 {
     const struct dr_collection_info *promoted =
-        p->format < DR_PROMOTE_FORMAT ? find_promoted(a->c) : NULL;
+        p->format < DR_PROMOTE_FORMAT ? find_promoted(a->before) : NULL;
     if (promoted != NULL) {
         (void)dr_apply_refuse(a, DR_REFUSED,
                               "peer %" PRIu64 " understands entries up to format %u, but `%s` is "
@@ -105,7 +105,7 @@ enum dr_code dr_apply_peer(struct dr_apply *a)
     if (!check_format(a, &p)) {
         return DR_OK;
     }
-    const struct dr_peer *before = dr_catalog_peer(a->c, p.id);
+    const struct dr_peer *before = dr_catalog_peer(a->before, p.id);
     if (before == NULL && must_be_listed) {
         return dr_apply_refuse(a, DR_NOT_FOUND, "peer %" PRIu64 " is not a member (any more)",
                                p.id);
@@ -113,7 +113,7 @@ enum dr_code dr_apply_peer(struct dr_apply *a)
     if (before != NULL && is_same_peer(before, &p)) {
         return DR_OK;
     }
-    if (before == NULL && a->c->peers->count >= DR_PEERS_MAX) {
+    if (before == NULL && dr_apply_before(a)->peers->count >= DR_PEERS_MAX) {
         return dr_apply_refuse(a, DR_REFUSED, "there are %d peers, the most that fit",
                                DR_PEERS_MAX);
     }
@@ -191,11 +191,11 @@ enum dr_code dr_apply_remove_peer(struct dr_apply *a)
     if (!dr_apply_fields_end(a)) {
         return DR_OK;
     }
-    if (dr_catalog_peer(a->c, id) == NULL) {
+    if (dr_catalog_peer(a->before, id) == NULL) {
         return dr_apply_refuse(a, DR_NOT_FOUND, "Peer %" PRIu64 " does not exist", id);
     }
-    for (uint32_t i = 0; i < a->c->count; i++) {
-        const struct dr_collection *c = a->c->collection[i];
+    for (uint32_t i = 0; i < dr_apply_before(a)->count; i++) {
+        const struct dr_collection *c = dr_apply_before(a)->collection[i];
         if (c->info.resharding != NULL && c->info.resharding->peer_id == id) {
             return dr_apply_refuse(a, DR_CONFLICT,
                                    "Cannot remove peer %" PRIu64

@@ -90,7 +90,7 @@ static bool check_start(struct dr_apply *a, const struct dr_collection *c,
                               info->name);
         return false;
     }
-    if (dr_catalog_peer(a->c, r->peer_id) == NULL) {
+    if (dr_catalog_peer(a->before, r->peer_id) == NULL) {
         (void)dr_apply_refuse(a, DR_INPUT, "Peer %" PRIu64 " does not exist", r->peer_id);
         return false;
     }

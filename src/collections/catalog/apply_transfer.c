@@ -158,7 +158,7 @@ static bool check_start(struct dr_apply *a, const struct dr_collection_info *c,
                               t->to);
         return false;
     }
-    if (dr_catalog_peer(a->c, t->to) == NULL) {
+    if (dr_catalog_peer(a->before, t->to) == NULL) {
         (void)dr_apply_refuse(a, DR_INPUT, "Peer %" PRIu64 " does not exist", t->to);
         return false;
     }

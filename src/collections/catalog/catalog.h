@@ -20,20 +20,16 @@
 #include "base/mem.h"
 #include "collections/catalog/ids.h"
 #include "collections/catalog/ring.h"
+#include "raft/entry.h"
 
 enum {
     DR_CATALOG_FORMAT = 2,       /* the newest that this program understands */
-    DR_CATALOG_FORMAT_FIRST = 1, /* of all entries, and of states, without tables */
-    DR_CATALOG_FORMAT_TABLES = 2,
+    DR_CATALOG_FORMAT_FIRST = 1, /* of all entries and states without a section */
     DR_COLLECTION_NAME_BYTES_MAX = 255,
     DR_SHARDS_MAX = 100000, /* of one collection */
     DR_COLLECTIONS_PER_CATALOG_MAX = 10000,
     DR_REPLICAS_MAX = 64, /* of one shard */
-    DR_PEERS_MAX = 256,
-    DR_ENTRY_BYTES_MAX = 4 * 1024 * 1024,
-    DR_SNAPSHOT_BYTES_MAX = 1024 * 1024 * 1024,
     DR_URI_BYTES_MAX = 512,
-    DR_UUID_TEXT_BYTES = 37,
 };
 
 enum dr_sharding_method { DR_SHARDING_AUTO, DR_SHARDING_CUSTOM };
@@ -139,11 +135,14 @@ struct dr_alias {
 
 struct dr_catalog; /* an immutable state */
 
-DR_MUST enum dr_code dr_catalog_create(struct dr_catalog **out, struct dr_err *err); /* empty */
+/* An empty state. `section` (kept; may be NULL) shares the log and the snapshots. */
+DR_MUST enum dr_code dr_catalog_create(const struct dr_section *section, struct dr_catalog **out,
+                                       struct dr_err *err);
 struct dr_catalog *dr_catalog_ref(const struct dr_catalog *c); /* any thread */
 void dr_catalog_unref(struct dr_catalog *c);                   /* accepts NULL */
 
-uint64_t dr_catalog_index(const struct dr_catalog *c); /* of the last entry applied */
+const void *dr_catalog_section(const struct dr_catalog *c); /* its state; lives as long as c */
+uint64_t dr_catalog_index(const struct dr_catalog *c);      /* of the last entry applied */
 uint32_t dr_catalog_collection_count(const struct dr_catalog *c);
 const struct dr_collection_info *dr_catalog_collection_at(const struct dr_catalog *c, uint32_t i);
 /* By name or alias; NULL. */
@@ -164,18 +163,15 @@ DR_MUST enum dr_code dr_catalog_hash(const struct dr_catalog *c, uint64_t *out, 
 /* The whole state as JSON text (dr_free) and back. Bounded; DR_CORRUPT on anything malformed. */
 DR_MUST enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out,
                                        size_t *bytes_out, struct dr_err *err);
-DR_MUST enum dr_code dr_catalog_decode(const char *text, size_t bytes, struct dr_catalog **out,
-                                       struct dr_err *err);
+DR_MUST enum dr_code dr_catalog_decode(const struct dr_section *section, const char *text,
+                                       size_t bytes, struct dr_catalog **out, struct dr_err *err);
 
-/* What came of an entry. `code` DR_OK: done (`changed` false: it was so already). Otherwise a
- * reason for people: DR_INPUT, DR_EXISTS, DR_NOT_FOUND, DR_CONFLICT (state in the way), DR_REFUSED,
- * DR_UNSUPPORTED (unknown operation or newer format). */
-struct dr_apply_result {
-    enum dr_code code;
-    bool changed;
-    char message[512];
-    json_t *value; /* for the proposer, or NULL; owned by the caller */
-};
+/* Before a snapshot takes the place of a state: is each collection of the same uuid reachable from
+ * what is here? DR_REFUSED names one that is not; then the peer must stop, not delete. */
+DR_MUST enum dr_code dr_catalog_check_compatible(const struct dr_catalog *before,
+                                                 const struct dr_catalog *after,
+                                                 struct dr_err *err);
+
 /* Apply one entry. *out is a new reference, to the same state when nothing changed. The return code
  * is about this machine (DR_NOMEM, DR_INTERNAL): then nothing happened and the peer must stop. */
 DR_MUST enum dr_code dr_catalog_apply(const struct dr_catalog *c, uint64_t index, const char *entry,

@@ -13,8 +13,6 @@ enum {
     DR_TRANSFERS_MAX = 4096, /* of one collection at a time */
     DR_ALIASES_MAX = 10000,
     DR_ALIAS_ACTIONS_MAX = 1000,       /* of one entry */
-    DR_EXTRA_BYTES_MAX = 256 * 1024,   /* vectors, and metadata, as text */
-    DR_EXTRA_DEPTH_MAX = 24,           /* so that an entry around them stays within base/json's */
     DR_FACTOR_MAX = DR_REPLICAS_MAX,   /* replication and write consistency */
     DR_PLACED_REPLICAS_MAX = 2000000,  /* of one entry */
     DR_CATALOG_FIRST_CUSTOM_SHARD = 1, /* auto ones count from 0 */
@@ -23,13 +21,6 @@ enum {
 /* --- hashing ---------------------------------------------------------------------------------- */
 /* dr_siphash of `count` u64 words in little-endian order. */
 uint64_t dr_catalog_hash_words(const uint64_t *word, size_t count);
-/* UTF-8 without control characters. */
-bool dr_catalog_is_clean_text(const char *text, size_t bytes);
-
-/* JSON on which peers must agree: DR_INPUT when it is malformed (surely, not for want of memory).
- */
-DR_MUST enum dr_code dr_catalog_parse(const char *text, size_t bytes, json_t **out,
-                                      struct dr_err *err);
 
 /* --- states ------------------------------------------------------------------------------------
  */
@@ -62,8 +53,6 @@ struct dr_peer_table {
     struct dr_peer peer[]; /* by id */
 };
 
-struct dr_table_set;
-
 struct dr_catalog {
     _Atomic uint32_t refs;
     uint64_t index;
@@ -72,13 +61,10 @@ struct dr_catalog {
     struct dr_collection **collection; /* by name */
     struct dr_alias_table *aliases;
     struct dr_peer_table *peers;
-    struct dr_table_set *tables; /* table_private.h; NULL: none */
+    const struct dr_section *section; /* may be NULL */
+    void *section_state;
 };
 
-/* A state of its own with the same parts and room for `extra` more collections: the caller may
- * change it until it shows it to others. */
-DR_MUST enum dr_code dr_catalog_clone(const struct dr_catalog *c, uint64_t index, uint32_t extra,
-                                      struct dr_catalog **out, struct dr_err *err);
 /* Position of this very name (no alias), or where it would stand. */
 bool dr_catalog_position(const struct dr_catalog *c, const char *name, uint32_t *at_out);
 /* Put a collection in, in place of its namesake; takes the reference. Needs room. */
@@ -143,47 +129,34 @@ bool dr_sharding_method_parse(const char *name, enum dr_sharding_method *out);
 bool dr_transfer_method_is_known(const char *name);
 /* 1 to 255 bytes, none of <>:"/\|?* or control characters, not "." or "..": it names a folder. */
 DR_MUST enum dr_code dr_collection_name_check(const char *name, struct dr_err *err);
-/* "a1b2-..." of 1 to 36 characters [0-9A-Za-z-]. */
-bool dr_uuid_text_is_good(const char *uuid);
-/* Small and flat enough to be kept (vectors, metadata)? */
-DR_MUST enum dr_code dr_extra_check(const json_t *j, const char *where, struct dr_err *err);
 /* {"default", 7}: the keys of a custom collection for messages, cut where buf ends. */
 char *dr_collection_keys_print(const struct dr_collection_info *c, char *buf, size_t buf_bytes);
 /* May a collection go from one method to the other? Auto to custom: yes (a promotion, or a snapshot
  * with one in it). Custom to auto: never, DR_REFUSED. */
 DR_MUST enum dr_code dr_catalog_check_method(const char *name, enum dr_sharding_method from,
                                              enum dr_sharding_method to, struct dr_err *err);
-/* Before a snapshot takes the place of a state: is each collection of the same uuid reachable from
- * what is here? DR_REFUSED names one that is not; then the peer must stop, not delete. */
-DR_MUST enum dr_code dr_catalog_check_compatible(const struct dr_catalog *before,
-                                                 const struct dr_catalog *after,
-                                                 struct dr_err *err);
 /* What a draft must keep to, whoever made it: DR_INPUT says what it breaks. */
 DR_MUST enum dr_code dr_draft_check(const struct dr_draft *d, struct dr_err *err);
 
 /* --- operations --------------------------------------------------------------------------------
  */
-struct dr_apply {
-    const struct dr_catalog *c;
-    uint64_t index;
-    struct dr_jr fields; /* of the entry; its first mistake is in input_err */
-    struct dr_err input_err;
-    struct dr_arena *arena; /* ends with the entry */
-    struct dr_catalog *out; /* the new state, or NULL: as it was */
-    struct dr_apply_result *result;
-    struct dr_err *err;
-};
-/* Say no. Returns DR_OK: that is about the machine, which is well. */
-enum dr_code dr_apply_refuse(struct dr_apply *a, enum dr_code code, const char *fmt, ...)
-    DR_PRINTF(3, 4);
+static inline const struct dr_catalog *dr_apply_before(const struct dr_apply *a)
+{
+    return a->before;
+}
+static inline struct dr_catalog *dr_apply_after(struct dr_apply *a)
+{
+    return a->after;
+}
+/* Makes a->after, unless it exists: a state that shares all parts of a->before, with room for one
+ * more collection. The operation may change it. */
+DR_MUST enum dr_code dr_apply_clone(struct dr_apply *a);
 /* Name and uuid of the entry -> the collection, which is still the one meant; NULL: refused. */
 const struct dr_collection *dr_apply_collection(struct dr_apply *a);
-/* All fields read, none unknown? False: refused. */
-bool dr_apply_fields_end(struct dr_apply *a);
 /* A shard key of the entry; false: absent (when not required) or wrong. */
 bool dr_apply_key(struct dr_apply *a, const char *field, bool is_required,
                   struct dr_shard_key *out);
-/* Check and freeze the draft into a->out. Refuses with DR_INPUT what dr_draft_check refuses. */
+/* Check and freeze the draft into a->after. Refuses with DR_INPUT what dr_draft_check refuses. */
 DR_MUST enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_draft *d,
                                      const struct dr_collection *old);
 /* Peers and placement of the entry -> replicas in `state` for `count` shards. *out NULL: refused.
@@ -192,7 +165,6 @@ DR_MUST enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers,
                                         const json_t *placement, enum dr_replica_state state,
                                         struct dr_shard **out, uint32_t *count_out);
 
-typedef enum dr_code dr_apply_op(struct dr_apply *a);
 dr_apply_op dr_apply_create_collection, dr_apply_delete_collection, dr_apply_update_collection,
     dr_apply_aliases, dr_apply_create_key, dr_apply_drop_key, dr_apply_promote,
     dr_apply_start_transfer, dr_apply_restart_transfer, dr_apply_finish_transfer,

@@ -10,24 +10,10 @@
 
 #include "base/str.h"
 #include "collections/catalog/catalog_private.h"
-#include "tables/catalog/table_private.h"
-
-/* Takes the reference of `j`; NULL: memory was short, which the string remembers. */
-static void add_json(struct dr_str *s, json_t *j)
-{
-    char *text = j == NULL ? NULL : dr_json_text(j);
-    if (text == NULL) {
-        s->is_short = true;
-    } else {
-        dr_str_add(s, text);
-    }
-    dr_free(text);
-    json_decref(j);
-}
 
 static void add_text(struct dr_str *s, const char *text)
 {
-    add_json(s, json_string(text));
+    dr_snapshot_add(s, json_string(text));
 }
 
 static void add_keys(struct dr_str *s, const struct dr_collection_info *c)
@@ -35,7 +21,7 @@ static void add_keys(struct dr_str *s, const struct dr_collection_info *c)
     dr_str_add(s, "\"keys\":[");
     for (uint32_t i = 0; i < c->key_ring_count && c->method == DR_SHARDING_CUSTOM; i++) {
         dr_str_add(s, i == 0 ? "" : ",");
-        add_json(s, dr_shard_key_to_json(&c->key_ring[i].key));
+        dr_snapshot_add(s, dr_shard_key_to_json(&c->key_ring[i].key));
     }
     dr_str_add(s, "],");
 }
@@ -45,7 +31,7 @@ static void add_resharding(struct dr_str *s, const struct dr_resharding *r)
     dr_str_addf(s, "\"resharding\":{\"direction\":\"%s\",", r->is_up ? "up" : "down");
     if (r->has_key) {
         dr_str_add(s, "\"key\":");
-        add_json(s, dr_shard_key_to_json(&r->key));
+        dr_snapshot_add(s, dr_shard_key_to_json(&r->key));
         dr_str_addc(s, ',');
     }
     dr_str_addf(s, "\"peer_id\":%" PRIu64 ",\"shard_id\":%u,\"stage\":\"%s\",\"uuid\":\"%s\"},",
@@ -95,13 +81,13 @@ static void add_collection(struct dr_str *s, const struct dr_collection *c)
     dr_str_addf(s, "{\"changed_at\":%" PRIu64 ",", info->changed_at_index);
     if (info->has_default_key) {
         dr_str_add(s, "\"default_key\":");
-        add_json(s, dr_shard_key_to_json(&info->default_key));
+        dr_snapshot_add(s, dr_shard_key_to_json(&info->default_key));
         dr_str_addc(s, ',');
     }
     add_keys(s, info);
     if (info->metadata != NULL) {
         dr_str_add(s, "\"metadata\":");
-        add_json(s, json_incref((json_t *)info->metadata));
+        dr_snapshot_add(s, json_incref((json_t *)info->metadata));
         dr_str_addc(s, ',');
     }
     dr_str_addf(s, "\"method\":\"%s\",\"method_given\":%s,\"name\":",
@@ -118,7 +104,7 @@ static void add_collection(struct dr_str *s, const struct dr_collection *c)
     dr_str_addf(s, "\"uuid\":\"%s\",", info->uuid);
     if (info->vectors != NULL) {
         dr_str_add(s, "\"vectors\":");
-        add_json(s, json_incref((json_t *)info->vectors));
+        dr_snapshot_add(s, json_incref((json_t *)info->vectors));
         dr_str_addc(s, ',');
     }
     dr_str_addf(s, "\"write_consistency_factor\":%u}", info->write_consistency_factor);
@@ -165,10 +151,13 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
         add_peer(&s, &c->peers->peer[i]);
     }
     dr_str_addc(&s, ']');
-    dr_table_set_encode(&s, c->tables);
-    /* A state without tables keeps the text it has always had. */
-    dr_str_addf(&s, ",\"v\":%d}",
-                c->tables == NULL ? DR_CATALOG_FORMAT_FIRST : DR_CATALOG_FORMAT_TABLES);
+    uint32_t format = DR_CATALOG_FORMAT_FIRST; /* older peers can read a state without a section */
+    if (c->section_state != NULL) {
+        dr_str_addf(&s, ",\"%s\":", c->section->key);
+        c->section->encode(c->section_state, &s);
+        format = c->section->format;
+    }
+    dr_str_addf(&s, ",\"v\":%u}", format);
     if (s.is_short) {
         dr_str_fini(&s);
         return dr_fail_nomem(err);

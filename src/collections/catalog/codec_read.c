@@ -6,7 +6,6 @@
 
 #include "base/str.h"
 #include "collections/catalog/catalog_private.h"
-#include "tables/catalog/table_private.h"
 
 enum { DECODE_BLOCK_BYTES = 256 * 1024 };
 
@@ -316,7 +315,7 @@ static void read_peer_text(struct dr_jr *j, const char *key, bool is_required, c
     const char *text = "";
     (void)dr_jr_string(j, key, is_required, &text);
     if (j->rc == DR_OK &&
-        (strlen(text) >= buf_bytes || !dr_catalog_is_clean_text(text, strlen(text)))) {
+        (strlen(text) >= buf_bytes || !dr_entry_is_clean_text(text, strlen(text)))) {
         j->rc = dr_fail(j->err, DR_INPUT, "peer.%s: is too long or has control characters", key);
         return;
     }
@@ -358,7 +357,7 @@ static enum dr_code read_state(struct dr_catalog *c, const json_t *object, struc
     const json_t *aliases = NULL;
     const json_t *collections = NULL;
     const json_t *peers = NULL;
-    const json_t *tables = NULL;
+    const json_t *section = NULL;
     dr_jr_init(&j, object, "snapshot", err);
     (void)dr_jr_u64(&j, "v", true, 1, (uint64_t)INT64_MAX, &version);
     if (j.rc == DR_OK && version > DR_CATALOG_FORMAT) {
@@ -370,12 +369,12 @@ static enum dr_code read_state(struct dr_catalog *c, const json_t *object, struc
     (void)dr_jr_array(&j, "aliases", true, DR_ALIASES_MAX, &aliases);
     (void)dr_jr_array(&j, "collections", true, DR_COLLECTIONS_PER_CATALOG_MAX, &collections);
     (void)dr_jr_array(&j, "peers", true, DR_PEERS_MAX, &peers);
-    if (version >= DR_CATALOG_FORMAT_TABLES) {
-        (void)dr_jr_array(&j, "tables", true, DR_TABLES_MAX, &tables);
+    if (c->section != NULL && version >= c->section->format) {
+        (void)dr_jr_any(&j, c->section->key, true, &section);
     }
     enum dr_code rc = dr_jr_finish(&j);
-    if (rc == DR_OK && tables != NULL) {
-        rc = dr_table_set_decode(tables, &c->tables, err);
+    if (rc == DR_OK && section != NULL) {
+        rc = c->section->decode(section, &c->section_state, err);
     }
     if (rc == DR_OK) {
         rc = read_collections(c, collections, err);
@@ -394,11 +393,11 @@ static enum dr_code parse_text(const char *text, size_t bytes, json_t **out, str
         return dr_fail(err, DR_CORRUPT, "a text of %zu bytes; at most %d are accepted", bytes,
                        DR_SNAPSHOT_BYTES_MAX);
     }
-    return dr_catalog_parse(text, bytes, out, err);
+    return dr_entry_parse(text, bytes, out, err);
 }
 
-enum dr_code dr_catalog_decode(const char *text, size_t bytes, struct dr_catalog **out,
-                               struct dr_err *err)
+enum dr_code dr_catalog_decode(const struct dr_section *section, const char *text, size_t bytes,
+                               struct dr_catalog **out, struct dr_err *err)
 {
     *out = NULL;
     json_t *object = NULL;
@@ -411,6 +410,7 @@ enum dr_code dr_catalog_decode(const char *text, size_t bytes, struct dr_catalog
     }
     if (rc == DR_OK) {
         c->refs = 1;
+        c->section = section;
         rc = read_state(c, object, &why);
     }
     json_decref(object);

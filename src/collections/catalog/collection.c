@@ -18,7 +18,7 @@ static struct dr_ring_box *take_box(struct dr_ring_box *box)
 
 static void give_back_box(struct dr_ring_box *box)
 {
-    if (box != NULL && atomic_fetch_sub_explicit(&box->refs, 1, memory_order_acq_rel) == 1) {
+    if (box != NULL && dr_refs_drop(&box->refs)) {
         dr_ring_destroy(box->ring);
         dr_free(box);
     }
@@ -61,7 +61,7 @@ struct dr_collection *dr_collection_ref(const struct dr_collection *c)
 
 void dr_collection_unref(struct dr_collection *c)
 {
-    if (c == NULL || atomic_fetch_sub_explicit(&c->refs, 1, memory_order_acq_rel) != 1) {
+    if (c == NULL || !dr_refs_drop(&c->refs)) {
         return;
     }
     for (uint32_t i = 0; c->box != NULL && i < 2 * c->info.key_ring_count; i++) {

@@ -425,10 +425,10 @@ static enum dr_code make_peer(const struct dr_peer *p, bool is_news, char **out,
     if (p->id == 0 || p->id > (uint64_t)INT64_MAX) {
         return dr_fail(err, DR_INPUT, "a peer's id is from 1 to %" PRId64, INT64_MAX);
     }
-    if (!dr_catalog_is_clean_text(p->uri, strlen(p->uri)) ||
-        !dr_catalog_is_clean_text(p->raft, strlen(p->raft)) ||
-        !dr_catalog_is_clean_text(p->version, strlen(p->version)) ||
-        !dr_catalog_is_clean_text(p->store, strlen(p->store))) {
+    if (!dr_entry_is_clean_text(p->uri, strlen(p->uri)) ||
+        !dr_entry_is_clean_text(p->raft, strlen(p->raft)) ||
+        !dr_entry_is_clean_text(p->version, strlen(p->version)) ||
+        !dr_entry_is_clean_text(p->store, strlen(p->store))) {
         return dr_fail(err, DR_INPUT, "peer %" PRIu64 ": addresses and version are UTF-8 text",
                        p->id);
     }

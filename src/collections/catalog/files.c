@@ -18,8 +18,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "collections/catalog/catalog.h"
-#include "tables/catalog/table_private.h"
+#include "collections/catalog/catalog_private.h"
 
 #define CONFIG_NAME "collection_config.json"
 #define MAPPING_NAME "shard_key_mapping.json"
@@ -569,8 +568,10 @@ enum dr_code dr_catalog_write_files(const char *dir, const struct dr_catalog *be
         }
         rc = write_collection(root, info, dr_catalog_index(after), err);
     }
-    if (rc == DR_OK) {
-        rc = dr_table_write_files(dir, before, after, err);
+    if (rc == DR_OK && after->section != NULL) {
+        rc = after->section->write_files(dir, before == NULL,
+                                         before == NULL ? NULL : before->section_state,
+                                         after->section_state, after->index, err);
     }
     dr_free(root);
     return rc;

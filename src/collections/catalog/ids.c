@@ -24,39 +24,6 @@ int dr_shard_key_compare(const struct dr_shard_key *a, const struct dr_shard_key
     return strcmp(a->text, b->text);
 }
 
-/* How many bytes the character at `at` has; 0 when it is not UTF-8, or a control character. */
-static size_t measure_char(const unsigned char *at, size_t left)
-{
-    if (at[0] < 0x80) {
-        return at[0] >= ' ' && at[0] != 0x7f ? 1 : 0;
-    }
-    size_t bytes = at[0] >= 0xf0 ? 4 : at[0] >= 0xe0 ? 3 : 2;
-    if (at[0] < 0xc2 || at[0] > 0xf4 || bytes > left) {
-        return 0;
-    }
-    for (size_t i = 1; i < bytes; i++) {
-        if ((at[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    bool is_overlong = (at[0] == 0xe0 && at[1] < 0xa0) || (at[0] == 0xf0 && at[1] < 0x90);
-    bool is_outside = (at[0] == 0xed && at[1] >= 0xa0) || (at[0] == 0xf4 && at[1] >= 0x90);
-    bool is_control = at[0] == 0xc2 && at[1] < 0xa0; /* C1: U+0080 to U+009F */
-    return is_overlong || is_outside || is_control ? 0 : bytes;
-}
-
-bool dr_catalog_is_clean_text(const char *text, size_t bytes)
-{
-    for (size_t at = 0; at < bytes;) {
-        size_t step = measure_char((const unsigned char *)text + at, bytes - at);
-        if (step == 0) {
-            return false;
-        }
-        at += step;
-    }
-    return true;
-}
-
 enum dr_code dr_shard_key_from_json(const json_t *j, const char *where, struct dr_shard_key *out,
                                     struct dr_err *err)
 {
@@ -77,7 +44,7 @@ enum dr_code dr_shard_key_from_json(const json_t *j, const char *where, struct d
         return dr_fail(err, DR_INPUT, "%s: a shard key has 1 to %d bytes, this one has %zu", where,
                        DR_SHARD_KEY_BYTES_MAX, bytes);
     }
-    if (!dr_catalog_is_clean_text(json_string_value(j), bytes)) {
+    if (!dr_entry_is_clean_text(json_string_value(j), bytes)) {
         return dr_fail(err, DR_INPUT, "%s: a shard key is UTF-8 text without control characters",
                        where);
     }

@@ -119,7 +119,7 @@ enum dr_code dr_collection_name_check(const char *name, struct dr_err *err)
         return dr_fail(err, DR_INPUT, "a collection's name has 1 to %d bytes, this one has %zu",
                        DR_COLLECTION_NAME_BYTES_MAX, bytes);
     }
-    if (!dr_catalog_is_clean_text(name, bytes) || strpbrk(name, "<>:\"/\\|?*") != NULL) {
+    if (!dr_entry_is_clean_text(name, bytes) || strpbrk(name, "<>:\"/\\|?*") != NULL) {
         return dr_fail(err, DR_INPUT,
                        "a collection's name is UTF-8 text without control characters and without "
                        "any of < > : \" / \\ | ? *");
@@ -127,65 +127,6 @@ enum dr_code dr_collection_name_check(const char *name, struct dr_err *err)
     if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
         return dr_fail(err, DR_INPUT, "a collection cannot be named \"%s\": its name is a folder's",
                        name);
-    }
-    return DR_OK;
-}
-
-bool dr_uuid_text_is_good(const char *uuid)
-{
-    size_t bytes = strlen(uuid);
-    return bytes > 0 && bytes < DR_UUID_TEXT_BYTES &&
-           strspn(uuid, "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-") == bytes;
-}
-
-static bool is_flatter_than(const json_t *j, unsigned depth)
-{
-    if (depth == 0) {
-        return false;
-    }
-    if (json_is_array(j)) {
-        for (size_t i = 0; i < json_array_size(j); i++) {
-            if (!is_flatter_than(json_array_get(j, i), depth - 1)) {
-                return false;
-            }
-        }
-    } else if (json_is_object(j)) {
-        json_t *object = (json_t *)j; /* jansson's iterator only reads through it */
-        for (void *at = json_object_iter(object); at != NULL;
-             at = json_object_iter_next(object, at)) {
-            if (!is_flatter_than(json_object_iter_value(at), depth - 1)) {
-                return false;
-            }
-        }
-    }
-    return true;
-}
-
-struct room {
-    size_t left;
-    bool is_over;
-};
-
-static int count_piece(const char *piece, size_t bytes, void *arg)
-{
-    struct room *room = arg;
-    (void)piece;
-    room->is_over = bytes > room->left;
-    room->left -= room->is_over ? 0 : bytes;
-    return room->is_over ? -1 : 0;
-}
-
-enum dr_code dr_extra_check(const json_t *j, const char *where, struct dr_err *err)
-{
-    struct room room = {.left = DR_EXTRA_BYTES_MAX};
-    if (!is_flatter_than(j, DR_EXTRA_DEPTH_MAX)) {
-        return dr_fail(err, DR_INPUT, "%s: nested deeper than %d levels", where,
-                       DR_EXTRA_DEPTH_MAX);
-    }
-    if (json_dump_callback(j, count_piece, &room, JSON_COMPACT | JSON_ENCODE_ANY) != 0) {
-        return room.is_over
-                   ? dr_fail(err, DR_INPUT, "%s: more than %d bytes", where, DR_EXTRA_BYTES_MAX)
-                   : dr_fail_nomem(err);
     }
     return DR_OK;
 }

@@ -7,21 +7,6 @@
 #include <string.h>
 
 #include "collections/catalog/catalog_private.h"
-#include "tables/catalog/table_private.h"
-
-static void take(_Atomic uint32_t *refs)
-{
-    uint32_t before = atomic_fetch_add_explicit(refs, 1, memory_order_relaxed);
-    assert(before > 0 && before < UINT32_MAX);
-}
-
-/* True when that was the last reference: then all writes of other threads are visible here. */
-static bool give_back(_Atomic uint32_t *refs)
-{
-    uint32_t before = atomic_fetch_sub_explicit(refs, 1, memory_order_acq_rel);
-    assert(before > 0);
-    return before == 1;
-}
 
 static int compare_aliases(const void *a, const void *b)
 {
@@ -30,7 +15,7 @@ static int compare_aliases(const void *a, const void *b)
 
 void dr_alias_table_unref(struct dr_alias_table *t)
 {
-    if (t != NULL && give_back(&t->refs)) {
+    if (t != NULL && dr_refs_drop(&t->refs)) {
         dr_arena_destroy(t->arena);
         dr_free(t);
     }
@@ -92,7 +77,7 @@ static int compare_peers(const void *a, const void *b)
 
 void dr_peer_table_unref(struct dr_peer_table *t)
 {
-    if (t != NULL && give_back(&t->refs)) {
+    if (t != NULL && dr_refs_drop(&t->refs)) {
         dr_free(t);
     }
 }
@@ -121,7 +106,8 @@ enum dr_code dr_peer_table_create(const struct dr_peer *peer, uint32_t count,
     return DR_OK;
 }
 
-enum dr_code dr_catalog_create(struct dr_catalog **out, struct dr_err *err)
+enum dr_code dr_catalog_create(const struct dr_section *section, struct dr_catalog **out,
+                               struct dr_err *err)
 {
     *out = NULL;
     enum dr_code rc = DR_OK;
@@ -130,6 +116,7 @@ enum dr_code dr_catalog_create(struct dr_catalog **out, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     c->refs = 1;
+    c->section = section;
     rc = dr_alias_table_create(NULL, 0, &c->aliases, err);
     if (rc == DR_OK) {
         rc = dr_peer_table_create(NULL, 0, &c->peers, err);
@@ -145,13 +132,13 @@ enum dr_code dr_catalog_create(struct dr_catalog **out, struct dr_err *err)
 struct dr_catalog *dr_catalog_ref(const struct dr_catalog *c)
 {
     struct dr_catalog *same = (struct dr_catalog *)c; /* only the counter is written */
-    take(&same->refs);
+    dr_refs_take(&same->refs);
     return same;
 }
 
 void dr_catalog_unref(struct dr_catalog *c)
 {
-    if (c == NULL || !give_back(&c->refs)) {
+    if (c == NULL || !dr_refs_drop(&c->refs)) {
         return;
     }
     for (uint32_t i = 0; i < c->count; i++) {
@@ -160,21 +147,26 @@ void dr_catalog_unref(struct dr_catalog *c)
     dr_free(c->collection);
     dr_alias_table_unref(c->aliases);
     dr_peer_table_unref(c->peers);
-    dr_table_set_unref(c->tables);
+    if (c->section_state != NULL) {
+        c->section->unref(c->section_state);
+    }
     dr_free(c);
 }
 
-enum dr_code dr_catalog_clone(const struct dr_catalog *c, uint64_t index, uint32_t extra,
-                              struct dr_catalog **out, struct dr_err *err)
+enum dr_code dr_apply_clone(struct dr_apply *a)
 {
-    *out = NULL;
+    const struct dr_catalog *c = a->before;
+    struct dr_err *err = a->err;
+    if (a->after != NULL) {
+        return DR_OK;
+    }
     struct dr_catalog *copy = dr_calloc(1, sizeof *copy);
     if (copy == NULL) {
         return dr_fail_nomem(err);
     }
     copy->refs = 1;
-    copy->index = index;
-    copy->room = c->count + extra;
+    copy->index = a->index;
+    copy->room = c->count + 1;
     copy->collection = dr_calloc(copy->room, sizeof(struct dr_collection *));
     if (copy->collection == NULL) {
         dr_catalog_unref(copy);
@@ -184,12 +176,16 @@ enum dr_code dr_catalog_clone(const struct dr_catalog *c, uint64_t index, uint32
         copy->collection[i] = dr_collection_ref(c->collection[i]);
     }
     copy->count = c->count;
-    take(&c->aliases->refs);
+    dr_refs_take(&c->aliases->refs);
     copy->aliases = c->aliases;
-    take(&c->peers->refs);
+    dr_refs_take(&c->peers->refs);
     copy->peers = c->peers;
-    copy->tables = dr_table_set_ref(c->tables);
-    *out = copy;
+    copy->section = c->section;
+    copy->section_state = c->section_state;
+    if (c->section_state != NULL) {
+        c->section->ref(c->section_state);
+    }
+    a->after = copy;
     return DR_OK;
 }
 
@@ -242,6 +238,11 @@ const struct dr_collection *dr_catalog_collection(const struct dr_catalog *c, ui
 {
     assert(i < c->count);
     return c->collection[i];
+}
+
+const void *dr_catalog_section(const struct dr_catalog *c)
+{
+    return c->section_state;
 }
 
 uint64_t dr_catalog_index(const struct dr_catalog *c)

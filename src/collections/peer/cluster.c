@@ -8,7 +8,8 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/file.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/machine.h"
+#include "collections/points/points.h"
 
 enum { ALONE_MS = 5000, CATCH_UP_PAUSE_MS = 10 };
 
@@ -48,6 +49,7 @@ static enum dr_code copy_config(struct dr_cluster *c, const struct dr_cluster_co
 {
     c->id = config->raft_id == 0 ? 1 : config->raft_id;
     c->is_distributed = config->raft_listen != NULL;
+    c->section = config->section;
     c->log = config->log;
     c->metrics = config->metrics;
     if (config->join_uri != NULL && config->raft_listen == NULL) {
@@ -79,11 +81,14 @@ static enum dr_code start_node(struct dr_cluster *c, const struct dr_cluster_con
                                           .snapshot_threshold = c->tuning.snapshot_threshold,
                                           .snapshot_trailing = c->tuning.snapshot_trailing,
                                           .log = c->log,
-                                          .on_change = note_change,
-                                          .on_change_arg = c,
+                                          .fsm = &c->machine,
                                           .on_failed = note_failure,
                                           .on_failed_arg = c};
-    enum dr_code rc = dr_node_create(&config, &c->node, err);
+    enum dr_code rc =
+        dr_catalog_fsm_create(c->section, c->dir, c->log, note_change, c, &c->machine, err);
+    if (rc == DR_OK) {
+        rc = dr_node_create(&config, &c->node, err);
+    }
     return rc == DR_OK ? dr_node_start(c->node, err) : rc;
 }
 
@@ -214,7 +219,7 @@ bool dr_cluster_is_distributed(const struct dr_cluster *c)
 
 struct dr_catalog *dr_cluster_catalog(const struct dr_cluster *c)
 {
-    return dr_node_catalog(c->node);
+    return dr_catalog_fsm_state(&c->machine);
 }
 
 uint64_t dr_cluster_peer_id(const struct dr_cluster *c)

@@ -33,6 +33,7 @@ struct dr_cluster_config {
     /* Where the points of this peer's shards are: NULL or "sqlite:" for files in dir, or the URL of
      * a database of this peer alone. */
     const char *points_store;
+    const struct dr_section *section; /* shares the log; kept; the same on every peer */
     struct dr_log *log;
     struct dr_metrics *metrics; /* may be NULL */
 };
@@ -70,12 +71,24 @@ struct dr_cluster_reply {
     json_t *result;             /* of a success; the caller's */
 };
 void dr_cluster_reply_fini(struct dr_cluster_reply *r);
+void dr_reply_err(struct dr_cluster_reply *r, const struct dr_err *err);
+/* Takes the reference; NULL means that memory is short. */
+void dr_reply_give(struct dr_cluster_reply *r, json_t *result);
 
 /* Who asks, and for how long to wait. */
 struct dr_cluster_caller {
     const char *who;     /* for the audit; NULL: unknown */
     uint64_t timeout_ms; /* 0: DR_CLUSTER_TIMEOUT_MS */
 };
+
+/* The newest state (dr_catalog_unref). A peer that has just started first waits until it has
+ * applied all that was agreed on; DR_UNREACHABLE when the time runs out. */
+DR_MUST enum dr_code dr_cluster_read(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                                     struct dr_catalog **out, struct dr_err *err);
+/* Proposes an entry of the section and waits until it is applied here. Returns its refusal,
+ * DR_UNSUPPORTED while a peer is too old for the section, or DR_UNKNOWN if it may still happen. */
+DR_MUST enum dr_code dr_cluster_change_section(struct dr_cluster *c, const json_t *entry,
+                                               struct dr_err *err);
 
 /* The verbs. `body` is the request's JSON or NULL; replies are those of the REST facts. */
 typedef void dr_cluster_verb(struct dr_cluster *c, const struct dr_cluster_caller *who,

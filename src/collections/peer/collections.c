@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 
 static void start_reply(struct dr_cluster_reply *reply)
 {

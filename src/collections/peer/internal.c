@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 /* "hello": who is here, and how far. */
 static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)

@@ -8,7 +8,7 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 enum { TICK_MS = 1000, JOIN_MS_FIRST = 200, JOIN_MS_MAX = 5000, HEAL_TICKS = 2 };
 

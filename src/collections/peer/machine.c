@@ -9,13 +9,13 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "collections/catalog/catalog_private.h"
-#include "raft/node.h"
+#include "collections/peer/machine.h"
 
 struct catalog_machine {
+    const struct dr_section *section;
     char *dir;
     struct dr_log *log;
-    dr_node_change_fn on_change;
+    dr_catalog_change_fn on_change;
     void *on_change_arg;
     pthread_mutex_t lock;
     struct dr_catalog *state; /* written by the node's thread, under the lock */
@@ -87,7 +87,7 @@ static enum dr_code restore_snapshot(void *arg, uint64_t index, const char *text
 {
     struct catalog_machine *m = arg;
     struct dr_catalog *next = NULL;
-    enum dr_code rc = dr_catalog_decode(text, bytes, &next, err);
+    enum dr_code rc = dr_catalog_decode(m->section, text, bytes, &next, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -121,7 +121,8 @@ static void destroy_machine(void *arg)
     dr_free(m);
 }
 
-enum dr_code dr_catalog_fsm_create(const char *dir, struct dr_log *log, dr_node_change_fn on_change,
+enum dr_code dr_catalog_fsm_create(const struct dr_section *section, const char *dir,
+                                   struct dr_log *log, dr_catalog_change_fn on_change,
                                    void *on_change_arg, struct dr_fsm *out, struct dr_err *err)
 {
     *out = (struct dr_fsm){0};
@@ -130,17 +131,20 @@ enum dr_code dr_catalog_fsm_create(const char *dir, struct dr_log *log, dr_node_
         return dr_fail_nomem(err);
     }
     (void)pthread_mutex_init(&m->lock, NULL);
+    m->section = section;
     m->log = log;
     m->on_change = on_change;
     m->on_change_arg = on_change_arg;
     m->dir = dr_strdup(dir);
-    enum dr_code rc = m->dir == NULL ? dr_fail_nomem(err) : dr_catalog_create(&m->state, err);
+    enum dr_code rc =
+        m->dir == NULL ? dr_fail_nomem(err) : dr_catalog_create(section, &m->state, err);
     if (rc != DR_OK) {
         destroy_machine(m);
         return rc;
     }
     *out = (struct dr_fsm){
         .arg = m,
+        .folder = "collections",
         .apply = apply_entry,
         .snapshot_begin = begin_snapshot,
         .snapshot_encode = encode_snapshot,

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 
 enum { LOOK_MS = 250 }; /* how soon a wait for answers notices that this peer stops */
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/fault.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 
 static const struct dr_metric_family promotions_total = {
     .name = "drover_promotions_total",

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 
 #define RECORD_NAME "promotions.json"
 

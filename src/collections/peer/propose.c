@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 
 enum { RETRY_MS = 30, RETRY_MS_MAX = 200, ANSWER_GRACE_MS = 500 };
 

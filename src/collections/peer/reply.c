@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 
 static const struct {
     const char *name; /* between peers */

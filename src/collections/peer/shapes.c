@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 bool dr_shape_set(json_t *j, const char *name, json_t *value)
 {

@@ -20,7 +20,7 @@ static void read_head(struct dr_apply *a, struct head *h)
     (void)dr_jr_string(&a->fields, "operation", true, &h->operation);
 }
 
-/* The end of reading: are the uuids some? False: refused. */
+/* Ends the reading and checks that both UUIDs are valid. False: refused. */
 static bool end_head(struct dr_apply *a, const struct head *h)
 {
     if (!dr_apply_fields_end(a)) {
@@ -35,7 +35,7 @@ static bool end_head(struct dr_apply *a, const struct head *h)
 
 static const struct dr_table *find_namesake(const struct dr_apply *a, const struct head *h)
 {
-    const struct dr_table_info *info = dr_catalog_table(a->c, h->name);
+    const struct dr_table_info *info = dr_table_set_find(a->before, h->name);
     return info == NULL ? NULL : dr_table_of(info);
 }
 
@@ -85,21 +85,14 @@ static enum dr_code refuse_state(struct dr_apply *a, const struct dr_table_info 
                            dr_table_state_name(info->state), what);
 }
 
-/* Takes the reference of `put`; NULL: the table of this name goes. */
+/* Takes the reference of `put`; NULL removes the table of this name. */
 static enum dr_code change_set(struct dr_apply *a, const char *name, struct dr_table *put)
 {
     struct dr_table_set *set = NULL;
-    enum dr_code rc = dr_table_set_change(a->c->tables, name, put, &set, a->err);
-    if (rc == DR_OK) {
-        rc = dr_catalog_clone(a->c, a->index, 0, &a->out, a->err);
-    }
-    if (rc != DR_OK) {
-        dr_table_set_unref(set);
-        return rc;
-    }
-    dr_table_set_unref(a->out->tables);
-    a->out->tables = set;
-    return DR_OK;
+    enum dr_code rc = dr_table_set_change(a->before, name, put, &set, a->err);
+    a->after = set;
+    a->result->changed = rc == DR_OK;
+    return rc;
 }
 
 static enum dr_code finish(struct dr_apply *a, struct dr_table_draft *d)
@@ -244,7 +237,7 @@ static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_
     return *rc == DR_OK;
 }
 
-enum dr_code dr_apply_table_reserve(struct dr_apply *a)
+static enum dr_code apply_reserve(struct dr_apply *a)
 {
     struct head h;
     struct dr_table_draft d = {.arena = a->arena};
@@ -266,7 +259,7 @@ enum dr_code dr_apply_table_reserve(struct dr_apply *a)
     if (there != NULL) {
         return judge_namesake(a, &h, there, &d);
     }
-    if (dr_catalog_table_count(a->c) >= DR_TABLES_MAX) {
+    if (dr_table_set_count(a->before) >= DR_TABLES_MAX) {
         return dr_apply_refuse(a, DR_REFUSED, "there are %d sharded tables, the most that fit",
                                DR_TABLES_MAX);
     }
@@ -290,7 +283,7 @@ static const struct dr_table *find_to_remove(struct dr_apply *a, const struct he
 
 /* A table that is ready can be taken back by the operation that made it, as long as no other one
  * has changed it since: what that operation knows about its shards would not be true any more. */
-enum dr_code dr_apply_table_release(struct dr_apply *a)
+static enum dr_code apply_release(struct dr_apply *a)
 {
     struct head h;
     read_head(a, &h);
@@ -326,7 +319,7 @@ static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t, cons
     return finish(a, &d);
 }
 
-enum dr_code dr_apply_table_ready(struct dr_apply *a)
+static enum dr_code apply_ready(struct dr_apply *a)
 {
     struct head h;
     read_head(a, &h);
@@ -403,7 +396,7 @@ static bool mark_leaving(struct dr_apply *a, const struct dr_table *t, const jso
     return true;
 }
 
-enum dr_code dr_apply_table_begin(struct dr_apply *a)
+static enum dr_code apply_begin(struct dr_apply *a)
 {
     struct head h;
     struct dr_table_draft d;
@@ -494,7 +487,7 @@ static enum dr_code read_switch(struct dr_apply *a, const struct dr_table_info *
     return DR_OK;
 }
 
-enum dr_code dr_apply_table_switch(struct dr_apply *a)
+static enum dr_code apply_switch(struct dr_apply *a)
 {
     struct head h;
     struct dr_table_draft d;
@@ -600,12 +593,12 @@ static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
     return rc == DR_OK ? finish(a, &d) : rc;
 }
 
-enum dr_code dr_apply_table_end(struct dr_apply *a)
+static enum dr_code apply_end(struct dr_apply *a)
 {
     return end_change(a, false);
 }
 
-enum dr_code dr_apply_table_cancel(struct dr_apply *a)
+static enum dr_code apply_cancel(struct dr_apply *a)
 {
     return end_change(a, true);
 }
@@ -613,7 +606,7 @@ enum dr_code dr_apply_table_cancel(struct dr_apply *a)
 /* --- dropping ----------------------------------------------------------------------------------
  */
 
-enum dr_code dr_apply_table_drop(struct dr_apply *a)
+static enum dr_code apply_drop(struct dr_apply *a)
 {
     struct head h;
     read_head(a, &h);
@@ -625,7 +618,7 @@ enum dr_code dr_apply_table_drop(struct dr_apply *a)
                                            : refuse_state(a, &t->info, "dropped");
 }
 
-enum dr_code dr_apply_table_undrop(struct dr_apply *a)
+static enum dr_code apply_undrop(struct dr_apply *a)
 {
     struct head h;
     read_head(a, &h);
@@ -637,7 +630,7 @@ enum dr_code dr_apply_table_undrop(struct dr_apply *a)
                                               : refuse_state(a, &t->info, "taken back");
 }
 
-enum dr_code dr_apply_table_remove(struct dr_apply *a)
+static enum dr_code apply_remove(struct dr_apply *a)
 {
     struct head h;
     read_head(a, &h);
@@ -648,3 +641,29 @@ enum dr_code dr_apply_table_remove(struct dr_apply *a)
     return t->info.state == DR_TABLE_DROPPING ? change_set(a, t->info.name, NULL)
                                               : refuse_state(a, &t->info, "removed: drop it first");
 }
+
+static const struct dr_apply_named operations[] = {
+    {"table_begin", apply_begin},
+    {"table_cancel", apply_cancel},
+    {"table_drop", apply_drop},
+    {"table_end", apply_end},
+    {"table_ready", apply_ready},
+    {"table_release", apply_release},
+    {"table_remove", apply_remove},
+    {"table_reserve", apply_reserve},
+    {"table_switch", apply_switch},
+    {"table_undrop", apply_undrop},
+    {0},
+};
+
+const struct dr_section dr_table_section = {
+    .key = "tables",
+    .title = "sharded tables",
+    .format = 2,
+    .operations = operations,
+    .ref = dr_table_set_ref,
+    .unref = dr_table_set_unref,
+    .encode = dr_table_set_encode,
+    .decode = dr_table_set_decode,
+    .write_files = dr_table_write_files,
+};

@@ -7,6 +7,7 @@
  * peer that replays its log does not turn files back to states they have left. */
 #include <dirent.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -126,8 +127,8 @@ static bool read_name(const char *file, char *name, bool *is_leftover)
 }
 
 /* Files of tables that the state does not know. What others put there stays. */
-static enum dr_code drop_strangers(const char *root, const struct dr_catalog *after,
-                                   struct dr_err *err)
+static enum dr_code drop_strangers(const char *root, const struct dr_table_set *after,
+                                   uint64_t index, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     DIR *d = opendir(root);
@@ -140,25 +141,24 @@ static enum dr_code drop_strangers(const char *root, const struct dr_catalog *af
         if (!read_name(e->d_name, name, &is_leftover)) {
             continue;
         }
-        if (is_leftover || dr_catalog_table(after, name) == NULL) {
-            rc =
-                drop_file(root, e->d_name, is_leftover ? UINT64_MAX : dr_catalog_index(after), err);
+        if (is_leftover || dr_table_set_find(after, name) == NULL) {
+            rc = drop_file(root, e->d_name, is_leftover ? UINT64_MAX : index, err);
         }
     }
     (void)closedir(d);
     return rc;
 }
 
-static enum dr_code drop_missing(const char *root, const struct dr_catalog *before,
-                                 const struct dr_catalog *after, struct dr_err *err)
+static enum dr_code drop_missing(const char *root, const struct dr_table_set *before,
+                                 const struct dr_table_set *after, uint64_t index,
+                                 struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < dr_catalog_table_count(before); i++) {
-        const struct dr_table_info *old = dr_catalog_table_at(before, i);
-        if (dr_catalog_table(after, old->name) == NULL) {
+    for (uint32_t i = 0; rc == DR_OK && i < dr_table_set_count(before); i++) {
+        const struct dr_table_info *old = dr_table_set_at(before, i);
+        if (dr_table_set_find(after, old->name) == NULL) {
             char *file = dr_asprintf("%s" SUFFIX, old->name);
-            rc = file == NULL ? dr_fail_nomem(err)
-                              : drop_file(root, file, dr_catalog_index(after), err);
+            rc = file == NULL ? dr_fail_nomem(err) : drop_file(root, file, index, err);
             dr_free(file);
         }
     }
@@ -174,27 +174,103 @@ static enum dr_code make_root(const char *dir, const char *root, struct dr_err *
     return rc == DR_OK ? dr_dir_sync(dir, err) : rc;
 }
 
-enum dr_code dr_table_write_files(const char *dir, const struct dr_catalog *before,
-                                  const struct dr_catalog *after, struct dr_err *err)
+enum dr_code dr_table_write_files(const char *dir, bool is_restore, const void *before,
+                                  const void *after, uint64_t index, struct dr_err *err)
 {
-    if (before != NULL && before->tables == after->tables) {
+    if (!is_restore && before == after) {
         return DR_OK;
     }
     char *root = dr_asprintf("%s/tables", dir);
     if (root == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_catalog_table_count(after) == 0 ? DR_OK : make_root(dir, root, err);
+    enum dr_code rc = dr_table_set_count(after) == 0 ? DR_OK : make_root(dir, root, err);
     if (rc == DR_OK) {
-        rc = before == NULL ? drop_strangers(root, after, err)
-                            : drop_missing(root, before, after, err);
+        rc = is_restore ? drop_strangers(root, after, index, err)
+                        : drop_missing(root, before, after, index, err);
     }
-    for (uint32_t i = 0; rc == DR_OK && i < dr_catalog_table_count(after); i++) {
-        const struct dr_table_info *t = dr_catalog_table_at(after, i);
-        if (before == NULL || dr_catalog_table(before, t->name) != t) {
-            rc = write_table(root, t, dr_catalog_index(after), err);
+    for (uint32_t i = 0; rc == DR_OK && i < dr_table_set_count(after); i++) {
+        const struct dr_table_info *t = dr_table_set_at(after, i);
+        if (is_restore || dr_table_set_find(before, t->name) != t) {
+            rc = write_table(root, t, index, err);
         }
     }
     dr_free(root);
     return rc;
+}
+
+static int is_record(const struct dirent *e)
+{
+    size_t length = strlen(e->d_name);
+    return length > strlen(SUFFIX) && strcmp(e->d_name + length - strlen(SUFFIX), SUFFIX) == 0;
+}
+
+/* Behind the others in the list. A file that has just gone is no record any more. */
+static enum dr_code add_record(json_t *list, const char *folder, const char *name,
+                               struct dr_err *err)
+{
+    struct dr_err why = {0};
+    char *text = NULL;
+    size_t bytes = 0;
+    json_t *file = NULL;
+    char *path = dr_asprintf("%s/%s", folder, name);
+    enum dr_code rc = path == NULL ? dr_fail_nomem(&why)
+                                   : dr_file_load(path, TABLE_FILE_BYTES_MAX, &text, &bytes, &why);
+    if (rc == DR_NOT_FOUND) {
+        rc = DR_OK;
+        goto out;
+    }
+    if (rc == DR_OK) {
+        rc = dr_json_parse_upto(path, text, bytes, TABLE_FILE_BYTES_MAX, &file, &why);
+    }
+    json_t *record = json_object_get(file, "record");
+    if (rc == DR_INPUT || (rc == DR_OK && !json_is_object(record))) {
+        rc = dr_fail(&why, DR_CORRUPT,
+                     "%s: holds no table's record; the log writes it anew when this peer starts",
+                     path);
+    }
+    if (rc == DR_OK && json_array_append(list, record) != 0) {
+        rc = dr_fail_nomem(&why);
+    }
+out:
+    if (rc != DR_OK && err != NULL) {
+        *err = why;
+    }
+    json_decref(file);
+    dr_free(text);
+    dr_free(path);
+    return rc;
+}
+
+enum dr_code dr_port_read_files(const char *data_dir, json_t **out, struct dr_err *err)
+{
+    struct dirent **entry = NULL;
+    enum dr_code rc = DR_OK;
+    int count = 0;
+    char *folder = dr_asprintf("%s/cluster/tables", data_dir);
+    json_t *list = json_array();
+    *out = NULL;
+    if (folder == NULL || list == NULL) {
+        rc = dr_fail_nomem(err);
+        goto out;
+    }
+    count = scandir(folder, &entry, is_record, alphasort);
+    if (count < 0 && errno != ENOENT) {
+        rc = dr_fail_errno(err, errno, "read folder", folder);
+    }
+    for (int i = 0; i < count; i++) {
+        if (rc == DR_OK) {
+            rc = add_record(list, folder, entry[i]->d_name, err);
+        }
+        free(entry[i]); /* scandir's */
+    }
+    free(entry);
+out:
+    dr_free(folder);
+    if (rc != DR_OK) {
+        json_decref(list);
+        return rc;
+    }
+    *out = list;
+    return DR_OK;
 }

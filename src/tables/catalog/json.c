@@ -139,22 +139,13 @@ static void encode_table(struct dr_str *s, const struct dr_table *table)
         DR_TABLE_ROUTING, "rf", (json_int_t)t->rf, "shards", encode_shards(t), "state",
         dr_table_state_name(t->state), "uuid", t->uuid, "version", (json_int_t)t->version, "what",
         t->what);
-    char *text = j == NULL ? NULL : dr_json_text(j);
-    if (text == NULL) {
-        s->is_short = true;
-    } else {
-        dr_str_add(s, text);
-    }
-    dr_free(text);
-    json_decref(j);
+    dr_snapshot_add(s, j);
 }
 
-void dr_table_set_encode(struct dr_str *s, const struct dr_table_set *set)
+void dr_table_set_encode(const void *state, struct dr_str *s)
 {
-    if (set == NULL) {
-        return;
-    }
-    dr_str_add(s, ",\"tables\":[");
+    const struct dr_table_set *set = state;
+    dr_str_addc(s, '[');
     for (uint32_t i = 0; i < set->count && s->len <= DR_SNAPSHOT_BYTES_MAX; i++) {
         dr_str_add(s, i == 0 ? "" : ",");
         encode_table(s, set->table[i]);
@@ -195,7 +186,7 @@ static enum dr_code check_options(const char *text, struct dr_err *err)
     if (strlen(text) > DR_TABLE_OPTIONS_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "table.options: is too long");
     }
-    enum dr_code rc = dr_catalog_parse(text, strlen(text), &j, err);
+    enum dr_code rc = dr_entry_parse(text, strlen(text), &j, err);
     if (rc == DR_OK && (!json_is_object(j) || json_object_size(j) == 0)) {
         rc = dr_fail(err, DR_INPUT, "table.options: is no object");
     }
@@ -269,13 +260,13 @@ static enum dr_code decode_table(struct dr_arena *arena, const json_t *object,
     return rc == DR_OK ? dr_table_draft_freeze(&d, out, err) : rc;
 }
 
-enum dr_code dr_table_set_decode(const json_t *list, struct dr_table_set **out, struct dr_err *err)
+enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *err)
 {
     size_t count = json_array_size(list);
     enum dr_code rc = DR_OK;
     *out = NULL;
-    if (count == 0) { /* no tables are written as nothing at all */
-        return dr_fail(err, DR_INPUT, "tables: an empty list");
+    if (count == 0 || count > DR_TABLES_MAX) { /* no tables are written as nothing at all */
+        return dr_fail(err, DR_INPUT, "tables: expected a list of 1 to %d tables", DR_TABLES_MAX);
     }
     struct dr_arena *arena = dr_arena_create(DECODE_BLOCK_BYTES);
     struct dr_table_set *set = dr_calloc(1, sizeof *set + count * sizeof(struct dr_table *));

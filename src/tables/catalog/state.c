@@ -43,22 +43,16 @@ bool dr_table_state_parse(const char *name, enum dr_table_state *out)
 
 /* --- counting --- */
 
-static void count_up(_Atomic uint32_t *refs)
-{
-    uint32_t before = atomic_fetch_add_explicit(refs, 1, memory_order_relaxed);
-    assert(before > 0 && before < UINT32_MAX);
-}
-
 struct dr_table *dr_table_ref(const struct dr_table *t)
 {
     struct dr_table *same = (struct dr_table *)t; /* only the counter is written */
-    count_up(&same->refs);
+    dr_refs_take(&same->refs);
     return same;
 }
 
 void dr_table_unref(struct dr_table *t)
 {
-    if (t != NULL && atomic_fetch_sub_explicit(&t->refs, 1, memory_order_acq_rel) == 1) {
+    if (t != NULL && dr_refs_drop(&t->refs)) {
         dr_arena_destroy(t->arena);
         dr_free(t);
     }
@@ -69,17 +63,16 @@ const struct dr_table *dr_table_of(const struct dr_table_info *info)
     return (const struct dr_table *)((const char *)info - offsetof(struct dr_table, info));
 }
 
-struct dr_table_set *dr_table_set_ref(struct dr_table_set *set)
+void dr_table_set_ref(void *state)
 {
-    if (set != NULL) {
-        count_up(&set->refs);
-    }
-    return set;
+    struct dr_table_set *set = state;
+    dr_refs_take(&set->refs);
 }
 
-void dr_table_set_unref(struct dr_table_set *set)
+void dr_table_set_unref(void *state)
 {
-    if (set == NULL || atomic_fetch_sub_explicit(&set->refs, 1, memory_order_acq_rel) != 1) {
+    struct dr_table_set *set = state;
+    if (set == NULL || !dr_refs_drop(&set->refs)) {
         return;
     }
     for (uint32_t i = 0; i < set->count; i++) {
@@ -144,20 +137,20 @@ enum dr_code dr_table_set_change(const struct dr_table_set *set, const char *nam
     return DR_OK;
 }
 
-uint32_t dr_catalog_table_count(const struct dr_catalog *c)
+uint32_t dr_table_set_count(const struct dr_table_set *set)
 {
-    return c->tables == NULL ? 0 : c->tables->count;
+    return set == NULL ? 0 : set->count;
 }
 
-const struct dr_table_info *dr_catalog_table_at(const struct dr_catalog *c, uint32_t i)
+const struct dr_table_info *dr_table_set_at(const struct dr_table_set *set, uint32_t i)
 {
-    return i < dr_catalog_table_count(c) ? &c->tables->table[i]->info : NULL;
+    return i < dr_table_set_count(set) ? &set->table[i]->info : NULL;
 }
 
-const struct dr_table_info *dr_catalog_table(const struct dr_catalog *c, const char *name)
+const struct dr_table_info *dr_table_set_find(const struct dr_table_set *set, const char *name)
 {
     uint32_t at = 0;
-    return find_position(c->tables, name, &at) ? &c->tables->table[at]->info : NULL;
+    return find_position(set, name, &at) ? &set->table[at]->info : NULL;
 }
 
 /* --- drafts --- */
@@ -289,7 +282,7 @@ static bool is_of_engine(const char *url, const char *engine)
 static bool is_text_of(const char *text, size_t min, size_t max)
 {
     size_t bytes = strlen(text);
-    return bytes >= min && bytes <= max && dr_catalog_is_clean_text(text, bytes);
+    return bytes >= min && bytes <= max && dr_entry_is_clean_text(text, bytes);
 }
 
 static enum dr_code check_nodes(const struct dr_table_draft *d, struct dr_err *err)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sharded tables in the catalog: which shards a table has, which nodes hold each, and which
- * operation may change that now. Part of the same immutable state and log as collections.
+ * operation may change that now. They are a section of the replicated state (raft/entry.h).
  *
  * A record's life:
  *
@@ -25,11 +25,11 @@
  *  table_cancel  added nodes leave it (refused while one holds a shard)
  *  table_drop, table_undrop, table_remove
  *
- * All pure, any thread. */
+ * Any thread. */
 #ifndef DR_TABLES_CATALOG_TABLE_H
 #define DR_TABLES_CATALOG_TABLE_H
 
-#include "collections/catalog/catalog.h"
+#include "raft/entry.h"
 
 enum {
     DR_TABLES_MAX = 10000,
@@ -71,15 +71,25 @@ struct dr_table_info {
     uint64_t changed_at_index;
 };
 
-uint32_t dr_catalog_table_count(const struct dr_catalog *c);
-const struct dr_table_info *dr_catalog_table_at(const struct dr_catalog *c,
-                                                uint32_t i); /* by name */
-const struct dr_table_info *dr_catalog_table(const struct dr_catalog *c,
-                                             const char *name); /* NULL */
+extern const struct dr_section dr_table_section;
+struct dr_table_set; /* the section's state: tables by name; NULL is the empty set */
+uint32_t dr_table_set_count(const struct dr_table_set *set);
+/* Both return NULL when there is no such table. */
+const struct dr_table_info *dr_table_set_at(const struct dr_table_set *set, uint32_t i);
+const struct dr_table_info *dr_table_set_find(const struct dr_table_set *set, const char *name);
 /* {"name","uuid","engine","columns","extra","rf","state","operation","what","version","routing",
  *  "nodes":[{"name","url","leaving","coming"}],"shards":[{"shard":0,"table":"users_s0",
  *  "holders":[names]}]}. URLs without secrets unless `with_secrets`. NULL: memory is short. */
 json_t *dr_table_to_json(const struct dr_table_info *t, bool with_secrets);
+/* Answers of the API, without secrets: {"tables": [one line each]}, NULL when memory is short. */
+json_t *dr_table_set_summary(const struct dr_table_set *set);
+/* Where the rows with these ids are: [{"id","shard","table","holders":[{"node","url"}],"version"}].
+ * DR_UNREACHABLE while the table is being made or dropped. */
+DR_MUST enum dr_code dr_table_locate(const struct dr_table_info *t, const json_t *ids, json_t **out,
+                                     struct dr_err *err);
+/* Reads the records in DIR/cluster/tables without a peer and without a lock, as of the last change
+ * applied there. An array without secrets; empty when there are no tables. */
+DR_MUST enum dr_code dr_port_read_files(const char *data_dir, json_t **out, struct dr_err *err);
 /* The shard of a row: CRC-32 (zlib's) of the id's text, jump consistent hash over the shards (the
  * rule of Manticore's sharded tables, so that all engines agree; ids that are numbers in decimal).
  * Golden: 3 shards, ids 1..9: shard 0 gets 6 and 9, 1 gets 5 and 8, 2 the rest. */

@@ -5,7 +5,6 @@
 #define DR_TABLES_CATALOG_TABLE_PRIVATE_H
 
 #include "base/str.h"
-#include "collections/catalog/catalog_private.h"
 #include "tables/catalog/table.h"
 
 enum {
@@ -36,8 +35,6 @@ struct dr_table_set {
     uint32_t count;
     struct dr_table *table[];
 };
-struct dr_table_set *dr_table_set_ref(struct dr_table_set *set); /* NULL stays NULL */
-void dr_table_set_unref(struct dr_table_set *set);
 /* A set with `put` in place of its namesake (NULL: without the one called `name`). Takes no
  * reference of `set`, takes the one of `put` also when it fails. *out NULL: it would be empty. */
 DR_MUST enum dr_code dr_table_set_change(const struct dr_table_set *set, const char *name,
@@ -74,18 +71,12 @@ DR_MUST enum dr_code dr_table_read_placement(const json_t *list, uint32_t nodes,
                                              struct dr_arena *arena, struct dr_table_shard **out,
                                              struct dr_err *err);
 
-/* Of a snapshot: ,"tables":[...] - nothing at all when there are none. */
-void dr_table_set_encode(struct dr_str *s, const struct dr_table_set *set);
-DR_MUST enum dr_code dr_table_set_decode(const json_t *list, struct dr_table_set **out,
-                                         struct dr_err *err);
-
-/* DIR/tables/NAME.json: write what changed between two states; `before` NULL: compare with the
- * disk. (table_files.c, called by dr_catalog_write_files) */
-DR_MUST enum dr_code dr_table_write_files(const char *dir, const struct dr_catalog *before,
-                                          const struct dr_catalog *after, struct dr_err *err);
-
-dr_apply_op dr_apply_table_reserve, dr_apply_table_release, dr_apply_table_ready,
-    dr_apply_table_begin, dr_apply_table_switch, dr_apply_table_end, dr_apply_table_cancel,
-    dr_apply_table_drop, dr_apply_table_undrop, dr_apply_table_remove;
+/* Members of dr_table_section; a state is a struct dr_table_set. */
+void dr_table_set_ref(void *state);
+void dr_table_set_unref(void *state);
+void dr_table_set_encode(const void *state, struct dr_str *s);
+DR_MUST enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *err);
+DR_MUST enum dr_code dr_table_write_files(const char *dir, bool is_restore, const void *before,
+                                          const void *after, uint64_t index, struct dr_err *err);
 
 #endif

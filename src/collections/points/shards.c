@@ -13,7 +13,7 @@
 
 #include "base/fault.h"
 #include "base/file.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 
 enum {
     WALK_ROWS = 5000, /* at a time: writers wait no longer than that takes */

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 enum { CATCH_UP_MS = 2000, STALE_PAUSE_MS = 5, DEAD_MS = 5000, DEAD_SETTLE_MS = 1000 };
 

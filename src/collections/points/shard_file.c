@@ -8,7 +8,7 @@
 
 #include "base/fault.h"
 #include "base/file.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 
 enum { BUSY_MS = 10000 };
 

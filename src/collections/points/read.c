@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 enum {
     CATCH_UP_MS = 2000,

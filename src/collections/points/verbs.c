@@ -3,7 +3,7 @@
  * refused, never passed over: a filter that was ignored would delete everything. */
 #include <string.h>
 
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 static void free_ops(struct point_op *op, size_t count)
 {

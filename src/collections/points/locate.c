@@ -2,7 +2,7 @@
 /* The route verb: where the points of these ids are, for applications that go there themselves. */
 #include <string.h>
 
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 /* The peer's API, and where the shard's rows are in the peer's store, null when that is not known.
  */

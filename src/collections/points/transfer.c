@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 enum {
     PAGE_ROWS = 500,

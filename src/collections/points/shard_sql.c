@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/fault.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 
 enum {
     PUT_ROWS = 64, /* of one statement */

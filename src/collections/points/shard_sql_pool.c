@@ -14,7 +14,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/file.h"
-#include "collections/peer/cluster_private.h"
+#include "collections/peer/peer.h"
 #include "store/sqldb_url.h"
 
 enum {

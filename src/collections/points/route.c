@@ -3,7 +3,7 @@
  * the catalog, from beginning to end. */
 #include <string.h>
 
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 bool dr_points_begin(struct dr_cluster *c, const struct dr_cluster_caller *who,
                      const char *collection, const json_t *shard_key, struct point_route *r,

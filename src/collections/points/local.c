@@ -3,7 +3,7 @@
  * for those of others. */
 #include <string.h>
 
-#include "collections/peer/cluster_private.h"
+#include "collections/points/points.h"
 
 enum {
     CATCH_UP_MS = 2000,

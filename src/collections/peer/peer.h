@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The inside of a peer, shared by peer/ and points/. Other folders use cluster.h.
+ *
+ * Threads: any caller's thread, the node's thread (only in on_change, which wakes the keeper and
+ * does nothing else), and the keeper, which announces, joins, copies shards and clears away files.
+ * Locks, never across a call to a peer: shards.lock for moments only; one shard's lock, under it
+ * the pool's. */
+#ifndef DR_COLLECTIONS_PEER_PEER_H
+#define DR_COLLECTIONS_PEER_PEER_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "collections/peer/cluster.h"
+#include "collections/points/shards.h"
+#include "store/http.h"
+
+enum {
+    PEER_ANSWER_BYTES_MAX = 64 * 1024 * 1024,
+    PEER_LOOK_MS = 3000,           /* is a peer there? */
+    PEER_SETTLE_MS_MAX = 5000,     /* how long a change waits for the slowest peer */
+    PEER_WRITE_MS = 5000,          /* a replica that has not answered by then counts as failed */
+    POINT_BYTES_MAX = 1024 * 1024, /* of one point's vector and payload as JSON */
+    POINTS_CHUNK_BYTES = 2 * 1024 * 1024, /* points in one message between peers */
+    POINTS_CHUNK_MAX = 1000,
+    POINTS_PAGE_MAX = 10000, /* of one scroll */
+    POINTS_IDS_MAX = 100000, /* of one request */
+    STALE_TRIES_MAX = 20,
+    SHARDS_OPEN_MAX = 128,
+    PROMOTIONS_KEPT = 64,
+};
+
+/* --- between peers -----------------------------------------------------------------------------
+ */
+/* One question to one peer. */
+struct peer_call {
+    uint64_t peer_id;
+    char uri[DR_URI_BYTES_MAX]; /* "" when the catalog has none */
+    const char *name;           /* of the internal call */
+    json_t *body;               /* the caller's */
+    bool is_once;               /* must not be sent twice */
+    void *tag;                  /* the caller's */
+    /* What came of it. */
+    enum dr_http_failure failure; /* DR_HTTP_NONE: an answer came, in reply */
+    struct dr_cluster_reply reply;
+    char detail[256];
+};
+/* How questions travel; tests put their own in. Fills failure, reply, detail of every call. */
+typedef void peer_ask_fn(void *arg, struct dr_cluster *from, struct peer_call *call, uint32_t count,
+                         uint64_t timeout_ms);
+/* What only tests change. */
+struct cluster_tuning {
+    peer_ask_fn *ask; /* NULL: HTTP */
+    void *ask_arg;
+    uint32_t election_ms;
+    uint32_t snapshot_threshold;
+    uint32_t snapshot_trailing;
+    uint32_t tick_ms;          /* of the keeper; 0: 1000 */
+    bool is_not_healing;       /* leave dead replicas dead */
+    uint32_t announced_format; /* UINT32_MAX: none; 0: this program's */
+};
+DR_MUST enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
+                                            const struct cluster_tuning *tuning,
+                                            struct dr_cluster **out, struct dr_err *err);
+
+/* --- the peer ----------------------------------------------------------------------------------
+ */
+enum promotion_phase {
+    PROMOTION_VALIDATING,
+    PROMOTION_PROPOSING,
+    PROMOTION_SETTLING,
+    PROMOTION_DONE,
+    PROMOTION_UNKNOWN,
+    PROMOTION_FAILED
+};
+struct promotion {
+    bool is_used;
+    uint64_t number;
+    char collection[DR_COLLECTION_NAME_BYTES_MAX + 1];
+    char uuid[DR_UUID_TEXT_BYTES]; /* "": there was no such collection */
+    char who[128];
+    struct dr_shard_key key;
+    enum promotion_phase phase;
+    dr_wall_ms started, ended; /* ended 0: goes on */
+    bool is_promoted;          /* by this call */
+    uint64_t index;
+    char error[DR_ERR_BYTES];
+};
+
+struct http_spare {
+    struct dr_http *http;
+    struct http_spare *next;
+};
+
+struct shard_copy;
+
+struct dr_cluster {
+    uint64_t id;
+    char *dir, *raft_listen, *api_uri, *join_uri, *authorization;
+    struct dr_log *log;
+    struct dr_metrics *metrics;
+    struct cluster_tuning tuning;
+    struct dr_node *node;
+    struct dr_fsm machine; /* the node owns it */
+    const struct dr_section *section;
+    struct shard_set shards;
+    atomic_uint_fast64_t clock; /* the last version given */
+    atomic_uint_fast64_t operations;
+    atomic_bool is_caught_up; /* with what was agreed on at its start */
+    bool is_distributed;
+
+    pthread_mutex_t http_lock;
+    struct http_spare *http;
+
+    pthread_mutex_t record_lock; /* one writes promotions.json; taken before `lock` */
+    pthread_mutex_t lock;        /* guards what follows */
+    pthread_cond_t wake;
+    bool is_woken, is_stopping, is_lock_there, has_keeper;
+    pthread_t keeper;
+    struct promotion promotion[PROMOTIONS_KEPT];
+    uint64_t promotion_count;
+    uint64_t ready_index; /* what had to be applied at the first look; 0: not asked yet */
+    bool has_ready_index, is_ready_once;
+
+    /* The keeper's own. */
+    struct dr_catalog *seen;
+    struct shard_copy *copy; /* transfer.c */
+    bool is_announced, is_joined;
+    uint32_t join_failures;
+    dr_mono_ms join_at;
+    dr_mono_ms heal_at;
+};
+
+bool dr_cluster_is_stopping(void *cluster); /* as dr_wait_ms wants it */
+uint64_t dr_cluster_next_version(struct dr_cluster *c);
+/* Versions seen elsewhere push the clock forward. */
+void dr_cluster_see_version(struct dr_cluster *c, uint64_t version);
+
+/* The leader's commit index, as of now. */
+bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s, uint64_t *out);
+
+/* Has this peer, once since its start, applied all that was agreed on by then? Waits for that. */
+bool dr_cluster_catch_up(struct dr_cluster *c, uint64_t timeout_ms);
+
+/* --- keeper.c --- */
+void *dr_keeper_main(void *cluster);
+void dr_keeper_wake(struct dr_cluster *c);
+
+/* --- members.c --- */
+enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err);
+enum dr_code dr_member_join(struct dr_cluster *c, struct dr_err *err);
+/* What the leader does for others; the caller is the leader or the reply says who is. */
+void dr_member_take_in(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
+
+/* --- peers.c --- */
+void dr_peers_ask(struct dr_cluster *c, struct peer_call *call, uint32_t count,
+                  uint64_t timeout_ms);
+/* Prepare a call to a peer of the catalog. */
+void dr_peers_address(const struct dr_catalog *cat, uint64_t peer_id, struct peer_call *call);
+/* Did it answer, and with success? Otherwise *err says what came. */
+enum dr_code dr_peers_judge(const struct peer_call *call, struct dr_err *err);
+void dr_peers_call_fini(struct peer_call *call, uint32_t count);
+/* Ask all other peers of the catalog the same; *count_out calls to be freed with dr_peers_free. */
+struct peer_call *dr_peers_ask_all(struct dr_cluster *c, const char *name, json_t *body,
+                                   uint64_t timeout_ms, uint32_t *count_out);
+void dr_peers_free(struct peer_call *call, uint32_t count);
+/* Wait until all peers that answer have applied `index`; how many have not. Best effort. */
+uint32_t dr_peers_settle(struct dr_cluster *c, uint64_t index, uint64_t timeout_ms);
+void dr_peers_fini(struct dr_cluster *c);
+
+/* --- propose.c --- */
+struct proposal {
+    struct dr_apply_result result;
+    uint64_t index;
+};
+/* Until applied here. DR_OK: see result (a refusal is there). DR_UNKNOWN: time ran out. */
+enum dr_code dr_propose(struct dr_cluster *c, const char *entry, uint64_t timeout_ms,
+                        struct proposal *out, struct dr_err *err);
+/* The whole of a verb: takes the entry (dr_free), proposes, and fills the reply on failure. True:
+ * applied without a refusal; the caller makes the result. */
+bool dr_propose_for(struct dr_cluster *c, const struct dr_cluster_caller *who, char *entry,
+                    enum dr_code made, const struct dr_err *made_err, struct proposal *out,
+                    struct dr_cluster_reply *reply);
+void dr_propose_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
+uint64_t dr_caller_timeout(const struct dr_cluster_caller *who);
+/* Something that only the leader does: run here when this is it, else asked of it. */
+typedef enum dr_code leader_fn(struct dr_cluster *c, const json_t *body, uint64_t timeout_ms,
+                               struct dr_node_answer *answer, struct dr_err *err);
+enum dr_code dr_lead_or_ask(struct dr_cluster *c, const char *name, const json_t *body,
+                            uint64_t timeout_ms, leader_fn *here, struct dr_err *err);
+void dr_lead_here(struct dr_cluster *c, const json_t *body, leader_fn *here,
+                  struct dr_cluster_reply *reply);
+leader_fn dr_lead_barrier, dr_lead_remove, dr_lead_transfer;
+
+/* --- promotions.c: what this peer was asked for, and what became of it --- */
+void dr_promotions_load(struct dr_cluster *c); /* before anybody asks */
+/* Returns its number; 0: too many at once. Each is closed in the end. */
+uint64_t dr_promotions_open(struct dr_cluster *c, const char *collection, const char *who);
+void dr_promotions_aim(struct dr_cluster *c, uint64_t number, const struct dr_shard_key *key);
+void dr_promotions_enter(struct dr_cluster *c, uint64_t number, enum promotion_phase phase);
+void dr_promotions_close(struct dr_cluster *c, uint64_t number, enum promotion_phase phase,
+                         bool is_promoted, uint64_t index, const char *error);
+
+/* --- reply.c --- */
+void dr_reply_fail(struct dr_cluster_reply *r, enum dr_cluster_class cls, const char *fmt, ...)
+    DR_PRINTF(3, 4);
+void dr_reply_class_err(struct dr_cluster_reply *r, enum dr_cluster_class cls,
+                        const struct dr_err *err);
+void dr_reply_true(struct dr_cluster_reply *r);
+const char *dr_class_name(enum dr_cluster_class cls);
+bool dr_class_parse(const char *name, enum dr_cluster_class *out);
+bool dr_code_parse(const char *name, enum dr_code *out);
+/* 405 unless this peer can have others. True: it can. */
+bool dr_reply_need_cluster(const struct dr_cluster *c, struct dr_cluster_reply *r);
+/* The collection, or 404 in the reply. */
+const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, const char *name,
+                                               struct dr_cluster_reply *r);
+
+/* --- shapes.c: JSON of the REST facts --- */
+json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
+                            const struct dr_collection_info *info);
+json_t *dr_shape_collection_cluster(struct dr_cluster *c, const struct dr_collection_info *info);
+/* Set j[name], taking the reference; false when memory is short. */
+bool dr_shape_set(json_t *j, const char *name, json_t *value);
+
+#endif

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Routing, writing, reading and copying points across peers. For collections/ only. */
+#ifndef DR_COLLECTIONS_POINTS_POINTS_H
+#define DR_COLLECTIONS_POINTS_POINTS_H
+
+#include "collections/peer/peer.h"
+
+/* --- points: who gets what (route.c) --- */
+/* The body's ids and selector, routed: ids grouped by shard. */
+struct point_target {
+    uint32_t shard_id;
+    size_t count, room;
+    size_t *at; /* into the list of ops or ids */
+};
+struct point_route {
+    struct dr_arena *arena;
+    struct dr_catalog *cat;
+    const struct dr_collection_info *info;
+    struct dr_selector selector;
+    struct point_target *target; /* by shard id */
+    uint32_t target_count, target_room;
+};
+/* Takes the newest catalog and finds the collection and selector. On failure the reply is filled.
+ */
+bool dr_points_begin(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                     const char *collection, const json_t *shard_key, struct point_route *r,
+                     struct dr_cluster_reply *reply);
+void dr_points_end(struct point_route *r);
+enum dr_code dr_points_aim(struct point_route *r, const struct dr_point_id *id, size_t at,
+                           bool is_write, struct dr_err *err);
+enum dr_code dr_points_aim_all(struct point_route *r, struct dr_err *err);
+/* The ring that reads of this shard go by, and its key. */
+const struct dr_ring *dr_points_read_ring(const struct dr_collection_info *info,
+                                          const struct dr_shard *s);
+const struct dr_key_ring *dr_points_key_ring(const struct dr_collection_info *info,
+                                             const struct dr_shard *s);
+/* An order of readable replicas to try: this peer first. Returns how many. */
+uint32_t dr_points_readers(const struct dr_cluster *c, const struct dr_shard *s,
+                           uint64_t *peer_out);
+
+/* --- write.c --- */
+/* Write ops (with versions) to the collection, retrying when the catalog changes below. */
+void dr_points_write(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                     const char *collection, const json_t *shard_key, struct point_op *op,
+                     size_t count, struct dr_cluster_reply *reply);
+/* The body of points/write for these ops of one shard, as the catalog at `index` has it. `is_copy`:
+ * from a whole copy to one being filled, whatever its state. */
+json_t *dr_points_write_body(const struct dr_collection_info *info, uint64_t index,
+                             uint32_t shard_id, bool is_copy, const struct point_op *op,
+                             size_t count);
+/* "points/write" here. result: {"stale": true, "index"} or {"stale": false}. */
+void dr_points_write_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
+
+/* --- local.c, read.c --- */
+/* "points/read" here: {"collection","uuid","op","shards":[..],...}. */
+void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
+/* Live points of all shards, from one readable replica each. */
+bool dr_points_count_all(struct dr_cluster *c, const struct dr_catalog *cat,
+                         const struct dr_collection_info *info, uint64_t *out, struct dr_err *err);
+
+/* --- transfer.c: the keeper's copying --- */
+void dr_transfer_step(struct dr_cluster *c, const struct dr_catalog *cat);
+void dr_transfer_fini(struct dr_cluster *c);
+/* "shards/empty" here: the replica in Recovery that is about to be filled begins with nothing. */
+void dr_transfer_empty_here(struct dr_cluster *c, const json_t *body,
+                            struct dr_cluster_reply *reply);
+/* Dead replicas here ask to be filled again. */
+void dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat);
+/* Remove files of shards that left between two states; clean those whose ring changed. False: some
+ * are in use, so look again. */
+bool dr_transfer_tidy(struct dr_cluster *c, const struct dr_catalog *before,
+                      const struct dr_catalog *now);
+
+#endif
