@@ -12,11 +12,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
-
-#define DR_HOLD_SUFFIX "_drover_hold"
-
-/* The longest name a held table may have: PostgreSQL would cut a longer one silently. */
-enum { DR_HOLD_NAME_BYTES_MAX = 63 };
+#include "store/command.h"
 
 enum dr_whole {
     DR_WHOLE_NONE,     /* some other command: the adapter's own business */

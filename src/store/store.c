@@ -1,160 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The thick wrapper around adapters: finding one by scheme, checking arguments and answers. */
+/* The wrapper around adapters: checks their arguments and answers, and decodes commands. */
 #include "store/store.h"
 
 #include <assert.h>
 #include <string.h>
 
-#include "base/str.h"
-#include "obs/log.h"
-#ifdef DROVER_FAULTS
-#include "store/fault/fault_store.h"
-#endif
-#include "tables/runner/fleet_store.h"
-#ifdef DROVER_STORE_MANTICORE
-#include "store/manticore/manticore_store.h"
-#endif
-#include "store/memory/memory_store.h"
-#ifdef DROVER_STORE_MONGODB
-#include "store/mongodb/mongodb_store.h"
-#endif
-#ifdef DROVER_STORE_REDIS
-#include "store/redis/redis_store.h"
-#endif
-#if defined DROVER_STORE_MARIADB || defined DROVER_STORE_POSTGRES
-#include "store/sql/sql_store.h"
-#endif
-#ifdef DROVER_STORE_SQLITE
-#include "store/sqlite/sqlite_store.h"
-#endif
 #include "store/store_private.h"
-#include "store/world.h"
 
-enum { SURVEY_BLOCK_BYTES = 64 * 1024, SCHEME_BYTES_MAX = 32, URL_BYTES_MAX = 4096 };
-
-static const struct dr_store_ops *(*const adapters[])(void) = {
-#ifdef DROVER_STORE_SQLITE
-    dr_store_sqlite_ops,
-#endif
-#ifdef DROVER_STORE_REDIS
-    dr_store_redis_ops,
-#endif
-#ifdef DROVER_STORE_MONGODB
-    dr_store_mongodb_ops,   dr_store_mongodb_srv_ops,
-#endif
-#ifdef DROVER_STORE_MARIADB
-    dr_store_mysql_ops,     dr_store_mariadb_ops,
-#endif
-#ifdef DROVER_STORE_POSTGRES
-    dr_store_postgres_ops,  dr_store_postgresql_ops,
-#endif
-#ifdef DROVER_STORE_MANTICORE
-    dr_store_manticore_ops,
-#endif
-    dr_store_fleet_ops,     dr_store_memory_ops,
-#ifdef DROVER_FAULTS
-    dr_store_fault_ops,
-#endif
-};
-
-enum { ADAPTERS = sizeof adapters / sizeof adapters[0] };
-
-const char *dr_store_schemes(void)
-{
-    return ""
-#ifdef DROVER_STORE_SQLITE
-           "sqlite "
-#endif
-#ifdef DROVER_STORE_REDIS
-           "redis "
-#endif
-#ifdef DROVER_STORE_MONGODB
-           "mongodb mongodb+srv "
-#endif
-#ifdef DROVER_STORE_MARIADB
-           "mysql mariadb "
-#endif
-#ifdef DROVER_STORE_POSTGRES
-           "postgres postgresql "
-#endif
-#ifdef DROVER_STORE_MANTICORE
-           "manticore "
-#endif
-           "fleet memory"
-#ifdef DROVER_FAULTS
-           " fault"
-#endif
-        ;
-}
-
-static const struct dr_store_ops *find_ops(const char *scheme)
-{
-    for (size_t i = 0; i < ADAPTERS; i++) {
-        const struct dr_store_ops *ops = adapters[i]();
-        if (strcmp(ops->scheme, scheme) == 0) {
-            return ops;
-        }
-    }
-    return NULL;
-}
-
-enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err *err)
-{
-    return dr_store_open_in(NULL, url, out, err);
-}
-
-/* The fleet is the one store that needs the process around it. */
-static enum dr_code open_impl(const struct dr_store_world *world, const struct dr_store_ops *ops,
-                              const char *url, void **impl_out, struct dr_err *err)
-{
-    return ops == dr_store_fleet_ops() ? dr_store_fleet_open(world, url, impl_out, err)
-                                       : ops->open(url, impl_out, err);
-}
-
-enum dr_code dr_store_open_in(const struct dr_store_world *world, const char *url,
-                              struct dr_store **out, struct dr_err *err)
-{
-    char scheme[SCHEME_BYTES_MAX];
-    char shown[URL_BYTES_MAX];
-    *out = NULL;
-    const char *colon = strchr(url, ':');
-    size_t length = colon == NULL ? 0 : (size_t)(colon - url);
-    if (length == 0 || length >= sizeof scheme || strlen(url) >= URL_BYTES_MAX) {
-        return dr_fail(err, DR_INPUT,
-                       "\"%.64s\" is no store URL; write for example sqlite:/path/to/file.db", url);
-    }
-    memcpy(scheme, url, length);
-    scheme[length] = '\0';
-    const struct dr_store_ops *ops = find_ops(scheme);
-    if (ops == NULL) {
-        return dr_fail(err, DR_INPUT, "this build knows no store \"%s\"; it has: %s", scheme,
-                       dr_store_schemes());
-    }
-    struct dr_store *s = dr_calloc(1, sizeof *s);
-    if (s == NULL) {
-        return dr_fail_nomem(err);
-    }
-    s->ops = ops;
-    s->shown_url = dr_strdup(dr_url_redact(url, shown, sizeof shown));
-    enum dr_code rc =
-        s->shown_url == NULL ? dr_fail_nomem(err) : open_impl(world, ops, url, &s->impl, err);
-    if (rc != DR_OK) {
-        dr_free(s->shown_url);
-        dr_free(s);
-        return rc;
-    }
-    *out = s;
-    return DR_OK;
-}
-
-void dr_store_close(struct dr_store *s)
-{
-    if (s != NULL) {
-        s->ops->close(s->impl);
-        dr_free(s->shown_url);
-        dr_free(s);
-    }
-}
+enum { SURVEY_BLOCK_BYTES = 64 * 1024, COMMAND_BLOCK_BYTES = 4 * 1024 };
 
 uint32_t dr_store_can(const struct dr_store *s)
 {
@@ -332,11 +185,49 @@ enum dr_code dr_store_restore(struct dr_store *s, const struct dr_range *range,
     return rc;
 }
 
+static enum dr_code decode(const struct dr_store *s, const char *text, struct dr_arena **arena_out,
+                           struct dr_store_command **first_out, struct dr_err *err)
+{
+    *arena_out = dr_arena_create(COMMAND_BLOCK_BYTES);
+    return *arena_out == NULL
+               ? dr_fail_nomem(err)
+               : dr_store_command_decode(text, s->ops->legacy, *arena_out, first_out, err);
+}
+
 enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
                               struct dr_err *err)
 {
+    struct dr_arena *a = NULL;
+    struct dr_store_command *c = NULL;
     enum dr_code rc = need(s, DR_CAN_COMMAND, "run commands", err);
-    return rc == DR_OK ? s->ops->command(s->impl, node, text, err) : rc;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (s->ops->run == NULL) {
+        return s->ops->command(s->impl, node, text, err);
+    }
+    rc = decode(s, text, &a, &c, err);
+    for (; rc == DR_OK && c != NULL && c->action == DR_DO_HOLD; c = c->next) {
+        rc = dr_store_hold_until(c->until, dr_wall_now(), err);
+    }
+    if (rc == DR_OK && c != NULL) {
+        rc = s->ops->run(s->impl, node, c, err);
+    }
+    dr_arena_destroy(a);
+    return rc;
+}
+
+static enum dr_code check_commands(struct dr_store *s, const char *node, const char *text,
+                                   bool is_now, struct dr_err *err)
+{
+    struct dr_arena *a = NULL;
+    struct dr_store_command *c = NULL;
+    enum dr_code rc = decode(s, text, &a, &c, err);
+    for (; rc == DR_OK && c != NULL && s->ops->can_run != NULL; c = c->next) {
+        rc = c->action == DR_DO_HOLD ? DR_OK : s->ops->can_run(s->impl, node, c, is_now, err);
+    }
+    dr_arena_destroy(a);
+    return rc;
 }
 
 enum dr_code dr_store_publish(struct dr_store *s, const char *spec, const char *state,
@@ -351,6 +242,9 @@ enum dr_code dr_store_check(struct dr_store *s, const char *node, const char *te
     enum dr_code rc = need(s, DR_CAN_COMMAND, "run commands", err);
     if (rc == DR_OK && (node == NULL || node[0] == '\0' || text == NULL || text[0] == '\0')) {
         rc = dr_fail(err, DR_INPUT, "%s: a command needs a node and a text", s->shown_url);
+    }
+    if (rc == DR_OK && s->ops->run != NULL) {
+        return check_commands(s, node, text, is_now, err);
     }
     return rc != DR_OK || s->ops->check == NULL ? rc
                                                 : s->ops->check(s->impl, node, text, is_now, err);

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "store/command.h"
 #include "store/filter.h"
 #include "store/value.h"
 
@@ -29,7 +30,7 @@ enum dr_store_can {
     DR_CAN_BROADCAST = 1 << 4,    /* one query to all shards */
     DR_CAN_KEY_LIST = 1 << 5,     /* erase keys generated from a description */
     DR_CAN_TEMP_INDEX = 1 << 6,   /* make and remove an index as a plan step */
-    DR_CAN_COMMAND = 1 << 7,      /* run text commands (DDL) */
+    DR_CAN_COMMAND = 1 << 7,      /* run commands (command.h) */
     DR_CAN_RESTORE = 1 << 8,      /* put archived items back */
     DR_CAN_COUNT = 1 << 9,        /* exact counts of a range */
     DR_CAN_ROUTE = 1 << 10,       /* ranges are reached through a router: wherever their chunks
@@ -76,13 +77,14 @@ struct dr_collection {
     const struct dr_index *index;
     uint64_t chunk_count; /* unsharded: one chunk without bounds on the primary node */
     const struct dr_chunk *chunk;
-    bool is_view;            /* never erasable */
-    bool is_system;          /* never erasable */
-    bool has_triggers;       /* erasing or restoring would run code that touches other rows */
-    bool has_reference;      /* other collections refer to it: erase them first */
-    const char *create_text; /* commands that make it again, newline separated, or NULL */
-    const char *drop_text;   /* command that drops it when empty, or NULL */
-    const char *warning;     /* something a person should know, or NULL */
+    bool is_view;               /* never erasable */
+    bool is_system;             /* never erasable */
+    bool has_triggers;          /* erasing or restoring would run code that touches other rows */
+    bool has_reference;         /* other collections refer to it: erase them first */
+    const char *schema, *table; /* how commands name it; table is NULL if they cannot */
+    const char *create_text;    /* encoded commands that create it again, or NULL */
+    const char *drop_text;      /* encoded command that drops it when empty, or NULL */
+    const char *warning;        /* something a person should know, or NULL */
     /* The survey's filter with its values fitted to this collection (filter_fit.h). The counts are
      * those of this filter, and so the steps must use it. NULL: as it was given. */
     const struct dr_filter *filter;
@@ -192,7 +194,7 @@ struct dr_shard_ops; /* store/shard.h */
 struct dr_store; /* opaque handle */
 
 struct dr_store_ops {
-    const char *scheme; /* "sqlite", "memory", ... */
+    const char *scheme; /* "sqlite", "redis", ... */
     uint32_t can;       /* DR_CAN_* */
     enum dr_code (*open)(const char *url, void **impl_out, struct dr_err *err);
     void (*close)(void *impl); /* accepts NULL */
@@ -211,6 +213,14 @@ struct dr_store_ops {
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*restore)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                             struct dr_tally *tally, struct dr_err *err);
+    /* Runs the decoded commands of a step, in order. */
+    enum dr_code (*run)(void *impl, const char *node, const struct dr_store_command *first,
+                        struct dr_err *err);
+    /* Whether `run` would accept this command; see dr_store_check. Optional. */
+    enum dr_code (*can_run)(void *impl, const char *node, const struct dr_store_command *c,
+                            bool is_now, struct dr_err *err);
+    enum dr_legacy_form legacy;
+    /* Instead of `run`, for a store that has commands of its own. */
     enum dr_code (*command)(void *impl, const char *node, const char *text, struct dr_err *err);
     /* Write down, outside drover, how far an operation is; NULL where a store has no such place. */
     enum dr_code (*publish)(void *impl, const char *spec, const char *state, struct dr_err *err);
@@ -233,7 +243,9 @@ DR_MUST enum dr_code dr_store_open(const char *url, struct dr_store **out, struc
 void dr_store_close(struct dr_store *s); /* accepts NULL */
 uint32_t dr_store_can(const struct dr_store *s);
 const char *dr_store_url(const struct dr_store *s); /* without secrets */
-/* Names of the adapters built in, separated by spaces. */
+/* Adds an adapter to the built-in ones; `ops` is kept. Call it before any thread starts. */
+void dr_store_register(const struct dr_store_ops *ops);
+/* The schemes of the built-in adapters, separated by spaces. */
 const char *dr_store_schemes(void);
 
 /* Collections of `database`, their layout, indexes and counts of rows `filter` selects (NULL: all).
@@ -279,7 +291,7 @@ DR_MUST enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *r
 DR_MUST enum dr_code dr_store_restore(struct dr_store *s, const struct dr_range *range,
                                       const struct dr_batch *batch, struct dr_tally *tally_out,
                                       struct dr_err *err);
-/* Run one or more text commands on a node; "already so" (exists, does not exist) counts as done. */
+/* Decodes a step's commands and runs them on a node. What is already so counts as done. */
 DR_MUST enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
                                       struct dr_err *err);
 

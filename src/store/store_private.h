@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a handle is: shared by the thick wrappers of store/ (store.c, shard.c), seen by nobody else.
- */
+/* Shared by the files at the top of store/. */
 #ifndef DR_STORE_STORE_PRIVATE_H
 #define DR_STORE_STORE_PRIVATE_H
 
+#include "base/json.h"
 #include "store/store.h"
 
 struct dr_store {
@@ -11,5 +11,15 @@ struct dr_store {
     void *impl;
     char *shown_url; /* without secrets */
 };
+
+/* An optional field of a command, copied into the arena. A failure is recorded in `r`. */
+char *dr_store_read_text(struct dr_jr *r, const char *key, struct dr_arena *a);
+const char *dr_store_read_document(struct dr_jr *r, const char *key, struct dr_arena *a);
+
+/* command_legacy.c: one SQL statement or Redis command, moving *at past it; one MongoDB line. */
+DR_MUST enum dr_code dr_store_legacy_text(const char **at, enum dr_legacy_form form,
+                                          struct dr_arena *a, struct dr_store_command *out,
+                                          struct dr_err *err);
+void dr_store_legacy_line(struct dr_jr *r, struct dr_arena *a, struct dr_store_command *out);
 
 #endif

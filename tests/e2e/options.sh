@@ -6,8 +6,8 @@ cd "$(dirname "$0")/../.."
 cmake -S . -B build/bare -DDROVER_STORE_SQLITE=OFF -DDROVER_STORE_REDIS=OFF -DDROVER_STORE_MONGODB=OFF -DDROVER_STORE_MARIADB=OFF -DDROVER_STORE_POSTGRES=OFF -DDROVER_STORE_MANTICORE=OFF -DDROVER_TOKENSERVER=OFF -DDROVER_RAFT=OFF -DDROVER_GRPC=OFF -DDROVER_API=OFF \
     -DDROVER_WERROR=ON -DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0 >/dev/null
 cmake --build build/bare -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" --target drover
-build/bare/drover --version | grep -q memory
-if build/bare/drover --version | grep '^stores' | grep -wE 'sqlite|redis'; then exit 1; fi
+build/bare/drover --version | grep -q '^stores:'
+if build/bare/drover --version | grep '^stores' | grep -wE 'sqlite|redis|memory|fault'; then exit 1; fi
 build/bare/drover --version | grep -qx 'parts: none'
 code=0
 build/bare/drover serve >/dev/null 2>&1 || code=$?

@@ -118,7 +118,8 @@ static void creating_commands_make_the_collection_again(void **state)
               "'sparse': true}]}");
     look("{'database': 't'}");
     const struct dr_collection *c = collection("t.c");
-    assert_string_equal(c->drop_text, "{\"drop_if_empty\":\"t.c\"}");
+    assert_string_equal(c->drop_text,
+                        "{\"action\":\"drop_table\",\"schema\":\"t\",\"table\":\"c\"}");
     must(dr_store_command(store, "a", c->drop_text, &err));
     uint64_t epoch = 0;
     assert_int_equal(dr_store_epoch(store, "t.c", &epoch, &err), DR_NOT_FOUND);

@@ -127,7 +127,12 @@ static void commands_are_only_those_of_the_marked_set(void **state)
     (void)state;
     struct server *v = start_server(NULL);
     open_on(v);
-    must(dr_store_command(store, v->name, "SADD set \"s 1\" 's\\'2' s3 \"\\x41\\n\"", &err));
+    must(dr_store_command(store, v->name,
+                          "{\"action\":\"add_member\",\"set\":\"set\",\"member\":\"s 1\"}\n"
+                          "{\"action\":\"add_member\",\"set\":\"set\",\"member\":\"s'2\"}",
+                          &err));
+    must(dr_store_command(store, v->name, "SADD set s3", &err));
+    must(dr_store_command(store, v->name, "SADD set \"\\x41\\x0a\"", &err));
     assert_int_equal(number(v, "SCARD set"), 4);
     assert_int_equal(number(v, "SISMEMBER set %s", "s 1"), 1);
     assert_int_equal(number(v, "SISMEMBER set %s", "s'2"), 1);

@@ -23,11 +23,19 @@
 #include "base/json.h"
 #include "base/sql.h"
 #include "store/sqlite/sqlite_store.h"
+#include "store/store_private.h"
 
 static char folder[64];
 static const struct dr_store_ops *ops;
 static struct dr_err err;
 static uint64_t seed = 20261121;
+
+static DR_UNUSED enum dr_code run_command(void *impl, const char *node, const char *text,
+                                          struct dr_err *e)
+{
+    struct dr_store store = {.ops = ops, .impl = impl};
+    return dr_store_command(&store, node, text, e);
+}
 
 static DR_UNUSED int make_folder(void **state)
 {

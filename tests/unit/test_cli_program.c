@@ -161,7 +161,7 @@ static void help_is_given_for_every_command_in_every_form(void **state)
     assert_int_equal(DRIVE("help", "collection", "nothing"), 2);
     assert_int_equal(DRIVE("--version"), 0);
     assert_has(said, "drover " DROVER_VERSION);
-    assert_has(said, "memory");
+    assert_has(said, "sqlite");
 }
 
 static void looking_where_nothing_is_ends_with_11_and_makes_nothing(void **state)

@@ -277,7 +277,7 @@ static void without_values_the_expression_decides_again(void **state)
 static void run(void *s, const char *text, enum dr_code expected)
 {
     dr_err_clear(&err);
-    enum dr_code rc = ops->command(s, "main", text, &err);
+    enum dr_code rc = run_command(s, "main", text, &err);
     if (rc != expected) {
         print_error("%s: %s: %s\n", text, dr_code_name(rc), err.msg);
         fail();

@@ -382,9 +382,10 @@ static void commands_may_be_repeated(void **state)
         {"CREATE INDEX i ON full(a)", DR_CONFLICT},
         {"CREATE INDEX j ON nowhere(a)", DR_INPUT},
         {"CREATE TABLE i(a)", DR_CONFLICT},
-        {"DROP INDEX IF EXISTS i; DROP INDEX i; DROP TABLE never; DROP VIEW no", DR_OK},
+        {"DROP INDEX IF EXISTS i; DROP INDEX i; DROP TABLE never", DR_OK},
+        {"DROP VIEW no", DR_REFUSED},
         {" ;; DROP TABLE `x.y`;", DR_OK},
-        {"", DR_OK},
+        {"", DR_REFUSED},
         {"DELETE FROM full", DR_REFUSED},
         {"CREATE TABLE ok(a); DROP TRIGGER g", DR_REFUSED},
         {"CREATE TABLE copy AS SELECT 1", DR_REFUSED},
@@ -400,7 +401,7 @@ static void commands_may_be_repeated(void **state)
     };
     void *s = open_fresh("f.db", "CREATE TABLE unrelated(a)");
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        enum dr_code rc = ops->command(s, "main", rows[i].text, &err);
+        enum dr_code rc = run_command(s, "main", rows[i].text, &err);
         if (rc != rows[i].rc) {
             print_error("%s: %s %s\n", rows[i].text, dr_code_name(rc), err.msg);
         }
@@ -408,11 +409,11 @@ static void commands_may_be_repeated(void **state)
     }
     assert_int_equal(ask_file("f.db", "SELECT count(*) FROM sqlite_master"), 2);
     change_file("f.db", "INSERT INTO full VALUES(1)");
-    assert_int_equal(ops->command(s, "main", "CREATE TABLE u(a); DROP TABLE full", &err),
+    assert_int_equal(run_command(s, "main", "CREATE TABLE u(a); DROP TABLE full", &err),
                      DR_REFUSED);
     assert_has(err.msg, "still has rows");
     assert_int_equal(ask_file("f.db", "SELECT count(*) FROM sqlite_master"), 2); /* no u either */
-    assert_int_equal(ops->command(s, "other", "DROP TABLE u", &err), DR_NOT_FOUND);
+    assert_int_equal(run_command(s, "other", "DROP TABLE u", &err), DR_NOT_FOUND);
     ops->close(s);
 }
 
@@ -476,8 +477,8 @@ static void a_survey_of_a_plain_file_tells_what_may_be_erased(void **state)
     assert_true(find_collection(&got, "main.sqlite_sequence")->is_system);
     /* What it says about making and dropping can be run as it is. */
     change_file("f.db", "DELETE FROM p");
-    must(ops->command(s, "main", p->drop_text, &err));
-    must(ops->command(s, "main", p->create_text, &err));
+    must(run_command(s, "main", p->drop_text, &err));
+    must(run_command(s, "main", p->create_text, &err));
     assert_int_equal(ask_file("f.db", "SELECT count(*) FROM pragma_index_list('p')"), 5);
     dr_arena_destroy(got.arena);
     ops->close(s);
@@ -572,7 +573,7 @@ static void health_sees_a_huge_log_and_a_lost_file(void **state)
     must(ops->health(s, "main", &h, &err));
     assert_true(h.is_ok);
     assert_int_equal(h.valid_ms, 1000);
-    must(ops->command(s, "main", "CREATE TABLE u(a)", &err)); /* makes the -wal file */
+    must(run_command(s, "main", "CREATE TABLE u(a)", &err)); /* makes the -wal file */
     assert_int_equal(truncate(in_folder("f.db-wal"), 600L << 20), 0);
     must(ops->health(s, "main", &h, &err));
     assert_false(h.is_ok);
@@ -644,7 +645,7 @@ static enum dr_code do_everything(const char *url)
     rc = rc == DR_OK ? ops->erase(s, &r, b, &t, &err) : rc;
     rc = rc == DR_OK ? ops->restore(s, &r, b, &t, &err) : rc;
     rc = rc == DR_OK ? ops->probe(s, &r, b, &t, &err) : rc;
-    rc = rc == DR_OK ? ops->command(s, "s1", "CREATE TABLE u(a); DROP TABLE u", &err) : rc;
+    rc = rc == DR_OK ? run_command(s, "s1", "CREATE TABLE u(a); DROP TABLE u", &err) : rc;
     if (rc == DR_OK) {
         assert_int_equal(n, 3);
         assert_int_equal(t.same, 3);

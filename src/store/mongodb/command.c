@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Text commands: one JSON object a line, each safe to repeat. What makes something is done when it
- * exists, what removes something is done when it does not. */
+/* Commands, each safe to repeat: creating what exists and removing what does not count as done. */
 #include <netdb.h>
 
 #include <stdio.h>
@@ -73,22 +72,11 @@ static enum dr_code run_command(struct mg_store *s, const char *database, const 
     return rc;
 }
 
-static enum dr_code run_given(struct mg_store *s, const json_t *line, struct dr_err *err)
+static enum dr_code run_document(struct mg_store *s, const char *database, const char *text,
+                                 struct dr_err *err)
 {
     bson_error_t e;
-    const char *database = json_string_value(json_object_get(line, "db"));
-    const json_t *given = json_object_get(line, "command");
-    if (database == NULL || database[0] == '\0' || !json_is_object(given) ||
-        json_object_size(given) == 0) {
-        return dr_fail(err, DR_INPUT,
-                       "mongodb: a command is {\"db\": NAME, \"command\": {...}} in a line");
-    }
-    char *text = dr_json_text_in_order(given); /* in the order given: its first key is its name */
-    if (text == NULL) {
-        return dr_fail_nomem(err);
-    }
     bson_t *command = bson_new_from_json((const uint8_t *)text, -1, &e);
-    dr_free(text);
     if (command == NULL) {
         return dr_fail(err, DR_INPUT, "mongodb: a command is no extended JSON: %.300s", e.message);
     }
@@ -159,37 +147,23 @@ static enum dr_code drop_database_if_empty(struct mg_store *s, const char *datab
     return rc;
 }
 
-static enum dr_code run_line(struct mg_store *s, const char *text, size_t bytes, struct dr_err *err)
+enum dr_code mg_command(void *impl, const char *node, const struct dr_store_command *first,
+                        struct dr_err *err)
 {
-    json_t *line = NULL;
-    enum dr_code rc = dr_json_parse("command", text, bytes, &line, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    const char *collection = json_string_value(json_object_get(line, "drop_if_empty"));
-    const char *database = json_string_value(json_object_get(line, "drop_database_if_empty"));
-    if (collection != NULL) {
-        rc = drop_if_empty(s, collection, err);
-    } else if (database != NULL) {
-        rc = drop_database_if_empty(s, database, err);
-    } else {
-        rc = run_given(s, line, err);
-    }
-    json_decref(line);
-    return rc;
-}
-
-enum dr_code mg_command(void *impl, const char *node, const char *text, struct dr_err *err)
-{
-    struct mg_store *s = impl;
     enum dr_code rc = DR_OK;
     (void)node; /* the router knows where; commands concern the whole collection */
-    for (const char *at = text; rc == DR_OK && *at != '\0';) {
-        size_t bytes = strcspn(at, "\n");
-        if (strspn(at, " \t\r") < bytes) {
-            rc = run_line(s, at, bytes, err);
+    for (const struct dr_store_command *c = first; rc == DR_OK && c != NULL; c = c->next) {
+        if (c->action == DR_DO_DOCUMENT) {
+            rc = run_document(impl, c->schema, c->document, err);
+        } else if (c->action == DR_DO_DROP_DATABASE) {
+            rc = drop_database_if_empty(impl, c->schema, err);
+        } else if (c->action == DR_DO_DROP_TABLE && c->schema != NULL) {
+            char *ns = dr_asprintf("%s.%s", c->schema, c->table);
+            rc = ns == NULL ? dr_fail_nomem(err) : drop_if_empty(impl, ns, err);
+            dr_free(ns);
+        } else {
+            rc = dr_store_command_unsupported(c, "MongoDB", err);
         }
-        at += bytes + (at[bytes] == '\n' ? 1 : 0);
     }
     return rc;
 }

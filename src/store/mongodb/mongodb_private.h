@@ -201,7 +201,8 @@ DR_MUST enum dr_code mg_restore(void *impl, const struct dr_range *range,
                                 struct dr_err *err);
 /* Lines of JSON: {"db": NAME, "command": {extended JSON}} runs that command; {"drop_if_empty":
  * "db.coll"} and {"drop_database_if_empty": "db"} look first, then drop. "Already so" is done. */
-DR_MUST enum dr_code mg_command(void *impl, const char *node, const char *text, struct dr_err *err);
+DR_MUST enum dr_code mg_command(void *impl, const char *node, const struct dr_store_command *first,
+                                struct dr_err *err);
 DR_MUST enum dr_code mg_publish(void *impl, const char *spec, const char *state,
                                 struct dr_err *err);
 

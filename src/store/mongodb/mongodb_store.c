@@ -32,8 +32,8 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
                DR_CAN_BROADCAST | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_COUNT | DR_CAN_ROUTE,   \
         .open = open_store, .close = mg_close, .survey = mg_survey, .survey_spec = mg_survey_spec, \
         .epoch = mg_epoch, .health = mg_health, .count = mg_count, .scan = mg_scan,                \
-        .erase = mg_erase, .probe = mg_probe, .restore = mg_restore, .command = mg_command,        \
-        .publish = mg_publish,                                                                     \
+        .erase = mg_erase, .probe = mg_probe, .restore = mg_restore, .run = mg_command,            \
+        .legacy = DR_LEGACY_MONGODB, .publish = mg_publish,                                        \
     }
 
 static const struct dr_store_ops plain_ops = MG_OPS("mongodb");

@@ -444,11 +444,9 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
     struct dr_arena *a = w->survey->arena;
     enum dr_code rc = mg_create_text(c, listed, indexes, is_shard_key_unique(indexes, c), a,
                                      &to->create_text, err);
-    json_t *line = rc == DR_OK ? json_pack("{s:s}", "drop_if_empty", c->ns) : NULL;
-    char *text = line == NULL ? NULL : dr_json_text(line);
-    to->drop_text = text == NULL ? NULL : dr_arena_strdup(a, text);
-    dr_free(text);
-    json_decref(line);
+    const struct dr_store_command drop = {
+        .action = DR_DO_DROP_TABLE, .schema = c->database, .table = c->name};
+    to->drop_text = dr_store_command_text(&drop, a);
     return rc == DR_OK && to->drop_text == NULL ? dr_fail_nomem(err) : rc;
 }
 

@@ -6,21 +6,18 @@
 
 #include "store/mongodb/survey_private.h"
 
-/* {"db": NAME, "command": {...}} and a line end; the command keeps its order. */
 static enum dr_code add_line(struct dr_str *to, const char *database, const bson_t *command,
                              struct dr_err *err)
 {
-    json_t *name = json_string(database);
-    char *quoted = name == NULL ? NULL : dr_json_text(name);
     char *text = bson_as_relaxed_extended_json(command, NULL);
-    bool is_ok = quoted != NULL && text != NULL;
-    if (is_ok) {
-        dr_str_addf(to, "{\"db\": %s, \"command\": %s}\n", quoted, text);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
     }
-    json_decref(name);
-    dr_free(quoted);
+    dr_store_command_encode(
+        &(struct dr_store_command){.action = DR_DO_DOCUMENT, .schema = database, .document = text},
+        to);
     bson_free(text);
-    return is_ok && !to->is_short ? DR_OK : dr_fail_nomem(err);
+    return to->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code add_create(struct dr_str *to, const struct mg_coll *c, const bson_t *listed,

@@ -237,6 +237,7 @@ DR_MUST enum dr_code rd_probe(void *impl, const struct dr_range *range,
 DR_MUST enum dr_code rd_restore(void *impl, const struct dr_range *range,
                                 const struct dr_batch *batch, struct dr_tally *tally,
                                 struct dr_err *err);
-DR_MUST enum dr_code rd_command(void *impl, const char *node, const char *text, struct dr_err *err);
+DR_MUST enum dr_code rd_command(void *impl, const char *node, const struct dr_store_command *first,
+                                struct dr_err *err);
 
 #endif

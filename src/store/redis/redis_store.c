@@ -96,7 +96,8 @@ static const struct dr_store_ops ops = {
     .erase = rd_erase,
     .probe = rd_probe,
     .restore = rd_restore,
-    .command = rd_command,
+    .run = rd_command,
+    .legacy = DR_LEGACY_REDIS,
 };
 
 const struct dr_store_ops *dr_store_redis_ops(void)

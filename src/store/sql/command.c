@@ -1,275 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns commands: the few statements that make or remove tables and indexes. Each is read by a small
- * tokenizer of our own first, because "exists already" and "does not exist" must be told from real
- * failures, and because nothing else may be run through this door. MariaDB commits each statement
- * by itself, so a text that stopped half-way is simply run again. */
-#include <assert.h>
-#include <ctype.h>
+/* Commands in the dialects of MariaDB and PostgreSQL. Each looks at the catalog first: DDL commits
+ * by itself and its answer can be lost, so a step that stopped half-way is simply run again. */
 #include <inttypes.h>
-#include <string.h>
-#include <strings.h>
 
 #include "base/fault.h"
 #include "store/sql/sql_private.h"
-#include "store/sql/whole_private.h"
 
-enum { COMMAND_BLOCK_BYTES = 4 * 1024, COMMANDS_MAX = 1000 };
+enum { COMMAND_BLOCK_BYTES = 4 * 1024 };
 
-enum token_kind { TOKEN_END, TOKEN_SEMICOLON, TOKEN_WORD, TOKEN_QUOTED, TOKEN_OTHER, TOKEN_BAD };
-
-struct token {
-    enum token_kind kind;
-    const char *text; /* with its quotes */
-    size_t len;
-};
-
-struct reader {
-    const char *at;
-    bool is_pg;
-    struct dr_arena *arena;
-};
-
-static const char *skip_space(const char *at)
-{
-    for (;;) {
-        if (isspace((unsigned char)*at)) {
-            at++;
-        } else if (at[0] == '-' && at[1] == '-') {
-            at += strcspn(at, "\n");
-        } else {
-            return at;
-        }
-    }
-}
-
-/* Behind the closing quote; NULL when there is none. Texts of MariaDB have backslash escapes. */
-static const char *skip_quoted(const char *at, bool is_pg)
-{
-    char close = *at;
-    for (at++; *at != '\0'; at++) {
-        if (close == '\'' && !is_pg && *at == '\\' && at[1] != '\0') {
-            at++;
-        } else if (*at == close) {
-            if (at[1] != close) {
-                return at + 1;
-            }
-            at++;
-        }
-    }
-    return NULL;
-}
-
-static bool is_word_byte(char c)
-{
-    return isalnum((unsigned char)c) || c == '_' || c == '$' || (unsigned char)c >= 0x80;
-}
-
-static struct token next_token(struct reader *r)
-{
-    r->at = skip_space(r->at);
-    struct token t = {.text = r->at, .len = 1};
-    char c = *r->at;
-    if (c == '\0') {
-        t.len = 0;
-        return t;
-    }
-    if (c == '\'' || c == '"' || c == '`') {
-        const char *end = skip_quoted(r->at, r->is_pg);
-        t.kind = end == NULL ? TOKEN_BAD : TOKEN_QUOTED;
-        t.len = end == NULL ? strlen(r->at) : (size_t)(end - r->at);
-    } else if (is_word_byte(c)) {
-        t.kind = c == '$' ? TOKEN_BAD : TOKEN_WORD; /* dollar quotes are nothing we write */
-        while (is_word_byte(r->at[t.len])) {
-            t.len++;
-        }
-    } else {
-        bool is_comment = c == '/' && r->at[1] == '*'; /* MariaDB runs what stands in some */
-        t.kind = c == ';' ? TOKEN_SEMICOLON : is_comment || c == '\\' ? TOKEN_BAD : TOKEN_OTHER;
-    }
-    r->at += t.len;
-    return t;
-}
-
-static bool is_word(struct token t, const char *word)
-{
-    return t.kind == TOKEN_WORD && t.len == strlen(word) && strncasecmp(t.text, word, t.len) == 0;
-}
-
-/* A name as it is without its quotes; NULL when it is no name or memory is short. */
-static const char *name_of(const struct reader *r, struct token t)
-{
-    bool is_quoted = t.kind == TOKEN_QUOTED;
-    if ((t.kind != TOKEN_WORD && !is_quoted) || t.text[0] == '\'') {
-        return NULL;
-    }
-    char *out = dr_arena_alloc(r->arena, t.len + 1);
-    size_t length = 0;
-    for (size_t i = is_quoted; out != NULL && i < t.len - is_quoted; i++) {
-        char c = t.text[i];
-        out[length++] = r->is_pg && !is_quoted && c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
-        i += is_quoted && c == t.text[0];
-    }
-    if (out != NULL) {
-        out[length] = '\0';
-    }
-    return out;
-}
-
-enum object { OBJECT_TABLE, OBJECT_INDEX, OBJECT_SEQUENCE };
-
-struct command {
-    bool is_create;
-    bool is_owned; /* ALTER SEQUENCE ... OWNED BY: run it as it is */
-    enum object object;
-    const char *schema; /* NULL: not named */
-    const char *name;
-    const char *on_schema; /* of an index's table */
-    const char *on;
-    const char *text;
-    const char *behind; /* CREATE INDEX: what stands behind the word and its conditions */
-};
-
-static enum dr_code refuse(struct dr_err *err, const char *text, const char *why)
-{
-    return dr_fail(err, DR_REFUSED,
-                   "command \"%.80s\": %s; allowed are CREATE TABLE, CREATE INDEX, DROP TABLE and "
-                   "DROP INDEX",
-                   text, why);
-}
-
-/* "[schema.]name" with the token already read; leaves the token behind it in *t. */
-static enum dr_code read_name(struct reader *r, struct token *t, const char **schema,
-                              const char **name, const char *text, struct dr_err *err)
-{
-    *schema = NULL;
-    *name = name_of(r, *t);
-    *t = next_token(r);
-    if (*name != NULL && t->kind == TOKEN_OTHER && t->text[0] == '.') {
-        *schema = *name;
-        *t = next_token(r);
-        *name = name_of(r, *t);
-        *t = next_token(r);
-    }
-    return *name != NULL ? DR_OK : refuse(err, text, "a name is missing");
-}
-
-static enum dr_code read_index(struct reader *r, struct token *t, struct command *c,
-                               struct dr_err *err)
-{
-    if (!is_word(*t, "on")) {
-        return c->is_create ? refuse(err, c->text, "ON and a table are missing") : DR_OK;
-    }
-    *t = next_token(r);
-    if (is_word(*t, "only")) {
-        *t = next_token(r);
-    }
-    return read_name(r, t, &c->on_schema, &c->on, c->text, err);
-}
-
-/* ALTER SEQUENCE name OWNED BY ..., the one thing a serial column needs beside its table. */
-static enum dr_code read_owner(struct reader *r, struct command *c, struct dr_err *err)
-{
-    struct token t = next_token(r);
-    if (!r->is_pg || !is_word(t, "sequence")) {
-        return refuse(err, c->text, "it neither creates nor drops");
-    }
-    t = next_token(r);
-    enum dr_code rc = read_name(r, &t, &c->schema, &c->name, c->text, err);
-    c->object = OBJECT_SEQUENCE;
-    c->is_owned = true;
-    return rc == DR_OK && !is_word(t, "owned") ? refuse(err, c->text, "only OWNED BY is known")
-                                               : rc;
-}
-
-static bool read_object(struct reader *r, struct token *t, struct command *c)
-{
-    bool is_special = c->is_create && (is_word(*t, "unique") || is_word(*t, "unlogged"));
-    bool is_unique = is_special && is_word(*t, "unique");
-    if (is_special) {
-        *t = next_token(r);
-    }
-    c->object = is_word(*t, "index")      ? OBJECT_INDEX
-                : is_word(*t, "sequence") ? OBJECT_SEQUENCE
-                                          : OBJECT_TABLE;
-    bool is_known = is_word(*t, "table") || c->object == OBJECT_INDEX ||
-                    (c->object == OBJECT_SEQUENCE && c->is_create && r->is_pg);
-    return is_known && (!is_special || is_unique == (c->object == OBJECT_INDEX));
-}
-
-static enum dr_code read_head(struct reader *r, struct command *c, struct dr_err *err)
-{
-    struct token t = next_token(r);
-    c->is_create = is_word(t, "create");
-    if (is_word(t, "alter")) {
-        return read_owner(r, c, err);
-    }
-    if (!c->is_create && !is_word(t, "drop")) {
-        return refuse(err, c->text, "it neither creates nor drops");
-    }
-    t = next_token(r);
-    if (!read_object(r, &t, c)) {
-        return refuse(err, c->text, "it is about something else than a table or an index");
-    }
-    t = next_token(r);
-    if (is_word(t, "concurrently")) {
-        t = next_token(r);
-    }
-    if (is_word(t, "if")) { /* what it asks for is done anyway */
-        do {
-            t = next_token(r);
-        } while (is_word(t, "not") || is_word(t, "exists"));
-    }
-    c->behind = t.text;
-    enum dr_code rc = read_name(r, &t, &c->schema, &c->name, c->text, err);
-    if (rc == DR_OK && c->object == OBJECT_INDEX) {
-        rc = read_index(r, &t, c, err);
-    } else if (rc == DR_OK && c->is_create && c->object == OBJECT_TABLE &&
-               !(t.kind == TOKEN_OTHER && t.text[0] == '(')) {
-        rc = refuse(err, c->text, "it would copy rows or another table's form");
-    } else if (rc == DR_OK && !c->is_create && t.kind != TOKEN_END) {
-        rc = refuse(err, c->text, "it drops more than one thing");
-    }
-    return rc;
-}
-
-/* The next statement of the text; *found_out is false at the end. */
-static enum dr_code read_command(struct reader *r, struct command *c, bool *found_out,
-                                 struct dr_err *err)
-{
-    const char *begin;
-    struct token t;
-    do {
-        begin = skip_space(r->at);
-        r->at = begin;
-        t = next_token(r);
-    } while (t.kind == TOKEN_SEMICOLON);
-    *found_out = t.kind != TOKEN_END;
-    const char *end = begin;
-    while (t.kind != TOKEN_END && t.kind != TOKEN_SEMICOLON) {
-        if (t.kind == TOKEN_BAD) {
-            return dr_fail(err, DR_INPUT,
-                           "command \"%.80s\": a quote is not closed, or there is a comment, a "
-                           "backslash or a dollar quote",
-                           begin);
-        }
-        end = t.text + t.len;
-        t = next_token(r);
-    }
-    *c = (struct command){0};
-    if (!*found_out) {
-        return DR_OK;
-    }
-    c->text = dr_arena_printf(r->arena, "%.*s", (int)(end - begin), begin);
-    if (c->text == NULL) {
-        return dr_fail_nomem(err);
-    }
-    struct reader head = {.at = c->text, .is_pg = r->is_pg, .arena = r->arena};
-    return read_head(&head, c, err);
-}
-
-/* ---- running ---- */
-
-/* An index by its name: where it is. */
+/* What the catalog says about a table or an index. A view or a half-built index is not valid. */
 struct place {
     struct dr_arena *arena;
     uint32_t count;
@@ -303,187 +42,219 @@ static const char postgres_index_sql[] =
     "pg_catalog.pg_class r ON r.oid = i.indrelid JOIN pg_catalog.pg_namespace n ON n.oid = "
     "x.relnamespace WHERE x.relname = ?::text";
 static const char mariadb_table_sql[] =
-    "SELECT TABLE_SCHEMA, TABLE_NAME, 1, 0 FROM information_schema.TABLES WHERE TABLE_NAME = ? AND "
-    "TABLE_SCHEMA = ?";
+    "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE = 'BASE TABLE', 0 FROM information_schema.TABLES "
+    "WHERE TABLE_NAME = ? AND TABLE_SCHEMA = ?";
 static const char postgres_table_sql[] =
-    "SELECT n.nspname::text, c.relname::text, 1, (c.relkind = 'p')::int FROM pg_catalog.pg_class c "
+    "SELECT n.nspname::text, c.relname::text, (c.relkind IN ('r', 'p'))::int, "
+    "(c.relkind = 'p')::int FROM pg_catalog.pg_class c "
     "JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.relname = ?::text AND "
     "n.nspname = ?::text AND c.relkind IN ('r', 'p', 'v', 'm', 'f', 'S')";
 
-static enum dr_code look_up(struct sa_store *s, const struct command *c, struct place *out,
-                            struct dr_err *err)
-{
-    struct dr_value param[3] = {sa_text(c->name)};
+/* One command being run. */
+struct run {
+    struct sa_store *s;
+    const struct dr_store_command *c;
+    const char *schema; /* the command's, or the connection's default */
+    struct dr_arena *arena;
     struct dr_str sql;
-    uint32_t count = 1;
-    const char *schema = c->object == OBJECT_INDEX && !s->is_pg ? c->on_schema : c->schema;
-    dr_str_init(&sql);
-    if (c->object != OBJECT_INDEX) {
-        dr_str_add(&sql, s->is_pg ? postgres_table_sql : mariadb_table_sql);
-        param[count++] = sa_text(c->schema == NULL ? s->info->schema : c->schema);
-    } else {
-        dr_str_add(&sql, s->is_pg ? postgres_index_sql : mariadb_index_sql);
-        if (c->on != NULL) {
-            dr_str_add(&sql, s->is_pg ? " AND r.relname = ?::text" : " AND TABLE_NAME = ?");
-            param[count++] = sa_text(c->on);
-            schema = c->on_schema == NULL ? s->info->schema : c->on_schema;
-        }
-        if (schema != NULL) {
-            dr_str_add(&sql, s->is_pg ? " AND n.nspname = ?::text" : " AND TABLE_SCHEMA = ?");
-            param[count++] = sa_text(schema);
-        }
-    }
-    enum dr_code rc =
-        sql.is_short ? dr_fail_nomem(err)
-                     : dr_sqldb_query(s->db, dr_str_text(&sql), param, count, take_place, out, err);
-    dr_str_fini(&sql);
-    return rc;
+};
+
+static enum dr_code find_table(struct run *r, const char *name, struct place *out,
+                               struct dr_err *err)
+{
+    const struct dr_value param[] = {sa_text(name), sa_text(r->schema)};
+    *out = (struct place){.arena = r->arena};
+    return dr_sqldb_query(r->s->db, r->s->is_pg ? postgres_table_sql : mariadb_table_sql, param, 2,
+                          take_place, out, err);
 }
 
-static enum dr_code check_empty(struct sa_store *s, const struct place *p, struct dr_err *err)
+static enum dr_code find_index(struct run *r, struct place *out, struct dr_err *err)
 {
-    struct dr_str sql;
-    int64_t has_row = 0;
-    dr_str_init(&sql);
-    dr_str_add(&sql, "SELECT 1 FROM ");
-    dr_sql_quote_name(&sql, p->schema);
-    dr_str_addc(&sql, '.');
-    dr_sql_quote_name(&sql, p->table);
-    dr_str_add(&sql, " LIMIT 1");
-    enum dr_code rc =
-        sql.is_short ? dr_fail_nomem(err)
-                     : sa_ask_number(s->db, dr_str_text(&sql), NULL, NULL, &has_row, NULL, err);
-    dr_str_fini(&sql);
-    return rc == DR_OK && has_row != 0
-               ? dr_fail(err, DR_REFUSED,
-                         "table %s.%s still has rows; erase them first, so that they can be "
-                         "restored",
-                         p->schema, p->table)
+    const struct dr_store_command *c = r->c;
+    struct dr_value param[3] = {sa_text(c->index)};
+    uint32_t count = 1;
+    bool is_pg = r->s->is_pg;
+    *out = (struct place){.arena = r->arena};
+    dr_str_clear(&r->sql);
+    dr_str_add(&r->sql, is_pg ? postgres_index_sql : mariadb_index_sql);
+    if (c->table != NULL) {
+        dr_str_add(&r->sql, is_pg ? " AND r.relname = ?::text" : " AND TABLE_NAME = ?");
+        param[count++] = sa_text(c->table);
+    }
+    if (c->table != NULL || c->schema != NULL) {
+        dr_str_add(&r->sql, is_pg ? " AND n.nspname = ?::text" : " AND TABLE_SCHEMA = ?");
+        param[count++] = sa_text(r->schema);
+    }
+    enum dr_code rc = r->sql.is_short ? dr_fail_nomem(err)
+                                      : dr_sqldb_query(r->s->db, dr_str_text(&r->sql), param, count,
+                                                       take_place, out, err);
+    return rc == DR_OK && out->count > 1
+               ? dr_fail(err, DR_CONFLICT, "%" PRIu32 " indexes are called \"%s\"; name the table",
+                         out->count, c->index)
                : rc;
 }
 
-static void add_drop_index(const struct sa_store *s, const struct command *c, const struct place *p,
-                           struct dr_str *sql)
+/* The statement with the next of `names`, quoted, in the place of each @; NULL: memory is short. */
+static const char *with_names(struct run *r, const char *form, const char *const *names)
 {
-    dr_str_add(sql, s->is_pg && !p->is_partitioned ? "DROP INDEX CONCURRENTLY " : "DROP INDEX ");
-    if (s->is_pg) {
-        dr_sql_quote_name(sql, p->schema);
-        dr_str_addc(sql, '.');
+    dr_str_clear(&r->sql);
+    for (; *form != '\0'; form++) {
+        if (*form == '@') {
+            dr_sql_quote_name(&r->sql, *names++);
+        } else {
+            dr_str_addc(&r->sql, *form);
+        }
     }
-    dr_sql_quote_name(sql, c->name);
-    if (!s->is_pg) {
-        dr_str_add(sql, " ON ");
-        dr_sql_quote_name(sql, p->schema);
-        dr_str_addc(sql, '.');
-        dr_sql_quote_name(sql, p->table);
-    }
+    return r->sql.is_short ? NULL : dr_str_text(&r->sql);
 }
 
-/* PostgreSQL makes indexes without locking writers out, but not of partitioned tables. */
-static enum dr_code add_create_index(struct sa_store *s, const struct command *c,
-                                     struct dr_arena *a, struct dr_str *sql, struct dr_err *err)
-{
-    struct place on = {.arena = a};
-    struct command table = {.object = OBJECT_TABLE, .schema = c->on_schema, .name = c->on};
-    enum dr_code rc = look_up(s, &table, &on, err);
-    bool is_unique = strcasestr(c->text, "unique") != NULL &&
-                     strcasestr(c->text, "unique") < strcasestr(c->text, "index");
-    dr_str_addf(sql, "CREATE %sINDEX %s%s", is_unique ? "UNIQUE " : "",
-                on.count > 0 && !on.is_partitioned ? "CONCURRENTLY " : "", c->behind);
-    return rc;
-}
+#define SQL(r, form, ...) with_names(r, form, (const char *const[]){__VA_ARGS__})
 
-static enum dr_code run_text(struct sa_store *s, const struct dr_str *sql, bool is_create,
-                             struct dr_err *err)
-{
-    enum dr_code rc = sql->is_short ? dr_fail_nomem(err)
-                                    : dr_sqldb_exec(s->db, dr_str_text(sql), NULL, 0, NULL, err);
-    if ((is_create && rc == DR_EXISTS) || (!is_create && rc == DR_NOT_FOUND)) {
-        dr_err_clear(err); /* somebody was faster */
-        rc = DR_OK;
-    }
-    return rc;
-}
-
-static enum dr_code run_command(struct sa_store *s, const struct command *c, struct dr_arena *a,
-                                struct dr_err *err)
-{
-    struct place p = {.arena = a};
-    struct dr_str sql;
-    dr_str_init(&sql);
-    enum dr_code rc = look_up(s, c, &p, err);
-    bool is_there = p.count > 0;
-    if (rc != DR_OK || (!c->is_owned && is_there == c->is_create && p.is_valid == is_there)) {
-        goto out; /* already so */
-    }
-    if (p.count > 1) {
-        rc = dr_fail(err, DR_CONFLICT, "%" PRIu32 " indexes are called \"%s\"; name the table",
-                     p.count, c->name);
-        goto out;
-    }
-    if (c->object == OBJECT_INDEX && is_there) { /* to be dropped, or left broken by a failure */
-        add_drop_index(s, c, &p, &sql);
-        rc = run_text(s, &sql, false, err);
-        dr_str_clear(&sql);
-    }
-    if (rc != DR_OK || (c->object == OBJECT_INDEX && !c->is_create)) {
-        goto out;
-    }
-    if (c->object == OBJECT_TABLE && !c->is_create) {
-        rc = check_empty(s, &p, err);
-    }
-    if (rc == DR_OK && s->is_pg && c->object == OBJECT_INDEX) {
-        rc = add_create_index(s, c, a, &sql, err);
-    } else {
-        dr_str_add(&sql, c->text);
-    }
-    rc = rc == DR_OK ? run_text(s, &sql, c->is_create, err) : rc;
-out:
-    dr_str_fini(&sql);
-    return rc;
-}
-
-static enum dr_code run_all(struct sa_store *s, const char *text, bool is_run, struct dr_arena *a,
+/* `harmless` is the code which only means that somebody else was faster. */
+static enum dr_code execute(struct run *r, const char *sql, enum dr_code harmless,
                             struct dr_err *err)
 {
-    struct reader r = {.at = text, .is_pg = s->is_pg, .arena = a};
-    enum dr_code rc = DR_OK;
-    for (int i = 0; rc == DR_OK; i++) {
-        struct command c = {0};
-        bool is_found = false;
-        rc = read_command(&r, &c, &is_found, err);
-        if (rc != DR_OK || !is_found) {
-            break;
-        }
-        if (i == COMMANDS_MAX) {
-            return dr_fail(err, DR_INPUT, "a text of more than %d commands", COMMANDS_MAX);
-        }
-        rc = is_run ? run_command(s, &c, a, err) : DR_OK;
-    }
-    return rc;
-}
-
-enum dr_code sa_command(void *impl, const char *node, const char *text, struct dr_err *err)
-{
-    struct sa_store *s = impl;
-    bool is_whole = false;
-    enum dr_code rc = sa_whole(s, node, text, &is_whole, err);
-    if (rc != DR_OK || is_whole) {
+    enum dr_code rc =
+        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_exec(r->s->db, sql, NULL, 0, NULL, err);
+    if (rc != harmless) {
         return rc;
     }
-    struct dr_arena *a = dr_arena_create(COMMAND_BLOCK_BYTES);
-    rc = a == NULL ? dr_fail_nomem(err) : sa_find_node(node, err);
-    /* All of it is read before any of it is run. */
-    rc = rc == DR_OK ? run_all(s, text, false, a, err) : rc;
-    rc = rc == DR_OK ? dr_fault_pass("store.sql.command.begun", err) : rc;
-    rc = rc == DR_OK ? run_all(s, text, true, a, err) : rc;
+    dr_err_clear(err);
+    return DR_OK;
+}
+
+/* PostgreSQL creates and drops indexes without blocking writers, except on partitioned tables. */
+static enum dr_code change_index(struct run *r, struct dr_err *err)
+{
+    const struct dr_store_command *c = r->c;
+    bool is_create = c->action == DR_DO_CREATE_INDEX;
+    struct place p;
+    enum dr_code rc = find_index(r, &p, err);
+    if (rc != DR_OK || (is_create && p.is_valid)) {
+        return rc;
+    }
+    if (p.count > 0) { /* to be dropped, or left half-built by a failure */
+        const char *drop = !r->s->is_pg ? SQL(r, "DROP INDEX @ ON @.@", c->index, p.schema, p.table)
+                           : p.is_partitioned
+                               ? SQL(r, "DROP INDEX @.@", p.schema, c->index)
+                               : SQL(r, "DROP INDEX CONCURRENTLY @.@", p.schema, c->index);
+        rc = execute(r, drop, DR_NOT_FOUND, err);
+    }
+    if (rc != DR_OK || !is_create) {
+        return rc;
+    }
+    if (c->statement != NULL) {
+        return execute(r, c->statement, DR_EXISTS, err);
+    }
+    rc = find_table(r, c->table, &p, err);
+    const char *form = r->s->is_pg && !p.is_partitioned ? "CREATE INDEX CONCURRENTLY @ ON @.@(@)"
+                                                        : "CREATE INDEX @ ON @.@(@)";
+    return rc != DR_OK
+               ? rc
+               : execute(r, SQL(r, form, c->index, r->schema, c->table, c->column), DR_EXISTS, err);
+}
+
+static enum dr_code check_empty(struct run *r, struct dr_err *err)
+{
+    int64_t has_row = 0;
+    const char *sql = SQL(r, "SELECT 1 FROM @.@ LIMIT 1", r->schema, r->c->table);
+    enum dr_code rc = sql == NULL ? dr_fail_nomem(err)
+                                  : sa_ask_number(r->s->db, sql, NULL, NULL, &has_row, NULL, err);
+    return rc == DR_OK && has_row != 0
+               ? dr_fail(
+                     err, DR_REFUSED,
+                     "table %s.%s still has rows; erase them first, so that they can be restored",
+                     r->schema, r->c->table)
+               : rc;
+}
+
+static enum dr_code rename_table(struct run *r, bool has_old, struct dr_err *err)
+{
+    const struct dr_store_command *c = r->c;
+    struct place to;
+    enum dr_code rc = find_table(r, c->to, &to, err);
+    if (rc != DR_OK || (!has_old && to.is_valid)) {
+        return rc;
+    }
+    if (!has_old) {
+        return dr_fail(err, DR_NOT_FOUND, "there is no table %s.%s", c->schema, c->table);
+    }
+    if (to.count > 0) {
+        return dr_fail(
+            err, DR_CONFLICT,
+            "%s.%s cannot be renamed, a table \"%s\" exists; rename or drop that one first",
+            c->schema, c->table, c->to);
+    }
+    const char *sql =
+        r->s->is_pg
+            ? SQL(r, "ALTER TABLE @.@ RENAME TO @", c->schema, c->table, c->to)
+            : SQL(r, "ALTER TABLE @.@ RENAME TO @.@", c->schema, c->table, c->schema, c->to);
+    return execute(r, sql, DR_OK, err);
+}
+
+static enum dr_code change_table(struct run *r, struct dr_err *err)
+{
+    const struct dr_store_command *c = r->c;
+    bool is_create = c->action == DR_DO_CREATE_TABLE;
+    struct place p;
+    enum dr_code rc = find_table(r, c->table, &p, err);
+    if (rc == DR_OK && c->action == DR_DO_RENAME) {
+        return rename_table(r, p.is_valid, err);
+    }
+    if (rc != DR_OK || (p.count > 0) == is_create) {
+        return rc;
+    }
+    if (is_create) {
+        return execute(r, c->statement, DR_EXISTS, err);
+    }
+    rc = c->action == DR_DO_DROP_TABLE ? check_empty(r, err) : DR_OK;
+    return rc != DR_OK
+               ? rc
+               : execute(r, SQL(r, "DROP TABLE @.@", r->schema, c->table), DR_NOT_FOUND, err);
+}
+
+static enum dr_code run_one(struct run *r, struct dr_err *err)
+{
+    switch (r->c->action) {
+    case DR_DO_CREATE_TABLE:
+    case DR_DO_DROP_TABLE:
+    case DR_DO_RENAME:
+    case DR_DO_DROP_HELD:
+        return change_table(r, err);
+    case DR_DO_CREATE_INDEX:
+    case DR_DO_DROP_INDEX:
+        return change_index(r, err);
+    case DR_DO_TRUNCATE:
+        return execute(r, SQL(r, "TRUNCATE TABLE @.@", r->schema, r->c->table), DR_OK, err);
+    case DR_DO_STATEMENT:
+        return execute(r, r->c->statement, DR_EXISTS, err);
+    default:
+        return dr_store_command_unsupported(r->c, r->s->is_pg ? "PostgreSQL" : "MariaDB", err);
+    }
+}
+
+enum dr_code sa_command(void *impl, const char *node, const struct dr_store_command *first,
+                        struct dr_err *err)
+{
+    struct sa_store *s = impl;
+    struct run r = {.s = s, .arena = dr_arena_create(COMMAND_BLOCK_BYTES)};
+    dr_str_init(&r.sql);
+    enum dr_code rc = r.arena == NULL ? dr_fail_nomem(err) : sa_find_node(node, err);
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sql.command.begun", err);
+    }
+    for (r.c = first; rc == DR_OK && r.c != NULL; r.c = r.c->next) {
+        r.schema = r.c->schema != NULL ? r.c->schema : s->info->schema;
+        rc = run_one(&r, err);
+    }
     if (rc == DR_OK && dr_fault_pass("store.sql.command.done", err) != DR_OK) {
         rc = dr_fail(err, DR_UNKNOWN, "the answer to the command was lost");
     }
-    for (uint32_t i = 0; i < SA_TABLES_MAX; i++) { /* whatever it was about has changed */
+    for (uint32_t i = 0; i < SA_TABLES_MAX; i++) { /* cached descriptions may be out of date */
         sa_table_destroy(s->table[i]);
         s->table[i] = NULL;
     }
-    dr_arena_destroy(a);
+    dr_str_fini(&r.sql);
+    dr_arena_destroy(r.arena);
     return rc;
 }

@@ -13,6 +13,18 @@ static enum dr_code keep(struct dr_str *text, struct dr_arena *a, const char **o
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
+/* Encodes the command that creates the table, and releases `statement`. */
+static void add_table(const struct sa_table *t, struct dr_str *statement, struct dr_str *out)
+{
+    const struct dr_store_command create = {.action = DR_DO_CREATE_TABLE,
+                                            .schema = t->schema,
+                                            .table = t->name,
+                                            .statement = dr_str_text(statement)};
+    dr_store_command_encode(&create, out);
+    out->is_short = out->is_short || statement->is_short;
+    dr_str_fini(statement);
+}
+
 /* ---- MariaDB ---- */
 
 struct shown {
@@ -33,8 +45,11 @@ static enum dr_code take_shown(void *arg, const struct dr_value *v, uint32_t cou
     bool is_known =
         count == 2 && v[1].len > head.len && memcmp(v[1].data, head.data, head.len) == 0;
     if (is_known) {
-        dr_str_addf(s->out, "%s%s", create, s->table->quoted);
-        dr_str_addn(s->out, (const char *)v[1].data + head.len, v[1].len - head.len);
+        struct dr_str statement;
+        dr_str_init(&statement);
+        dr_str_addf(&statement, "%s%s", create, s->table->quoted);
+        dr_str_addn(&statement, (const char *)v[1].data + head.len, v[1].len - head.len);
+        add_table(s->table, &statement, s->out);
     }
     bool is_short = head.is_short;
     dr_str_fini(&head);
@@ -142,14 +157,19 @@ static const char index_sql[] =
 
 struct pieces {
     struct dr_str text;
-    const char *between;
+    const char *between;  /* NULL: each row is a statement, and becomes a command */
     struct dr_str second; /* of the rows' second column */
-    bool has_second;
 };
 
 static void add_piece(struct dr_str *to, const char *between, const struct dr_value *v)
 {
-    if (v->type == DR_V_TEXT) {
+    if (v->type == DR_V_TEXT && between == NULL) {
+        char *text = dr_strndup(v->data, v->len);
+        dr_store_command_encode(
+            &(struct dr_store_command){.action = DR_DO_STATEMENT, .statement = text}, to);
+        to->is_short = to->is_short || text == NULL;
+        dr_free(text);
+    } else if (v->type == DR_V_TEXT) {
         dr_str_add(to, to->len > 0 ? between : "");
         dr_str_addn(to, v->data, v->len);
     }
@@ -183,9 +203,9 @@ static enum dr_code create_postgres(struct sa_store *s, const struct sa_table *t
         const char *sql;
         const char *between;
     } asked[PIECES] = {
-        [P_ODD] = {odd_sql, ""},          [P_SEQUENCE] = {sequence_sql, ";\n"},
+        [P_ODD] = {odd_sql, ""},          [P_SEQUENCE] = {sequence_sql, NULL},
         [P_LINE] = {line_sql, ",\n    "}, [P_CONSTRAINT] = {constraint_sql, ",\n    "},
-        [P_TAIL] = {tail_sql, ""},        [P_INDEX] = {index_sql, ";\n"},
+        [P_TAIL] = {tail_sql, ""},        [P_INDEX] = {index_sql, NULL},
     };
     struct pieces p[PIECES];
     enum dr_code rc = DR_OK;
@@ -202,18 +222,19 @@ static enum dr_code create_postgres(struct sa_store *s, const struct sa_table *t
             goto out;
         }
     }
-    if (p[P_SEQUENCE].text.len > 0) {
-        dr_str_addf(out, "%s;\n", dr_str_text(&p[P_SEQUENCE].text));
-    }
-    dr_str_addf(out, "CREATE %sTABLE %s (\n    %s", dr_str_text(&p[P_TAIL].second), t->quoted,
+    struct dr_str table;
+    dr_str_init(&table);
+    dr_str_addf(&table, "CREATE %sTABLE %s (\n    %s", dr_str_text(&p[P_TAIL].second), t->quoted,
                 dr_str_text(&p[P_LINE].text));
-    dr_str_addf(out, "%s%s)%s", p[P_CONSTRAINT].text.len > 0 ? ",\n    " : "",
+    dr_str_addf(&table, "%s%s)%s", p[P_CONSTRAINT].text.len > 0 ? ",\n    " : "",
                 dr_str_text(&p[P_CONSTRAINT].text), dr_str_text(&p[P_TAIL].text));
+    dr_str_add(out, dr_str_text(&p[P_SEQUENCE].text));
+    add_table(t, &table, out);
     if (p[P_SEQUENCE].second.len > 0) {
-        dr_str_addf(out, ";\n%s", dr_str_text(&p[P_SEQUENCE].second));
+        dr_str_addf(out, "\n%s", dr_str_text(&p[P_SEQUENCE].second));
     }
     if (p[P_INDEX].text.len > 0) {
-        dr_str_addf(out, ";\n%s", dr_str_text(&p[P_INDEX].text));
+        dr_str_addf(out, "\n%s", dr_str_text(&p[P_INDEX].text));
     }
 out:
     for (int i = 0; i < PIECES; i++) {
@@ -232,7 +253,7 @@ enum dr_code sa_create_text(struct sa_store *s, const struct sa_table *t, struct
     dr_str_init(&text);
     enum dr_code rc =
         s->is_pg ? create_postgres(s, t, &text, warning, err) : create_mariadb(s, t, &text, err);
-    if (rc == DR_OK && text.len > 0) {
+    if (rc == DR_OK && (text.len > 0 || text.is_short)) {
         rc = keep(&text, a, out, err);
     }
     dr_str_fini(&text);

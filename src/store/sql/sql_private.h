@@ -360,7 +360,8 @@ enum dr_code sa_create_text(struct sa_store *s, const struct sa_table *t, struct
                             const char **out, struct dr_str *warning, struct dr_err *err);
 
 /* ---- command.c ---- */
-enum dr_code sa_command(void *impl, const char *node, const char *text, struct dr_err *err);
+enum dr_code sa_command(void *impl, const char *node, const struct dr_store_command *first,
+                        struct dr_err *err);
 
 /* ---- health.c, brake.c ---- */
 enum sa_brake {

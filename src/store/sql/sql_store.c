@@ -186,37 +186,37 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
 static const struct dr_shard_ops shards_mariadb = SHARD_OPS;
 static const struct dr_shard_ops shards_postgres = SHARD_OPS;
 
-#define OPS(name, shard_ops)                                                                       \
+#define OPS(name, legacy_form, shard_ops)                                                          \
     {                                                                                              \
         .scheme = (name),                                                                          \
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |  \
                DR_CAN_COUNT,                                                                       \
         .open = open_store, .close = close_store, .survey = sa_survey, .epoch = read_epoch,        \
         .health = sa_health, .count = sa_count, .scan = sa_scan, .erase = sa_erase,                \
-        .probe = sa_probe, .restore = sa_restore, .command = sa_command,                           \
+        .probe = sa_probe, .restore = sa_restore, .run = sa_command, .legacy = (legacy_form),      \
         .survey_spec = sa_survey_spec, .shard = (shard_ops),                                       \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("mysql", &shards_mariadb);
+    static const struct dr_store_ops ops = OPS("mysql", DR_LEGACY_MARIADB, &shards_mariadb);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_mariadb_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("mariadb", &shards_mariadb);
+    static const struct dr_store_ops ops = OPS("mariadb", DR_LEGACY_MARIADB, &shards_mariadb);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_postgres_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("postgres", &shards_postgres);
+    static const struct dr_store_ops ops = OPS("postgres", DR_LEGACY_POSTGRES, &shards_postgres);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_postgresql_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("postgresql", &shards_postgres);
+    static const struct dr_store_ops ops = OPS("postgresql", DR_LEGACY_POSTGRES, &shards_postgres);
     return &ops;
 }

@@ -99,7 +99,11 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
     if (rc == DR_OK && !t->is_view && !t->is_system) {
         rc = sa_create_text(s, t, a, &out->create_text, warning, err);
         out->drop_text = dr_arena_printf(a, "DROP TABLE %s", t->quoted);
-        rc = rc == DR_OK && out->drop_text == NULL ? dr_fail_nomem(err) : rc;
+        out->schema = dr_arena_strdup(a, t->schema);
+        out->table = dr_arena_strdup(a, t->name);
+        if (rc == DR_OK && (out->drop_text == NULL || out->schema == NULL || out->table == NULL)) {
+            rc = dr_fail_nomem(err);
+        }
     }
     return rc;
 }

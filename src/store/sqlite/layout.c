@@ -160,15 +160,20 @@ static enum dr_code read_create_text(struct surveyor *v, struct sq_node *n, stru
     dr_str_init(&text);
     enum dr_code rc = sq_prepare(
         n,
-        "SELECT sql FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE AND type IN ('table', "
-        "'index') AND sql IS NOT NULL ORDER BY type = 'index', name",
+        "SELECT sql, name, type FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE "
+        "AND type IN ('table', 'index') AND sql IS NOT NULL ORDER BY type = 'index', name",
         &st, err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, v->table, -1, SQLITE_STATIC);
     }
     while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
-        dr_str_add(&text, text.len > 0 ? ";\n" : "");
-        dr_str_add(&text, dr_sql_text(st, 0));
+        bool is_index = strcmp(dr_sql_text(st, 2), "index") == 0;
+        const struct dr_store_command create = {.action = is_index ? DR_DO_CREATE_INDEX
+                                                                   : DR_DO_CREATE_TABLE,
+                                                .table = v->table,
+                                                .index = is_index ? dr_sql_text(st, 1) : NULL,
+                                                .statement = dr_sql_text(st, 0)};
+        dr_store_command_encode(&create, &text);
     }
     sq_done(st);
     if (rc == DR_OK) {
@@ -176,7 +181,10 @@ static enum dr_code read_create_text(struct surveyor *v, struct sq_node *n, stru
         v->at->create_text = text.is_short ? NULL : dr_arena_strdup(v->arena, dr_str_text(&text));
         v->at->drop_text =
             quoted == NULL ? NULL : dr_arena_printf(v->arena, "DROP TABLE %s", quoted);
-        rc = v->at->create_text == NULL || v->at->drop_text == NULL ? dr_fail_nomem(err) : DR_OK;
+        v->at->table = dr_arena_strdup(v->arena, v->table);
+        rc = v->at->table == NULL || v->at->create_text == NULL || v->at->drop_text == NULL
+                 ? dr_fail_nomem(err)
+                 : DR_OK;
     }
     dr_str_fini(&text);
     return rc;

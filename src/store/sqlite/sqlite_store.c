@@ -162,9 +162,10 @@ static const struct dr_store_ops ops = {
     .erase = sq_erase,
     .probe = sq_probe,
     .restore = sq_restore,
-    .command = sq_command,
+    .run = sq_command,
+    .legacy = DR_LEGACY_SQLITE,
     .survey_spec = sq_survey_spec,
-    .check = sq_check,
+    .can_run = sq_can_run,
     .shard = &shard_ops,
 };
 

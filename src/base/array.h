@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Arrays that grow by doubling. The caller keeps the pointer, the count and the room. */
+#ifndef DR_BASE_ARRAY_H
+#define DR_BASE_ARRAY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* Makes `items[count]` writable; `room` is a size_t, 0 at first. False when memory is short, and
+ * then nothing has changed. Release `items` with dr_free. */
+#define DR_ARRAY_GROW(items, count, room)                                                          \
+    dr_array_grow(&(items), sizeof(__typeof__(*(items))), count, &(room))
+
+bool dr_array_grow(void *items_address, size_t item_bytes, size_t count, size_t *room);
+
+#endif

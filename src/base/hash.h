@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* FNV-1a, 64 bits. Its values are stored in cursors and epochs, so it must not change. */
+#ifndef DR_BASE_HASH_H
+#define DR_BASE_HASH_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define DR_FNV_START UINT64_C(14695981039346656037)
+
+/* Continues `hash`, which begins as DR_FNV_START, over more bytes. */
+static inline uint64_t dr_fnv1a(uint64_t hash, const void *data, size_t bytes)
+{
+    for (size_t i = 0; i < bytes; i++) {
+        hash = (hash ^ ((const uint8_t *)data)[i]) * UINT64_C(1099511628211);
+    }
+    return hash;
+}
+
+#endif

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes a store's URL apart. Pure. */
+#include "base/url.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/mem.h"
+#include "base/str.h"
+
+struct dr_url_part dr_url_next(struct dr_url_part *rest, char separator)
+{
+    struct dr_url_part first = *rest;
+    const char *end = first.at == NULL ? NULL : memchr(first.at, separator, first.len);
+    if (end == NULL) {
+        *rest = (struct dr_url_part){0};
+        return first;
+    }
+    first.len = (size_t)(end - first.at);
+    *rest = (struct dr_url_part){end + 1, rest->len - first.len - 1};
+    return first;
+}
+
+struct dr_url dr_url_split(const char *text, bool has_options)
+{
+    struct dr_url u = {.path = {text, strlen(text)}};
+    u.scheme = dr_url_next(&u.path, ':');
+    if (u.path.at == NULL || strncmp(u.path.at, "//", 2) != 0) {
+        return u;
+    }
+    u.path = (struct dr_url_part){u.path.at + 2, u.path.len - 2};
+    if (has_options) {
+        u.options = u.path;
+        u.path = dr_url_next(&u.options, '?');
+    }
+    const char *at = memrchr(u.path.at, '@', u.path.len);
+    if (at != NULL) {
+        u.password = (struct dr_url_part){u.path.at, (size_t)(at - u.path.at)};
+        u.path = (struct dr_url_part){at + 1, u.path.len - u.password.len - 1};
+        u.user = dr_url_next(&u.password, ':');
+    }
+    u.hosts = dr_url_next(&u.path, '/');
+    return u;
+}
+
+bool dr_url_part_is(struct dr_url_part part, const char *text)
+{
+    return part.at != NULL && part.len == strlen(text) && memcmp(part.at, text, part.len) == 0;
+}
+
+const char *dr_url_address(struct dr_url_part address, struct dr_url_part *host_out, uint32_t *port)
+{
+    char digits[8] = "";
+    uint64_t number = 0;
+    if (address.len > 0 && address.at[0] == '[') {
+        (void)dr_url_next(&address, '[');
+        *host_out = dr_url_next(&address, ']');
+        if (address.at == NULL || dr_url_next(&address, ':').len > 0) {
+            return "the host is malformed";
+        }
+    } else {
+        *host_out = dr_url_next(&address, ':');
+    }
+    if (address.at == NULL) {
+        return NULL;
+    }
+    memcpy(digits, address.at, address.len < sizeof digits ? address.len : 0);
+    if (!dr_parse_u64(digits, &number) || number == 0 || number > UINT16_MAX) {
+        return "the port is not a number from 1 to 65535";
+    }
+    *port = (uint32_t)number;
+    return NULL;
+}
+
+enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *err)
+{
+    if (part.at == NULL) {
+        return DR_OK;
+    }
+    char *copy = dr_strndup(part.at, part.len);
+    if (copy == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (!dr_percent_decode(copy)) {
+        explicit_bzero(copy, part.len);
+        dr_free(copy);
+        return dr_fail(err, DR_INPUT, "the URL has a broken %%-escape; write %%25 for a %% sign");
+    }
+    dr_free(*text);
+    *text = copy;
+    return DR_OK;
+}
+
+const char *dr_url_engine(const char *text)
+{
+    static const struct {
+        const char *scheme, *engine;
+    } engines[] = {
+        {"sqlite:", "sqlite"},     {"mysql:", "mysql"},         {"mariadb:", "mysql"},
+        {"postgres:", "postgres"}, {"postgresql:", "postgres"}, {"manticore:", "manticore"},
+        {"redis:", "redis"},       {"mongodb:", "mongodb"},     {"mongodb+srv:", "mongodb"},
+    };
+    for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
+        if (strncasecmp(text, engines[i].scheme, strlen(engines[i].scheme)) == 0) {
+            return engines[i].engine;
+        }
+    }
+    return NULL;
+}

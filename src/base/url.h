@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes a store's URL apart: scheme://user:password@hosts/path?name=value&name=value. Unlike a web
+ * address it may name several hosts or none. What the parts mean is up to the adapter. */
+#ifndef DR_BASE_URL_H
+#define DR_BASE_URL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+/* A piece of the URL's text, still percent-encoded. `at` is NULL if the URL has no such part. */
+struct dr_url_part {
+    const char *at;
+    size_t len;
+};
+
+struct dr_url {
+    struct dr_url_part scheme, user, password, hosts, path, options; /* without their separators */
+};
+
+/* Never fails. A URL without "//" (sqlite:app.db) has only a scheme and a path. The last @ before
+ * the options ends the password; without `has_options`, a ? is an ordinary character. */
+struct dr_url dr_url_split(const char *text, bool has_options);
+/* Removes and returns what stands before the next `separator`. rest->at is NULL after the last. */
+struct dr_url_part dr_url_next(struct dr_url_part *rest, char separator);
+bool dr_url_part_is(struct dr_url_part part, const char *text);
+/* Splits "host", "host:port" or "[v6]:port". *port is unchanged if none is given. Returns what is
+ * wrong, or NULL. */
+const char *dr_url_address(struct dr_url_part address, struct dr_url_part *host_out,
+                           uint32_t *port);
+/* Replaces *text (dr_free) by the decoded part, unless that is absent. DR_INPUT for a broken escape
+ * or DR_NOMEM; the message does not show the part, which may be a password. */
+DR_MUST enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *err);
+/* "sqlite", "mysql", "postgres", "manticore", "redis" or "mongodb"; NULL for other schemes. */
+const char *dr_url_engine(const char *text);
+
+#endif

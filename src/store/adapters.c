@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The list of adapters, and opening a store by the scheme of its URL. */
+#include <assert.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/str.h"
+#include "obs/log.h"
+#include "store/manticore/manticore_store.h"
+#include "store/mongodb/mongodb_store.h"
+#include "store/redis/redis_store.h"
+#include "store/sql/sql_store.h"
+#include "store/sqlite/sqlite_store.h"
+#include "store/store_private.h"
+#include "store/world.h"
+#include "tables/runner/fleet_store.h"
+
+enum { REGISTERED_MAX = 4, SCHEME_BYTES_MAX = 32, URL_BYTES_MAX = 4096 };
+
+static const struct dr_store_ops *(*const adapters[])(void) = {
+#ifdef DROVER_STORE_SQLITE
+    dr_store_sqlite_ops,
+#endif
+#ifdef DROVER_STORE_REDIS
+    dr_store_redis_ops,
+#endif
+#ifdef DROVER_STORE_MONGODB
+    dr_store_mongodb_ops,   dr_store_mongodb_srv_ops,
+#endif
+#ifdef DROVER_STORE_MARIADB
+    dr_store_mysql_ops,     dr_store_mariadb_ops,
+#endif
+#ifdef DROVER_STORE_POSTGRES
+    dr_store_postgres_ops,  dr_store_postgresql_ops,
+#endif
+#ifdef DROVER_STORE_MANTICORE
+    dr_store_manticore_ops,
+#endif
+    dr_store_fleet_ops,     NULL, /* a build may have no adapter at all */
+};
+
+static const struct dr_store_ops *registered[REGISTERED_MAX];
+static size_t registered_count;
+static char schemes[sizeof adapters / sizeof adapters[0] * SCHEME_BYTES_MAX];
+
+void dr_store_register(const struct dr_store_ops *ops)
+{
+    assert(registered_count < REGISTERED_MAX);
+    registered[registered_count++] = ops;
+}
+
+static void list_schemes(void)
+{
+    for (size_t i = 0; adapters[i] != NULL; i++) {
+        size_t used = strlen(schemes);
+        (void)snprintf(schemes + used, sizeof schemes - used, "%s%s", i > 0 ? " " : "",
+                       adapters[i]()->scheme);
+    }
+}
+
+const char *dr_store_schemes(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, list_schemes);
+    return schemes;
+}
+
+static const struct dr_store_ops *find_ops(const char *scheme)
+{
+    for (size_t i = 0; adapters[i] != NULL; i++) {
+        if (strcmp(adapters[i]()->scheme, scheme) == 0) {
+            return adapters[i]();
+        }
+    }
+    for (size_t i = 0; i < registered_count; i++) {
+        if (strcmp(registered[i]->scheme, scheme) == 0) {
+            return registered[i];
+        }
+    }
+    return NULL;
+}
+
+enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err *err)
+{
+    return dr_store_open_in(NULL, url, out, err);
+}
+
+/* The fleet is the one store that needs the process around it. */
+static enum dr_code open_impl(const struct dr_store_world *world, const struct dr_store_ops *ops,
+                              const char *url, void **impl_out, struct dr_err *err)
+{
+    return ops == dr_store_fleet_ops() ? dr_store_fleet_open(world, url, impl_out, err)
+                                       : ops->open(url, impl_out, err);
+}
+
+enum dr_code dr_store_open_in(const struct dr_store_world *world, const char *url,
+                              struct dr_store **out, struct dr_err *err)
+{
+    char scheme[SCHEME_BYTES_MAX];
+    char shown[URL_BYTES_MAX];
+    *out = NULL;
+    const char *colon = strchr(url, ':');
+    size_t length = colon == NULL ? 0 : (size_t)(colon - url);
+    if (length == 0 || length >= sizeof scheme || strlen(url) >= URL_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT,
+                       "\"%.64s\" is no store URL; write for example sqlite:/path/to/file.db", url);
+    }
+    memcpy(scheme, url, length);
+    scheme[length] = '\0';
+    const struct dr_store_ops *ops = find_ops(scheme);
+    if (ops == NULL) {
+        return dr_fail(err, DR_INPUT, "this build knows no store \"%s\"; it has: %s", scheme,
+                       dr_store_schemes());
+    }
+    struct dr_store *s = dr_calloc(1, sizeof *s);
+    if (s == NULL) {
+        return dr_fail_nomem(err);
+    }
+    s->ops = ops;
+    s->shown_url = dr_strdup(dr_url_redact(url, shown, sizeof shown));
+    enum dr_code rc =
+        s->shown_url == NULL ? dr_fail_nomem(err) : open_impl(world, ops, url, &s->impl, err);
+    if (rc != DR_OK) {
+        dr_free(s->shown_url);
+        dr_free(s);
+        return rc;
+    }
+    *out = s;
+    return DR_OK;
+}
+
+void dr_store_close(struct dr_store *s)
+{
+    if (s != NULL) {
+        s->ops->close(s->impl);
+        dr_free(s->shown_url);
+        dr_free(s);
+    }
+}

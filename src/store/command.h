@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The command of a step, as data. Planners and surveys fill in the structure, the queue keeps it as
+ * one line of JSON, and each adapter turns it into its database's language:
+ *
+ *     {"action":"create_index","schema":"shop","table":"log","index":"by_age","column":"age"}
+ *
+ * A step may hold several commands, one per line. Every command is safe to repeat. */
+#ifndef DR_STORE_COMMAND_H
+#define DR_STORE_COMMAND_H
+
+#include "base/clock.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/str.h"
+
+/* A table that is to be dropped with its rows is first renamed to end in this. */
+#define DR_HOLD_SUFFIX "_drover_hold"
+
+/* The longest name of a held table: PostgreSQL would silently cut a longer one. */
+enum { DR_HOLD_NAME_BYTES_MAX = 63 };
+
+/* The comments name the fields that each action needs. */
+enum dr_store_action {
+    DR_DO_CREATE_TABLE,  /* table, statement */
+    DR_DO_DROP_TABLE,    /* table; refused unless it is empty */
+    DR_DO_CREATE_INDEX,  /* table, index, and either column or statement */
+    DR_DO_DROP_INDEX,    /* index; the table is looked up when it is not given */
+    DR_DO_TRUNCATE,      /* schema, table */
+    DR_DO_RENAME,        /* schema, table, to; exactly one of the names ends in DR_HOLD_SUFFIX */
+    DR_DO_HOLD,          /* until; DR_BRAKED before that time */
+    DR_DO_DROP_HELD,     /* schema, table, which ends in DR_HOLD_SUFFIX; drops the rows too */
+    DR_DO_DROP_DATABASE, /* schema; refused unless it is empty */
+    DR_DO_ADD_MEMBER,    /* set, member */
+    DR_DO_REMOVE_MEMBER, /* set, member */
+    DR_DO_STATEMENT,     /* statement; "exists already" counts as done */
+    DR_DO_DOCUMENT,      /* schema, document */
+};
+
+/* Names are given without quotes. Unused fields are NULL. */
+struct dr_store_command {
+    enum dr_store_action action;
+    const char *schema; /* or database; NULL: the connection's default */
+    const char *table;  /* or collection */
+    const char *to;
+    const char *index;
+    const char *column;
+    const char *set;
+    const char *member;
+    const char *statement; /* a definition as the database itself reported it; run unchanged */
+    const char *document;  /* a MongoDB command: a JSON object on one line */
+    dr_wall_ms until;
+    struct dr_store_command *next; /* set by the decoder: the step's next command */
+};
+
+/* How to read commands that version 0.1 stored as text; see command_legacy.c. */
+enum dr_legacy_form {
+    DR_LEGACY_NONE,
+    DR_LEGACY_SQLITE,
+    DR_LEGACY_MARIADB,
+    DR_LEGACY_POSTGRES,
+    DR_LEGACY_REDIS,
+    DR_LEGACY_MONGODB,
+};
+
+/* Appends one command, on a new line if `out` is not empty. */
+void dr_store_command_encode(const struct dr_store_command *c, struct dr_str *out);
+/* The same as a text in the arena; NULL when memory is short. */
+const char *dr_store_command_text(const struct dr_store_command *c, struct dr_arena *a);
+/* Reads and validates all commands of a step into the arena. DR_INPUT or DR_REFUSED if any of them
+ * is malformed, so none runs unless all are understood. */
+DR_MUST enum dr_code dr_store_command_decode(const char *text, enum dr_legacy_form legacy,
+                                             struct dr_arena *a,
+                                             struct dr_store_command **first_out,
+                                             struct dr_err *err);
+
+/* For adapters: DR_UNSUPPORTED, saying that `database` ("SQLite") has no such command. */
+DR_MUST enum dr_code dr_store_command_unsupported(const struct dr_store_command *c,
+                                                  const char *database, struct dr_err *err);
+/* DR_BRAKED, with the date, while `now` is before `until`. */
+DR_MUST enum dr_code dr_store_hold_until(dr_wall_ms until, dr_wall_ms now, struct dr_err *err);
+
+#endif
