@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns how a failure of the catalog looks on each door, and the one call that two paths share. */
+/* The HTTP and gRPC status of each failure of the catalog, and the one call that two paths share.
+ */
 #include "api/door_private.h"
 
 #include <microhttpd.h>
@@ -19,81 +20,30 @@ enum grpc_number {
     GRPC_NUMBER_UNAVAILABLE = 14,
 };
 
+static const struct {
+    unsigned http;
+    enum grpc_number grpc;
+} statuses[] = {
+    [DR_CLASS_OK] = {MHD_HTTP_OK, GRPC_NUMBER_OK},
+    [DR_CLASS_BAD_INPUT] = {MHD_HTTP_BAD_REQUEST, GRPC_NUMBER_INVALID_ARGUMENT},
+    [DR_CLASS_BAD_REQUEST] = {MHD_HTTP_BAD_REQUEST, GRPC_NUMBER_INVALID_ARGUMENT},
+    [DR_CLASS_EXISTS] = {MHD_HTTP_CONFLICT, GRPC_NUMBER_ALREADY_EXISTS},
+    [DR_CLASS_NOT_FOUND] = {MHD_HTTP_NOT_FOUND, GRPC_NUMBER_NOT_FOUND},
+    [DR_CLASS_FORBIDDEN] = {MHD_HTTP_FORBIDDEN, GRPC_NUMBER_PERMISSION_DENIED},
+    [DR_CLASS_STANDALONE] = {MHD_HTTP_METHOD_NOT_ALLOWED, GRPC_NUMBER_UNIMPLEMENTED},
+    [DR_CLASS_TIMEOUT] = {MHD_HTTP_REQUEST_TIMEOUT, GRPC_NUMBER_DEADLINE_EXCEEDED},
+    [DR_CLASS_UNAVAILABLE] = {MHD_HTTP_SERVICE_UNAVAILABLE, GRPC_NUMBER_UNAVAILABLE},
+    [DR_CLASS_SERVICE] = {MHD_HTTP_INTERNAL_SERVER_ERROR, GRPC_NUMBER_INTERNAL},
+};
+
 unsigned dr_class_http(enum dr_cluster_class class)
 {
-    switch (class) {
-    case DR_CLASS_OK:
-        return MHD_HTTP_OK;
-    case DR_CLASS_BAD_INPUT:
-    case DR_CLASS_BAD_REQUEST:
-        return MHD_HTTP_BAD_REQUEST;
-    case DR_CLASS_EXISTS:
-        return MHD_HTTP_CONFLICT;
-    case DR_CLASS_NOT_FOUND:
-        return MHD_HTTP_NOT_FOUND;
-    case DR_CLASS_FORBIDDEN:
-        return MHD_HTTP_FORBIDDEN;
-    case DR_CLASS_STANDALONE:
-        return MHD_HTTP_METHOD_NOT_ALLOWED;
-    case DR_CLASS_TIMEOUT:
-        return MHD_HTTP_REQUEST_TIMEOUT;
-    case DR_CLASS_UNAVAILABLE:
-        return MHD_HTTP_SERVICE_UNAVAILABLE;
-    case DR_CLASS_SERVICE:
-        return MHD_HTTP_INTERNAL_SERVER_ERROR;
-    }
-    return MHD_HTTP_INTERNAL_SERVER_ERROR;
+    return statuses[class].http;
 }
 
 int dr_class_grpc(enum dr_cluster_class class)
 {
-    switch (class) {
-    case DR_CLASS_OK:
-        return GRPC_NUMBER_OK;
-    case DR_CLASS_BAD_INPUT:
-    case DR_CLASS_BAD_REQUEST:
-        return GRPC_NUMBER_INVALID_ARGUMENT;
-    case DR_CLASS_EXISTS:
-        return GRPC_NUMBER_ALREADY_EXISTS;
-    case DR_CLASS_NOT_FOUND:
-        return GRPC_NUMBER_NOT_FOUND;
-    case DR_CLASS_FORBIDDEN:
-        return GRPC_NUMBER_PERMISSION_DENIED;
-    case DR_CLASS_STANDALONE:
-        return GRPC_NUMBER_UNIMPLEMENTED;
-    case DR_CLASS_TIMEOUT:
-        return GRPC_NUMBER_DEADLINE_EXCEEDED;
-    case DR_CLASS_UNAVAILABLE:
-        return GRPC_NUMBER_UNAVAILABLE;
-    case DR_CLASS_SERVICE:
-        return GRPC_NUMBER_INTERNAL;
-    }
-    return GRPC_NUMBER_INTERNAL;
-}
-
-const char *dr_class_prefix(enum dr_cluster_class class)
-{
-    switch (class) {
-    case DR_CLASS_OK:
-    case DR_CLASS_STANDALONE:
-        return "";
-    case DR_CLASS_BAD_INPUT:
-    case DR_CLASS_EXISTS:
-        return "Wrong input: ";
-    case DR_CLASS_BAD_REQUEST:
-        return "Bad request: ";
-    case DR_CLASS_NOT_FOUND:
-        return "Not found: ";
-    case DR_CLASS_FORBIDDEN:
-        return "Forbidden: ";
-    case DR_CLASS_TIMEOUT:
-        return "Timeout: ";
-    case DR_CLASS_UNAVAILABLE:
-        return "Shard temporarily unavailable: ";
-    case DR_CLASS_SERVICE:
-        return "Service internal error: ";
-    }
-    return "";
+    return (int)statuses[class].grpc;
 }
 
 #ifdef DROVER_RAFT

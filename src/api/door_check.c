@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what is wrong with a body on the face of it: missing fields, other types, values that cannot
+/* Checks the form of a body: missing fields, other types, values that cannot
  * be. What needs the catalog's state is refused by the cluster. Unknown fields are ignored, as
  * clients expect. Pure. */
 #include <stdio.h>
@@ -205,7 +205,7 @@ bool dr_check_promote(const json_t *body, struct dr_fault *f)
     return follows(body, "", promote_rules, f);
 }
 
-/* Two operations in one body would be two entries; none is a word nobody knows. */
+/* The body must name exactly one known operation. */
 bool dr_check_cluster_op(const json_t *body, struct dr_fault *f)
 {
     char prefix[PATH_BYTES];

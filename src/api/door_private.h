@@ -24,8 +24,6 @@ enum {
 
 unsigned dr_class_http(enum dr_cluster_class class);
 int dr_class_grpc(enum dr_cluster_class class); /* the number of the status */
-/* "Not found: " ...; "" where the message stands alone. */
-const char *dr_class_prefix(enum dr_cluster_class class);
 
 /* FORMAT: a field is missing or has another type; RANGE: it has the right type and a value that
  * cannot be. */

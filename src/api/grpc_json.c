@@ -8,8 +8,7 @@
 
 #include "base/mem.h"
 
-/* --- limits --------------------------------------------------------------------------------------
- */
+/* --- limits --- */
 
 enum wire { WIRE_VARINT = 0, WIRE_64 = 1, WIRE_BYTES = 2, WIRE_32 = 5 };
 
@@ -93,8 +92,7 @@ bool dr_pb_is_bounded(const ProtobufCMessageDescriptor *d, const uint8_t *data, 
     return is_bounded(d, (struct scan){data, data + bytes}, 0, &left);
 }
 
-/* --- messages become JSON ------------------------------------------------------------------------
- */
+/* --- messages become JSON --- */
 
 static void *pb_alloc(void *arg, size_t bytes)
 {
@@ -178,20 +176,22 @@ static size_t size_of(ProtobufCType type)
     return sizeof(void *);
 }
 
+union scalar {
+    int32_t i32;
+    uint32_t u32;
+    int64_t i64;
+    uint64_t u64;
+    float f;
+    double d;
+    protobuf_c_boolean b;
+    ProtobufCBinaryData bytes;
+    const char *text;
+    const ProtobufCMessage *m;
+};
+
 static json_t *value_json(const ProtobufCFieldDescriptor *f, const void *at)
 {
-    union {
-        int32_t i32;
-        uint32_t u32;
-        int64_t i64;
-        uint64_t u64;
-        float f;
-        double d;
-        protobuf_c_boolean b;
-        ProtobufCBinaryData bytes;
-        const char *text;
-        const ProtobufCMessage *m;
-    } v;
+    union scalar v;
     memcpy(&v, at, size_of(f->type));
     switch (f->type) {
     case PROTOBUF_C_TYPE_INT32:
@@ -302,18 +302,7 @@ json_t *dr_pb_to_json(const ProtobufCMessage *m)
     return out;
 }
 
-/* --- JSON becomes messages -----------------------------------------------------------------------
- */
-
-union scalar {
-    int32_t i32;
-    uint32_t u32;
-    int64_t i64;
-    uint64_t u64;
-    float f;
-    double d;
-    protobuf_c_boolean b;
-};
+/* --- JSON becomes messages --- */
 
 /* False when the JSON is not of this type. */
 static bool take_scalar(const ProtobufCFieldDescriptor *f, const json_t *j, union scalar *v)

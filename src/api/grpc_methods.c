@@ -16,8 +16,7 @@
 
 #include "base/mem.h"
 
-/* --- bodies --------------------------------------------------------------------------------------
- */
+/* --- bodies --- */
 
 struct rename {
     const char *from, *to;
@@ -112,8 +111,7 @@ static json_t *body_delete(const json_t *request)
     return body;
 }
 
-/* --- checks that only messages need --------------------------------------------------------------
- */
+/* --- checks that only messages need --- */
 
 static bool refuse(struct dr_fault *f, const char *text)
 {
@@ -179,8 +177,7 @@ static bool check_drop(const json_t *body, struct dr_fault *f)
     return dr_check_drop_key(body, f);
 }
 
-/* --- answers -------------------------------------------------------------------------------------
- */
+/* --- answers --- */
 
 static json_t *shape_result(const json_t *result)
 {
@@ -214,8 +211,7 @@ static json_t *shape_health(const json_t *result)
     return json_pack("{s:s, s:s}", "title", DR_DOOR_TITLE, "version", DR_DOOR_VERSION);
 }
 
-/* --- the table -----------------------------------------------------------------------------------
- */
+/* --- the table --- */
 
 #define IN(name) &qdrant__##name##__descriptor
 #define COLLECTIONS "/qdrant.Collections/"
@@ -277,8 +273,7 @@ const struct dr_grpc_method *dr_grpc_method_find(const char *path)
     return NULL;
 }
 
-/* --- running one ---------------------------------------------------------------------------------
- */
+/* --- running one --- */
 
 static void fail(struct dr_grpc_outcome *out, int status, const char *prefix, const char *text)
 {

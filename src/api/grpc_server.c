@@ -75,8 +75,7 @@ static void to_text(grpc_slice s, char *buf, size_t buf_bytes)
     buf[length] = '\0';
 }
 
-/* --- who it is -----------------------------------------------------------------------------------
- */
+/* --- who it is --- */
 
 static bool find_token(const struct slot *s, char *buf, size_t buf_bytes)
 {
@@ -139,8 +138,7 @@ static int admit(struct slot *s, struct dr_grpc_outcome *out)
     return out->status;
 }
 
-/* --- the stages ----------------------------------------------------------------------------------
- */
+/* --- the stages --- */
 
 static void set_stage(struct slot *s, enum stage stage)
 {
@@ -380,8 +378,7 @@ static void *work(void *arg)
     }
 }
 
-/* --- starting and ending -------------------------------------------------------------------------
- */
+/* --- starting and ending --- */
 
 static grpc_server *make_server(void)
 {

@@ -3,6 +3,7 @@
  * payload values, vectors. Pure. */
 #ifdef DROVER_GRPC
 #include "api/grpc_private.h"
+#include "base/json_build.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -10,8 +11,7 @@
 #include <api_proto/collections.pb-c.h>
 #include <api_proto/points.pb-c.h>
 
-/* --- to JSON -------------------------------------------------------------------------------------
- */
+/* --- to JSON --- */
 
 static json_t *id_json(const Qdrant__PointId *id)
 {
@@ -47,10 +47,7 @@ static json_t *selector_json(const Qdrant__ShardKeySelector *s)
 {
     json_t *keys = json_array();
     for (size_t i = 0; keys != NULL && i < s->n_shard_keys; i++) {
-        if (json_array_append_new(keys, key_json(s->shard_keys[i])) != 0) {
-            json_decref(keys);
-            return NULL;
-        }
+        dr_json_push(&keys, key_json(s->shard_keys[i]));
     }
     if (s->fallback == NULL) {
         return keys;
@@ -66,10 +63,16 @@ static json_t *selector_json(const Qdrant__ShardKeySelector *s)
     return both;
 }
 
+static json_t *inner_json(const ProtobufCMessage *m, const char *key)
+{
+    json_t *object = dr_pb_to_json(m);
+    json_t *inner = json_incref(json_object_get(object, key));
+    json_decref(object);
+    return inner;
+}
+
 static json_t *payload_value_json(const Qdrant__Value *v)
 {
-    json_t *inner = NULL;
-    json_t *out = NULL;
     switch (v->kind_case) {
     case QDRANT__VALUE__KIND__NOT_SET:
     case QDRANT__VALUE__KIND_NULL_VALUE:
@@ -83,15 +86,9 @@ static json_t *payload_value_json(const Qdrant__Value *v)
     case QDRANT__VALUE__KIND_BOOL_VALUE:
         return json_boolean(v->bool_value);
     case QDRANT__VALUE__KIND_STRUCT_VALUE:
-        inner = dr_pb_to_json(&v->struct_value->base);
-        out = json_incref(json_object_get(inner, "fields"));
-        json_decref(inner);
-        return out;
+        return inner_json(&v->struct_value->base, "fields");
     case QDRANT__VALUE__KIND_LIST_VALUE:
-        inner = dr_pb_to_json(&v->list_value->base);
-        out = json_incref(json_object_get(inner, "values"));
-        json_decref(inner);
-        return out;
+        return inner_json(&v->list_value->base, "values");
 #if PROTOBUF_C_VERSION_NUMBER >= 1003000
     case _QDRANT__VALUE__KIND__CASE_IS_INT_SIZE:
         break;
@@ -104,10 +101,7 @@ static json_t *floats_json(const float *data, size_t count)
 {
     json_t *list = json_array();
     for (size_t i = 0; list != NULL && i < count; i++) {
-        if (json_array_append_new(list, json_real((double)data[i])) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        dr_json_push(&list, json_real((double)data[i]));
     }
     return list;
 }
@@ -117,10 +111,7 @@ static json_t *sparse_json(const float *values, size_t value_count, const uint32
 {
     json_t *list = json_array();
     for (size_t i = 0; list != NULL && i < index_count; i++) {
-        if (json_array_append_new(list, json_integer(indices[i])) != 0) {
-            json_decref(list);
-            list = NULL;
-        }
+        dr_json_push(&list, json_integer(indices[i]));
     }
     return json_pack("{s:o, s:o}", "indices", list, "values", floats_json(values, value_count));
 }
@@ -131,10 +122,7 @@ static json_t *rows_json(const float *data, size_t count, uint32_t rows)
     json_t *list = json_array();
     size_t length = count / rows;
     for (uint32_t i = 0; list != NULL && i < rows; i++) {
-        if (json_array_append_new(list, floats_json(data + i * length, length)) != 0) {
-            json_decref(list);
-            list = NULL;
-        }
+        dr_json_push(&list, floats_json(data + i * length, length));
     }
     return list;
 }
@@ -144,10 +132,7 @@ static json_t *multi_json(const Qdrant__MultiDenseVector *m)
     json_t *list = json_array();
     for (size_t i = 0; list != NULL && i < m->n_vectors; i++) {
         json_t *row = floats_json(m->vectors[i]->data, m->vectors[i]->n_data);
-        if (json_array_append_new(list, row) != 0) {
-            json_decref(list);
-            list = NULL;
-        }
+        dr_json_push(&list, row);
     }
     return list;
 }
@@ -171,14 +156,6 @@ static json_t *vector_json(const Qdrant__Vector *v)
         return rows_json(v->data, v->n_data, v->vectors_count);
     }
     return floats_json(v->data, v->n_data);
-}
-
-static json_t *inner_json(const ProtobufCMessage *m, const char *key)
-{
-    json_t *object = dr_pb_to_json(m);
-    json_t *inner = json_incref(json_object_get(object, key));
-    json_decref(object);
-    return inner;
 }
 
 static json_t *vectors_json(const Qdrant__Vectors *v)
@@ -226,26 +203,20 @@ static json_t *vectors_config_json(const Qdrant__VectorsConfig *v)
 static json_t *point_json(const Qdrant__PointStruct *p)
 {
     json_t *out = json_object();
-    json_t *payload = p->n_payload > 0 ? json_object() : NULL;
-    int rc = out == NULL;
-    for (size_t i = 0; rc == 0 && payload != NULL && i < p->n_payload; i++) {
-        const Qdrant__PointStruct__PayloadEntry *e = p->payload[i];
-        rc = json_object_set_new(payload, e->key != NULL ? e->key : "",
-                                 e->value != NULL ? payload_value_json(e->value) : json_null());
+    if (p->id != NULL) {
+        dr_json_put(&out, "id", id_json(p->id));
     }
-    if (rc == 0 && p->id != NULL) {
-        rc = json_object_set_new(out, "id", id_json(p->id));
+    if (p->n_payload > 0) {
+        json_t *payload = json_object();
+        for (size_t i = 0; i < p->n_payload; i++) {
+            const Qdrant__PointStruct__PayloadEntry *e = p->payload[i];
+            dr_json_put(&payload, e->key != NULL ? e->key : "",
+                        e->value != NULL ? payload_value_json(e->value) : json_null());
+        }
+        dr_json_put(&out, "payload", payload);
     }
-    if (rc == 0 && payload != NULL) {
-        rc = json_object_set(out, "payload", payload);
-    }
-    if (rc == 0 && p->vectors != NULL) {
-        rc = json_object_set_new(out, "vector", vectors_json(p->vectors));
-    }
-    json_decref(payload);
-    if (rc != 0) {
-        json_decref(out);
-        return NULL;
+    if (p->vectors != NULL) {
+        dr_json_put(&out, "vector", vectors_json(p->vectors));
     }
     return out;
 }
@@ -281,8 +252,7 @@ bool dr_shape_to_json(const ProtobufCMessage *m, json_t **out)
     return true;
 }
 
-/* --- from JSON -----------------------------------------------------------------------------------
- */
+/* --- from JSON --- */
 
 static json_t *shape_id(json_t *j)
 {
@@ -327,10 +297,7 @@ static json_t *shape_vector(json_t *j)
     json_t *rows = json_array();
     for (size_t i = 0; i < json_array_size(j); i++) {
         json_t *row = json_pack("{s:O}", "data", json_array_get(j, i));
-        if (json_array_append_new(rows, row) != 0) {
-            json_decref(rows);
-            return NULL;
-        }
+        dr_json_push(&rows, row);
     }
     return json_pack("{s:{s:o}}", "multi_dense", "vectors", rows);
 }
@@ -397,8 +364,7 @@ json_t *dr_shape_from_json(const ProtobufCMessageDescriptor *d, const json_t *gi
     return json_incref(j);
 }
 
-/* --- enums ---------------------------------------------------------------------------------------
- */
+/* --- enums --- */
 
 static bool is_snake(const ProtobufCEnumDescriptor *d)
 {

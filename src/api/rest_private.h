@@ -13,38 +13,18 @@ enum dr_code dr_rest_result(struct dr_call *c, json_t *result, struct dr_err *er
 /* The envelope around a reply, which it releases. */
 enum dr_code dr_rest_answer(struct dr_call *c, struct dr_cluster_reply *reply, struct dr_err *err);
 
-#define DR_REST_HANDLER(name) enum dr_code name(struct dr_call *c, struct dr_err *err)
-DR_REST_HANDLER(dr_rest_root);
-DR_REST_HANDLER(dr_rest_list);
-DR_REST_HANDLER(dr_rest_exists);
-DR_REST_HANDLER(dr_rest_create);
-DR_REST_HANDLER(dr_rest_get);
-DR_REST_HANDLER(dr_rest_update);
-DR_REST_HANDLER(dr_rest_delete);
-DR_REST_HANDLER(dr_rest_cluster);
-DR_REST_HANDLER(dr_rest_cluster_op);
-DR_REST_HANDLER(dr_rest_keys);
-DR_REST_HANDLER(dr_rest_create_key);
-DR_REST_HANDLER(dr_rest_drop_key);
-DR_REST_HANDLER(dr_rest_promote);
-DR_REST_HANDLER(dr_rest_promotions);
-DR_REST_HANDLER(dr_rest_aliases);
-DR_REST_HANDLER(dr_rest_list_aliases);
-DR_REST_HANDLER(dr_rest_route);
-DR_REST_HANDLER(dr_rest_list_tables);
-DR_REST_HANDLER(dr_rest_table);
-DR_REST_HANDLER(dr_rest_route_table);
-DR_REST_HANDLER(dr_rest_info);
-DR_REST_HANDLER(dr_rest_remove_peer);
-DR_REST_HANDLER(dr_rest_recover);
-DR_REST_HANDLER(dr_rest_transfer_leader);
-DR_REST_HANDLER(dr_rest_internal);
-DR_REST_HANDLER(dr_rest_upsert);
-DR_REST_HANDLER(dr_rest_points_get);
-DR_REST_HANDLER(dr_rest_points_delete);
-DR_REST_HANDLER(dr_rest_points_count);
-DR_REST_HANDLER(dr_rest_points_scroll);
-DR_REST_HANDLER(dr_rest_point);
-#undef DR_REST_HANDLER
+/* A route of the catalog, with what its handler asks the peer. */
+struct dr_rest_route {
+    struct dr_route route; /* first, so that a handler finds the rest from c->route */
+    dr_cluster_verb *verb;
+    bool (*check)(const json_t *body, struct dr_fault *f); /* may be NULL */
+};
+
+typedef enum dr_code dr_rest_handler(struct dr_call *c, struct dr_err *err);
+/* These ask the route's verb. */
+dr_rest_handler dr_rest_collection, dr_rest_create, dr_rest_table, dr_rest_points, dr_rest_point;
+/* These need no verb. */
+dr_rest_handler dr_rest_root, dr_rest_info, dr_rest_remove_peer, dr_rest_recover,
+    dr_rest_transfer_leader, dr_rest_internal;
 
 #endif

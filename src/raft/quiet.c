@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns nothing: a libraft transport without a network, for the embedded default of one voter. It
+/* A libraft transport without a network, for the embedded default of one voter. It
  * opens no port, so nobody has to protect one. */
 #include "raft/raft_private.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the bytes and the MACs of the handshake between Raft peers; sockets are raft_transport.c's.
+/* Owns the bytes and the MACs of the handshake between Raft peers; sockets are transport.c's.
  */
 #include <assert.h>
 #include <string.h>

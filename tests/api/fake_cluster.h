@@ -189,12 +189,6 @@ struct dr_catalog *dr_cluster_catalog(const struct dr_cluster *c)
     return NULL;
 }
 
-uint64_t dr_cluster_peer_id(const struct dr_cluster *c)
-{
-    (void)c;
-    return 7;
-}
-
 json_t *dr_cluster_info(struct dr_cluster *c)
 {
     (void)c;

@@ -24,6 +24,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "collections/peer/machine.h"
+#include "files_check.h"
 #include "raft/node.h"
 
 /* --- the toy machine --- */

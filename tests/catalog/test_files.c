@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "collections/catalog/catalog.h"
+#include "files_check.h"
 
 enum { OPERATIONS_MAX = 400, ALLOCATIONS_MAX = 20000 };
 

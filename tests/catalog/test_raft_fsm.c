@@ -4,6 +4,7 @@
 
 #include "catalog/catalog_world.h"
 #include "collections/peer/machine.h"
+#include "files_check.h"
 #include "raft/node.h"
 
 enum { LATER = 1000 }; /* an index behind all entries */

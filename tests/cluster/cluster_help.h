@@ -96,7 +96,7 @@ static inline void world_ask(void *arg, struct dr_cluster *from, struct peer_cal
         while (atomic_load(&w->are_writes_held) && strcmp(call[i].name, "points/write") == 0) {
             (void)dr_wait_ms(10, NULL, NULL);
         }
-        world_ask_one(w, dr_cluster_peer_id(from), &call[i]);
+        world_ask_one(w, from->id, &call[i]);
         const char *name = atomic_load(&w->lose_answer);
         if (name != NULL && strcmp(name, call[i].name) == 0) {
             atomic_store(&w->lose_answer, NULL);

@@ -189,8 +189,7 @@ enum dr_code dr_apply_drop_key(struct dr_apply *a)
     return dr_apply_finish(a, &d, c);
 }
 
-/* --- promotion ---------------------------------------------------------------------------------
- */
+/* --- promotion --- */
 
 static bool are_the_shards(const struct dr_collection_info *c, const json_t *shard_ids)
 {

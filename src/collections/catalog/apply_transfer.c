@@ -288,8 +288,7 @@ enum dr_code dr_apply_abort_transfer(struct dr_apply *a)
     return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
 }
 
-/* --- replicas ----------------------------------------------------------------------------------
- */
+/* --- replicas --- */
 
 static const struct dr_collection *read_replica(struct dr_apply *a, uint32_t *shard_id,
                                                 uint64_t *peer_id)

@@ -181,6 +181,8 @@ DR_MUST enum dr_code dr_catalog_apply(const struct dr_catalog *c, uint64_t index
 /* --- making entries (dispatcher): validates what only the proposer can see or decide, fixes every
  * choice (ids, placement, uuids) so that apply is deterministic. The texts are for dr_free. -------
  */
+/* A version 4 UUID from 128 random bits. */
+void dr_uuid_from_bits(uint64_t a, uint64_t b, char text[DR_UUID_TEXT_BYTES]);
 /* `body` as in REST: vectors, shard_number, sharding_method, replication_factor,
  * write_consistency_factor. `seed` decides ties of placement. */
 DR_MUST enum dr_code dr_entry_create_collection(const struct dr_catalog *c, const char *name,
@@ -220,8 +222,7 @@ DR_MUST enum dr_code dr_entry_peer_news(const struct dr_peer *p, char **out, str
 DR_MUST enum dr_code dr_entry_remove_peer(const struct dr_catalog *c, uint64_t id, bool is_forced,
                                           char **out, struct dr_err *err);
 
-/* --- routing: which shards a request goes to
- * ------------------------------------------------------ */
+/* --- routing: which shards a request goes to --- */
 enum { DR_SELECTOR_KEYS_MAX = 256 };
 struct dr_selector { /* count 0 and no fallback: no key given */
     uint32_t key_count;
@@ -244,18 +245,12 @@ DR_MUST enum dr_code dr_route_all(const struct dr_collection_info *c, const stru
                                   bool is_write, uint32_t *shard_out, uint32_t shard_max,
                                   uint32_t *count_out, struct dr_err *err);
 
-/* --- files: DIR/collections/NAME/{collection_config,shard_key_mapping}.json ---------------------
- */
+/* --- files: DIR/collections/NAME/{collection_config,shard_key_mapping}.json --- */
 /* Write what changed between two states, mapping first and config last, each by temporary file,
  * fsync, rename, fsync of the folder. `before` NULL: compare with the disk. Repeating it is
  * harmless; a failure leaves what a restart repairs. Deleted collections' folders are removed,
  * config first. */
 DR_MUST enum dr_code dr_catalog_write_files(const char *dir, const struct dr_catalog *before,
                                             const struct dr_catalog *after, struct dr_err *err);
-/* Look at the files without a catalog (start-up, tools): the method and mapping they say; either
- * form of the mapping is read. *is_half_out: mapping written, config not (a promotion that stopped
- * half way; the log repairs it). */
-DR_MUST enum dr_code dr_catalog_check_files(const char *dir, const struct dr_catalog *c,
-                                            bool *is_half_out, struct dr_err *err);
 
 #endif

@@ -22,8 +22,7 @@ enum {
 /* dr_siphash of `count` u64 words in little-endian order. */
 uint64_t dr_catalog_hash_words(const uint64_t *word, size_t count);
 
-/* --- states ------------------------------------------------------------------------------------
- */
+/* --- states --- */
 /* A ring with the ids it is made of; shared by all states in which they are the same. */
 struct dr_ring_box {
     _Atomic uint32_t refs;
@@ -81,8 +80,7 @@ DR_MUST enum dr_code dr_peer_table_create(const struct dr_peer *peer, uint32_t c
                                           struct dr_peer_table **out, struct dr_err *err);
 void dr_peer_table_unref(struct dr_peer_table *t);
 
-/* --- drafts: a collection being changed --------------------------------------------------------
- */
+/* --- drafts: a collection being changed --- */
 /* The arrays live in the arena of the operation and may be written; freezing copies them. */
 struct dr_draft {
     struct dr_arena *arena;
@@ -115,8 +113,7 @@ DR_MUST enum dr_code dr_draft_freeze(const struct dr_draft *d, const struct dr_c
 void dr_collection_unref(struct dr_collection *c);
 struct dr_collection *dr_collection_ref(const struct dr_collection *c);
 
-/* --- facts about collections -------------------------------------------------------------------
- */
+/* --- facts about collections --- */
 const struct dr_replica *dr_shard_replica(const struct dr_shard *s, uint64_t peer_id);
 bool dr_replica_is_source(enum dr_replica_state s); /* holds all data: may be copied from */
 /* Settled: a promotion need not wait for it. Dead ones count, or a lost machine blocked for ever.
@@ -138,8 +135,7 @@ DR_MUST enum dr_code dr_catalog_check_method(const char *name, enum dr_sharding_
 /* What a draft must keep to, whoever made it: DR_INPUT says what it breaks. */
 DR_MUST enum dr_code dr_draft_check(const struct dr_draft *d, struct dr_err *err);
 
-/* --- operations --------------------------------------------------------------------------------
- */
+/* --- operations --- */
 static inline const struct dr_catalog *dr_apply_before(const struct dr_apply *a)
 {
     return a->before;
@@ -172,8 +168,7 @@ dr_apply_op dr_apply_create_collection, dr_apply_delete_collection, dr_apply_upd
     dr_apply_remove_peer, dr_apply_start_resharding, dr_apply_commit_read, dr_apply_commit_write,
     dr_apply_finish_resharding, dr_apply_abort_resharding;
 
-/* --- making entries ----------------------------------------------------------------------------
- */
+/* --- making entries --- */
 /* A new object with v, op; NULL when memory is short. */
 json_t *dr_entry_begin(const char *op);
 /* The same with the name and uuid of a collection that goes by `name` (or alias). */

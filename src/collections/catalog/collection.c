@@ -54,8 +54,7 @@ static bool is_box_of(const struct dr_ring_box *box, const uint32_t *shard_id, u
 struct dr_collection *dr_collection_ref(const struct dr_collection *c)
 {
     struct dr_collection *same = (struct dr_collection *)c; /* only the counter is written */
-    uint32_t before = atomic_fetch_add_explicit(&same->refs, 1, memory_order_relaxed);
-    assert(before > 0 && before < UINT32_MAX);
+    dr_refs_take(&same->refs);
     return same;
 }
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Making the entries about shard keys, replicas, transfers, reshardings and peers, from the bodies
- * that clients of the well-known vector database send. */
+ * that clients of Qdrant send. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "collections/catalog/catalog_private.h"
 
 /* Copy a whole number of the request into the entry, under the entry's name for it. */
@@ -159,14 +160,8 @@ static enum dr_code fill_promote(const struct dr_collection_info *info, json_t *
         return rc;
     }
     json_t *ids = json_array();
-    if (ids == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < info->shard_count; i++) {
-        if (json_array_append_new(ids, json_integer(info->shard[i].id)) != 0) {
-            json_decref(ids);
-            return dr_fail_nomem(err);
-        }
+        dr_json_push(&ids, json_integer(info->shard[i].id));
     }
     return dr_entry_set(entry, "shard_ids", ids, err);
 }
@@ -190,8 +185,7 @@ enum dr_code dr_entry_promote(const struct dr_catalog *c, const char *name, cons
     return dr_entry_end(c, entry, rc, out, err);
 }
 
-/* --- POST /collections/{name}/cluster ----------------------------------------------------------
- */
+/* --- POST /collections/{name}/cluster --- */
 
 struct cluster_call {
     const struct dr_catalog *c;
@@ -264,6 +258,13 @@ static enum dr_code fill_nothing(const struct cluster_call *k, struct dr_err *er
     return DR_OK;
 }
 
+void dr_uuid_from_bits(uint64_t a, uint64_t b, char text[DR_UUID_TEXT_BYTES])
+{
+    (void)snprintf(text, DR_UUID_TEXT_BYTES, "%08x-%04x-4%03x-%04x-%012" PRIx64,
+                   (unsigned)(a >> 32), (unsigned)(a >> 16 & 0xffff), (unsigned)(a & 0xfff),
+                   (unsigned)(0x8000 | (b >> 48 & 0x3fff)), b & UINT64_C(0xffffffffffff));
+}
+
 /* A version 4 UUID from the seed: the proposer drew that at random. */
 static enum dr_code set_uuid(const struct cluster_call *k, struct dr_err *err)
 {
@@ -276,11 +277,7 @@ static enum dr_code set_uuid(const struct cluster_call *k, struct dr_err *err)
     }
     const uint64_t low[2] = {k->seed, 1};
     const uint64_t high[2] = {k->seed, 2};
-    uint64_t a = dr_catalog_hash_words(low, 2);
-    uint64_t b = dr_catalog_hash_words(high, 2);
-    (void)snprintf(text, sizeof text, "%08x-%04x-4%03x-%04x-%012" PRIx64, (unsigned)(a >> 32),
-                   (unsigned)(a >> 16 & 0xffff), (unsigned)(a & 0xfff),
-                   (unsigned)(0x8000 | (b >> 48 & 0x3fff)), b & UINT64_C(0xffffffffffff));
+    dr_uuid_from_bits(dr_catalog_hash_words(low, 2), dr_catalog_hash_words(high, 2), text);
     return dr_entry_set(k->entry, "resharding_uuid", json_string(text), err);
 }
 

@@ -16,12 +16,10 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/json.h"
+#include "base/json_build.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "collections/catalog/catalog_private.h"
-
-#define CONFIG_NAME "collection_config.json"
-#define MAPPING_NAME "shard_key_mapping.json"
+#include "collections/catalog/files_private.h"
 
 enum { FILES_FORMAT = 1, FILE_BYTES_MAX = DR_JSON_BYTES_MAX };
 
@@ -36,7 +34,7 @@ struct folder_facts {
 
 /* The folder's own name. Most names are their own folder; those that a file system would take
  * otherwise ("..", a control character) live under their uuid, behind a % that no other has. */
-static char *name_folder(const char *name, const char *uuid)
+char *dr_files_name_folder(const char *name, const char *uuid)
 {
     bool is_odd = name[0] == '%' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
     for (const char *at = name; *at != '\0' && !is_odd; at++) {
@@ -51,8 +49,8 @@ static char *join_path(const char *folder, const char *name)
 }
 
 /* The collection of `c` that lives in this folder, or NULL. */
-static const struct dr_collection_info *find_by_folder(const struct dr_catalog *c,
-                                                       const char *folder)
+const struct dr_collection_info *dr_files_find_by_folder(const struct dr_catalog *c,
+                                                         const char *folder)
 {
     if (folder[0] != '%') {
         const struct dr_collection_info *info = dr_catalog_find(c, folder);
@@ -73,16 +71,13 @@ static json_t *render_ids(const uint32_t *id, uint32_t count)
 {
     json_t *ids = json_array();
     for (uint32_t i = 0; ids != NULL && i < count; i++) {
-        if (json_array_append_new(ids, json_integer((json_int_t)id[i])) != 0) {
-            json_decref(ids);
-            ids = NULL;
-        }
+        dr_json_push(&ids, json_integer((json_int_t)id[i]));
     }
     return ids;
 }
 
 /* [{"key": K, "shard_ids": [...]}], in the order of the rings, which is the order of the keys. */
-static json_t *render_mapping(const struct dr_collection_info *info)
+json_t *dr_files_render_mapping(const struct dr_collection_info *info)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < info->key_ring_count; i++) {
@@ -90,67 +85,37 @@ static json_t *render_mapping(const struct dr_collection_info *info)
         if (!ring->has_key) {
             continue;
         }
-        json_t *one = json_object();
-        int bad = json_object_set_new(one, "key", dr_shard_key_to_json(&ring->key));
-        bad |= json_object_set_new(one, "shard_ids", render_ids(ring->shard_id, ring->shard_count));
-        bad |= json_array_append_new(list, one);
-        if (bad != 0) {
-            json_decref(list);
-            list = NULL;
-        }
+        dr_json_push(&list, json_pack("{s:o, s:o}", "key", dr_shard_key_to_json(&ring->key),
+                                      "shard_ids", render_ids(ring->shard_id, ring->shard_count)));
     }
     return list;
 }
 
-static int put_copy(json_t *object, const char *key, const json_t *value)
-{
-    return value == NULL ? 0 : json_object_set_new(object, key, json_deep_copy(value));
-}
-
 static json_t *render_params(const struct dr_collection_info *info)
 {
-    json_t *params = json_object();
-    int bad = json_object_set_new(params, "shard_number", json_integer(info->shard_number));
-    bad |=
-        json_object_set_new(params, "replication_factor", json_integer(info->replication_factor));
-    bad |= json_object_set_new(params, "write_consistency_factor",
-                               json_integer(info->write_consistency_factor));
+    json_t *params = json_pack(
+        "{s:I, s:I, s:I, s:O*}", "shard_number", (json_int_t)info->shard_number,
+        "replication_factor", (json_int_t)info->replication_factor, "write_consistency_factor",
+        (json_int_t)info->write_consistency_factor, "vectors", info->vectors);
     if (info->is_method_given || info->method == DR_SHARDING_CUSTOM) {
-        const char *method = info->method == DR_SHARDING_CUSTOM ? "custom" : "auto";
-        bad |= json_object_set_new(params, "sharding_method", json_string(method));
+        dr_json_put(&params, "sharding_method", json_string(dr_sharding_method_name(info->method)));
     }
     if (info->has_default_key) {
-        bad |= json_object_set_new(params, "default_shard_key",
-                                   dr_shard_key_to_json(&info->default_key));
-    }
-    bad |= put_copy(params, "vectors", info->vectors);
-    if (bad != 0) {
-        json_decref(params);
-        return NULL;
+        dr_json_put(&params, "default_shard_key", dr_shard_key_to_json(&info->default_key));
     }
     return params;
 }
 
-static json_t *render_config(const struct dr_collection_info *info)
+json_t *dr_files_render_config(const struct dr_collection_info *info)
 {
-    json_t *config = json_object();
-    int bad = json_object_set_new(config, "v", json_integer(FILES_FORMAT));
-    bad |= json_object_set_new(config, "name", json_string(info->name));
-    bad |= json_object_set_new(config, "uuid", json_string(info->uuid));
-    bad |=
-        json_object_set_new(config, "log_index", json_integer((json_int_t)info->changed_at_index));
-    bad |= json_object_set_new(config, "shard_count", json_integer(info->shard_count));
-    bad |= json_object_set_new(config, "params", render_params(info));
-    bad |= put_copy(config, "metadata", info->metadata);
-    if (bad != 0) {
-        json_decref(config);
-        return NULL;
-    }
-    return config;
+    return json_pack(
+        "{s:i, s:s, s:s, s:I, s:I, s:o, s:O*}", "v", (int)FILES_FORMAT, "name", info->name, "uuid",
+        info->uuid, "log_index", (json_int_t)info->changed_at_index, "shard_count",
+        (json_int_t)info->shard_count, "params", render_params(info), "metadata", info->metadata);
 }
 
 /* Equal but for the log index: many entries change nothing that these files show. */
-static bool is_config_equal(const json_t *a, const json_t *b)
+bool dr_files_is_config_equal(const json_t *a, const json_t *b)
 {
     if (a == NULL || b == NULL || json_object_size(a) != json_object_size(b)) {
         return false;
@@ -168,80 +133,8 @@ static bool is_config_equal(const json_t *a, const json_t *b)
 
 /* --- what is there --- */
 
-/* {"default": [0, 1]}, as early writers of this file made it; numeric keys were texts there. */
-static json_t *turn_object_to_list(const json_t *object)
-{
-    json_t *list = json_array();
-    const char *key = NULL;
-    const json_t *ids = NULL;
-    json_object_foreach((json_t *)object, key, ids)
-    {
-        json_t *one = json_pack("{s:s, s:O}", "key", key, "shard_ids", ids);
-        if (one == NULL || json_array_append_new(list, one) != 0) {
-            json_decref(list);
-            return NULL;
-        }
-    }
-    return list;
-}
-
-static enum dr_code check_mapping_entry(const char *path, const json_t *one, uint64_t *total,
-                                        struct dr_err *err)
-{
-    struct dr_shard_key key;
-    const json_t *ids = json_object_get(one, "shard_ids");
-    enum dr_code rc = dr_shard_key_from_json(json_object_get(one, "key"), path, &key, err);
-    if (rc != DR_OK || !json_is_array(ids)) {
-        return dr_fail(err, DR_CORRUPT,
-                       "%s: an entry is not {\"key\", \"shard_ids\"}; the log writes the file anew "
-                       "when this peer starts",
-                       path);
-    }
-    size_t i = 0;
-    const json_t *id = NULL;
-    json_array_foreach((json_t *)ids, i, id)
-    {
-        if (!json_is_integer(id) || json_integer_value(id) < 0 ||
-            json_integer_value(id) > UINT32_MAX) {
-            return dr_fail(err, DR_CORRUPT, "%s: shard_ids holds something that is no shard id",
-                           path);
-        }
-    }
-    *total += json_array_size(ids);
-    return DR_OK;
-}
-
-/* Any form in, list form out; *total counts the shard ids. */
-static enum dr_code read_mapping(const char *path, json_t *raw, json_t **list_out, uint64_t *total,
-                                 struct dr_err *err)
-{
-    *total = 0;
-    json_t *list = json_is_object(raw) ? turn_object_to_list(raw) : json_incref(raw);
-    if (list == NULL) {
-        return dr_fail_nomem(err);
-    }
-    enum dr_code rc = DR_OK;
-    if (!json_is_array(list)) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: neither a list nor an object of shard keys", path);
-    }
-    size_t i = 0;
-    const json_t *one = NULL;
-    json_array_foreach(list, i, one)
-    {
-        if (rc == DR_OK) {
-            rc = check_mapping_entry(path, one, total, err);
-        }
-    }
-    if (rc != DR_OK) {
-        json_decref(list);
-        return rc;
-    }
-    *list_out = list;
-    return DR_OK;
-}
-
 /* One file as JSON; a missing one is DR_OK and NULL. Damage is DR_CORRUPT. */
-static enum dr_code load_json(const char *path, json_t **out, struct dr_err *err)
+enum dr_code dr_files_load_json(const char *path, json_t **out, struct dr_err *err)
 {
     *out = NULL;
     if (access(path, F_OK) != 0 && errno == ENOENT) {
@@ -281,9 +174,9 @@ static enum dr_code read_folder(const char *folder, struct folder_facts *out, st
         rc = dr_fail_nomem(err);
         goto out;
     }
-    rc = load_json(config, &out->config, err);
+    rc = dr_files_load_json(config, &out->config, err);
     if (rc == DR_OK || rc == DR_CORRUPT) {
-        rc = load_json(mapping, &raw, err);
+        rc = dr_files_load_json(mapping, &raw, err);
     }
     if (rc == DR_OK && json_is_array(raw)) { /* the old form is rewritten, so it counts as none */
         out->mapping = json_incref(raw);
@@ -444,9 +337,9 @@ static enum dr_code write_collection(const char *root, const struct dr_collectio
 {
     struct folder_facts facts = {0};
     enum dr_code rc = DR_OK;
-    json_t *mapping = render_mapping(info);
-    json_t *config = render_config(info);
-    char *name = name_folder(info->name, info->uuid);
+    json_t *mapping = dr_files_render_mapping(info);
+    json_t *config = dr_files_render_config(info);
+    char *name = dr_files_name_folder(info->name, info->uuid);
     char *folder = name == NULL ? NULL : join_path(root, name);
     if (mapping == NULL || config == NULL || folder == NULL) {
         rc = dr_fail_nomem(err);
@@ -457,7 +350,7 @@ static enum dr_code write_collection(const char *root, const struct dr_collectio
         goto out;
     }
     bool is_mapping_due = facts.mapping == NULL || !json_equal(facts.mapping, mapping);
-    bool is_config_due = !is_config_equal(facts.config, config);
+    bool is_config_due = !dr_files_is_config_equal(facts.config, config);
     rc = write_folder(root, folder, facts.config == NULL, is_mapping_due ? mapping : NULL,
                       is_config_due ? config : NULL, err);
 out:
@@ -497,7 +390,7 @@ static enum dr_code drop_missing(const char *root, const struct dr_catalog *befo
         if (is_same(old, find_named(after, old->name))) {
             continue;
         }
-        char *name = name_folder(old->name, old->uuid);
+        char *name = dr_files_name_folder(old->name, old->uuid);
         rc = name == NULL ? dr_fail_nomem(err)
                           : drop_collection(root, name, dr_catalog_index(after), err);
         dr_free(name);
@@ -518,7 +411,7 @@ static enum dr_code drop_strangers(const char *root, const struct dr_catalog *af
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) {
             continue;
         }
-        if (find_by_folder(after, e->d_name) == NULL) {
+        if (dr_files_find_by_folder(after, e->d_name) == NULL) {
             rc = drop_collection(root, e->d_name, dr_catalog_index(after), err);
             continue;
         }
@@ -572,155 +465,6 @@ enum dr_code dr_catalog_write_files(const char *dir, const struct dr_catalog *be
         rc = after->section->write_files(dir, before == NULL,
                                          before == NULL ? NULL : before->section_state,
                                          after->section_state, after->index, err);
-    }
-    dr_free(root);
-    return rc;
-}
-
-/* --- looking --- */
-
-/* Whether the two files of a folder fit each other. A config behind its mapping is half a change;
- * a config ahead of its mapping cannot come from a crash, and serving it would hide shards. */
-static enum dr_code judge_pair(const char *folder, const json_t *config, const json_t *mapping,
-                               uint64_t total, bool *is_half, struct dr_err *err)
-{
-    const json_t *method = json_object_get(json_object_get(config, "params"), "sharding_method");
-    bool is_custom = json_is_string(method) && strcmp(json_string_value(method), "custom") == 0;
-    const json_t *count = json_object_get(config, "shard_count");
-    if (config != NULL && (!json_is_object(json_object_get(config, "params")) ||
-                           !json_is_integer(count) || json_integer_value(count) < 0)) {
-        return dr_fail(err, DR_CORRUPT, "%s/" CONFIG_NAME ": params or shard_count is missing",
-                       folder);
-    }
-    if (config == NULL) {
-        *is_half = *is_half || mapping != NULL;
-        return DR_OK;
-    }
-    json_int_t shards = json_integer_value(count);
-    if (is_custom && shards > 0 && total == 0) {
-        return dr_fail(err, DR_CORRUPT,
-                       "%s: sharding method custom with %lld shards, but no shard key mapping; do "
-                       "not serve it, restore " MAPPING_NAME " from another peer",
-                       folder, (long long)shards);
-    }
-    if (is_custom ? total != (uint64_t)shards : total != 0) {
-        *is_half = true;
-    }
-    return DR_OK;
-}
-
-/* The files against the state: behind it is half a change, which the log repairs. */
-static enum dr_code judge_against(const char *folder, const struct dr_collection_info *info,
-                                  const json_t *config, const json_t *mapping, bool *is_half,
-                                  struct dr_err *err)
-{
-    json_t *want_config = render_config(info);
-    json_t *want_mapping = render_mapping(info);
-    enum dr_code rc = DR_OK;
-    if (want_config == NULL || want_mapping == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
-    bool is_config_equal_now = is_config_equal(config, want_config);
-    bool is_mapping_equal = mapping != NULL && json_equal(mapping, want_mapping);
-    if (is_config_equal_now && !is_mapping_equal) {
-        rc =
-            dr_fail(err, DR_CORRUPT,
-                    "%s: the mapping is not what the catalog says, although the config is", folder);
-    } else if (!is_config_equal_now) {
-        *is_half = true;
-    }
-out:
-    json_decref(want_config);
-    json_decref(want_mapping);
-    return rc;
-}
-
-static enum dr_code check_folder(const char *root, const char *name, const struct dr_catalog *c,
-                                 bool *is_half, struct dr_err *err)
-{
-    json_t *config = NULL;
-    json_t *raw = NULL;
-    json_t *mapping = NULL;
-    uint64_t total = 0;
-    char *folder = join_path(root, name);
-    char *config_path = folder == NULL ? NULL : join_path(folder, CONFIG_NAME);
-    char *mapping_path = folder == NULL ? NULL : join_path(folder, MAPPING_NAME);
-    enum dr_code rc = DR_OK;
-    if (config_path == NULL || mapping_path == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
-    rc = load_json(config_path, &config, err);
-    if (rc == DR_OK) {
-        rc = load_json(mapping_path, &raw, err);
-    }
-    if (rc == DR_OK && raw != NULL) {
-        rc = read_mapping(mapping_path, raw, &mapping, &total, err);
-    }
-    if (rc == DR_OK) {
-        rc = judge_pair(folder, config, mapping, total, is_half, err);
-    }
-    const struct dr_collection_info *info = c == NULL ? NULL : find_by_folder(c, name);
-    if (rc == DR_OK && info != NULL) {
-        rc = judge_against(folder, info, config, mapping, is_half, err);
-    }
-out:
-    json_decref(config);
-    json_decref(raw);
-    json_decref(mapping);
-    dr_free(folder);
-    dr_free(config_path);
-    dr_free(mapping_path);
-    return rc;
-}
-
-/* Collections of the state that have no folder yet. */
-static enum dr_code find_unwritten(const char *root, const struct dr_catalog *c, bool *is_half,
-                                   struct dr_err *err)
-{
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; i < dr_catalog_collection_count(c) && rc == DR_OK; i++) {
-        const struct dr_collection_info *info = dr_catalog_collection_at(c, i);
-        char *name = name_folder(info->name, info->uuid);
-        char *folder = name == NULL ? NULL : join_path(root, name);
-        if (folder == NULL) {
-            rc = dr_fail_nomem(err);
-        } else if (access(folder, F_OK) != 0) {
-            *is_half = true;
-        }
-        dr_free(name);
-        dr_free(folder);
-    }
-    return rc;
-}
-
-enum dr_code dr_catalog_check_files(const char *dir, const struct dr_catalog *c, bool *is_half_out,
-                                    struct dr_err *err)
-{
-    *is_half_out = false;
-    char *root = join_path(dir, "collections");
-    if (root == NULL) {
-        return dr_fail_nomem(err);
-    }
-    enum dr_code rc = DR_OK;
-    DIR *d = opendir(root);
-    if (d == NULL && errno != ENOENT) {
-        rc = dr_fail_errno(err, errno, "open folder", root);
-        goto out;
-    }
-    for (struct dirent *e = d == NULL ? NULL : readdir(d); e != NULL && rc == DR_OK;
-         e = readdir(d)) {
-        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0) {
-            rc = check_folder(root, e->d_name, c, is_half_out, err);
-        }
-    }
-    if (rc == DR_OK && c != NULL) {
-        rc = find_unwritten(root, c, is_half_out, err);
-    }
-out:
-    if (d != NULL) {
-        (void)closedir(d);
     }
     dr_free(root);
     return rc;

@@ -85,8 +85,7 @@ static enum dr_code add_all(const struct dr_collection_info *c, const struct dr_
     return DR_OK;
 }
 
-/* --- selectors ---------------------------------------------------------------------------------
- */
+/* --- selectors --- */
 
 static enum dr_code add_key(const json_t *j, struct dr_selector *s, struct dr_err *err)
 {
@@ -152,8 +151,7 @@ enum dr_code dr_selector_from_json(const json_t *j, struct dr_arena *a, struct d
     return rc;
 }
 
-/* --- the rules ---------------------------------------------------------------------------------
- */
+/* --- the rules --- */
 
 /* Rings a request goes to: up to two of `one`, or all of the collection. */
 struct choice {

@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/json_build.h"
 #include "collections/peer/machine.h"
 #include "collections/points/points.h"
 
@@ -133,7 +134,6 @@ static void init_locks(struct dr_cluster *c)
     (void)pthread_mutex_init(&c->lock, NULL);
     (void)pthread_mutex_init(&c->http_lock, NULL);
     (void)pthread_mutex_init(&c->record_lock, NULL);
-    c->is_lock_there = true;
 }
 
 enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
@@ -222,11 +222,6 @@ struct dr_catalog *dr_cluster_catalog(const struct dr_cluster *c)
     return dr_catalog_fsm_state(&c->machine);
 }
 
-uint64_t dr_cluster_peer_id(const struct dr_cluster *c)
-{
-    return c->id;
-}
-
 bool dr_cluster_is_stopping(void *cluster)
 {
     struct dr_cluster *c = cluster;
@@ -236,8 +231,7 @@ bool dr_cluster_is_stopping(void *cluster)
     return is_stopping;
 }
 
-/* --- versions of points: milliseconds and a counter, never backwards ----------------------------
- */
+/* --- versions of points: milliseconds and a counter, never backwards --- */
 
 enum { COUNTER_BITS = 20 };
 
@@ -262,8 +256,7 @@ void dr_cluster_see_version(struct dr_cluster *c, uint64_t version)
     }
 }
 
-/* --- what it says about itself ------------------------------------------------------------------
- */
+/* --- what it says about itself --- */
 
 static json_t *shape_peers(const struct dr_catalog *cat)
 {
@@ -272,11 +265,7 @@ static json_t *shape_peers(const struct dr_catalog *cat)
         const struct dr_peer *p = dr_catalog_peer_at(cat, i);
         char id[24];
         (void)snprintf(id, sizeof id, "%" PRIu64, p->id);
-        if (!dr_shape_set(peers, id,
-                          json_pack("{s:s, s:s}", "uri", p->uri, "version", p->version))) {
-            json_decref(peers);
-            return NULL;
-        }
+        dr_json_put(&peers, id, json_pack("{s:s, s:s}", "uri", p->uri, "version", p->version));
     }
     return peers;
 }
@@ -301,10 +290,8 @@ static json_t *shape_raft(const struct dr_node_status *s)
         json_pack("{s:I, s:I, s:I, s:s, s:b}", "term", (json_int_t)s->term, "commit",
                   (json_int_t)s->commit_index, "pending_operations", (json_int_t)s->waiting, "role",
                   dr_node_state_name(s->state), "is_voter", (int)s->is_voter);
-    if (raft != NULL && s->leader_id != 0 &&
-        !dr_shape_set(raft, "leader", json_integer((json_int_t)s->leader_id))) {
-        json_decref(raft);
-        return NULL;
+    if (s->leader_id != 0) {
+        dr_json_put(&raft, "leader", json_integer((json_int_t)s->leader_id));
     }
     return raft;
 }
@@ -323,19 +310,15 @@ json_t *dr_cluster_info(struct dr_cluster *c)
     dr_node_status(c->node, s);
     info = json_pack("{s:s, s:I, s:{}}", "status", "enabled", "peer_id", (json_int_t)c->id,
                      "message_send_failures");
-    if (info != NULL && (!dr_shape_set(info, "peers", shape_peers(cat)) ||
-                         !dr_shape_set(info, "raft_info", shape_raft(s)) ||
-                         !dr_shape_set(info, "consensus_thread_status", shape_thread(s)))) {
-        json_decref(info);
-        info = NULL;
-    }
+    dr_json_put(&info, "peers", shape_peers(cat));
+    dr_json_put(&info, "raft_info", shape_raft(s));
+    dr_json_put(&info, "consensus_thread_status", shape_thread(s));
     dr_catalog_unref(cat);
     dr_free(s);
     return info;
 }
 
-/* --- readiness ----------------------------------------------------------------------------------
- */
+/* --- readiness --- */
 
 bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s, uint64_t *out)
 {

@@ -46,7 +46,6 @@ DR_MUST enum dr_code dr_cluster_start(const struct dr_cluster_config *config,
 void dr_cluster_stop(struct dr_cluster *c);                 /* accepts NULL */
 bool dr_cluster_is_distributed(const struct dr_cluster *c); /* a listener, so peers can join */
 struct dr_catalog *dr_cluster_catalog(const struct dr_cluster *c); /* dr_catalog_unref */
-uint64_t dr_cluster_peer_id(const struct dr_cluster *c);
 /* {"status": "enabled", "peer_id", "peers", "raft_info", ...} as the REST facts say. */
 json_t *dr_cluster_info(struct dr_cluster *c);
 /* Ready: a leader is known, everything committed at the first look is applied. */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/json_build.h"
 #include "collections/peer/peer.h"
 
 static void start_reply(struct dr_cluster_reply *reply)
@@ -26,13 +27,10 @@ void dr_cluster_list_collections(struct dr_cluster *c, const struct dr_cluster_c
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < dr_catalog_collection_count(cat); i++) {
         json_t *one = json_pack("{s:s}", "name", dr_catalog_collection_at(cat, i)->name);
-        if (one == NULL || json_array_append_new(list, one) != 0) {
-            json_decref(list);
-            list = NULL;
-        }
+        dr_json_push(&list, one);
     }
     dr_catalog_unref(cat);
-    dr_reply_give(reply, list == NULL ? NULL : json_pack("{s:o}", "collections", list));
+    dr_reply_give(reply, json_pack("{s:o}", "collections", list));
 }
 
 void dr_cluster_collection_exists(struct dr_cluster *c, const struct dr_cluster_caller *who,
@@ -46,16 +44,6 @@ void dr_cluster_collection_exists(struct dr_cluster *c, const struct dr_cluster_
     bool is_there = dr_catalog_find(cat, collection) != NULL;
     dr_catalog_unref(cat);
     dr_reply_give(reply, json_pack("{s:b}", "exists", (int)is_there));
-}
-
-/* A version 4 UUID: who a collection is, whatever its name. */
-static void make_uuid(char text[DR_UUID_TEXT_BYTES])
-{
-    uint64_t a = dr_random();
-    uint64_t b = dr_random();
-    (void)snprintf(text, DR_UUID_TEXT_BYTES, "%08x-%04x-4%03x-%04x-%012" PRIx64,
-                   (unsigned)(a >> 32), (unsigned)(a >> 16 & 0xffff), (unsigned)(a & 0xfff),
-                   (unsigned)(0x8000 | (b >> 48 & 0x3fff)), b & UINT64_C(0xffffffffffff));
 }
 
 /* Propose; when others are to know at once, wait for them too. */
@@ -85,7 +73,7 @@ void dr_cluster_create_collection(struct dr_cluster *c, const struct dr_cluster_
     char *entry = NULL;
     char uuid[DR_UUID_TEXT_BYTES];
     start_reply(reply);
-    make_uuid(uuid);
+    dr_uuid_from_bits(dr_random(), dr_random(), uuid);
     struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc =
         dr_entry_create_collection(cat, collection, body, uuid, dr_random(), &entry, &err);
@@ -121,7 +109,7 @@ void dr_cluster_update_collection(struct dr_cluster *c, const struct dr_cluster_
     finish_change(c, who, entry, rc, &err, false, reply);
 }
 
-/* `false` when there was none, as the reference answers. */
+/* `false` when there was none, as Qdrant answers. */
 void dr_cluster_delete_collection(struct dr_cluster *c, const struct dr_cluster_caller *who,
                                   const char *collection, const json_t *body,
                                   struct dr_cluster_reply *reply)
@@ -160,8 +148,7 @@ void dr_cluster_collection_cluster(struct dr_cluster *c, const struct dr_cluster
     dr_catalog_unref(cat);
 }
 
-/* --- shard keys ----------------------------------------------------------------------------------
- */
+/* --- shard keys --- */
 
 void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *who,
                           const char *collection, const json_t *body,
@@ -182,15 +169,9 @@ void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *
         for (uint32_t i = 0; keys != NULL && i < info->key_ring_count; i++) {
             json_t *key = dr_shard_key_to_json(&info->key_ring[i].key);
             json_t *one = key == NULL ? NULL : json_pack("{s:o}", "key", key);
-            if (one == NULL || json_array_append_new(keys, one) != 0) {
-                json_decref(keys);
-                keys = NULL;
-            }
+            dr_json_push(&keys, one);
         }
-        if (!dr_shape_set(result, "shard_keys", keys)) {
-            json_decref(result);
-            result = NULL;
-        }
+        dr_json_put(&result, "shard_keys", keys);
     }
     dr_reply_give(reply, result);
 out:
@@ -222,11 +203,8 @@ static json_t *translate_drop(const struct dr_catalog *cat, const char *collecti
     const json_t *given = json_object_get(body, "shard_key");
     const json_t *confirm = json_object_get(body, "confirm_drop_promoted");
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
-    json_t *copy = json_object();
-    if (copy == NULL ||
-        (given != NULL && json_object_set(copy, "shard_key", (json_t *)given) != 0) ||
-        (confirm != NULL && json_object_set(copy, "confirm", (json_t *)confirm) != 0)) {
-        json_decref(copy);
+    json_t *copy = json_pack("{s:O*, s:O*}", "shard_key", given, "confirm", confirm);
+    if (copy == NULL) {
         (void)dr_fail_nomem(err);
         return NULL;
     }
@@ -271,8 +249,7 @@ void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *w
     }
 }
 
-/* --- POST /collections/{c}/cluster
- * ---------------------------------------------------------------- */
+/* --- POST /collections/{c}/cluster --- */
 
 /* Operations that have a verb of their own, with its checks. */
 static bool run_own_verb(struct dr_cluster *c, const struct dr_cluster_caller *who,
@@ -315,8 +292,7 @@ void dr_cluster_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller 
     finish_change(c, who, entry, rc, &err, false, reply);
 }
 
-/* --- aliases
- * -------------------------------------------------------------------------------------- */
+/* --- aliases --- */
 
 void dr_cluster_aliases(struct dr_cluster *c, const struct dr_cluster_caller *who,
                         const char *collection, const json_t *body, struct dr_cluster_reply *reply)
@@ -355,12 +331,9 @@ void dr_cluster_list_aliases(struct dr_cluster *c, const struct dr_cluster_calle
         }
         json_t *one =
             json_pack("{s:s, s:s}", "alias_name", a.name, "collection_name", a.collection);
-        if (one == NULL || json_array_append_new(list, one) != 0) {
-            json_decref(list);
-            list = NULL;
-        }
+        dr_json_push(&list, one);
     }
-    dr_reply_give(reply, list == NULL ? NULL : json_pack("{s:o}", "aliases", list));
+    dr_reply_give(reply, json_pack("{s:o}", "aliases", list));
 out:
     dr_catalog_unref(cat);
 }

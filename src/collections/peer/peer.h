@@ -33,8 +33,7 @@ enum {
     PROMOTIONS_KEPT = 64,
 };
 
-/* --- between peers -----------------------------------------------------------------------------
- */
+/* --- between peers --- */
 /* One question to one peer. */
 struct peer_call {
     uint64_t peer_id;
@@ -66,8 +65,7 @@ DR_MUST enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *conf
                                             const struct cluster_tuning *tuning,
                                             struct dr_cluster **out, struct dr_err *err);
 
-/* --- the peer ----------------------------------------------------------------------------------
- */
+/* --- the peer --- */
 enum promotion_phase {
     PROMOTION_VALIDATING,
     PROMOTION_PROPOSING,
@@ -118,7 +116,7 @@ struct dr_cluster {
     pthread_mutex_t record_lock; /* one writes promotions.json; taken before `lock` */
     pthread_mutex_t lock;        /* guards what follows */
     pthread_cond_t wake;
-    bool is_woken, is_stopping, is_lock_there, has_keeper;
+    bool is_woken, is_stopping, has_keeper;
     pthread_t keeper;
     struct promotion promotion[PROMOTIONS_KEPT];
     uint64_t promotion_count;

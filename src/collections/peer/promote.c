@@ -23,8 +23,7 @@ static const struct dr_metric_family promotion_seconds = {
     .type = DR_METRIC_HISTOGRAM,
     .bucket_count = 10,
     .bucket = {0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5, 10}};
-/* --- validation
- * ----------------------------------------------------------------------------------- */
+/* --- validation --- */
 
 /* A leader that a quorum confirms. */
 static bool check_quorum(struct dr_cluster *c, uint64_t timeout_ms, struct dr_cluster_reply *reply)
@@ -136,8 +135,7 @@ static char *validate(struct dr_cluster *c, const char *collection, const json_t
     return entry;
 }
 
-/* --- the call
- * ------------------------------------------------------------------------------------- */
+/* --- the call --- */
 
 static void give_result(struct dr_cluster *c, const char *collection, bool is_promoted,
                         struct dr_cluster_reply *reply)

@@ -33,8 +33,7 @@ static const struct dr_metric_family promotions_running = {.name = "drover_promo
                                                                "Promotions going on at this peer",
                                                            .type = DR_METRIC_GAUGE};
 
-/* --- in memory; with the lock ------------------------------------------------------------------
- */
+/* --- in memory; with the lock --- */
 
 static void show_running(struct dr_cluster *c)
 {
@@ -86,8 +85,7 @@ static const struct promotion *find_before(const struct dr_cluster *c, uint64_t 
     return found;
 }
 
-/* --- on the disk -------------------------------------------------------------------------------
- */
+/* --- on the disk --- */
 
 static char *make_path(const struct dr_cluster *c)
 {
@@ -258,8 +256,7 @@ void dr_promotions_load(struct dr_cluster *c)
     dr_free(path);
 }
 
-/* --- what is noted -----------------------------------------------------------------------------
- */
+/* --- what is noted --- */
 
 uint64_t dr_promotions_open(struct dr_cluster *c, const char *collection, const char *who)
 {
@@ -316,8 +313,7 @@ void dr_promotions_close(struct dr_cluster *c, uint64_t number, enum promotion_p
     save(c);
 }
 
-/* --- what is shown -----------------------------------------------------------------------------
- */
+/* --- what is shown --- */
 
 static json_t *shape_record(const struct promotion *p)
 {
@@ -412,5 +408,5 @@ void dr_cluster_promotions(struct dr_cluster *c, const struct dr_cluster_caller 
         json_decref(list);
         list = NULL;
     }
-    dr_reply_give(reply, list == NULL ? NULL : json_pack("{s:o}", "promotions", list));
+    dr_reply_give(reply, json_pack("{s:o}", "promotions", list));
 }

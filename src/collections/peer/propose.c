@@ -195,8 +195,7 @@ void dr_propose_here(struct dr_cluster *c, const json_t *body, struct dr_cluster
                                    (int)answer.result.changed, "value", value));
 }
 
-/* --- what only the leader does -----------------------------------------------------------------
- */
+/* --- what only the leader does --- */
 
 static uint64_t read_id(const json_t *body)
 {

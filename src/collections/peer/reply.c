@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Replies: how codes become the classes that clients of the well-known vector database know, with
+/* Replies: how codes become the classes that clients of Qdrant know, with
  * the text each class begins with. */
 #include <stdio.h>
 #include <string.h>

@@ -2,6 +2,7 @@
 /* The route verb: where the points of these ids are, for applications that go there themselves. */
 #include <string.h>
 
+#include "base/json_build.h"
 #include "collections/points/points.h"
 
 /* The peer's API, and where the shard's rows are in the peer's store, null when that is not known.
@@ -29,10 +30,7 @@ static json_t *shape_replicas(const struct point_route *r, const struct dr_shard
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < s->replica_count; i++) {
         json_t *one = shape_replica(r, s, &s->replica[i]);
-        if (one == NULL || json_array_append_new(list, one) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        dr_json_push(&list, one);
     }
     return list;
 }

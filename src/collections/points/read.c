@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/json_build.h"
 #include "collections/points/points.h"
 
 enum {
@@ -15,8 +16,7 @@ enum {
     STALE_PAUSE_MS = 5,
 };
 
-/* --- from all shards
- * ----------------------------------------------------------------------------------- */
+/* --- from all shards --- */
 
 /* Called once for each target with its part of the answer. */
 typedef enum dr_code take_part_fn(void *arg, const struct point_target *t, const json_t *part,
@@ -66,23 +66,18 @@ static json_t *make_body(const struct read_plan *p, uint64_t peer_id, const uint
         json_pack("{s:s, s:s, s:I, s:s, s:I, s:O?}", "collection", p->r->info->name, "uuid",
                   p->r->info->uuid, "index", (json_int_t)dr_catalog_index(p->r->cat), "op", p->op,
                   "limit", (json_int_t)p->limit, "offset", p->offset);
-    bool is_whole = shards != NULL && ids != NULL && body != NULL;
-    for (uint32_t i = 0; is_whole && i < p->r->target_count; i++) {
+    for (uint32_t i = 0; i < p->r->target_count; i++) {
         const struct point_target *t = &p->r->target[i];
         if (chosen[i] != peer_id) {
             continue;
         }
-        is_whole = json_array_append_new(shards, json_integer(t->shard_id)) == 0 &&
-                   (p->ids == NULL || json_array_append_new(ids, make_ids(p, t)) == 0);
+        dr_json_push(&shards, json_integer(t->shard_id));
+        if (p->ids != NULL) {
+            dr_json_push(&ids, make_ids(p, t));
+        }
     }
-    is_whole = is_whole && json_object_set(body, "shards", shards) == 0 &&
-               json_object_set(body, "ids", ids) == 0;
-    json_decref(shards);
-    json_decref(ids);
-    if (!is_whole) {
-        json_decref(body);
-        return NULL;
-    }
+    dr_json_put(&body, "shards", shards);
+    dr_json_put(&body, "ids", ids);
     return body;
 }
 
@@ -208,8 +203,7 @@ static enum dr_code run_plan(struct read_plan *p, struct dr_err *err)
     return rc;
 }
 
-/* --- the verbs
- * ------------------------------------------------------------------------------------------ */
+/* --- the verbs --- */
 
 struct wanted_fields {
     bool is_payload, is_vector;
@@ -295,33 +289,25 @@ static json_t *make_record(const struct read_verb *v, const json_t *item)
     json_t *record = json_pack("{s:O}", "id", json_object_get(item, "id"));
     if (record == NULL || dr_json_parse("point", text == NULL ? "{}" : text,
                                         text == NULL ? 2 : strlen(text), &doc, &err) != DR_OK) {
-        goto fail;
+        json_decref(record);
+        return NULL;
     }
     if (v->want.is_payload) {
         json_t *payload = json_object_get(doc, "payload");
-        if (!dr_shape_set(record, "payload",
-                          payload == NULL ? json_object()
-                                          : pick(payload, v->want.include, v->want.exclude))) {
-            goto fail;
-        }
+        dr_json_put(&record, "payload",
+                    payload == NULL ? json_object()
+                                    : pick(payload, v->want.include, v->want.exclude));
     }
     if (v->want.is_vector) {
         json_t *vector = json_object_get(doc, "vector");
-        if (!dr_shape_set(record, "vector",
-                          vector == NULL ? json_object() : pick(vector, v->want.vectors, NULL))) {
-            goto fail;
-        }
+        dr_json_put(&record, "vector",
+                    vector == NULL ? json_object() : pick(vector, v->want.vectors, NULL));
     }
-    if (s != NULL && s->has_key &&
-        !dr_shape_set(record, "shard_key", dr_shard_key_to_json(&s->key))) {
-        goto fail;
+    if (s != NULL && s->has_key) {
+        dr_json_put(&record, "shard_key", dr_shard_key_to_json(&s->key));
     }
     json_decref(doc);
     return record;
-fail:
-    json_decref(doc);
-    json_decref(record);
-    return NULL;
 }
 
 /* Keys as texts in the order of ids, so that an object of them sorts. */

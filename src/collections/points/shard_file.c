@@ -30,8 +30,7 @@ static struct file *file_of(const struct shard_rows *r)
     return r->own;
 }
 
-/* --- opening and removing
- * ------------------------------------------------------------------------------------------ */
+/* --- opening and removing --- */
 
 static void close_file(struct file *f)
 {
@@ -159,8 +158,7 @@ static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
     return DR_OK;
 }
 
-/* --- writing
- * --------------------------------------------------------------------------------------- */
+/* --- writing --- */
 
 static enum dr_code put_op(struct file *f, const struct point_op *op, struct dr_err *err)
 {
@@ -257,8 +255,7 @@ static enum dr_code forget_rows(struct shard_rows *r, const struct point_key *ke
     return rc;
 }
 
-/* --- reading
- * --------------------------------------------------------------------------------------- */
+/* --- reading --- */
 
 /* Rows of a bound statement to the callback, until it says enough. */
 static enum dr_code walk_rows(struct file *f, sqlite3_stmt *st, point_row_fn *fn, void *arg,

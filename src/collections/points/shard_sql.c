@@ -59,8 +59,7 @@ static enum dr_code run_on(struct dr_sqldb *db, const char *name, const char *be
     return rc;
 }
 
-/* --- the shard's row in drover_points_shards
- * --------------------------------------------------------------------- */
+/* --- the shard's row in drover_points_shards --- */
 
 struct number {
     bool is_there;
@@ -95,8 +94,7 @@ static enum dr_code fail_gone(const char *name, struct dr_err *err)
                    name);
 }
 
-/* --- opening and removing
- * ------------------------------------------------------------------------------------------ */
+/* --- opening and removing --- */
 
 static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, const char *name,
                                  struct dr_err *err)
@@ -212,8 +210,7 @@ static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
     return rc;
 }
 
-/* --- writing
- * --------------------------------------------------------------------------------------- */
+/* --- writing --- */
 
 /* The rows of one statement. */
 struct put {
@@ -402,8 +399,7 @@ static enum dr_code forget_rows(struct shard_rows *r, const struct point_key *ke
     return rc;
 }
 
-/* --- reading
- * --------------------------------------------------------------------------------------- */
+/* --- reading --- */
 
 struct page {
     point_row_fn *fn;

@@ -44,8 +44,7 @@ struct sql_pool {
     struct dr_err refused;
 };
 
-/* --- the mark in the data folder
- * ----------------------------------------------------------------------------------- */
+/* --- the mark in the data folder --- */
 
 static enum dr_code save_mark(const struct sql_pool *p, bool is_claimed, struct dr_err *err)
 {
@@ -118,8 +117,7 @@ static enum dr_code load_mark(struct sql_pool *p, struct dr_err *err)
     return save_mark(p, false, err);
 }
 
-/* --- whose is the database?
- * ---------------------------------------------------------------------------------------- */
+/* --- whose is the database? --- */
 
 struct owner {
     bool is_there;
@@ -222,8 +220,7 @@ static enum dr_code prove_owner(struct sql_pool *p, struct dr_sqldb *db, struct 
     return rc;
 }
 
-/* --- lending
- * --------------------------------------------------------------------------------------- */
+/* --- lending --- */
 
 static enum dr_code connect_new(struct sql_pool *p, struct dr_sqldb **out, struct dr_err *err)
 {
@@ -334,8 +331,7 @@ void dr_sql_pool_take_back(struct sql_pool *p, struct dr_sqldb *db)
     give_place(p, is_good ? db : NULL);
 }
 
-/* --- making one
- * ----------------------------------------------------------------------------------------- */
+/* --- making one --- */
 
 static bool add_limits(struct sql_pool *p, const char *url)
 {

@@ -27,8 +27,7 @@ enum {
 
 static const char file_scheme[] = "sqlite:";
 
-/* --- keys
- * ----------------------------------------------------------------------------------------- */
+/* --- keys --- */
 
 void dr_point_key_make(const struct dr_point_id *id, struct point_key *out)
 {
@@ -77,8 +76,7 @@ json_t *dr_point_key_to_json(const uint8_t *data, size_t len)
     return dr_point_id_to_json(&id);
 }
 
-/* --- where they are
- * -------------------------------------------------------------------------------------------- */
+/* --- where they are --- */
 
 void dr_shard_table_name(const char *uuid, uint32_t shard_id, char buf[SHARD_TABLE_BYTES])
 {
@@ -175,8 +173,7 @@ enum dr_code dr_shards_init(struct shard_set *s, const struct shard_place *place
     return is_files ? choose_files(s, place, err) : choose_database(s, place, err);
 }
 
-/* --- the set of open shards
- * ---------------------------------------------------------------------------------------- */
+/* --- the set of open shards --- */
 
 static void free_rows(struct shard_rows *r)
 {
@@ -332,8 +329,7 @@ bool dr_shards_remove(struct shard_set *s, const char *uuid, uint32_t shard_id)
     return rc == DR_OK;
 }
 
-/* --- one shard
- * --------------------------------------------------------------------------------------- */
+/* --- one shard --- */
 
 enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
                             shard_guard_fn *guard, void *arg, struct dr_err *err)
@@ -374,8 +370,7 @@ enum dr_code dr_shard_get(struct shard_rows *r, const struct point_key *key, poi
     return r->ops->read(r, &q, fn, arg, err);
 }
 
-/* --- whole walks in pieces
- * --------------------------------------------------------------------------- */
+/* --- whole walks in pieces --- */
 
 struct hash_page {
     struct point_key last; /* len 0: begin */

@@ -116,8 +116,7 @@ DR_MUST enum dr_code dr_shard_count(struct shard_rows *r, const struct dr_ring *
 DR_MUST enum dr_code dr_shard_clean(struct shard_rows *r, const struct dr_key_ring *ring,
                                     struct dr_err *err);
 
-/* --- what a kind of store does for a shard; shards.c does the rest ---------------------------
- */
+/* --- what a kind of store does for a shard; shards.c does the rest --- */
 enum shard_ask {
     SHARD_ONE,    /* the row with this key */
     SHARD_LIVE,   /* live rows from this key on, by key */

@@ -110,8 +110,7 @@ void dr_transfer_fini(struct dr_cluster *c)
     drop_copies(c, true);
 }
 
-/* --- one page
- * ------------------------------------------------------------------------------------------ */
+/* --- one page --- */
 
 struct copy_page {
     struct point_op op[PAGE_ROWS];
@@ -220,8 +219,7 @@ static enum dr_code stream(struct dr_cluster *c, const struct dr_catalog *cat,
     return rc;
 }
 
-/* --- a whole transfer
- * ------------------------------------------------------------------------------------ */
+/* --- a whole transfer --- */
 
 static enum dr_code propose_end(struct dr_cluster *c, const struct dr_collection_info *info,
                                 const char *op, const struct dr_transfer *t, struct dr_err *err)
@@ -502,8 +500,7 @@ void dr_transfer_step(struct dr_cluster *c, const struct dr_catalog *cat)
     }
 }
 
-/* --- healing
- * --------------------------------------------------------------------------------------------- */
+/* --- healing --- */
 
 static bool is_in_transfer(const struct dr_collection_info *info, uint32_t shard_id)
 {

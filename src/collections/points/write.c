@@ -11,12 +11,12 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/json_build.h"
 #include "collections/points/points.h"
 
 enum { CATCH_UP_MS = 2000, STALE_PAUSE_MS = 5, DEAD_MS = 5000, DEAD_SETTLE_MS = 1000 };
 
-/* --- here
- * ------------------------------------------------------------------------------------------ */
+/* --- here --- */
 
 struct write_guard {
     struct dr_cluster *c;
@@ -91,15 +91,10 @@ json_t *dr_points_write_body(const struct dr_collection_info *info, uint64_t ind
     for (size_t i = 0; points != NULL && i < count; i++) {
         /* The document as text: what a client nests deeply is not nested deeper on the way. */
         json_t *one = json_array();
-        bool is_whole =
-            one != NULL && json_array_append_new(one, dr_point_id_to_json(&op[i].id)) == 0 &&
-            json_array_append_new(one, json_integer((json_int_t)op[i].version)) == 0 &&
-            json_array_append_new(one, op[i].doc == NULL ? json_null() : json_string(op[i].doc)) ==
-                0;
-        if (json_array_append_new(points, one) != 0 || !is_whole) {
-            json_decref(points);
-            points = NULL;
-        }
+        dr_json_push(&one, dr_point_id_to_json(&op[i].id));
+        dr_json_push(&one, json_integer((json_int_t)op[i].version));
+        dr_json_push(&one, op[i].doc == NULL ? json_null() : json_string(op[i].doc));
+        dr_json_push(&points, one);
     }
     return points == NULL ? NULL
                           : json_pack("{s:s, s:s, s:I, s:I, s:b, s:o}", "collection", info->name,
@@ -156,8 +151,7 @@ void dr_points_write_here(struct dr_cluster *c, const json_t *body, struct dr_cl
                                    (json_int_t)g.index_here));
 }
 
-/* --- to all replicas
- * --------------------------------------------------------------------------------- */
+/* --- to all replicas --- */
 
 /* One shard's part of one request: ops of it, and how its replicas fared. */
 struct shard_write {
@@ -370,8 +364,7 @@ static void end_plan(struct write_plan *p)
     dr_free(p->part);
 }
 
-/* --- what failed
- * -------------------------------------------------------------------------------------- */
+/* --- what failed --- */
 
 /* A replica being filled gets what it missed with the copy. */
 static bool is_being_filled(const struct dr_collection_info *info, uint32_t shard_id,

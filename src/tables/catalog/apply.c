@@ -108,8 +108,7 @@ static enum dr_code finish(struct dr_apply *a, struct dr_table_draft *d)
     return rc == DR_OK ? change_set(a, made->info.name, made) : rc;
 }
 
-/* --- making ------------------------------------------------------------------------------------
- */
+/* --- making --- */
 
 /* [{"name","url"}] behind the draft's nodes. False: refused. */
 static bool read_nodes(struct dr_apply *a, const json_t *list, bool is_coming,
@@ -331,8 +330,7 @@ static enum dr_code apply_ready(struct dr_apply *a)
                                             : refuse_state(a, &t->info, "declared made");
 }
 
-/* --- changing ----------------------------------------------------------------------------------
- */
+/* --- changing --- */
 
 static uint32_t find_node(const struct dr_table_info *info, const char *name)
 {
@@ -603,8 +601,7 @@ static enum dr_code apply_cancel(struct dr_apply *a)
     return end_change(a, true);
 }
 
-/* --- dropping ----------------------------------------------------------------------------------
- */
+/* --- dropping --- */
 
 static enum dr_code apply_drop(struct dr_apply *a)
 {

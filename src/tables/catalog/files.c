@@ -13,6 +13,7 @@
 
 #include "base/fault.h"
 #include "base/file.h"
+#include "base/json_build.h"
 #include "tables/catalog/table_private.h"
 
 enum { TABLE_FILE_FORMAT = 1, TABLE_FILE_BYTES_MAX = 64 * 1024 * 1024 };
@@ -23,10 +24,7 @@ static json_t *render_urls(const struct dr_table_info *t)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < t->node_count; i++) {
-        if (json_array_append_new(list, json_string(t->node[i].url)) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        dr_json_push(&list, json_string(t->node[i].url));
     }
     return list;
 }

@@ -3,6 +3,7 @@
  * checked again when it is read. */
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/str.h"
 #include "tables/catalog/table_private.h"
 
@@ -42,26 +43,14 @@ static json_t *show_url(const char *engine, const char *url, bool with_secrets)
     return j;
 }
 
-/* Takes the reference of `one`; a list that fails becomes NULL. */
-static void append(json_t **list, json_t *one)
-{
-    if (*list == NULL || one == NULL || json_array_append_new(*list, one) != 0) {
-        if (*list == NULL) {
-            json_decref(one);
-        }
-        json_decref(*list);
-        *list = NULL;
-    }
-}
-
 static json_t *show_nodes(const struct dr_table_info *t, bool with_secrets)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < t->node_count; i++) {
         const struct dr_table_node *n = &t->node[i];
-        append(&list, json_pack("{s:s, s:o, s:b, s:b}", "name", n->name, "url",
-                                show_url(t->engine, n->url, with_secrets), "leaving",
-                                (int)n->is_leaving, "coming", (int)n->is_coming));
+        dr_json_push(&list, json_pack("{s:s, s:o, s:b, s:b}", "name", n->name, "url",
+                                      show_url(t->engine, n->url, with_secrets), "leaving",
+                                      (int)n->is_leaving, "coming", (int)n->is_coming));
     }
     return list;
 }
@@ -74,10 +63,10 @@ static json_t *show_shards(const struct dr_table_info *t)
         json_t *holders = json_array();
         (void)snprintf(name, sizeof name, "%s_s%u", t->name, i);
         for (uint32_t k = 0; holders != NULL && k < t->shard[i].holder_count; k++) {
-            append(&holders, json_string(t->node[t->shard[i].holder[k]].name));
+            dr_json_push(&holders, json_string(t->node[t->shard[i].holder[k]].name));
         }
-        append(&list, json_pack("{s:I, s:s, s:o}", "shard", (json_int_t)i, "table", name, "holders",
-                                holders));
+        dr_json_push(&list, json_pack("{s:I, s:s, s:o}", "shard", (json_int_t)i, "table", name,
+                                      "holders", holders));
     }
     return list;
 }
@@ -108,9 +97,9 @@ static json_t *encode_nodes(const struct dr_table_info *t)
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < t->node_count; i++) {
         const struct dr_table_node *n = &t->node[i];
-        append(&list,
-               json_pack("[s, s, i]", n->name, n->url,
-                         (n->is_leaving ? NODE_LEAVES : 0) | (n->is_coming ? NODE_COMES : 0)));
+        dr_json_push(
+            &list, json_pack("[s, s, i]", n->name, n->url,
+                             (n->is_leaving ? NODE_LEAVES : 0) | (n->is_coming ? NODE_COMES : 0)));
     }
     return list;
 }
@@ -121,9 +110,9 @@ static json_t *encode_shards(const struct dr_table_info *t)
     for (uint32_t i = 0; list != NULL && i < t->shard_count; i++) {
         json_t *holders = json_array();
         for (uint32_t k = 0; holders != NULL && k < t->shard[i].holder_count; k++) {
-            append(&holders, json_integer(t->shard[i].holder[k]));
+            dr_json_push(&holders, json_integer(t->shard[i].holder[k]));
         }
-        append(&list, holders);
+        dr_json_push(&list, holders);
     }
     return list;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "tables/catalog/table.h"
 
 enum { ROW_ID_BYTES_MAX = 4096, ROW_IDS_MAX = 100000 };
@@ -20,10 +21,7 @@ json_t *dr_table_set_summary(const struct dr_table_set *set)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < dr_table_set_count(set); i++) {
-        if (json_array_append_new(list, shape_line(dr_table_set_at(set, i))) != 0) {
-            json_decref(list);
-            list = NULL;
-        }
+        dr_json_push(&list, shape_line(dr_table_set_at(set, i)));
     }
     return json_pack("{s:o}", "tables", list);
 }
@@ -47,10 +45,7 @@ static json_t *shape_holders(const struct dr_table_info *t, const json_t *nodes,
         const json_t *node = json_array_get(nodes, t->shard[shard].holder[k]);
         json_t *one = json_pack("{s:O, s:O}", "node", json_object_get(node, "name"), "url",
                                 json_object_get(node, "url"));
-        if (one == NULL || json_array_append_new(list, one) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        dr_json_push(&list, one);
     }
     return list;
 }
@@ -71,10 +66,7 @@ static json_t *route_ids(const struct dr_table_info *t, const json_t *shown, con
         json_t *one = json_pack("{s:O, s:I, s:O, s:o, s:I}", "id", id, "shard", (json_int_t)shard,
                                 "table", json_object_get(line, "table"), "holders",
                                 shape_holders(t, nodes, shard), "version", (json_int_t)t->version);
-        if (one == NULL || json_array_append_new(list, one) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        dr_json_push(&list, one);
     }
     return list;
 }

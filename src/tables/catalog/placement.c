@@ -199,7 +199,7 @@ static enum dr_code keep_copies(struct change *c, const bool *is_alive, struct d
 }
 
 /* The number of copies wanted: too many go from the fullest nodes (not the first holder), too few
- * come to the emptiest. Of equals the last: as the reference does. */
+ * come to the emptiest. Of equals the last: as Qdrant does. */
 static void settle_counts(struct change *c)
 {
     for (uint32_t s = 0; s < c->shards; s++) {
