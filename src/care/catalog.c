@@ -162,7 +162,7 @@ out:
 static enum dr_code start_peer(struct dr_port *p, struct dr_err *err)
 {
     struct dr_cluster_config config = {
-        .dir = p->dir, .is_bootstrap = true, .section = &dr_table_section, .log = p->log};
+        .dir = p->dir, .is_bootstrap = true, .section = dr_tables_section(), .log = p->log};
     enum dr_code rc = look_at_folder(p->dir, &config.raft_id, err);
     if (rc == DR_OK) {
         rc = dr_cluster_start(&config, &p->cluster, err);

@@ -8,7 +8,7 @@
 #include "tables/catalog/table.h"
 #include "tables/port.h"
 
-/* The port of a peer that was started with dr_table_section. Keeps `c`. */
+/* The port of a peer that was started with dr_tables_section(). Keeps `c`. */
 void dr_cluster_port(struct dr_cluster *c, struct dr_catalog_port *out);
 
 /* For commands without a daemon: a stand-alone peer in DIR/cluster, started by the first call of

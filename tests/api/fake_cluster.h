@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Stands in for cluster/: the tests of the doors see what was asked, and say what is answered.
+/* Stands in for a peer: the tests of the API see what was asked, and say what is answered.
  * Every function of collections/peer/cluster.h, and the verbs about tables, are here, so that the
  * library's own is not linked. Include it in one file of a program. */
 #ifndef DR_TESTS_API_FAKE_CLUSTER_H

@@ -198,7 +198,7 @@ static inline void world_open(struct world *w, uint64_t peers)
 {
     struct dr_err err = {0};
     memset(w, 0, sizeof *w);
-    assert_int_equal(dr_catalog_create(&dr_table_section, &w->c, &err), DR_OK);
+    assert_int_equal(dr_catalog_create(dr_tables_section(), &w->c, &err), DR_OK);
     for (uint64_t id = 1; id <= peers; id++) {
         assert_int_equal(add_peer(w, id, DR_CATALOG_FORMAT), DR_OK);
     }

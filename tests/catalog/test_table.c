@@ -58,7 +58,7 @@ static void check_round_trip(const struct dr_catalog *c)
     size_t bytes = 0;
     size_t again_bytes = 0;
     assert_int_equal(dr_catalog_encode(c, &text, &bytes, &err), DR_OK);
-    if (dr_catalog_decode(&dr_table_section, text, bytes, &back, &err) != DR_OK) {
+    if (dr_catalog_decode(dr_tables_section(), text, bytes, &back, &err) != DR_OK) {
         print_error("%s\n%s\n", err.msg, text);
         fail();
     }
@@ -524,7 +524,7 @@ static void a_state_without_tables_has_the_text_it_always_had(void **state)
     struct dr_catalog *c = NULL;
     char *text = NULL;
     size_t bytes = 0;
-    assert_int_equal(dr_catalog_decode(&dr_table_section, bare, strlen(bare), &c, &err), DR_OK);
+    assert_int_equal(dr_catalog_decode(dr_tables_section(), bare, strlen(bare), &c, &err), DR_OK);
     assert_int_equal(dr_catalog_encode(c, &text, &bytes, &err), DR_OK);
     assert_string_equal(text, bare);
     dr_free(text);
@@ -545,9 +545,9 @@ static void a_state_without_tables_has_the_text_it_always_had(void **state)
 static void old_peers_are_seen_before_they_meet_a_table(void **state)
 {
     (void)state;
-    assert_true(dr_catalog_all_understand(w.c, dr_table_section.format));
+    assert_true(dr_catalog_all_understand(w.c, dr_tables_section()->format));
     assert_int_equal(add_peer(&w, 9, DR_CATALOG_FORMAT_FIRST), DR_OK);
-    assert_false(dr_catalog_all_understand(w.c, dr_table_section.format));
+    assert_false(dr_catalog_all_understand(w.c, dr_tables_section()->format));
 }
 
 static void damaged_snapshots_are_refused_not_believed(void **state)
@@ -566,7 +566,7 @@ static void damaged_snapshots_are_refused_not_believed(void **state)
             struct dr_catalog *c = NULL;
             char before = text[i];
             text[i] = instead[k];
-            enum dr_code rc = dr_catalog_decode(&dr_table_section, text, bytes, &c, &err);
+            enum dr_code rc = dr_catalog_decode(dr_tables_section(), text, bytes, &c, &err);
             text[i] = before;
             if (rc == DR_OK) {
                 check_round_trip(c);
@@ -578,7 +578,7 @@ static void damaged_snapshots_are_refused_not_believed(void **state)
             dr_catalog_unref(c);
         }
         struct dr_catalog *cut = NULL;
-        assert_int_not_equal(dr_catalog_decode(&dr_table_section, text, i, &cut, &err), DR_OK);
+        assert_int_not_equal(dr_catalog_decode(dr_tables_section(), text, i, &cut, &err), DR_OK);
     }
     assert_true(refused > bytes);
     dr_free(text);
@@ -653,7 +653,8 @@ static void replicas_that_apply_the_same_are_the_same(void **state)
             char *text = NULL;
             size_t bytes = 0;
             assert_int_equal(dr_catalog_encode(other.c, &text, &bytes, &err), DR_OK);
-            assert_int_equal(dr_catalog_decode(&dr_table_section, text, bytes, &back, &err), DR_OK);
+            assert_int_equal(dr_catalog_decode(dr_tables_section(), text, bytes, &back, &err),
+                             DR_OK);
             dr_free(text);
             dr_catalog_unref(other.c);
             other.c = back;

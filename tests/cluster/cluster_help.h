@@ -117,7 +117,7 @@ static inline void world_start_peer(struct world *w, unsigned id)
     struct dr_err err = {0};
     char join[32];
     (void)snprintf(join, sizeof join, "test://%u", id == 1 ? 2 : 1);
-    const struct dr_cluster_config config = {.section = &dr_table_section,
+    const struct dr_cluster_config config = {.section = dr_tables_section(),
                                              .dir = w->dir[id],
                                              .raft_id = id,
                                              .raft_listen = w->raft[id],

@@ -93,7 +93,7 @@ static struct dr_cluster *start_alone(void)
     struct dr_cluster *c = NULL;
     (void)snprintf(dir, sizeof dir, "%s/cluster", folder);
     const struct dr_cluster_config config = {
-        .section = &dr_table_section, .dir = dir, .raft_id = 7, .is_bootstrap = true};
+        .section = dr_tables_section(), .dir = dir, .raft_id = 7, .is_bootstrap = true};
     if (dr_cluster_start(&config, &c, &err) != DR_OK) {
         print_error("%s\n", err.msg);
         fail();

@@ -28,7 +28,7 @@ static void check_round_trip(const struct dr_catalog *c)
     size_t text_bytes = 0;
     size_t again_bytes = 0;
     must(dr_catalog_encode(c, &text, &text_bytes, &err) == DR_OK);
-    must(dr_catalog_decode(&dr_table_section, text, text_bytes, &back, &err) == DR_OK);
+    must(dr_catalog_decode(dr_tables_section(), text, text_bytes, &back, &err) == DR_OK);
     must(dr_catalog_encode(back, &again, &again_bytes, &err) == DR_OK);
     must(text_bytes == again_bytes && memcmp(text, again, text_bytes) == 0);
     dr_free(text);
@@ -95,14 +95,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     const char *text = (const char *)data;
     const char *line = bytes == 0 ? NULL : memchr(text, '\n', bytes);
     size_t first = line == NULL ? bytes : (size_t)(line - text);
-    enum dr_code rc = dr_catalog_decode(&dr_table_section, text, first, &c, &err);
+    enum dr_code rc = dr_catalog_decode(dr_tables_section(), text, first, &c, &err);
     if (rc == DR_OK) {
         check_round_trip(c);
         check_routes(c);
         check_tables(c);
     } else {
         must(err.msg[0] != '\0' && c == NULL);
-        must(dr_catalog_create(&dr_table_section, &c, &err) == DR_OK);
+        must(dr_catalog_create(dr_tables_section(), &c, &err) == DR_OK);
     }
     check_entry(c, text, first);
     if (line != NULL) {

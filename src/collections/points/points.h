@@ -18,7 +18,8 @@ struct point_route {
     const struct dr_collection_info *info;
     struct dr_selector selector;
     struct point_target *target; /* by shard id */
-    uint32_t target_count, target_room;
+    uint32_t target_count;
+    size_t target_room;
 };
 /* Takes the newest catalog and finds the collection and selector. On failure the reply is filled.
  */

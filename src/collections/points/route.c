@@ -3,6 +3,7 @@
  * the catalog, from beginning to end. */
 #include <string.h>
 
+#include "base/array.h"
 #include "collections/points/points.h"
 
 bool dr_points_begin(struct dr_cluster *c, const struct dr_cluster_caller *who,
@@ -60,14 +61,8 @@ static struct point_target *find_target(struct point_route *r, uint32_t shard_id
     if (low < r->target_count && r->target[low].shard_id == shard_id) {
         return &r->target[low];
     }
-    if (r->target_count == r->target_room) {
-        uint32_t room = r->target_room == 0 ? 8 : r->target_room * 2;
-        struct point_target *more = dr_realloc(r->target, room * sizeof *more);
-        if (more == NULL) {
-            return NULL;
-        }
-        r->target = more;
-        r->target_room = room;
+    if (!DR_ARRAY_GROW(r->target, r->target_count, r->target_room)) {
+        return NULL;
     }
     memmove(r->target + low + 1, r->target + low, (r->target_count - low) * sizeof *r->target);
     r->target_count++;
@@ -77,14 +72,8 @@ static struct point_target *find_target(struct point_route *r, uint32_t shard_id
 
 static bool add_at(struct point_target *t, size_t at)
 {
-    if (t->count == t->room) {
-        size_t room = t->room == 0 ? 8 : t->room * 2;
-        size_t *more = dr_realloc(t->at, room * sizeof *more);
-        if (more == NULL) {
-            return false;
-        }
-        t->at = more;
-        t->room = room;
+    if (!DR_ARRAY_GROW(t->at, t->count, t->room)) {
+        return false;
     }
     t->at[t->count++] = at;
     return true;

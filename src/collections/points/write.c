@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "collections/points/points.h"
@@ -170,7 +171,8 @@ struct write_plan {
     struct point_route *r;
     uint64_t index;
     struct shard_write *part;
-    uint32_t count, room;
+    uint32_t count;
+    size_t room;
     struct peer_call *call; /* tag: the part; at: the replica */
     uint32_t *call_replica;
     uint32_t call_count;
@@ -197,14 +199,8 @@ static void note_failure(struct shard_write *w, uint32_t replica, const char *wh
 
 static struct shard_write *add_part(struct write_plan *p)
 {
-    if (p->count == p->room) {
-        uint32_t room = p->room == 0 ? 8 : p->room * 2;
-        struct shard_write *more = dr_realloc(p->part, room * sizeof *more);
-        if (more == NULL) {
-            return NULL;
-        }
-        p->part = more;
-        p->room = room;
+    if (!DR_ARRAY_GROW(p->part, p->count, p->room)) {
+        return NULL;
     }
     memset(&p->part[p->count], 0, sizeof p->part[0]);
     return &p->part[p->count++];

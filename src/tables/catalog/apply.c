@@ -664,3 +664,8 @@ const struct dr_section dr_table_section = {
     .decode = dr_table_set_decode,
     .write_files = dr_table_write_files,
 };
+
+const struct dr_section *dr_tables_section(void)
+{
+    return &dr_table_section;
+}

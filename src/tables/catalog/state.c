@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "base/url.h"
 #include "tables/catalog/table_private.h"
 
 enum { TABLE_BLOCK_BYTES = 1024 };
@@ -16,14 +17,7 @@ static const char *const state_names[] = {
     [DR_TABLE_DROPPING] = "dropping",
 };
 
-/* A node's URL begins with one of these. */
-static const struct {
-    const char *engine, *scheme;
-} schemes[] = {
-    {"sqlite", "sqlite:"},     {"mysql", "mysql:"},         {"mysql", "mariadb:"},
-    {"postgres", "postgres:"}, {"postgres", "postgresql:"}, {"manticore", "manticore:"},
-};
-enum { SCHEME_COUNT = sizeof schemes / sizeof schemes[0] };
+static const char *const engines[] = {"sqlite", "mysql", "postgres", "manticore"};
 
 const char *dr_table_state_name(enum dr_table_state s)
 {
@@ -268,15 +262,13 @@ enum dr_code dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone, 
     return DR_OK;
 }
 
+/* The scheme must be in lower case: an entry that was refused once must be refused on every replay.
+ */
 static bool is_of_engine(const char *url, const char *engine)
 {
-    for (unsigned i = 0; i < SCHEME_COUNT; i++) {
-        if (strcmp(schemes[i].engine, engine) == 0 &&
-            strncmp(url, schemes[i].scheme, strlen(schemes[i].scheme)) == 0) {
-            return true;
-        }
-    }
-    return false;
+    const char *found = dr_url_engine(url);
+    return found != NULL && strcmp(found, engine) == 0 &&
+           url[strspn(url, "abcdefghijklmnopqrstuvwxyz")] == ':';
 }
 
 static bool is_text_of(const char *text, size_t min, size_t max)
@@ -368,8 +360,8 @@ enum dr_code dr_table_draft_check(const struct dr_table_draft *d, struct dr_err 
 {
     const struct dr_table_info *info = &d->info;
     bool is_engine = false;
-    for (unsigned i = 0; i < SCHEME_COUNT; i++) {
-        is_engine = is_engine || strcmp(schemes[i].engine, info->engine) == 0;
+    for (unsigned i = 0; i < sizeof engines / sizeof engines[0]; i++) {
+        is_engine = is_engine || strcmp(engines[i], info->engine) == 0;
     }
     enum dr_code rc = dr_table_name_check(info->name, err);
     if (rc != DR_OK) {

@@ -71,7 +71,7 @@ DR_MUST enum dr_code dr_table_read_placement(const json_t *list, uint32_t nodes,
                                              struct dr_arena *arena, struct dr_table_shard **out,
                                              struct dr_err *err);
 
-/* Members of dr_table_section; a state is a struct dr_table_set. */
+/* Members of dr_tables_section(); a state is a struct dr_table_set. */
 void dr_table_set_ref(void *state);
 void dr_table_set_unref(void *state);
 void dr_table_set_encode(const void *state, struct dr_str *s);
