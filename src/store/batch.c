@@ -2,14 +2,15 @@
 /* Batches and surveys: the containers adapters fill. */
 #include <string.h>
 
+#include "base/array.h"
 #include "store/store.h"
 
-enum { BLOCK_BYTES = 256 * 1024, ITEMS_FIRST = 256 };
+enum { BLOCK_BYTES = 256 * 1024 };
 
 /* The item array lives outside the arena, so that growing it wastes nothing. */
 struct owned_batch {
     struct dr_batch batch; /* first: the public view */
-    uint64_t room;
+    size_t room;
 };
 
 enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err)
@@ -56,14 +57,8 @@ enum dr_code dr_batch_add(struct dr_batch *b, const void *key, size_t key_len, c
     if (key_len > UINT32_MAX || value_len > UINT32_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "an item of more than 4 GiB");
     }
-    if (b->count == own->room) {
-        uint64_t room = own->room == 0 ? ITEMS_FIRST : own->room * 2;
-        struct dr_item *grown = dr_realloc(b->item, room * sizeof *grown);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
-        b->item = grown;
-        own->room = room;
+    if (!DR_ARRAY_GROW(b->item, b->count, own->room)) {
+        return dr_fail_nomem(err);
     }
     struct dr_item item = {.key_len = (uint32_t)key_len, .value_len = (uint32_t)value_len};
     item.key = dr_arena_memdup(b->arena, key, key_len);

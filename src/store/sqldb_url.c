@@ -8,23 +8,14 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/url.h"
+
 enum {
     PORT_MARIADB = 3306,
     PORT_POSTGRES = 5432,
-    PORT_MAX = 65535,
     CONNECT_S_DEFAULT = 5,
     READ_S_DEFAULT = 60,
     LIMIT_S_MAX = 7 * 24 * 3600,
-};
-
-static const struct {
-    const char *name;
-    enum dr_dialect dialect;
-} schemes[] = {
-    {"mysql://", DR_SQL_MARIADB},
-    {"mariadb://", DR_SQL_MARIADB},
-    {"postgres://", DR_SQL_POSTGRES},
-    {"postgresql://", DR_SQL_POSTGRES},
 };
 
 static const struct {
@@ -52,73 +43,6 @@ static enum dr_code fail_url(struct dr_err *err, const char *what, const char *w
                    "postgres://user:password@host:port/database, with user, password and database "
                    "percent-encoded",
                    what, which);
-}
-
-/* Copy `bytes` of `text` with %40 -> @. `what` names the part for messages. */
-static enum dr_code decode_part(const char *text, size_t bytes, const char *what, char **out,
-                                struct dr_err *err)
-{
-    char *copy = dr_strndup(text, bytes);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
-    if (!dr_percent_decode(copy)) {
-        explicit_bzero(copy, bytes);
-        dr_free(copy);
-        return fail_url(err, "a broken %-escape in ", what);
-    }
-    dr_free(*out);
-    *out = copy;
-    return DR_OK;
-}
-
-static enum dr_code parse_user(struct dr_sqldb_url *u, const char *text, const char *end,
-                               struct dr_err *err)
-{
-    const char *colon = memchr(text, ':', (size_t)(end - text));
-    const char *user_end = colon == NULL ? end : colon;
-    enum dr_code rc = DR_OK;
-    if (user_end > text) {
-        rc = decode_part(text, (size_t)(user_end - text), "the user", &u->user, err);
-    }
-    if (rc == DR_OK && colon != NULL) {
-        rc = decode_part(colon + 1, (size_t)(end - colon - 1), "the password", &u->password, err);
-    }
-    return rc;
-}
-
-/* "host", "host:port", "[v6]:port" or nothing at all. */
-static enum dr_code parse_host(struct dr_sqldb_url *u, const char *text, const char *end,
-                               struct dr_err *err)
-{
-    const char *host = text;
-    const char *host_end = memchr(text, ':', (size_t)(end - text));
-    const char *colon = host_end;
-    if (text < end && *text == '[') {
-        host = text + 1;
-        host_end = memchr(text, ']', (size_t)(end - text));
-        if (host_end == NULL || (host_end + 1 < end && host_end[1] != ':')) {
-            return fail_url(err, "the host is malformed", "");
-        }
-        colon = host_end + 1 < end ? host_end + 1 : NULL;
-    }
-    if (host_end == NULL) {
-        host_end = end;
-    }
-    if (colon != NULL) {
-        char number[8];
-        uint64_t port = 0;
-        if (end - colon - 1 < 1 || end - colon > (ptrdiff_t)sizeof number) {
-            return fail_url(err, "the port is no number from 1 to 65535", "");
-        }
-        (void)snprintf(number, sizeof number, "%.*s", (int)(end - colon - 1), colon + 1);
-        if (!dr_parse_u64(number, &port) || port == 0 || port > PORT_MAX) {
-            return fail_url(err, "the port is no number from 1 to 65535", "");
-        }
-        u->port = (uint32_t)port;
-    }
-    return host_end > host ? decode_part(host, (size_t)(host_end - host), "the host", &u->host, err)
-                           : DR_OK;
 }
 
 static enum dr_code set_tls(struct dr_sqldb_url *u, const char *value, struct dr_err *err)
@@ -201,71 +125,56 @@ static enum dr_code set_option(struct dr_sqldb_url *u, const char *name, char **
                     is_pg ? "host" : "socket");
 }
 
-static enum dr_code parse_options(struct dr_sqldb_url *u, const char *text, struct dr_err *err)
+static enum dr_code parse_options(struct dr_sqldb_url *u, struct dr_url_part rest,
+                                  struct dr_err *err)
 {
+    char *name = NULL;
+    char *value = NULL;
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK && *text != '\0') {
-        size_t bytes = strcspn(text, "&");
-        const char *equals = memchr(text, '=', bytes);
-        char *name = NULL;
-        char *value = NULL;
-        if (equals == NULL) {
-            return fail_url(err, "an option without a value", "");
-        }
-        rc = decode_part(text, (size_t)(equals - text), "an option", &name, err);
+    while (rc == DR_OK && rest.len > 0) {
+        struct dr_url_part option = dr_url_next(&rest, '&');
+        rc = dr_url_decode(dr_url_next(&option, '='), &name, err);
         if (rc == DR_OK) {
-            rc = decode_part(equals + 1, bytes - (size_t)(equals - text) - 1, "an option", &value,
-                             err);
+            rc = option.at == NULL ? fail_url(err, "an option without a value", "")
+                                   : dr_url_decode(option, &value, err);
         }
         if (rc == DR_OK) {
             rc = set_option(u, name, &value, err);
         }
-        dr_free(name);
-        dr_free(value);
-        text += bytes + (text[bytes] == '&' ? 1 : 0);
     }
+    dr_free(name);
+    dr_free(value);
     return rc;
-}
-
-static const char *find_scheme(const char *text, struct dr_sqldb_url *u)
-{
-    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
-        size_t bytes = strlen(schemes[i].name);
-        if (strncasecmp(text, schemes[i].name, bytes) == 0) {
-            u->dialect = schemes[i].dialect;
-            return text + bytes;
-        }
-    }
-    return NULL;
 }
 
 enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, struct dr_err *err)
 {
     *out = (struct dr_sqldb_url){
         .tls = DR_SQL_TLS_PREFER, .connect_s = CONNECT_S_DEFAULT, .read_s = READ_S_DEFAULT};
-    const char *rest = find_scheme(text, out);
-    if (rest == NULL) {
+    const struct dr_url url = dr_url_split(text, true);
+    const char *engine = url.hosts.at == NULL ? NULL : dr_url_engine(text);
+    if (engine == NULL || (strcmp(engine, "mysql") != 0 && strcmp(engine, "postgres") != 0)) {
         return fail_url(err, "unknown scheme", "");
     }
+    out->dialect = strcmp(engine, "mysql") == 0 ? DR_SQL_MARIADB : DR_SQL_POSTGRES;
     out->port = out->dialect == DR_SQL_MARIADB ? PORT_MARIADB : PORT_POSTGRES;
-    const char *options = rest + strcspn(rest, "?");
-    const char *at = memrchr(rest, '@', (size_t)(options - rest));
-    const char *host = at == NULL ? rest : at + 1;
-    const char *slash = memchr(host, '/', (size_t)(options - host));
-    const char *host_end = slash == NULL ? options : slash;
-    enum dr_code rc = at == NULL ? DR_OK : parse_user(out, rest, at, err);
+    struct dr_url_part host;
+    const char *mistake = dr_url_address(url.hosts, &host, &out->port);
+    if (mistake != NULL || url.path.len == 0) {
+        return fail_url(err, mistake != NULL ? mistake : "no database", "");
+    }
+    enum dr_code rc = dr_url_decode(url.password, &out->password, err);
+    if (rc == DR_OK && url.user.len > 0) {
+        rc = dr_url_decode(url.user, &out->user, err);
+    }
+    if (rc == DR_OK && host.len > 0) {
+        rc = dr_url_decode(host, &out->host, err);
+    }
     if (rc == DR_OK) {
-        rc = parse_host(out, host, host_end, err);
-    }
-    if (rc == DR_OK && (slash == NULL || slash + 1 == options)) {
-        rc = fail_url(err, "no database", "");
+        rc = dr_url_decode(url.path, &out->database, err);
     }
     if (rc == DR_OK) {
-        rc = decode_part(slash + 1, (size_t)(options - slash - 1), "the database", &out->database,
-                         err);
-    }
-    if (rc == DR_OK && *options == '?') {
-        rc = parse_options(out, options + 1, err);
+        rc = parse_options(out, url.options, err);
     }
     if (rc == DR_OK && out->host == NULL && out->socket == NULL) {
         rc = fail_url(err, "neither a host nor a socket", "");

@@ -4,10 +4,9 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "tokenserver/purge_private.h"
-
-enum { NODES_FIRST = 16 };
 
 void dr_purge_list_push(struct dr_purge_list *l, struct dr_purge_row *row)
 {
@@ -45,14 +44,8 @@ void dr_purge_list_clear(struct dr_purge_list *l)
 static enum dr_code add_node(struct dr_tokenserver *t, int64_t id, const char *url,
                              bool is_override, struct dr_purge_node **out, struct dr_err *err)
 {
-    if (t->node_count == t->node_room) {
-        size_t room = t->node_room == 0 ? NODES_FIRST : t->node_room * 2;
-        struct dr_purge_node **more = dr_realloc(t->node, room * sizeof(void *));
-        if (more == NULL) {
-            return dr_fail_nomem(err);
-        }
-        t->node = more;
-        t->node_room = room;
+    if (!DR_ARRAY_GROW(t->node, t->node_count, t->node_room)) {
+        return dr_fail_nomem(err);
     }
     struct dr_purge_node *n = dr_calloc(1, sizeof *n);
     if (n == NULL) {

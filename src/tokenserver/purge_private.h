@@ -128,7 +128,8 @@ struct dr_tokenserver {
     struct dr_purge_row *flying; /* rows whose requests are open */
     struct dr_purge_scan scan;
     struct dr_purge_gone *gone[DR_PURGE_KINDS];
-    uint32_t gone_count[DR_PURGE_KINDS], gone_room[DR_PURGE_KINDS];
+    uint32_t gone_count[DR_PURGE_KINDS];
+    size_t gone_room[DR_PURGE_KINDS];
     dr_mono_ms gone_since;
     uint64_t claimed;   /* counted rows that are done or under way */
     uint64_t confirmed; /* counted rows that are done */

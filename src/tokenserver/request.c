@@ -5,14 +5,14 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/fault.h"
 #include "base/mem.h"
 #include "tokenserver/purge_private.h"
 #include "tokenserver/token.h"
 
 enum {
-    TOKEN_LIFETIME_S = 300, /* beyond the request's own time */
-    GONE_FIRST = 64,
+    TOKEN_LIFETIME_S = 300,  /* beyond the request's own time */
     SUSPICIOUS_ANSWERS = 20, /* so many first answers "not found": the wrong host or path? */
 };
 
@@ -40,14 +40,8 @@ const char *dr_purge_reason_name(enum dr_purge_reason reason)
 static enum dr_code keep_gone(struct dr_tokenserver *t, const struct dr_purge_row *row,
                               enum dr_purge_kind kind, struct dr_err *err)
 {
-    if (t->gone_count[kind] == t->gone_room[kind]) {
-        uint32_t room = t->gone_room[kind] == 0 ? GONE_FIRST : t->gone_room[kind] * 2;
-        struct dr_purge_gone *more = dr_realloc(t->gone[kind], room * sizeof *more);
-        if (more == NULL) {
-            return dr_fail_nomem(err);
-        }
-        t->gone[kind] = more;
-        t->gone_room[kind] = room;
+    if (!DR_ARRAY_GROW(t->gone[kind], t->gone_count[kind], t->gone_room[kind])) {
+        return dr_fail_nomem(err);
     }
     bool is_first = true;
     for (unsigned i = 0; i < DR_PURGE_KINDS; i++) {

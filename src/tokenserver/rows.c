@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "base/mem.h"
@@ -198,14 +199,8 @@ static bool was_deferred(const struct dr_tokenserver *t, int64_t uid)
 
 static enum dr_code note_uid(struct fetch *f, int64_t uid, struct dr_err *err)
 {
-    if (f->count == f->room) {
-        size_t room = f->room == 0 ? 16 : f->room * 2;
-        int64_t *more = dr_realloc(f->uid, room * sizeof *more);
-        if (more == NULL) {
-            return dr_fail_nomem(err);
-        }
-        f->uid = more;
-        f->room = room;
+    if (!DR_ARRAY_GROW(f->uid, f->count, f->room)) {
+        return dr_fail_nomem(err);
     }
     f->uid[f->count++] = uid;
     return DR_OK;
@@ -629,14 +624,8 @@ enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err *err)
 /* When memory is short the row comes once more in this run, which is safe. */
 static void remember_deferred(struct dr_tokenserver *t, int64_t uid)
 {
-    if (t->deferred_count == t->deferred_room) {
-        size_t room = t->deferred_room == 0 ? 16 : t->deferred_room * 2;
-        int64_t *more = dr_realloc(t->deferred, room * sizeof *more);
-        if (more == NULL) {
-            return;
-        }
-        t->deferred = more;
-        t->deferred_room = room;
+    if (!DR_ARRAY_GROW(t->deferred, t->deferred_count, t->deferred_room)) {
+        return;
     }
     size_t at = t->deferred_count++;
     while (at > 0 && t->deferred[at - 1] > uid) {

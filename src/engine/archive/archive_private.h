@@ -102,7 +102,7 @@ struct dr_archive_scan {
     uint64_t count;
     uint64_t items;
     struct dr_archive_frame *frame; /* dr_free */
-    uint64_t frame_room;
+    size_t frame_room;
     struct dr_archive_buf packed;
     struct dr_archive_buf raw;
     ZSTD_DCtx *unpacker;

@@ -15,10 +15,11 @@
 #include <sys/stat.h>
 #include <xxhash.h>
 
+#include "base/array.h"
 #include "base/fault.h"
 #include "base/file.h"
 
-enum { WINDOW_BYTES = 256 * 1024, FRAMES_FIRST = 64 };
+enum { WINDOW_BYTES = 256 * 1024 };
 
 enum dr_code dr_archive_buf_reserve(struct dr_archive_buf *b, size_t bytes, struct dr_err *err)
 {
@@ -183,15 +184,8 @@ static enum dr_code judge_tail(struct dr_archive_scan *scan, struct dr_err *err)
 static enum dr_code keep_frame(struct dr_archive_scan *scan, const struct dr_archive_frame *frame,
                                struct dr_err *err)
 {
-    if (scan->count == scan->frame_room) {
-        uint64_t room = scan->frame_room == 0 ? FRAMES_FIRST : scan->frame_room * 2;
-        struct dr_archive_frame *grown =
-            dr_realloc(scan->frame, (size_t)room * sizeof scan->frame[0]);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
-        scan->frame = grown;
-        scan->frame_room = room;
+    if (!DR_ARRAY_GROW(scan->frame, scan->count, scan->frame_room)) {
+        return dr_fail_nomem(err);
     }
     scan->frame[scan->count] = *frame;
     return DR_OK;

@@ -292,3 +292,57 @@ const char *dr_keyseq_marked_set(const struct dr_keyseq *s)
 {
     return s->marked_set;
 }
+
+/* ---- what the store adapter sees ---- */
+
+static bool has_key(const void *seq, const char *key, size_t bytes)
+{
+    return dr_keyseq_classify(seq, key, bytes) == DR_KEY_SELECTED;
+}
+
+static bool generate_keys(const void *seq, uint64_t offset, struct dr_arena *a,
+                          struct dr_item *items, size_t *count)
+{
+    struct dr_keyseq_at at;
+    const char *key = NULL;
+    size_t bytes = 0;
+    size_t made = 0;
+    dr_keyseq_seek(&at, seq, offset);
+    for (; made < *count && dr_keyseq_next(&at, &key, &bytes); made++) {
+        items[made] =
+            (struct dr_item){.key = dr_arena_memdup(a, key, bytes), .key_len = (uint32_t)bytes};
+        if (items[made].key == NULL) {
+            return false;
+        }
+    }
+    *count = made;
+    return true;
+}
+
+static void destroy_selection(void *seq)
+{
+    dr_keyseq_destroy(seq);
+}
+
+static enum dr_code select_keys(const json_t *job, struct dr_key_selection *out, struct dr_err *err)
+{
+    struct dr_keyseq *seq = NULL;
+    enum dr_code rc = dr_keyseq_create(job, "job", &seq, err);
+    if (seq != NULL) {
+        *out = (struct dr_key_selection){
+            .state = seq,
+            .pattern = dr_keyseq_pattern(seq, dr_keyseq_service_count(seq) == 1 ? 0 : UINT32_MAX),
+            .takes_any_type = dr_keyseq_version(seq) == 1,
+            .has = has_key,
+            .generate = generate_keys,
+            .destroy = destroy_selection,
+        };
+    }
+    return rc;
+}
+
+/* Every program that has the kind links this file, and so has the selector. */
+__attribute__((constructor)) static void register_selector(void)
+{
+    dr_key_selector_register("redis.purge-stats", select_keys);
+}

@@ -33,6 +33,7 @@
 
 #include "base/err.h"
 #include "base/json.h"
+#include "store/key_selection.h"
 
 enum dr_period { DR_P_ETERNITY, DR_P_YEAR, DR_P_MONTH, DR_P_WEEK, DR_P_DAY, DR_P_HOUR };
 
@@ -99,7 +100,5 @@ const char *dr_keyseq_pattern(const struct dr_keyseq *s, uint32_t i);
 const char *dr_keyseq_marked_set(const struct dr_keyseq *s);
 /* "201912161": the text of a period's start; for tests and display. buf at least 16 bytes. */
 char *dr_period_text(enum dr_period p, int64_t start, char *buf, size_t buf_bytes);
-/* The cluster slot (0 to 16383) of a key: CRC16 of its hash tag, or of all of it without one. */
-uint32_t dr_redis_slot(const char *key, size_t bytes);
 
 #endif

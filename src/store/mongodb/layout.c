@@ -6,26 +6,16 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/array.h"
+#include "base/hash.h"
 #include "store/mongodb/number_private.h"
 #include "store/mongodb/survey_private.h"
 
 enum { CHUNK_PAGE = 1000 };
 
-static const uint64_t fnv_start = UINT64_C(14695981039346656037);
-static const uint64_t fnv_prime = UINT64_C(1099511628211);
-
-static uint64_t mix(uint64_t h, const void *data, size_t bytes)
-{
-    const uint8_t *at = data;
-    for (size_t i = 0; i < bytes; i++) {
-        h = (h ^ at[i]) * fnv_prime;
-    }
-    return h;
-}
-
 static uint64_t mix_text(uint64_t h, const char *text)
 {
-    return mix(h, text, strlen(text) + 1);
+    return dr_fnv1a(h, text, strlen(text) + 1);
 }
 
 /* A field's type and bytes; a field that is missing counts as well. */
@@ -34,12 +24,12 @@ static uint64_t mix_field(uint64_t h, const bson_t *doc, const char *field)
     bson_iter_t it;
     size_t bytes = 0;
     if (!bson_iter_init_find(&it, doc, field)) {
-        return mix(h, "", 1);
+        return dr_fnv1a(h, "", 1);
     }
     uint8_t type = (uint8_t)bson_iter_type(&it);
     const uint8_t *raw = mg_value_bytes(&it, &bytes);
-    h = mix(h, &type, 1);
-    return mix(h, raw, bytes);
+    h = dr_fnv1a(h, &type, 1);
+    return dr_fnv1a(h, raw, bytes);
 }
 
 void mg_coll_fini(struct mg_coll *c)
@@ -157,8 +147,8 @@ static enum dr_code use_sharded(struct mg_store *s, const bson_t *entry, const b
     }
     c->is_there = true;
     c->is_no_balance = mg_is_true(entry, "noBalance");
-    uint64_t h = mix_text(fnv_start, "sharded");
-    h = mix(h, bson_get_data(key), key->len);
+    uint64_t h = mix_text(DR_FNV_START, "sharded");
+    h = dr_fnv1a(h, bson_get_data(key), key->len);
     h = mix_field(h, entry, "lastmodEpoch");
     h = mix_field(h, entry, "uuid");
     h = mix_field(h, entry, "timestamp");
@@ -230,7 +220,7 @@ static enum dr_code use_listed(struct mg_store *s, struct dr_err *err)
     enum dr_code rc =
         mg_run(s, c->database, command, false, false, &reply, "list collections", err);
     bson_destroy(command);
-    uint64_t h = mix_text(fnv_start, "listed");
+    uint64_t h = mix_text(DR_FNV_START, "listed");
     if (rc == DR_OK && bson_iter_init(&it, &reply) &&
         bson_iter_find_descendant(&it, "cursor.firstBatch.0", &first) &&
         BSON_ITER_HOLDS_DOCUMENT(&first)) {
@@ -238,7 +228,7 @@ static enum dr_code use_listed(struct mg_store *s, struct dr_err *err)
         (void)bson_init_static(&listed, data, bytes);
         c->is_there = true;
         c->kind = kind_of_listed(&listed, c->name);
-        h = mix(h, &c->kind, sizeof c->kind);
+        h = dr_fnv1a(h, &c->kind, sizeof c->kind);
         h = mg_document(&listed, "info", &info) ? mix_field(h, &info, "uuid") : h;
         rc = read_primary(s, c->primary, sizeof c->primary, err);
         h = mix_text(h, c->primary);
@@ -336,7 +326,7 @@ enum dr_code mg_chunks(struct mg_store *s, const struct dr_bound *from, const st
 
 struct shard_set {
     uint32_t count;
-    uint32_t room;
+    size_t room;
     char (*name)[MG_NAME_BYTES];
 };
 
@@ -352,14 +342,8 @@ static enum dr_code add_to_set(void *arg, const bson_t *chunk, struct dr_err *er
     if (set->count == MG_SHARDS_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "mongodb: more than %d shards", MG_SHARDS_MAX);
     }
-    if (set->count == set->room) {
-        uint32_t room = set->room == 0 ? 8 : set->room * 2;
-        void *bigger = dr_realloc(set->name, (size_t)room * MG_NAME_BYTES);
-        if (bigger == NULL) {
-            return dr_fail_nomem(err);
-        }
-        set->name = bigger;
-        set->room = room;
+    if (!DR_ARRAY_GROW(set->name, set->count, set->room)) {
+        return dr_fail_nomem(err);
     }
     dr_copy_text(set->name[set->count++], MG_NAME_BYTES, shard);
     return DR_OK;

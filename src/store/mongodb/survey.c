@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "store/mongodb/survey_private.h"
 
 enum { COLLECTIONS_MAX = 20000, WIRE_CAPPED_DELETES = 13 };
@@ -30,7 +31,7 @@ struct work {
     struct dr_str unreadable; /* shards whose health cannot be read, until it is told */
     struct listed *listed;    /* entries of listCollections, by name */
     uint32_t listed_count;
-    uint32_t listed_room;
+    size_t listed_room;
 };
 
 /* ---- what there is ---- */
@@ -58,14 +59,8 @@ static enum dr_code add_listed(struct work *w, const bson_t *entry, struct dr_er
         return dr_fail(err, DR_UNSUPPORTED, "mongodb: %s has more than %d collections",
                        w->survey->database, COLLECTIONS_MAX);
     }
-    if (w->listed_count == w->listed_room) {
-        uint32_t room = w->listed_room == 0 ? 64 : w->listed_room * 2;
-        struct listed *bigger = dr_realloc(w->listed, room * sizeof *bigger);
-        if (bigger == NULL) {
-            return dr_fail_nomem(err);
-        }
-        w->listed = bigger;
-        w->listed_room = room;
+    if (!DR_ARRAY_GROW(w->listed, w->listed_count, w->listed_room)) {
+        return dr_fail_nomem(err);
     }
     w->listed[w->listed_count++].doc = bson_copy(entry);
     return DR_OK;

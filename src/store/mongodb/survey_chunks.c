@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "store/mongodb/survey_private.h"
 
 enum { CHUNKS_MAX = 10 * 1000 * 1000, REASON_BYTES = 256 };
@@ -16,7 +17,7 @@ struct table {
     struct dr_arena *a;
     struct dr_chunk *chunk;
     uint64_t count;
-    uint64_t room;
+    size_t room;
     bool are_sizes_denied; /* asking again for each chunk would not help */
     uint64_t unknown;
     char reason[REASON_BYTES]; /* of the first size that is unknown */
@@ -33,14 +34,7 @@ static enum dr_code grow(struct table *t, struct dr_err *err)
         return dr_fail(err, DR_UNSUPPORTED, "mongodb: %s has more than %d chunks", t->s->coll.ns,
                        CHUNKS_MAX);
     }
-    uint64_t room = t->room == 0 ? 64 : t->room * 2;
-    struct dr_chunk *bigger = dr_realloc(t->chunk, room * sizeof *bigger);
-    if (bigger == NULL) {
-        return dr_fail_nomem(err);
-    }
-    t->chunk = bigger;
-    t->room = room;
-    return DR_OK;
+    return DR_ARRAY_GROW(t->chunk, t->count, t->room) ? DR_OK : dr_fail_nomem(err);
 }
 
 static const char *node_name(struct table *t, const char *shard)

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/url.h"
 #include "store/mongodb/mongodb_private.h"
 
 enum { DAY_MS = 24 * 60 * 60 * 1000 };
@@ -99,13 +100,11 @@ enum dr_code mg_url_parse(const char *url, struct mg_url *out, struct dr_err *er
         rc = dr_fail(err, DR_INPUT, "no mongodb:// or mongodb+srv:// URL");
         goto out;
     }
-    const char *query = strchr(url, '?');
-    dr_str_addn(&rest, url, query == NULL ? strlen(url) : (size_t)(query - url));
-    for (const char *at = query == NULL ? NULL : query + 1; rc == DR_OK && at != NULL;) {
-        const char *end = strchr(at, '&');
-        rc = take_part(out, at, end == NULL ? strlen(at) : (size_t)(end - at), &rest, &has_rest,
-                       err);
-        at = end == NULL ? NULL : end + 1;
+    struct dr_url_part options = dr_url_split(url, true).options;
+    dr_str_addn(&rest, url, strcspn(url, "?"));
+    while (rc == DR_OK && options.len > 0) {
+        struct dr_url_part option = dr_url_next(&options, '&');
+        rc = take_part(out, option.at, option.len, &rest, &has_rest, err);
     }
     if (rc == DR_OK && out->config_db == NULL) {
         out->config_db = dr_strdup("config");

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "store/mongodb/erase_private.h"
 
 enum { VERSION = 1, HEAD_BYTES = 2, KEY_BYTES_MAX = 3 * 1024 };
@@ -124,19 +125,14 @@ void mg_position_encode(const struct mg_position *p, struct dr_cursor *out)
 
 uint64_t mg_id_hash(const bson_t *doc)
 {
-    static const uint64_t basis = 14695981039346656037ULL, prime = 1099511628211ULL;
     bson_iter_t it;
-    uint64_t hash = basis;
+    uint64_t hash = DR_FNV_START;
     if (!bson_iter_init_find(&it, doc, "_id")) {
         return hash;
     }
     /* The value's bytes lie between the end of its name and the next element. */
-    const uint8_t *raw = it.raw;
-    hash = (hash ^ raw[it.type]) * prime;
-    for (uint32_t i = it.d1; i < it.next_off; i++) {
-        hash = (hash ^ raw[i]) * prime;
-    }
-    return hash;
+    hash = dr_fnv1a(hash, it.raw + it.type, 1);
+    return it.d1 < it.next_off ? dr_fnv1a(hash, it.raw + it.d1, it.next_off - it.d1) : hash;
 }
 
 int mg_key_compare(const bson_t *a, const bson_t *b)

@@ -7,7 +7,7 @@
 #include <hiredis/hiredis.h>
 
 #include "base/str.h"
-#include "jobs/redis_stats/keyseq.h"
+#include "store/key_selection.h"
 #include "store/redis/redis_store.h"
 
 enum {
@@ -45,7 +45,7 @@ struct rd_node {
 /* A description, parsed once for all calls that carry the same text. */
 struct rd_spec {
     char *text;
-    struct dr_keyseq *seq;
+    struct dr_key_selection keys;
     bool zero_values;
     bool overwrite;
     bool are_types_given; /* then types are looked at even where only names would do */

@@ -9,30 +9,22 @@
 #include <string.h>
 
 #include "base/fault.h"
+#include "base/hash.h"
 #include "store/redis/redis_private.h"
 
 enum { ADDRESS_BYTES = 300 };
 
 /* ---- the table of slots ---- */
 
-static uint64_t hash_bytes(uint64_t h, const void *data, size_t bytes)
-{
-    const uint8_t *at = data; /* FNV-1a */
-    for (size_t i = 0; i < bytes; i++) {
-        h = (h ^ at[i]) * UINT64_C(1099511628211);
-    }
-    return h;
-}
-
 /* The same for every handle and every order in which the servers list their slots. */
 static void hash_table(struct rd_store *s)
 {
-    static const uint64_t start = UINT64_C(14695981039346656037);
+    static const uint64_t start = DR_FNV_START;
     uint64_t h = start;
     for (uint32_t slot = 0; slot < RD_SLOTS; slot++) {
         const char *name = s->owner[slot] == 0 ? "" : s->node[s->owner[slot] - 1]->name;
         if (slot == 0 || s->owner[slot] != s->owner[slot - 1]) {
-            h = hash_bytes(hash_bytes(h, &slot, sizeof slot), name, strlen(name));
+            h = dr_fnv1a(dr_fnv1a(h, &slot, sizeof slot), name, strlen(name));
         }
     }
     s->table_hash = h;

@@ -160,7 +160,7 @@ static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *ran
     }
     if (needs_types && !is_scan) {
         rc = pick_existing(s, range->node, "EXISTS", item, count, out, err);
-    } else if (!is_scan && dr_keyseq_version(p->seq) > 1) {
+    } else if (!is_scan && !p->keys.takes_any_type) {
         /* Only strings, as in a scan. MGET is much cheaper than one TYPE per counter. */
         rc = pick_existing(s, range->node, "MGET", item, count, out, err);
     } else {
@@ -275,27 +275,17 @@ static void write_offset(struct dr_cursor *c, uint64_t offset)
     dr_put_le(c->data + 1, offset, 8);
 }
 
-/* Copies of the next keys, in the scratch arena. */
-static enum dr_code generate(struct rd_store *s, struct dr_keyseq_at *at, size_t most,
-                             struct dr_item **item_out, size_t *count_out, struct dr_err *err)
+/* The keys from number `offset` on, in the scratch arena. */
+static enum dr_code generate(struct rd_store *s, const struct rd_spec *p, uint64_t offset,
+                             size_t most, struct dr_item **item_out, size_t *count_out,
+                             struct dr_err *err)
 {
-    const char *key = NULL;
-    size_t bytes = 0;
-    struct dr_item *item = dr_arena_alloc(s->scratch, most * sizeof *item);
-    *item_out = item;
-    *count_out = 0;
-    if (item == NULL) {
-        return dr_fail_nomem(err);
-    }
-    while (*count_out < most && dr_keyseq_next(at, &key, &bytes)) {
-        struct dr_item *to = &item[(*count_out)++];
-        *to = (struct dr_item){.key = dr_arena_memdup(s->scratch, key, bytes),
-                               .key_len = (uint32_t)bytes};
-        if (to->key == NULL) {
-            return dr_fail_nomem(err);
-        }
-    }
-    return DR_OK;
+    *item_out = dr_arena_alloc(s->scratch, most * sizeof **item_out);
+    *count_out = most;
+    return *item_out != NULL &&
+                   p->keys.generate(p->keys.state, offset, s->scratch, *item_out, count_out)
+               ? DR_OK
+               : dr_fail_nomem(err);
 }
 
 static bool is_spent(const struct dr_budget *budget, const struct dr_batch *b, dr_mono_ms start)
@@ -310,14 +300,12 @@ enum dr_code rd_scan_keys(struct rd_store *s, const struct dr_range *range, cons
                           const struct dr_budget *budget, const struct dr_cursor *from,
                           struct dr_batch *batch, struct dr_err *err)
 {
-    struct dr_keyseq_at at;
     uint64_t done = 0;
     dr_mono_ms start = dr_mono_now();
     enum dr_code rc = read_offset(range, from, &done, err);
     if (rc != DR_OK) {
         return rc;
     }
-    dr_keyseq_seek(&at, p->seq, range->offset + done);
     for (int page = 0; page < PAGES_MAX && (page == 0 || !is_spent(budget, batch, start)); page++) {
         struct dr_item *item = NULL;
         size_t count = 0;
@@ -329,7 +317,7 @@ enum dr_code rd_scan_keys(struct rd_store *s, const struct dr_range *range, cons
             break;
         }
         dr_arena_reset(s->scratch);
-        rc = generate(s, &at, (size_t)most, &item, &count, err);
+        rc = generate(s, p, range->offset + done, (size_t)most, &item, &count, err);
         if (rc == DR_OK) {
             rc = rd_take(s, range, p, budget, item, count, batch, &taken, err);
         }
@@ -378,9 +366,7 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
 static enum dr_code count_keys(struct rd_store *s, const struct dr_range *range,
                                const struct rd_spec *p, uint64_t *rows, struct dr_err *err)
 {
-    struct dr_keyseq_at at;
     enum dr_code rc = DR_OK;
-    dr_keyseq_seek(&at, p->seq, range->offset);
     for (uint64_t done = 0; rc == DR_OK && done < range->length;) {
         struct dr_item *item = NULL;
         struct picked picked = {0};
@@ -388,7 +374,7 @@ static enum dr_code count_keys(struct rd_store *s, const struct dr_range *range,
         uint64_t most = range->length - done;
         most = most > PAGE_KEYS ? PAGE_KEYS : most;
         dr_arena_reset(s->scratch);
-        rc = generate(s, &at, (size_t)most, &item, &count, err);
+        rc = generate(s, p, range->offset + done, (size_t)most, &item, &count, err);
         if (rc == DR_OK && count == 0) {
             break;
         }

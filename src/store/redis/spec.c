@@ -10,7 +10,9 @@ void rd_spec_destroy(struct rd_spec *p)
     if (p == NULL) {
         return;
     }
-    dr_keyseq_destroy(p->seq);
+    if (p->keys.destroy != NULL) {
+        p->keys.destroy(p->keys.state);
+    }
     for (uint32_t i = 0; i < p->type_count; i++) {
         dr_free(p->type[i]);
     }
@@ -83,7 +85,7 @@ static enum dr_code read_spec(struct rd_spec *p, const json_t *job, struct dr_er
         types = json_object_get(json_object_get(job, "layout"), "types");
     }
     enum dr_code rc = read_types(p, types, err);
-    return rc == DR_OK ? dr_keyseq_create(job, "job", &p->seq, err) : rc;
+    return rc == DR_OK ? dr_key_selection_open(job, &p->keys, err) : rc;
 }
 
 enum dr_code rd_spec_use(struct rd_store *s, const char *text, struct rd_spec **out,

@@ -227,7 +227,7 @@ static enum dr_code keep_page(struct rd_store *s, struct rd_node *n, const struc
     for (size_t i = 0; rc == DR_OK && i < r->element[1]->elements; i++) {
         const redisReply *key = r->element[1]->element[i];
         if (key->type == REDIS_REPLY_STRING && key->len <= UINT32_MAX &&
-            dr_keyseq_classify(p->seq, key->str, key->len) == DR_KEY_SELECTED) {
+            p->keys.has(p->keys.state, key->str, key->len)) {
             rc = dr_batch_add(s->rest, key->str, key->len, NULL, 0, err);
         }
     }
@@ -247,13 +247,10 @@ static enum dr_code keep_page(struct rd_store *s, struct rd_node *n, const struc
 static enum dr_code read_page(struct rd_store *s, struct rd_node *n, const struct rd_spec *p,
                               const char *page, uint64_t *looked, struct dr_err *err)
 {
-    const char *words[] = {"SCAN",  page,  "MATCH", dr_keyseq_pattern(p->seq, UINT32_MAX),
+    const char *words[] = {"SCAN",  page,  "MATCH", p->keys.pattern,
                            "COUNT", "500", "TYPE",  p->type[0]};
     redisReply *reply = NULL;
     _Static_assert(SCAN_COUNT == 500, "the command says so");
-    if (dr_keyseq_service_count(p->seq) == 1) {
-        words[3] = dr_keyseq_pattern(p->seq, 0);
-    }
     bool has_type = p->type_count == 1 && !s->lacks_scan_type;
     enum dr_code rc = rd_ask(n, &reply, err, has_type ? 8 : 6, words);
     if (rc == DR_OK && has_type && rd_is_error(reply, "ERR syntax error")) {

@@ -37,7 +37,7 @@ static enum dr_code accepts(void *arg, const char *expression, bool *out, struct
 /* The zone that the job names, as the server spells it. NULL when memory is short. */
 static const char *spell_zone(const struct sa_store *s, const char *name, struct dr_arena *a)
 {
-    if (sa_zone_unless_utc(name) == NULL) {
+    if (dr_purge_zone(name) == NULL) {
         return s->is_pg ? "UTC" : "+00:00";
     }
     if (s->is_pg && (name[0] == '+' || name[0] == '-')) { /* POSIX counts westwards */
@@ -116,7 +116,7 @@ enum dr_code sa_fix_moment(struct sa_store *s, struct sa_walk *w, struct dr_aren
                        "the time zone \"%.80s\" cannot be used; name one with \"where_timezone\"",
                        clock.zone);
     }
-    w->spec.zone = sa_zone_unless_utc(clock.zone);
+    w->spec.zone = dr_purge_zone(clock.zone);
     w->spec.must_not_sort = false;
     w->spec.last_row.parts = 0;
     rc = read_clock(s, w, &clock, err);

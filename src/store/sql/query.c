@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "store/sql/sql_private.h"
 
 void sa_query_init(struct sa_query *q, const struct sa_store *s)
@@ -34,15 +35,9 @@ void sa_query_clear(struct sa_query *q)
 
 void sa_bind(struct sa_query *q, const struct dr_value *v)
 {
-    if (q->bind_count == q->bind_room) {
-        uint32_t room = q->bind_room == 0 ? 32 : q->bind_room * 2;
-        struct dr_value *grown = dr_realloc(q->bind, room * sizeof *grown);
-        if (grown == NULL) {
-            q->is_short = true;
-            return;
-        }
-        q->bind = grown;
-        q->bind_room = room;
+    if (!DR_ARRAY_GROW(q->bind, q->bind_count, q->bind_room)) {
+        q->is_short = true;
+        return;
     }
     q->bind[q->bind_count++] = *v;
 }

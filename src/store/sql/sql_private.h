@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "store/purge_spec.h"
 #include "store/sqlclock.h"
 #include "store/sqldb.h"
 #include "store/store.h"
@@ -117,7 +118,7 @@ struct sa_query {
     struct dr_str text;
     struct dr_value *bind;
     uint32_t bind_count;
-    uint32_t bind_room;
+    size_t bind_room;
     bool is_short;
     bool is_pg;
     const char *zone;     /* the statement runs in this time zone; NULL: UTC */
@@ -168,7 +169,6 @@ void sa_add_shifted_compare(struct sa_query *q, const struct sa_column *c, const
                             const struct dr_value *v);
 enum dr_code sa_run_in_zone(struct sa_store *s, const struct sa_query *q, uint64_t *affected,
                             dr_sqldb_row_fn row, void *arg, struct dr_err *err);
-const char *sa_zone_unless_utc(const char *zone);
 /* Fixes the walk's expression at the server's present time. The caller owns *moment_out. */
 enum dr_code sa_fix_moment(struct sa_store *s, struct sa_walk *w, struct dr_arena *a,
                            json_t **moment_out, struct dr_err *err);
@@ -206,23 +206,6 @@ enum dr_code sa_add_index_field(struct sa_table *t, const char *index, const cha
                                 bool is_unique, bool is_primary, bool is_unusable,
                                 struct dr_err *err);
 
-/* ---- spec.c: what a request of kind sql.purge says ---- */
-struct sa_spec {
-    const char *collection;   /* schema.table, NULL when the spec names none */
-    const char *written;      /* the expression as the job has it; NULL: everything */
-    const char *where;        /* the same at the moment of the plan, if the request has one */
-    const char *named_zone;   /* what the job asks for; NULL: the server's */
-    const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
-    struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
-    uint32_t key_count;
-    const char *key[DR_KEY_PARTS_MAX];
-    struct dr_bound last; /* inclusive; parts 0: no bound */
-    bool allow_no_key;
-    bool must_not_sort; /* left to itself, PostgreSQL would sort the table for every batch */
-};
-enum dr_code sa_spec_parse(const struct sa_store *s, const char *text, struct dr_arena *a,
-                           struct sa_spec *out, struct dr_err *err);
-
 /* ---- filter.c ---- */
 enum dr_code sa_filter_check(const struct sa_table *t, const struct dr_filter *f,
                              struct dr_err *err);
@@ -233,7 +216,7 @@ void sa_add_filter(struct sa_query *q, const struct sa_table *t, const struct dr
 struct sa_walk {
     struct sa_table *table;
     const struct dr_filter *filter;
-    struct sa_spec spec;
+    struct dr_purge_spec spec;
     const struct sa_index *index; /* what is followed; NULL: no order at all */
     uint32_t ref_count;           /* columns rows are ordered by, identity last */
     int ref[2 * DR_KEY_PARTS_MAX];

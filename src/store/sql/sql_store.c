@@ -5,10 +5,9 @@
 
 #include <string.h>
 
+#include "base/url.h"
 #include "store/sql/shard_private.h"
 #include "store/sql/sql_private.h"
-
-enum { OPTION_BYTES_MAX = 2048 };
 
 static void close_store(void *impl)
 {
@@ -31,52 +30,9 @@ static void close_store(void *impl)
     dr_free(s);
 }
 
-static int hex_digit(char c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
-/* Percent-decoded copy, terminated. False: malformed, or too long. */
-static bool decode_option(const char *from, size_t len, char *to, size_t room)
-{
-    size_t out = 0;
-    for (size_t i = 0; i < len; i++) {
-        char c = from[i];
-        if (c == '%') {
-            int high = i + 2 < len ? hex_digit(from[i + 1]) : -1;
-            int low = high >= 0 ? hex_digit(from[i + 2]) : -1;
-            if (low < 0 || high * 16 + low == 0) {
-                return false;
-            }
-            c = (char)(high * 16 + low);
-            i += 2;
-        }
-        if (out + 1 >= room) {
-            return false;
-        }
-        to[out++] = c;
-    }
-    to[out] = '\0';
-    return true;
-}
-
-static enum dr_code add_replica(struct sa_store *s, const char *url, struct dr_err *err)
-{
-    if (s->replica_count == SA_REPLICAS_MAX) {
-        return dr_fail(err, DR_INPUT, "drover.replica: more than %d replicas", SA_REPLICAS_MAX);
-    }
-    s->replica[s->replica_count].url = dr_strdup(url);
-    return s->replica[s->replica_count++].url == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
 /* One "name=value" of the URL's query. */
-static enum dr_code read_option(struct sa_store *s, const char *option, size_t len,
-                                struct dr_err *err)
+static enum dr_code read_option(struct sa_store *s, struct dr_url_part option, struct dr_err *err)
 {
-    char text[OPTION_BYTES_MAX];
     struct {
         const char *name;
         uint64_t *to;
@@ -86,47 +42,46 @@ static enum dr_code read_option(struct sa_store *s, const char *option, size_t l
         {"drover.maxSlotLag", &s->slot_bytes_max},
         {"drover.maxHorizonAge", &s->horizon_age_max},
     };
-    const char *equals = memchr(option, '=', len);
-    size_t name = equals == NULL ? len : (size_t)(equals - option);
-    if (name < 7 || strncmp(option, "drover.", 7) != 0) {
+    const struct dr_url_part name = dr_url_next(&option, '=');
+    if (strncmp(name.at, "drover.", 7) != 0) {
         return DR_OK;
     }
-    if (equals == NULL || !decode_option(equals + 1, len - name - 1, text, sizeof text)) {
-        return dr_fail(err, DR_INPUT, "URL option %.*s: a percent-encoded value is needed",
-                       (int)name, option);
+    if (option.at == NULL) {
+        return dr_fail(err, DR_INPUT, "URL option %.*s needs a value", (int)name.len, name.at);
     }
-    if (name == strlen("drover.replica") && strncmp(option, "drover.replica", name) == 0) {
-        enum dr_code rc = add_replica(s, text, err);
-        explicit_bzero(text, sizeof text);
-        return rc;
+    if (dr_url_part_is(name, "drover.replica")) {
+        return s->replica_count == SA_REPLICAS_MAX
+                   ? dr_fail(err, DR_INPUT, "drover.replica: more than %d replicas",
+                             SA_REPLICAS_MAX)
+                   : dr_url_decode(option, &s->replica[s->replica_count++].url, err);
     }
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
-        if (name != strlen(numbers[i].name) || strncmp(option, numbers[i].name, name) != 0) {
-            continue;
+        if (dr_url_part_is(name, numbers[i].name)) {
+            char *text = NULL;
+            enum dr_code rc = dr_url_decode(option, &text, err);
+            if (rc == DR_OK && (!dr_parse_u64(text, numbers[i].to) || *numbers[i].to > INT64_MAX)) {
+                rc = dr_fail(err, DR_INPUT, "URL option %s: a number is needed", numbers[i].name);
+            }
+            dr_free(text);
+            return rc;
         }
-        return dr_parse_u64(text, numbers[i].to) && *numbers[i].to <= INT64_MAX
-                   ? DR_OK
-                   : dr_fail(err, DR_INPUT, "URL option %s: a number is needed", numbers[i].name);
     }
     return dr_fail(err, DR_INPUT,
                    "URL option %.*s is unknown; drover knows drover.replica, drover.maxLag, "
                    "drover.maxHistory, drover.maxSlotLag and drover.maxHorizonAge",
-                   (int)name, option);
+                   (int)name.len, name.at);
 }
 
 static enum dr_code read_options(struct sa_store *s, const char *url, struct dr_err *err)
 {
-    const char *at = strchr(url, '?');
+    struct dr_url_part rest = dr_url_split(url, true).options;
     enum dr_code rc = DR_OK;
     s->lag_s_max = 10;
     s->history_max = 1000000;
     s->slot_bytes_max = UINT64_C(10) << 30;
     s->horizon_age_max = 10000000;
-    while (rc == DR_OK && at != NULL && *at != '\0') {
-        at++;
-        size_t len = strcspn(at, "&");
-        rc = read_option(s, at, len, err);
-        at += len;
+    while (rc == DR_OK && rest.len > 0) {
+        rc = read_option(s, dr_url_next(&rest, '&'), err);
     }
     return rc;
 }

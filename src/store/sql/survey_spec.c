@@ -419,11 +419,12 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
                            struct dr_survey *survey, struct dr_err *err)
 {
     struct dr_arena *a = survey->arena;
-    struct sa_spec spec;
+    struct dr_purge_spec spec;
     struct sa_vitals vitals;
     struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = text};
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
-    enum dr_code rc = c == NULL ? dr_fail_nomem(err) : sa_spec_parse(s, text, a, &spec, err);
+    enum dr_code rc =
+        c == NULL ? dr_fail_nomem(err) : dr_purge_spec_parse(text, s->info->schema, a, &spec, err);
     if (rc == DR_OK && spec.collection == NULL) {
         rc = dr_fail(err, DR_INPUT, "the request names no table");
     }

@@ -93,7 +93,7 @@ static bool is_key_column(const struct sa_table *t, const char *name)
 
 /* Behind all of its fields may stand the identity's: a survey tells the whole order as the key. */
 static bool begins_with(const struct sa_table *t, const struct sa_index *x,
-                        const struct sa_spec *spec)
+                        const struct dr_purge_spec *spec)
 {
     bool is_good = !x->shown.is_partial;
     for (uint32_t i = 0; is_good && i < spec->key_count; i++) {
@@ -158,7 +158,7 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
 {
     *out = (struct sa_walk){.filter = r->filter};
     enum dr_code rc = sa_table_get(s, r->collection, &out->table, err);
-    rc = rc == DR_OK ? sa_spec_parse(s, r->spec, a, &out->spec, err) : rc;
+    rc = rc == DR_OK ? dr_purge_spec_parse(r->spec, s->info->schema, a, &out->spec, err) : rc;
     if (rc == DR_OK && out->table->by_enum != NULL && !out->spec.allow_no_key) {
         out->table = out->table->by_enum;
     }

@@ -119,10 +119,3 @@ enum dr_code sa_run_in_zone(struct sa_store *s, const struct sa_query *q, uint64
     dr_str_fini(&sql);
     return rc;
 }
-
-const char *sa_zone_unless_utc(const char *zone)
-{
-    bool is_utc =
-        strcmp(zone, "UTC") == 0 || strcmp(zone, "Etc/UTC") == 0 || strcmp(zone, "+00:00") == 0;
-    return is_utc ? NULL : zone;
-}

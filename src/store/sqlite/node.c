@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "store/sqlite/moment.h"
 #include "store/sqlite/sqlite_private.h"
 
@@ -313,14 +314,10 @@ static enum dr_code query_int(struct sq_node *n, const char *text, int64_t *out,
     return rc;
 }
 
-/* FNV-1a: a mark read from one table must never vouch for rows of another. */
+/* A mark read from one table must never vouch for rows of another. */
 static uint64_t hash_name(const char *name)
 {
-    uint64_t hash = 0xcbf29ce484222325U;
-    for (; *name != '\0'; name++) {
-        hash = (hash ^ (unsigned char)*name) * 0x100000001b3U;
-    }
-    return hash;
+    return dr_fnv1a(DR_FNV_START, name, strlen(name));
 }
 
 enum dr_code sq_node_mark(struct sq_node *n, const char *table, uint64_t *out, struct dr_err *err)

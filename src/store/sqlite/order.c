@@ -140,7 +140,7 @@ static enum dr_code plan_keys(struct sq_store *s, const struct dr_range *r, stru
 static enum dr_code plan_spec(const struct sq_node *n, const struct dr_range *r, struct dr_arena *a,
                               struct sq_walk *w, struct dr_err *err)
 {
-    struct sq_spec spec;
+    struct dr_purge_spec spec;
     enum dr_code rc = sq_spec_parse(r->spec, a, &spec, err);
     bool is_rowid = rc == DR_OK && sq_is_rowid(w->table, &spec);
     for (uint32_t i = 0; rc == DR_OK && !is_rowid && i < spec.key_count; i++) {

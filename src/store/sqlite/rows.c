@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "store/sqlite/sqlite_private.h"
 
 /* ---- queries ---- */
@@ -23,15 +24,9 @@ void sq_query_fini(struct sq_query *q)
 
 void sq_query_bind(struct sq_query *q, const struct dr_value *v)
 {
-    if (q->bind_count == q->bind_room) {
-        uint32_t room = q->bind_room == 0 ? 16 : q->bind_room * 2;
-        struct dr_value *grown = dr_realloc(q->bind, room * sizeof *grown);
-        if (grown == NULL) {
-            q->is_short = true;
-            return;
-        }
-        q->bind = grown;
-        q->bind_room = room;
+    if (!DR_ARRAY_GROW(q->bind, q->bind_count, q->bind_room)) {
+        q->is_short = true;
+        return;
     }
     q->bind[q->bind_count++] = *v;
     dr_str_addc(&q->text, '?');

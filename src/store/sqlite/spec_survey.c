@@ -18,7 +18,7 @@ struct evidence {
     const struct sq_table *table;
     struct dr_arena *arena;
     json_t *job; /* the request with what the survey has decided so far; owned */
-    struct sq_spec spec;
+    struct dr_purge_spec spec;
     struct sq_walk walk;
     char plan[SPEC_PLAN_BYTES];
     bool has_sort;

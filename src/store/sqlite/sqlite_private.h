@@ -5,6 +5,7 @@
 
 #include "base/sql.h"
 #include "base/str.h"
+#include "store/purge_spec.h"
 #include "store/store.h"
 
 enum { SQ_STATEMENTS_MAX = 16, SQ_TABLES_MAX = 8, SQ_BUSY_MS = 5000, SQ_SLICE_COLUMNS = 1000 };
@@ -83,7 +84,7 @@ struct sq_query {
     struct dr_str text;
     struct dr_value *bind;
     uint32_t bind_count;
-    uint32_t bind_room;
+    size_t bind_room;
     bool is_short;
 };
 
@@ -184,19 +185,11 @@ void sq_add_filter(struct sq_query *q, const struct sq_table *t, const struct dr
                    bool *is_first);
 void sq_add_ref(struct sq_query *q, const struct sq_ref *r, bool with_plus);
 
-/* ---- spec.c: what a request of kind sql.purge says ---- */
-struct sq_spec {
-    const char *table; /* NULL: the spec names none */
-    const char *where; /* NULL: everything */
-    uint32_t key_count;
-    const char *key[DR_KEY_PARTS_MAX];
-    struct dr_bound last; /* inclusive; parts 0: no bound */
-};
-/* `text` NULL gives an empty one. */
-enum dr_code sq_spec_parse(const char *text, struct dr_arena *a, struct sq_spec *out,
+/* ---- spec.c: rows selected by an expression ---- */
+enum dr_code sq_spec_parse(const char *text, struct dr_arena *a, struct dr_purge_spec *out,
                            struct dr_err *err);
 /* Is this the name by which a key means the rowid, and no column's? */
-bool sq_is_rowid(const struct sq_table *t, const struct sq_spec *spec);
+bool sq_is_rowid(const struct sq_table *t, const struct dr_purge_spec *spec);
 void sq_add_where(struct sq_query *q, const struct sq_walk *w, bool *is_first);
 /* Does the row with this identity match the walk's expression? */
 enum dr_code sq_where_matches(struct sq_node *n, const struct sq_walk *w, const struct dr_value *id,

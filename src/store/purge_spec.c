@@ -1,23 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what a request of kind sql.purge says to the adapter: table, condition, key, last key. */
+/* The one reader of a stored selection of rows: table, expression, moment, key. Pure. */
+#include "store/purge_spec.h"
+
 #include <string.h>
 
 #include "base/json.h"
-#include "store/sql/sql_private.h"
 #include "store/sqltext.h"
 
 enum { NAME_BYTES_MAX = 256 };
 
-static enum dr_code add_key(struct sa_spec *spec, const char *name, size_t len, struct dr_arena *a,
+static enum dr_code add_key(struct dr_purge_spec *spec, const char *name, size_t len, struct dr_arena *a,
                             struct dr_err *err)
 {
-    while (len > 0 && name[0] == ' ') {
-        name++;
-        len--;
-    }
-    while (len > 0 && name[len - 1] == ' ') {
-        len--;
-    }
     if (len == 0 || len > NAME_BYTES_MAX || spec->key_count == DR_KEY_PARTS_MAX) {
         return dr_fail(err, DR_INPUT, "key: 1 to %d column names are needed", DR_KEY_PARTS_MAX);
     }
@@ -27,15 +21,20 @@ static enum dr_code add_key(struct sa_spec *spec, const char *name, size_t len, 
 }
 
 /* ["a", "b"] or "a,b". */
-static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct sa_spec *spec,
+static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct dr_purge_spec *spec,
                              struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     if (json_is_string(j)) {
         const char *at = json_string_value(j);
         for (; rc == DR_OK && *at != '\0'; at += *at == ',') {
-            size_t len = strcspn(at, ",");
-            rc = add_key(spec, at, len, a, err);
+at += strspn(at, " ");
+size_t len = strcspn(at, ",");
+size_t trimmed = len;
+while (trimmed > 0 && at[trimmed - 1] == ' ') {
+trimmed--;
+}
+rc = add_key(spec, at, trimmed, a, err);
             at += len;
         }
         return rc;
@@ -48,8 +47,8 @@ static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct sa_spec
     return rc;
 }
 
-static enum dr_code read_table(const struct sa_store *s, const json_t *job, struct dr_arena *a,
-                               struct sa_spec *out, struct dr_err *err)
+static enum dr_code read_table(const char *schema, const json_t *job, struct dr_arena *a,
+                               struct dr_purge_spec *out, struct dr_err *err)
 {
     const char *table = json_string_value(json_object_get(job, "table"));
     const char *database = json_string_value(json_object_get(job, "database"));
@@ -63,8 +62,9 @@ static enum dr_code read_table(const struct sa_store *s, const json_t *job, stru
     out->collection =
         is_whole
             ? dr_arena_strdup(a, table)
-            : dr_arena_printf(a, "%s.%s", database == NULL ? s->info->schema : database, table);
-    return out->collection == NULL ? dr_fail_nomem(err) : DR_OK;
+            : dr_arena_printf(a, "%s.%s", database == NULL ? schema : database, table);
+    out->table = dr_arena_strdup(a, table);
+return out->table == NULL || out->collection == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code read_where(const json_t *object, struct dr_arena *a, const char **out,
@@ -92,8 +92,15 @@ static enum dr_code read_zone(const json_t *object, const char *key, struct dr_a
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
+const char *dr_purge_zone(const char *zone)
+{
+    bool is_utc =
+        strcmp(zone, "UTC") == 0 || strcmp(zone, "Etc/UTC") == 0 || strcmp(zone, "+00:00") == 0;
+    return is_utc ? NULL : zone;
+}
+
 /* A stored request without a moment was planned in UTC, and keeps that meaning. */
-static enum dr_code read_selection(const json_t *job, struct dr_arena *a, struct sa_spec *out,
+static enum dr_code read_selection(const json_t *job, struct dr_arena *a, struct dr_purge_spec *out,
                                    struct dr_err *err)
 {
     const json_t *moment = json_object_get(job, "moment");
@@ -114,26 +121,26 @@ static enum dr_code read_selection(const json_t *job, struct dr_arena *a, struct
         return rc;
     }
     out->must_not_sort = json_is_true(json_object_get(moment, "must_not_sort"));
-    out->zone = sa_zone_unless_utc(zone);
+    out->zone = dr_purge_zone(zone);
     return json_array_size(last_row) == 0 ? DR_OK
                                           : dr_bound_from_json(last_row, a, &out->last_row, err);
 }
 
-static enum dr_code read_spec(const struct sa_store *s, const json_t *job, struct dr_arena *a,
-                              struct sa_spec *out, struct dr_err *err)
+static enum dr_code read_spec(const char *schema, const json_t *job, struct dr_arena *a,
+                              struct dr_purge_spec *out, struct dr_err *err)
 {
     const json_t *last = json_object_get(job, "last_key");
     if (!json_is_object(job)) {
-        return dr_fail(err, DR_INPUT, "the request is no JSON object");
+        return dr_fail(err, DR_INPUT, "the request is not a JSON object");
     }
-    enum dr_code rc = read_table(s, job, a, out, err);
+    enum dr_code rc = read_table(schema, job, a, out, err);
     if (rc == DR_OK) {
         rc = read_selection(job, a, out, err);
     }
     if (rc == DR_OK) {
         rc = read_key(json_object_get(job, "key"), a, out, err);
     }
-    if (rc == DR_OK && last != NULL && !json_is_null(last)) {
+    if (rc == DR_OK && last != NULL && !json_is_null(last) && !(json_is_array(last) && json_array_size(last) == 0)) {
         rc = dr_bound_from_json(last, a, &out->last, err);
         if (rc != DR_OK) {
             dr_wrap(err, "last_key");
@@ -143,16 +150,16 @@ static enum dr_code read_spec(const struct sa_store *s, const json_t *job, struc
     return rc;
 }
 
-enum dr_code sa_spec_parse(const struct sa_store *s, const char *text, struct dr_arena *a,
-                           struct sa_spec *out, struct dr_err *err)
+enum dr_code dr_purge_spec_parse(const char *text, const char *schema, struct dr_arena *a,
+                           struct dr_purge_spec *out, struct dr_err *err)
 {
     json_t *job = NULL;
-    *out = (struct sa_spec){0};
+    *out = (struct dr_purge_spec){0};
     if (text == NULL) {
         return DR_OK;
     }
     enum dr_code rc = dr_json_parse("request", text, strlen(text), &job, err);
-    rc = rc == DR_OK ? read_spec(s, job, a, out, err) : rc;
+    rc = rc == DR_OK ? read_spec(schema, job, a, out, err) : rc;
     json_decref(job);
     return rc;
 }

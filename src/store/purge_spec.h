@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rows selected by an SQL expression: the `spec` of a range, as all SQL adapters read it. */
+#ifndef DR_STORE_PURGE_SPEC_H
+#define DR_STORE_PURGE_SPEC_H
+
+#include "store/value.h"
+
+struct dr_purge_spec {
+    const char *table;        /* as the job names it, or NULL */
+    const char *collection;   /* schema.table, NULL when the spec names none */
+    const char *written;      /* the expression as the job has it; NULL: everything */
+    const char *where;        /* the same at the moment of the plan, if the request has one */
+    const char *named_zone;   /* what the job asks for; NULL: the server's */
+    const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
+    struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
+    uint32_t key_count;
+    const char *key[DR_KEY_PARTS_MAX];
+    struct dr_bound last; /* inclusive; parts 0: no bound */
+    bool allow_no_key;
+    bool must_not_sort; /* left to itself, PostgreSQL would sort the table for every batch */
+};
+
+/* Reads the JSON text into the arena; NULL gives an empty spec. `schema` applies if the text names
+ * none. Expressions and zones are checked here because they go into statements. */
+DR_MUST enum dr_code dr_purge_spec_parse(const char *text, const char *schema, struct dr_arena *a,
+                                         struct dr_purge_spec *out, struct dr_err *err);
+/* The form of dr_purge_spec.zone: NULL for any name of UTC. */
+const char *dr_purge_zone(const char *zone);
+
+#endif
