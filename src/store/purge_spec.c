@@ -9,8 +9,8 @@
 
 enum { NAME_BYTES_MAX = 256 };
 
-static enum dr_code add_key(struct dr_purge_spec *spec, const char *name, size_t len, struct dr_arena *a,
-                            struct dr_err *err)
+static enum dr_code add_key(struct dr_purge_spec *spec, const char *name, size_t len,
+                            struct dr_arena *a, struct dr_err *err)
 {
     if (len == 0 || len > NAME_BYTES_MAX || spec->key_count == DR_KEY_PARTS_MAX) {
         return dr_fail(err, DR_INPUT, "key: 1 to %d column names are needed", DR_KEY_PARTS_MAX);
@@ -28,13 +28,13 @@ static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct dr_purg
     if (json_is_string(j)) {
         const char *at = json_string_value(j);
         for (; rc == DR_OK && *at != '\0'; at += *at == ',') {
-at += strspn(at, " ");
-size_t len = strcspn(at, ",");
-size_t trimmed = len;
-while (trimmed > 0 && at[trimmed - 1] == ' ') {
-trimmed--;
-}
-rc = add_key(spec, at, trimmed, a, err);
+            at += strspn(at, " ");
+            size_t len = strcspn(at, ",");
+            size_t trimmed = len;
+            while (trimmed > 0 && at[trimmed - 1] == ' ') {
+                trimmed--;
+            }
+            rc = add_key(spec, at, trimmed, a, err);
             at += len;
         }
         return rc;
@@ -60,11 +60,10 @@ static enum dr_code read_table(const char *schema, const json_t *job, struct dr_
     }
     bool is_whole = database == NULL && strchr(table, '.') != NULL;
     out->collection =
-        is_whole
-            ? dr_arena_strdup(a, table)
-            : dr_arena_printf(a, "%s.%s", database == NULL ? schema : database, table);
+        is_whole ? dr_arena_strdup(a, table)
+                 : dr_arena_printf(a, "%s.%s", database == NULL ? schema : database, table);
     out->table = dr_arena_strdup(a, table);
-return out->table == NULL || out->collection == NULL ? dr_fail_nomem(err) : DR_OK;
+    return out->table == NULL || out->collection == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code read_where(const json_t *object, struct dr_arena *a, const char **out,
@@ -140,7 +139,8 @@ static enum dr_code read_spec(const char *schema, const json_t *job, struct dr_a
     if (rc == DR_OK) {
         rc = read_key(json_object_get(job, "key"), a, out, err);
     }
-    if (rc == DR_OK && last != NULL && !json_is_null(last) && !(json_is_array(last) && json_array_size(last) == 0)) {
+    if (rc == DR_OK && last != NULL && !json_is_null(last) &&
+        !(json_is_array(last) && json_array_size(last) == 0)) {
         rc = dr_bound_from_json(last, a, &out->last, err);
         if (rc != DR_OK) {
             dr_wrap(err, "last_key");
@@ -151,7 +151,7 @@ static enum dr_code read_spec(const char *schema, const json_t *job, struct dr_a
 }
 
 enum dr_code dr_purge_spec_parse(const char *text, const char *schema, struct dr_arena *a,
-                           struct dr_purge_spec *out, struct dr_err *err)
+                                 struct dr_purge_spec *out, struct dr_err *err)
 {
     json_t *job = NULL;
     *out = (struct dr_purge_spec){0};

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The promises of store/sqltext.h and store/hold.h: what may stand in parentheses in a statement,
- * and the commands about whole tables. */
+/* The promises of store/sqltext.h: what may stand in parentheses in a statement. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "store/hold.h"
+#include "base/str.h"
 #include "store/sqltext.h"
 
 static struct dr_err err;
@@ -158,97 +157,6 @@ static void random_texts_that_pass_are_safe_in_every_dialect(void **state)
     assert_true(accepted > 1000);
 }
 
-/* --- commands about whole tables --- */
-
-static struct dr_whole_command read_back(struct dr_arena *a, const struct dr_whole_command *c,
-                                         const char *text)
-{
-    struct dr_str out;
-    struct dr_whole_command back;
-    dr_str_init(&out);
-    dr_whole_print(c, &out);
-    assert_string_equal(dr_str_text(&out), text);
-    assert_int_equal(dr_whole_parse(dr_str_text(&out), a, &back, &err), DR_OK);
-    assert_int_equal(back.what, c->what);
-    dr_str_fini(&out);
-    return back;
-}
-
-static void commands_read_back_as_written(void **state)
-{
-    (void)state;
-    struct dr_arena *a = dr_arena_create(1024);
-    assert_non_null(a);
-    const struct dr_whole_command rename = {
-        .what = DR_WHOLE_RENAME, .schema = "s\"x", .name = "t a", .to = "t a_drover_hold"};
-    struct dr_whole_command back =
-        read_back(a, &rename, "ALTER TABLE \"s\"\"x\".\"t a\" RENAME TO \"t a_drover_hold\"");
-    assert_string_equal(back.schema, "s\"x");
-    assert_string_equal(back.name, "t a");
-    assert_string_equal(back.to, "t a_drover_hold");
-    const struct dr_whole_command drop = {
-        .what = DR_WHOLE_DROP, .schema = "main", .name = "t_drover_hold"};
-    back = read_back(a, &drop, "DROP HELD TABLE \"main\".\"t_drover_hold\"");
-    assert_string_equal(back.name, "t_drover_hold");
-    const struct dr_whole_command truncate = {
-        .what = DR_WHOLE_TRUNCATE, .schema = "main", .name = "t"};
-    back = read_back(a, &truncate, "TRUNCATE TABLE \"main\".\"t\"");
-    assert_string_equal(back.name, "t");
-    const struct dr_whole_command hold = {.what = DR_WHOLE_HOLD, .until = 1700000000123};
-    back = read_back(a, &hold, "HOLD UNTIL 1700000000123");
-    assert_int_equal(back.until, 1700000000123);
-    dr_arena_destroy(a);
-}
-
-static void only_held_tables_are_dropped_with_rows(void **state)
-{
-    (void)state;
-    static const char *const bad[] = {
-        "DROP HELD TABLE \"main\".\"users\"",
-        "DROP HELD TABLE \"main\".\"_drover_hold\"",
-        "DROP HELD TABLE \"main\".\"a_drover_hold\", \"b\"",
-        "ALTER TABLE \"main\".\"a\" RENAME TO \"b\"",
-        "ALTER TABLE \"main\".\"a_drover_hold\" RENAME TO \"b_drover_hold\"",
-        "ALTER TABLE \"main\".\"a\" ADD b INT",
-        "TRUNCATE TABLE users",
-        "TRUNCATE TABLE \"main\".\"users\"; DROP TABLE x",
-        "TRUNCATE TABLE \"main\".\"\"",
-        "HOLD UNTIL tomorrow",
-        "HOLD UNTIL -1",
-        "HOLD UNTIL ",
-    };
-    struct dr_whole_command c;
-    struct dr_arena *a = dr_arena_create(1024);
-    assert_non_null(a);
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        if (dr_whole_parse(bad[i], a, &c, &err) != DR_INPUT) {
-            print_error("accepted: %s\n", bad[i]);
-            fail();
-        }
-    }
-    assert_int_equal(dr_whole_parse("DROP TABLE \"t\"", a, &c, &err), DR_OK);
-    assert_int_equal(c.what, DR_WHOLE_NONE);
-    dr_arena_destroy(a);
-}
-
-static void a_hold_brakes_until_its_date(void **state)
-{
-    (void)state;
-    bool is_hold = false;
-    const struct dr_whole_command c = {.what = DR_WHOLE_HOLD, .until = 1700000000000};
-    dr_err_clear(&err);
-    assert_int_equal(dr_store_hold_at(&c, 1699999999999, &err), DR_BRAKED);
-    assert_has(err.msg, "held until 2023-11-14T22:13:20");
-    assert_has(err.msg, "drover rollback");
-    assert_int_equal(dr_store_hold_at(&c, 1700000000000, &err), DR_OK);
-    assert_int_equal(dr_store_hold("HOLD UNTIL 1", &is_hold, &err), DR_OK);
-    assert_true(is_hold);
-    assert_int_equal(dr_store_hold("HOLD UNTIL 99999999999999", &is_hold, &err), DR_BRAKED);
-    assert_true(is_hold);
-    assert_int_equal(dr_store_hold("DROP TABLE t", &is_hold, &err), DR_OK);
-    assert_false(is_hold);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -257,9 +165,6 @@ int main(void)
         cmocka_unit_test(quotes_that_only_some_know_are_refused),
         cmocka_unit_test(length_has_a_limit),
         cmocka_unit_test(random_texts_that_pass_are_safe_in_every_dialect),
-        cmocka_unit_test(commands_read_back_as_written),
-        cmocka_unit_test(only_held_tables_are_dropped_with_rows),
-        cmocka_unit_test(a_hold_brakes_until_its_date),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,8 +67,7 @@ static enum dr_code survey_filter(void *impl, const char *database, const struct
     (void)filter;
     (void)survey;
     return dr_fail(err, DR_UNSUPPORTED,
-                   "redis: keys have no fields to filter by; use a job of kind "
-                   "redis.purge-stats");
+                   "redis: keys have no fields to filter by; see drover help redis");
 }
 
 /* Slots that move are followed by the adapter itself, so that no step need be planned again. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The moment and the time zone of a sql.purge. Private to store/sqlite. */
+/* The moment and the time zone of an expression. Private to store/sqlite. */
 #ifndef DR_STORE_SQLITE_MOMENT_H
 #define DR_STORE_SQLITE_MOMENT_H
 

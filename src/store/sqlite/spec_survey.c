@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The survey for a request of kind sql.purge: its one table, the index to walk, and the evidence
+/* The survey for a selection by expression: its one table, the index to walk, and the evidence
  * (EXPLAIN QUERY PLAN) of how it will be read. */
 #include <string.h>
 
