@@ -4,11 +4,10 @@
 
 #include <string.h>
 
-#include "base/mem.h"
-
 enum { ROOM_MIN = 16 };
 
-bool dr_array_grow(void *items_address, size_t item_bytes, size_t count, size_t *room)
+bool dr_array_grow(struct dr_arena *a, void *items_address, size_t item_bytes, size_t count,
+                   size_t *room)
 {
     void *items = NULL;
     if (count < *room) {
@@ -19,11 +18,15 @@ bool dr_array_grow(void *items_address, size_t item_bytes, size_t count, size_t 
     }
     size_t wanted = count < ROOM_MIN ? ROOM_MIN : count * 2;
     memcpy(&items, items_address, sizeof items); /* the caller's pointer has another type */
-    items = dr_realloc(items, wanted * item_bytes);
-    if (items == NULL) {
+    void *grown =
+        a == NULL ? dr_realloc(items, wanted * item_bytes) : dr_arena_alloc(a, wanted * item_bytes);
+    if (grown == NULL) {
         return false;
     }
-    memcpy(items_address, &items, sizeof items);
+    if (a != NULL && *room > 0) {
+        memcpy(grown, items, *room * item_bytes);
+    }
+    memcpy(items_address, &grown, sizeof grown);
     *room = wanted;
     return true;
 }

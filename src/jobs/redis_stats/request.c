@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "base/url.h"
 #include "engine/request/parse.h"
 #include "jobs/redis_stats/keyseq.h"
 #include "jobs/redis_stats/kind.h"
@@ -69,16 +70,12 @@ static enum dr_code guard_time(const struct dr_request *r, const char *key, stru
 /* "db<N>" of redis://.../N. The URL's other parts are for the adapter to judge. */
 static enum dr_code read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    static const char scheme[] = "redis://";
     uint64_t number = 0;
-    const char *url = strstr(r->store_url, scheme); /* a wrapping store may stand in front */
-    if (url == NULL) {
+    const struct dr_url url = dr_url_split(r->store_url, false);
+    if (!dr_url_part_is(url.scheme, "redis") || url.hosts.at == NULL) {
         return dr_fail(err, DR_INPUT, "%s.store: this kind needs a redis:// URL", jr->path);
     }
-    const char *secret = strrchr(url, '@');
-    const char *slash = strchr(secret == NULL ? url + strlen(scheme) : secret, '/');
-    if (slash != NULL && slash[1] != '\0' &&
-        (!dr_parse_u64(slash + 1, &number) || number > DATABASE_MAX)) {
+    if (url.path.len > 0 && (!dr_parse_u64(url.path.at, &number) || number > DATABASE_MAX)) {
         return dr_fail(err, DR_INPUT,
                        "%s.store: behind the hosts only \"/\" and the number of a "
                        "database may stand",

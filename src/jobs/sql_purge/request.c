@@ -11,27 +11,21 @@
 #include <strings.h>
 
 #include "base/clock.h"
-#include "store/hold.h"
+#include "base/url.h"
+#include "store/command.h"
 #include "store/sqltext.h"
 
 enum { REPLICAS_MAX = 16, HOLD_DAYS_MAX = 3650, WHERE_BYTES = 512, OFFSET_BYTES = 16 };
 
-/* The store's own URL: a wrapping store may stand in front of it. NULL: no SQL store. */
-static const char *find_sql_url(const char *url)
+static bool has_engine(const char *url, const char *engine)
 {
-    static const char *const schemes[] = {"sqlite:", "mysql://", "mariadb://", "postgres://",
-                                          "postgresql://"};
-    const char *found = NULL;
-    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
-        const char *at = strstr(url, schemes[i]);
-        found = at != NULL && (found == NULL || at < found) ? at : found;
-    }
-    return found;
+    const char *found = url == NULL ? NULL : dr_url_engine(url);
+    return found != NULL && strcmp(found, engine) == 0;
 }
 
-static bool begins_with(const char *text, const char *begin)
+static bool is_server(const char *url)
 {
-    return strncmp(text, begin, strlen(begin)) == 0;
+    return has_engine(url, "mysql") || has_engine(url, "postgres");
 }
 
 /* The database when the job names none: SQLite has "main", PostgreSQL's tables are usually in the
@@ -39,29 +33,18 @@ static bool begins_with(const char *text, const char *begin)
 static enum dr_code default_database(const struct dr_jr *jr, struct dr_request *r,
                                      struct dr_err *err)
 {
-    const char *url = find_sql_url(r->store_url);
-    if (url == NULL || begins_with(url, "sqlite:")) {
-        r->database = "main";
+    if (!has_engine(r->store_url, "mysql")) {
+        r->database = has_engine(r->store_url, "postgres") ? "public" : "main";
         return DR_OK;
     }
-    if (begins_with(url, "postgres")) {
-        r->database = "public";
-        return DR_OK;
-    }
-    const char *host = strstr(url, "://");
-    const char *end = host == NULL ? url : host + strcspn(host, "?");
-    const char *slash = host == NULL ? NULL : memchr(host + 3, '/', (size_t)(end - host - 3));
-    if (slash == NULL || slash + 1 == end || memchr(slash, '%', (size_t)(end - slash)) != NULL) {
+    const struct dr_url_part path = dr_url_split(r->store_url, true).path;
+    if (path.len == 0 || memchr(path.at, '%', path.len) != NULL) {
         return dr_fail(err, DR_INPUT, "%s.database: missing, and the URL names none either",
                        jr->path);
     }
-    char *name = dr_arena_memdup(r->arena, slash + 1, (size_t)(end - slash));
-    if (name == NULL) {
-        return dr_fail_nomem(err);
-    }
-    name[end - slash - 1] = '\0';
-    r->database = name;
-    return dr_request_check_name("job.store", name, err);
+    r->database = dr_arena_printf(r->arena, "%.*s", (int)path.len, path.at);
+    return r->database == NULL ? dr_fail_nomem(err)
+                               : dr_request_check_name("job.store", r->database, err);
 }
 
 static enum dr_code read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -222,13 +205,10 @@ static enum dr_code check_table(const struct dr_jr *jr, const struct dr_sql_purg
 static enum dr_code check_replica(const struct dr_jr *jr, const struct dr_request *r, size_t i,
                                   const char *replica, struct dr_err *err)
 {
-    const char *own = find_sql_url(r->store_url);
-    if (own == NULL || begins_with(own, "sqlite:")) {
+    if (!is_server(r->store_url)) {
         return dr_fail(err, DR_INPUT, "%s.replicas: an SQLite file has none", jr->path);
     }
-    const char *url = replica == NULL ? NULL : find_sql_url(replica);
-    if (url == NULL || url != replica ||
-        begins_with(url, "postgres") != begins_with(own, "postgres")) {
+    if (!has_engine(replica, dr_url_engine(r->store_url))) {
         return dr_fail(err, DR_INPUT, "%s.replicas[%zu]: expected a URL like the store's", jr->path,
                        i);
     }
@@ -292,7 +272,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     (void)dr_jr_bool(jr, "allow_no_key", false, &p->allow_no_key);
     (void)dr_jr_any(jr, "last_key", false, &ignored);
     (void)dr_jr_any(jr, "moment", false, &ignored); /* every survey replaces it */
-    if (jr->rc == DR_OK && find_sql_url(r->store_url) == NULL) {
+    if (jr->rc == DR_OK && !is_server(r->store_url) && !has_engine(r->store_url, "sqlite")) {
         return dr_fail(err, DR_INPUT,
                        "%s.store: this kind needs a mysql://, mariadb://, postgres:// or sqlite: "
                        "URL",

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "store/filter_fit.h"
 #include "store/sql/sql_private.h"
 
@@ -234,7 +235,7 @@ struct list {
     const char *schema;
     const char **name;
     uint32_t count;
-    uint32_t room;
+    size_t room;
 };
 
 static enum dr_code take_name(void *arg, const struct dr_value *v, uint32_t count,
@@ -242,17 +243,8 @@ static enum dr_code take_name(void *arg, const struct dr_value *v, uint32_t coun
 {
     struct list *l = arg;
     (void)count;
-    if (l->count == l->room) {
-        uint32_t room = l->room == 0 ? 64 : l->room * 2;
-        const char **grown = dr_arena_alloc(l->arena, room * sizeof *grown);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
-        if (l->count > 0) {
-            memcpy(grown, l->name, l->count * sizeof *grown);
-        }
-        l->name = grown;
-        l->room = room;
+    if (!DR_ARRAY_GROW_IN(l->arena, l->name, l->count, l->room)) {
+        return dr_fail_nomem(err);
     }
     const char *name = sa_copy(l->arena, &v[0]);
     l->name[l->count++] = name == NULL ? NULL : dr_arena_printf(l->arena, "%s.%s", l->schema, name);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "base/json.h"
 #include "store/sqlite/fit_private.h"
 
@@ -586,7 +587,7 @@ static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_
     sqlite3_stmt *st = NULL;
     bool is_row = false;
     struct dr_chunk *chunk = NULL;
-    uint64_t room = 0;
+    size_t room = 0;
     uint64_t count = 0;
     enum dr_code rc = ask_layout(
         s,
@@ -594,17 +595,9 @@ static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_
         "rowid",
         v->survey->database, name, &st, err);
     while (rc == DR_OK && (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
-        if (count == room) {
-            room = room == 0 ? 16 : room * 2;
-            struct dr_chunk *grown = dr_arena_alloc(v->arena, room * sizeof *grown);
-            if (grown == NULL) {
-                rc = dr_fail_nomem(err);
-                break;
-            }
-            if (count > 0) {
-                memcpy(grown, chunk, count * sizeof *grown);
-            }
-            chunk = grown;
+        if (!DR_ARRAY_GROW_IN(v->arena, chunk, count, room)) {
+            rc = dr_fail_nomem(err);
+            break;
         }
         struct dr_chunk *c = &chunk[count++];
         *c = (struct dr_chunk){.node = dr_arena_strdup(v->arena, dr_sql_text(st, 0))};

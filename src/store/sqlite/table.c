@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "store/sqlite/sqlite_private.h"
 
 enum { TABLE_BLOCK_BYTES = 8 * 1024 };
@@ -104,37 +105,20 @@ static enum dr_code read_kind(struct sq_node *n, struct sq_table *t, struct dr_e
     return rc;
 }
 
-static enum dr_code grow_columns(struct sq_table *t, uint32_t *room, struct dr_err *err)
-{
-    if (t->column_count < *room) {
-        return DR_OK;
-    }
-    uint32_t more = *room == 0 ? 16 : *room * 2;
-    struct sq_column *grown = dr_arena_alloc(t->arena, more * sizeof *grown);
-    if (grown == NULL) {
-        return dr_fail_nomem(err);
-    }
-    if (t->column_count > 0) {
-        memcpy(grown, t->column, t->column_count * sizeof *grown);
-    }
-    t->column = grown;
-    *room = more;
-    return DR_OK;
-}
-
 /* The columns, and in *key_out the only column of the primary key when its type is INTEGER. */
 static enum dr_code read_columns(struct sq_node *n, struct sq_table *t, int *key_out,
                                  struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
-    uint32_t room = 0;
+    size_t room = 0;
     int keys = 0;
     bool is_row = false;
     *key_out = -1;
     enum dr_code rc =
         ask(n, "SELECT name, type, pk, hidden FROM pragma_table_xinfo(?)", t->name, &st, err);
     while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
-        rc = grow_columns(t, &room, err);
+        rc = DR_ARRAY_GROW_IN(t->arena, t->column, t->column_count, room) ? DR_OK
+                                                                          : dr_fail_nomem(err);
         if (rc != DR_OK) {
             break;
         }
@@ -244,23 +228,14 @@ static enum dr_code read_indexes(struct sq_node *n, struct sq_table *t, struct d
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    uint32_t room = 0;
+    size_t room = 0;
     enum dr_code rc =
         ask(n, "SELECT name, \"unique\", partial FROM pragma_index_list(?) ORDER BY name", t->name,
             &st, err);
     while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
-        if (t->index_count == room) {
-            uint32_t more = room == 0 ? 4 : room * 2;
-            struct dr_index *grown = dr_arena_alloc(t->arena, more * sizeof *grown);
-            if (grown == NULL) {
-                rc = dr_fail_nomem(err);
-                break;
-            }
-            if (room > 0) {
-                memcpy(grown, t->index, room * sizeof *grown);
-            }
-            t->index = grown;
-            room = more;
+        if (!DR_ARRAY_GROW_IN(t->arena, t->index, t->index_count, room)) {
+            rc = dr_fail_nomem(err);
+            break;
         }
         struct dr_index *x = &t->index[t->index_count];
         *x = (struct dr_index){.name = dr_arena_strdup(t->arena, dr_sql_text(st, 0)),
