@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "tables/runner/runner.h"
+#include "engine/kind.h"
 
 static bool owns_url(const struct dr_runner *r, const char *url)
 {
@@ -21,8 +21,13 @@ static bool owns_command(const struct dr_runner *r, const char *text)
 
 const struct dr_runner *dr_runner_find(const char *url, const char *command)
 {
-    const struct dr_runner *r = &dr_table_runner;
-    return owns_url(r, url) || owns_command(r, command) ? r : NULL;
+    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+        const struct dr_runner *r = dr_kinds_at(i)->runner;
+        if (r != NULL && (owns_url(r, url) || owns_command(r, command))) {
+            return r;
+        }
+    }
+    return NULL;
 }
 
 enum dr_code dr_session_open(const struct dr_context *context, const struct dr_runner *runner,

@@ -27,7 +27,9 @@ struct dr_runner {
     enum dr_code (*open)(const struct dr_context *context, struct dr_store *store, void **impl_out,
                          struct dr_err *err);
     void (*close)(void *impl);
-    /* As dr_store_health. Called only where the operation has no store. */
+    /* As dr_store_survey_spec and dr_store_health. Called only where the operation has no store. */
+    enum dr_code (*survey)(void *impl, const char *spec, struct dr_survey **out,
+                           struct dr_err *err);
     enum dr_code (*health)(void *impl, const char *node, struct dr_health *out, struct dr_err *err);
     /* As dr_store_check and dr_store_command. */
     enum dr_code (*check)(void *impl, const char *node, const char *text, bool is_now,

@@ -50,18 +50,27 @@ static bool is_uuid_like(const char *text)
     return n > 0 && n <= OWNER_BYTES_MAX && text[n] == '\0';
 }
 
+enum dr_code dr_shard_check_name(const char *name, struct dr_err *err)
+{
+    if (!is_name(name, DR_SHARD_NAME_BYTES_MAX) ||
+        strncmp(name, reserved, sizeof reserved - 1) == 0) {
+        return dr_fail(err, DR_INPUT,
+                       "\"%.64s\" is no name for a shard: letters, digits and _, at most %d, not "
+                       "beginning with a digit or %s",
+                       name == NULL ? "" : name, DR_SHARD_NAME_BYTES_MAX, reserved);
+    }
+    return DR_OK;
+}
+
 static enum dr_code check_id(const struct dr_store *s, const struct dr_shard_id *id,
                              struct dr_err *err)
 {
     if (s->ops->shard == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store holds no shards", s->shown_url);
     }
-    if (!is_name(id->name, DR_SHARD_NAME_BYTES_MAX) ||
-        strncmp(id->name, reserved, sizeof reserved - 1) == 0) {
-        return dr_fail(err, DR_INPUT,
-                       "\"%.64s\" is no name for a shard: letters, digits and _, at most %d, not "
-                       "beginning with a digit or %s",
-                       id->name == NULL ? "" : id->name, DR_SHARD_NAME_BYTES_MAX, reserved);
+    enum dr_code rc = dr_shard_check_name(id->name, err);
+    if (rc != DR_OK) {
+        return rc;
     }
     if (!is_name(id->table, TABLE_BYTES_MAX)) {
         return dr_fail(err, DR_INPUT, "shard %s: \"%.80s\" is no name for a table", id->name,

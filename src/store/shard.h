@@ -137,6 +137,7 @@ struct dr_shard_ops {
 
 /* The same through a handle: checks names, counts and times. DR_UNSUPPORTED where the adapter has
  * no shards; DR_INPUT where source and targets are of different adapters. */
+DR_MUST enum dr_code dr_shard_check_name(const char *name, struct dr_err *err);
 bool dr_shard_is_supported(const struct dr_store *s);
 DR_MUST enum dr_code dr_shard_ensure(struct dr_store *s, const struct dr_shard_id *id,
                                      const char *columns, const char *extra, struct dr_err *err);

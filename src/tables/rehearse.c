@@ -12,6 +12,9 @@
 #include "base/mem.h"
 #include "engine/step/step.h"
 #include "store/shard.h"
+#include "tables/port.h"
+#include "tables/record.h"
+#include "tables/runner/runner.h"
 
 enum {
     LEASE_MS = 600000,
@@ -44,12 +47,6 @@ struct stage {
     json_t *after_all; /* fingerprint behind the last forward step */
     struct dr_rehearsal *out;
 };
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "" : text;
-}
 
 /* --- fingerprints ------------------------------------------------------------------------------
  */
@@ -99,24 +96,6 @@ static enum dr_code print_catalog(struct stage *t, json_t *lines, json_t **recor
     return add_text(lines, "catalog", "record", record, err);
 }
 
-/* Does the catalog place the shard on this node? */
-static bool is_placed(const json_t *record, const char *shard, const char *node)
-{
-    const json_t *shards = json_object_get(record, "shards");
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        const json_t *one = json_array_get(shards, i);
-        const json_t *holders = json_object_get(one, "holders");
-        for (size_t n = 0;
-             strcmp(text_of(one, "table"), shard) == 0 && n < json_array_size(holders); n++) {
-            const char *holder = json_string_value(json_array_get(holders, n));
-            if (holder != NULL && strcmp(holder, node) == 0) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 /* Without the times, and without counts of rows, which those who write change meanwhile. A copy
  * that nobody is sent to may stay fenced: that is what a step back leaves it as, on purpose. */
 static json_t *shard_json(const struct dr_shard_record *r, const struct dr_shard_facts *f,
@@ -141,7 +120,7 @@ static enum dr_code print_shards(struct dr_store *s, const char *node, const jso
         const struct dr_shard_id id = {
             .name = r->name, .table = r->table, .owner = r->owner, .operation = r->operation};
         rc = dr_shard_facts(s, &id, &facts, err);
-        bool is_in_use = is_placed(catalog, r->name, node);
+        bool is_in_use = dr_record_is_holder(catalog, r->name, node);
         rc = rc == DR_OK ? add_text(lines, node, "shard", shard_json(r, &facts, is_in_use), err)
                          : rc;
     }
@@ -191,11 +170,11 @@ static enum dr_code print_node(const json_t *node, bool is_manticore, const json
                                json_t *lines, struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    const char *name = text_of(node, "name");
+    const char *name = dr_record_text(node, "name");
     if (!json_is_true(json_object_get(node, "is_alive"))) {
         return DR_OK; /* the plan does not touch it either */
     }
-    enum dr_code rc = dr_store_open(text_of(node, "url"), &s, err);
+    enum dr_code rc = dr_store_open(dr_record_text(node, "url"), &s, err);
     if (rc == DR_OK) {
         rc = is_manticore ? print_clusters(s, name, lines, err)
                           : print_shards(s, name, catalog, lines, err);
@@ -213,7 +192,7 @@ static enum dr_code print_fleet(struct stage *t, json_t *lines, struct dr_err *e
     json_t *record = NULL;
     const char *text = t->p->survey->extra == NULL ? "{}" : t->p->survey->extra;
     enum dr_code rc = dr_json_parse("the survey's facts", text, strlen(text), &extra, err);
-    bool is_manticore = strcmp(text_of(extra, "engine"), "manticore") == 0;
+    bool is_manticore = strcmp(dr_record_text(extra, "engine"), "manticore") == 0;
     const json_t *nodes = json_object_get(extra, "nodes");
     rc = rc == DR_OK ? print_catalog(t, lines, &record, err) : rc;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
@@ -262,7 +241,7 @@ static enum dr_code print_store(struct stage *t, json_t *lines, struct dr_err *e
 static enum dr_code take_print(struct stage *t, json_t **out, struct dr_err *err)
 {
     json_t *lines = json_object();
-    bool is_fleet = strncmp(t->p->request->store_url, "fleet:", strlen("fleet:")) == 0;
+    bool is_fleet = t->p->session.runner == &dr_table_runner;
     enum dr_code rc = lines == NULL ? dr_fail_nomem(err)
                       : is_fleet    ? print_fleet(t, lines, err)
                                     : print_store(t, lines, err);

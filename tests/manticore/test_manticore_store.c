@@ -53,6 +53,9 @@ static void only_its_own_vocabulary_is_sent(void **state)
         "CREATE TABLE t (id bigint",
         "CREATE TABLE other.t (id bigint)",
         "DROP TABLE",
+        "{\"manticore\":\"create-table\",\"table\":\"t\",\"columns\":\"a int) (b int\"}",
+        "{\"manticore\":\"create-wrapper\",\"table\":\"t\",\"columns\":\"a int\"}",
+        "{\"manticore\":\"join-cluster\",\"cluster\":\"c\",\"at\":\"h:1' x\"}",
         "DROP TABLE a, b",
         "CREATE CLUSTER c '../../etc' as path",
         "CREATE CLUSTER IF NOT EXISTS c",
@@ -102,7 +105,7 @@ static void everything_can_be_repeated(void **state)
         MUST(n, 1, "EXIT CLUSTER users_s0");
         MUST(n, 1, "DROP TABLE IF EXISTS " SHARD);
         MUST(n, 0, "DELETE CLUSTER users_s0");
-        MUST(n, 0, "DROP TABLE " SHARD);
+        MUST(n, 0, "{\"manticore\":\"drop-table\",\"table\":\"" SHARD "\"}");
     }
     json_t *j = facts_of(n, 0);
     assert_int_equal(json_object_size(json_object_get(j, "clusters")), 0);
@@ -398,7 +401,7 @@ static void a_cluster_deleted_meanwhile_is_left_all_the_same(void **state)
     wait_status(n, 2, "recovery-required");
     FAILS(DR_CONFLICT, "run DELETE CLUSTER", n, 2, "CREATE CLUSTER users_s0 'users_s0' as path");
     MUST(n, 2, "EXIT CLUSTER users_s0");
-    MUST(n, 2, "DROP TABLE " SHARD);
+    MUST(n, 2, "{\"manticore\":\"drop-table\",\"table\":\"" SHARD "\"}");
 }
 
 static void *write_slowly(void *arg)

@@ -607,7 +607,8 @@ static void a_survey_tells_of_every_node(void **state)
     make_world("n0,n1");
     (void)unlink(node_path(3));
     must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err));
-    must(dr_table_survey(&s, "{\"kind\":\"table.rebalance\",\"table\":\"users\"}", &survey, &err));
+    must(dr_table_runner.survey(s.impl, "{\"kind\":\"table.rebalance\",\"table\":\"users\"}",
+                                &survey, &err));
     must(dr_json_parse("extra", survey->extra, strlen(survey->extra), &extra, &err));
     const json_t *nodes = json_object_get(extra, "nodes");
     assert_int_equal(json_array_size(nodes), NODES);
@@ -626,10 +627,10 @@ static void a_survey_tells_of_every_node(void **state)
     assert_int_equal(survey->collection[0].rows_total, ROWS_BEFORE);
     json_decref(extra);
     dr_survey_destroy(survey);
-    assert_int_equal(dr_table_survey(&s,
-                                     "{\"kind\":\"table.rebalance\",\"table\":\"users\","
-                                     "\"add\":[\"mysql://u:secret@h/d\"]}",
-                                     &survey, &err),
+    assert_int_equal(dr_table_runner.survey(s.impl,
+                                            "{\"kind\":\"table.rebalance\",\"table\":\"users\","
+                                            "\"add\":[\"mysql://u:secret@h/d\"]}",
+                                            &survey, &err),
                      DR_REFUSED);
     dr_session_close(&s);
 }

@@ -16,6 +16,7 @@
 #include "base/str.h"
 #include "engine/plan/plan.h"
 #include "engine/request/request.h"
+#include "store/manticore_command.h"
 
 #define OPERATION "5f2a9c3e-1111-4222-8333-444455556666"
 
@@ -137,6 +138,29 @@ static void add_short(struct dr_str *out, const char *text)
     }
 }
 
+/* Decodes each command and shows the statement that it stands for, where it has one. */
+static void add_commands(struct dr_str *out, const char *text)
+{
+    struct dr_arena *a = dr_arena_create(4096);
+    while (strncmp(text, "{\"manticore\"", 12) == 0) {
+        struct dr_manticore_command c;
+        struct dr_err err;
+        size_t bytes = strcspn(text, "\n");
+        json_t *j = json_loadb(text, bytes, 0, NULL);
+        assert_int_equal(dr_manticore_decode(j, a, &c, &err), DR_OK);
+        json_decref(j);
+        const char *sql = dr_manticore_statement(&c, a);
+        if (c.verb == DR_MC_PUBLISH) {
+            sql = dr_arena_printf(a, "{'manticore':'publish','create':'%s'}", sql);
+        }
+        add_short(out, sql[0] != '\0' ? sql : dr_arena_printf(a, "%.*s", (int)bytes, text));
+        dr_str_add(out, text[bytes] == '\n' ? " & " : "");
+        text += bytes + (text[bytes] == '\n');
+    }
+    add_short(out, text);
+    dr_arena_destroy(a);
+}
+
 /* One line per step: "number stage node: query | undo". */
 static char *lines_of(struct scene *s)
 {
@@ -152,9 +176,9 @@ static char *lines_of(struct scene *s)
             dr_str_addf(&out, " after %d", (int)step.wait_for);
         }
         dr_str_add(&out, ": ");
-        add_short(&out, step.query);
+        add_commands(&out, step.query);
         dr_str_add(&out, " | ");
-        add_short(&out, step.rollback_query == NULL ? "NONE" : step.rollback_query);
+        add_commands(&out, step.rollback_query == NULL ? "NONE" : step.rollback_query);
         dr_str_add(&out, step.cleanup == NULL ? "\n" : " | and later cleaned\n");
     }
     dr_plan_end(it);

@@ -13,6 +13,7 @@
 #include "engine/plan/plan.h"
 #include "engine/request/request.h"
 #include "store/store.h"
+#include "tables/plan/kinds.h"
 
 static const char create_job[] =
     "{\"kind\":\"table.create\",\"table\":\"users\",\"columns\":\"id BIGINT PRIMARY KEY, name"
@@ -125,7 +126,7 @@ static void a_job_names_its_nodes_by_their_urls_without_secrets(void **state)
     (void)state;
     struct scene s;
     assert_int_equal(parse(&s, create_job), DR_OK);
-    const struct dr_table_job *t = &s.request->u.table;
+    const struct dr_table_job *t = s.request->details;
     assert_int_equal(t->node_count, 3);
     assert_string_equal(t->node[0].name, "db1:5432/shop");
     assert_string_equal(t->node[1].name, "two");

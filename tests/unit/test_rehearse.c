@@ -7,7 +7,7 @@
 #include "unit/health_help.h"
 
 #ifdef DROVER_RAFT
-#include "tables/port.h"
+#include "care/catalog.h"
 
 struct theatre {
     struct town *t;

@@ -56,15 +56,28 @@ enum dr_code dr_job_parse(const struct dr_config *config, json_t *job, const cha
     return dr_request_guard(out->request, &config->protect, err);
 }
 
+static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
+{
+    const struct dr_session *s = &p->session;
+    if (s->store != NULL) {
+        return dr_request_survey(p->request, s->store, &p->survey, err);
+    }
+    char *spec = dr_request_json_text(p->request);
+    enum dr_code rc =
+        spec == NULL ? dr_fail_nomem(err) : s->runner->survey(s->impl, spec, &p->survey, err);
+    dr_free(spec);
+    return rc;
+}
+
 /* One command before it is stored: does the store understand it? */
-static enum dr_code check_command(struct dr_store *s, const struct dr_plan_step *step,
+static enum dr_code check_command(const struct dr_session *s, const struct dr_plan_step *step,
                                   const char *text, const char *what, struct dr_err *err)
 {
     static const char own[] = "{\"do\":";
     if (text == NULL || strncmp(text, own, sizeof own - 1) == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_store_check(s, step->node, text, false, err);
+    enum dr_code rc = dr_session_check(s, step->node, text, false, err);
     if (rc != DR_OK) {
         dr_wrap(err, "step %lld, %s", (long long)step->number, what);
     }
@@ -85,13 +98,13 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
     while (rc == DR_OK && has) {
         rc = dr_plan_next(it, &step, &has, err);
         if (rc == DR_OK && has) {
-            rc = check_command(p->store, &step, step.query, "command", err);
+            rc = check_command(&p->session, &step, step.query, "command", err);
         }
         if (rc == DR_OK && has) {
-            rc = check_command(p->store, &step, step.rollback_query, "rollback command", err);
+            rc = check_command(&p->session, &step, step.rollback_query, "rollback command", err);
         }
         if (rc == DR_OK && has) {
-            rc = check_command(p->store, &step, step.cleanup, "cleanup command", err);
+            rc = check_command(&p->session, &step, step.cleanup, "cleanup command", err);
         }
     }
     dr_plan_end(it);
@@ -104,11 +117,12 @@ static enum dr_code survey_and_plan(const struct dr_config *config,
 {
     char shown[URL_BYTES];
     *place_out = DR_AT_STORE;
-    enum dr_code rc = dr_store_open_in(world, p->request->store_url, &p->store, err);
+    enum dr_code rc =
+        dr_session_open(world, p->request->kind->runner, p->request->store_url, &p->session, err);
     if (rc != DR_OK) {
         return rc;
     }
-    rc = dr_request_survey(p->request, p->store, &p->survey, err);
+    rc = survey(p, err);
     if (rc != DR_OK) {
         dr_wrap(err, "survey of %s", dr_url_redact(p->request->store_url, shown, sizeof shown));
         return rc;
@@ -119,7 +133,8 @@ static enum dr_code survey_and_plan(const struct dr_config *config,
         rc = dr_request_guard(p->request, &config->protect, err); /* the survey may bring names */
     }
     if (rc == DR_OK) {
-        rc = dr_plan_make(p->request, p->survey, dr_store_can(p->store), &p->plan, err);
+        uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
+        rc = dr_plan_make(p->request, p->survey, can, &p->plan, err);
     }
     return rc == DR_OK ? check_commands(p, err) : rc;
 }
@@ -147,7 +162,7 @@ void dr_prepared_fini(struct dr_prepared *p)
 {
     dr_plan_destroy(p->plan);
     dr_survey_destroy(p->survey);
-    dr_store_close(p->store);
+    dr_session_close(&p->session);
     dr_request_destroy(p->request);
     json_decref(p->job);
     memset(p, 0, sizeof *p);

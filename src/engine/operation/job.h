@@ -15,13 +15,12 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 #include "engine/request/request.h"
-#include "store/store.h"
-#include "store/world.h"
+#include "engine/runner.h"
 
 struct dr_prepared {
     json_t *job; /* as given; kept for the record */
     struct dr_request *request;
-    struct dr_store *store;
+    struct dr_session session;
     struct dr_survey *survey;
     struct dr_plan *plan;
 };

@@ -10,6 +10,13 @@
 
 enum { BLOCK_BYTES = 16 * 1024 };
 
+enum dr_code mt_send(struct mt_store *s, const struct dr_manticore_command *c, struct dr_arena *a,
+                     struct dr_err *err)
+{
+    const char *sql = dr_manticore_statement(c, a);
+    return sql == NULL ? dr_fail_nomem(err) : mt_change(s, sql, err);
+}
+
 static enum dr_code fail_state(const struct mt_store *s, const struct mt_cluster *c,
                                struct dr_err *err)
 {
@@ -38,32 +45,49 @@ static enum dr_code need_cluster(struct mt_store *s, const char *name, bool is_r
 
 /* --- tables ------------------------------------------------------------------------------------
  */
-static enum dr_code create_table(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                                 struct dr_err *err)
+enum dr_code mt_table_wanted(const struct dr_manticore_command *c, struct dr_arena *a,
+                             struct mt_table *out, struct dr_err *err)
 {
-    const struct mt_command *there = NULL;
-    enum dr_code rc = mt_table_read(s, c->table[0], a, &there, err);
+    bool is_wrapper = c->verb != DR_MC_CREATE_TABLE;
+    const char *sql = dr_manticore_statement(c, a);
+    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_table_parse(sql, a, out, err);
+    if (rc == DR_OK && (!mt_is_blank(out->rest) || out->is_wrapper != is_wrapper ||
+                        (out->part_count > 0) != is_wrapper)) {
+        rc = dr_fail(err, DR_INPUT, "Manticore command \"%.200s\": not understood at \"%.60s\"",
+                     sql, mt_is_blank(out->rest) ? out->options : out->rest);
+    }
+    return rc;
+}
+
+static enum dr_code create_table(struct mt_store *s, const struct dr_manticore_command *c,
+                                 struct dr_arena *a, struct dr_err *err)
+{
+    const struct mt_table *there = NULL;
+    struct mt_table wanted;
+    enum dr_code rc = mt_table_wanted(c, a, &wanted, err);
+    if (rc == DR_OK) {
+        rc = mt_table_read(s, c->table, a, &there, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
     if (there == NULL) {
-        return mt_change(s, c->text, err);
+        return mt_send(s, c, a, err);
     }
-    if (there->verb == c->verb && mt_columns_equal(there->columns, c->columns) &&
-        mt_clauses_equal(there, c)) {
+    if (mt_tables_equal(there, &wanted)) {
         return DR_OK;
     }
     return dr_fail(err, DR_EXISTS,
                    "Manticore node %s has a table %s already, with other columns or parts",
-                   s->shown, c->table[0]);
+                   s->shown, c->table);
 }
 
-static enum dr_code drop_table(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                               struct dr_err *err)
+static enum dr_code drop_table(struct mt_store *s, const struct dr_manticore_command *c,
+                               struct dr_arena *a, struct dr_err *err)
 {
-    const struct mt_command *there = NULL;
-    enum dr_code rc = mt_table_read(s, c->table[0], a, &there, err);
-    return rc != DR_OK || there == NULL ? rc : mt_change(s, c->text, err);
+    const struct mt_table *there = NULL;
+    enum dr_code rc = mt_table_read(s, c->table, a, &there, err);
+    return rc != DR_OK || there == NULL ? rc : mt_send(s, c, a, err);
 }
 
 /* --- the folder of a cluster -------------------------------------------------------------------
@@ -110,29 +134,30 @@ static void remove_path(struct mt_store *s, const char *path, struct dr_arena *a
     }
 }
 
-static enum dr_code fail_path(const struct mt_store *s, const struct mt_command *c,
+static enum dr_code fail_path(const struct mt_store *s, const struct dr_manticore_command *c,
                               const char *folder, struct dr_err *err)
 {
-    return dr_fail(err, DR_INPUT,
-                   "Manticore node %s needs the folder %s%s before it can %s cluster %s: run "
-                   "\"mkdir %s%s\" on host %s as the user of searchd",
-                   s->shown, folder == NULL ? "DATA_DIR/" : "", folder == NULL ? c->path : folder,
-                   c->verb == MT_JOIN_CLUSTER ? "join" : "make", c->cluster,
-                   folder == NULL ? "DATA_DIR/" : "", folder == NULL ? c->path : folder, s->host);
+    return dr_fail(
+        err, DR_INPUT,
+        "Manticore node %s needs the folder %s%s before it can %s cluster %s: run "
+        "\"mkdir %s%s\" on host %s as the user of searchd",
+        s->shown, folder == NULL ? "DATA_DIR/" : "", folder == NULL ? c->cluster : folder,
+        c->verb == DR_MC_JOIN_CLUSTER ? "join" : "make", c->cluster,
+        folder == NULL ? "DATA_DIR/" : "", folder == NULL ? c->cluster : folder, s->host);
 }
 
 /* --- clusters ----------------------------------------------------------------------------------
  */
 
 /* A cluster of that name is there: is it the one that was meant? */
-static enum dr_code compare_cluster(struct mt_store *s, const struct mt_command *c,
+static enum dr_code compare_cluster(struct mt_store *s, const struct dr_manticore_command *c,
                                     const struct mt_cluster *there, struct dr_err *err)
 {
     if (!mt_cluster_is_ready(there)) {
         return fail_state(s, there, err);
     }
-    if (c->verb == MT_JOIN_CLUSTER && there->size < 2 && !mt_list_has(there->nodes_view, c->at) &&
-        !mt_list_has(there->nodes_set, c->at)) {
+    if (c->verb == DR_MC_JOIN_CLUSTER && there->size < 2 &&
+        !mt_list_has(there->nodes_view, c->at) && !mt_list_has(there->nodes_set, c->at)) {
         return dr_fail(
             err, DR_EXISTS,
             "Manticore node %s has a cluster %s of its own, which has nothing to do with "
@@ -142,8 +167,8 @@ static enum dr_code compare_cluster(struct mt_store *s, const struct mt_command 
     return DR_OK;
 }
 
-static enum dr_code make_cluster(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                                 struct dr_err *err)
+static enum dr_code make_cluster(struct mt_store *s, const struct dr_manticore_command *c,
+                                 struct dr_arena *a, struct dr_err *err)
 {
     struct mt_cluster *there = NULL;
     const char *folder = NULL;
@@ -151,24 +176,21 @@ static enum dr_code make_cluster(struct mt_store *s, const struct mt_command *c,
     if (rc == DR_OK && there != NULL) {
         return compare_cluster(s, c, there, err);
     }
-    if (rc == DR_OK && c->path != NULL) {
-        rc = make_path(s, c->path, a, &folder, err);
+    if (rc == DR_OK) {
+        rc = make_path(s, c->cluster, a, &folder, err);
     }
-    rc = rc == DR_OK ? mt_change(s, c->text, err) : rc;
-    if (rc == DR_INPUT && err != NULL && strstr(err->msg, "cannot access directory") != NULL &&
-        c->path != NULL) {
+    rc = rc == DR_OK ? mt_send(s, c, a, err) : rc;
+    if (rc == DR_INPUT && err != NULL && strstr(err->msg, "cannot access directory") != NULL) {
         return fail_path(s, c, folder, err);
     }
     return rc;
 }
 
-/* Send the statement for those tables only that are not as wanted yet. */
-static enum dr_code alter_tables(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                                 struct dr_err *err)
+static enum dr_code alter_tables(struct mt_store *s, const struct dr_manticore_command *c,
+                                 struct dr_arena *a, struct dr_err *err)
 {
-    bool is_add = c->verb == MT_ALTER_ADD;
+    bool is_add = c->verb == DR_MC_ALTER_ADD;
     struct mt_cluster *there = NULL;
-    struct dr_str sql;
     enum dr_code rc = mt_cluster_read(s, c->cluster, a, &there, err);
     if (rc != DR_OK || (there == NULL && !is_add)) {
         return rc; /* a cluster that is not there has no tables */
@@ -177,30 +199,19 @@ static enum dr_code alter_tables(struct mt_store *s, const struct mt_command *c,
         return dr_fail(err, DR_NOT_FOUND, "Manticore node %s is in no cluster %s", s->shown,
                        c->cluster);
     }
-    uint32_t left = 0;
-    dr_str_init(&sql);
-    dr_str_addf(&sql, "ALTER CLUSTER %s %s ", c->cluster, is_add ? "ADD" : "DROP");
-    for (uint32_t i = 0; i < c->table_count; i++) {
-        if (mt_list_has(there->tables, c->table[i]) != is_add) {
-            dr_str_addf(&sql, "%s%s", left++ > 0 ? "," : "", c->table[i]);
-        }
+    if (mt_list_has(there->tables, c->table) == is_add) {
+        return DR_OK;
     }
-    if (left > 0 && !mt_cluster_is_ready(there)) {
-        rc = fail_state(s, there, err);
-    } else if (left > 0) {
-        rc = sql.is_short ? dr_fail_nomem(err) : mt_change(s, dr_str_text(&sql), err);
-    }
-    dr_str_fini(&sql);
-    return rc;
+    return mt_cluster_is_ready(there) ? mt_send(s, c, a, err) : fail_state(s, there, err);
 }
 
-static enum dr_code delete_cluster(struct mt_store *s, const struct mt_command *c,
+static enum dr_code delete_cluster(struct mt_store *s, const struct dr_manticore_command *c,
                                    struct dr_arena *a, struct dr_err *err)
 {
     struct mt_cluster *there = NULL;
     enum dr_code rc = mt_cluster_read(s, c->cluster, a, &there, err);
     if (rc == DR_OK && there != NULL) {
-        rc = mt_change(s, c->text, err);
+        rc = mt_send(s, c, a, err);
     }
     if (rc == DR_OK) {
         remove_path(s, c->cluster, a);
@@ -216,11 +227,12 @@ enum dr_code mt_exit_cluster(struct mt_store *s, const char *cluster, struct dr_
     if (rc == DR_OK && there != NULL) {
         /* Deleted elsewhere meanwhile: then only this node has it, and only DELETE is allowed. */
         bool is_orphan = strcmp(there->status, "recovery-required") == 0;
-        char *sql = dr_arena_printf(a, "%s CLUSTER %s", is_orphan ? "DELETE" : "EXIT", cluster);
+        const struct dr_manticore_command c = {
+            .verb = is_orphan ? DR_MC_DELETE_CLUSTER : DR_MC_EXIT_CLUSTER, .cluster = cluster};
         if (!is_orphan && !mt_cluster_is_ready(there)) {
             return fail_state(s, there, err);
         }
-        rc = sql == NULL ? dr_fail_nomem(err) : mt_change(s, sql, err);
+        rc = mt_send(s, &c, a, err);
     }
     if (rc == DR_OK) {
         remove_path(s, cluster, a);
@@ -228,16 +240,16 @@ enum dr_code mt_exit_cluster(struct mt_store *s, const char *cluster, struct dr_
     return rc;
 }
 
-static enum dr_code update_nodes(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                                 struct dr_err *err)
+static enum dr_code update_nodes(struct mt_store *s, const struct dr_manticore_command *c,
+                                 struct dr_arena *a, struct dr_err *err)
 {
     struct mt_cluster *there = NULL;
     enum dr_code rc = need_cluster(s, c->cluster, true, a, &there, err);
-    return rc == DR_OK ? mt_change(s, c->text, err) : rc;
+    return rc == DR_OK ? mt_send(s, c, a, err) : rc;
 }
 
-static enum dr_code bootstrap(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                              struct dr_err *err)
+static enum dr_code bootstrap(struct mt_store *s, const struct dr_manticore_command *c,
+                              struct dr_arena *a, struct dr_err *err)
 {
     struct mt_cluster *there = NULL;
     enum dr_code rc = need_cluster(s, c->cluster, false, a, &there, err);
@@ -245,66 +257,67 @@ static enum dr_code bootstrap(struct mt_store *s, const struct mt_command *c, st
         return rc;
     }
     return strcmp(there->status, "recovery-required") == 0 ? fail_state(s, there, err)
-                                                           : mt_change(s, c->text, err);
+                                                           : mt_send(s, c, a, err);
 }
 
-static enum dr_code run_one(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                            struct dr_err *err)
+static enum dr_code run_one(struct mt_store *s, const struct dr_manticore_command *c,
+                            struct dr_arena *a, struct dr_err *err)
 {
     switch (c->verb) {
-    case MT_CREATE_TABLE:
-    case MT_CREATE_WRAPPER:
+    case DR_MC_CREATE_TABLE:
+    case DR_MC_CREATE_WRAPPER:
         return create_table(s, c, a, err);
-    case MT_DROP_TABLE:
+    case DR_MC_DROP_TABLE:
+    case DR_MC_DROP_WRAPPER:
         return drop_table(s, c, a, err);
-    case MT_CREATE_CLUSTER:
-    case MT_JOIN_CLUSTER:
+    case DR_MC_CREATE_CLUSTER:
+    case DR_MC_JOIN_CLUSTER:
         return make_cluster(s, c, a, err);
-    case MT_ALTER_ADD:
-    case MT_ALTER_DROP:
+    case DR_MC_ALTER_ADD:
+    case DR_MC_ALTER_DROP:
         return alter_tables(s, c, a, err);
-    case MT_ALTER_UPDATE:
+    case DR_MC_ALTER_UPDATE:
         return update_nodes(s, c, a, err);
-    case MT_DELETE_CLUSTER:
+    case DR_MC_DELETE_CLUSTER:
         return delete_cluster(s, c, a, err);
-    case MT_EXIT_CLUSTER:
+    case DR_MC_EXIT_CLUSTER:
         return mt_exit_cluster(s, c->cluster, a, err);
-    case MT_BOOTSTRAP:
+    case DR_MC_BOOTSTRAP:
         return bootstrap(s, c, a, err);
-    case MT_WAIT_SYNCED:
+    case DR_MC_WAIT_SYNCED:
         return mt_wait_synced(s, c, a, err);
-    case MT_WAIT_UNUSED:
+    case DR_MC_WAIT_UNUSED:
         return mt_wait_unused(s, c, a, err);
-    case MT_SAME_COUNT:
+    case DR_MC_SAME_COUNT:
         return mt_same_count(s, c, a, err);
-    case MT_DROP_SHARD:
+    case DR_MC_DROP_SHARD:
         return mt_drop_shard(s, c, a, err);
-    case MT_PUBLISH:
+    case DR_MC_PUBLISH:
         return mt_publish(s, c, a, err);
-    case MT_WITHDRAW:
+    case DR_MC_WITHDRAW:
         return mt_withdraw(s, c, a, err);
-    case MT_LEAVE:
+    case DR_MC_LEAVE:
         return mt_leave(s, c, a, err);
     }
     return dr_fail(err, DR_INTERNAL, "a Manticore command of no kind");
 }
 
 /* What a command works on and cannot do without. */
-static enum dr_code check_there(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                                struct dr_err *err)
+static enum dr_code check_there(struct mt_store *s, const struct dr_manticore_command *c,
+                                struct dr_arena *a, struct dr_err *err)
 {
     struct mt_cluster *cluster = NULL;
     enum dr_code rc = DR_OK;
-    if (c->verb == MT_ALTER_ADD || c->verb == MT_ALTER_UPDATE || c->verb == MT_BOOTSTRAP ||
-        c->verb == MT_WAIT_SYNCED) {
+    if (c->verb == DR_MC_ALTER_ADD || c->verb == DR_MC_ALTER_UPDATE || c->verb == DR_MC_BOOTSTRAP ||
+        c->verb == DR_MC_WAIT_SYNCED) {
         rc = need_cluster(s, c->cluster, false, a, &cluster, err);
     }
-    for (uint32_t i = 0; rc == DR_OK && c->verb == MT_ALTER_ADD && i < c->table_count; i++) {
-        const struct mt_command *there = NULL;
-        rc = mt_table_read(s, c->table[i], a, &there, err);
+    if (rc == DR_OK && c->verb == DR_MC_ALTER_ADD) {
+        const struct mt_table *there = NULL;
+        rc = mt_table_read(s, c->table, a, &there, err);
         if (rc == DR_OK && there == NULL) {
             rc = dr_fail(err, DR_NOT_FOUND, "Manticore node %s has no table %s to add", s->shown,
-                         c->table[i]);
+                         c->table);
         }
     }
     return rc;
@@ -317,21 +330,46 @@ static enum dr_code note_nothing(void *arg, const char *const *cell, const char 
     return DR_OK;
 }
 
+/* A step has one command per line. Moves *text behind the next one. */
+static enum dr_code read_next(const char **text, struct dr_arena *a,
+                              struct dr_manticore_command *out, struct dr_err *err)
+{
+    json_t *j = NULL;
+    enum dr_code rc;
+    *text += strspn(*text, " \t\r\n");
+    if (**text == '{') {
+        size_t bytes = strcspn(*text, "\n");
+        rc = dr_json_parse("Manticore command", *text, bytes, &j, err);
+        *text += bytes;
+    } else {
+        rc = mt_legacy_statement(text, a, &j, err);
+    }
+    if (rc == DR_OK) {
+        rc = mt_legacy_publish(&j, a, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_manticore_decode(j, a, out, err);
+    }
+    json_decref(j);
+    struct mt_table checked;
+    return rc == DR_OK && out->columns != NULL ? mt_table_wanted(out, a, &checked, err) : rc;
+}
+
 static enum dr_code for_each(struct mt_store *s, const char *text, bool is_check, bool is_now,
                              struct dr_err *err)
 {
-    const struct mt_command *c = NULL;
+    struct dr_manticore_command c;
     struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     const char *rest = text;
     uint32_t count = 0;
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
-    while (rc == DR_OK && (rc = mt_parse_next(&rest, a, &c, err)) == DR_OK && c != NULL) {
+    while (rc == DR_OK && !mt_is_blank(rest) && (rc = read_next(&rest, a, &c, err)) == DR_OK) {
         count++;
         if (!is_check) {
-            rc = run_one(s, c, a, err);
+            rc = run_one(s, &c, a, err);
         } else if (is_now) {
             rc = mt_ask(s, "SHOW STATUS LIKE 'uptime'", note_nothing, NULL, err);
-            rc = rc == DR_OK ? check_there(s, c, a, err) : rc;
+            rc = rc == DR_OK ? check_there(s, &c, a, err) : rc;
         }
     }
     if (rc == DR_OK && count == 0) {

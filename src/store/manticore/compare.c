@@ -241,10 +241,10 @@ static enum dr_code settle_doubts(struct compare *c, struct dr_err *err)
     return rc;
 }
 
-enum dr_code mt_same_count(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                           struct dr_err *err)
+enum dr_code mt_same_count(struct mt_store *s, const struct dr_manticore_command *c,
+                           struct dr_arena *a, struct dr_err *err)
 {
-    struct compare work = {.store = {s, NULL}, .table = c->table[0], .arena = a};
+    struct compare work = {.store = {s, NULL}, .table = c->table, .arena = a};
     enum dr_code rc = mt_open_other(s, c->node, &work.store[1], err);
     for (int side = 0; rc == DR_OK && side < 2; side++) {
         work.page[side] = dr_arena_alloc(a, sizeof *work.page[side]);

@@ -12,14 +12,13 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "store/manticore/manticore_store.h"
+#include "store/manticore_command.h"
 
 enum {
     MT_SQL_PORT = 9306,
     MT_CONNECT_S = 5,
     MT_READ_S = 60,
     MT_SHOWN_BYTES = 256,
-    MT_NAME_BYTES_MAX = 120,
-    MT_TABLES_MAX = 256, /* of one ALTER CLUSTER */
     MT_PAGE_ROWS = 1000, /* as many as a node gives without being told more */
 };
 
@@ -33,62 +32,33 @@ struct mt_store {
     char shown[MT_SHOWN_BYTES];
 };
 
-/* --- parse.c: texts of commands, pure ----------------------------------------------------------
- */
-enum mt_verb {
-    MT_CREATE_TABLE,
-    MT_CREATE_WRAPPER,
-    MT_DROP_TABLE,
-    MT_CREATE_CLUSTER,
-    MT_JOIN_CLUSTER,
-    MT_ALTER_ADD,
-    MT_ALTER_DROP,
-    MT_ALTER_UPDATE,
-    MT_DELETE_CLUSTER,
-    MT_EXIT_CLUSTER,
-    MT_BOOTSTRAP,
-    MT_WAIT_SYNCED, /* from here on: JSON */
-    MT_WAIT_UNUSED,
-    MT_SAME_COUNT,
-    MT_DROP_SHARD,
-    MT_PUBLISH,
-    MT_WITHDRAW,
-    MT_LEAVE,
-};
+/* --- table.c: table definitions, pure --- */
 
-struct mt_command {
-    enum mt_verb verb;
-    const char *text;    /* the statement as it is sent */
-    const char *cluster; /* or NULL */
-    const char *path, *at;
-    uint32_t table_count;
-    const char **table;  /* "system.users_s0", lower case as the node keeps it */
+struct mt_table {
+    const char *name;
     const char *columns; /* between the parentheses */
-    uint32_t clause_count;
-    const char **clause; /* "local=..." and "agent=..." of a wrapper, sorted */
-    bool is_if_exists;   /* IF EXISTS or IF NOT EXISTS */
-    bool is_forced;      /* OPTION force=1 */
-    bool is_only_empty;
-    uint64_t size;
-    const char *without;            /* MT_WAIT_SYNCED: a member that must be out of the view */
-    const char *node;               /* another node's "host:port" of SQL */
-    const struct mt_command *inner; /* MT_PUBLISH: the wrapper's CREATE TABLE */
+    const char *options; /* the key='value' pairs behind them */
+    const char *rest;    /* what follows these in the parsed text */
+    bool is_wrapper;     /* it routes to shards and has no rows of its own */
+    uint32_t part_count;
+    const char **part; /* "local=..." and "agent=..." of a wrapper, sorted */
 };
-
-/* The next command of a text of several, separated by newlines outside of quotes and parentheses.
- * *text moves behind it; *out NULL at the end. Into the arena. DR_REFUSED for what is no command of
- * this adapter's vocabulary, DR_INPUT for a mistake in one that is. */
-DR_MUST enum dr_code mt_parse_next(const char **text, struct dr_arena *a,
-                                   const struct mt_command **out, struct dr_err *err);
-/* A CREATE TABLE as SHOW CREATE TABLE gives it, with whatever options. */
-DR_MUST enum dr_code mt_parse_shown(const char *text, struct dr_arena *a,
-                                    const struct mt_command **out, struct dr_err *err);
-/* The same columns, whatever their order, their other type names and the id that goes without
- * saying. */
-bool mt_columns_equal(const char *a, const char *b);
-bool mt_clauses_equal(const struct mt_command *a, const struct mt_command *b);
-bool mt_name_is_fine(const char *name, bool may_be_system);
+/* Reads a CREATE TABLE into the arena. DR_INPUT when it has no name or columns. */
+DR_MUST enum dr_code mt_table_parse(const char *text, struct dr_arena *a, struct mt_table *out,
+                                    struct dr_err *err);
+/* The same parts and columns, whatever their order, the aliases of types and the implicit id. */
+bool mt_tables_equal(const struct mt_table *a, const struct mt_table *b);
+bool mt_is_blank(const char *text);
 bool mt_list_has(const char *list, const char *item); /* comma separated */
+
+/* --- legacy.c: the commands of older queues --- */
+
+/* Converts the statement at *text and moves *text behind it. DR_REFUSED for a statement that drover
+ * does not use, DR_INPUT for a mistake in one that it does. */
+DR_MUST enum dr_code mt_legacy_statement(const char **text, struct dr_arena *a, json_t **out,
+                                         struct dr_err *err);
+/* Replaces *j if it is a "publish" that holds a statement. */
+DR_MUST enum dr_code mt_legacy_publish(json_t **j, struct dr_arena *a, struct dr_err *err);
 
 /* --- conn.c ------------------------------------------------------------------------------------
  */
@@ -130,7 +100,7 @@ DR_MUST enum dr_code mt_cluster_of(struct mt_store *s, const char *table, struct
                                    struct mt_cluster **out, struct dr_err *err);
 /* *out NULL: there is no such table. */
 DR_MUST enum dr_code mt_table_read(struct mt_store *s, const char *table, struct dr_arena *a,
-                                   const struct mt_command **out, struct dr_err *err);
+                                   const struct mt_table **out, struct dr_err *err);
 /* data_dir and the address for peers; "" when the node does not say. */
 DR_MUST enum dr_code mt_settings(struct mt_store *s, struct dr_arena *a, const char **data_dir,
                                  const char **binary, struct dr_err *err);
@@ -142,23 +112,30 @@ DR_MUST enum dr_code mt_table_names(struct mt_store *s, bool is_system, json_t *
 DR_MUST enum dr_code mt_command(void *impl, const char *node, const char *text, struct dr_err *err);
 DR_MUST enum dr_code mt_check(void *impl, const char *node, const char *text, bool is_now,
                               struct dr_err *err);
+/* Sends the command's statement, as mt_change does. */
+DR_MUST enum dr_code mt_send(struct mt_store *s, const struct dr_manticore_command *c,
+                             struct dr_arena *a, struct dr_err *err);
+/* The table that a command creates. DR_INPUT unless the user's columns and options make exactly one
+ * definition of the kind that the verb names. */
+DR_MUST enum dr_code mt_table_wanted(const struct dr_manticore_command *c, struct dr_arena *a,
+                                     struct mt_table *out, struct dr_err *err);
 /* shard.c: what the commands {"manticore":...} do to tables. */
-DR_MUST enum dr_code mt_publish(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                                struct dr_err *err);
-DR_MUST enum dr_code mt_withdraw(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                                 struct dr_err *err);
-DR_MUST enum dr_code mt_drop_shard(struct mt_store *s, const struct mt_command *c,
+DR_MUST enum dr_code mt_publish(struct mt_store *s, const struct dr_manticore_command *c,
+                                struct dr_arena *a, struct dr_err *err);
+DR_MUST enum dr_code mt_withdraw(struct mt_store *s, const struct dr_manticore_command *c,
+                                 struct dr_arena *a, struct dr_err *err);
+DR_MUST enum dr_code mt_drop_shard(struct mt_store *s, const struct dr_manticore_command *c,
                                    struct dr_arena *a, struct dr_err *err);
-DR_MUST enum dr_code mt_leave(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                              struct dr_err *err);
+DR_MUST enum dr_code mt_leave(struct mt_store *s, const struct dr_manticore_command *c,
+                              struct dr_arena *a, struct dr_err *err);
 /* EXIT CLUSTER, or what takes its place where a node came back to a cluster that is no more. */
 DR_MUST enum dr_code mt_exit_cluster(struct mt_store *s, const char *cluster, struct dr_arena *a,
                                      struct dr_err *err);
-DR_MUST enum dr_code mt_wait_synced(struct mt_store *s, const struct mt_command *c,
+DR_MUST enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err);
-DR_MUST enum dr_code mt_wait_unused(struct mt_store *s, const struct mt_command *c,
+DR_MUST enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err);
-DR_MUST enum dr_code mt_same_count(struct mt_store *s, const struct mt_command *c,
+DR_MUST enum dr_code mt_same_count(struct mt_store *s, const struct dr_manticore_command *c,
                                    struct dr_arena *a, struct dr_err *err);
 DR_MUST enum dr_code mt_health(void *impl, const char *node, struct dr_health *out,
                                struct dr_err *err);

@@ -5,10 +5,10 @@
 
 #include "store/manticore/manticore_private.h"
 
-static enum dr_code need_wrapper(const struct mt_store *s, const struct mt_command *there,
+static enum dr_code need_wrapper(const struct mt_store *s, const struct mt_table *there,
                                  const char *table, struct dr_err *err)
 {
-    return there->verb == MT_CREATE_WRAPPER
+    return there->is_wrapper
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "Manticore node %s: %s is a table with rows of its own, not a sharded "
@@ -19,8 +19,8 @@ static enum dr_code need_wrapper(const struct mt_store *s, const struct mt_comma
 static enum dr_code drop_wrapper(struct mt_store *s, const char *table, struct dr_arena *a,
                                  struct dr_err *err)
 {
-    char *sql = dr_arena_printf(a, "DROP TABLE IF EXISTS %s OPTION force=1", table);
-    return sql == NULL ? dr_fail_nomem(err) : mt_change(s, sql, err);
+    const struct dr_manticore_command drop = {.verb = DR_MC_DROP_WRAPPER, .table = table};
+    return mt_send(s, &drop, a, err);
 }
 
 static enum dr_code need_empty(struct mt_store *s, const char *table, struct dr_arena *a,
@@ -38,35 +38,38 @@ static enum dr_code need_empty(struct mt_store *s, const char *table, struct dr_
     return rc;
 }
 
-enum dr_code mt_publish(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                        struct dr_err *err)
+enum dr_code mt_publish(struct mt_store *s, const struct dr_manticore_command *c,
+                        struct dr_arena *a, struct dr_err *err)
 {
-    const struct mt_command *there = NULL;
-    enum dr_code rc = mt_table_read(s, c->table[0], a, &there, err);
+    const struct mt_table *there = NULL;
+    struct mt_table wanted;
+    enum dr_code rc = mt_table_wanted(c, a, &wanted, err);
+    if (rc == DR_OK) {
+        rc = mt_table_read(s, c->table, a, &there, err);
+    }
     if (rc == DR_OK && there != NULL) {
-        rc = need_wrapper(s, there, c->table[0], err);
-        if (rc == DR_OK && mt_clauses_equal(there, c->inner) &&
-            mt_columns_equal(there->columns, c->inner->columns)) {
+        rc = need_wrapper(s, there, c->table, err);
+        if (rc == DR_OK && mt_tables_equal(there, &wanted)) {
             return DR_OK;
         }
-        rc = rc == DR_OK ? drop_wrapper(s, c->table[0], a, err) : rc;
+        rc = rc == DR_OK ? drop_wrapper(s, c->table, a, err) : rc;
     }
-    return rc == DR_OK ? mt_change(s, c->inner->text, err) : rc;
+    return rc == DR_OK ? mt_send(s, c, a, err) : rc;
 }
 
-enum dr_code mt_withdraw(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                         struct dr_err *err)
+enum dr_code mt_withdraw(struct mt_store *s, const struct dr_manticore_command *c,
+                         struct dr_arena *a, struct dr_err *err)
 {
-    const struct mt_command *there = NULL;
-    enum dr_code rc = mt_table_read(s, c->table[0], a, &there, err);
+    const struct mt_table *there = NULL;
+    enum dr_code rc = mt_table_read(s, c->table, a, &there, err);
     if (rc != DR_OK || there == NULL) {
         return rc;
     }
-    rc = need_wrapper(s, there, c->table[0], err);
+    rc = need_wrapper(s, there, c->table, err);
     if (rc == DR_OK && c->is_only_empty) {
-        rc = need_empty(s, c->table[0], a, err);
+        rc = need_empty(s, c->table, a, err);
     }
-    return rc == DR_OK ? drop_wrapper(s, c->table[0], a, err) : rc;
+    return rc == DR_OK ? drop_wrapper(s, c->table, a, err) : rc;
 }
 
 /* The other node has the table; in its cluster, primary and synced, where `cluster` is named. Rows
@@ -112,59 +115,56 @@ static enum dr_code need_other_copy(struct mt_store *s, const char *node, const 
 }
 
 /* `cluster` is where the other copy must live, NULL: anywhere. */
-static enum dr_code drop_copy(struct mt_store *s, const struct mt_command *c, const char *cluster,
-                              struct dr_arena *a, struct dr_err *err)
+static enum dr_code drop_copy(struct mt_store *s, const struct dr_manticore_command *c,
+                              const char *cluster, struct dr_arena *a, struct dr_err *err)
 {
-    const struct mt_command *there = NULL;
+    const struct mt_table *there = NULL;
     struct mt_cluster *in = NULL;
-    enum dr_code rc = mt_table_read(s, c->table[0], a, &there, err);
+    enum dr_code rc = mt_table_read(s, c->table, a, &there, err);
     if (rc != DR_OK || there == NULL) {
         return rc;
     }
-    if (there->verb != MT_CREATE_TABLE) {
-        return dr_fail(err, DR_REFUSED, "Manticore node %s: %s is no shard", s->shown, c->table[0]);
+    if (there->is_wrapper) {
+        return dr_fail(err, DR_REFUSED, "Manticore node %s: %s is not a shard", s->shown, c->table);
     }
-    rc = mt_cluster_of(s, c->table[0], a, &in, err);
+    rc = mt_cluster_of(s, c->table, a, &in, err);
     if (rc == DR_OK && in != NULL) {
         return dr_fail(err, DR_CONFLICT,
                        "Manticore node %s: %s is in cluster %s and cannot be dropped", s->shown,
-                       c->table[0], in->name);
+                       c->table, in->name);
     }
     if (rc == DR_OK && c->is_only_empty) {
-        rc = need_empty(s, c->table[0], a, err);
+        rc = need_empty(s, c->table, a, err);
     } else if (rc == DR_OK && c->node != NULL) {
-        rc = need_other_copy(s, c->node, c->table[0], cluster, a, err);
+        rc = need_other_copy(s, c->node, c->table, cluster, a, err);
     }
-    char *sql = dr_arena_printf(a, "DROP TABLE IF EXISTS %s", c->table[0]);
-    if (rc == DR_OK) {
-        rc = sql == NULL ? dr_fail_nomem(err) : mt_change(s, sql, err);
-    }
-    return rc;
+    const struct dr_manticore_command drop = {.verb = DR_MC_DROP_TABLE, .table = c->table};
+    return rc == DR_OK ? mt_send(s, &drop, a, err) : rc;
 }
 
-enum dr_code mt_drop_shard(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                           struct dr_err *err)
+enum dr_code mt_drop_shard(struct mt_store *s, const struct dr_manticore_command *c,
+                           struct dr_arena *a, struct dr_err *err)
 {
     return drop_copy(s, c, NULL, a, err);
 }
 
 /* The inverse of JOIN: out of the cluster, and the copy that came with it goes. Never the last good
  * one: either it is empty, or another member is known to have it. */
-enum dr_code mt_leave(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
+enum dr_code mt_leave(struct mt_store *s, const struct dr_manticore_command *c, struct dr_arena *a,
                       struct dr_err *err)
 {
     struct mt_cluster *there = NULL;
-    const struct mt_command *table = NULL;
+    const struct mt_table *table = NULL;
     if (!c->is_only_empty && c->node == NULL) {
         return dr_fail(err, DR_INPUT,
                        "\"leave\" needs \"node\", a member that stays, or \"only_empty\"");
     }
     enum dr_code rc = mt_cluster_read(s, c->cluster, a, &there, err);
-    rc = rc == DR_OK ? mt_table_read(s, c->table[0], a, &table, err) : rc;
+    rc = rc == DR_OK ? mt_table_read(s, c->table, a, &table, err) : rc;
     /* Before leaving, too: once outside this copy grows old. */
-    if (rc == DR_OK && there != NULL && table != NULL && mt_list_has(there->tables, c->table[0]) &&
+    if (rc == DR_OK && there != NULL && table != NULL && mt_list_has(there->tables, c->table) &&
         c->node != NULL) {
-        rc = need_other_copy(s, c->node, c->table[0], c->cluster, a, err);
+        rc = need_other_copy(s, c->node, c->table, c->cluster, a, err);
     }
     rc = rc == DR_OK ? mt_exit_cluster(s, c->cluster, a, err) : rc;
     return rc == DR_OK ? drop_copy(s, c, c->node == NULL ? NULL : c->cluster, a, err) : rc;

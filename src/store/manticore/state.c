@@ -154,7 +154,7 @@ enum dr_code mt_cluster_of(struct mt_store *s, const char *table, struct dr_aren
 
 struct shown {
     struct dr_arena *arena;
-    const struct mt_command *table;
+    const struct mt_table *table;
 };
 
 static enum dr_code note_shown(void *arg, const char *const *cell, const char *const *name,
@@ -166,12 +166,20 @@ static enum dr_code note_shown(void *arg, const char *const *cell, const char *c
         return dr_fail(err, DR_INTERNAL, "SHOW CREATE TABLE answers without a statement");
     }
     char *text = dr_arena_strdup(shown->arena, cell[1]);
-    return text == NULL ? dr_fail_nomem(err)
-                        : mt_parse_shown(text, shown->arena, &shown->table, err);
+    struct mt_table *table = dr_arena_alloc(shown->arena, sizeof *table);
+    enum dr_code rc = text == NULL || table == NULL
+                          ? dr_fail_nomem(err)
+                          : mt_table_parse(text, shown->arena, table, err);
+    if (rc == DR_OK) {
+        /* Wrappers are dropped by force, so only what is fully understood counts as one. */
+        table->is_wrapper = table->is_wrapper && mt_is_blank(table->rest);
+        shown->table = table;
+    }
+    return rc;
 }
 
 enum dr_code mt_table_read(struct mt_store *s, const char *table, struct dr_arena *a,
-                           const struct mt_command **out, struct dr_err *err)
+                           const struct mt_table **out, struct dr_err *err)
 {
     struct shown shown = {.arena = a};
     bool is_system = strncmp(table, "system.", 7) == 0;

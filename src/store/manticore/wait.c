@@ -10,8 +10,8 @@
 
 enum { WAIT_MS = 2000, STEP_MS = 20 };
 
-enum dr_code mt_wait_synced(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                            struct dr_err *err)
+enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticore_command *c,
+                            struct dr_arena *a, struct dr_err *err)
 {
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
     for (;;) {
@@ -145,22 +145,22 @@ static bool still_runs(const struct session *one, const struct sessions *now)
 
 /* Statements that began before the wrapper was made anew may still send rows to the old holders.
  * Those that run now are waited for; whatever begins from here on knows the new wrapper. */
-enum dr_code mt_wait_unused(struct mt_store *s, const struct mt_command *c, struct dr_arena *a,
-                            struct dr_err *err)
+enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_command *c,
+                            struct dr_arena *a, struct dr_err *err)
 {
     struct sessions first;
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
-    enum dr_code rc = read_sessions(s, c->table[0], a, &first, err);
+    enum dr_code rc = read_sessions(s, c->table, a, &first, err);
     uint32_t left = first.count;
     while (rc == DR_OK && left > 0) {
         struct sessions now;
         if (dr_mono_now() >= end) {
             return dr_fail(err, DR_BUSY,
                            "Manticore node %s: %u statements on the former %s still run", s->shown,
-                           left, c->table[0]);
+                           left, c->table);
         }
         (void)dr_wait_ms(STEP_MS, NULL, NULL);
-        rc = read_sessions(s, c->table[0], a, &now, err);
+        rc = read_sessions(s, c->table, a, &now, err);
         left = 0;
         for (uint32_t i = 0; rc == DR_OK && i < first.count; i++) {
             struct session *one = &first.session[i];

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Inside of the plans for sharded tables: what the survey says, and a list of steps being made.
- *
- * These plans are short (some steps per shard), so they are lists, not runs. */
+/* What the planners of sharded tables share: the surveyed table, the layout it shall have, and the
+ * steps that are the same for all engines. */
 #ifndef DR_TABLES_PLAN_PLAN_PRIVATE_H
 #define DR_TABLES_PLAN_PLAN_PRIVATE_H
 
-#include "engine/plan/plan_private.h"
+#include "engine/plan/builder.h"
 #include "tables/catalog/table.h"
+#include "tables/command.h"
+#include "tables/plan/kinds.h"
 
-/* A node of the table, or one that shall become one. Sorted by name: the index is the number that
- * placement knows it by. */
-struct dr_table_seen_node {
+/* A node of the table, or one that shall become one. Nodes are sorted by name; placement knows them
+ * by their index. */
+struct tp_node {
     const char *name;
     const char *url; /* as given or in the catalog */
     bool is_alive;
@@ -21,74 +22,81 @@ struct dr_table_seen_node {
     const json_t *manticore; /* survey: facts of a Manticore node, or NULL */
 };
 
-struct dr_table_view {
-    const char *operation; /* uuid of this operation */
-    const char *uuid;      /* of the table: the record's, or a fresh one */
+struct tp_planner {
+    struct dr_plan *plan;
+    const struct dr_table_job *job;
+    const char *operation; /* UUID of this operation */
+    const char *uuid;      /* of the table: the record's, or a new one */
     const char *table;
     const char *engine;
     const char *columns, *extra;
     uint32_t rf;
     int64_t now; /* ms since 1970 at the survey */
     uint32_t node_count;
-    struct dr_table_seen_node *node;
-    struct dr_layout_plan layout; /* now; no shards for a table that is not there yet */
-    bool has_record;
-    const char *state; /* of the record: "ready" ...; "" */
-    const json_t *record;
+    struct tp_node *node;
+    struct dr_layout_plan from; /* no shards for a table that does not exist yet */
+    struct dr_layout_plan to;
+    const json_t *record; /* the catalog's; NULL: there is none */
 };
 
-/* A list of steps. Numbers count from 1; every text is the plan's arena's. */
-struct dr_table_list {
-    struct dr_plan *plan;
-    struct dr_plan_step *step;
-    uint64_t count, room;
+/* How the shards of one family of engines are made, moved and dropped. */
+struct tp_engine {
+    enum dr_code (*create)(struct tp_planner *p, struct dr_err *err);
+    enum dr_code (*rebalance)(struct tp_planner *p, struct dr_err *err);
+    void (*drop)(struct tp_planner *p);
 };
-/* Append a copy (texts copied unless they are the arena's already is not asked: they are copied);
- * gives its number, 0 when memory is short. Fields number is set here. */
-int64_t dr_table_add(struct dr_table_list *l, const struct dr_plan_step *step);
-/* Zeroed memory of the arena; NULL when it is short. */
-void *dr_table_zeroed(struct dr_arena *a, size_t bytes);
-/* A text put together in the plan's arena; NULL when memory is short. */
-#define dr_table_text(p, ...) dr_arena_printf((p)->arena, __VA_ARGS__)
-/* The arena's compact JSON text of `j`, whose reference is taken; NULL when memory is short. Keys
- * keep their order. */
-const char *dr_table_json(struct dr_plan *p, json_t *j);
-/* {"fleet":"catalog","entry":{"v":1,"op":OP,"name","uuid","operation", and what `more` has}};
- * takes the reference of `more` (may be NULL). */
-const char *dr_table_entry(struct dr_plan *p, const struct dr_table_view *v, const char *op,
-                           json_t *more);
-/* A step of the catalog with its inverse: node "catalog". undo NULL: none. */
-int64_t dr_table_add_catalog(struct dr_table_list *l, const struct dr_table_view *v, uint32_t stage,
-                             const char *op, json_t *more, const char *undo_op, const char *title);
-/* "users_s3" */
-const char *dr_table_shard_name(struct dr_plan *p, const struct dr_table_view *v, uint32_t shard);
-/* The entry that reserves the table with this layout; NULL when memory is short. */
-json_t *dr_table_reserve_fields(struct dr_plan *p, const struct dr_table_view *v,
-                                const struct dr_layout_plan *to, uint32_t rf);
-/* What the survey saw of a shard on this node; NULL: nothing. */
-const json_t *dr_table_seen_shard(const struct dr_table_view *v, uint32_t node, const char *shard);
-/* Rows of a shard as the survey saw them on this node; *is_known_out false when it did not. */
-uint64_t dr_table_rows(const struct dr_table_view *v, uint32_t node, const char *shard,
-                       bool *is_known_out);
-json_t *dr_table_names(const struct dr_table_view *v, const uint32_t *holder, uint32_t count);
+extern const struct tp_engine tp_sql, tp_manticore;
 
-/* What each engine family plans: everything between the catalog's first and last step. The SQL
- * engines are in table_sql.c, Manticore in table_manticore.c. `to`: holders of each shard
- * afterwards. They add all steps, those of the catalog included, and set plan->no_return. */
-enum dr_code dr_table_sql_create(struct dr_table_list *l, const struct dr_table_view *v,
-                                 const struct dr_layout_plan *to, struct dr_err *err);
-enum dr_code dr_table_sql_rebalance(struct dr_table_list *l, const struct dr_table_view *v,
-                                    const struct dr_layout_plan *to, struct dr_err *err);
-enum dr_code dr_table_sql_drop(struct dr_table_list *l, const struct dr_table_view *v,
-                               struct dr_err *err);
-enum dr_code dr_table_manticore_create(struct dr_table_list *l, const struct dr_table_view *v,
-                                       const struct dr_layout_plan *to, struct dr_err *err);
-enum dr_code dr_table_manticore_rebalance(struct dr_table_list *l, const struct dr_table_view *v,
-                                          const struct dr_layout_plan *to, struct dr_err *err);
-enum dr_code dr_table_manticore_drop(struct dr_table_list *l, const struct dr_table_view *v,
-                                     struct dr_err *err);
+/* The `plan` function of all three kinds. */
+enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err);
 
-/* table.c: the kinds table.create, table.rebalance, table.drop. */
-enum dr_code dr_plan_table(struct dr_plan *p, struct dr_err *err);
+/* --- steps.c --- */
+
+/* Some nodes of one shard. */
+struct tp_nodes {
+    uint32_t count;
+    uint32_t node[DR_TABLE_NAMES_MAX];
+};
+
+/* What happens to the copies of one shard, each list in the order of the holders. */
+struct tp_change {
+    struct tp_nodes fresh;   /* get a copy */
+    struct tp_nodes staying; /* keep theirs; they all answer */
+    struct tp_nodes leaving; /* give theirs up */
+    struct tp_nodes dead;    /* give theirs up and do not answer */
+};
+struct tp_change tp_change_of(const struct tp_planner *p, uint32_t shard);
+bool tp_is_moved(const struct tp_planner *p, uint32_t shard);
+bool tp_holds(const struct dr_layout_plan *l, uint32_t shard, uint32_t node);
+struct dr_table_names tp_names(const struct tp_planner *p, const uint32_t *node, uint32_t count);
+json_t *tp_holders_json(const struct tp_planner *p, const struct dr_layout_plan *l, uint32_t shard);
+/* The first holder that answers; UINT32_MAX: none. */
+uint32_t tp_first_alive(const struct tp_planner *p, uint32_t shard);
+
+/* Texts that live as long as the plan; never NULL. */
+#define tp_text(p, ...) dr_plan_text((p)->plan, __VA_ARGS__)
+const char *tp_shard_name(struct tp_planner *p, uint32_t shard); /* "users_s3" */
+/* Encodes a command; fills in the shard's identity where the verb needs it. */
+const char *tp_encode(struct tp_planner *p, uint32_t shard, struct dr_table_command c);
+#define tp_command(p, shard, ...) tp_encode(p, shard, (struct dr_table_command){__VA_ARGS__})
+/* The command that proposes the catalog entry `op` with these further fields, which it releases. */
+const char *tp_entry(struct tp_planner *p, const char *op, json_t *fields);
+
+/* A step that runs one command. `undo` is NULL behind the point of no return. */
+struct dr_plan_step tp_step(uint32_t stage, const char *node, const char *command, const char *undo,
+                            const char *title);
+/* Adds a step that waits for step `before` (0: none) and returns its number. */
+int64_t tp_add_after(struct tp_planner *p, int64_t before, struct dr_plan_step step);
+#define tp_add_command(p, ...) tp_add_after(p, 0, tp_step(__VA_ARGS__))
+
+/* The catalog steps that every plan starts and ends with. The last one cannot be undone. */
+void tp_add_first(struct tp_planner *p);
+void tp_add_last(struct tp_planner *p, uint32_t stage);
+/* Waits for the job's hold_s, if any. */
+void tp_add_hold(struct tp_planner *p, uint32_t stage, const char *title);
+/* A dead node still has its copy when it comes back. The clean-up record holds the node's URL,
+ * which the catalog will have forgotten, and `command` (may be NULL) for the node's own store. */
+void tp_add_give_up(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node,
+                    const char *command);
 
 #endif

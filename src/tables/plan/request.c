@@ -2,14 +2,15 @@
 /* The kinds "table.create", "table.rebalance" and "table.drop": sharded tables and the nodes they
  * live on. They have no store of their own: the fleet finds each node by the job or the catalog. No
  * state. */
-#include "engine/request/request_private.h"
-
-#include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "engine/request/parse.h"
 #include "store/sqltext.h"
+#include "tables/plan/plan_private.h"
+#include "tables/record.h"
+#include "tables/runner/runner.h"
 
 enum {
     TABLE_NAME_BYTES_MAX = 40, /* "_s2999" comes behind it */
@@ -29,48 +30,6 @@ enum {
     FENCE_MS_MAX = 60000,
     PATH_BYTES = 512,
 };
-
-static const char *const engines[][2] = {
-    {"sqlite:", "sqlite"},       {"mysql://", "mysql"},         {"mariadb://", "mysql"},
-    {"postgres://", "postgres"}, {"postgresql://", "postgres"}, {"manticore://", "manticore"},
-};
-
-const char *dr_table_engine_of(const char *url)
-{
-    for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
-        if (strncmp(url, engines[i][0], strlen(engines[i][0])) == 0) {
-            return engines[i][1];
-        }
-    }
-    return NULL;
-}
-
-/* "db1:3306/shop" of "mysql://ann:secret@db1:3306/shop?ssl-mode=required"; the path of an SQLite
- * file. */
-static const char *name_of_url(struct dr_arena *a, const char *url)
-{
-    const char *from = strstr(url, "://");
-    from = from != NULL ? from + 3 : strchr(url, ':') + 1;
-    size_t bytes = strcspn(from, "?");
-    if (strncmp(url, "sqlite:", 7) != 0) {
-        const char *at = NULL;
-        for (size_t i = 0; i < bytes && from[i] != '/'; i++) {
-            at = from[i] == '@' ? from + i : at;
-        }
-        if (at != NULL) {
-            bytes -= (size_t)(at + 1 - from);
-            from = at + 1;
-        }
-        while (bytes > 0 && from[bytes - 1] == '/') {
-            bytes--;
-        }
-    }
-    char *name = dr_arena_memdup(a, from, bytes + 1);
-    if (name != NULL) {
-        name[bytes] = '\0';
-    }
-    return name;
-}
 
 static bool is_table_name(const char *name)
 {
@@ -129,7 +88,8 @@ static enum dr_code read_node(struct dr_request *r, const char *where, const jso
         }
     }
     out->url = dr_arena_strdup(r->arena, url);
-    out->name = name != NULL ? dr_arena_strdup(r->arena, name) : name_of_url(r->arena, url);
+    out->name =
+        name != NULL ? dr_arena_strdup(r->arena, name) : dr_table_name_of_url(r->arena, url);
     if (out->url == NULL || out->name == NULL) {
         return dr_fail_nomem(err);
     }
@@ -158,7 +118,7 @@ static enum dr_code check_nodes(const char *path, const struct dr_table_job *t, 
 static enum dr_code read_nodes(struct dr_jr *jr, struct dr_request *r, const char *key,
                                bool is_required, struct dr_err *err)
 {
-    struct dr_table_job *t = &r->u.table;
+    struct dr_table_job *t = r->details;
     const json_t *array = NULL;
     char where[PATH_BYTES];
     if (!dr_jr_array(jr, key, is_required, DR_TABLE_NODES_PER_JOB_MAX, &array)) {
@@ -188,7 +148,7 @@ static enum dr_code read_nodes(struct dr_jr *jr, struct dr_request *r, const cha
 /* Names, or URLs of which the name is made the same way as when they were added. */
 static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    struct dr_table_job *t = &r->u.table;
+    struct dr_table_job *t = r->details;
     const json_t *array = NULL;
     if (!dr_jr_array(jr, "remove", false, DR_TABLE_NODES_PER_JOB_MAX, &array)) {
         return jr->rc;
@@ -200,7 +160,7 @@ static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct d
             return dr_fail(err, DR_INPUT, "%s.remove[%zu]: expected a node's name or URL", jr->path,
                            i);
         }
-        t->remove[i] = dr_table_engine_of(text) != NULL ? name_of_url(r->arena, text)
+        t->remove[i] = dr_table_engine_of(text) != NULL ? dr_table_name_of_url(r->arena, text)
                                                         : dr_arena_strdup(r->arena, text);
         if (t->remove[i] == NULL) {
             return dr_fail_nomem(err);
@@ -248,38 +208,6 @@ static void read_span(struct dr_jr *jr, const char *key, uint64_t unit_ms, uint6
     *out = (uint32_t)n;
 }
 
-static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
-{
-    struct dr_table_job *t = &r->u.table;
-    read_text(jr, r, "columns", COLUMNS_BYTES_MAX, true, &t->columns);
-    read_text(jr, r, "extra", EXTRA_BYTES_MAX, false, &t->extra);
-    read_number(jr, "shards", SHARDS_MAX, &t->shards);
-    read_number(jr, "rf", RF_MAX, &t->rf);
-    read_span(jr, "timeout_s", DR_SECOND_MS, 1, SECONDS_MAX, TIMEOUT_S, &t->give_up_s);
-    (void)dr_jr_bool(jr, "if_not_exists", false, &t->if_exists);
-    return jr->rc == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc;
-}
-
-static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
-{
-    struct dr_table_job *t = &r->u.table;
-    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_HOLD_S, &t->hold_s);
-    read_span(jr, "fence_ms", 1, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
-    read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_GIVE_UP_S, &t->give_up_s);
-    enum dr_code rc = jr->rc == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
-    return rc == DR_OK ? read_remove(jr, r, err) : rc;
-}
-
-static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
-{
-    struct dr_table_job *t = &r->u.table;
-    (void)err;
-    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_HOLD_S, &t->hold_s);
-    read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
-    (void)dr_jr_bool(jr, "if_exists", false, &t->if_exists);
-    return jr->rc;
-}
-
 /* What dr_request_resolve put there, in a job that is read back from the queue. */
 static void skip_resolved(struct dr_jr *jr)
 {
@@ -291,7 +219,7 @@ static void skip_resolved(struct dr_jr *jr)
 static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_table_what what,
                                 struct dr_err *err)
 {
-    struct dr_table_job *t = &r->u.table;
+    struct dr_table_job *t = r->details;
     t->what = what;
     dr_request_read_name(jr, "table", r->arena, &t->table);
     if (jr->rc == DR_OK && !is_table_name(t->table)) {
@@ -307,41 +235,49 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
                        jr->path);
     }
     r->database = t->table;
+    r->collections = (struct dr_names){1, &t->table};
     r->archive_days = 0; /* what is replaced is held, nothing is archived */
     skip_resolved(jr);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
-    switch (what) {
-    case DR_TABLE_CREATE:
-        return parse_create(jr, r, err);
-    case DR_TABLE_REBALANCE:
-        return parse_rebalance(jr, r, err);
-    case DR_TABLE_DROP:
-        return parse_drop(jr, r, err);
-    }
-    return DR_OK;
+    return jr->rc;
 }
 
-static enum dr_code parse_table_create(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    return parse_table(jr, r, DR_TABLE_CREATE, err);
+    struct dr_table_job *t = r->details;
+    jr->rc = parse_table(jr, r, DR_TABLE_CREATE, err);
+    read_text(jr, r, "columns", COLUMNS_BYTES_MAX, true, &t->columns);
+    read_text(jr, r, "extra", EXTRA_BYTES_MAX, false, &t->extra);
+    read_number(jr, "shards", SHARDS_MAX, &t->shards);
+    read_number(jr, "rf", RF_MAX, &t->rf);
+    read_span(jr, "timeout_s", DR_SECOND_MS, 1, SECONDS_MAX, TIMEOUT_S, &t->give_up_s);
+    (void)dr_jr_bool(jr, "if_not_exists", false, &t->if_exists);
+    return jr->rc == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc;
 }
 
-static enum dr_code parse_table_rebalance(struct dr_jr *jr, struct dr_request *r,
-                                          struct dr_err *err)
+static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    return parse_table(jr, r, DR_TABLE_REBALANCE, err);
+    struct dr_table_job *t = r->details;
+    jr->rc = parse_table(jr, r, DR_TABLE_REBALANCE, err);
+    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_HOLD_S, &t->hold_s);
+    read_span(jr, "fence_ms", 1, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
+    read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_GIVE_UP_S, &t->give_up_s);
+    enum dr_code rc = jr->rc == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
+    return rc == DR_OK ? read_remove(jr, r, err) : rc;
 }
 
-static enum dr_code parse_table_drop(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    return parse_table(jr, r, DR_TABLE_DROP, err);
+    struct dr_table_job *t = r->details;
+    jr->rc = parse_table(jr, r, DR_TABLE_DROP, err);
+    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_HOLD_S, &t->hold_s);
+    read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
+    (void)dr_jr_bool(jr, "if_exists", false, &t->if_exists);
+    return jr->rc;
 }
 
 static enum dr_code guard_table(const struct dr_request *r, struct dr_err *err)
 {
-    const struct dr_table_job *t = &r->u.table;
+    const struct dr_table_job *t = r->details;
     for (uint32_t i = 0; i < t->remove_count; i++) {
         for (uint32_t k = 0; k < t->node_count; k++) {
             if (strcmp(t->remove[i], t->node[k].name) == 0) {
@@ -357,17 +293,6 @@ static enum dr_code guard_table(const struct dr_request *r, struct dr_err *err)
                        t->table, (unsigned)t->rf, (unsigned)t->node_count);
     }
     return DR_OK;
-}
-
-static const char *collection_of_table(const struct dr_request *r, uint32_t n)
-{
-    return n == 0 ? r->u.table.table : NULL;
-}
-
-static const struct dr_filter *no_filter(const struct dr_request *r)
-{
-    (void)r;
-    return NULL;
 }
 
 /* The survey makes the ids: planning knows no random numbers. */
@@ -388,52 +313,37 @@ static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *
     return rc;
 }
 
-static const char *make_table_target(const struct dr_request *r)
-{
-    return r->u.table.table;
-}
+/* Their command lines, in options.c. */
+extern const struct dr_form dr_table_create_form, dr_table_rebalance_form, dr_table_drop_form;
 
-const struct dr_request_kind *dr_request_kind_table_create(void)
-{
-    static const struct dr_request_kind kind = {.name = "table.create",
-                                                .has_own_database = true,
-                                                .fixed_store = "fleet:",
-                                                .needs_spec = true,
-                                                .parse = parse_table_create,
-                                                .guard = guard_table,
-                                                .collection = collection_of_table,
-                                                .filter = no_filter,
-                                                .resolve = resolve_table,
-                                                .make_target = make_table_target};
-    return &kind;
-}
+#define TABLE_KIND                                                                                 \
+    .say = {"copy", "copies", "copied", "rows"}, .runner = &dr_table_runner,                       \
+    .fixed_store = DR_TABLE_URL, .has_own_database = true, .needs_spec = true,                     \
+    .details_bytes = sizeof(struct dr_table_job), .guard = guard_table, .resolve = resolve_table,  \
+    .plan = tp_plan
 
-const struct dr_request_kind *dr_request_kind_table_rebalance(void)
-{
-    static const struct dr_request_kind kind = {.name = "table.rebalance",
-                                                .has_own_database = true,
-                                                .fixed_store = "fleet:",
-                                                .needs_spec = true,
-                                                .parse = parse_table_rebalance,
-                                                .guard = guard_table,
-                                                .collection = collection_of_table,
-                                                .filter = no_filter,
-                                                .resolve = resolve_table,
-                                                .make_target = make_table_target};
-    return &kind;
-}
+static const struct dr_kind create = {
+    .name = "table.create",
+    .summary = "Create a table that is sharded over several nodes",
+    .form = &dr_table_create_form,
+    .parse = parse_create,
+    TABLE_KIND,
+};
 
-const struct dr_request_kind *dr_request_kind_table_drop(void)
-{
-    static const struct dr_request_kind kind = {.name = "table.drop",
-                                                .has_own_database = true,
-                                                .fixed_store = "fleet:",
-                                                .needs_spec = true,
-                                                .parse = parse_table_drop,
-                                                .guard = guard_table,
-                                                .collection = collection_of_table,
-                                                .filter = no_filter,
-                                                .resolve = resolve_table,
-                                                .make_target = make_table_target};
-    return &kind;
-}
+static const struct dr_kind rebalance = {
+    .name = "table.rebalance",
+    .summary = "Move shards while the table is in use, to add or remove nodes",
+    .form = &dr_table_rebalance_form,
+    .parse = parse_rebalance,
+    TABLE_KIND,
+};
+
+static const struct dr_kind drop = {
+    .name = "table.drop",
+    .summary = "Take a sharded table out of use, then drop it",
+    .form = &dr_table_drop_form,
+    .parse = parse_drop,
+    TABLE_KIND,
+};
+
+const struct dr_kind *const dr_tables_kinds[] = {&create, &rebalance, &drop, NULL};

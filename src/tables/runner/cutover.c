@@ -26,7 +26,7 @@ enum {
     AGREE_MS = 5000,
     AGREE_PAUSE_MS = 50,
     UNFENCE_WAIT_MS = 10000,
-    ALL_MAX = 2 * FL_NAMES_MAX,
+    ALL_MAX = 2 * DR_TABLE_NAMES_MAX,
 };
 
 /* Whom the catalog names now. */
@@ -34,7 +34,7 @@ enum place { PLACE_FROM, PLACE_TO };
 
 struct turn {
     struct fl_fleet *f;
-    const struct fl_command *c;
+    const struct dr_table_command *c;
     bool is_back;
     const char *home;   /* of the step: the holder whose changes the copy was made by */
     const char *source; /* whose log is followed; NULL: nothing new is made, nothing is followed */
@@ -42,13 +42,13 @@ struct turn {
     uint64_t rows_most;   /* of any node */
     uint32_t all_count;   /* nodes that answer, the source left out */
     const char *all[ALL_MAX];
-    struct fl_names gone; /* leaving holders that do not answer */
+    struct dr_table_names gone; /* leaving holders that do not answer */
     dr_mono_ms until;
 };
 
 /* ---- the catalog ---- */
 
-static bool are_holders(const json_t *holders, const struct fl_names *names)
+static bool are_holders(const json_t *holders, const struct dr_table_names *names)
 {
     if (json_array_size(holders) != names->count) {
         return false;
@@ -64,25 +64,25 @@ static bool are_holders(const json_t *holders, const struct fl_names *names)
 
 /* Of those the shard goes back to, the ones that were there when the step was planned: a dead node
  * that comes back later has old rows and may not become a holder again. */
-static struct fl_names living_of(const struct fl_command *c)
+static struct dr_table_names living_of(const struct dr_table_command *c)
 {
-    struct fl_names living = {0};
+    struct dr_table_names living = {0};
     for (uint32_t i = 0; i < c->from.count; i++) {
-        if (!fl_has_name(&c->dead, c->from.name[i])) {
+        if (!dr_table_names_has(&c->dead, c->from.name[i])) {
             living.name[living.count++] = c->from.name[i];
         }
     }
     return living;
 }
 
-static enum dr_code read_place(struct fl_fleet *f, const struct fl_command *c, enum place *out,
-                               struct dr_err *err)
+static enum dr_code read_place(struct fl_fleet *f, const struct dr_table_command *c,
+                               enum place *out, struct dr_err *err)
 {
     json_t *record = NULL;
     size_t i;
     const json_t *one;
     const json_t *holders = NULL;
-    struct fl_names living = living_of(c);
+    struct dr_table_names living = living_of(c);
     *out = PLACE_FROM;
     enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
     if (rc != DR_OK) {
@@ -90,17 +90,17 @@ static enum dr_code read_place(struct fl_fleet *f, const struct fl_command *c, e
     }
     json_array_foreach(json_object_get(record, "shards"), i, one)
     {
-        if (strcmp(fl_text(one, "table"), c->shard.name) == 0 &&
+        if (strcmp(dr_record_text(one, "table"), c->shard.name) == 0 &&
             (uint64_t)json_integer_value(json_object_get(one, "shard")) == c->number) {
             holders = json_object_get(one, "holders");
         }
     }
-    if (strcmp(fl_text(record, "uuid"), c->shard.owner) != 0 ||
-        strcmp(fl_text(record, "operation"), c->shard.operation) != 0) {
-        rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more: %s",
-                     c->shard.table,
-                     fl_text(record, "operation")[0] == '\0' ? "nobody holds it"
-                                                             : fl_text(record, "operation"));
+    if (strcmp(dr_record_text(record, "uuid"), c->shard.owner) != 0 ||
+        strcmp(dr_record_text(record, "operation"), c->shard.operation) != 0) {
+        rc = dr_fail(
+            err, DR_CONFLICT, "table %s is not held by this operation any more: %s", c->shard.table,
+            dr_record_text(record, "operation")[0] == '\0' ? "nobody holds it"
+                                                           : dr_record_text(record, "operation"));
     } else if (are_holders(holders, &c->to)) {
         *out = PLACE_TO;
     } else if (!are_holders(holders, &c->from) && !are_holders(holders, &living)) {
@@ -111,7 +111,7 @@ static enum dr_code read_place(struct fl_fleet *f, const struct fl_command *c, e
     return rc;
 }
 
-static json_t *list_names(const struct fl_names *names)
+static json_t *list_names(const struct dr_table_names *names)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < names->count; i++) {
@@ -123,8 +123,8 @@ static json_t *list_names(const struct fl_names *names)
     return list;
 }
 
-static json_t *make_entry(const struct fl_command *c, const struct fl_names *from,
-                          const struct fl_names *to)
+static json_t *make_entry(const struct dr_table_command *c, const struct dr_table_names *from,
+                          const struct dr_table_names *to)
 {
     return json_pack("{s:i, s:s, s:s, s:s, s:s, s:I, s:o, s:o}", "v", 1, "op", "table_switch",
                      "name", c->shard.table, "uuid", c->shard.owner, "operation",
@@ -141,8 +141,8 @@ static bool is_decided(enum dr_code rc)
 /* Where the shard is, and will stay: an earlier try may have asked for the switch and died before
  * the answer. A switch to where it is comes behind that one in the catalog's log and changes
  * nothing; only then may a fence be taken down. */
-static enum dr_code find_place(struct fl_fleet *f, const struct fl_command *c, enum place *out,
-                               struct dr_err *err)
+static enum dr_code find_place(struct fl_fleet *f, const struct dr_table_command *c,
+                               enum place *out, struct dr_err *err)
 {
     enum dr_code rc = read_place(f, c, out, err);
     if (rc != DR_OK || *out == PLACE_TO) {
@@ -159,8 +159,8 @@ static enum dr_code find_place(struct fl_fleet *f, const struct fl_command *c, e
  */
 static enum dr_code agree(struct turn *t, bool *is_open_out, struct dr_err *err)
 {
-    const struct fl_command *c = t->c;
-    struct fl_names living = living_of(c);
+    const struct dr_table_command *c = t->c;
+    struct dr_table_names living = living_of(c);
     json_t *entry = t->is_back ? make_entry(c, &c->to, &living) : make_entry(c, &c->from, &c->to);
     enum place wanted = t->is_back ? PLACE_FROM : PLACE_TO;
     enum place place = wanted;
@@ -236,27 +236,27 @@ static enum dr_code is_captured(struct turn *t, const char *node, bool *out, str
 /* Does the shard leave this node when it goes from -> to? */
 static bool is_leaving(const struct turn *t, const char *node)
 {
-    return fl_has_name(&t->c->from, node) && !fl_has_name(&t->c->to, node);
+    return dr_table_names_has(&t->c->from, node) && !dr_table_names_has(&t->c->to, node);
 }
 
 static bool is_gone(const struct turn *t, const char *node)
 {
-    return fl_has_name(&t->gone, node);
+    return dr_table_names_has(&t->gone, node);
 }
 
 /* Meet all nodes, before the clock runs: connections are made, the dead are known. A leaving holder
  * that is dead takes no writes; all others have to answer. Nothing may come back to a dead one. */
 static enum dr_code meet(struct turn *t, struct dr_err *err)
 {
-    const struct fl_names *both[2] = {&t->c->from, &t->c->to};
+    const struct dr_table_names *both[2] = {&t->c->from, &t->c->to};
     bool is_on = false;
     for (int side = 0; side < 2; side++) {
         for (uint32_t i = 0; i < both[side]->count; i++) {
             const char *node = both[side]->name[i];
-            if (side == 1 && fl_has_name(&t->c->from, node)) {
+            if (side == 1 && dr_table_names_has(&t->c->from, node)) {
                 continue;
             }
-            if (fl_has_name(&t->c->dead, node)) {
+            if (dr_table_names_has(&t->c->dead, node)) {
                 t->gone.name[t->gone.count++] = node;
                 continue;
             }
@@ -278,10 +278,10 @@ static enum dr_code meet(struct turn *t, struct dr_err *err)
     return DR_OK;
 }
 
-static bool has_new_holder(const struct fl_command *c)
+static bool has_new_holder(const struct dr_table_command *c)
 {
     for (uint32_t i = 0; i < c->to.count; i++) {
-        if (!fl_has_name(&c->from, c->to.name[i])) {
+        if (!dr_table_names_has(&c->from, c->to.name[i])) {
             return true;
         }
     }
@@ -299,11 +299,11 @@ static enum dr_code choose_source(struct turn *t, struct dr_err *err)
     if (t->is_back) { /* the log of the new first holder leads back */
         t->source = t->c->to.name[0];
     }
-    const struct fl_names *both[2] = {&t->c->from, &t->c->to};
+    const struct dr_table_names *both[2] = {&t->c->from, &t->c->to};
     for (int side = 0; side < 2; side++) {
         for (uint32_t i = 0; i < both[side]->count; i++) {
             const char *node = both[side]->name[i];
-            bool is_again = side == 1 && fl_has_name(&t->c->from, node);
+            bool is_again = side == 1 && dr_table_names_has(&t->c->from, node);
             bool is_source = t->source != NULL && strcmp(node, t->source) == 0;
             if (!is_again && !is_source && !is_gone(t, node)) {
                 t->all[t->all_count++] = node;
@@ -327,7 +327,7 @@ static enum dr_code time_left(const struct turn *t, uint32_t *out, struct dr_err
                          t->c->shard.name, t->c->fence_ms);
 }
 
-static enum dr_code fence_all(struct turn *t, const struct fl_names *names, const char *point,
+static enum dr_code fence_all(struct turn *t, const struct dr_table_names *names, const char *point,
                               struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -413,7 +413,7 @@ static enum dr_code compare_one(struct turn *t, const char *node,
                                 const struct dr_shard_digest *wanted, struct dr_err *err)
 {
     struct dr_shard_digest have;
-    bool is_staying = fl_has_name(&t->c->from, node) && fl_has_name(&t->c->to, node);
+    bool is_staying = dr_table_names_has(&t->c->from, node) && dr_table_names_has(&t->c->to, node);
     enum dr_code rc = read_digest(t, node, &have, err);
     if (rc == DR_OK && !is_same(&have, wanted) && is_staying) {
         rc = repair(t, node, err);
@@ -436,7 +436,7 @@ static enum dr_code compare_begin(struct turn *t, const char *node, struct dr_er
     struct dr_shard_compared seen = {0};
     struct dr_budget budget = {.items_max = 1, .bytes_max = BATCH_BYTES};
     uint32_t left = 0;
-    if (fl_has_name(&t->c->from, node) && fl_has_name(&t->c->to, node)) {
+    if (dr_table_names_has(&t->c->from, node) && dr_table_names_has(&t->c->to, node)) {
         return DR_OK; /* it was a holder all the time */
     }
     struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
@@ -458,7 +458,7 @@ static enum dr_code compare_begin(struct turn *t, const char *node, struct dr_er
 }
 
 /* Whoever shall hold the shard has what the source has. */
-static enum dr_code compare(struct turn *t, const struct fl_names *names, struct dr_err *err)
+static enum dr_code compare(struct turn *t, const struct dr_table_names *names, struct dr_err *err)
 {
     struct dr_shard_digest wanted = {0};
     uint32_t left = 0;
@@ -540,7 +540,7 @@ static enum dr_code prepare(struct turn *t, bool *is_capture_ours, struct dr_err
     return pass(rc, "fleet.cutover.captured", err);
 }
 
-enum dr_code fl_cutover(struct fl_fleet *f, const struct fl_command *c, struct dr_err *err)
+enum dr_code fl_cutover(struct fl_fleet *f, const struct dr_table_command *c, struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c};
     enum place place = PLACE_FROM;
@@ -581,7 +581,8 @@ enum dr_code fl_cutover(struct fl_fleet *f, const struct fl_command *c, struct d
 static enum dr_code change_logs(struct turn *t, struct dr_err *err)
 {
     const char *first = t->c->to.name[0];
-    bool is_home = fl_has_name(&t->c->from, t->home) && !fl_has_name(&t->c->dead, t->home);
+    bool is_home =
+        dr_table_names_has(&t->c->from, t->home) && !dr_table_names_has(&t->c->dead, t->home);
     enum dr_code rc = is_home ? capture(t, t->home, true, err) : DR_OK;
     rc = pass(rc, "fleet.cutback.captured", err);
     if (rc == DR_OK && strcmp(first, t->home) != 0) {
@@ -596,7 +597,7 @@ static enum dr_code reopen(struct turn *t, const char *node, bool is_end, struct
 {
     enum dr_code rc =
         is_end ? fence(t, node, false, UNFENCE_WAIT_MS, err) : hold(t, node, false, err);
-    if (rc == DR_UNREACHABLE && fl_has_name(&t->c->dead, node)) {
+    if (rc == DR_UNREACHABLE && dr_table_names_has(&t->c->dead, node)) {
         dr_err_clear(err);
         return DR_OK;
     }
@@ -641,7 +642,7 @@ static void let_go_back(struct turn *t, struct dr_err *err)
 
 static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
 {
-    const struct fl_names living = living_of(t->c);
+    const struct dr_table_names living = living_of(t->c);
     uint32_t left = 0;
     enum dr_code rc = fence_all(t, &t->c->to, "fleet.cutback.fenced", err);
     for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
@@ -659,7 +660,7 @@ static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
     return pass(rc, "fleet.cutback.compared", err);
 }
 
-enum dr_code fl_cutback(struct fl_fleet *f, const struct fl_command *c, const char *node,
+enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                         struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c, .home = node, .is_back = true};

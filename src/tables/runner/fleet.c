@@ -90,12 +90,6 @@ static enum dr_code open_url(struct fl_fleet *f, const char *node, const char *u
 
 /* ---- the catalog's records ---- */
 
-const char *fl_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "" : text;
-}
-
 void fl_forget_record(struct fl_fleet *f)
 {
     json_decref(f->seen.record);
@@ -123,19 +117,6 @@ enum dr_code fl_read_record(struct fl_fleet *f, const char *table, json_t **out,
     return DR_OK;
 }
 
-static const char *url_in(const json_t *record, const char *node)
-{
-    size_t i;
-    const json_t *one;
-    json_array_foreach(json_object_get(record, "nodes"), i, one)
-    {
-        if (strcmp(fl_text(one, "name"), node) == 0) {
-            return fl_text(one, "url");
-        }
-    }
-    return NULL;
-}
-
 /* The table whose record has such a node: names of nodes are made of their address, so records that
  * share one mean the same place. */
 static enum dr_code find_table_of(struct fl_fleet *f, const char *node, char **table_out,
@@ -151,8 +132,8 @@ static enum dr_code find_table_of(struct fl_fleet *f, const char *node, char **t
     }
     json_array_foreach(all, i, one)
     {
-        if (url_in(one, node) != NULL) {
-            *table_out = dr_strdup(fl_text(one, "name"));
+        if (dr_record_node_url(one, node) != NULL) {
+            *table_out = dr_strdup(dr_record_text(one, "name"));
             rc = *table_out == NULL ? dr_fail_nomem(err) : DR_OK;
             break;
         }
@@ -168,13 +149,13 @@ static enum dr_code open_by_record(struct fl_fleet *f, const char *table, const 
 {
     json_t *record = NULL;
     bool is_seen = f->seen.name != NULL && strcmp(f->seen.name, table) == 0;
-    const char *url = is_seen ? url_in(f->seen.record, node) : NULL;
+    const char *url = is_seen ? dr_record_node_url(f->seen.record, node) : NULL;
     if (url == NULL) { /* not read yet, or a node that came since */
         enum dr_code rc = fl_read_record(f, table, &record, err);
         if (rc != DR_OK) {
             return rc;
         }
-        url = url_in(record, node); /* which f->seen keeps */
+        url = dr_record_node_url(record, node); /* which f->seen keeps */
         json_decref(record);
     }
     if (url == NULL) {
@@ -192,8 +173,9 @@ enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *nod
     if (table == NULL && f->table[0] != '\0') {
         table = f->table;
     }
-    if (table == NULL && f->seen.record != NULL && url_in(f->seen.record, node) != NULL) {
-        return open_url(f, node, url_in(f->seen.record, node), out, err);
+    if (table == NULL && f->seen.record != NULL &&
+        dr_record_node_url(f->seen.record, node) != NULL) {
+        return open_url(f, node, dr_record_node_url(f->seen.record, node), out, err);
     }
     enum dr_code rc = table == NULL ? find_table_of(f, node, &found, err) : DR_OK;
     if (rc == DR_OK) {
@@ -201,28 +183,6 @@ enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *nod
     }
     dr_free(found);
     return rc;
-}
-
-bool fl_is_holder(const json_t *record, const char *shard, const char *node)
-{
-    size_t i;
-    size_t k;
-    const json_t *one;
-    const json_t *holder;
-    json_array_foreach(json_object_get(record, "shards"), i, one)
-    {
-        if (strcmp(fl_text(one, "table"), shard) != 0) {
-            continue;
-        }
-        json_array_foreach(json_object_get(one, "holders"), k, holder)
-        {
-            if (strcmp(json_string_value(holder) == NULL ? "" : json_string_value(holder), node) ==
-                0) {
-                return true;
-            }
-        }
-    }
-    return false;
 }
 
 /* ---- the handle ---- */
@@ -279,7 +239,7 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
 {
     struct fl_fleet *f = impl;
     struct dr_store *store = NULL;
-    if (strcmp(node, FL_CATALOG_NODE) == 0) {
+    if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0) {
         *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
         return DR_OK;
     }
@@ -394,5 +354,6 @@ const struct dr_runner dr_table_runner = {
     .health = read_health,
     .check = fl_check,
     .command = fl_command,
+    .survey = fl_survey,
     .batch = run_batch,
 };

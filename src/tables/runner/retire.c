@@ -10,11 +10,11 @@
 
 static bool is_of(const json_t *record, const char *key, const char *text)
 {
-    return strcmp(fl_text(record, key), text) == 0;
+    return strcmp(dr_record_text(record, key), text) == 0;
 }
 
 /* Is the table itself being dropped, by this operation? Then its holders go as well. */
-static bool is_dropping(const json_t *record, const struct fl_command *c)
+static bool is_dropping(const json_t *record, const struct dr_table_command *c)
 {
     return is_of(record, "state", "dropping") && is_of(record, "operation", c->shard.operation);
 }
@@ -34,7 +34,7 @@ static const json_t *holders_of(const json_t *record, const char *shard)
 
 /* ---- retire ---- */
 
-static enum dr_code check_retire(const json_t *record, const struct fl_command *c,
+static enum dr_code check_retire(const json_t *record, const struct dr_table_command *c,
                                  struct dr_err *err)
 {
     if (!is_of(record, "uuid", c->shard.owner) || !is_of(record, "operation", c->shard.operation)) {
@@ -42,7 +42,7 @@ static enum dr_code check_retire(const json_t *record, const struct fl_command *
                        c->shard.table);
     }
     for (uint32_t i = 0; !is_dropping(record, c) && i < c->drop.count; i++) {
-        if (fl_is_holder(record, c->shard.name, c->drop.name[i])) {
+        if (dr_record_is_holder(record, c->shard.name, c->drop.name[i])) {
             return dr_fail(err, DR_REFUSED, "shard %s: the catalog names %s as a holder",
                            c->shard.name, c->drop.name[i]);
         }
@@ -52,8 +52,8 @@ static enum dr_code check_retire(const json_t *record, const struct fl_command *
 
 /* A holder that the catalog names has to be there, with its table: the copy that is dropped must
  * not be the last. All logs of the move go with this. */
-static enum dr_code close_logs(struct fl_fleet *f, const json_t *record, const struct fl_command *c,
-                               struct dr_err *err)
+static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
+                               const struct dr_table_command *c, struct dr_err *err)
 {
     size_t i;
     const json_t *holder;
@@ -83,7 +83,8 @@ static enum dr_code close_logs(struct fl_fleet *f, const json_t *record, const s
 }
 
 /* Whatever form it has there. A node that was away during the cut over has it in use still. */
-static enum dr_code drop_all(struct dr_store *s, const struct fl_command *c, struct dr_err *err)
+static enum dr_code drop_all(struct dr_store *s, const struct dr_table_command *c,
+                             struct dr_err *err)
 {
     struct dr_shard_facts facts = {0};
     enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
@@ -93,7 +94,7 @@ static enum dr_code drop_all(struct dr_store *s, const struct fl_command *c, str
     return rc == DR_OK ? dr_shard_drop(s, &c->shard, true, err) : rc;
 }
 
-enum dr_code fl_retire(struct fl_fleet *f, const struct fl_command *c, struct dr_err *err)
+enum dr_code fl_retire(struct fl_fleet *f, const struct dr_table_command *c, struct dr_err *err)
 {
     json_t *record = NULL;
     struct dr_store *s = NULL;
@@ -119,7 +120,7 @@ enum dr_code fl_retire(struct fl_fleet *f, const struct fl_command *c, struct dr
 /* ---- clean ---- */
 
 /* Is the thing on record there, and by this operation? */
-static enum dr_code is_made_by(struct dr_store *s, const struct fl_command *c, bool *out,
+static enum dr_code is_made_by(struct dr_store *s, const struct dr_table_command *c, bool *out,
                                struct dr_err *err)
 {
     struct dr_shard_record *r = NULL;
@@ -138,7 +139,7 @@ static enum dr_code is_made_by(struct dr_store *s, const struct fl_command *c, b
 
 /* A holder keeps its shard; what the operation put around it goes. Anybody else drops it, when it
  * is of this operation, or of none that still runs: then nobody can want it. */
-static enum dr_code clean_store(struct dr_store *s, const struct fl_command *c,
+static enum dr_code clean_store(struct dr_store *s, const struct dr_table_command *c,
                                 const json_t *record, bool is_holder, struct dr_err *err)
 {
     bool is_ours = false;
@@ -162,8 +163,8 @@ static enum dr_code clean_store(struct dr_store *s, const struct fl_command *c,
     return rc == DR_REFUSED ? DR_OK : rc; /* not this table's: none of our business */
 }
 
-static enum dr_code clean_node(const struct fl_command *c, struct dr_store *s, const json_t *record,
-                               bool is_holder, struct dr_err *err)
+static enum dr_code clean_node(const struct dr_table_command *c, struct dr_store *s,
+                               const json_t *record, bool is_holder, struct dr_err *err)
 {
     if (c->command != NULL) {
         return is_holder ? DR_OK : dr_store_command(s, FL_INNER_NODE, c->command, err);
@@ -172,21 +173,21 @@ static enum dr_code clean_node(const struct fl_command *c, struct dr_store *s, c
 }
 
 /* Does the record know a node by this URL that holds the shard? */
-static bool is_held_at(const json_t *record, const struct fl_command *c)
+static bool is_held_at(const json_t *record, const struct dr_table_command *c)
 {
     size_t i;
     const json_t *one;
     json_array_foreach(json_object_get(record, "nodes"), i, one)
     {
         if (is_of(one, "url", c->url) &&
-            fl_is_holder(record, c->shard.name, fl_text(one, "name"))) {
+            dr_record_is_holder(record, c->shard.name, dr_record_text(one, "name"))) {
             return true;
         }
     }
     return false;
 }
 
-enum dr_code fl_clean(struct fl_fleet *f, const struct fl_command *c, const char *node,
+enum dr_code fl_clean(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                       struct dr_err *err)
 {
     json_t *record = NULL;
@@ -203,7 +204,8 @@ enum dr_code fl_clean(struct fl_fleet *f, const struct fl_command *c, const char
         rc = rc == DR_OK
                  ? fl_note(f, node,
                            clean_node(c, s, record,
-                                      is_same && fl_is_holder(record, c->shard.name, node), err))
+                                      is_same && dr_record_is_holder(record, c->shard.name, node),
+                                      err))
                  : rc;
     }
     json_decref(record);

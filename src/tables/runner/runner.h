@@ -12,9 +12,4 @@
 /* Opening it is DR_REFUSED in a process without a catalog. */
 extern const struct dr_runner dr_table_runner;
 
-/* Surveys the catalog's record and the nodes of the job whose request is the JSON text `spec`.
- * `session` is one of dr_table_runner. Destroy *out with dr_survey_destroy. */
-DR_MUST enum dr_code dr_table_survey(const struct dr_session *session, const char *spec,
-                                     struct dr_survey **out, struct dr_err *err);
-
 #endif

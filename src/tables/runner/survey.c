@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the survey of a job about a sharded table: the catalog's record, the job's nodes, whether
+/* Surveys a job about a sharded table: the catalog's record, the job's nodes, whether
  * each answers, and what each has of the table. A dead node costs one try to connect. */
 #include <inttypes.h>
 #include <string.h>
@@ -17,6 +17,7 @@ enum {
 };
 
 struct prober {
+    struct dr_arena *arena; /* the survey's */
     const char *spec;
     json_t *request;
     const char *table;
@@ -40,49 +41,12 @@ static void make_uuid(char *out)
 
 static void take_uuid(const json_t *from, const char *key, char *out)
 {
-    const char *text = fl_text(from, key);
+    const char *text = dr_record_text(from, key);
     if (strlen(text) == UUID_BYTES - 1) {
         dr_copy_text(out, UUID_BYTES, text);
     } else {
         make_uuid(out);
     }
-}
-
-/* ---- what a node is called, and what runs there ---- */
-
-static const char *engine_of(const char *url)
-{
-    static const char *const engines[][2] = {
-        {"sqlite:", "sqlite"},     {"mysql:", "mysql"},         {"mariadb:", "mysql"},
-        {"postgres:", "postgres"}, {"postgresql:", "postgres"}, {"manticore:", "manticore"},
-    };
-    for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
-        if (strncmp(url, engines[i][0], strlen(engines[i][0])) == 0) {
-            return engines[i][1];
-        }
-    }
-    return NULL;
-}
-
-/* A job may leave the name to its URL: "host:port/database", or the path of a file. It has no
- * secret in it. */
-static char *name_of_url(const char *url)
-{
-    const char *from = strstr(url, "://");
-    from = from != NULL ? from + 3 : strchr(url, ':') + 1;
-    size_t bytes = strcspn(from, "?");
-    if (strncmp(url, "sqlite:", 7) != 0) {
-        size_t host = 0;
-        for (size_t i = 0; i < bytes && from[i] != '/'; i++) {
-            host = from[i] == '@' ? i + 1 : host;
-        }
-        from += host;
-        bytes -= host;
-        while (bytes > 0 && from[bytes - 1] == '/') {
-            bytes--;
-        }
-    }
-    return dr_strndup(from, bytes);
 }
 
 /* ---- one node ---- */
@@ -109,17 +73,9 @@ static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *
     return json_array_append_new(into, one) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-static bool is_listed(const json_t *shards, const char *name)
+static bool is_listed(const json_t *list, const char *name)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(shards, i, one)
-    {
-        if (strcmp(fl_text(one, "name"), name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return dr_record_find(list, "name", name) != NULL;
 }
 
 /* What is on record there for this table, and, where it shall be made, what stands in its place. */
@@ -190,7 +146,7 @@ static bool is_mistake(enum dr_code rc)
 static enum dr_code probe(struct prober *p, const char *name, const char *url, bool is_new,
                           struct dr_err *err)
 {
-    const char *engine = engine_of(url);
+    const char *engine = dr_table_engine_of(url);
     struct dr_err why;
     dr_err_clear(&why);
     if (engine == NULL || (p->engine != NULL && strcmp(engine, p->engine) != 0)) {
@@ -226,14 +182,13 @@ static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *
     enum dr_code rc = DR_OK;
     json_array_foreach(json_object_get(p->request, key), i, one)
     {
-        const char *url = json_is_string(one) ? json_string_value(one) : fl_text(one, "url");
-        const char *given = fl_text(one, "name");
+        const char *url = json_is_string(one) ? json_string_value(one) : dr_record_text(one, "url");
+        const char *given = dr_record_text(one, "name");
         if (strchr(url, ':') == NULL) {
             return dr_fail(err, DR_INPUT, "%s: \"%.64s\" is no URL of a node", key, url);
         }
-        char *name = given[0] != '\0' ? dr_strdup(given) : name_of_url(url);
+        const char *name = given[0] != '\0' ? given : dr_table_name_of_url(p->arena, url);
         rc = name == NULL ? dr_fail_nomem(err) : probe(p, name, url, true, err);
-        dr_free(name);
         if (rc != DR_OK) {
             return rc;
         }
@@ -248,7 +203,9 @@ static enum dr_code probe_record(struct prober *p, struct dr_err *err)
     enum dr_code rc = DR_OK;
     json_array_foreach(json_object_get(p->record, "nodes"), i, one)
     {
-        rc = rc == DR_OK ? probe(p, fl_text(one, "name"), fl_text(one, "url"), false, err) : rc;
+        rc = rc == DR_OK
+                 ? probe(p, dr_record_text(one, "name"), dr_record_text(one, "url"), false, err)
+                 : rc;
     }
     return rc;
 }
@@ -262,7 +219,7 @@ static json_t *copy_record(const json_t *record)
     json_t *copy = record == NULL ? json_null() : json_deep_copy(record);
     json_array_foreach(json_object_get(copy, "nodes"), i, one)
     {
-        const char *url = dr_url_redact(fl_text(one, "url"), shown, sizeof shown);
+        const char *url = dr_url_redact(dr_record_text(one, "url"), shown, sizeof shown);
         if (json_object_set_new(one, "url", json_string(url)) != 0) {
             json_decref(copy);
             return NULL;
@@ -283,7 +240,7 @@ static uint64_t rows_of(const struct prober *p, const char *shard)
         json_array_foreach(json_object_get(node, "shards"), k, one)
         {
             json_int_t here = json_integer_value(json_object_get(one, "rows"));
-            bool is_it = strcmp(fl_text(one, "name"), shard) == 0;
+            bool is_it = strcmp(dr_record_text(one, "name"), shard) == 0;
             rows = is_it && here > rows ? here : rows;
         }
     }
@@ -305,15 +262,15 @@ static enum dr_code fill(const struct prober *p, struct dr_survey *out, struct d
     }
     json_array_foreach(p->nodes, i, one)
     {
-        out->node[out->node_count] = dr_arena_strdup(a, fl_text(one, "name"));
+        out->node[out->node_count] = dr_arena_strdup(a, dr_record_text(one, "name"));
         if (out->node[out->node_count++] == NULL) {
             return dr_fail_nomem(err);
         }
     }
     json_array_foreach(shards, i, one)
     {
-        uint64_t rows = rows_of(p, fl_text(one, "table"));
-        const char *name = dr_arena_printf(a, "%s.%s", p->table, fl_text(one, "table"));
+        uint64_t rows = rows_of(p, dr_record_text(one, "table"));
+        const char *name = dr_arena_printf(a, "%s.%s", p->table, dr_record_text(one, "table"));
         if (name == NULL) {
             return dr_fail_nomem(err);
         }
@@ -342,8 +299,8 @@ static enum dr_code start(struct fl_fleet *f, struct prober *p, struct dr_err *e
     if (rc != DR_OK) {
         return rc;
     }
-    p->table = fl_text(p->request, "table");
-    p->is_create = strcmp(fl_text(p->request, "kind"), "table.create") == 0;
+    p->table = dr_record_text(p->request, "table");
+    p->is_create = strcmp(dr_record_text(p->request, "kind"), "table.create") == 0;
     p->nodes = json_array();
     if (p->table[0] == '\0' || p->nodes == NULL) {
         return p->nodes == NULL ? dr_fail_nomem(err)
@@ -359,7 +316,7 @@ static enum dr_code start(struct fl_fleet *f, struct prober *p, struct dr_err *e
 enum dr_code fl_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                             struct dr_err *err)
 {
-    struct prober p = {.spec = spec};
+    struct prober p = {.arena = survey->arena, .spec = spec};
     enum dr_code rc = start(impl, &p, err);
     rc = rc == DR_OK && p.record != NULL && !p.is_create ? probe_record(&p, err) : rc;
     rc = rc == DR_OK ? probe_job(&p, p.is_create ? "nodes" : "add", err) : rc;
@@ -370,8 +327,7 @@ enum dr_code fl_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     return rc;
 }
 
-enum dr_code dr_table_survey(const struct dr_session *session, const char *spec,
-                             struct dr_survey **out, struct dr_err *err)
+enum dr_code fl_survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
 {
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
     *out = NULL;
@@ -379,8 +335,8 @@ enum dr_code dr_table_survey(const struct dr_session *session, const char *spec,
         return dr_fail_nomem(err);
     }
     survey->arena = dr_arena_create(RECORDS_BLOCK_BYTES);
-    enum dr_code rc = survey->arena == NULL ? dr_fail_nomem(err)
-                                            : fl_survey_spec(session->impl, spec, survey, err);
+    enum dr_code rc =
+        survey->arena == NULL ? dr_fail_nomem(err) : fl_survey_spec(impl, spec, survey, err);
     if (rc != DR_OK) {
         dr_survey_destroy(survey);
         return rc;

@@ -29,12 +29,12 @@ enum {
 
 struct verify {
     struct fl_fleet *f;
-    const struct fl_command *c;
+    const struct dr_table_command *c;
     struct dr_store *source;
     struct dr_store *const *target; /* as in c->to */
     uint32_t fresh_count;
-    struct dr_store *fresh[FL_NAMES_MAX]; /* not in use yet */
-    struct dr_budget budget;              /* items_max: rows of the range */
+    struct dr_store *fresh[DR_TABLE_NAMES_MAX]; /* not in use yet */
+    struct dr_budget budget;                    /* items_max: rows of the range */
     struct dr_cursor *cursor;
     struct dr_shard_compared seen;
     uint64_t rows; /* of the ranges that are done with */
@@ -47,7 +47,7 @@ static enum dr_code find_fresh(struct verify *v, struct dr_err *err)
     json_t *record = NULL;
     enum dr_code rc = fl_read_record(v->f, v->c->shard.table, &record, err);
     for (uint32_t i = 0; rc == DR_OK && i < v->c->to.count; i++) {
-        if (!fl_is_holder(record, v->c->shard.name, v->c->to.name[i])) {
+        if (!dr_record_is_holder(record, v->c->shard.name, v->c->to.name[i])) {
             v->fresh[v->fresh_count++] = v->target[i];
         }
     }
@@ -209,9 +209,10 @@ static enum dr_code compare_some(struct verify *v, uint64_t items_max, struct dr
     return rc;
 }
 
-enum dr_code fl_verify(struct fl_fleet *f, const struct fl_command *c, struct dr_store *source,
-                       struct dr_store *const *target, const struct dr_budget *budget,
-                       struct dr_cursor *cursor, struct dr_copied *out, struct dr_err *err)
+enum dr_code fl_verify(struct fl_fleet *f, const struct dr_table_command *c,
+                       struct dr_store *source, struct dr_store *const *target,
+                       const struct dr_budget *budget, struct dr_cursor *cursor,
+                       struct dr_copied *out, struct dr_err *err)
 {
     struct verify v = {
         .f = f, .c = c, .source = source, .target = target, .budget = *budget, .cursor = cursor};

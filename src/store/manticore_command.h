@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A command for a Manticore node, its JSON in the queue, and the statement that it stands for.
+ * Pure, and built even without the adapter. manticore/README.md says what each command does. */
+#ifndef DR_STORE_MANTICORE_COMMAND_H
+#define DR_STORE_MANTICORE_COMMAND_H
+
+#include "base/json.h"
+#include "base/mem.h"
+
+enum dr_manticore_verb {
+    DR_MC_CREATE_TABLE,
+    DR_MC_CREATE_WRAPPER,
+    DR_MC_PUBLISH,
+    DR_MC_DROP_TABLE,
+    DR_MC_DROP_WRAPPER,
+    DR_MC_CREATE_CLUSTER,
+    DR_MC_JOIN_CLUSTER,
+    DR_MC_ALTER_ADD,
+    DR_MC_ALTER_DROP,
+    DR_MC_ALTER_UPDATE,
+    DR_MC_DELETE_CLUSTER,
+    DR_MC_EXIT_CLUSTER,
+    DR_MC_BOOTSTRAP,
+    DR_MC_WAIT_SYNCED, /* these have no statement of their own */
+    DR_MC_WAIT_UNUSED,
+    DR_MC_SAME_COUNT,
+    DR_MC_DROP_SHARD,
+    DR_MC_WITHDRAW,
+    DR_MC_LEAVE,
+};
+
+/* Fields that a verb does not use are NULL or 0. */
+struct dr_manticore_command {
+    enum dr_manticore_verb verb;
+    const char *cluster;
+    const char *table;   /* "users", or a shard: "system.users_s0" */
+    const char *columns; /* of a table to create, as the user wrote them */
+    const char *options; /* what follows the columns: key='value' ... */
+    const char *at;      /* the binary address of the member to join */
+    const char *node;    /* the SQL address of another node that has the table */
+    uint64_t size;       /* members to wait for */
+    const char *without; /* a member that must have left the view */
+    bool is_only_empty;
+};
+
+/* NULL when memory is short. */
+json_t *dr_manticore_encode(const struct dr_manticore_command *c);
+/* Copies the texts into the arena. DR_REFUSED for an unknown verb, DR_INPUT for other mistakes. */
+DR_MUST enum dr_code dr_manticore_decode(const json_t *j, struct dr_arena *a,
+                                         struct dr_manticore_command *out, struct dr_err *err);
+
+/* The verb's statement with %c for the cluster, %t the table, %l the columns, %o the options and %a
+ * the address. "" where it has none. */
+const char *dr_manticore_form(enum dr_manticore_verb verb);
+/* The form, filled in. NULL when memory is short. */
+const char *dr_manticore_statement(const struct dr_manticore_command *c, struct dr_arena *a);
+
+#endif

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands in the steps of sharded tables: the planner encodes them and the runner decodes
+ * them. runner/README.md says what each does. */
+#ifndef DR_TABLES_COMMAND_H
+#define DR_TABLES_COMMAND_H
+
+#include "base/json.h"
+#include "store/shard.h"
+
+/* The node of steps that are about the catalog, or about no node at all. */
+#define DR_TABLE_CATALOG_NODE "catalog"
+
+enum { DR_TABLE_NAMES_MAX = DR_SHARD_TARGETS_MAX };
+
+enum dr_table_verb {
+    DR_TC_CATALOG,
+    DR_TC_ENSURE,
+    DR_TC_DROP,
+    DR_TC_CAPTURE,
+    DR_TC_UNCAPTURE,
+    DR_TC_COPY,
+    DR_TC_FOLLOW,
+    DR_TC_VERIFY,
+    DR_TC_CUTOVER,
+    DR_TC_CUTBACK,
+    DR_TC_HOLD,
+    DR_TC_UNHOLD,
+    DR_TC_HOLD_UNTIL,
+    DR_TC_RETIRE,
+    DR_TC_CLEAN,
+    DR_TC_GIVE_UP,
+    DR_TC_COUNT
+};
+
+struct dr_table_names {
+    uint32_t count;
+    const char *name[DR_TABLE_NAMES_MAX];
+};
+
+struct dr_table_command {
+    json_t *root; /* owns the texts of a decoded command */
+    enum dr_table_verb verb;
+    struct dr_shard_id shard;
+    json_t *entry;
+    const char *columns, *extra;
+    const char *source; /* copy, follow, verify */
+    struct dr_table_names from, to, drop;
+    struct dr_table_names dead; /* of `from`: known to be gone when the step was planned */
+    const char *uncapture;      /* NULL: none */
+    const char *url;     /* clean: of a node that the catalog may not know any more, or NULL */
+    const char *command; /* clean: what cleans up in the words of the node's store, or NULL */
+    uint64_t number, fence_ms, left_max;
+    int64_t until;
+    bool is_only_empty;
+};
+
+/* Writes the fields that the verb uses. NULL when memory is short. */
+json_t *dr_table_command_encode(const struct dr_table_command *c);
+/* False for any other text, which is a command for the node's own store. */
+bool dr_table_is_command(const char *text);
+/* Refuses unknown fields. Release *out with dr_table_command_fini, also after a failure. */
+DR_MUST enum dr_code dr_table_command_decode(const char *text, struct dr_table_command *out,
+                                             struct dr_err *err);
+void dr_table_command_fini(struct dr_table_command *c);
+const char *dr_table_verb_name(enum dr_table_verb verb);
+
+bool dr_table_names_has(const struct dr_table_names *names, const char *name);
+json_t *dr_table_names_json(const struct dr_table_names *names); /* NULL when memory is short */
+
+#endif

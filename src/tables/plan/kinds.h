@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kinds of operation on sharded tables, and the details of their jobs. */
+#ifndef DR_TABLES_PLAN_KINDS_H
+#define DR_TABLES_PLAN_KINDS_H
+
+#include <stdint.h>
+
+#include "engine/kind.h"
+
+enum { DR_TABLE_NODES_PER_JOB_MAX = 256 };
+struct dr_table_job_node {
+    const char *url;
+    const char *name;
+};
+enum dr_table_what { DR_TABLE_CREATE, DR_TABLE_REBALANCE, DR_TABLE_DROP };
+struct dr_table_job {
+    enum dr_table_what what;
+    const char *table;
+    const char *columns, *extra;
+    uint32_t shards, rf;
+    uint32_t node_count; /* create: nodes; rebalance: those to add */
+    struct dr_table_job_node *node;
+    uint32_t remove_count;
+    const char **remove; /* names */
+    uint32_t hold_s, fence_ms, give_up_s;
+    bool if_exists; /* drop: if_exists; create: if_not_exists */
+};
+
+/* For dr_kinds_register. */
+extern const struct dr_kind *const dr_tables_kinds[];
+
+#endif

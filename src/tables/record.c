@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the JSON records of tables and the URLs of their nodes. Pure. */
+#include "tables/record.h"
+
+#include <string.h>
+#include <strings.h>
+
+const char *dr_record_text(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text == NULL ? "" : text;
+}
+
+const json_t *dr_record_find(const json_t *list, const char *key, const char *value)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (strcmp(dr_record_text(json_array_get(list, i), key), value) == 0) {
+            return json_array_get(list, i);
+        }
+    }
+    return NULL;
+}
+
+static bool has_text(const json_t *list, const char *name,
+                     int (*compare)(const char *, const char *))
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *text = json_string_value(json_array_get(list, i));
+        if (text != NULL && compare(text, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool dr_record_lists(const json_t *object, const char *key, const char *name)
+{
+    return has_text(json_object_get(object, key), name, strcasecmp);
+}
+
+const char *dr_record_node_url(const json_t *table, const char *node)
+{
+    const json_t *found = dr_record_find(json_object_get(table, "nodes"), "name", node);
+    return json_string_value(json_object_get(found, "url"));
+}
+
+const json_t *dr_record_shard(const json_t *table, const char *shard)
+{
+    return dr_record_find(json_object_get(table, "shards"), "table", shard);
+}
+
+bool dr_record_is_holder(const json_t *table, const char *shard, const char *node)
+{
+    return has_text(json_object_get(dr_record_shard(table, shard), "holders"), node, strcmp);
+}
+
+static const char *const engines[][2] = {
+    {"sqlite:", "sqlite"},       {"mysql://", "mysql"},         {"mariadb://", "mysql"},
+    {"postgres://", "postgres"}, {"postgresql://", "postgres"}, {"manticore://", "manticore"},
+};
+
+const char *dr_table_engine_of(const char *url)
+{
+    for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
+        if (strncmp(url, engines[i][0], strlen(engines[i][0])) == 0) {
+            return engines[i][1];
+        }
+    }
+    return NULL;
+}
+
+const char *dr_table_name_of_url(struct dr_arena *a, const char *url)
+{
+    const char *from = strstr(url, "://");
+    from = from != NULL ? from + 3 : strchr(url, ':') + 1;
+    size_t bytes = strcspn(from, "?");
+    if (strncmp(url, "sqlite:", 7) != 0) {
+        const char *at = NULL;
+        for (size_t i = 0; i < bytes && from[i] != '/'; i++) {
+            at = from[i] == '@' ? from + i : at;
+        }
+        if (at != NULL) {
+            bytes -= (size_t)(at + 1 - from);
+            from = at + 1;
+        }
+        while (bytes > 0 && from[bytes - 1] == '/') {
+            bytes--;
+        }
+    }
+    return dr_arena_printf(a, "%.*s", (int)bytes, from);
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the JSON records of tables, as the catalog and surveys give them, and the URLs of their
+ * nodes. Results are borrowed. A record may be NULL. */
+#ifndef DR_TABLES_RECORD_H
+#define DR_TABLES_RECORD_H
+
+#include "base/json.h"
+#include "base/mem.h"
+
+const char *dr_record_text(const json_t *object, const char *key); /* "" where there is none */
+/* The first object of the list whose `key` is `value`, or NULL. */
+const json_t *dr_record_find(const json_t *list, const char *key, const char *value);
+/* True when the array under `key` holds the name, in upper or lower case. */
+bool dr_record_lists(const json_t *object, const char *key, const char *name);
+const char *dr_record_node_url(const json_t *table, const char *node); /* NULL: no such node */
+/* The shard with this name ("users_s0"), or NULL. */
+const json_t *dr_record_shard(const json_t *table, const char *shard);
+bool dr_record_is_holder(const json_t *table, const char *shard, const char *node);
+
+/* "sqlite", "mysql", "postgres" or "manticore"; NULL when the URL cannot be that of a node. */
+const char *dr_table_engine_of(const char *url);
+/* The default name of a node, without secrets: "db1:3306/shop" for
+ * "mysql://ann:secret@db1:3306/shop?ssl-mode=required", or the path of an SQLite file. The URL must
+ * have an engine. NULL when memory is short. */
+const char *dr_table_name_of_url(struct dr_arena *a, const char *url);
+
+#endif

@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs a command: here if it is one call to one node, otherwise in the file of its verb. Any other
+ * text is a command for the node's own store. */
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/fault.h"
+#include "store/command.h"
+#include "tables/runner/fleet_private.h"
+
+/* Nobody may write between the look and the drop, so the shard is fenced for that moment. */
+static enum dr_code drop_empty(struct dr_store *s, const struct dr_table_command *c,
+                               struct dr_err *err)
+{
+    struct dr_shard_facts facts;
+    enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
+    if (rc == DR_OK && facts.exists && facts.is_owned) {
+        rc = dr_shard_fence(s, &c->shard, true, DR_SHARD_FENCE_WAIT_MS, err);
+        rc = rc == DR_OK ? dr_shard_facts(s, &c->shard, &facts, err) : rc;
+    }
+    if (rc == DR_OK && facts.exists && facts.rows > 0) {
+        enum dr_code undone = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, NULL);
+        return dr_fail(err, DR_REFUSED, "shard %s holds %" PRIu64 " rows%s; use drover table drop",
+                       c->shard.name, facts.rows, undone == DR_OK ? "" : " and is still fenced");
+    }
+    return rc == DR_OK ? dr_shard_drop(s, &c->shard, false, err) : rc;
+}
+
+/* What stands there and is on record of somebody else, or of nobody, was not made by the step that
+ * is undone: making it was refused. It stays as it is. */
+static enum dr_code drop_ours(struct dr_store *s, const struct dr_table_command *c,
+                              struct dr_err *err)
+{
+    struct dr_shard_facts facts;
+    enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
+    if (rc != DR_OK || (facts.exists && !facts.is_owned)) {
+        return rc;
+    }
+    return c->is_only_empty ? drop_empty(s, c, err) : dr_shard_drop(s, &c->shard, false, err);
+}
+
+static enum dr_code run_on_node(struct fl_fleet *f, const char *node,
+                                const struct dr_table_command *c, struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    enum dr_code rc = fl_open_node(f, c->shard.table, node, &s, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (c->verb == DR_TC_ENSURE) {
+        rc = dr_shard_ensure(s, &c->shard, c->columns, c->extra, err);
+    } else if (c->verb == DR_TC_DROP) {
+        rc = drop_ours(s, c, err);
+    } else if (c->verb == DR_TC_CAPTURE || c->verb == DR_TC_UNCAPTURE) {
+        rc = dr_shard_capture(s, &c->shard, c->verb == DR_TC_CAPTURE, err);
+    } else {
+        assert(c->verb == DR_TC_HOLD || c->verb == DR_TC_UNHOLD);
+        rc = dr_shard_hold(s, &c->shard, c->verb == DR_TC_HOLD, err);
+    }
+    return fl_note(f, node, rc);
+}
+
+enum dr_code fl_check_place(const struct dr_table_command *c, const char *node, struct dr_err *err)
+{
+    bool is_anywhere = c->verb == DR_TC_HOLD_UNTIL || c->verb == DR_TC_GIVE_UP ||
+                       (c->verb == DR_TC_CLEAN && c->url != NULL);
+    if (is_anywhere || (c->verb == DR_TC_CATALOG) == (strcmp(node, DR_TABLE_CATALOG_NODE) == 0)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_INPUT, "\"%s\" does not belong on node %s", dr_table_verb_name(c->verb),
+                   node);
+}
+
+static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_table_command *c,
+                        struct dr_err *err)
+{
+    enum dr_code rc = fl_check_place(c, node, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    switch (c->verb) {
+    case DR_TC_CATALOG:
+        return f->catalog->change(f->catalog->arg, c->entry, err);
+    case DR_TC_CUTOVER:
+        return fl_cutover(f, c, err);
+    case DR_TC_CUTBACK:
+        return fl_cutback(f, c, node, err);
+    case DR_TC_HOLD_UNTIL:
+        return dr_store_hold_until(c->until, dr_wall_now(), err);
+    case DR_TC_RETIRE:
+        return fl_retire(f, c, err);
+    case DR_TC_CLEAN:
+        return fl_clean(f, c, node, err);
+    case DR_TC_GIVE_UP: /* what it leaves behind is on record as its clean-up */
+        return DR_OK;
+    case DR_TC_COPY:
+    case DR_TC_FOLLOW:
+    case DR_TC_VERIFY:
+        return dr_fail(err, DR_INPUT, "\"%s\" is a copy step, not a command",
+                       dr_table_verb_name(c->verb));
+    case DR_TC_ENSURE:
+    case DR_TC_DROP:
+    case DR_TC_CAPTURE:
+    case DR_TC_UNCAPTURE:
+    case DR_TC_HOLD:
+    case DR_TC_UNHOLD:
+    case DR_TC_COUNT:
+        break;
+    }
+    return run_on_node(f, node, c, err);
+}
+
+/* The points "fleet.VERB" and "fleet.VERB.done"; the catalog's have the name of the entry instead.
+ */
+static enum dr_code pass_verb(const struct dr_table_command *c, const char *behind,
+                              struct dr_err *err)
+{
+    char point[64];
+    (void)snprintf(point, sizeof point, "fleet.%.32s%s",
+                   c->verb == DR_TC_CATALOG ? dr_record_text(c->entry, "op")
+                                            : dr_table_verb_name(c->verb),
+                   behind);
+    return dr_fault_pass(point, err);
+}
+
+/* An answer that is lost: what was asked for has happened, but nobody knows. */
+static enum dr_code lose_answer(const struct dr_table_command *c, struct dr_err *err)
+{
+    return pass_verb(c, ".done", err) == DR_OK
+               ? DR_OK
+               : dr_fail(err, DR_UNKNOWN, "fault point: the answer to \"%s\" was lost",
+                         dr_table_verb_name(c->verb));
+}
+
+enum dr_code fl_command(void *impl, const char *node, const char *text, struct dr_err *err)
+{
+    struct fl_fleet *f = impl;
+    struct dr_table_command c;
+    struct dr_store *store = NULL;
+    if (!dr_table_is_command(text)) {
+        enum dr_code rc = fl_open_node(f, NULL, node, &store, err);
+        return rc == DR_OK ? fl_note(f, node, dr_store_command(store, FL_INNER_NODE, text, err))
+                           : rc;
+    }
+    enum dr_code rc = dr_table_command_decode(text, &c, err);
+    rc = rc == DR_OK ? pass_verb(&c, "", err) : rc;
+    rc = rc == DR_OK ? run(f, node, &c, err) : rc;
+    rc = rc == DR_OK ? lose_answer(&c, err) : rc;
+    dr_table_command_fini(&c);
+    if (rc == DR_NOT_FOUND) { /* the record may be older than what was asked for */
+        fl_forget_record(f);
+    }
+    return rc;
+}
+
+/* ---- copy steps ---- */
+
+enum dr_code fl_copy(void *impl, const char *spec, const struct dr_budget *budget,
+                     struct dr_cursor *cursor, struct dr_copied *out, struct dr_err *err)
+{
+    struct fl_fleet *f = impl;
+    struct dr_table_command c = {0};
+    struct dr_store *source = NULL;
+    struct dr_store *target[DR_TABLE_NAMES_MAX];
+    enum dr_code rc = dr_table_command_decode(spec, &c, err);
+    if (rc == DR_OK && c.verb != DR_TC_COPY && c.verb != DR_TC_FOLLOW && c.verb != DR_TC_VERIFY) {
+        rc = dr_fail(err, DR_INPUT, "\"%s\" is no copy step", dr_table_verb_name(c.verb));
+    }
+    rc = rc == DR_OK ? pass_verb(&c, "", err) : rc;
+    rc = rc == DR_OK ? fl_open_node(f, c.shard.table, c.source, &source, err) : rc;
+    for (uint32_t i = 0; rc == DR_OK && i < c.to.count; i++) {
+        rc = fl_open_node(f, c.shard.table, c.to.name[i], &target[i], err);
+    }
+    if (rc == DR_OK && c.verb == DR_TC_COPY) {
+        rc = dr_shard_copy(source, target, c.to.count, &c.shard, budget, cursor, &out->rows,
+                           &out->bytes, &out->is_end, err);
+    } else if (rc == DR_OK && c.verb == DR_TC_VERIFY) {
+        rc = fl_verify(f, &c, source, target, budget, cursor, out, err);
+    } else if (rc == DR_OK) {
+        rc = dr_shard_follow(source, target, c.to.count, &c.shard, budget, &out->rows, &out->left,
+                             err);
+        out->is_end = rc == DR_OK && out->left <= c.left_max;
+    }
+    rc = rc == DR_OK ? lose_answer(&c, err) : rc;
+    if (rc == DR_UNREACHABLE || rc == DR_UNKNOWN) { /* whichever it was */
+        fl_close_node(f, c.source);
+        for (uint32_t i = 0; i < c.to.count; i++) {
+            fl_close_node(f, c.to.name[i]);
+        }
+    }
+    dr_table_command_fini(&c);
+    return rc;
+}
