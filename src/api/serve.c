@@ -23,7 +23,7 @@ static enum dr_code run_pool(const struct dr_serve *s, struct dr_metrics *m, str
     struct dr_tender *tender = NULL;
     const struct dr_mirror_config mirrored = {.queue = s->queue, .log = s->log};
     const struct dr_tender_config tended = {.queue = s->queue,
-                                            .world = s->world,
+                                            .context = s->world,
                                             .log = s->log,
                                             .metrics = m,
                                             .config = s->config == NULL ? NULL : s->config->json,

@@ -13,7 +13,7 @@
 #include "care/health_private.h"
 #include "engine/archive/archive.h"
 #include "engine/operation/steer.h"
-#include "store/shard.h"
+#include "tables/health/health.h"
 
 enum { RECORDS_MAX = 1024, PATH_BYTES = 4096 };
 
@@ -21,7 +21,7 @@ static const uint64_t hour_ms = 3600ULL * 1000;
 
 struct sweep {
     struct dr_queue *queue;
-    const struct dr_store_world *world;
+    const struct dr_context *context;
     struct dr_cleanup_ages ages;
     uint32_t what;
     bool is_dry_run;
@@ -58,12 +58,12 @@ static enum dr_code add_error(json_t *errors, const char *what, const char *erro
 /* --- cleanup records ---------------------------------------------------------------------------
  */
 
-static enum dr_code run_record(struct dr_queue *q, const struct dr_store_world *world,
+static enum dr_code run_record(struct dr_queue *q, const struct dr_context *context,
                                const struct dr_cleanup *c, json_t *errors, struct dr_err *err)
 {
     struct dr_err failure = {0};
     char what[DR_NAME_BYTES + 64];
-    enum dr_code did = dr_session_run_once(world, c->store_url, c->node, c->command, &failure);
+    enum dr_code did = dr_session_run_once(context, c->store_url, c->node, c->command, &failure);
     if (did != DR_OK) {
         (void)snprintf(what, sizeof what, "operation %lld on %s", (long long)c->op_id, c->node);
         enum dr_code rc = add_error(errors, what, failure.msg, err);
@@ -74,7 +74,7 @@ static enum dr_code run_record(struct dr_queue *q, const struct dr_store_world *
     return dr_queue_cleanup_done(q, c->id, did == DR_OK ? NULL : failure.msg, err);
 }
 
-enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_store_world *world,
+enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *context,
                                 bool is_dry_run, json_t *items, json_t *errors, struct dr_err *err)
 {
     uint32_t count = 0;
@@ -84,7 +84,7 @@ enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_store_world 
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         size_t failed = json_array_size(errors);
         if (!is_dry_run) {
-            rc = run_record(q, world, &c[i], errors, err);
+            rc = run_record(q, context, &c[i], errors, err);
         }
         if (rc == DR_OK && json_array_size(errors) == failed) {
             rc = add(items,
@@ -98,137 +98,21 @@ enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_store_world 
     return rc;
 }
 
-/* --- orphans -----------------------------------------------------------------------------------
- */
-
-static struct dr_shard_id id_of(const json_t *orphan)
-{
-    return (struct dr_shard_id){.name = dr_text_of(orphan, "name"),
-                                .table = dr_text_of(orphan, "table"),
-                                .owner = dr_text_of(orphan, "owner"),
-                                .operation = dr_text_of(orphan, "operation")};
-}
-
-/* Sets *why_left to "" when it may go. What holds rows goes only when it is known to be retired, or
- * to be one copy too many. */
-static enum dr_code decide(const struct dr_seen *seen, const json_t *orphan, struct dr_store *store,
-                           char *why_left, size_t why_bytes, struct dr_err *err)
-{
-    struct dr_shard_facts facts = {0};
-    const struct dr_shard_id id = id_of(orphan);
-    const json_t *table = dr_find_table(seen->tables, id.table);
-    bool is_gone = strcmp(dr_text_of(table, "uuid"), id.owner) != 0;
-    bool is_held = strcmp(dr_text_of(orphan, "role"), "held") == 0;
-    why_left[0] = '\0';
-    if (strcmp(dr_text_of(orphan, "role"), "log") == 0 ||
-        !json_is_true(json_object_get(orphan, "exists")) || (is_held && is_gone) ||
-        json_is_true(json_object_get(orphan, "is_copy"))) {
-        return DR_OK;
-    }
-    enum dr_code rc = is_held ? DR_OK : dr_shard_facts(store, &id, &facts, err);
-    if (rc == DR_OK && (is_held || facts.rows > 0)) {
-        (void)snprintf(why_left, why_bytes,
-                       "it holds rows, and no other node is known to hold them: look, then drop it "
-                       "by hand");
-    }
-    return rc;
-}
-
-/* Once more before the act: an operation may have begun since the look. */
-static enum dr_code is_still_orphan(struct sweep *w, const json_t *orphan, bool *out,
-                                    struct dr_err *err)
-{
-    json_t *busy = NULL;
-    json_t *table = NULL;
-    const struct dr_catalog_port *port = w->world->catalog;
-    enum dr_code rc = port->read(port->arg, dr_text_of(orphan, "table"), &table, err);
-    if (rc == DR_NOT_FOUND) {
-        dr_err_clear(err);
-        rc = DR_OK;
-    }
-    rc = rc == DR_OK ? dr_busy_read(w->queue, &busy, err) : rc;
-    *out = rc == DR_OK && json_object_get(busy, dr_text_of(orphan, "operation")) == NULL &&
-           json_object_get(busy, dr_text_of(table, "operation")) == NULL;
-    json_decref(busy);
-    json_decref(table);
-    return rc;
-}
-
-static enum dr_code remove_orphan(const json_t *orphan, struct dr_store *store, struct dr_err *err)
-{
-    const struct dr_shard_id id = id_of(orphan);
-    if (strcmp(dr_text_of(orphan, "role"), "log") == 0) {
-        return dr_shard_capture(store, &id, false, err);
-    }
-    return dr_shard_drop(store, &id, strcmp(dr_text_of(orphan, "role"), "held") == 0, err);
-}
-
-static enum dr_code clean_orphan(struct sweep *w, const struct dr_seen *seen, const json_t *orphan,
-                                 struct dr_err *err)
-{
-    struct dr_err failure = {0};
-    struct dr_store *store = NULL;
-    char why_left[DR_REASON_BYTES] = "";
-    char what[2 * DR_NAME_BYTES];
-    bool is_orphan = true;
-    enum dr_code did = dr_store_open(dr_text_of(orphan, "url"), &store, &failure);
-    did = did == DR_OK ? decide(seen, orphan, store, why_left, sizeof why_left, &failure) : did;
-    if (did == DR_OK && why_left[0] == '\0' && !w->is_dry_run) {
-        did = is_still_orphan(w, orphan, &is_orphan, &failure);
-        did = did == DR_OK && is_orphan ? remove_orphan(orphan, store, &failure) : did;
-    }
-    dr_store_close(store);
-    (void)snprintf(what, sizeof what, "%.100s on %.100s", dr_text_of(orphan, "name"),
-                   dr_text_of(orphan, "node"));
-    if (did != DR_OK) {
-        return add_error(w->errors, what, failure.msg, err);
-    }
-    if (why_left[0] != '\0') {
-        return add_error(w->left, what, why_left, err);
-    }
-    return !is_orphan
-               ? DR_OK
-               : add(w->items,
-                     json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "kind", "shard", "node",
-                               dr_text_of(orphan, "node"), "name", dr_text_of(orphan, "name"),
-                               "role", dr_text_of(orphan, "role"), "operation",
-                               dr_text_of(orphan, "operation"), "why", dr_text_of(orphan, "why")),
-                     err);
-}
-
-static enum dr_code clean_orphans(struct sweep *w, struct dr_err *err)
-{
-    size_t i;
-    json_t *one;
-    struct dr_health_rules rules;
-    struct dr_seen seen = {0};
-    dr_health_rules_default(&rules);
-    if (w->world == NULL || w->world->catalog == NULL) {
-        return DR_OK;
-    }
-    enum dr_code rc = dr_seen_look(w->queue, w->world, rules.node_wait_ms, &seen, err);
-    json_array_foreach(seen.orphans, i, one)
-    {
-        json_int_t made = json_integer_value(json_object_get(one, "created_at"));
-        if (rc != DR_OK || made > before(w, w->ages.clusters)) {
-            continue;
-        }
-        rc = strcmp(dr_text_of(one, "kind"), "shard") == 0
-                 ? clean_orphan(w, &seen, one, err)
-                 : add_error(w->left, dr_text_of(one, "name"),
-                             "a cluster has no record of its owner: look, then DELETE CLUSTER by "
-                             "hand",
-                             err);
-    }
-    dr_seen_fini(&seen);
-    return rc;
-}
-
 static enum dr_code clean_clusters(struct sweep *w, struct dr_err *err)
 {
     enum dr_code rc =
-        dr_cleanup_records(w->queue, w->world, w->is_dry_run, w->items, w->errors, err);
-    return rc == DR_OK ? clean_orphans(w, err) : rc;
+        dr_cleanup_records(w->queue, w->context, w->is_dry_run, w->items, w->errors, err);
+    struct dr_health_rules rules;
+    dr_health_rules_default(&rules);
+    const struct dr_table_sweep tables = {.queue = w->queue,
+                                          .context = w->context,
+                                          .wait_ms = rules.node_wait_ms,
+                                          .made_before = before(w, w->ages.clusters),
+                                          .is_dry_run = w->is_dry_run,
+                                          .items = w->items,
+                                          .errors = w->errors,
+                                          .left = w->left};
+    return rc == DR_OK ? dr_table_clean_orphans(&tables, err) : rc;
 }
 
 /* --- failed operations -------------------------------------------------------------------------
@@ -476,14 +360,14 @@ static enum dr_code note(struct sweep *w, uint64_t total, struct dr_err *err)
     return dr_queue_audit(w->queue, 0, w->by, what, err);
 }
 
-enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_store_world *world, uint32_t what,
+enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context, uint32_t what,
                             const struct dr_cleanup_ages *ages, bool is_dry_run, const char *by,
                             json_t **out, struct dr_err *err)
 {
     char at[32];
     uint64_t total = 0;
     struct sweep w = {.queue = q,
-                      .world = world,
+                      .context = context,
                       .ages = *ages,
                       .what = what,
                       .is_dry_run = is_dry_run,

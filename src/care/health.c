@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Owns the look at the queue: what is stuck, failed, waiting for a person, dead. What the nodes say
- * is health_seen.c's, how it is told health_findings.c's. Changes nothing. */
+ * is tables/health's, how it is told health_findings.c's. Changes nothing. */
 #include <stdio.h>
 #include <string.h>
 
@@ -340,37 +340,19 @@ static enum dr_code look_at_numbers(const struct dr_health_rules *rules, struct 
                              "drover cleanup --dry-run lists them with their last error", err);
 }
 
-/* Without the catalog the queue can still be told of. */
-static enum dr_code tell_catalog(struct dr_health_report *r, struct dr_err *err)
-{
-    json_t *list = json_pack("[{s:s, s:s}]", "node", "catalog", "why", err->msg);
-    dr_err_clear(err);
-    r->orphans = r->numbers.cleanups_due;
-    return dr_finding_add(r, "unreachable_nodes", false, 1, list,
-                          "the catalog of sharded tables does not answer; see drover serve's log",
-                          err);
-}
-
-enum dr_code dr_health_look(struct dr_queue *q, const struct dr_store_world *world,
+enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context,
                             const struct dr_health_rules *rules, struct dr_health_report *out,
                             struct dr_err *err)
 {
-    struct dr_seen seen = {0};
     *out = (struct dr_health_report){.at = dr_wall_now()};
     enum dr_code rc = dr_queue_numbers(q, out->at, out->at - day_ms, &out->numbers, err);
     rc = rc == DR_OK ? look_at_ops(q, rules, out, err) : rc;
     rc = rc == DR_OK ? look_at_workers(q, rules, out, err) : rc;
     rc = rc == DR_OK ? look_at_numbers(rules, out, err) : rc;
     if (rc == DR_OK) {
-        bool asks = rules->asks_nodes && world != NULL;
-        rc = dr_seen_look(q, asks ? world : NULL, asks ? rules->node_wait_ms : 0, &seen, err);
+        rc = dr_findings_of_tables(q, rules->asks_nodes ? context : NULL, rules->node_wait_ms, out,
+                                   err);
     }
-    if (rc == DR_OK) {
-        rc = dr_seen_judge(&seen, out, err);
-    } else if (rc != DR_NOMEM && seen.is_catalog_silent) {
-        rc = tell_catalog(out, err);
-    }
-    dr_seen_fini(&seen);
     out->is_healthy = true;
     for (uint32_t i = 0; i < out->count; i++) {
         out->is_healthy &= !out->finding[i].is_issue;

@@ -15,8 +15,8 @@
 #include "base/json.h"
 #include "base/str.h"
 #include "engine/queue/queue.h"
+#include "engine/runner.h"
 #include "obs/log.h"
-#include "store/world.h"
 
 struct dr_health_rules {
     uint64_t stuck_ms;    /* no progress for so long though not paused, braked or held: 1,800,000 */
@@ -49,9 +49,9 @@ struct dr_health_report {
     struct dr_queue_facts numbers;
     uint64_t orphans;
 };
-/* Fills the zeroed *out; release with dr_health_report_fini. `world` may be NULL: then tables are
+/* Fills the zeroed *out; release with dr_health_report_fini. `context` may be NULL: then tables are
  * not looked at. Blocks for the nodes. */
-DR_MUST enum dr_code dr_health_look(struct dr_queue *q, const struct dr_store_world *world,
+DR_MUST enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context,
                                     const struct dr_health_rules *rules,
                                     struct dr_health_report *out, struct dr_err *err);
 void dr_health_report_fini(struct dr_health_report *r);
@@ -67,7 +67,7 @@ void dr_health_print(const struct dr_health_report *r, struct dr_str *out);
  * deletes what is not on record as left over. What was done and what needs a person: {"timestamp",
  * "actions_taken": [...], "recovered": [...], "failed": [{"what","error"}], "needs_a_person":
  * [...]}. In the audit. Needs the ownership of the folder (the caller's). */
-DR_MUST enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_store_world *world,
+DR_MUST enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *context,
                                        const struct dr_health_report *r, const char *by,
                                        json_t **out, struct dr_err *err);
 
@@ -95,7 +95,7 @@ DR_MUST enum dr_code dr_cleanup_ages_of(const json_t *config, struct dr_cleanup_
  * []}...], "resources_cleaned", "errors": []}. By ownership records, never by name patterns; what a
  * running or paused operation owns stays, whatever its age. Needs the ownership of the folder
  * unless dry. */
-DR_MUST enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_store_world *world,
+DR_MUST enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context,
                                     uint32_t what, const struct dr_cleanup_ages *ages,
                                     bool is_dry_run, const char *by, json_t **out,
                                     struct dr_err *err);
@@ -147,7 +147,7 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
  * ---------- */
 struct dr_tender_config {
     struct dr_queue *queue;
-    const struct dr_store_world *world;
+    const struct dr_context *context;
     struct dr_log *log;
     struct dr_metrics *metrics; /* drover_health_*, drover_alert_firing{alert}; may be NULL */
     const json_t *config;       /* the configuration file's object: "alerts", "tend"; may be NULL */

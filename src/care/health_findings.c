@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "care/health_private.h"
+#include "tables/health/health.h"
 
 enum { DETAILS_SHOWN = 10 };
 
@@ -40,132 +41,50 @@ enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool i
 /* --- nodes and tables --------------------------------------------------------------------------
  */
 
-static enum dr_code judge_nodes(const struct dr_seen *s, struct dr_health_report *r,
-                                struct dr_err *err)
+/* Without the catalog the report still covers the queue. */
+static enum dr_code tell_catalog(struct dr_health_report *r, struct dr_err *err)
 {
-    json_t *silent = json_array();
-    for (size_t i = 0; silent != NULL && i < json_array_size(s->nodes); i++) {
-        const json_t *node = json_array_get(s->nodes, i);
-        if (!json_is_true(json_object_get(node, "answered"))) {
-            (void)json_array_append_new(silent,
-                                        json_pack("{s:s, s:s}", "node", dr_text_of(node, "name"),
-                                                  "why", dr_text_of(node, "why")));
-        }
-    }
-    return dr_finding_add(r, "unreachable_nodes", false, json_array_size(silent), silent,
-                          "see whether these nodes run; what is on them is not known until they "
-                          "answer",
+    json_t *list = json_pack("[{s:s, s:s}]", "node", "catalog", "why", err->msg);
+    dr_err_clear(err);
+    r->orphans = r->numbers.cleanups_due;
+    return dr_finding_add(r, "unreachable_nodes", false, 1, list,
+                          "the catalog of sharded tables does not answer; see drover serve's log",
                           err);
 }
 
-/* Without the node's URL, which may hold a secret. */
-static enum dr_code judge_orphans(const struct dr_seen *s, struct dr_health_report *r,
-                                  struct dr_err *err)
+enum dr_code dr_findings_of_tables(struct dr_queue *q, const struct dr_context *context,
+                                   uint32_t wait_ms, struct dr_health_report *r, struct dr_err *err)
 {
-    json_t *list = json_array();
-    for (size_t i = 0; list != NULL && i < json_array_size(s->orphans); i++) {
-        json_t *one = json_copy(json_array_get(s->orphans, i));
-        if (one != NULL) {
-            (void)json_object_del(one, "url");
-            (void)json_object_del(one, "is_copy");
-        }
-        (void)json_array_append_new(list, one);
+    struct dr_table_health h;
+    enum dr_code rc = dr_table_health_look(q, context, wait_ms, &h, err);
+    if (rc != DR_OK) {
+        return rc != DR_NOMEM && h.is_catalog_silent ? tell_catalog(r, err) : rc;
     }
-    r->orphans = json_array_size(s->orphans) + r->numbers.cleanups_due;
-    if (list != NULL && r->numbers.cleanups_due > 0) {
-        (void)json_array_append_new(list,
+    r->orphans = json_array_size(h.orphans) + r->numbers.cleanups_due;
+    if (r->numbers.cleanups_due > 0) {
+        (void)json_array_append_new(h.orphans,
                                     json_pack("{s:s, s:I}", "kind", "cleanup records that are due",
                                               "count", (json_int_t)r->numbers.cleanups_due));
     }
-    return dr_finding_add(r, "orphaned_resources", false, r->orphans, list,
-                          "drover cleanup --dry-run lists what can go, drover cleanup removes it",
-                          err);
-}
-
-struct layout_look {
-    const struct dr_seen *seen;
-    json_t *missing; /* the catalog says it is there, the node says it is not */
-    json_t *few;     /* fewer live copies than there should be */
-};
-
-static void look_at_shard(struct layout_look *l, const json_t *table, const json_t *shard)
-{
-    const json_t *holders = json_object_get(shard, "holders");
-    const char *name = dr_text_of(shard, "table");
-    bool is_ready = strcmp(dr_text_of(table, "state"), "ready") == 0;
-    json_int_t wanted = json_integer_value(json_object_get(table, "rf"));
-    json_int_t live = 0;
-    for (size_t i = 0; i < json_array_size(holders); i++) {
-        const char *holder = json_string_value(json_array_get(holders, i));
-        const char *url = holder == NULL ? NULL : dr_node_url(table, holder);
-        const json_t *node = url == NULL ? NULL : dr_find_node(l->seen->nodes, url, NULL);
-        if (!json_is_true(json_object_get(node, "answered"))) {
-            continue;
-        }
-        if (dr_node_has_shard(node, table, name)) {
-            live++;
-        } else if (is_ready) {
-            (void)json_array_append_new(l->missing,
-                                        json_pack("{s:s, s:s, s:s, s:s}", "table",
-                                                  dr_text_of(table, "name"), "shard", name, "node",
-                                                  holder, "why", "the node has no such shard"));
+    const struct dr_finding found[] = {
+        {"unreachable_nodes", false, json_array_size(h.silent), h.silent,
+         "see whether these nodes run; what is on them is not known until they answer"},
+        {"table_mismatch", true, json_array_size(h.missing), h.missing,
+         "look at the node first; a table without a lost shard's other copies needs a restore"},
+        {"under_replicated", false, json_array_size(h.few), h.few,
+         "bring the missing nodes back, or rebalance the table without them"},
+        {"orphaned_resources", false, r->orphans, h.orphans,
+         "drover cleanup --dry-run lists what can go, drover cleanup removes it"},
+    };
+    for (size_t i = 0; i < sizeof found / sizeof found[0]; i++) {
+        const struct dr_finding *f = &found[i];
+        if (rc == DR_OK) {
+            rc = dr_finding_add(r, f->type, f->is_issue, f->count, f->details, f->advice, err);
+        } else {
+            json_decref(f->details);
         }
     }
-    if (live < wanted) {
-        (void)json_array_append_new(l->few, json_pack("{s:s, s:s, s:I, s:I}", "table",
-                                                      dr_text_of(table, "name"), "shard", name,
-                                                      "copies", live, "wanted", wanted));
-    }
-}
-
-/* A table that says an operation is changing it which the queue does not know, or which is over. */
-static void look_at_holder(struct layout_look *l, const json_t *table)
-{
-    const char *operation = dr_text_of(table, "operation");
-    if (operation[0] != '\0' && json_object_get(l->seen->busy, operation) == NULL) {
-        (void)json_array_append_new(
-            l->missing, json_pack("{s:s, s:s, s:s, s:s}", "table", dr_text_of(table, "name"),
-                                  "state", dr_text_of(table, "state"), "operation", operation,
-                                  "why", "it is held by an operation that is not in this queue"));
-    }
-}
-
-static enum dr_code judge_layout(const struct dr_seen *s, struct dr_health_report *r,
-                                 struct dr_err *err)
-{
-    size_t i;
-    size_t n;
-    json_t *table;
-    json_t *shard;
-    struct layout_look l = {.seen = s, .missing = json_array(), .few = json_array()};
-    json_array_foreach(s->tables, i, table)
-    {
-        look_at_holder(&l, table);
-        if (s->nodes == NULL || strcmp(dr_text_of(table, "state"), "making") == 0) {
-            continue;
-        }
-        json_array_foreach(json_object_get(table, "shards"), n, shard)
-        {
-            look_at_shard(&l, table, shard);
-        }
-    }
-    enum dr_code rc = dr_finding_add(
-        r, "table_mismatch", true, json_array_size(l.missing), l.missing,
-        "look at the node first; a table without a lost shard's other copies needs a restore", err);
-    if (rc != DR_OK) {
-        json_decref(l.few);
-        return rc;
-    }
-    return dr_finding_add(r, "under_replicated", false, json_array_size(l.few), l.few,
-                          "bring the missing nodes back, or rebalance the table without them", err);
-}
-
-enum dr_code dr_seen_judge(const struct dr_seen *seen, struct dr_health_report *r,
-                           struct dr_err *err)
-{
-    enum dr_code rc = judge_nodes(seen, r, err);
-    rc = rc == DR_OK ? judge_layout(seen, r, err) : rc;
-    return rc == DR_OK ? judge_orphans(seen, r, err) : rc;
+    return rc;
 }
 
 void dr_health_report_fini(struct dr_health_report *r)

@@ -13,7 +13,7 @@ enum { RETRIES_MAX = 3, STEPS_MAX = 256 };
 
 struct recovery {
     struct dr_queue *queue;
-    const struct dr_store_world *world;
+    const struct dr_context *context;
     const char *by;
     json_t *actions, *recovered, *failed, *person;
 };
@@ -179,7 +179,7 @@ static enum dr_code clean(struct recovery *v, struct dr_err *err)
     json_t *result = NULL;
     char what[64];
     dr_cleanup_ages_default(&ages);
-    enum dr_code did = dr_cleanup_run(v->queue, v->world, DR_CLEAN_CLUSTERS, &ages, false, v->by,
+    enum dr_code did = dr_cleanup_run(v->queue, v->context, DR_CLEAN_CLUSTERS, &ages, false, v->by,
                                       &result, &failure);
     enum dr_code rc = act(v, "leftovers were cleaned up", err);
     if (rc == DR_OK && did != DR_OK) {
@@ -194,7 +194,8 @@ static enum dr_code clean(struct recovery *v, struct dr_err *err)
         json_object_get(json_array_get(json_object_get(result, "actions_taken"), 0), "left");
     for (size_t i = 0; rc == DR_OK && i < json_array_size(left); i++) {
         const json_t *one = json_array_get(left, i);
-        rc = ask_person(v, dr_text_of(one, "what"), dr_text_of(one, "error"), err);
+        rc = ask_person(v, json_string_value(json_object_get(one, "what")),
+                        json_string_value(json_object_get(one, "error")), err);
     }
     if (rc == DR_OK && json_array_extend(v->failed, json_object_get(result, "errors")) != 0 &&
         result != NULL) {
@@ -245,14 +246,14 @@ static enum dr_code answer_all(struct recovery *v, const struct dr_health_report
     return rc;
 }
 
-enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_store_world *world,
+enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *context,
                                const struct dr_health_report *r, const char *by, json_t **out,
                                struct dr_err *err)
 {
     char at[32];
     char what[96];
     struct recovery v = {.queue = q,
-                         .world = world,
+                         .context = context,
                          .by = by,
                          .actions = json_array(),
                          .recovered = json_array(),

@@ -300,7 +300,7 @@ static void recover(struct dr_tender *t, const struct dr_health_report *r)
 {
     struct dr_err err = {0};
     json_t *did = NULL;
-    if (dr_health_recover(t->config.queue, t->config.world, r, by_drover, &did, &err) != DR_OK) {
+    if (dr_health_recover(t->config.queue, t->config.context, r, by_drover, &did, &err) != DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "recovery did not work", &err);
         return;
     }
@@ -317,7 +317,7 @@ static void look(struct dr_tender *t)
 {
     struct dr_err err = {0};
     struct dr_health_report r = {0};
-    if (dr_health_look(t->config.queue, t->config.world, &t->rules, &r, &err) != DR_OK) {
+    if (dr_health_look(t->config.queue, t->config.context, &t->rules, &r, &err) != DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "health cannot be looked at", &err);
         return;
     }
@@ -334,7 +334,7 @@ static void clean(struct dr_tender *t, uint32_t what)
 {
     struct dr_err err = {0};
     json_t *did = NULL;
-    if (dr_cleanup_run(t->config.queue, t->config.world, what, &t->tend.ages, false, by_drover,
+    if (dr_cleanup_run(t->config.queue, t->config.context, what, &t->tend.ages, false, by_drover,
                        &did, &err) != DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "cleanup did not work", &err);
         return;

@@ -11,9 +11,9 @@
 #include "care/config.h"
 #include "engine/operation/place.h"
 #include "engine/queue/queue.h"
+#include "engine/runner.h"
 #include "obs/log.h"
 #include "obs/metrics.h"
-#include "store/world.h"
 
 #define DR_SERVE_LISTEN "127.0.0.1:8350"
 
@@ -23,10 +23,10 @@ struct dr_serve {
     struct dr_queue *queue; /* owned already */
     struct dr_log *log;
     const struct dr_config *config;
-    const char *listen;                 /* "ADDR:PORT", "[ADDR]:PORT"; port 0 takes a free one */
-    const char *tokens_path;            /* NULL: no tokens, which only loopback addresses allow */
-    uint32_t threads;                   /* of the pool; 0: its default */
-    const struct dr_store_world *world; /* for stores that need the catalog; may be NULL */
+    const char *listen;             /* "ADDR:PORT", "[ADDR]:PORT"; port 0 takes a free one */
+    const char *tokens_path;        /* NULL: no tokens, which only loopback addresses allow */
+    uint32_t threads;               /* of the pool; 0: its default */
+    const struct dr_context *world; /* for stores that need the catalog; may be NULL */
     const atomic_bool *ask_stop;
     enum dr_place *place; /* whom the running call talks to */
     /* The catalog; NULL: none in this build, or none is wanted. */

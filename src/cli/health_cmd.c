@@ -13,7 +13,7 @@ enum { RUNS_PAGE = 64, WHEN_BYTES = 40, HOLDER_BYTES = 256 };
 
 /* Look at the tables as well, where the catalog can be had: whoever else owns the folder looks for
  * himself. */
-static const struct dr_store_world *world_of(struct dr_cli *c)
+static const struct dr_context *world_of(struct dr_cli *c)
 {
     char holder[HOLDER_BYTES];
     struct dr_err ignored = {0};

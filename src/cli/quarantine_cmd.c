@@ -114,13 +114,9 @@ struct tally {
 static enum dr_code do_cleanup(struct dr_cli *c, const struct dr_cleanup *one, struct tally *t,
                                struct dr_err *err)
 {
-    struct dr_store *store = NULL;
     struct dr_err failure = {0};
-    enum dr_code rc = dr_store_open_in(&c->world, one->store_url, &store, &failure);
-    if (rc == DR_OK) {
-        rc = dr_store_command(store, one->node, one->command, &failure);
-    }
-    dr_store_close(store);
+    enum dr_code rc =
+        dr_session_run_once(&c->world, one->store_url, one->node, one->command, &failure);
     if (rc == DR_OK) {
         t->done++;
     } else {

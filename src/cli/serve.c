@@ -159,7 +159,7 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
     }
     (void)snprintf(uri, sizeof uri, "http://%s", dr_args_text(a, "listen", DR_SERVE_LISTEN));
     const struct dr_cluster_config config = {
-        .section = &dr_table_section,
+        .section = dr_tables_section(),
         .dir = dir,
         .raft_id = dr_args_u64(a, "raft-id", 0),
         .raft_listen = raft,

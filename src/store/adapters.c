@@ -13,8 +13,6 @@
 #include "store/sql/sql_store.h"
 #include "store/sqlite/sqlite_store.h"
 #include "store/store_private.h"
-#include "store/world.h"
-#include "tables/runner/fleet_store.h"
 
 enum { REGISTERED_MAX = 4, SCHEME_BYTES_MAX = 32, URL_BYTES_MAX = 4096 };
 
@@ -26,18 +24,21 @@ static const struct dr_store_ops *(*const adapters[])(void) = {
     dr_store_redis_ops,
 #endif
 #ifdef DROVER_STORE_MONGODB
-    dr_store_mongodb_ops,   dr_store_mongodb_srv_ops,
+    dr_store_mongodb_ops,
+    dr_store_mongodb_srv_ops,
 #endif
 #ifdef DROVER_STORE_MARIADB
-    dr_store_mysql_ops,     dr_store_mariadb_ops,
+    dr_store_mysql_ops,
+    dr_store_mariadb_ops,
 #endif
 #ifdef DROVER_STORE_POSTGRES
-    dr_store_postgres_ops,  dr_store_postgresql_ops,
+    dr_store_postgres_ops,
+    dr_store_postgresql_ops,
 #endif
 #ifdef DROVER_STORE_MANTICORE
     dr_store_manticore_ops,
 #endif
-    dr_store_fleet_ops,     NULL, /* a build may have no adapter at all */
+    NULL, /* a build may have no adapter at all */
 };
 
 static const struct dr_store_ops *registered[REGISTERED_MAX];
@@ -83,20 +84,6 @@ static const struct dr_store_ops *find_ops(const char *scheme)
 
 enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err *err)
 {
-    return dr_store_open_in(NULL, url, out, err);
-}
-
-/* The fleet is the one store that needs the process around it. */
-static enum dr_code open_impl(const struct dr_store_world *world, const struct dr_store_ops *ops,
-                              const char *url, void **impl_out, struct dr_err *err)
-{
-    return ops == dr_store_fleet_ops() ? dr_store_fleet_open(world, url, impl_out, err)
-                                       : ops->open(url, impl_out, err);
-}
-
-enum dr_code dr_store_open_in(const struct dr_store_world *world, const char *url,
-                              struct dr_store **out, struct dr_err *err)
-{
     char scheme[SCHEME_BYTES_MAX];
     char shown[URL_BYTES_MAX];
     *out = NULL;
@@ -119,8 +106,7 @@ enum dr_code dr_store_open_in(const struct dr_store_world *world, const char *ur
     }
     s->ops = ops;
     s->shown_url = dr_strdup(dr_url_redact(url, shown, sizeof shown));
-    enum dr_code rc =
-        s->shown_url == NULL ? dr_fail_nomem(err) : open_impl(world, ops, url, &s->impl, err);
+    enum dr_code rc = s->shown_url == NULL ? dr_fail_nomem(err) : ops->open(url, &s->impl, err);
     if (rc != DR_OK) {
         dr_free(s->shown_url);
         dr_free(s);

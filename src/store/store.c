@@ -249,22 +249,3 @@ enum dr_code dr_store_check(struct dr_store *s, const char *node, const char *te
     return rc != DR_OK || s->ops->check == NULL ? rc
                                                 : s->ops->check(s->impl, node, text, is_now, err);
 }
-
-enum dr_code dr_store_copy(struct dr_store *s, const char *spec, const struct dr_budget *budget,
-                           struct dr_cursor *cursor, struct dr_copied *out, struct dr_err *err)
-{
-    *out = (struct dr_copied){0};
-    if (s->ops->copy == NULL) {
-        return dr_fail(err, DR_UNSUPPORTED, "%s: this store knows no copying", s->shown_url);
-    }
-    if (spec == NULL || budget->items_max == 0 || cursor->len > DR_CURSOR_BYTES_MAX) {
-        return dr_fail(err, DR_INPUT, "%s: a copy needs a text, a budget and a sound cursor",
-                       s->shown_url);
-    }
-    enum dr_code rc = s->ops->copy(s->impl, spec, budget, cursor, out, err);
-    assert(cursor->len <= DR_CURSOR_BYTES_MAX);
-    if (rc != DR_OK) {
-        *out = (struct dr_copied){0}; /* half a batch is no batch */
-    }
-    return rc;
-}

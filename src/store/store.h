@@ -181,14 +181,6 @@ struct dr_health {
     uint64_t wait_hint_ms; /* when not ok: ask again after */
 };
 
-/* What one batch of a copy step did. */
-struct dr_copied {
-    uint64_t rows, bytes;
-    uint64_t read; /* rows that were only compared */
-    uint64_t left; /* known to be left, 0 when is_end or unknown */
-    bool is_end;   /* nothing is left to copy, or so little that the next step takes it */
-};
-
 struct dr_shard_ops; /* store/shard.h */
 
 struct dr_store; /* opaque handle */
@@ -231,9 +223,6 @@ struct dr_store_ops {
      * tell beforehand. */
     enum dr_code (*check)(void *impl, const char *node, const char *text, bool is_now,
                           struct dr_err *err);
-    /* Copy steps; NULL: this store has none. See dr_store_copy. */
-    enum dr_code (*copy)(void *impl, const char *spec, const struct dr_budget *budget,
-                         struct dr_cursor *cursor, struct dr_copied *out, struct dr_err *err);
     const struct dr_shard_ops *shard; /* store/shard.h; NULL: this store holds no shards */
 };
 
@@ -308,11 +297,6 @@ DR_MUST enum dr_code dr_store_publish(struct dr_store *s, const char *spec, cons
  * rollback command of a plan before it is stored, and on a rollback command before it is run. */
 DR_MUST enum dr_code dr_store_check(struct dr_store *s, const char *node, const char *text,
                                     bool is_now, struct dr_err *err);
-/* Do one bounded batch of the copying that `spec` (the step's command) describes and move the
- * cursor. Safe to repeat from an older cursor. DR_UNSUPPORTED where the store knows no copying. */
-DR_MUST enum dr_code dr_store_copy(struct dr_store *s, const char *spec,
-                                   const struct dr_budget *budget, struct dr_cursor *cursor,
-                                   struct dr_copied *out, struct dr_err *err);
 
 /* JSON of a range as stored in a step's command, and back (into the arena). */
 json_t *dr_range_to_json(const struct dr_range *r);

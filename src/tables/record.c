@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/url.h"
+
 const char *dr_record_text(const json_t *object, const char *key)
 {
     const char *text = json_string_value(json_object_get(object, key));
@@ -54,19 +56,16 @@ bool dr_record_is_holder(const json_t *table, const char *shard, const char *nod
     return has_text(json_object_get(dr_record_shard(table, shard), "holders"), node, strcmp);
 }
 
-static const char *const engines[][2] = {
-    {"sqlite:", "sqlite"},       {"mysql://", "mysql"},         {"mariadb://", "mysql"},
-    {"postgres://", "postgres"}, {"postgresql://", "postgres"}, {"manticore://", "manticore"},
-};
-
 const char *dr_table_engine_of(const char *url)
 {
-    for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
-        if (strncmp(url, engines[i][0], strlen(engines[i][0])) == 0) {
-            return engines[i][1];
-        }
+    const char *engine = dr_url_engine(url);
+    if (engine == NULL || strcmp(engine, "sqlite") == 0) {
+        return engine;
     }
-    return NULL;
+    bool holds_shards = strcmp(engine, "mysql") == 0 || strcmp(engine, "postgres") == 0 ||
+                        strcmp(engine, "manticore") == 0;
+    /* "mysql:3306/shop" is the name of a node on the host "mysql". */
+    return holds_shards && strncmp(strchr(url, ':'), "://", 3) == 0 ? engine : NULL;
 }
 
 const char *dr_table_name_of_url(struct dr_arena *a, const char *url)

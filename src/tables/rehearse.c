@@ -37,7 +37,7 @@ struct done_step {
 
 struct stage {
     struct dr_queue *queue;
-    const struct dr_store_world *world;
+    const struct dr_context *context;
     const struct dr_prepared *p;
     const char *by;
     int64_t op_id;
@@ -75,7 +75,7 @@ static enum dr_code print_catalog(struct stage *t, json_t *lines, json_t **recor
 {
     json_t *record = NULL;
     *record_out = NULL;
-    const struct dr_catalog_port *port = t->world->catalog;
+    const struct dr_catalog_port *port = t->context->catalog;
     enum dr_code rc = port->read(port->arg, dr_request_target(t->p->request), &record, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
@@ -301,7 +301,7 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
                               .arg = t};
     struct dr_step_run *run = NULL;
     struct dr_step_report report = {0};
-    enum dr_code rc = dr_session_open(t->world, dr_runner_find(l->store_url, l->query),
+    enum dr_code rc = dr_session_open(t->context, dr_runner_find(l->store_url, l->query),
                                       l->store_url, &env.session, err);
     rc = rc == DR_OK ? dr_layout_create(&env.layout, err) : rc;
     rc = rc == DR_OK ? dr_batch_create(&env.batch, err) : rc;
@@ -567,13 +567,13 @@ static enum dr_code put_on_stage(struct stage *t, struct dr_err *err)
     return rc == DR_OK ? dr_queue_wish(t->queue, t->op_id, DR_WISH_RUN, t->by, reason, err) : rc;
 }
 
-enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_store_world *world,
+enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
                          const struct dr_prepared *p, const char *by, int64_t *op_id_out,
                          struct dr_rehearsal *out, struct dr_err *err)
 {
     struct dr_err forward = {0};
     struct dr_err back = {0};
-    struct stage t = {.queue = q, .world = world, .p = p, .by = by, .out = out};
+    struct stage t = {.queue = q, .context = context, .p = p, .by = by, .out = out};
     *op_id_out = 0;
     *out = (struct dr_rehearsal){.differences = json_array()};
     if (out->differences == NULL) {

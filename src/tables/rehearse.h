@@ -15,7 +15,7 @@
 #include "base/json.h"
 #include "engine/operation/job.h"
 #include "engine/queue/queue.h"
-#include "store/world.h"
+#include "engine/runner.h"
 
 struct dr_rehearsal {
     uint64_t steps, undone;
@@ -23,7 +23,7 @@ struct dr_rehearsal {
     uint64_t forward_us, undo_us;
     json_t *differences; /* [{"step","title","missing":[lines],"left":[lines]}]; owned */
 };
-DR_MUST enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_store_world *world,
+DR_MUST enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
                                  const struct dr_prepared *p, const char *by, int64_t *op_id_out,
                                  struct dr_rehearsal *out, struct dr_err *err);
 void dr_rehearsal_fini(struct dr_rehearsal *r);

@@ -7,7 +7,7 @@
 #include "base/json.h"
 #include "care/health.h"
 #include "store/shard.h"
-#include "store/world.h"
+#include "tables/port.h"
 #include "unit/queue_help.h"
 
 #define TABLE_UUID "11111111-1111-4111-8111-111111111111"
@@ -19,7 +19,7 @@ struct town { /* a queue, a catalog, two nodes */
     struct rig *r;
     json_t *tables;
     struct dr_catalog_port port;
-    struct dr_store_world world;
+    struct dr_context world;
     char node[2][96]; /* URLs */
 };
 
@@ -145,7 +145,7 @@ static DR_UNUSED void age_queue(struct rig *r, const char *ms)
     raw_exec(r, sql);
 }
 
-static DR_UNUSED struct dr_health_report look(struct rig *r, const struct dr_store_world *world)
+static DR_UNUSED struct dr_health_report look(struct rig *r, const struct dr_context *world)
 {
     struct dr_health_rules rules;
     struct dr_health_report report = {0};
@@ -164,7 +164,7 @@ static DR_UNUSED const struct dr_finding *find(const struct dr_health_report *r,
     return NULL;
 }
 
-static DR_UNUSED uint64_t count_found(struct rig *r, const struct dr_store_world *world,
+static DR_UNUSED uint64_t count_found(struct rig *r, const struct dr_context *world,
                                       const char *type)
 {
     struct dr_health_report report = look(r, world);
@@ -174,7 +174,7 @@ static DR_UNUSED uint64_t count_found(struct rig *r, const struct dr_store_world
     return count;
 }
 
-static DR_UNUSED json_t *recover(struct rig *r, const struct dr_store_world *world)
+static DR_UNUSED json_t *recover(struct rig *r, const struct dr_context *world)
 {
     json_t *out = NULL;
     struct dr_health_report report = look(r, world);
@@ -183,7 +183,7 @@ static DR_UNUSED json_t *recover(struct rig *r, const struct dr_store_world *wor
     return out;
 }
 
-static DR_UNUSED json_t *clean(struct rig *r, const struct dr_store_world *world, uint32_t what,
+static DR_UNUSED json_t *clean(struct rig *r, const struct dr_context *world, uint32_t what,
                                bool is_dry_run)
 {
     struct dr_cleanup_ages ages;

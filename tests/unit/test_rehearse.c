@@ -13,7 +13,7 @@ struct theatre {
     struct town *t;
     struct dr_port *real;
     struct dr_catalog_port port; /* the real one, but for what it is told to swallow */
-    struct dr_store_world world;
+    struct dr_context world;
     struct dr_config config;
     const char *swallow; /* "op" of entries that are answered and not done; NULL: none */
 };

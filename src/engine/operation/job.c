@@ -112,13 +112,13 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
 }
 
 static enum dr_code survey_and_plan(const struct dr_config *config,
-                                    const struct dr_store_world *world, struct dr_prepared *p,
+                                    const struct dr_context *context, struct dr_prepared *p,
                                     enum dr_place *place_out, struct dr_err *err)
 {
     char shown[URL_BYTES];
     *place_out = DR_AT_STORE;
     enum dr_code rc =
-        dr_session_open(world, p->request->kind->runner, p->request->store_url, &p->session, err);
+        dr_session_open(context, p->request->kind->runner, p->request->store_url, &p->session, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -139,23 +139,23 @@ static enum dr_code survey_and_plan(const struct dr_config *config,
     return rc == DR_OK ? check_commands(p, err) : rc;
 }
 
-enum dr_code dr_job_plan(const struct dr_config *config, const struct dr_store_world *world,
+enum dr_code dr_job_plan(const struct dr_config *config, const struct dr_context *context,
                          struct dr_prepared *p, enum dr_place *place_out, struct dr_err *err)
 {
-    enum dr_code rc = survey_and_plan(config, world, p, place_out, err);
+    enum dr_code rc = survey_and_plan(config, context, p, place_out, err);
     if (rc != DR_OK) {
         dr_request_explain(p->request, rc, err);
     }
     return rc;
 }
 
-enum dr_code dr_job_prepare(const struct dr_config *config, const struct dr_store_world *world,
+enum dr_code dr_job_prepare(const struct dr_config *config, const struct dr_context *context,
                             json_t *job, const char *name, struct dr_prepared *out,
                             enum dr_place *place_out, struct dr_err *err)
 {
     *place_out = DR_AT_NOTHING;
     enum dr_code rc = dr_job_parse(config, job, name, out, err);
-    return rc == DR_OK ? dr_job_plan(config, world, out, place_out, err) : rc;
+    return rc == DR_OK ? dr_job_plan(config, context, out, place_out, err) : rc;
 }
 
 void dr_prepared_fini(struct dr_prepared *p)

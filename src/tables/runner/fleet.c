@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the fleet's handle: which node is reached by which URL, and the stores that are open. URLs
+/* The runner and its handle: which node is reached by which URL, and the stores that are open. URLs
  * come from the catalog's records and are never shown. One thread at a time. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
 #include "tables/runner/fleet_private.h"
-#include "tables/runner/fleet_store.h"
 
 enum { HEALTH_VALID_MS = 1000 };
-
-static const char scheme[] = "fleet:";
 
 /* ---- nodes that are open ---- */
 
@@ -61,9 +58,6 @@ static enum dr_code open_url(struct fl_fleet *f, const char *node, const char *u
         }
     }
     fl_close_node(f, node); /* its URL has changed */
-    if (strncmp(url, scheme, strlen(scheme)) == 0) {
-        return dr_fail(err, DR_REFUSED, "node %s: a fleet cannot be a node of a fleet", node);
-    }
     if (f->node_count == FL_NODES_OPEN_MAX) {
         close_oldest(f);
     }
@@ -78,10 +72,7 @@ static enum dr_code open_url(struct fl_fleet *f, const char *node, const char *u
     n->used_at = ++f->clock;
     f->node_count++;
     if (n->name == NULL || n->url == NULL) {
-        dr_store_close(n->store);
-        dr_free(n->name);
-        dr_free(n->url);
-        f->node[--f->node_count] = (struct fl_node){0};
+        close_at(f, f->node_count - 1);
         return dr_fail_nomem(err);
     }
     *out = n->store;
@@ -170,9 +161,6 @@ enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *nod
 {
     char *found = NULL;
     *out = NULL;
-    if (table == NULL && f->table[0] != '\0') {
-        table = f->table;
-    }
     if (table == NULL && f->seen.record != NULL &&
         dr_record_node_url(f->seen.record, node) != NULL) {
         return open_url(f, node, dr_record_node_url(f->seen.record, node), out, err);
@@ -190,49 +178,30 @@ enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *nod
 static void close_fleet(void *impl)
 {
     struct fl_fleet *f = impl;
-    if (f == NULL) {
-        return;
-    }
     while (f->node_count > 0) {
         close_at(f, f->node_count - 1);
     }
     fl_forget_record(f);
-    dr_free(f->table);
     dr_free(f);
 }
 
-enum dr_code dr_store_fleet_open(const struct dr_store_world *world, const char *url,
-                                 void **impl_out, struct dr_err *err)
+static enum dr_code open_fleet(const struct dr_context *context, struct dr_store *store,
+                               void **impl_out, struct dr_err *err)
 {
-    *impl_out = NULL;
-    if (world == NULL || world->catalog == NULL) {
+    (void)store;
+    if (context == NULL || context->catalog == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "sharded tables need the catalog, which this process does not have; use "
                        "drover table");
-    }
-    if (strncmp(url, scheme, strlen(scheme)) != 0) {
-        return dr_fail(err, DR_INPUT, "\"%.64s\" is no fleet", url);
     }
     struct fl_fleet *f = dr_calloc(1, sizeof *f);
     if (f == NULL) {
         return dr_fail_nomem(err);
     }
-    f->catalog = world->catalog;
-    f->table = dr_strdup(url + strlen(scheme));
-    if (f->table == NULL) {
-        dr_free(f);
-        return dr_fail_nomem(err);
-    }
+    f->catalog = context->catalog;
     *impl_out = f;
     return DR_OK;
 }
-
-static enum dr_code open_alone(const char *url, void **impl_out, struct dr_err *err)
-{
-    return dr_store_fleet_open(NULL, url, impl_out, err);
-}
-
-/* ---- what every store has ---- */
 
 static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
                                 struct dr_err *err)
@@ -247,106 +216,6 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     return rc == DR_OK ? fl_note(f, node, dr_store_health(store, FL_INNER_NODE, out, err)) : rc;
 }
 
-/* Layouts of tables change by the fleet's own steps, in order: nothing could be stale. */
-static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
-                               struct dr_err *err)
-{
-    (void)impl;
-    (void)collection;
-    (void)err;
-    *epoch_out = 1;
-    return DR_OK;
-}
-
-static enum dr_code refuse(const char *what, struct dr_err *err)
-{
-    return dr_fail(err, DR_UNSUPPORTED, "a fleet makes and moves shards; it does not %s", what);
-}
-
-static enum dr_code survey(void *impl, const char *database, const struct dr_filter *filter,
-                           struct dr_survey *out, struct dr_err *err)
-{
-    (void)impl;
-    (void)database;
-    (void)filter;
-    (void)out;
-    return refuse("survey by filters", err);
-}
-
-static enum dr_code count(void *impl, const struct dr_range *range, uint64_t *rows_out,
-                          struct dr_err *err)
-{
-    (void)impl;
-    (void)range;
-    (void)rows_out;
-    return refuse("count ranges", err);
-}
-
-static enum dr_code scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
-                         const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
-{
-    (void)impl;
-    (void)range;
-    (void)budget;
-    (void)from;
-    (void)batch;
-    return refuse("walk ranges", err);
-}
-
-/* Erasing, probing and restoring, which are of one form. */
-static enum dr_code change(void *impl, const struct dr_range *range, const struct dr_batch *batch,
-                           struct dr_tally *tally, struct dr_err *err)
-{
-    (void)impl;
-    (void)range;
-    (void)batch;
-    (void)tally;
-    return refuse("change rows", err);
-}
-
-static const struct dr_store_ops ops = {
-    .scheme = "fleet",
-    .can = DR_CAN_COMMAND,
-    .open = open_alone,
-    .close = close_fleet,
-    .survey = survey,
-    .epoch = read_epoch,
-    .health = read_health,
-    .count = count,
-    .scan = scan,
-    .erase = change,
-    .probe = change,
-    .restore = change,
-    .command = fl_command,
-    .survey_spec = fl_survey_spec,
-    .check = fl_check,
-    .copy = fl_copy,
-};
-
-const struct dr_store_ops *dr_store_fleet_ops(void)
-{
-    return &ops;
-}
-
-static enum dr_code open_fleet(const struct dr_context *context, struct dr_store *store,
-                               void **impl_out, struct dr_err *err)
-{
-    (void)store;
-    return dr_store_fleet_open(context, scheme, impl_out, err);
-}
-
-static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
-                              const struct dr_budget *budget, struct dr_cursor *cursor,
-                              struct dr_step_report *report, struct dr_err *err)
-{
-    struct dr_copied c = {0};
-    (void)env;
-    enum dr_code rc = fl_copy(impl, lease->query, budget, cursor, &c, err);
-    *report = (struct dr_step_report){
-        .is_done = c.is_end, .items = c.rows, .read = c.rows + c.read, .bytes = c.bytes};
-    return rc;
-}
-
 const struct dr_runner dr_table_runner = {
     .name = "fleet",
     .open = open_fleet,
@@ -355,5 +224,5 @@ const struct dr_runner dr_table_runner = {
     .check = fl_check,
     .command = fl_command,
     .survey = fl_survey,
-    .batch = run_batch,
+    .batch = fl_copy,
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files of the fleet share: the handle, its nodes, a command as it was read. */
+/* What the files of the fleet share: the handle and its nodes. */
 #ifndef DR_TABLES_RUNNER_FLEET_PRIVATE_H
 #define DR_TABLES_RUNNER_FLEET_PRIVATE_H
 
@@ -34,7 +34,6 @@ struct fl_table {
 
 struct fl_fleet {
     const struct dr_catalog_port *catalog;
-    char *table; /* of the URL; "" */
     uint64_t clock;
     uint32_t node_count;
     struct fl_node node[FL_NODES_OPEN_MAX];
@@ -60,15 +59,14 @@ enum dr_code fl_check_place(const struct dr_table_command *c, const char *node, 
 enum dr_code fl_command(void *impl, const char *node, const char *text, struct dr_err *err);
 enum dr_code fl_check(void *impl, const char *node, const char *text, bool is_now,
                       struct dr_err *err);
-enum dr_code fl_copy(void *impl, const char *spec, const struct dr_budget *budget,
-                     struct dr_cursor *cursor, struct dr_copied *out, struct dr_err *err);
+enum dr_code fl_copy(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                     const struct dr_budget *budget, struct dr_cursor *cursor,
+                     struct dr_step_report *out, struct dr_err *err);
 enum dr_code fl_survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err);
-enum dr_code fl_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
-                            struct dr_err *err);
 enum dr_code fl_verify(struct fl_fleet *f, const struct dr_table_command *c,
                        struct dr_store *source, struct dr_store *const *target,
                        const struct dr_budget *budget, struct dr_cursor *cursor,
-                       struct dr_copied *out, struct dr_err *err);
+                       struct dr_step_report *out, struct dr_err *err);
 enum dr_code fl_cutover(struct fl_fleet *f, const struct dr_table_command *c, struct dr_err *err);
 enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                         struct dr_err *err);

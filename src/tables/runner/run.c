@@ -157,16 +157,19 @@ enum dr_code fl_command(void *impl, const char *node, const char *text, struct d
 
 /* ---- copy steps ---- */
 
-enum dr_code fl_copy(void *impl, const char *spec, const struct dr_budget *budget,
-                     struct dr_cursor *cursor, struct dr_copied *out, struct dr_err *err)
+enum dr_code fl_copy(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                     const struct dr_budget *budget, struct dr_cursor *cursor,
+                     struct dr_step_report *out, struct dr_err *err)
 {
     struct fl_fleet *f = impl;
     struct dr_table_command c = {0};
     struct dr_store *source = NULL;
     struct dr_store *target[DR_TABLE_NAMES_MAX];
-    enum dr_code rc = dr_table_command_decode(spec, &c, err);
+    uint64_t left = 0;
+    (void)env;
+    enum dr_code rc = dr_table_command_decode(lease->query, &c, err);
     if (rc == DR_OK && c.verb != DR_TC_COPY && c.verb != DR_TC_FOLLOW && c.verb != DR_TC_VERIFY) {
-        rc = dr_fail(err, DR_INPUT, "\"%s\" is no copy step", dr_table_verb_name(c.verb));
+        rc = dr_fail(err, DR_INPUT, "\"%s\" is not a copy step", dr_table_verb_name(c.verb));
     }
     rc = rc == DR_OK ? pass_verb(&c, "", err) : rc;
     rc = rc == DR_OK ? fl_open_node(f, c.shard.table, c.source, &source, err) : rc;
@@ -174,15 +177,15 @@ enum dr_code fl_copy(void *impl, const char *spec, const struct dr_budget *budge
         rc = fl_open_node(f, c.shard.table, c.to.name[i], &target[i], err);
     }
     if (rc == DR_OK && c.verb == DR_TC_COPY) {
-        rc = dr_shard_copy(source, target, c.to.count, &c.shard, budget, cursor, &out->rows,
-                           &out->bytes, &out->is_end, err);
+        rc = dr_shard_copy(source, target, c.to.count, &c.shard, budget, cursor, &out->items,
+                           &out->bytes, &out->is_done, err);
     } else if (rc == DR_OK && c.verb == DR_TC_VERIFY) {
         rc = fl_verify(f, &c, source, target, budget, cursor, out, err);
     } else if (rc == DR_OK) {
-        rc = dr_shard_follow(source, target, c.to.count, &c.shard, budget, &out->rows, &out->left,
-                             err);
-        out->is_end = rc == DR_OK && out->left <= c.left_max;
+        rc = dr_shard_follow(source, target, c.to.count, &c.shard, budget, &out->items, &left, err);
+        out->is_done = rc == DR_OK && left <= c.left_max;
     }
+    out->read += out->items;
     rc = rc == DR_OK ? lose_answer(&c, err) : rc;
     if (rc == DR_UNREACHABLE || rc == DR_UNKNOWN) { /* whichever it was */
         fl_close_node(f, c.source);

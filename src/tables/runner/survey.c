@@ -313,8 +313,8 @@ static enum dr_code start(struct fl_fleet *f, struct prober *p, struct dr_err *e
     return rc;
 }
 
-enum dr_code fl_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
-                            struct dr_err *err)
+static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *survey,
+                               struct dr_err *err)
 {
     struct prober p = {.arena = survey->arena, .spec = spec};
     enum dr_code rc = start(impl, &p, err);
@@ -336,7 +336,7 @@ enum dr_code fl_survey(void *impl, const char *spec, struct dr_survey **out, str
     }
     survey->arena = dr_arena_create(RECORDS_BLOCK_BYTES);
     enum dr_code rc =
-        survey->arena == NULL ? dr_fail_nomem(err) : fl_survey_spec(impl, spec, survey, err);
+        survey->arena == NULL ? dr_fail_nomem(err) : survey_all(impl, spec, survey, err);
     if (rc != DR_OK) {
         dr_survey_destroy(survey);
         return rc;

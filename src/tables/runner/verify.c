@@ -212,7 +212,7 @@ static enum dr_code compare_some(struct verify *v, uint64_t items_max, struct dr
 enum dr_code fl_verify(struct fl_fleet *f, const struct dr_table_command *c,
                        struct dr_store *source, struct dr_store *const *target,
                        const struct dr_budget *budget, struct dr_cursor *cursor,
-                       struct dr_copied *out, struct dr_err *err)
+                       struct dr_step_report *out, struct dr_err *err)
 {
     struct verify v = {
         .f = f, .c = c, .source = source, .target = target, .budget = *budget, .cursor = cursor};
@@ -223,9 +223,8 @@ enum dr_code fl_verify(struct fl_fleet *f, const struct dr_table_command *c,
     rc = rc == DR_OK ? compare_some(&v, items_max, err) : rc;
     if (rc == DR_OK) {
         out->read = v.rows;
-        out->left = v.left;
         /* The end of the log has to be short enough for the fence. */
-        out->is_end = v.seen.is_end && !v.seen.is_different && v.left <= LEFT_MAX;
+        out->is_done = v.seen.is_end && !v.seen.is_different && v.left <= LEFT_MAX;
     }
     return rc;
 }

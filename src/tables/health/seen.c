@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the comparing of what the nodes say with what the catalog and the queue know: what belongs
+/* Compares what the nodes say with what the catalog and the queue know: what belongs
  * to nobody.
  *
  * A thing belongs to somebody when the catalog places it where it is, or when the operation on its
@@ -11,61 +11,24 @@
 #include <strings.h>
 
 #include "base/mem.h"
-#include "care/health_private.h"
 #include "engine/operation/steer.h"
+#include "tables/health/health_private.h"
 
 enum { CLEANUPS_MAX = 256, NAME_BYTES = 256 };
-
-const char *dr_text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text == NULL ? "" : text;
-}
-
-static const json_t *find_by(const json_t *list, const char *key, const char *value)
-{
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *one = json_array_get(list, i);
-        if (strcmp(dr_text_of(one, key), value) == 0) {
-            return one;
-        }
-    }
-    return NULL;
-}
-
-const json_t *dr_find_table(const json_t *tables, const char *name)
-{
-    return find_by(tables, "name", name);
-}
-
-const json_t *dr_find_node(const json_t *nodes, const char *url, const char *name)
-{
-    return url != NULL ? find_by(nodes, "url", url) : find_by(nodes, "name", name);
-}
-
-const char *dr_node_url(const json_t *table, const char *node)
-{
-    return json_string_value(
-        json_object_get(find_by(json_object_get(table, "nodes"), "name", node), "url"));
-}
 
 bool dr_node_has_shard(const json_t *node, const json_t *table, const char *shard)
 {
     char system[NAME_BYTES];
-    const json_t *names = json_object_get(node, "system_tables");
     const json_t *records = json_object_get(node, "records");
     (void)snprintf(system, sizeof system, "system.%s", shard);
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
-        if (name != NULL && strcasecmp(name, system) == 0) {
-            return true;
-        }
+    if (dr_record_lists(node, "system_tables", system)) {
+        return true;
     }
     for (size_t i = 0; i < json_array_size(records); i++) {
         const json_t *r = json_array_get(records, i);
-        if (strcmp(dr_text_of(r, "name"), shard) == 0 &&
-            strcmp(dr_text_of(r, "role"), "shard") == 0 &&
-            strcmp(dr_text_of(r, "owner"), dr_text_of(table, "uuid")) == 0 &&
+        if (strcmp(dr_record_text(r, "name"), shard) == 0 &&
+            strcmp(dr_record_text(r, "role"), "shard") == 0 &&
+            strcmp(dr_record_text(r, "owner"), dr_record_text(table, "uuid")) == 0 &&
             json_is_true(json_object_get(r, "exists"))) {
             return true;
         }
@@ -95,7 +58,7 @@ static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *e
     if (rc == DR_OK && text != NULL) {
         rc = dr_json_parse("stored request", text, strlen(text), &j, err);
     }
-    const char *uuid = dr_text_of(j, "operation");
+    const char *uuid = dr_record_text(j, "operation");
     if (rc == DR_OK && uuid[0] != '\0' &&
         json_object_set_new(b->map, uuid, json_integer(op->id)) != 0) {
         rc = dr_fail_nomem(err);
@@ -136,7 +99,7 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
             continue; /* a cut one or a text for another store names no shard */
         }
         (void)snprintf(key, sizeof key, "%.128s %.128s", c[i].node,
-                       dr_text_of(json_object_get(j, "shard"), "name"));
+                       dr_record_text(json_object_get(j, "shard"), "name"));
         rc = json_object_set_new(map, key, json_true()) != 0 ? dr_fail_nomem(err) : DR_OK;
         json_decref(j);
     }
@@ -152,18 +115,13 @@ static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_er
 /* --- orphans -----------------------------------------------------------------------------------
  */
 
-static const json_t *find_shard(const json_t *table, const char *shard)
-{
-    return find_by(json_object_get(table, "shards"), "table", shard);
-}
-
 /* Is the shard placed on the node with this URL? */
 static bool is_placed(const json_t *table, const json_t *shard, const char *url)
 {
     const json_t *holders = json_object_get(shard, "holders");
     for (size_t i = 0; i < json_array_size(holders); i++) {
         const char *holder = json_string_value(json_array_get(holders, i));
-        const char *at = holder == NULL ? NULL : dr_node_url(table, holder);
+        const char *at = holder == NULL ? NULL : dr_record_node_url(table, holder);
         if (at != NULL && strcmp(at, url) == 0) {
             return true;
         }
@@ -178,9 +136,9 @@ static bool is_held_elsewhere(const struct dr_seen *s, const json_t *table, cons
     size_t count = json_array_size(holders);
     for (size_t i = 0; i < count; i++) {
         const char *holder = json_string_value(json_array_get(holders, i));
-        const char *url = holder == NULL ? NULL : dr_node_url(table, holder);
-        const json_t *node = url == NULL ? NULL : dr_find_node(s->nodes, url, NULL);
-        if (node == NULL || !dr_node_has_shard(node, table, dr_text_of(shard, "table"))) {
+        const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
+        const json_t *node = url == NULL ? NULL : dr_record_find(s->nodes, "url", url);
+        if (node == NULL || !dr_node_has_shard(node, table, dr_record_text(shard, "table"))) {
             return false;
         }
     }
@@ -196,10 +154,10 @@ static bool is_busy(const struct dr_seen *s, const char *operation)
 static const char *why_orphan(const struct dr_seen *s, const char *url, const json_t *record,
                               bool *is_copy)
 {
-    const json_t *table = dr_find_table(s->tables, dr_text_of(record, "table"));
-    bool is_same = strcmp(dr_text_of(table, "uuid"), dr_text_of(record, "owner")) == 0;
+    const json_t *table = dr_record_find(s->tables, "name", dr_record_text(record, "table"));
+    bool is_same = strcmp(dr_record_text(table, "uuid"), dr_record_text(record, "owner")) == 0;
     *is_copy = false;
-    if (is_busy(s, dr_text_of(record, "operation"))) {
+    if (is_busy(s, dr_record_text(record, "operation"))) {
         return NULL;
     }
     if (table == NULL) {
@@ -208,16 +166,17 @@ static const char *why_orphan(const struct dr_seen *s, const char *url, const js
     if (!is_same) {
         return "it is of an earlier table of this name";
     }
-    if (is_busy(s, dr_text_of(table, "operation"))) {
+    if (is_busy(s, dr_record_text(table, "operation"))) {
         return NULL;
     }
-    const json_t *shard = find_shard(table, dr_text_of(record, "name"));
-    if (strcmp(dr_text_of(record, "role"), "log") == 0) {
-        return dr_text_of(table, "operation")[0] == '\0' ? "a log of changes that nobody follows"
-                                                         : NULL;
+    const json_t *shard = dr_record_shard(table, dr_record_text(record, "name"));
+    if (strcmp(dr_record_text(record, "role"), "log") == 0) {
+        return dr_record_text(table, "operation")[0] == '\0'
+                   ? "a log of changes that nobody follows"
+                   : NULL;
     }
     if (shard != NULL && is_placed(table, shard, url) &&
-        strcmp(dr_text_of(record, "role"), "held") != 0) {
+        strcmp(dr_record_text(record, "role"), "held") != 0) {
         return NULL;
     }
     *is_copy = shard != NULL && is_held_elsewhere(s, table, shard);
@@ -229,8 +188,8 @@ static enum dr_code add_orphan(struct dr_seen *s, const json_t *node, const json
 {
     json_t *j = json_copy((json_t *)record);
     if (j == NULL || json_object_set_new(j, "kind", json_string("shard")) != 0 ||
-        json_object_set_new(j, "node", json_string(dr_text_of(node, "name"))) != 0 ||
-        json_object_set_new(j, "url", json_string(dr_text_of(node, "url"))) != 0 ||
+        json_object_set_new(j, "node", json_string(dr_record_text(node, "name"))) != 0 ||
+        json_object_set_new(j, "url", json_string(dr_record_text(node, "url"))) != 0 ||
         json_object_set_new(j, "why", json_string(why)) != 0 ||
         json_object_set_new(j, "is_copy", json_boolean(is_copy)) != 0) {
         json_decref(j);
@@ -248,11 +207,11 @@ static enum dr_code add_records(struct dr_seen *s, const json_t *node, const jso
         const json_t *record = json_array_get(list, i);
         char key[NAME_BYTES * 2];
         bool is_copy = false;
-        (void)snprintf(key, sizeof key, "%.128s %.128s", dr_text_of(node, "name"),
-                       dr_text_of(record, "name"));
+        (void)snprintf(key, sizeof key, "%.128s %.128s", dr_record_text(node, "name"),
+                       dr_record_text(record, "name"));
         const char *why = json_object_get(recorded, key) != NULL
                               ? NULL
-                              : why_orphan(s, dr_text_of(node, "url"), record, &is_copy);
+                              : why_orphan(s, dr_record_text(node, "url"), record, &is_copy);
         rc = why == NULL ? DR_OK : add_orphan(s, node, record, why, is_copy, err);
     }
     return rc;
@@ -318,11 +277,11 @@ static const char *why_cluster(const struct dr_seen *s, const char *url, const c
         return is_hex_busy(s, hex) ? NULL : "a temporary cluster of a move that is over";
     }
     const json_t *known =
-        split_shard(name, table, sizeof table) ? dr_find_table(s->tables, table) : NULL;
-    if (known == NULL || dr_text_of(known, "operation")[0] != '\0') {
+        split_shard(name, table, sizeof table) ? dr_record_find(s->tables, "name", table) : NULL;
+    if (known == NULL || dr_record_text(known, "operation")[0] != '\0') {
         return NULL;
     }
-    const json_t *shard = find_shard(known, name);
+    const json_t *shard = dr_record_shard(known, name);
     return shard != NULL && is_placed(known, shard, url)
                ? NULL
                : "a cluster named like a shard that the catalog does not place here";
@@ -336,13 +295,13 @@ static enum dr_code add_clusters(struct dr_seen *s, const json_t *node, struct d
     const json_t *list = json_object_get(node, "clusters");
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *name = json_string_value(json_array_get(list, i));
-        const char *why = name == NULL ? NULL : why_cluster(s, dr_text_of(node, "url"), name);
+        const char *why = name == NULL ? NULL : why_cluster(s, dr_record_text(node, "url"), name);
         if (why == NULL) {
             continue;
         }
         json_t *j = json_pack("{s:s, s:s, s:s, s:s, s:s}", "kind", "cluster", "node",
-                              dr_text_of(node, "name"), "url", dr_text_of(node, "url"), "name",
-                              name, "why", why);
+                              dr_record_text(node, "name"), "url", dr_record_text(node, "url"),
+                              "name", name, "why", why);
         if (json_array_append_new(s->orphans, j) != 0) {
             return dr_fail_nomem(err);
         }
@@ -366,11 +325,11 @@ static enum dr_code find_orphans(struct dr_queue *q, struct dr_seen *s, struct d
     return rc;
 }
 
-enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_store_world *world, uint32_t wait_ms,
+enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, uint32_t wait_ms,
                           struct dr_seen *out, struct dr_err *err)
 {
     *out = (struct dr_seen){.orphans = json_array()};
-    const struct dr_catalog_port *port = world == NULL ? NULL : world->catalog;
+    const struct dr_catalog_port *port = context == NULL ? NULL : context->catalog;
     bool is_silent = false;
     enum dr_code rc = out->orphans == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && port != NULL) {

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the asking of nodes: all of them at once, each by a thread of its own, together not longer
+/* Asks the nodes: all of them at once, each by a thread of its own, together not longer
  * than a limit. A node that does not answer in time keeps its thread until its own timeout; what it
  * says then nobody hears. */
 #include <pthread.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "care/health_private.h"
 #include "store/shard.h"
+#include "tables/health/health_private.h"
 
 enum { THREADS_MAX = 16, ARENA_BLOCK_BYTES = 16 * 1024 };
 
@@ -158,26 +159,21 @@ static bool is_known(const struct round *r, const char *url)
     return false;
 }
 
-static enum dr_code add_node(struct round *r, uint32_t *room, const json_t *table,
-                             const json_t *node, struct dr_err *err)
+static enum dr_code add_node(struct round *r, size_t *room, const json_t *table, const json_t *node,
+                             struct dr_err *err)
 {
-    const char *url = dr_text_of(node, "url");
+    const char *url = dr_record_text(node, "url");
     if (url[0] == '\0' || is_known(r, url)) {
         return DR_OK;
     }
-    if (r->count == *room) {
-        uint32_t wanted = *room == 0 ? 16 : *room * 2;
-        struct one_node *grown = dr_realloc(r->node, wanted * sizeof *grown);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
-        r->node = grown;
-        *room = wanted;
+    if (!DR_ARRAY_GROW(r->node, r->count, *room)) {
+        return dr_fail_nomem(err);
     }
     struct one_node *n = &r->node[r->count++];
-    *n = (struct one_node){.name = dr_strdup(dr_text_of(node, "name")),
+    *n = (struct one_node){.name = dr_strdup(dr_record_text(node, "name")),
                            .url = dr_strdup(url),
-                           .is_manticore = strcmp(dr_text_of(table, "engine"), "manticore") == 0};
+                           .is_manticore =
+                               strcmp(dr_record_text(table, "engine"), "manticore") == 0};
     return n->name == NULL || n->url == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -187,7 +183,7 @@ static enum dr_code add_nodes(struct round *r, const json_t *tables, struct dr_e
     size_t n;
     json_t *table;
     json_t *node;
-    uint32_t room = 0;
+    size_t room = 0;
     json_array_foreach((json_t *)tables, i, table)
     {
         json_array_foreach(json_object_get(table, "nodes"), n, node)

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists what is wrong with the tables and their nodes. */
+#include <string.h>
+
+#include "tables/health/health_private.h"
+
+static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
+                          const json_t *table, const json_t *shard)
+{
+    const json_t *holders = json_object_get(shard, "holders");
+    const char *name = dr_record_text(shard, "table");
+    bool is_ready = strcmp(dr_record_text(table, "state"), "ready") == 0;
+    json_int_t wanted = json_integer_value(json_object_get(table, "rf"));
+    json_int_t live = 0;
+    for (size_t i = 0; i < json_array_size(holders); i++) {
+        const char *holder = json_string_value(json_array_get(holders, i));
+        const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
+        const json_t *node = url == NULL ? NULL : dr_record_find(seen->nodes, "url", url);
+        if (!json_is_true(json_object_get(node, "answered"))) {
+            continue;
+        }
+        if (dr_node_has_shard(node, table, name)) {
+            live++;
+        } else if (is_ready) {
+            (void)json_array_append_new(h->missing, json_pack("{s:s, s:s, s:s, s:s}", "table",
+                                                              dr_record_text(table, "name"),
+                                                              "shard", name, "node", holder, "why",
+                                                              "the node has no such shard"));
+        }
+    }
+    if (live < wanted) {
+        (void)json_array_append_new(h->few, json_pack("{s:s, s:s, s:I, s:I}", "table",
+                                                      dr_record_text(table, "name"), "shard", name,
+                                                      "copies", live, "wanted", wanted));
+    }
+}
+
+/* A table that says an operation is changing it which the queue does not know, or which is over. */
+static void look_at_holder(const struct dr_seen *seen, struct dr_table_health *h,
+                           const json_t *table)
+{
+    const char *operation = dr_record_text(table, "operation");
+    if (operation[0] != '\0' && json_object_get(seen->busy, operation) == NULL) {
+        (void)json_array_append_new(
+            h->missing, json_pack("{s:s, s:s, s:s, s:s}", "table", dr_record_text(table, "name"),
+                                  "state", dr_record_text(table, "state"), "operation", operation,
+                                  "why", "it is held by an operation that is not in this queue"));
+    }
+}
+
+enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *context,
+                                  uint32_t wait_ms, struct dr_table_health *out, struct dr_err *err)
+{
+    size_t i;
+    json_t *one;
+    struct dr_seen seen;
+    enum dr_code rc = dr_seen_look(q, context, wait_ms, &seen, err);
+    if (rc != DR_OK) {
+        *out = (struct dr_table_health){.is_catalog_silent = seen.is_catalog_silent};
+        return rc;
+    }
+    *out = (struct dr_table_health){.silent = json_array(),
+                                    .missing = json_array(),
+                                    .few = json_array(),
+                                    .orphans = json_incref(seen.orphans)};
+    json_array_foreach(seen.nodes, i, one)
+    {
+        if (!json_is_true(json_object_get(one, "answered"))) {
+            (void)json_array_append_new(out->silent,
+                                        json_pack("{s:s, s:s}", "node", dr_record_text(one, "name"),
+                                                  "why", dr_record_text(one, "why")));
+        }
+    }
+    json_array_foreach(seen.tables, i, one)
+    {
+        const json_t *shards = json_object_get(one, "shards");
+        bool is_comparable =
+            seen.nodes != NULL && strcmp(dr_record_text(one, "state"), "making") != 0;
+        look_at_holder(&seen, out, one);
+        for (size_t s = 0; is_comparable && s < json_array_size(shards); s++) {
+            look_at_shard(&seen, out, one, json_array_get(shards, s));
+        }
+    }
+    json_array_foreach(out->orphans, i, one)
+    {
+        (void)json_object_del(one, "url"); /* it may hold a secret */
+        (void)json_object_del(one, "is_copy");
+    }
+    dr_seen_fini(&seen);
+    return DR_OK;
+}
