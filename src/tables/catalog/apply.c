@@ -653,7 +653,7 @@ static const struct dr_apply_named operations[] = {
     {0},
 };
 
-const struct dr_section dr_table_section = {
+static const struct dr_section section = {
     .key = "tables",
     .title = "sharded tables",
     .format = 2,
@@ -667,5 +667,5 @@ const struct dr_section dr_table_section = {
 
 const struct dr_section *dr_tables_section(void)
 {
-    return &dr_table_section;
+    return &section;
 }

@@ -72,7 +72,6 @@ struct dr_table_info {
 };
 
 const struct dr_section *dr_tables_section(void);
-extern const struct dr_section dr_table_section;
 struct dr_table_set; /* the section's state: tables by name; NULL is the empty set */
 uint32_t dr_table_set_count(const struct dr_table_set *set);
 /* Both return NULL when there is no such table. */
