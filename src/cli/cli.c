@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/bare.h"
 #include "cli/cli_private.h"
 #include "cli/help.h"
 #include "cli/reword.h"
@@ -141,8 +140,7 @@ static enum dr_exit flush_output(enum dr_exit code)
 static void print_error(const struct dr_cli *c, const char *message)
 {
     char text[DR_ERR_BYTES];
-    const bool is_from_file = c->command != NULL && c->command->action == dr_cli_mongodb_drop &&
-                              dr_args_has(c->args, "config");
+    const bool is_from_file = dr_cli_has_kind_config(c);
     (void)fflush(stdout);
     (void)fprintf(stderr, "drover: %s\n",
                   is_from_file ? message : dr_cli_reword(c->command, message, text, sizeof text));
@@ -168,7 +166,7 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
         rc = dr_cli_init(&c, &err);
     }
     if (rc == DR_OK) {
-        dr_cli_print_bare_warnings(&c);
+        dr_cli_print_unit_warnings(&c);
         rc = c.command->action(&c, &exit_code, &err);
     }
     if (rc != DR_OK) {

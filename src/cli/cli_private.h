@@ -16,6 +16,7 @@
 #include "cli/commands.h"
 #include "cli/exits.h"
 #include "cli/options.h"
+#include "engine/kind.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/job.h"
 #include "engine/operation/show.h"
@@ -37,6 +38,7 @@ struct dr_cli {
     struct dr_cli_stop *stop;
     dr_serve_fn *serve; /* NULL: this build has no API */
     bool is_json, is_quiet, is_yes;
+    bool is_dry_run;      /* by --dry-run, or by the configuration file of a kind */
     const char *data_dir; /* --data, $DROVER_DATA or ./drover-data; nothing is made from it here */
     enum dr_place place;  /* whom the running call talks to */
     struct dr_config config;
@@ -52,8 +54,7 @@ struct dr_cli {
     char who[DR_NAME_BYTES];
 };
 
-/* --- context.c ---------------------------------------------------------------------------------
- */
+/* --- context.c -------------------------------------------------------------------------------- */
 /* Reads options, environment and configuration; makes nothing. */
 DR_MUST enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err);
 void dr_cli_fini(struct dr_cli *c);
@@ -72,29 +73,25 @@ DR_MUST enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out,
 /* Open the existing queue and read the operation that the first word names. */
 DR_MUST enum dr_code dr_cli_op(struct dr_cli *c, struct dr_op *op, struct dr_err *err);
 
-/* --- world.c -----------------------------------------------------------------------------------
- */
+/* --- world.c ---------------------------------------------------------------------------------- */
 bool dr_cli_is_fleet(const char *store_url);
 /* Have the catalog of sharded tables in c->world: opens and owns the data folder. `is_looking` (a
  * dry run): a folder that is not there is an empty catalog and stays away. */
 DR_MUST enum dr_code dr_cli_world(struct dr_cli *c, bool is_looking, struct dr_err *err);
 void dr_cli_world_fini(struct dr_cli *c);
 
-/* --- health_cmd.c ------------------------------------------------------------------------------
- */
+/* --- health_cmd.c ----------------------------------------------------------------------------- */
 /* The named parts that options ask for, DR_CLEAN_* together; 0: none. */
 uint32_t dr_cli_cleanup_parts(const struct dr_args *a);
 DR_MUST enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out,
                                           struct dr_err *err);
 
-/* --- rehearse_cmd.c ----------------------------------------------------------------------------
- */
+/* --- rehearse_cmd.c --------------------------------------------------------------------------- */
 /* Run the plan step by step and back on the real nodes; nothing of it is left at the end. */
 DR_MUST enum dr_code dr_cli_rehearse(struct dr_cli *c, const struct dr_prepared *p, int *exit_out,
                                      struct dr_err *err);
 
-/* --- confirm.c ---------------------------------------------------------------------------------
- */
+/* --- confirm.c -------------------------------------------------------------------------------- */
 /* Have the operator type `target` on the terminal; --yes passes, no terminal is DR_REFUSED. `what`
  * is a sentence: "This erases 400,000 items of acme." */
 DR_MUST enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,
@@ -106,8 +103,7 @@ DR_MUST enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope,
 DR_MUST enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op,
                                        struct dr_err *err);
 
-/* --- job.c -------------------------------------------------------------------------------------
- */
+/* --- job.c ------------------------------------------------------------------------------------ */
 /* Read a job file, "-" is standard input. */
 DR_MUST enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out,
                                      struct dr_err *err);
@@ -132,8 +128,7 @@ DR_MUST enum dr_code dr_cli_put(struct dr_cli *c, const struct dr_prepared *p, e
 DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                                     struct dr_err *err);
 
-/* --- run.c ---------------------------------------------------------------------------------------
- */
+/* --- run.c ------------------------------------------------------------------------------------ */
 /* A crash between the end of an operation and its status records is made good when somebody looks
  * again. Whoever owns the data folder now does it otherwise. */
 void dr_cli_catch_up_records(struct dr_cli *c);
@@ -144,7 +139,7 @@ DR_MUST enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op,
                                         struct dr_err *err);
 
-/* --- submit.c -------------------------------------------------------------------------------- */
+/* --- submit.c --------------------------------------------------------------------------------- */
 /* Plans, confirms and stores `job`, which it takes. *op_id_out is 0 when nothing was due; that has
  * then been reported. With `will_run`, nothing is stored unless the work can begin. */
 DR_MUST enum dr_code dr_cli_enqueue(struct dr_cli *c, json_t *job, const char *name, bool will_run,
@@ -152,8 +147,7 @@ DR_MUST enum dr_code dr_cli_enqueue(struct dr_cli *c, json_t *job, const char *n
 /* Prints the result of dr_job_nothing_due_json as one line, or as JSON. */
 DR_MUST enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err);
 
-/* --- follow.c ----------------------------------------------------------------------------------
- */
+/* --- follow.c --------------------------------------------------------------------------------- */
 /* From here on Ctrl-C means: end the batch at hand. */
 void dr_cli_become_graceful(struct dr_cli *c);
 /* Run the pool as owner until the operation ends (0: until nothing is left, or for ever), showing
@@ -168,8 +162,7 @@ DR_MUST enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_i
 DR_MUST enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked,
                                      int *exit_out, struct dr_err *err);
 
-/* --- report_cmd.c ------------------------------------------------------------------------------
- */
+/* --- report_cmd.c ----------------------------------------------------------------------------- */
 /* Whether the file of --report can be written; asked before anything is done. */
 DR_MUST enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err);
 /* Write the file of --report, if one is wanted: of a dry run, and of an operation that ended with
@@ -182,6 +175,8 @@ DR_MUST enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *s
                                                uint64_t took_ms, struct dr_err *err);
 /* The table of collections and nodes, on standard error. */
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id);
+/* Strategies, warnings and sums by shard into the log, if there is one already. */
+void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan);
 /* What the log is told about a run; op_id 0: a dry run. */
 void dr_cli_log_begin(struct dr_cli *c, const char *kind, const char *target, int64_t op_id);
 void dr_cli_log_end(struct dr_cli *c, int64_t op_id, const char *status, dr_mono_ms begin);
@@ -191,8 +186,7 @@ void dr_cli_log_end(struct dr_cli *c, int64_t op_id, const char *status, dr_mono
 DR_MUST enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving_out,
                                       struct dr_err *err);
 
-/* --- the verbs ---------------------------------------------------------------------------------
- */
+/* --- the verbs -------------------------------------------------------------------------------- */
 #define DR_CLI_ACTION(name)                                                                        \
     DR_MUST enum dr_code name(struct dr_cli *c, int *exit_out, struct dr_err *err)
 DR_CLI_ACTION(dr_cli_plan);
@@ -207,15 +201,7 @@ DR_CLI_ACTION(dr_cli_collection_delete);
 DR_CLI_ACTION(dr_cli_collection_promote);
 DR_CLI_ACTION(dr_cli_collection_route);
 DR_CLI_ACTION(dr_cli_collection_keys);
-DR_CLI_ACTION(dr_cli_tenant_drop);
-DR_CLI_ACTION(dr_cli_purge);
-DR_CLI_ACTION(dr_cli_redis_purge_stats);
-DR_CLI_ACTION(dr_cli_tokenserver_purge);
-DR_CLI_ACTION(dr_cli_mongodb_drop);
-DR_CLI_ACTION(dr_cli_sql_purge);
-DR_CLI_ACTION(dr_cli_table_create);
-DR_CLI_ACTION(dr_cli_table_rebalance);
-DR_CLI_ACTION(dr_cli_table_drop);
+DR_CLI_ACTION(dr_cli_short_form);
 DR_CLI_ACTION(dr_cli_table_status);
 DR_CLI_ACTION(dr_cli_table_route);
 DR_CLI_ACTION(dr_cli_health);
@@ -244,65 +230,31 @@ DR_CLI_ACTION(dr_cli_manual);
 DR_CLI_ACTION(dr_cli_completion);
 DR_CLI_ACTION(dr_cli_version);
 #undef DR_CLI_ACTION
+
+/* --- short_form.c ----------------------------------------------------------------------------- */
+/* Sets the keys that the given options name. An option overrides what the job says. */
+DR_MUST enum dr_code dr_cli_add_options(const struct dr_cli *c, json_t *job, struct dr_err *err);
 /* The tuning options of the command line as a tuning object; *out NULL when none is given. */
 DR_MUST enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out,
                                            struct dr_err *err);
+/* Whether --config names the file of this command's kind instead of drover's configuration. */
+bool dr_cli_has_kind_config(const struct dr_cli *c);
 
-/* --- short.c: what short forms share -----------------------------------------------------------
- */
-DR_MUST enum dr_code dr_cli_need_options(const struct dr_cli *c, const char *const *names,
-                                         struct dr_err *err);
-/* The options every job has, into a job that may hold something already; what is given wins. */
-DR_MUST enum dr_code dr_cli_add_job_options(const struct dr_cli *c, json_t *job,
-                                            struct dr_err *err);
-/* A job of a kind with those options. The caller releases *out, also after a failure. */
-DR_MUST enum dr_code dr_cli_start_job(const struct dr_cli *c, const char *kind, json_t **out,
-                                      struct dr_err *err);
-struct dr_key_of {
-    const char *option;
-    const char *key;
-};
-/* Copy the options that `map` names (it ends with NULL) into `object`; *any_out becomes true when
- * there were some. */
-DR_MUST enum dr_code dr_cli_add_keys(const struct dr_args *a, const struct dr_key_of *map,
-                                     json_t *object, bool *any_out, struct dr_err *err);
-/* All values of an option that may be repeated, as a list. */
-DR_MUST enum dr_code dr_cli_add_list(const struct dr_args *a, const char *option, const char *key,
-                                     bool skips_empty, json_t *object, struct dr_err *err);
-
-/* --- hide.c ------------------------------------------------------------------------------------
- */
+/* --- hide.c ----------------------------------------------------------------------------------- */
 /* Overwrite a word of the command line, so that the process list no longer shows it. */
 void dr_cli_hide_word(const char *word);
 /* The same for every URL among the options that may carry a password. What they say must have been
  * copied: call it when the job is made. */
 void dr_cli_hide_urls(const struct dr_args *a);
 
-/* --- mongodb.c ---------------------------------------------------------------------------------
- */
-/* Strategies, warnings and sums by shard into the log, if there is one already. */
-void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan);
-
-/* --- mongodb_config.c --------------------------------------------------------------------------
- */
-/* What `drover mongodb drop` is told, by a file or by options, before it is a job. */
-struct dr_mongodb_order {
-    json_t *job;                         /* the kind's own keys and tuning; the caller's */
-    char *uri, *config_uri, *status_uri; /* dr_free; NULL: not named */
-    const char *config_db;               /* NULL: the adapter's default */
-    uint64_t rebalance_s;                /* 0: the adapter's default */
-    const json_t *write_concern;         /* NULL: majority, journaled */
-    bool is_dry_run;
-    const char *log_file; /* NULL: none named */
-    enum dr_log_level log_level;
-    bool is_log_level_given;
-};
-/* Read a configuration file, whose JSON must live as long as the order. */
-DR_MUST enum dr_code dr_mongodb_order_read(const json_t *config, const char *name,
-                                           struct dr_mongodb_order *o, struct dr_err *err);
-/* The store's URL with write concern and drover's options, and the status store, into the job. */
-DR_MUST enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *name,
-                                             struct dr_err *err);
-void dr_mongodb_order_fini(struct dr_mongodb_order *o);
+/* --- unit_warning.c --------------------------------------------------------------------------- */
+enum { DR_UNIT_WARNING_BYTES = 256 };
+/* Writes the warning about a time span without a unit; false when the option needs none. */
+bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_bytes);
+/* Adds the warnings to a request, whose plan and confirmation then show them. */
+DR_MUST enum dr_code dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r,
+                                              struct dr_err *err);
+/* Prints the warnings of a command that makes no plan, and those about its configuration. */
+void dr_cli_print_unit_warnings(const struct dr_cli *c);
 
 #endif

@@ -10,6 +10,7 @@
 #include "cli/options.h"
 
 struct dr_cli;
+struct dr_kind;
 
 struct dr_command {
     const char *name; /* one or two words: "run", "archive list" */
@@ -20,8 +21,13 @@ struct dr_command {
     const struct dr_option *options; /* ends with a zeroed entry; never NULL */
     /* *exit_out is preset to 0; a failure's exit code follows from code and place. */
     enum dr_code (*action)(struct dr_cli *c, int *exit_out, struct dr_err *err);
+    const struct dr_kind *kind; /* of a short form; else NULL */
+    bool logs_warnings; /* programs read its standard error, so it puts warnings in its log */
 };
 
+extern const struct dr_command dr_cli_tokenserver_command;
+
+/* The kinds must be registered before the first call of a function here. */
 const struct dr_command *dr_command_table(uint32_t *count_out);
 const struct dr_option *dr_global_options(void);
 /* The command that these words begin with; *used_out says how many words its name took. NULL when

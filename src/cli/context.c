@@ -33,9 +33,7 @@ static void note_who(struct dr_cli *c)
 static enum dr_code load_config(struct dr_cli *c, struct dr_err *err)
 {
     char beside[PATH_BYTES];
-    /* There --config names the job's file; drover's own still lies beside the data. */
-    bool is_for_job = c->command->action == dr_cli_mongodb_drop;
-    const char *path = is_for_job ? NULL : dr_args_text(c->args, "config", NULL);
+    const char *path = dr_cli_has_kind_config(c) ? NULL : dr_args_text(c->args, "config", NULL);
     if (path == NULL) {
         int length = snprintf(beside, sizeof beside, "%s/drover.json", c->data_dir);
         if (length < 0 || (size_t)length >= sizeof beside) {
@@ -77,6 +75,7 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
     c->is_json = dr_args_has(c->args, "json");
     c->is_quiet = dr_args_has(c->args, "quiet");
     c->is_yes = dr_args_has(c->args, "yes");
+    c->is_dry_run = dr_args_has(c->args, "dry-run");
     c->data_dir = dr_args_text(c->args, "data",
                                folder != NULL && folder[0] != '\0' ? folder : "./drover-data");
     note_who(c);

@@ -77,14 +77,10 @@ enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
  * and the purge never runs at the rollback's rate. */
 static enum dr_code throttle_undo(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    static const struct dr_key_of keys[] = {
-        {"rate", "rate"}, {"throttled", "throttle_rollback"}, {NULL, NULL}};
-    bool any = false;
     json_t *whole = NULL;
-    json_t *changes = json_object();
-    enum dr_code rc =
-        changes == NULL ? dr_fail_nomem(err) : dr_cli_add_keys(c->args, keys, changes, &any, err);
-    if (rc == DR_OK && any) {
+    json_t *changes = NULL;
+    enum dr_code rc = dr_cli_tuning_options(c, &changes, err);
+    if (rc == DR_OK && changes != NULL) {
         rc = dr_steer_tune(c->queue, op_id, changes, "rollback", c->who, &whole, err);
     }
     json_decref(whole);

@@ -6,34 +6,10 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "cli/bare.h"
 #include "cli/cli_private.h"
 #include "cli/reword.h"
 
 enum { STEPS_SHOWN = 6, WHAT_BYTES = 512, WARNING_BYTES = 1024 };
-
-/* What the command line adds to a job, as if it had been written there. */
-static enum dr_code add_overrides(const struct dr_cli *c, json_t *job, struct dr_err *err)
-{
-    static const struct {
-        const char *option;
-        const char *key;
-    } flags[] = {{"irreversible", "irreversible"}, {"allow-scan", "allow_scan"}};
-    int bad = 0;
-    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
-        if (dr_args_has(c->args, flags[i].option)) {
-            bad |= json_object_set_new(job, flags[i].key, json_true());
-        }
-    }
-    if (dr_args_has(c->args, "max-items")) {
-        uint64_t items = dr_args_u64(c->args, "max-items", 0);
-        if (items > INT64_MAX) {
-            return dr_fail(err, DR_USAGE, "--max-items is too large");
-        }
-        bad |= json_object_set_new(job, "max_items", json_integer((json_int_t)items));
-    }
-    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
-}
 
 enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, struct dr_err *err)
 {
@@ -48,7 +24,9 @@ enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, s
         rc = DR_INPUT;
     }
     if (rc == DR_OK && json_is_object(*out)) {
-        rc = add_overrides(c, *out, err);
+        rc = dr_args_u64(c->args, "max-items", 0) > INT64_MAX
+                 ? dr_fail(err, DR_USAGE, "--max-items is too large")
+                 : dr_cli_add_options(c, *out, err);
     }
     if (rc != DR_OK) {
         json_decref(*out);
@@ -74,7 +52,7 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
             return dr_fail_nomem(err);
         }
     }
-    return dr_cli_add_bare_warnings(c, r, err);
+    return dr_cli_add_unit_warnings(c, r, err);
 }
 
 enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
@@ -82,8 +60,7 @@ enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
 {
     enum dr_code rc = dr_cli_parse_job(c, job, name, out, err);
     if (rc == DR_OK && dr_cli_is_fleet(out->request->store_url)) {
-        rc = dr_cli_world(c, dr_args_has(c->args, "dry-run") || c->command->action == dr_cli_plan,
-                          err);
+        rc = dr_cli_world(c, c->is_dry_run || c->command->action == dr_cli_plan, err);
     }
     if (rc == DR_OK) {
         rc = dr_job_plan(&c->config, &c->world, out, &c->place, err);

@@ -149,6 +149,7 @@ static const char *wanted_instead(const struct dr_option *o, const char *text)
     case DR_OPT_FLAG:
     case DR_OPT_TEXT:
     case DR_OPT_NAME:
+    case DR_OPT_JSON:
     case DR_OPT_ALIAS:
         break;
     case DR_OPT_U64:

@@ -12,32 +12,9 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "engine/option.h"
 
 enum { DR_ARGS_WORDS_MAX = 12000, DR_ARGS_OPTIONS_MAX = 12000, DR_SUGGEST_DISTANCE_MAX = 3 };
-
-enum dr_option_type {
-    DR_OPT_FLAG, /* no value */
-    DR_OPT_TEXT,
-    DR_OPT_NAME, /* one of a list; "-" reads the list from standard input */
-    DR_OPT_U64,  /* "5000", "10k" */
-    DR_OPT_SIZE, /* bytes: "4MB" */
-    DR_OPT_I64,
-    DR_OPT_REAL,            /* 0 or more */
-    DR_OPT_DURATION,        /* "30d", "2h", plain seconds */
-    DR_OPT_SIGNED_DURATION, /* the same, and "-1h" */
-    DR_OPT_DAYS,            /* "2w", plain days */
-    DR_OPT_MS,              /* "2s", plain milliseconds */
-    DR_OPT_ALIAS,           /* another spelling of the entry above; code sees only that entry */
-};
-
-/* A table of options ends with a zeroed entry. */
-struct dr_option {
-    const char *name;  /* without dashes */
-    const char *value; /* placeholder in the help; NULL for a flag */
-    const char *help;
-    enum dr_option_type type;
-    bool is_many; /* may be given more than once */
-};
 
 struct dr_given {
     const struct dr_option *option;

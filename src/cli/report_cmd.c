@@ -142,3 +142,65 @@ void dr_cli_log_end(struct dr_cli *c, int64_t op_id, const char *status, dr_mono
            (long long)op_id, status, dr_report_hms(took_ms, took, sizeof took),
            (unsigned long long)took_ms, op_id == 0 ? "yes" : "no");
 }
+
+static void log_parts(struct dr_cli *c, const struct dr_plan *plan)
+{
+    for (uint32_t i = 0; i < dr_plan_part_count(plan); i++) {
+        const struct dr_plan_part *part = dr_plan_part_at(plan, i);
+        dr_log(c->log, DR_LOG_INFO, "collection",
+               "name=%s strategy=%s steps=%llu to_erase=%llu of=%llu why=%s", part->collection,
+               part->steps == 0 ? "-" : dr_strategy_name(part->strategy),
+               (unsigned long long)part->steps, (unsigned long long)part->estimated,
+               (unsigned long long)part->total, part->why);
+        if (part->warning != NULL) {
+            dr_log(c->log, DR_LOG_WARN, "collection", "name=%s warning=%s", part->collection,
+                   part->warning);
+        }
+    }
+}
+
+static long long number_of(const json_t *object, const char *key)
+{
+    return (long long)json_integer_value(json_object_get(object, key));
+}
+
+/* What was measured: each chunk for those who asked for more, the sum of each shard in any case. */
+static void log_chunks(struct dr_cli *c, const json_t *chunks)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_object_get(chunks, "list"), i, row)
+    {
+        char *range = dr_json_text(json_object_get(row, "min"));
+        dr_log(c->log, DR_LOG_DEBUG, "chunk",
+               "collection=%s shard=%s chunk=%lld bytes=%lld documents=%lld min=%s",
+               json_string_value(json_object_get(row, "collection")),
+               json_string_value(json_object_get(row, "shard")), number_of(row, "chunk"),
+               number_of(row, "bytes"), number_of(row, "documents"), range == NULL ? "?" : range);
+        dr_free(range);
+    }
+    json_array_foreach(json_object_get(chunks, "shards"), i, row)
+    {
+        dr_log(c->log, DR_LOG_INFO, "shard", "name=%s chunks=%lld mb=%.2f documents=%lld",
+               json_string_value(json_object_get(row, "shard")), number_of(row, "chunks"),
+               (double)number_of(row, "bytes") / (1024.0 * 1024.0), number_of(row, "documents"));
+    }
+}
+
+void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan)
+{
+    struct dr_err err = {0};
+    json_t *summary = NULL;
+    if (c->log == NULL) {
+        return;
+    }
+    log_parts(c, plan);
+    /* With all steps only when somebody reads them: there may be a million. */
+    bool is_detailed = dr_log_is_on(c->log, DR_LOG_DEBUG);
+    if (dr_plan_to_json(plan, is_detailed, &summary, &err) != DR_OK) {
+        dr_log_err(c->log, DR_LOG_WARN, "the plan is not logged", &err);
+        return;
+    }
+    log_chunks(c, json_object_get(summary, "chunks"));
+    json_decref(summary);
+}

@@ -11,46 +11,25 @@ enum { KEY_BYTES = 48 };
 
 static const char key_letters[] = "abcdefghijklmnopqrstuvwxyz_";
 
-/* Every other key has the name of its option, with underscores for dashes. */
-static const struct {
-    const char *key, *option;
-} renamed[] = {
-    {"applications", "application"},
-    {"batch_bytes_max", "batch-bytes"},
-    {"batch_items_max", "batch-max"},
-    {"batch_items_min", "batch-min"},
-    {"batch_target_ms", "target-ms"},
-    {"collections", "collection"},
-    {"give_up_s", "give-up"},
-    {"hold_s", "hold"},
-    {"metrics", "metric"},
-    {"nodes", "node"},
-    {"quiet", "quiet-hours"},
-    {"replicas", "replica"},
-    {"services", "service"},
-    {"status_store", "status-uri"},
-    {"store", "uri"},
-    {"store", "url"},
-    {"timeout_s", "give-up"},
-    {"users", "user"},
-    {"whole_collection", "whole-table"},
-};
-
+/* The option that is named like the key, else the last one that sets the key: the shared options
+ * stand at the end of a table. */
 static const struct dr_option *option_of(const struct dr_command *command, const char *at,
                                          size_t length)
 {
     char key[KEY_BYTES];
+    const struct dr_option *setter = NULL;
     (void)snprintf(key, sizeof key, "%.*s", (int)length, at);
-    for (size_t i = 0; i < sizeof renamed / sizeof renamed[0]; i++) {
-        const struct dr_option *o = dr_option_find(command->options, renamed[i].option);
-        if (o != NULL && strcmp(renamed[i].key, key) == 0) {
-            return o;
+    for (const struct dr_option *o = command->options; o->name != NULL; o++) {
+        const char *dot = o->key != NULL ? strchr(o->key, '.') : NULL;
+        if (o->key != NULL && strcmp(dot != NULL ? dot + 1 : o->key, key) == 0) {
+            setter = o;
         }
     }
     for (char *c = strchr(key, '_'); c != NULL; c = strchr(c, '_')) {
         *c = '-';
     }
-    return dr_option_find(command->options, key);
+    const struct dr_option *named = dr_option_find(command->options, key);
+    return named != NULL ? named : setter;
 }
 
 static bool skip(const char **at, const char *prefix)

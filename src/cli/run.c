@@ -138,7 +138,6 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
                             struct dr_err *err)
 {
     int64_t op_id = 0;
-    dr_cli_hide_urls(c->args); /* the job has them */
     if (dr_args_has(c->args, "server")) {
         return dr_cli_run_there(c, job, name, exit_out, err);
     }
@@ -147,7 +146,7 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
         json_decref(job);
         return rc;
     }
-    if (dr_args_has(c->args, "dry-run") || dr_args_has(c->args, "rehearse")) {
+    if (c->is_dry_run || dr_args_has(c->args, "rehearse")) {
         return try_job(c, job, name, exit_out, err);
     }
     rc = dr_cli_enqueue(c, job, name, true, &op_id, err);

@@ -48,9 +48,9 @@ enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, js
                              struct dr_err *err)
 {
     *op_out = NULL;
-    if (dr_args_has(c->args, "dry-run") || dr_args_has(c->args, "rehearse")) {
+    if (c->is_dry_run || dr_args_has(c->args, "rehearse")) {
         return dr_fail(err, DR_USAGE, "--%s plans here and cannot be used with --server",
-                       dr_args_has(c->args, "dry-run") ? "dry-run" : "rehearse");
+                       c->is_dry_run ? "dry-run" : "rehearse");
     }
     const char *key = dr_cli_idempotency_key(c);
     if (key != NULL && !is_header_value(key)) {

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns `drover table ...`: jobs for sharded tables from options, worked on here or handed to a
- * daemon with --server; and how tables look on a terminal. */
+/* The commands `table status` and `table route`, from the data folder or a daemon. Main thread. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,100 +7,6 @@
 #include "cli/remote_private.h"
 #include "tables/catalog/table.h"
 #include "tables/port.h"
-
-/* --node NAME=URL or URL. A name has no colon, a URL begins with one behind its scheme. */
-static json_t *node_of(const char *text)
-{
-    const char *equals = strchr(text, '=');
-    const char *colon = strchr(text, ':');
-    if (equals != NULL && (colon == NULL || equals < colon)) {
-        return json_pack("{s:s%,s:s}", "name", text, (size_t)(equals - text), "url", equals + 1);
-    }
-    return json_pack("{s:s}", "url", text);
-}
-
-static enum dr_code add_nodes(const struct dr_args *a, const char *option, const char *key,
-                              json_t *job, struct dr_err *err)
-{
-    json_t *list = json_array();
-    const char *text;
-    for (uint32_t n = 0; list != NULL && (text = dr_args_nth(a, option, n)) != NULL; n++) {
-        if (json_array_append_new(list, node_of(text)) != 0) {
-            json_decref(list);
-            list = NULL;
-        }
-    }
-    return list == NULL || json_object_set_new(job, key, list) != 0
-               ? dr_fail(err, DR_INPUT, "--%s: not valid UTF-8, or out of memory", option)
-               : DR_OK;
-}
-
-/* --- a job, here or at a daemon -------------------------------------------------------------- */
-
-static enum dr_code go(struct dr_cli *c, json_t *job, enum dr_code rc, int *exit_out,
-                       struct dr_err *err)
-{
-    if (rc != DR_OK) {
-        json_decref(job);
-        return rc;
-    }
-    return dr_args_has(c->args, "server") ? dr_cli_submit_there(c, job, "job", err)
-                                          : dr_cli_run_job(c, job, "job", exit_out, err);
-}
-
-static enum dr_code start(struct dr_cli *c, const char *kind, const struct dr_key_of *keys,
-                          json_t **job, struct dr_err *err)
-{
-    bool any = false;
-    enum dr_code rc = dr_cli_start_job(c, kind, job, err);
-    if (rc == DR_OK && json_object_set_new(*job, "table", json_string(c->word[0])) != 0) {
-        rc = dr_fail(err, DR_INPUT, "the table's name is not valid UTF-8");
-    }
-    return rc == DR_OK ? dr_cli_add_keys(c->args, keys, *job, &any, err) : rc;
-}
-
-enum dr_code dr_cli_table_create(struct dr_cli *c, int *exit_out, struct dr_err *err)
-{
-    static const char *const needed[] = {"columns", "shards", "rf", "node", NULL};
-    static const struct dr_key_of keys[] = {{"columns", "columns"},
-                                            {"extra", "extra"},
-                                            {"shards", "shards"},
-                                            {"rf", "rf"},
-                                            {"give-up", "timeout_s"},
-                                            {"if-not-exists", "if_not_exists"},
-                                            {NULL, NULL}};
-    json_t *job = NULL;
-    enum dr_code rc = dr_cli_need_options(c, needed, err);
-    rc = rc == DR_OK ? start(c, "table.create", keys, &job, err) : rc;
-    rc = rc == DR_OK ? add_nodes(c->args, "node", "nodes", job, err) : rc;
-    return go(c, job, rc, exit_out, err);
-}
-
-enum dr_code dr_cli_table_rebalance(struct dr_cli *c, int *exit_out, struct dr_err *err)
-{
-    static const struct dr_key_of keys[] = {
-        {"hold", "hold_s"}, {"fence-ms", "fence_ms"}, {"give-up", "give_up_s"}, {NULL, NULL}};
-    json_t *job = NULL;
-    enum dr_code rc = start(c, "table.rebalance", keys, &job, err);
-    if (rc == DR_OK && dr_args_has(c->args, "add")) {
-        rc = add_nodes(c->args, "add", "add", job, err);
-    }
-    if (rc == DR_OK && dr_args_has(c->args, "remove")) {
-        rc = dr_cli_add_list(c->args, "remove", "remove", false, job, err);
-    }
-    return go(c, job, rc, exit_out, err);
-}
-
-enum dr_code dr_cli_table_drop(struct dr_cli *c, int *exit_out, struct dr_err *err)
-{
-    static const struct dr_key_of keys[] = {
-        {"hold", "hold_s"}, {"give-up", "give_up_s"}, {"if-exists", "if_exists"}, {NULL, NULL}};
-    json_t *job = NULL;
-    enum dr_code rc = start(c, "table.drop", keys, &job, err);
-    return go(c, job, rc, exit_out, err);
-}
-
-/* --- looking --------------------------------------------------------------------------------- */
 
 static const char *text_in(const json_t *o, const char *key)
 {

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "cli/bare.h"
 #include "cli/cli_private.h"
 #ifdef DROVER_TOKENSERVER
 #include "obs/statsd.h"
@@ -14,7 +13,7 @@
 #endif
 
 #ifndef DROVER_TOKENSERVER
-enum dr_code dr_cli_tokenserver_purge(struct dr_cli *c, int *exit_out, struct dr_err *err)
+static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     (void)c;
     (void)exit_out;
@@ -204,11 +203,11 @@ static enum dr_code log_ending(struct dr_cli *c, struct dr_log *log, enum dr_cod
     return DR_OK;
 }
 
-static void log_bare_warnings(const struct dr_args *a, struct dr_log *log)
+static void log_unit_warnings(const struct dr_args *a, struct dr_log *log)
 {
-    char text[DR_BARE_WARNING_BYTES];
+    char text[DR_UNIT_WARNING_BYTES];
     for (uint32_t i = 0; i < a->given_count; i++) {
-        if (dr_cli_bare_warning(&a->given[i], text, sizeof text)) {
+        if (dr_cli_unit_warning(&a->given[i], text, sizeof text)) {
             dr_log(log, DR_LOG_WARN, "time span without a unit", "msg=%s", text);
         }
     }
@@ -223,7 +222,7 @@ static enum dr_code run_purge(struct dr_cli *c, const struct given *g, int *exit
     struct dr_tokenserver_result result = {0};
     enum dr_code rc = make_log(c, &log, err);
     if (rc == DR_OK) {
-        log_bare_warnings(c->args, log);
+        log_unit_warnings(c->args, log);
         rc = make_statsd(c, &statsd, err);
     }
     if (rc == DR_OK && g->options.override_node != NULL && !g->options.is_forced) {
@@ -248,7 +247,7 @@ static enum dr_code run_purge(struct dr_cli *c, const struct given *g, int *exit
     return rc;
 }
 
-enum dr_code dr_cli_tokenserver_purge(struct dr_cli *c, int *exit_out, struct dr_err *err)
+static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct given g = {0};
     dr_tokenserver_options_default(&g.options);
@@ -269,3 +268,49 @@ enum dr_code dr_cli_tokenserver_purge(struct dr_cli *c, int *exit_out, struct dr
     return rc;
 }
 #endif
+
+static const struct dr_option purge_options[] = {
+    {"database", "URL", "mysql:// or postgres:// (default $SYNC_TOKENSERVER__DATABASE_URL)",
+     DR_OPT_TEXT, .is_url = true},
+    {"secret-file", "FILE", "the first line is the master secret", .type = DR_OPT_TEXT},
+    {"purge-interval", "DURATION", "sleep between runs (default 3600s)", .type = DR_OPT_DURATION},
+    {"grace-period", "DURATION", "how long a replaced record stays (default 86400s)",
+     .type = DR_OPT_SIGNED_DURATION},
+    {"max-per-loop", "N", "records fetched at a time (default 10)", .type = DR_OPT_U64},
+    {"max-offset", "N", "begin the run at a random offset up to N (default 0)", .type = DR_OPT_U64},
+    {"max-records", "N", "end after N records, 0 for no limit", .type = DR_OPT_U64},
+    {"request-timeout", "DURATION", "limit for one request to a node (default 60s)",
+     .type = DR_OPT_DURATION},
+    {"oneshot", NULL, "one run, then end", .type = DR_OPT_FLAG},
+    {"dryrun", NULL, "only say what would be done: no request, no write", .type = DR_OPT_FLAG},
+    {"force", NULL, "also records whose node is down", .type = DR_OPT_FLAG},
+    {"override_node", "URL", "with --force: the node that has the copied data",
+     .type = DR_OPT_TEXT},
+    {"range_start", "UID", "only records behind this uid", .type = DR_OPT_I64},
+    {"range_end", "UID", "only records up to this uid", .type = DR_OPT_I64},
+    {"human_logs", NULL, "log lines for people instead of JSON", .type = DR_OPT_FLAG},
+    {"metric_host", "HOST", "statsd server (default: none)", .type = DR_OPT_TEXT},
+    {"metric_port", "PORT", "its UDP port (default 8125)", .type = DR_OPT_U64},
+    {"verbose", NULL, "log every record; also -v", DR_OPT_FLAG, .is_many = true},
+    {"concurrency", "N", "requests at once over all nodes (default 16)", .type = DR_OPT_U64},
+    {"per-node", "N", "requests at once to one node (default 4)", .type = DR_OPT_U64},
+    {"breaker-failures", "N", "failures in a row after which a node rests (default 5)",
+     .type = DR_OPT_U64},
+    {"breaker-rest", "DURATION", "how long it rests at first (default 60s)",
+     .type = DR_OPT_DURATION},
+    {0},
+};
+
+const struct dr_command dr_cli_tokenserver_command = {
+    .name = "tokenserver purge",
+    .args = "[SECRET]",
+    .words_max = 1,
+    .summary = "purge obsolete records of a token server, and their data on its nodes",
+    .help = "Runs until it is told to end, or once with --oneshot. A record goes only after its "
+            "node confirmed that the data are gone. The master secret comes from --secret-file, "
+            "$DROVER_SECRET or, seen by others on this machine until it is wiped, from SECRET. "
+            "Exit code 0 after a successful run.",
+    .options = purge_options,
+    .action = purge_records,
+    .logs_warnings = true,
+};

@@ -16,17 +16,17 @@
 #include "cli/options.h"
 
 static const struct dr_option global_options[] = {
-    {"data", "DIR", "folder", DR_OPT_TEXT, false},
-    {"json", NULL, "JSON", DR_OPT_FLAG, false},
-    {"help", NULL, "help", DR_OPT_FLAG, false},
+    {"data", "DIR", "folder", .type = DR_OPT_TEXT},
+    {"json", NULL, "JSON", .type = DR_OPT_FLAG},
+    {"help", NULL, "help", .type = DR_OPT_FLAG},
     {0},
 };
 static const struct dr_option tune_options[] = {
-    {"rate", "N", "speed", DR_OPT_U64, false},
-    {"priority", "N", "order", DR_OPT_I64, false},
-    {"ratio", "R", "rest", DR_OPT_REAL, false},
-    {"older-than", "AGE", "age", DR_OPT_DURATION, false},
-    {"window", "W", "when not", DR_OPT_TEXT, true},
+    {"rate", "N", "speed", .type = DR_OPT_U64},
+    {"priority", "N", "order", .type = DR_OPT_I64},
+    {"ratio", "R", "rest", .type = DR_OPT_REAL},
+    {"older-than", "AGE", "age", .type = DR_OPT_DURATION},
+    {"window", "W", "when not", DR_OPT_TEXT, .is_many = true},
     {0},
 };
 

@@ -15,6 +15,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "cli/cli_private.h"
+#include "jobs/mongodb_drop/config.h"
 
 static char folder[64];
 

@@ -9,7 +9,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/text.h"
-#include "cli/cli_private.h"
+#include "base/units.h"
+#include "jobs/mongodb_drop/config.h"
 
 enum {
     PER_BATCH_DEFAULT = 10000,
@@ -349,11 +350,12 @@ enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *nam
         rc = url.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc == DR_OK && json_object_set_new(o->job, "store", json_string(dr_str_text(&url))) != 0) {
-        rc = dr_fail(err, DR_INPUT, "%s: the URI is no valid UTF-8, or out of memory", name);
+        rc = dr_fail(err, DR_INPUT, "%s: the URI is not valid UTF-8, or out of memory", name);
     }
     if (rc == DR_OK && o->status_uri != NULL &&
         json_object_set_new(o->job, "status_store", json_string(o->status_uri)) != 0) {
-        rc = dr_fail(err, DR_INPUT, "%s: the status URI is no valid UTF-8, or out of memory", name);
+        rc =
+            dr_fail(err, DR_INPUT, "%s: the status URI is not valid UTF-8, or out of memory", name);
     }
     dr_str_fini(&url);
     return rc;

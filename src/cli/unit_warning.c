@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Words the warnings about time spans without a unit. Runs in the main thread. */
-#include "cli/bare.h"
-
+/* Warns about time spans given without a unit. "--hold 7" means seconds because scripts rely on it,
+ * but a person may have meant days. Zero, and a name that states its unit (--archive-days), need no
+ * warning. Main thread. */
 #include <stdio.h>
 #include <string.h>
 
-bool dr_cli_bare_warning(const struct dr_given *given, char *buf, size_t buf_bytes)
+#include "cli/cli_private.h"
+
+bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_bytes)
 {
     const struct dr_option *o = given->option;
     uint64_t seconds = 0;
@@ -31,13 +33,13 @@ bool dr_cli_bare_warning(const struct dr_given *given, char *buf, size_t buf_byt
     return true;
 }
 
-enum dr_code dr_cli_add_bare_warnings(const struct dr_cli *c, struct dr_request *r,
+enum dr_code dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r,
                                       struct dr_err *err)
 {
-    char text[DR_BARE_WARNING_BYTES];
+    char text[DR_UNIT_WARNING_BYTES];
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < c->args->given_count; i++) {
-        if (dr_cli_bare_warning(&c->args->given[i], text, sizeof text)) {
+        if (dr_cli_unit_warning(&c->args->given[i], text, sizeof text)) {
             rc = dr_request_warn(r, err, "%s", text);
         }
     }
@@ -67,16 +69,15 @@ static void print_config(const json_t *config)
     print_section(json_object_get(json_object_get(config, "tend"), "ages"), "tend.ages", ages);
 }
 
-void dr_cli_print_bare_warnings(const struct dr_cli *c)
+void dr_cli_print_unit_warnings(const struct dr_cli *c)
 {
-    char text[DR_BARE_WARNING_BYTES];
+    char text[DR_UNIT_WARNING_BYTES];
     const bool has_plan = dr_option_find(c->command->options, "idempotency-key") != NULL;
-    /* The token server's purge warns in its log, which programs read. */
-    if (has_plan || c->command->action == dr_cli_tokenserver_purge) {
+    if (has_plan || c->command->logs_warnings) {
         return;
     }
     for (uint32_t i = 0; i < c->args->given_count; i++) {
-        if (dr_cli_bare_warning(&c->args->given[i], text, sizeof text)) {
+        if (dr_cli_unit_warning(&c->args->given[i], text, sizeof text)) {
             (void)fprintf(stderr, "warning: %s\n", text);
         }
     }

@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns options into the keys of a job, and runs the short form of any kind. The job then takes the
+ * same path as a job file, so no check is skipped. Main thread. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/names.h"
+#include "cli/remote_private.h"
+
+enum { SECONDS_PER_HOUR = 3600, SECONDS_PER_MINUTE = 60, WHEN_BYTES = 40, URL_BYTES = 512 };
+
+/* The value of an option as JSON by its type; it was checked when the options were parsed. */
+static json_t *value_of(const struct dr_given *given)
+{
+    uint64_t u = 0;
+    int64_t i = 0;
+    switch (given->option->type) {
+    case DR_OPT_FLAG:
+        return json_true();
+    case DR_OPT_TEXT:
+    case DR_OPT_NAME:
+    case DR_OPT_JSON:
+    case DR_OPT_ALIAS:
+        /* What stays out of the job, such as a path, need not be UTF-8. */
+        return given->option->key != NULL ? json_string(given->text)
+                                          : json_string_nocheck(given->text);
+    case DR_OPT_REAL:
+        return json_real(strtod(given->text, NULL));
+    case DR_OPT_I64:
+        return dr_parse_i64(given->text, &i) ? json_integer(i) : NULL;
+    case DR_OPT_U64:
+    case DR_OPT_SIZE:
+    case DR_OPT_DURATION:
+    case DR_OPT_SIGNED_DURATION:
+    case DR_OPT_DAYS:
+    case DR_OPT_MS:
+        /* A number that JSON cannot hold becomes a text, which the parser refuses by name. */
+        if (dr_option_number(given->option, given->text, &u) && u <= INT64_MAX) {
+            return json_integer((json_int_t)u);
+        }
+        return json_string(given->text);
+    }
+    return NULL;
+}
+
+/* The member `key`, which `create` makes when it is missing. NULL when memory is short. */
+static json_t *member(json_t *object, const char *key, json_t *(*create)(void))
+{
+    if (json_object_get(object, key) == NULL && json_object_set_new(object, key, create()) != 0) {
+        return NULL;
+    }
+    return json_object_get(object, key);
+}
+
+static enum dr_code read_option(const struct dr_args *a, const struct dr_given *given,
+                                json_t *values, struct dr_err *err)
+{
+    char name[DR_NAME_BYTES];
+    const struct dr_option *o = given->option;
+    json_t *value = NULL;
+    json_t *list = o->is_many ? member(values, o->name, json_array) : NULL;
+    enum dr_code rc = DR_OK;
+    (void)snprintf(name, sizeof name, "--%s", o->name);
+    if (list != NULL && o->skips_empty && given->text[0] == '\0') {
+        return DR_OK;
+    }
+    if (o->type == DR_OPT_NAME && given->text == a->stdin_dash) {
+        rc = dr_cli_read_names(list, err);
+        if (rc != DR_OK) {
+            dr_wrap(err, "%s", name);
+        }
+        return rc;
+    }
+    if (o->type == DR_OPT_JSON) {
+        rc = dr_json_parse(name, given->text, strlen(given->text), &value, err);
+    } else {
+        value = value_of(given);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    int failed = o->is_many ? json_array_append_new(list, value)
+                            : json_object_set_new(values, o->name, value);
+    return failed == 0 ? DR_OK
+                       : dr_fail(err, DR_INPUT, "%s: not valid UTF-8, or out of memory", name);
+}
+
+static enum dr_code set_key(const struct dr_option *o, const json_t *values, json_t *job,
+                            struct dr_err *err)
+{
+    static const char prefix[] = "tuning.";
+    for (const struct dr_option *other = o + 1; other->name != NULL; other++) {
+        if (other->key != NULL && strcmp(other->key, o->key) == 0 &&
+            json_object_get(values, other->name) != NULL) {
+            return dr_fail(err, DR_USAGE, "--%s and --%s are the same; give one of them", o->name,
+                           other->name);
+        }
+    }
+    const bool is_tuning = strncmp(o->key, prefix, strlen(prefix)) == 0;
+    json_t *object = is_tuning ? member(job, "tuning", json_object) : job;
+    const char *key = is_tuning ? o->key + strlen(prefix) : o->key;
+    int failed = json_object_set(object, key, json_object_get(values, o->name));
+    return failed == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+static enum dr_code fill_job(const struct dr_cli *c, json_t *values, json_t *job,
+                             struct dr_err *err)
+{
+    enum dr_code rc = values == NULL || job == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < c->args->given_count; i++) {
+        rc = read_option(c->args, &c->args->given[i], values, err);
+    }
+    for (const struct dr_option *o = c->command->options; rc == DR_OK && o->name != NULL; o++) {
+        if (o->key != NULL && json_object_get(values, o->name) != NULL) {
+            rc = set_key(o, values, job, err);
+        }
+    }
+    return rc;
+}
+
+enum dr_code dr_cli_add_options(const struct dr_cli *c, json_t *job, struct dr_err *err)
+{
+    json_t *values = json_object();
+    enum dr_code rc = fill_job(c, values, job, err);
+    json_decref(values);
+    return rc;
+}
+
+enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out, struct dr_err *err)
+{
+    json_t *job = json_object();
+    enum dr_code rc = dr_cli_add_options(c, job, err);
+    *out = rc == DR_OK ? json_incref(json_object_get(job, "tuning")) : NULL;
+    json_decref(job);
+    return rc;
+}
+
+bool dr_cli_has_kind_config(const struct dr_cli *c)
+{
+    return c->command != NULL && c->command->kind != NULL && c->command->kind->form->reads_config &&
+           dr_args_has(c->args, "config");
+}
+
+static enum dr_code load_config(const char *path, json_t **out, struct dr_err *err)
+{
+    enum dr_code rc = dr_json_load(path, out, err);
+    if (rc == DR_NOT_FOUND) {
+        return dr_fail(err, DR_INPUT, "%s: there is no such configuration file", path);
+    }
+    return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
+}
+
+static enum dr_code check_required(const struct dr_cli *c, struct dr_err *err)
+{
+    for (const struct dr_option *o = c->command->options; o->name != NULL; o++) {
+        if (o->is_required && !dr_args_has(c->args, o->name)) {
+            return dr_fail(err, DR_USAGE, "drover %s needs --%s; see drover help %s",
+                           c->command->name, o->name, c->command->name);
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code build_job(const struct dr_cli *c, struct dr_draft *d, struct dr_err *err)
+{
+    const struct dr_form *form = c->command->kind->form;
+    enum dr_code rc = dr_cli_has_kind_config(c)
+                          ? load_config(dr_args_text(c->args, "config", ""), &d->config, err)
+                          : check_required(c, err);
+    if (rc == DR_OK) {
+        rc = fill_job(c, d->given, d->job, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (form->name_key != NULL &&
+        json_object_set_new(d->job, form->name_key, json_string(c->word[0])) != 0) {
+        return dr_fail(err, DR_INPUT, "the %s's name is not valid UTF-8", form->name_key);
+    }
+    return form->finish != NULL ? form->finish(d, err) : DR_OK;
+}
+
+/* The file's log: opened before anything happens, so that nothing is missing from it. */
+static enum dr_code open_log(struct dr_cli *c, const struct dr_draft *d, struct dr_err *err)
+{
+    if (d->is_log_level_given && !dr_args_has(c->args, "log-level")) {
+        c->log_level = d->log_level;
+        c->is_log_level_given = true;
+    }
+    if (d->log_file == NULL) {
+        return DR_OK;
+    }
+    const char *before = c->config.log_file;
+    c->config.log_file = d->log_file;
+    enum dr_code rc = dr_cli_log(c, DR_LOG_INFO, err);
+    c->config.log_file = before; /* the name goes with the file that said it */
+    return rc;
+}
+
+static void say_start(struct dr_cli *c, const json_t *job)
+{
+    char url[URL_BYTES];
+    char when[WHEN_BYTES];
+    const char *store = json_string_value(json_object_get(job, "store"));
+    const char *database = json_string_value(json_object_get(job, "database"));
+    dr_cli_say(c, "%s of %s on %s: %s, started %s", c->command->kind->form->title,
+               database == NULL ? "?" : database,
+               dr_url_redact(store == NULL ? "?" : store, url, sizeof url),
+               c->is_dry_run ? "dry run, nothing is touched" : "LIVE",
+               dr_show_when(dr_wall_now(), when, sizeof when));
+}
+
+static void say_end(struct dr_cli *c, dr_mono_ms begin, enum dr_code rc, int exit_code)
+{
+    char when[WHEN_BYTES];
+    uint64_t s = (uint64_t)(dr_mono_now() - begin) / 1000;
+    const char *how = rc != DR_OK ? "failed" : exit_code != 0 ? "not done" : "done";
+    dr_cli_say(c, "%s %s (%s), ended %s after %lluh %llum %llus", c->command->kind->form->title,
+               how, c->is_dry_run ? "dry run" : "live",
+               dr_show_when(dr_wall_now(), when, sizeof when),
+               (unsigned long long)(s / SECONDS_PER_HOUR),
+               (unsigned long long)(s / SECONDS_PER_MINUTE % SECONDS_PER_MINUTE),
+               (unsigned long long)(s % SECONDS_PER_MINUTE));
+}
+
+static enum dr_code run_draft(struct dr_cli *c, const struct dr_draft *d, int *exit_out,
+                              struct dr_err *err)
+{
+    char event[DR_NAME_BYTES];
+    const struct dr_form *form = c->command->kind->form;
+    const dr_mono_ms begin = dr_mono_now();
+    c->is_dry_run = d->is_dry_run;
+    dr_cli_hide_urls(c->args); /* the job has its own copies */
+    if (form->is_detached && dr_args_has(c->args, "server")) {
+        return dr_cli_submit_there(c, json_incref(d->job), "job", err);
+    }
+    if (form->title == NULL) {
+        return dr_cli_run_job(c, json_incref(d->job), "job", exit_out, err);
+    }
+    say_start(c, d->job);
+    enum dr_code rc = dr_cli_run_job(c, json_incref(d->job), "job", exit_out, err);
+    say_end(c, begin, rc, *exit_out);
+    if (rc != DR_OK && d->log_file != NULL) { /* the caller prints the error on the screen */
+        (void)snprintf(event, sizeof event, "%s failed", form->title);
+        dr_log_err(c->log, DR_LOG_ERROR, event, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_cli_short_form(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_draft d = {.job = json_pack("{s:s}", "kind", c->command->kind->name),
+                         .given = json_object(),
+                         .is_dry_run = c->is_dry_run};
+    enum dr_code rc = build_job(c, &d, err);
+    if (rc == DR_OK) {
+        rc = open_log(c, &d, err);
+    }
+    if (rc == DR_OK) {
+        rc = run_draft(c, &d, exit_out, err);
+    }
+    json_decref(d.job);
+    json_decref(d.given);
+    json_decref(d.config);
+    return rc;
+}

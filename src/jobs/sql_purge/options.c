@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the command `drover sql purge`. Runs in the main thread. */
+#include <string.h>
+
+#include "engine/option_shared.h"
+
+static const struct dr_option options[] = {
+    {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT,
+     .key = "store", .is_required = true, .is_url = true},
+    {"database", "NAME", "the database (PostgreSQL: the schema, default public)", DR_OPT_TEXT,
+     .key = "database"},
+    {"table", "NAME", "the table to purge", DR_OPT_TEXT, .key = "table", .is_required = true},
+    {"where", "EXPR", "which rows: one SQL expression, \"expires < 1700000000\"", DR_OPT_TEXT,
+     .key = "where"},
+    {"where-timezone", "ZONE", "evaluate --where in this time zone (default: the server's)",
+     DR_OPT_TEXT, .key = "where_timezone"},
+    {"key", "COL", "walk by this column (default: primary key); may be repeated", DR_OPT_TEXT,
+     .key = "key", .is_many = true},
+    {"order-by", "COL", "the same as --key", DR_OPT_TEXT, .key = "key", .is_many = true},
+    {"limit-per-batch", "N", "the same as --batch-max", DR_OPT_U64,
+     .key = "tuning.batch_items_max"},
+    {"replica", "URL", "wait while this replica lags; may be repeated", DR_OPT_TEXT,
+     .key = "replicas", .is_many = true, .is_url = true},
+    {"mode", "rows|truncate|drop", "the rows of --where (default), or the whole table", DR_OPT_TEXT,
+     .key = "mode"},
+    {"hold-days", "DAYS", "drop: keep the table by another name this long first", DR_OPT_DAYS,
+     .key = "hold_days"},
+    {"allow-no-key", NULL, "a table without a key: rows one at a time, by all columns", DR_OPT_FLAG,
+     .key = "allow_no_key"},
+    {"whole-table", NULL, "consent to an expression that selects every row", DR_OPT_FLAG,
+     .key = "whole_collection"},
+    DR_OPTIONS_ERASE,
+    {0},
+};
+
+/* Columns of the key: repeated, or in one value with commas between. */
+static enum dr_code add_columns(const char *option, const char *text, json_t *list,
+                                struct dr_err *err)
+{
+    const char *at = text;
+    for (;;) {
+        size_t bytes = strcspn(at, ",");
+        if (bytes == 0) {
+            return dr_fail(err, DR_USAGE, "--%s: an empty name in \"%.80s\"", option, text);
+        }
+        if (json_array_append_new(list, json_stringn(at, bytes)) != 0) {
+            return dr_fail(err, DR_INPUT, "--%s: not valid UTF-8, or out of memory", option);
+        }
+        if (at[bytes] == '\0') {
+            return DR_OK;
+        }
+        at += bytes + 1;
+    }
+}
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    const char *mode = json_string_value(json_object_get(d->job, "mode"));
+    if ((mode == NULL || strcmp(mode, "rows") == 0) && json_object_get(d->job, "where") == NULL) {
+        return dr_fail(err, DR_USAGE, "drover sql purge needs --where; see drover help sql purge");
+    }
+    const char *option = json_object_get(d->given, "key") != NULL ? "key" : "order-by";
+    const json_t *values = json_object_get(d->given, option);
+    if (values == NULL) {
+        return DR_OK;
+    }
+    json_t *columns = json_array();
+    enum dr_code rc = json_object_set_new(d->job, "key", columns) == 0 ? DR_OK : dr_fail_nomem(err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(values); i++) {
+        rc = add_columns(option, json_string_value(json_array_get(values, i)), columns, err);
+    }
+    return rc;
+}
+
+const struct dr_form dr_sql_purge_form = {
+    .command = "sql purge",
+    .summary = "delete rows of an SQL table by an expression (short form of run)",
+    .help = "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL "
+            "and SQLite. Needs --url, --table and --where. Rows go in batches along a key, each "
+            "archived first; the server must show that it uses an index. With --mode truncate or "
+            "drop, which need --irreversible, the whole table goes (docs/sql-purge.md).",
+    .options = options,
+    .finish = finish,
+};

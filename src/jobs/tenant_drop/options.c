@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the command `drover tenant drop`. */
+#include "engine/option_shared.h"
+
+static const struct dr_option options[] = {
+    {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,
+     .key = "collections", .is_many = true},
+    {"drop-when-empty", NULL, "remove the empty collections as well", DR_OPT_FLAG,
+     .key = "drop_when_empty"},
+    DR_OPTIONS_STORE,
+    DR_OPTIONS_ERASE,
+    {0},
+};
+
+const struct dr_form dr_tenant_drop_form = {
+    .command = "tenant drop",
+    .summary = "erase all of one database (short form of run)",
+    .help = "Builds a tenant.drop job from its options and runs it. Needs --store and --database.",
+    .options = options,
+};
