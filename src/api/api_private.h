@@ -14,6 +14,8 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/str.h"
+#include "engine/kind.h"
+#include "engine/option.h"
 #include "engine/queue/queue.h"
 
 enum { API_PATH_BYTES = 256, API_TEXT_BYTES = 512, API_CODE_BYTES = 32, API_FIELD_BYTES = 128 };
@@ -114,6 +116,12 @@ struct dr_route {
     bool is_peer;    /* for other peers only, by the peer token */
 };
 
+/* The route that a kind describes. Its handler finds the kind through c->route. */
+struct dr_kind_route {
+    struct dr_route route; /* first */
+    const struct dr_kind *kind;
+};
+
 /* routes.c: find by path; *allow_out gets the methods the path knows ("GET, POST"), "" when none
  * does. The parameters are decoded into c->param and c->param2. */
 const struct dr_route *dr_route_find(struct dr_call *c, const char *path, char *allow_out,
@@ -168,7 +176,8 @@ void dr_api_count_commit(struct dr_api *api, int64_t begin_us);
 /* the handlers: jobs.c, ops.c, health.c, monitor.c */
 #define DR_API_HANDLER(name) enum dr_code name(struct dr_call *c, struct dr_err *err)
 DR_API_HANDLER(dr_api_submit);
-DR_API_HANDLER(dr_api_delete_stats);
+DR_API_HANDLER(dr_api_submit_form);
+DR_API_HANDLER(dr_api_kinds);
 DR_API_HANDLER(dr_api_list);
 DR_API_HANDLER(dr_api_get);
 DR_API_HANDLER(dr_api_steps);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the requests that store a new operation: any job, and the purge of a service's statistics.
+/* The requests that store a new operation: any job, and the routes that kinds describe.
  * What comes in here counts as approved by its sender. */
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +18,7 @@ static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated
     if (rc != DR_OK) {
         return rc;
     }
-    c->reply = dr_show_op_json(&op);
+    c->reply = dr_show_op_json(c->api->serve->queue, &op);
     if (c->reply == NULL ||
         json_object_set_new(c->reply, "repeated", json_boolean(is_repeated)) != 0) {
         return dr_fail_nomem(err);
@@ -126,60 +126,52 @@ enum dr_code dr_api_submit(struct dr_call *c, struct dr_err *err)
     return submit(c, json_incref(c->json), c->json, false, err);
 }
 
-/* What the sender asks for: the service and the body. The lists' elements and the order of the
- * times are the request's to check, which every door goes through; here it is only that nothing
- * else is asked for. *out is the caller's also on failure. */
-static enum dr_code read_stats_body(const struct dr_call *c, json_t **out, struct dr_err *err)
+/* What the sender asks for: the id and the body. This only refuses other keys; the kind's parser
+ * checks the values. *out is the caller's also on failure. */
+static enum dr_code read_form(const struct dr_call *c, const struct dr_kind *kind, json_t **out,
+                              struct dr_err *err)
 {
-    static const char *const keys[] = {"applications", "metrics", "users",
-                                       "from",         "to",      "overlapping"};
+    const struct dr_form_route *route = dr_kind_route(kind);
     struct dr_jr r;
     const json_t *value = NULL;
-    int bad = 0;
-    json_t *service = json_string(c->param);
-    if (service == NULL) {
-        return dr_fail(err, DR_INPUT, "the service's id in the path is not valid UTF-8");
+    json_t *id = json_string(c->param);
+    if (id == NULL) {
+        return dr_fail(err, DR_INPUT, "the id in the path is not valid UTF-8");
     }
-    *out = json_pack("{s:s, s:[o]}", "kind", "redis.purge-stats", "services", service);
-    if (*out == NULL) {
-        return dr_fail_nomem(err);
-    }
+    *out = json_pack("{s:s, s:[o]}", "kind", kind->name, route->id_key, id);
+    int bad = *out == NULL;
     dr_jr_init(&r, c->json, "body", err);
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        if (dr_jr_any(&r, keys[i], false, &value)) {
-            bad |= json_object_set(*out, keys[i], (json_t *)value);
+    for (const char *const *key = route->body_keys; *key != NULL; key++) {
+        if (dr_jr_any(&r, *key, false, &value)) {
+            bad |= json_object_set(*out, *key, (json_t *)value);
         }
     }
     enum dr_code rc = dr_jr_finish(&r);
     return rc == DR_OK && bad != 0 ? dr_fail_nomem(err) : rc;
 }
 
-enum dr_code dr_api_delete_stats(struct dr_call *c, struct dr_err *err)
+enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
 {
-    json_t *asked = NULL;
-    const json_t *start = c->api->serve->config->redis_stats;
-    if (start == NULL) {
+    const struct dr_kind *kind = ((const struct dr_kind_route *)c->route)->kind;
+    const struct dr_form_route *route = dr_kind_route(kind);
+    json_t *section = json_object_get(c->api->serve->config->json, route->config_key);
+    if (!json_is_object(section)) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "the configuration of this drover names no store for statistics (key "
-                       "redis_stats)");
+                       "the configuration of this drover names no store for this route (key %s)",
+                       route->config_key);
     }
-    enum dr_code rc = read_stats_body(c, &asked, err);
-    json_t *job = rc == DR_OK ? json_copy((json_t *)start) : NULL;
-    if (rc == DR_OK && (job == NULL || json_object_update(job, asked) != 0)) {
-        json_decref(job);
-        rc = dr_fail_nomem(err);
-    }
-    /* Whichever way costs the store less is right here: the sender cannot know how many keys there
-     * are, and the work is of low priority. A configuration that says otherwise is followed. */
-    if (rc == DR_OK && json_object_get(job, "allow_scan") == NULL &&
-        json_object_set_new(job, "allow_scan", json_true()) != 0) {
-        json_decref(job);
+    json_t *asked = NULL;
+    json_t *job = json_pack("{s:b}", "allow_scan", route->allows_scan);
+    enum dr_code rc = read_form(c, kind, &asked, err);
+    if (rc == DR_OK &&
+        (json_object_update(job, section) != 0 || json_object_update(job, asked) != 0)) {
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        bool is_configured = json_is_true(json_object_get(start, "irreversible"));
-        rc = submit(c, job, asked, is_configured, err);
+        bool is_configured = json_is_true(json_object_get(section, "irreversible"));
+        rc = submit(c, json_incref(job), asked, is_configured, err);
     }
+    json_decref(job);
     json_decref(asked);
     return rc;
 }

@@ -47,8 +47,9 @@ enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
         rc = dr_queue_ops(queue_of(c), before, page, (uint32_t)limit, &count, err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = json_array_append_new(list, dr_show_op_json(&page[i])) != 0 ? dr_fail_nomem(err)
-                                                                         : DR_OK;
+        rc = json_array_append_new(list, dr_show_op_json(queue_of(c), &page[i])) != 0
+                 ? dr_fail_nomem(err)
+                 : DR_OK;
     }
     if (rc == DR_OK) {
         bool may_be_more = count == (uint32_t)limit;
@@ -67,7 +68,7 @@ static enum dr_code answer_op(struct dr_call *c, struct dr_err *err)
     c->place = DR_AT_DATA;
     enum dr_code rc = dr_queue_op(queue_of(c), c->op_id, &op, err);
     if (rc == DR_OK) {
-        c->reply = dr_show_op_json(&op);
+        c->reply = dr_show_op_json(queue_of(c), &op);
         rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     return rc;

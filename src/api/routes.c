@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the table of routes and the way from a path to one of them. Pure but for the decoded
- * parameter. */
+/* The table of routes, and finding the route of a path. Any thread. */
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -17,8 +17,7 @@ static const char *const step_query[] = {"after", "limit", "status", NULL};
     }
 
 static const struct dr_route routes[] = {
-    OURS("DELETE", "/services/{id}/stats", "deleteServiceStats", DR_ROLE_OPERATE, no_query,
-         BODY_MUST, dr_api_delete_stats),
+    OURS("GET", "/kinds", "listKinds", DR_ROLE_READ, no_query, BODY_NONE, dr_api_kinds),
     OURS("POST", "/operations", "submitOperation", DR_ROLE_OPERATE, no_query, BODY_MUST,
          dr_api_submit),
     OURS("GET", "/operations", "listOperations", DR_ROLE_READ, page_query, BODY_NONE, dr_api_list),
@@ -52,11 +51,35 @@ static const struct dr_route routes[] = {
     OURS("GET", "/metrics", "getMetrics", DR_ROLE_READ, no_query, BODY_NONE, dr_api_metrics),
 };
 
-enum { ROUTE_COUNT = sizeof routes / sizeof routes[0] };
+enum { ROUTE_COUNT = sizeof routes / sizeof routes[0], KIND_ROUTES_MAX = 32 };
 
-/* Ours first, then the catalog's; NULL behind the last. */
+static struct dr_kind_route kind_routes[KIND_ROUTES_MAX];
+static uint32_t kind_route_count;
+
+static void collect_kind_routes(void)
+{
+    const struct dr_kind *kind;
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        const struct dr_form_route *r = dr_kind_route(kind);
+        if (r != NULL) {
+            assert(kind_route_count < KIND_ROUTES_MAX);
+            kind_routes[kind_route_count++] =
+                (struct dr_kind_route){OURS(r->method, r->path, r->name, DR_ROLE_OPERATE, no_query,
+                                            BODY_MUST, dr_api_submit_form),
+                                       kind};
+        }
+    }
+}
+
+/* The kinds' routes, then the table above, then the catalog's; NULL after the last. */
 static const struct dr_route *route_at(uint32_t n)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, collect_kind_routes);
+    if (n < kind_route_count) {
+        return &kind_routes[n].route;
+    }
+    n -= kind_route_count;
     return n < ROUTE_COUNT ? &routes[n] : dr_rest_route_at(n - ROUTE_COUNT);
 }
 

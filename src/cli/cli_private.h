@@ -99,36 +99,27 @@ DR_MUST enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const ch
 /* The same question below the lines of a plan's scope. Warnings show even when nothing is asked. */
 DR_MUST enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const char *what,
                                           const char *target, struct dr_err *err);
+/* Show the plan on the terminal and have it confirmed. */
+DR_MUST enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p,
+                                    struct dr_err *err);
+/* The question before a rollback: of everything, or of the steps after `to_step` unless it is 0. */
+DR_MUST enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op,
+                                             int64_t to_step, struct dr_err *err);
 /* The same question for a stored operation that was never approved and never ran; else passes. */
 DR_MUST enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op,
                                        struct dr_err *err);
 
-/* --- job.c ------------------------------------------------------------------------------------ */
-/* Read a job file, "-" is standard input. */
-DR_MUST enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out,
-                                     struct dr_err *err);
+/* --- run.c ------------------------------------------------------------------------------------ */
 /* dr_job_parse, with warnings about the options that were typed. Takes the reference to `job`. */
 DR_MUST enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
                                       struct dr_prepared *out, struct dr_err *err);
-/* dr_job_prepare with this call's configuration and place. Takes the reference to `job`. */
-DR_MUST enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
-                                    struct dr_prepared *out, struct dr_err *err);
-/* `op_id` 0: a dry run, nothing is stored. */
-DR_MUST enum dr_code dr_cli_print_plan(struct dr_cli *c, const struct dr_prepared *p, int64_t op_id,
-                                       uint64_t steps_max, struct dr_err *err);
-/* Show the plan on the terminal and have it confirmed. */
-DR_MUST enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p,
-                                    struct dr_err *err);
 /* The idempotency key on the command line, or NULL. */
 const char *dr_cli_idempotency_key(const struct dr_cli *c);
-/* Store the plan in the open queue. */
-DR_MUST enum dr_code dr_cli_put(struct dr_cli *c, const struct dr_prepared *p, enum dr_wish wish,
-                                int64_t *op_id_out, struct dr_err *err);
 /* Plan, approve, store and work on a job; the verb `run` and the short forms. Takes `job`. */
 DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                                     struct dr_err *err);
 
-/* --- run.c ------------------------------------------------------------------------------------ */
+/* --- owner.c ---------------------------------------------------------------------------------- */
 /* A crash between the end of an operation and its status records is made good when somebody looks
  * again. Whoever owns the data folder now does it otherwise. */
 void dr_cli_catch_up_records(struct dr_cli *c);
@@ -138,14 +129,6 @@ DR_MUST enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err);
  * or the run that waits in the pause of `op` (NULL: a new operation). */
 DR_MUST enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op,
                                         struct dr_err *err);
-
-/* --- submit.c --------------------------------------------------------------------------------- */
-/* Plans, confirms and stores `job`, which it takes. *op_id_out is 0 when nothing was due; that has
- * then been reported. With `will_run`, nothing is stored unless the work can begin. */
-DR_MUST enum dr_code dr_cli_enqueue(struct dr_cli *c, json_t *job, const char *name, bool will_run,
-                                    int64_t *op_id_out, struct dr_err *err);
-/* Prints the result of dr_job_nothing_due_json as one line, or as JSON. */
-DR_MUST enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err);
 
 /* --- follow.c --------------------------------------------------------------------------------- */
 /* From here on Ctrl-C means: end the batch at hand. */
@@ -173,6 +156,8 @@ DR_MUST enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_c
                                       int exit_code, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary,
                                                uint64_t took_ms, struct dr_err *err);
+/* Prints the result of dr_job_nothing_due_json as one line, or as JSON. */
+DR_MUST enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err);
 /* The table of collections and nodes, on standard error. */
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id);
 /* Strategies, warnings and sums by shard into the log, if there is one already. */

@@ -3,6 +3,7 @@
  * Main thread. */
 #include "cli/commands.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -210,7 +211,7 @@ static const struct dr_command start_commands[] = {
      work_options, .action = dr_cli_work},
     {"serve", "", 0, 0, "work as a daemon with an HTTP API",
      "Owns the data folder, works on everything that is waiting and answers HTTP requests: jobs, "
-     "operations, DELETE /services/ID/stats, /metrics, /healthz, /readyz (docs/openapi.json). Ends "
+     "operations, /kinds, /metrics, /healthz, /readyz (docs/openapi.json). Ends "
      "after the batch at hand on SIGTERM or Ctrl-C. The tokens file has a line ROLE:TOKEN or "
      "ROLE:NAME:TOKEN each, with the roles read, operate and admin; nobody else may read it. Also "
      "keeps the catalog of collections (docs/catalog.md): alone, or as a peer with --raft-listen.",
@@ -342,7 +343,7 @@ static uint32_t command_count;
 static void add_command(struct dr_command command)
 {
     uint32_t at = command_count;
-    DR_ASSERT(command_count < COMMANDS_MAX);
+    assert(command_count < COMMANDS_MAX);
     for (uint32_t i = 0; i < command_count; i++) {
         if (strncmp(commands[i].name, command.name, strcspn(command.name, " ") + 1) == 0) {
             at = i + 1;

@@ -7,7 +7,7 @@
 
 #include "cli/cli_private.h"
 
-enum { ANSWER_BYTES = 512, WHAT_BYTES = DR_NAME_BYTES + 128 };
+enum { ANSWER_BYTES = 512, WHAT_BYTES = 512, STEPS_SHOWN = 6 };
 
 enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,
                             struct dr_err *err)
@@ -80,37 +80,94 @@ static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op
     return rc;
 }
 
-static enum dr_code confirm_stored(struct dr_cli *c, const struct dr_op *op, const char *what,
-                                   struct dr_err *err)
+static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, json_t **out,
+                               struct dr_err *err)
 {
     json_t *summary = NULL;
     enum dr_code rc = dr_job_read_summary(c->queue, op->id, &summary, err);
-    json_t *scope = json_incref(json_object_get(summary, "scope"));
-    if (rc == DR_OK && scope == NULL && will_ask(c)) {
-        rc = scope_of_stored_job(c, op, &scope, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_cli_confirm_scope(c, scope, what, op->target, err);
-    }
-    json_decref(scope);
+    *out = json_incref(json_object_get(summary, "scope"));
     json_decref(summary);
-    return rc;
+    return rc == DR_OK && *out == NULL && will_ask(c) ? scope_of_stored_job(c, op, out, err) : rc;
+}
+
+/* A kind without a store of the user's changes structure, so its size is told in steps. */
+static void describe(const struct dr_op *op, const char *target, char *buf, size_t buf_bytes)
+{
+    char count[32];
+    const struct dr_kind *kind = dr_kinds_find(op->kind);
+    const struct dr_kind_words *say = dr_kinds_words(op->kind);
+    if (kind != NULL && kind->fixed_store != NULL) {
+        (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.", op->kind, target,
+                       dr_human_count(op->steps, count, sizeof count));
+    } else {
+        (void)snprintf(buf, buf_bytes, "This %s %s %s of %s%s.", say->does,
+                       dr_human_count(op->items_estimated, count, sizeof count), say->items, target,
+                       op->is_irreversible ? ", without an archive and for ever" : "");
+    }
+}
+
+enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struct dr_err *err)
+{
+    char what[WHAT_BYTES];
+    const char *target = dr_request_target(p->request);
+    c->place = DR_AT_NOTHING;
+    if (!c->is_yes && !c->is_quiet && isatty(STDIN_FILENO) != 0) {
+        struct dr_str out;
+        dr_str_init(&out);
+        enum dr_code rc = dr_plan_print(p->plan, false, STEPS_SHOWN, &out, err);
+        if (rc == DR_OK) {
+            (void)fprintf(stderr, "%s\n", dr_str_text(&out));
+        }
+        dr_str_fini(&out);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    struct dr_op op = {.steps = dr_plan_step_count(p->plan),
+                       .items_estimated = dr_plan_estimated(p->plan),
+                       .is_irreversible = dr_plan_is_irreversible(p->plan)};
+    dr_copy_text(op.kind, sizeof op.kind, json_string_value(json_object_get(p->job, "kind")));
+    describe(&op, target, what, sizeof what);
+    return dr_cli_confirm_scope(c, dr_plan_scope(p->plan), what, target, err);
 }
 
 enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
 {
     char what[WHAT_BYTES];
-    char count[32];
+    json_t *scope = NULL;
     if (dr_op_is_approved(op)) {
         return DR_OK;
     }
-    if (dr_cli_is_fleet(op->store_url)) {
-        (void)snprintf(what, sizeof what, "This is %.60s of %.60s in %s steps.", op->kind,
-                       op->target, dr_human_count(op->steps, count, sizeof count));
-    } else {
-        (void)snprintf(what, sizeof what, "This erases %s items of %s%s.",
-                       dr_human_count(op->items_estimated, count, sizeof count), op->target,
-                       op->is_irreversible ? ", without an archive and for ever" : "");
+    describe(op, op->target, what, sizeof what);
+    enum dr_code rc = read_scope(c, op, &scope, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_confirm_scope(c, scope, what, op->target, err);
     }
-    return confirm_stored(c, op, what, err);
+    json_decref(scope);
+    return rc;
+}
+
+enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, int64_t to_step,
+                                     struct dr_err *err)
+{
+    char what[WHAT_BYTES];
+    char count[32];
+    json_t *scope = NULL;
+    struct dr_err ignored = {0}; /* a scope that cannot be read must not prevent a rollback */
+    if (to_step != 0) {
+        (void)snprintf(what, sizeof what, "This undoes the steps of %s after step %lld.",
+                       op->target, (long long)to_step);
+    } else if (op->is_atomic) {
+        (void)snprintf(what, sizeof what, "This undoes %s of %s.", op->kind, op->target);
+    } else {
+        (void)snprintf(what, sizeof what, "This puts back %s %s of %s.",
+                       dr_human_count(op->items_done, count, sizeof count),
+                       dr_kinds_words(op->kind)->items, op->target);
+    }
+    if (will_ask(c) && read_scope(c, op, &scope, &ignored) == DR_OK) {
+        (void)fprintf(stderr, "Operation %lld was planned as:\n", (long long)op->id);
+    }
+    enum dr_code rc = dr_cli_confirm_scope(c, scope, what, op->target, err);
+    json_decref(scope);
+    return rc;
 }

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "cli/cli_private.h"
 
-enum { HOLDER_BYTES = 256, WHAT_BYTES = DR_NAME_BYTES + 128 };
+enum { HOLDER_BYTES = 256 };
 
 static const char *reason_of(const struct dr_cli *c)
 {
@@ -25,7 +25,7 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
         return rc;
     }
     if (c->is_json) {
-        return dr_cli_put_json(dr_show_op_json(&op), err);
+        return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
     }
     if (dr_queue_is_owned(c->queue, holder, sizeof holder)) {
         dr_cli_say(c, "operation %lld is %s; %s (%s)", (long long)op_id,
@@ -123,17 +123,13 @@ static enum dr_code undo(struct dr_cli *c, const char *reason_default, int *exit
                          struct dr_err *err)
 {
     struct dr_op op;
-    char what[WHAT_BYTES];
-    char count[32];
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK && op.status == DR_O_ROLLED_BACK) {
         dr_cli_catch_up_records(c);
         return dr_cli_conclude(c, op.id, true, exit_out, err);
     }
     if (rc == DR_OK && op.wish != DR_WISH_ROLLBACK) {
-        (void)snprintf(what, sizeof what, "This puts back %s items of %s.",
-                       dr_human_count(op.items_done, count, sizeof count), op.target);
-        rc = dr_cli_confirm(c, what, op.target, err);
+        rc = dr_cli_approve_rollback(c, &op, 0, err);
         if (rc == DR_OK) {
             const char *reason = reason_of(c);
             rc = dr_queue_wish(c->queue, op.id, DR_WISH_ROLLBACK, c->who,
@@ -162,12 +158,9 @@ enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 static enum dr_code undo_part(struct dr_cli *c, int64_t to, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    char what[WHAT_BYTES];
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {
-        (void)snprintf(what, sizeof what, "This undoes the steps of %.60s behind step %lld.",
-                       op.target, (long long)to);
-        rc = dr_cli_confirm(c, what, op.target, err);
+        rc = dr_cli_approve_rollback(c, &op, to, err);
     }
     if (rc == DR_OK) {
         rc = dr_queue_rollback_to(c->queue, op.id, to, c->who, reason_of(c), err);

@@ -288,15 +288,14 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
     return rc;
 }
 
-static void say_late(struct dr_cli *c, int64_t op_id)
+static void say_late(struct dr_cli *c, const struct dr_op *op)
 {
     char count[32];
     uint64_t late = 0;
     struct dr_err ignored = {0};
-    if (dr_queue_late(c->queue, op_id, &late, &ignored) == DR_OK && late > 0) {
-        dr_cli_say(c,
-                   "%s items were written or came to match during the run; the next run takes them",
-                   dr_human_count(late, count, sizeof count));
+    if (dr_queue_late(c->queue, op->id, &late, &ignored) == DR_OK && late > 0) {
+        dr_cli_say(c, "%s %s were written or came to match during the run; the next run takes them",
+                   dr_human_count(late, count, sizeof count), dr_kinds_words(op->kind)->items);
     }
 }
 
@@ -309,9 +308,10 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     char took[32];
     dr_wall_ms from = op->started_at != 0 ? op->started_at : op->created_at;
     dr_wall_ms upto = op->ended_at != 0 ? op->ended_at : dr_wall_now();
-    dr_cli_say(c, "operation %lld (%s %s) is %s: %s items %s, %s put back, %s conflicts, %s",
+    dr_cli_say(c, "operation %lld (%s %s) is %s: %s %s %s, %s put back, %s conflicts, %s",
                (long long)op->id, op->kind, op->target, dr_op_status_name(op->status),
-               dr_human_count(op->items_done, done, sizeof done), dr_show_done_word(op),
+               dr_human_count(op->items_done, done, sizeof done), dr_kinds_words(op->kind)->items,
+               dr_kinds_words(op->kind)->done,
                dr_human_count(op->items_undone, undone, sizeof undone),
                dr_human_count(op->items_conflict, conflicts, sizeof conflicts),
                dr_human_ms(upto > from ? (uint64_t)(upto - from) : 0, took, sizeof took));
@@ -329,7 +329,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
                    op->wish_reason[0] != '\0' ? "; " : "", (long long)op->id);
         break;
     case DR_O_DONE:
-        say_late(c, op->id);
+        say_late(c, op);
         if (dr_show_is_undo_possible(op) && op->archive_until == 0) {
             dr_cli_say(c, "it can be undone: drover rollback %lld", (long long)op->id);
         } else if (dr_show_is_undo_possible(op)) {
@@ -375,5 +375,5 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
         (void)fprintf(stderr, "drover: operation %lld is %s; see drover explain %lld\n",
                       (long long)op_id, dr_op_status_name(op.status), (long long)op_id);
     }
-    return c->is_json ? dr_cli_put_json(dr_show_op_json(&op), err) : DR_OK;
+    return c->is_json ? dr_cli_put_json(dr_show_op_json(c->queue, &op), err) : DR_OK;
 }

@@ -44,8 +44,6 @@ static const struct {
     {"log_level", "error, warn, info or debug"},
     {"log_file", "append the log here instead of writing it to standard error"},
     {"defaults", "tuning beneath a job's own, as {\"rate\": 5000}"},
-    {"redis_stats",
-     "for drover serve: the job beneath DELETE /services/ID/stats, {\"store\": URL}"},
 };
 
 static void add_options(const struct dr_option *options, struct dr_str *out)
@@ -202,6 +200,21 @@ static void add_roff_commands(struct dr_str *out)
     }
 }
 
+static void add_roff_route_sections(struct dr_str *out)
+{
+    const struct dr_kind *kind;
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        char text[256];
+        const struct dr_form_route *r = dr_kind_route(kind);
+        if (r != NULL) {
+            (void)snprintf(text, sizeof text,
+                           "for drover serve: the job that %s %s starts from, {\"store\": URL}",
+                           r->method, r->path);
+            add_roff_item(r->config_key, NULL, text, out);
+        }
+    }
+}
+
 void dr_help_manual(struct dr_str *out)
 {
     dr_str_addf(out,
@@ -228,6 +241,7 @@ void dr_help_manual(struct dr_str *out)
     for (size_t i = 0; i < sizeof config_keys / sizeof config_keys[0]; i++) {
         add_roff_item(config_keys[i].name, NULL, config_keys[i].text, out);
     }
+    add_roff_route_sections(out);
     dr_str_add(out, ".SH FILES\n");
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         add_roff_item(files[i].name, NULL, files[i].text, out);

@@ -24,7 +24,7 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return rc;
     }
     if (c->is_json) {
-        return dr_cli_put_json(dr_show_op_json(&op), err);
+        return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
     }
     dr_str_init(&out);
     dr_show_op(&op, &out);

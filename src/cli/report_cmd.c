@@ -204,3 +204,18 @@ void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan)
     log_chunks(c, json_object_get(summary, "chunks"));
     json_decref(summary);
 }
+
+enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err)
+{
+    struct dr_str line;
+    dr_str_init(&line);
+    if (c->is_json || c->is_quiet) {
+        dr_plan_print_scope(json_object_get(result, "scope"), "warning", &line);
+    } else {
+        dr_plan_print_nothing_due(result, &line);
+        dr_str_addc(&line, '\n');
+    }
+    (void)fputs(dr_str_text(&line), stderr);
+    dr_str_fini(&line);
+    return c->is_json ? dr_cli_put_json(json_incref(result), err) : DR_OK;
+}

@@ -1,46 +1,275 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The verbs plan, run and work, and who does the work: this process or the folder's owner. */
+/* The commands plan, submit and run: from a job to a stored operation and its end. The order is
+ * part of the promise: idempotency key, guards and plan, the question, the data folder, ownership,
+ * storing the plan. Main thread. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "care/mirror.h"
+#include "base/mem.h"
 #include "cli/remote_private.h"
+#include "cli/reword.h"
 #include "engine/operation/paths.h"
 
-enum { STEPS_SHOWN_DEFAULT = 20 };
+enum { STEPS_SHOWN_DEFAULT = 20, WARNING_BYTES = 1024 };
 
-enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
+/* A kind whose jobs name no store finds its nodes in the data folder's catalog. */
+static bool needs_catalog(const json_t *job)
 {
-    c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_own(c->queue, err);
-    if (rc != DR_BUSY) {
-        return rc;
-    }
-    dr_queue_owner(c->queue, &c->owner);
-    return dr_fail(
-        err, DR_BUSY, "data folder %s is in use by another drover (%s); %s", c->data_dir,
-        c->owner.holder,
-        c->owner.is_daemon
-            ? "give it jobs with drover submit or --server URL, or end it first"
-            : "wait for it, queue the job with drover submit, or use another --data DIR");
+    const char *name = json_string_value(json_object_get(job, "kind"));
+    const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
+    return kind != NULL && kind->fixed_store != NULL;
 }
 
-enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
+/* Read a job file, "-" is standard input. */
+static enum dr_code load_job(struct dr_cli *c, const char *path, json_t **out, struct dr_err *err)
 {
-    enum dr_code rc = dr_cli_own(c, err);
-    bool is_awaited = op != NULL && op->id == c->owner.op_id && op->wish == DR_WISH_PAUSE;
-    c->is_following = rc == DR_BUSY && (c->owner.is_daemon || is_awaited);
-    if (!c->is_following) {
+    *out = NULL;
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_json_load(path, out, err);
+    /* A file the operator names is input: its absence is no missing operation, and its
+     * permissions are no unreachable store. */
+    if (rc == DR_NOT_FOUND) {
+        rc = dr_fail(err, DR_INPUT, "%s: there is no such job file", path);
+    } else if (rc == DR_DENIED || rc == DR_READONLY || rc == DR_IO) {
+        rc = DR_INPUT;
+    }
+    if (rc == DR_OK && json_is_object(*out)) {
+        rc = dr_args_u64(c->args, "max-items", 0) > INT64_MAX
+                 ? dr_fail(err, DR_USAGE, "--max-items is too large")
+                 : dr_cli_add_options(c, *out, err);
+    }
+    if (rc != DR_OK) {
+        json_decref(*out);
+        *out = NULL;
+    }
+    return rc;
+}
+
+enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
+                              struct dr_prepared *out, struct dr_err *err)
+{
+    char text[WARNING_BYTES];
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_job_parse(&c->config, job, name, out, err);
+    if (rc != DR_OK) {
         return rc;
     }
-    if (!is_awaited && op != NULL && dr_url_is_relative(op->store_url)) {
-        return dr_fail(err, DR_BUSY,
-                       "operation %lld names its store by a relative path, which the daemon may "
-                       "read differently; if both use the same directory: drover resume %lld",
-                       (long long)op->id, (long long)op->id);
+    struct dr_request *r = out->request;
+    for (uint32_t i = 0; i < r->warning_count; i++) {
+        r->warning[i] =
+            dr_arena_strdup(r->arena, dr_cli_reword(c->command, r->warning[i], text, sizeof text));
+        if (r->warning[i] == NULL) {
+            return dr_fail_nomem(err);
+        }
     }
-    dr_err_clear(err);
+    return dr_cli_add_unit_warnings(c, r, err);
+}
+
+/* Parses and plans with this call's configuration and place. Takes the reference to `job`. */
+static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
+                            struct dr_prepared *out, struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_parse_job(c, job, name, out, err);
+    if (rc == DR_OK && needs_catalog(out->job)) {
+        rc = dr_cli_world(c, c->is_dry_run || c->command->action == dr_cli_plan, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_job_plan(&c->config, &c->world, out, &c->place, err);
+    }
+    if (rc == DR_OK) {
+        dr_cli_log_plan(c, out->plan);
+    }
+    return rc;
+}
+
+/* `op_id` 0: a dry run, nothing is stored. */
+static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, int64_t op_id,
+                               uint64_t steps_max, struct dr_err *err)
+{
+    if (c->is_json) {
+        json_t *j = NULL;
+        enum dr_code rc = dr_plan_to_json(p->plan, true, &j, err);
+        if (rc == DR_OK && op_id != 0 &&
+            json_object_set_new(j, "operation", json_integer(op_id)) != 0) {
+            json_decref(j);
+            rc = dr_fail_nomem(err);
+        }
+        return rc == DR_OK ? dr_cli_put_json(j, err) : rc;
+    }
+    struct dr_str out;
+    dr_str_init(&out);
+    enum dr_code rc = dr_plan_print(p->plan, op_id == 0, steps_max, &out, err);
+    if (rc != DR_OK) {
+        dr_str_fini(&out);
+        return rc;
+    }
+    return dr_cli_put_text(&out, err);
+}
+
+const char *dr_cli_idempotency_key(const struct dr_cli *c)
+{
+    return dr_args_text(c->args, "idempotency-key", NULL);
+}
+
+/* Store the plan in the open queue. */
+static enum dr_code store_plan(struct dr_cli *c, const struct dr_prepared *p, enum dr_wish wish,
+                               int64_t *op_id_out, struct dr_err *err)
+{
+    const struct dr_job_put put = {.wish = wish, .by = c->who, .key = dr_cli_idempotency_key(c)};
+    return dr_job_store(c->queue, p, &put, op_id_out, NULL, &c->place, err);
+}
+
+static enum dr_code end_with_nothing_due(struct dr_cli *c, json_t *result, dr_mono_ms begin,
+                                         struct dr_err *err)
+{
+    if (result == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = dr_cli_report_nothing_due(c, result, (uint64_t)(dr_mono_now() - begin), err);
+    return rc == DR_OK ? dr_cli_say_nothing_due(c, result, err) : rc;
+}
+
+/* Leaves c->queue NULL when there is no data folder yet. */
+static enum dr_code open_existing_queue(struct dr_cli *c, struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_queue(c, true, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+/* Before the survey: a repeat must find its operation even after that has erased everything. */
+static enum dr_code find_repeat(struct dr_cli *c, const json_t *job, int64_t *op_id_out,
+                                struct dr_err *err)
+{
+    const char *key = dr_cli_idempotency_key(c);
+    if (key == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = open_existing_queue(c, err);
+    if (rc == DR_OK && c->queue != NULL) {
+        rc = dr_job_find(c->queue, key, job, op_id_out, err);
+    }
+    if (rc == DR_OK && *op_id_out != 0) {
+        dr_cli_say(c, "this idempotency key belongs to operation %lld; nothing new is planned",
+                   (long long)*op_id_out);
+    }
+    return rc;
+}
+
+/* Only the owner of the folder can read the catalog, so a daemon plans table jobs itself. */
+static bool is_planned_by_daemon(struct dr_cli *c, const json_t *job)
+{
+    struct dr_err ignored = {0}; /* planning here reports the same failure */
+    if (!needs_catalog(job) || dr_cli_queue(c, true, &ignored) != DR_OK) {
+        return false;
+    }
+    dr_queue_owner(c->queue, &c->owner);
+    return c->owner.url[0] != '\0';
+}
+
+static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *name,
+                                   int64_t *op_id_out, struct dr_err *err)
+{
+    json_t *op = NULL;
+    dr_mono_ms begin = dr_mono_now();
+    enum dr_code rc = dr_job_resolve_node_paths(job, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_send_job(c, job, name, &op, err);
+    }
+    if (rc == DR_DENIED) {
+        dr_wrap(err, "the daemon at %s owns the data folder (its token: --token-file FILE)",
+                c->owner.url);
+    }
+    *op_id_out = json_integer_value(json_object_get(op, "id"));
+    if (rc == DR_OK && *op_id_out == 0) {
+        rc = end_with_nothing_due(c, op, begin, err);
+    }
+    json_decref(op);
+    return rc;
+}
+
+static enum dr_code store_approved(struct dr_cli *c, const struct dr_prepared *p, bool will_run,
+                                   int64_t *op_id_out, struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_approve(c, p, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_queue(c, false, err);
+    }
+    if (rc == DR_OK && will_run) {
+        rc = dr_cli_own_or_join(c, NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = store_plan(c, p, DR_WISH_RUN, op_id_out, err);
+    }
+    if (rc == DR_OK && will_run) {
+        dr_cli_say(c, "operation %lld is stored; from another terminal: drover explain %lld",
+                   (long long)*op_id_out, (long long)*op_id_out);
+    }
+    return rc;
+}
+
+static enum dr_code plan_here(struct dr_cli *c, json_t *job, const char *name, bool will_run,
+                              int64_t *op_id_out, struct dr_err *err)
+{
+    struct dr_prepared p;
+    dr_mono_ms begin = dr_mono_now();
+    enum dr_code rc = find_repeat(c, job, op_id_out, err);
+    if (rc != DR_OK || *op_id_out != 0) {
+        return rc;
+    }
+    rc = prepare(c, json_incref(job), name, &p, err);
+    if (rc == DR_OK && dr_job_is_nothing_due(&p)) {
+        json_t *result = dr_job_nothing_due_json(&p);
+        rc = end_with_nothing_due(c, result, begin, err);
+        json_decref(result);
+    } else if (rc == DR_OK) {
+        rc = store_approved(c, &p, will_run, op_id_out, err);
+    }
+    dr_prepared_fini(&p);
+    return rc;
+}
+
+/* Plans, confirms and stores `job`, which it takes. *op_id_out is 0 when nothing was due; that has
+ * then been reported. With `will_run`, nothing is stored unless the work can begin. */
+static enum dr_code enqueue(struct dr_cli *c, json_t *job, const char *name, bool will_run,
+                            int64_t *op_id_out, struct dr_err *err)
+{
+    *op_id_out = 0;
+    enum dr_code rc = is_planned_by_daemon(c, job)
+                          ? plan_at_daemon(c, job, name, op_id_out, err)
+                          : plan_here(c, job, name, will_run, op_id_out, err);
+    json_decref(job);
+    return rc;
+}
+
+enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    char holder[DR_NAME_BYTES];
+    json_t *job = NULL;
+    int64_t op_id = 0;
+    (void)exit_out;
+    enum dr_code rc = load_job(c, c->word[0], &job, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (dr_args_has(c->args, "server")) {
+        return dr_cli_submit_there(c, job, c->word[0], err);
+    }
+    rc = enqueue(c, job, c->word[0], false, &op_id, err);
+    if (rc != DR_OK || op_id == 0) {
+        return rc;
+    }
+    if (!dr_queue_is_owned(c->queue, holder, sizeof holder)) {
+        dr_cli_say(c, "nobody works on this data folder; start: drover run %lld", (long long)op_id);
+    }
+    if (c->is_json) {
+        return dr_cli_put_json(json_pack("{s:I}", "operation", (json_int_t)op_id), err);
+    }
+    (void)printf("operation %lld\n", (long long)op_id);
     return DR_OK;
 }
 
@@ -51,19 +280,19 @@ enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
     int64_t op_id = 0;
     uint64_t steps_max = dr_args_u64(c->args, "steps", STEPS_SHOWN_DEFAULT);
     (void)exit_out;
-    enum dr_code rc = dr_cli_load_job(c, c->word[0], &job, err);
+    enum dr_code rc = load_job(c, c->word[0], &job, err);
     if (rc != DR_OK) {
         return rc;
     }
-    rc = dr_cli_prepare(c, job, c->word[0], &p, err);
+    rc = prepare(c, job, c->word[0], &p, err);
     if (rc == DR_OK && dr_args_has(c->args, "save") && !dr_job_is_nothing_due(&p)) {
         rc = dr_cli_queue(c, false, err);
         if (rc == DR_OK) {
-            rc = dr_cli_put(c, &p, DR_WISH_HOLD, &op_id, err);
+            rc = store_plan(c, &p, DR_WISH_HOLD, &op_id, err);
         }
     }
     if (rc == DR_OK) {
-        rc = dr_cli_print_plan(c, &p, op_id, steps_max, err);
+        rc = print_plan(c, &p, op_id, steps_max, err);
     }
     if (rc == DR_OK && op_id != 0) {
         if (!c->is_json) {
@@ -110,7 +339,7 @@ static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, 
     if (dr_cli_log(c, DR_LOG_WARN, &ignored) == DR_OK) {
         dr_cli_log_begin(c, p->request->kind_name, dr_request_target(p->request), 0);
     }
-    enum dr_code rc = dr_cli_print_plan(c, p, 0, STEPS_SHOWN_DEFAULT, err);
+    enum dr_code rc = print_plan(c, p, 0, STEPS_SHOWN_DEFAULT, err);
     if (rc == DR_OK) {
         rc = dr_cli_report_plan(c, p->plan, (uint64_t)(dr_mono_now() - begin), err);
     }
@@ -124,7 +353,7 @@ static enum dr_code try_job(struct dr_cli *c, json_t *job, const char *name, int
 {
     struct dr_prepared p;
     dr_mono_ms begin = dr_mono_now();
-    enum dr_code rc = dr_cli_prepare(c, job, name, &p, err);
+    enum dr_code rc = prepare(c, job, name, &p, err);
     if (rc == DR_OK && dr_args_has(c->args, "rehearse") && !dr_job_is_nothing_due(&p)) {
         rc = dr_cli_rehearse(c, &p, exit_out, err);
     } else if (rc == DR_OK) {
@@ -149,7 +378,7 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
     if (c->is_dry_run || dr_args_has(c->args, "rehearse")) {
         return try_job(c, job, name, exit_out, err);
     }
-    rc = dr_cli_enqueue(c, job, name, true, &op_id, err);
+    rc = enqueue(c, job, name, true, &op_id, err);
     if (rc != DR_OK || op_id == 0) {
         return rc;
     }
@@ -162,18 +391,6 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
 static bool is_over(const struct dr_op *op)
 {
     return op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK;
-}
-
-void dr_cli_catch_up_records(struct dr_cli *c)
-{
-    struct dr_mirror *mirror = NULL;
-    struct dr_err ignored = {0};
-    if (dr_cli_own(c, &ignored) == DR_OK) {
-        const struct dr_mirror_config mirrored = {.queue = c->queue, .log = c->log};
-        if (dr_mirror_start(&mirrored, &mirror, &ignored) == DR_OK) {
-            dr_mirror_stop(mirror);
-        }
-    }
 }
 
 static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -225,17 +442,6 @@ enum dr_code dr_cli_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (is_number(c->word[0])) {
         return run_op(c, exit_out, err);
     }
-    enum dr_code rc = dr_cli_load_job(c, c->word[0], &job, err);
+    enum dr_code rc = load_job(c, c->word[0], &job, err);
     return rc == DR_OK ? dr_cli_run_job(c, job, c->word[0], exit_out, err) : rc;
-}
-
-enum dr_code dr_cli_work(struct dr_cli *c, int *exit_out, struct dr_err *err)
-{
-    (void)exit_out;
-    bool is_forever = dr_args_has(c->args, "forever");
-    enum dr_code rc = dr_cli_queue(c, !is_forever, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_own(c, err);
-    }
-    return rc == DR_OK ? dr_cli_pool(c, 0, is_forever, err) : rc;
 }

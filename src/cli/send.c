@@ -101,9 +101,10 @@ static void say_status(const struct dr_cli *c, int64_t op_id, const json_t *answ
     char count[32];
     const char *reason = text_of(answer, "reason");
     json_int_t done = json_integer_value(json_object_get(json_object_get(answer, "items"), "done"));
-    dr_cli_say(c, "operation %lld at the daemon is %s: %s items done%s%s", (long long)op_id,
+    dr_cli_say(c, "operation %lld at the daemon is %s: %s %s done%s%s", (long long)op_id,
                text_of(answer, "status"), dr_human_count((uint64_t)done, count, sizeof count),
-               reason[0] != '\0' ? "; " : "", reason);
+               dr_kinds_words(text_of(answer, "kind"))->items, reason[0] != '\0' ? "; " : "",
+               reason);
 }
 
 /* Replaces *answer until the operation has ended. */

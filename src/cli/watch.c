@@ -30,6 +30,7 @@ static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *er
 }
 
 struct table {
+    struct dr_queue *queue;
     struct dr_str text;
     json_t *list; /* NULL: text */
     dr_wall_ms now;
@@ -42,7 +43,7 @@ static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_er
     t->is_moving = t->is_moving || !dr_op_status_is_resting(op->status);
     if (t->list == NULL) {
         dr_show_op_line(op, t->now, &t->text);
-    } else if (json_array_append_new(t->list, dr_show_op_json(op)) != 0) {
+    } else if (json_array_append_new(t->list, dr_show_op_json(t->queue, op)) != 0) {
         return dr_fail_nomem(err);
     }
     return DR_OK;
@@ -52,7 +53,7 @@ static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_er
 enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving_out,
                               struct dr_err *err)
 {
-    struct table t = {.now = dr_wall_now()};
+    struct table t = {.queue = c->queue, .now = dr_wall_now()};
     dr_str_init(&t.text);
     if (c->is_json) {
         t.list = json_array();

@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "base/json.h"
+#include "engine/kind.h"
 #include "obs/log.h"
 
 enum dr_option_type {
@@ -79,5 +80,10 @@ struct dr_form {
     enum dr_code (*finish)(struct dr_draft *draft, struct dr_err *err);
     const struct dr_form_route *route; /* may be NULL */
 };
+
+static inline const struct dr_form_route *dr_kind_route(const struct dr_kind *kind)
+{
+    return kind->form != NULL ? kind->form->route : NULL;
+}
 
 #endif

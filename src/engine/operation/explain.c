@@ -97,10 +97,11 @@ static void tell_state(struct telling *t)
     const struct dr_op *op = t->op;
     char done[TEXT_BYTES];
     char total[TEXT_BYTES];
-    dr_str_addf(t->out, "Operation %lld (%s of %s) is %s: %s of about %s items are %s",
+    dr_str_addf(t->out, "Operation %lld (%s of %s) is %s: %s of about %s %s are %s",
                 (long long)op->id, op->kind, op->target, dr_op_status_name(op->status),
                 dr_human_count(op->items_done, done, sizeof done),
-                dr_human_count(op->items_estimated, total, sizeof total), dr_show_done_word(op));
+                dr_human_count(op->items_estimated, total, sizeof total),
+                dr_kinds_words(op->kind)->items, dr_kinds_words(op->kind)->done);
     if (op->items_undone > 0 || op->items_conflict > 0) {
         dr_str_addf(t->out, ", %s are put back, %s conflicts are left alone",
                     dr_human_count(op->items_undone, done, sizeof done),

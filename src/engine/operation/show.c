@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns how operations and steps look, for people and as JSON. Pure but for the clock's format. */
+/* Owns how operations and steps look, for people and as JSON. Any thread. */
 #include "engine/operation/show.h"
 
 #include <stdio.h>
@@ -87,11 +87,15 @@ static int add_when(json_t *j, const char *key, dr_wall_ms at)
         j, key, at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text)));
 }
 
-static json_t *items_json(const struct dr_op *op)
+static json_t *items_json(struct dr_queue *q, const struct dr_op *op)
 {
-    return json_pack("{s:I, s:I, s:I, s:I}", "estimated", (json_int_t)op->items_estimated, "done",
-                     (json_int_t)op->items_done, "undone", (json_int_t)op->items_undone,
-                     "conflicts", (json_int_t)op->items_conflict);
+    uint64_t late = 0;
+    struct dr_err ignored = {0};
+    const bool is_known = dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
+    return json_pack("{s:I, s:I, s:I, s:I, s:o}", "estimated", (json_int_t)op->items_estimated,
+                     "done", (json_int_t)op->items_done, "undone", (json_int_t)op->items_undone,
+                     "conflicts", (json_int_t)op->items_conflict, "late",
+                     is_known ? json_integer((json_int_t)late) : json_null());
 }
 
 static json_t *steps_json(const struct dr_op *op)
@@ -109,12 +113,7 @@ static json_t *steps_json(const struct dr_op *op)
     return j;
 }
 
-const char *dr_show_done_word(const struct dr_op *op)
-{
-    return strncmp(op->kind, "table.", 6) == 0 ? "copied" : "erased";
-}
-
-json_t *dr_show_op_json(const struct dr_op *op)
+json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
 {
     char url[URL_BYTES];
     json_t *j =
@@ -137,7 +136,7 @@ json_t *dr_show_op_json(const struct dr_op *op)
     bad |= json_object_set_new(j, "past_no_return", json_boolean(op->is_past_no_return));
     bad |= json_object_set_new(j, "rollback_to", json_integer(op->rollback_to));
     /* Items before steps: people and scripts look for the first "done". */
-    bad |= json_object_set_new(j, "items", items_json(op));
+    bad |= json_object_set_new(j, "items", items_json(q, op));
     bad |= json_object_set_new(j, "steps", steps_json(op));
     if (bad != 0) {
         json_decref(j);
@@ -194,9 +193,9 @@ void dr_show_op(const struct dr_op *op, struct dr_str *out)
     dr_str_addf(out, "\nwish:      %s, by %s%s%s\n", dr_wish_name(op->wish), op->wish_by,
                 op->wish_reason[0] != '\0' ? ": " : "", op->wish_reason);
     show_percent(op, percent, sizeof percent);
-    dr_str_addf(out, "items:     %s of about %s %s (%s)",
-                dr_human_count(op->items_done, a, sizeof a),
-                dr_human_count(op->items_estimated, b, sizeof b), dr_show_done_word(op), percent);
+    dr_str_addf(
+        out, "items:     %s of about %s %s (%s)", dr_human_count(op->items_done, a, sizeof a),
+        dr_human_count(op->items_estimated, b, sizeof b), dr_kinds_words(op->kind)->done, percent);
     if (op->items_undone > 0 || op->items_conflict > 0) {
         dr_str_addf(out, ", %s put back, %s conflicts",
                     dr_human_count(op->items_undone, a, sizeof a),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How operations and steps look, as JSON and for people. Pure but for the clock's format. */
+/* How operations and steps look, as JSON and for people. Any thread. */
 #ifndef DR_ENGINE_OPERATION_SHOW_H
 #define DR_ENGINE_OPERATION_SHOW_H
 
@@ -10,9 +10,11 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/str.h"
+#include "engine/kind.h"
 #include "engine/queue/queue.h"
 
-json_t *dr_show_op_json(const struct dr_op *op); /* NULL when memory is short */
+/* Reads the count of late items from `q`; it is null if that fails. NULL when memory is short. */
+json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op);
 void dr_show_op(const struct dr_op *op, struct dr_str *out);
 void dr_show_op_head(struct dr_str *out);
 void dr_show_op_line(const struct dr_op *op, dr_wall_ms now, struct dr_str *out);
@@ -24,8 +26,6 @@ char *dr_show_when(dr_wall_ms at, char *buf, size_t buf_bytes);
 json_t *dr_show_text_json(const char *text);
 /* The archive is still there and an undo would be accepted at `now`. */
 bool dr_show_is_undo_possible(const struct dr_op *op);
-/* What an operation of this kind does to items: "erased" or, of sharded tables, "copied". */
-const char *dr_show_done_word(const struct dr_op *op);
 /* Undo counts down what was done; everything else counts up. */
 void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *total_out);
 

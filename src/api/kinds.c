@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /kinds: the descriptions of the registered kinds. Runs in the connection's thread. */
+#include "api/api_private.h"
+
+static const char *const type_names[] = {
+    [DR_OPT_FLAG] = "flag",        [DR_OPT_TEXT] = "text",
+    [DR_OPT_NAME] = "text",        [DR_OPT_JSON] = "json",
+    [DR_OPT_U64] = "count",        [DR_OPT_SIZE] = "size",
+    [DR_OPT_I64] = "integer",      [DR_OPT_REAL] = "number",
+    [DR_OPT_DURATION] = "seconds", [DR_OPT_SIGNED_DURATION] = "seconds",
+    [DR_OPT_DAYS] = "days",        [DR_OPT_MS] = "milliseconds",
+};
+
+static json_t *command_json(const struct dr_form *form)
+{
+    json_t *options = json_array();
+    for (const struct dr_option *o = form->options; o->name != NULL; o++) {
+        if (o->type == DR_OPT_ALIAS) {
+            continue;
+        }
+        json_t *one = json_pack("{s:s, s:s?, s:s, s:b, s:b, s:s}", "name", o->name, "key", o->key,
+                                "type", type_names[o->type], "required", o->is_required,
+                                "repeatable", o->is_many, "help", o->help);
+        if (json_array_append_new(options, one) != 0) {
+            json_decref(options);
+            return NULL;
+        }
+    }
+    return json_pack("{s:s, s:s, s:s?, s:o}", "name", form->command, "help", form->help, "name_key",
+                     form->name_key, "options", options);
+}
+
+static json_t *kind_json(const struct dr_kind *kind)
+{
+    const struct dr_kind_words *say = &kind->say;
+    const struct dr_form_route *r = dr_kind_route(kind);
+    json_t *words = json_pack("{s:s, s:s, s:s, s:s}", "verb", say->verb, "does", say->does, "done",
+                              say->done, "items", say->items);
+    json_t *command = kind->form != NULL ? command_json(kind->form) : json_null();
+    json_t *route = r != NULL ? json_sprintf("%s %s", r->method, r->path) : json_null();
+    return json_pack("{s:s, s:s, s:o, s:o, s:o}", "name", kind->name, "summary", kind->summary,
+                     "words", words, "command", command, "route", route);
+}
+
+enum dr_code dr_api_kinds(struct dr_call *c, struct dr_err *err)
+{
+    const struct dr_kind *kind;
+    json_t *list = json_array();
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        if (json_array_append_new(list, kind_json(kind)) != 0) {
+            json_decref(list);
+            return dr_fail_nomem(err);
+        }
+    }
+    c->status = MHD_HTTP_OK;
+    c->reply = json_pack("{s:o}", "kinds", list);
+    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+}

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides who does the work: this process, or the owner of the data folder. Main thread. */
+#include "care/mirror.h"
+#include "cli/cli_private.h"
+#include "engine/operation/paths.h"
+
+enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
+{
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_queue_own(c->queue, err);
+    if (rc != DR_BUSY) {
+        return rc;
+    }
+    dr_queue_owner(c->queue, &c->owner);
+    return dr_fail(
+        err, DR_BUSY, "data folder %s is in use by another drover (%s); %s", c->data_dir,
+        c->owner.holder,
+        c->owner.is_daemon
+            ? "give it jobs with drover submit or --server URL, or end it first"
+            : "wait for it, queue the job with drover submit, or use another --data DIR");
+}
+
+enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
+{
+    enum dr_code rc = dr_cli_own(c, err);
+    bool is_awaited = op != NULL && op->id == c->owner.op_id && op->wish == DR_WISH_PAUSE;
+    c->is_following = rc == DR_BUSY && (c->owner.is_daemon || is_awaited);
+    if (!c->is_following) {
+        return rc;
+    }
+    if (!is_awaited && op != NULL && dr_url_is_relative(op->store_url)) {
+        return dr_fail(err, DR_BUSY,
+                       "operation %lld names its store by a relative path, which the daemon may "
+                       "read differently; if both use the same directory: drover resume %lld",
+                       (long long)op->id, (long long)op->id);
+    }
+    dr_err_clear(err);
+    return DR_OK;
+}
+
+void dr_cli_catch_up_records(struct dr_cli *c)
+{
+    struct dr_mirror *mirror = NULL;
+    struct dr_err ignored = {0};
+    if (dr_cli_own(c, &ignored) == DR_OK) {
+        const struct dr_mirror_config mirrored = {.queue = c->queue, .log = c->log};
+        if (dr_mirror_start(&mirrored, &mirror, &ignored) == DR_OK) {
+            dr_mirror_stop(mirror);
+        }
+    }
+}
+
+enum dr_code dr_cli_work(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    (void)exit_out;
+    bool is_forever = dr_args_has(c->args, "forever");
+    enum dr_code rc = dr_cli_queue(c, !is_forever, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_own(c, err);
+    }
+    return rc == DR_OK ? dr_cli_pool(c, 0, is_forever, err) : rc;
+}
