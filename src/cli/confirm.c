@@ -126,7 +126,7 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     struct dr_op op = {.steps = dr_plan_step_count(p->plan),
                        .items_estimated = dr_plan_estimated(p->plan),
                        .is_irreversible = dr_plan_is_irreversible(p->plan)};
-    dr_copy_text(op.kind, sizeof op.kind, json_string_value(json_object_get(p->job, "kind")));
+    dr_copy_text(op.kind, sizeof op.kind, p->request->kind->name);
     describe(&op, target, what, sizeof what);
     return dr_cli_confirm_scope(c, dr_plan_scope(p->plan), what, target, err);
 }

@@ -337,7 +337,7 @@ static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, 
     struct dr_err ignored = {0};
     /* A dry run goes on where no log can be written: it makes no folder for one either. */
     if (dr_cli_log(c, DR_LOG_WARN, &ignored) == DR_OK) {
-        dr_cli_log_begin(c, p->request->kind_name, dr_request_target(p->request), 0);
+        dr_cli_log_begin(c, p->request->kind->name, dr_request_target(p->request), 0);
     }
     enum dr_code rc = print_plan(c, p, 0, STEPS_SHOWN_DEFAULT, err);
     if (rc == DR_OK) {

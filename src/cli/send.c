@@ -35,7 +35,7 @@ static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name,
     }
     if (rc == DR_OK) {
         const char *target = dr_request_target(p.request);
-        (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.", p.request->kind_name,
+        (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.", p.request->kind->name,
                        target);
         rc = dr_cli_confirm_scope(c, scope, what, target, err);
     }

@@ -9,10 +9,13 @@ static const struct dr_kind_key selecting[] = {
     {0},
 };
 
+extern const struct dr_form dr_mongodb_drop_form; /* options.c */
+
 const struct dr_kind dr_mongodb_drop_kind = {
     .name = "mongodb.drop",
     .summary = "Erase a tenant's data from a MongoDB cluster, chunk by chunk",
     .say = {"erase", "erases", "erased", "documents"},
+    .form = &dr_mongodb_drop_form,
     .selecting = selecting,
     .needs_spec = true,
     .keeps_order = true,

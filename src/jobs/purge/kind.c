@@ -9,10 +9,13 @@ static const struct dr_kind_key selecting[] = {
     {0},
 };
 
+extern const struct dr_form dr_purge_form; /* options.c */
+
 const struct dr_kind dr_purge_kind = {
     .name = "purge",
     .summary = "Erase what a filter selects in one collection",
     .say = {"erase", "erases", "erased", "items"},
+    .form = &dr_purge_form,
     .selecting = selecting,
     .details_bytes = sizeof(struct dr_purge),
     .parse = dr_purge_parse,

@@ -14,10 +14,13 @@ static const struct dr_kind_key selecting[] = {
     {0},
 };
 
+extern const struct dr_form dr_redis_stats_form; /* options.c */
+
 const struct dr_kind dr_redis_stats_kind = {
     .name = "redis.purge-stats",
     .summary = "Erase the statistics of services from Redis",
     .say = {"erase", "erases", "erased", "keys"},
+    .form = &dr_redis_stats_form,
     .selecting = selecting,
     .file_key = "log_deleted",
     .has_own_database = true,

@@ -13,10 +13,13 @@ static const struct dr_kind_key selecting[] = {
     {0},
 };
 
+extern const struct dr_form dr_sql_purge_form; /* options.c */
+
 const struct dr_kind dr_sql_purge_kind = {
     .name = "sql.purge",
     .summary = "Erase the rows of an SQL table that an expression selects",
     .say = {"erase", "erases", "erased", "rows"},
+    .form = &dr_sql_purge_form,
     .selecting = selecting,
     .has_own_database = true,
     .needs_spec = true,
