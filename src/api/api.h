@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The HTTP door: `drover serve`. Requests become calls of verbs/ and the queue, results become
+/* The HTTP API of `drover serve`. Requests become calls of the engine and care/, results become
  * JSON. Each connection has a thread of libmicrohttpd; the pool runs in the caller's.
  * docs/openapi.json describes the routes, and a test compares it with the table here. */
 #ifndef DR_API_API_H

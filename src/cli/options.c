@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the grammar of the command line; which commands and options exist is table.c's. */
+/* Parses the command line. The commands and their options are in commands.c. No state. */
 #include "cli/options.h"
 
 #include <errno.h>

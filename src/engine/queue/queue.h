@@ -88,7 +88,7 @@ bool dr_op_status_is_resting(enum dr_op_status s);
 
 struct dr_op {
     int64_t id;
-    char group[DR_NAME_BYTES]; /* operation_group, unique: "tenant.drop-acme-7" */
+    char group[DR_NAME_BYTES]; /* operation_group, unique: KIND-TARGET-NUMBER */
     char kind[DR_NAME_BYTES];
     char target[DR_NAME_BYTES];
     char store_url[DR_URL_BYTES];
