@@ -159,7 +159,7 @@ static enum dr_code read_answer(const char *url, const struct dr_http_answer *a,
     } else if (rc == DR_OK && json_object_get(json, "target") != NULL) {
         *result_out = json_incref(json); /* an operation, or "nothing due", has no envelope */
     } else if (rc != DR_OK || json_object_get(json, "result") == NULL) {
-        rc = dr_fail(err, DR_UNREACHABLE, "%s: this is no answer of a catalog: %.100s", url,
+        rc = dr_fail(err, DR_UNREACHABLE, "%s: this is not an answer from drover: %.100s", url,
                      a->detail);
     } else {
         *result_out = json_incref(json_object_get(json, "result"));
