@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "care/health.h"
+#include "engine/option.h"
 
 enum { THREADS_MAX = 256, PATH_BYTES = 4096 };
 
@@ -34,33 +35,44 @@ static enum dr_code check_defaults(const struct dr_config *c, const char *name, 
     return dr_tuning_parse(c->defaults, path, &checked, err);
 }
 
-/* The rest of the object is a job's and is checked as one; what a caller names must not stand here,
- * or it would widen every purge without anybody seeing it. */
-static enum dr_code check_redis_stats(const struct dr_config *c, const char *name,
-                                      struct dr_err *err)
+/* The section that a kind's route starts its jobs from. Its other keys are checked with each job.
+ */
+static enum dr_code check_route_section(const json_t *section, const struct dr_form_route *route,
+                                        const char *name, struct dr_err *err)
 {
-    static const char *const callers[] = {"kind", "services", "applications", "metrics", "users",
-                                          "from", "to"};
-    const char *store = json_string_value(json_object_get(c->redis_stats, "store"));
+    const char *store = json_string_value(json_object_get(section, "store"));
     if (store == NULL || store[0] == '\0') {
-        return dr_fail(err, DR_INPUT, "%s.redis_stats.store: must be the URL of the Redis store",
-                       name);
+        return dr_fail(err, DR_INPUT, "%s.%s.store: must be the URL of the store", name,
+                       route->config_key);
     }
-    for (size_t i = 0; i < sizeof callers / sizeof callers[0]; i++) {
-        if (json_object_get(c->redis_stats, callers[i]) != NULL) {
-            return dr_fail(err, DR_INPUT,
-                           "%s.redis_stats.%s: comes from each request, not from here", name,
-                           callers[i]);
+    for (const char *const *key = route->sender_keys; *key != NULL; key++) {
+        if (json_object_get(section, *key) != NULL) {
+            return dr_fail(err, DR_INPUT, "%s.%s.%s: comes from each request, not from here", name,
+                           route->config_key, *key);
         }
     }
     return DR_OK;
+}
+
+static enum dr_code read_route_sections(struct dr_jr *r, const char *name, struct dr_err *err)
+{
+    const struct dr_kind *kind;
+    enum dr_code rc = r->rc;
+    for (size_t i = 0; rc == DR_OK && (kind = dr_kinds_at(i)) != NULL; i++) {
+        const struct dr_form_route *route = dr_kind_route(kind);
+        const json_t *section = NULL;
+        if (route != NULL && dr_jr_object(r, route->config_key, false, &section)) {
+            rc = check_route_section(section, route, name, err);
+        }
+    }
+    return rc;
 }
 
 static enum dr_code read_config(struct dr_config *c, const char *name, struct dr_err *err)
 {
     struct dr_jr r;
     const json_t *protect = NULL;
-    const json_t *tended = NULL; /* whoever tends reads it; here it is only checked */
+    const json_t *schedule = NULL; /* only checked here; schedule.c reads it */
     const char *level = NULL;
     uint64_t threads = 0;
     dr_jr_init(&r, c->json, name, err);
@@ -69,10 +81,12 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_string(&r, "log_level", false, &level);
     (void)dr_jr_string(&r, "log_file", false, &c->log_file);
     (void)dr_jr_object(&r, "defaults", false, &c->defaults);
-    (void)dr_jr_object(&r, "redis_stats", false, &c->redis_stats);
-    (void)dr_jr_object(&r, "alerts", false, &tended);
-    (void)dr_jr_object(&r, "tend", false, &tended);
-    enum dr_code rc = dr_jr_finish(&r);
+    (void)dr_jr_object(&r, "alerts", false, &schedule);
+    (void)dr_jr_object(&r, "tend", false, &schedule);
+    enum dr_code rc = read_route_sections(&r, name, err);
+    if (rc == DR_OK) {
+        rc = dr_jr_finish(&r);
+    }
     if (rc == DR_OK && protect != NULL) {
         rc = read_protect(c, protect, name, err);
     }
@@ -86,10 +100,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     if (rc == DR_OK && c->defaults != NULL) {
         rc = check_defaults(c, name, err);
     }
-    if (rc == DR_OK && c->redis_stats != NULL) {
-        rc = check_redis_stats(c, name, err);
-    }
-    if (rc == DR_OK && tended != NULL) {
+    if (rc == DR_OK && schedule != NULL) {
         rc = dr_tender_check(c->json, err);
         if (rc == DR_INPUT) {
             dr_wrap(err, "%s", name);

@@ -24,9 +24,9 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 #include "engine/request/request.h"
+#include "engine/runner.h"
 #include "obs/log.h"
 #include "store/store.h"
-#include "store/world.h"
 
 struct dr_port; /* tables/port.h */
 
@@ -48,7 +48,7 @@ struct dr_cli {
     int log_fd;
     struct dr_queue *queue; /* NULL until dr_cli_queue */
     struct dr_port *port;   /* NULL until dr_cli_world */
-    struct dr_store_world world;
+    struct dr_context world;
     struct dr_owner owner; /* of the data folder, when last looked up */
     bool is_following;     /* the owner does the work of this run */
     char who[DR_NAME_BYTES];

@@ -62,10 +62,10 @@ static void print_section(const json_t *section, const char *path, const char *c
 static void print_config(const json_t *config)
 {
     static const char *const alerts[] = {"stuck", "repeat", NULL};
-    static const char *const tend[] = {"node_wait", "health_every", "clusters_every", NULL};
+    static const char *const schedule[] = {"node_wait", "health_every", "clusters_every", NULL};
     static const char *const ages[] = {"clusters", "groups", "queue", "state", NULL};
     print_section(json_object_get(config, "alerts"), "alerts", alerts);
-    print_section(json_object_get(config, "tend"), "tend", tend);
+    print_section(json_object_get(config, "tend"), "tend", schedule);
     print_section(json_object_get(json_object_get(config, "tend"), "ages"), "tend.ages", ages);
 }
 
