@@ -2,8 +2,8 @@
 /* Describes the command `drover redis purge-stats` and its HTTP route. Runs in the main thread. */
 #include <string.h>
 
-#include "base/str.h"
 #include "base/date.h"
+#include "base/str.h"
 #include "engine/option_shared.h"
 
 static const struct dr_option options[] = {
