@@ -128,7 +128,7 @@ enum dr_code dr_rest_points(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_rest_point(struct dr_call *c, struct dr_err *err)
 {
     int64_t number = 0;
-    char text[DR_DOOR_TEXT_BYTES];
+    char text[DR_CATALOG_API_TEXT_BYTES];
     struct dr_cluster_reply reply = {0};
     json_t *id = dr_parse_i64(c->param2, &number) && number >= 0 ? json_integer(number)
                                                                  : json_string(c->param2);
@@ -159,8 +159,8 @@ enum dr_code dr_rest_point(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_rest_root(struct dr_call *c, struct dr_err *err)
 {
-    c->reply = json_pack("{s:s, s:s, s:s}", "title", DR_DOOR_TITLE, "version", DR_DOOR_VERSION,
-                         "drover", DROVER_VERSION);
+    c->reply = json_pack("{s:s, s:s, s:s}", "title", DR_CATALOG_API_TITLE, "version",
+                         DR_CATALOG_API_VERSION, "drover", DROVER_VERSION);
     return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

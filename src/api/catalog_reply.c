@@ -66,7 +66,7 @@ void dr_rest_fail_absent(struct dr_call *c)
     }
 }
 
-/* Failures from the door itself and from a lack of memory; those of the cluster have their class
+/* Failures from the HTTP layer and from a lack of memory; those of the cluster have their class
  * already. */
 void dr_rest_fail_early(struct dr_call *c, unsigned status, const char *code, const char *message)
 {
@@ -91,7 +91,7 @@ void dr_rest_fail_early(struct dr_call *c, unsigned status, const char *code, co
 
 void dr_rest_fault(struct dr_call *c, const char *where, const struct dr_fault *f)
 {
-    char text[DR_DOOR_TEXT_BYTES + 64];
+    char text[DR_CATALOG_API_TEXT_BYTES + 64];
     bool is_range = f->kind == DR_FAULT_RANGE;
     bool is_body = strcmp(where, "JSON body") == 0;
     (void)snprintf(text, sizeof text, "%s in %s: %s%s%s",

@@ -73,7 +73,7 @@ static const struct dr_rest_route routes[] = {
     ROUTE("GET", C "/cluster", "getCollectionCluster", DR_ROLE_READ, no_query, BODY_NONE,
           collection, dr_cluster_collection_cluster, NULL),
     ROUTE("POST", C "/cluster", "updateCollectionCluster", DR_ROLE_ADMIN, timeout_query, BODY_MUST,
-          collection, dr_door_cluster_op, dr_check_cluster_op),
+          collection, dr_api_cluster_op, dr_check_cluster_op),
     ROUTE("GET", C "/shards", "listShardKeys", DR_ROLE_READ, no_query, BODY_NONE, collection,
           dr_cluster_list_keys, NULL),
     ROUTE("PUT", C "/shards", "createShardKey", DR_ROLE_ADMIN, timeout_query, BODY_MUST, collection,

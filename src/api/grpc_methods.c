@@ -208,7 +208,8 @@ static json_t *shape_promote(const json_t *result)
 static json_t *shape_health(const json_t *result)
 {
     (void)result;
-    return json_pack("{s:s, s:s}", "title", DR_DOOR_TITLE, "version", DR_DOOR_VERSION);
+    return json_pack("{s:s, s:s}", "title", DR_CATALOG_API_TITLE, "version",
+                     DR_CATALOG_API_VERSION);
 }
 
 /* --- the table --- */
@@ -238,7 +239,7 @@ static const struct dr_grpc_method methods[] = {
      IN(collection_exists_response), dr_cluster_collection_exists, NULL, body_plain, shape_result},
     {COLLECTIONS "UpdateCollectionClusterSetup", DR_ROLE_ADMIN, false,
      IN(update_collection_cluster_setup_request), IN(update_collection_cluster_setup_response),
-     dr_door_cluster_op, dr_check_cluster_op, body_setup, shape_result},
+     dr_api_cluster_op, dr_check_cluster_op, body_setup, shape_result},
     {COLLECTIONS "CreateShardKey", DR_ROLE_ADMIN, false, IN(create_shard_key_request),
      IN(create_shard_key_response), dr_cluster_create_key, check_key, body_key, shape_result},
     {COLLECTIONS "DeleteShardKey", DR_ROLE_ADMIN, false, IN(delete_shard_key_request),

@@ -6,7 +6,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "api/api_private.h"
-#include "api/door_private.h"
+#include "api/catalog_private.h"
 
 enum {
     DR_PB_DEPTH_MAX = 64,         /* messages inside each other; a payload's level takes two */

@@ -25,8 +25,9 @@ static enum dr_code look(struct dr_call *c, struct dr_health_report *out, struct
     }
     c->place = DR_AT_DATA;
     enum dr_code rc = dr_health_rules_of(config_of(c), &rules, err);
-    rc = rc == DR_OK ? dr_health_look(c->api->serve->queue, c->api->serve->world, &rules, out, err)
-                     : rc;
+    rc = rc == DR_OK
+             ? dr_health_look(c->api->serve->queue, c->api->serve->context, &rules, out, err)
+             : rc;
     (void)atomic_fetch_sub(&c->api->plans, 1);
     return rc;
 }
@@ -47,7 +48,7 @@ enum dr_code dr_api_recover(struct dr_call *c, struct dr_err *err)
 {
     struct dr_health_report r = {0};
     enum dr_code rc = look(c, &r, err);
-    rc = rc == DR_OK ? dr_health_recover(c->api->serve->queue, c->api->serve->world, &r, c->who,
+    rc = rc == DR_OK ? dr_health_recover(c->api->serve->queue, c->api->serve->context, &r, c->who,
                                          &c->reply, err)
                      : rc;
     dr_health_report_fini(&r);
@@ -143,7 +144,7 @@ enum dr_code dr_api_cleanup(struct dr_call *c, struct dr_err *err)
     }
     c->place = DR_AT_DATA;
     rc = dr_cleanup_ages_of(config_of(c), &ages, err);
-    return rc == DR_OK ? dr_cleanup_run(c->api->serve->queue, c->api->serve->world, what, &ages,
+    return rc == DR_OK ? dr_cleanup_run(c->api->serve->queue, c->api->serve->context, what, &ages,
                                         is_dry_run, c->who, &c->reply, err)
                        : rc;
 }

@@ -4,7 +4,7 @@
 #define DR_API_REST_PRIVATE_H
 
 #include "api/api_private.h"
-#include "api/door_private.h"
+#include "api/catalog_private.h"
 
 /* Answer with what is wrong in "JSON body", "query parameters" or "path parameters". */
 void dr_rest_fault(struct dr_call *c, const char *where, const struct dr_fault *f);

@@ -101,7 +101,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
         rc = check_defaults(c, name, err);
     }
     if (rc == DR_OK && schedule != NULL) {
-        rc = dr_tender_check(c->json, err);
+        rc = dr_scheduler_check(c->json, err);
         if (rc == DR_INPUT) {
             dr_wrap(err, "%s", name);
         }

@@ -145,7 +145,7 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
 /* --- the schedule of a daemon: health every 5 minutes, clusters hourly, groups and queue daily at
  * 02:00, everything weekly on Sunday at 03:00 (local time), all configurable under "tend"
  * ---------- */
-struct dr_tender_config {
+struct dr_scheduler_config {
     struct dr_queue *queue;
     const struct dr_context *context;
     struct dr_log *log;
@@ -153,11 +153,11 @@ struct dr_tender_config {
     const json_t *config;       /* the configuration file's object: "alerts", "tend"; may be NULL */
     bool recovers;              /* act on what is found: "tend": {"recover": true}, the default */
 };
-struct dr_tender;
-DR_MUST enum dr_code dr_tender_start(const struct dr_tender_config *c, struct dr_tender **out,
-                                     struct dr_err *err);
-void dr_tender_stop(struct dr_tender *t); /* waits for the look at hand; accepts NULL */
+struct dr_scheduler;
+DR_MUST enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c,
+                                        struct dr_scheduler **out, struct dr_err *err);
+void dr_scheduler_stop(struct dr_scheduler *t); /* waits for the look at hand; accepts NULL */
 /* Is what stands under "tend" and "alerts" right? DR_INPUT with the key. */
-DR_MUST enum dr_code dr_tender_check(const json_t *config, struct dr_err *err);
+DR_MUST enum dr_code dr_scheduler_check(const json_t *config, struct dr_err *err);
 
 #endif

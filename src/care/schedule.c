@@ -24,7 +24,7 @@ struct at_time {
     int week_day; /* 0 is Sunday; OFF: every day */
 };
 
-struct tend {
+struct schedule {
     bool is_enabled, recovers, asks_nodes;
     uint64_t health_ms, clusters_ms, node_wait_ms; /* 0: never */
     struct at_time daily, weekly;
@@ -33,9 +33,9 @@ struct tend {
 
 enum round { HEALTH, CLUSTERS, DAILY, WEEKLY, ROUNDS };
 
-struct dr_tender {
-    struct dr_tender_config config;
-    struct tend tend;
+struct dr_scheduler {
+    struct dr_scheduler_config config;
+    struct schedule schedule;
     struct dr_health_rules rules;
     struct dr_alerter *alerter;
     pthread_t thread;
@@ -125,19 +125,19 @@ static enum dr_code parse_ages(const json_t *j, struct dr_cleanup_ages *out, str
     return dr_jr_finish(&r);
 }
 
-static enum dr_code parse_tend(const json_t *config, struct tend *out, struct dr_err *err)
+static enum dr_code parse_schedule(const json_t *config, struct schedule *out, struct dr_err *err)
 {
     struct dr_jr r;
     const char *daily = "02:00";
     const char *weekly = "sun 03:00";
     const json_t *ages = NULL;
     const json_t *j = json_object_get(config, "tend");
-    *out = (struct tend){.is_enabled = true,
-                         .recovers = true,
-                         .asks_nodes = true,
-                         .health_ms = 5ULL * MINUTE_MS,
-                         .clusters_ms = 60ULL * MINUTE_MS,
-                         .node_wait_ms = 5000};
+    *out = (struct schedule){.is_enabled = true,
+                             .recovers = true,
+                             .asks_nodes = true,
+                             .health_ms = 5ULL * MINUTE_MS,
+                             .clusters_ms = 60ULL * MINUTE_MS,
+                             .node_wait_ms = 5000};
     dr_cleanup_ages_default(&out->ages);
     enum dr_code rc = DR_OK;
     if (j != NULL) {
@@ -164,31 +164,31 @@ static enum dr_code parse_tend(const json_t *config, struct tend *out, struct dr
 enum dr_code dr_health_rules_of(const json_t *config, struct dr_health_rules *out,
                                 struct dr_err *err)
 {
-    struct tend tend;
+    struct schedule schedule;
     struct dr_alert_rules alerts;
     dr_health_rules_default(out);
-    enum dr_code rc = parse_tend(config, &tend, err);
+    enum dr_code rc = parse_schedule(config, &schedule, err);
     rc = rc == DR_OK ? dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err) : rc;
     if (rc != DR_OK) {
         return rc;
     }
     out->stuck_ms = alerts.stuck_ms > 0 ? alerts.stuck_ms : out->stuck_ms;
     out->queue_depth = alerts.queue_depth;
-    out->asks_nodes = tend.asks_nodes;
-    out->node_wait_ms = (uint32_t)tend.node_wait_ms;
+    out->asks_nodes = schedule.asks_nodes;
+    out->node_wait_ms = (uint32_t)schedule.node_wait_ms;
     return DR_OK;
 }
 
 enum dr_code dr_cleanup_ages_of(const json_t *config, struct dr_cleanup_ages *out,
                                 struct dr_err *err)
 {
-    struct tend tend;
-    enum dr_code rc = parse_tend(config, &tend, err);
-    *out = tend.ages;
+    struct schedule schedule;
+    enum dr_code rc = parse_schedule(config, &schedule, err);
+    *out = schedule.ages;
     return rc;
 }
 
-enum dr_code dr_tender_check(const json_t *config, struct dr_err *err)
+enum dr_code dr_scheduler_check(const json_t *config, struct dr_err *err)
 {
     struct dr_health_rules ignored;
     return dr_health_rules_of(config, &ignored, err);
@@ -222,35 +222,35 @@ static dr_wall_ms next_time(const struct at_time *at, dr_wall_ms now)
     return 0;
 }
 
-static void plan_round(struct dr_tender *t, enum round round)
+static void plan_round(struct dr_scheduler *t, enum round round)
 {
     dr_mono_ms mono = dr_mono_now();
     dr_wall_ms wall = dr_wall_now();
     switch (round) {
     case HEALTH:
-        t->next_mono[HEALTH] = mono + (dr_mono_ms)t->tend.health_ms;
+        t->next_mono[HEALTH] = mono + (dr_mono_ms)t->schedule.health_ms;
         return;
     case CLUSTERS:
-        t->next_mono[CLUSTERS] = mono + (dr_mono_ms)t->tend.clusters_ms;
+        t->next_mono[CLUSTERS] = mono + (dr_mono_ms)t->schedule.clusters_ms;
         return;
     case DAILY:
-        t->next_wall[DAILY] = next_time(&t->tend.daily, wall);
+        t->next_wall[DAILY] = next_time(&t->schedule.daily, wall);
         return;
     case WEEKLY:
-        t->next_wall[WEEKLY] = next_time(&t->tend.weekly, wall);
+        t->next_wall[WEEKLY] = next_time(&t->schedule.weekly, wall);
         return;
     case ROUNDS:
         return;
     }
 }
 
-static bool is_due(const struct dr_tender *t, enum round round)
+static bool is_due(const struct dr_scheduler *t, enum round round)
 {
     switch (round) {
     case HEALTH:
-        return t->tend.health_ms > 0 && dr_mono_now() >= t->next_mono[HEALTH];
+        return t->schedule.health_ms > 0 && dr_mono_now() >= t->next_mono[HEALTH];
     case CLUSTERS:
-        return t->tend.clusters_ms > 0 && dr_mono_now() >= t->next_mono[CLUSTERS];
+        return t->schedule.clusters_ms > 0 && dr_mono_now() >= t->next_mono[CLUSTERS];
     case DAILY:
     case WEEKLY:
         return t->next_wall[round] != 0 && dr_wall_now() >= t->next_wall[round];
@@ -263,7 +263,7 @@ static bool is_due(const struct dr_tender *t, enum round round)
 /* --- rounds ------------------------------------------------------------------------------------
  */
 
-static void count(struct dr_tender *t, const struct dr_health_report *r)
+static void count(struct dr_scheduler *t, const struct dr_health_report *r)
 {
     struct dr_metrics *m = t->config.metrics;
     struct dr_alert_rules rules;
@@ -287,7 +287,7 @@ static void count(struct dr_tender *t, const struct dr_health_report *r)
     }
 }
 
-static void log_report(struct dr_tender *t, const struct dr_health_report *r)
+static void log_report(struct dr_scheduler *t, const struct dr_health_report *r)
 {
     for (uint32_t i = 0; i < r->count; i++) {
         const struct dr_finding *f = &r->finding[i];
@@ -296,7 +296,7 @@ static void log_report(struct dr_tender *t, const struct dr_health_report *r)
     }
 }
 
-static void recover(struct dr_tender *t, const struct dr_health_report *r)
+static void recover(struct dr_scheduler *t, const struct dr_health_report *r)
 {
     struct dr_err err = {0};
     json_t *did = NULL;
@@ -313,7 +313,7 @@ static void recover(struct dr_tender *t, const struct dr_health_report *r)
     json_decref(did);
 }
 
-static void look(struct dr_tender *t)
+static void look(struct dr_scheduler *t)
 {
     struct dr_err err = {0};
     struct dr_health_report r = {0};
@@ -323,19 +323,19 @@ static void look(struct dr_tender *t)
     }
     log_report(t, &r);
     count(t, &r);
-    if (t->config.recovers && t->tend.recovers) {
+    if (t->config.recovers && t->schedule.recovers) {
         recover(t, &r);
     }
     dr_alerter_look(t->alerter, &r);
     dr_health_report_fini(&r);
 }
 
-static void clean(struct dr_tender *t, uint32_t what)
+static void clean(struct dr_scheduler *t, uint32_t what)
 {
     struct dr_err err = {0};
     json_t *did = NULL;
-    if (dr_cleanup_run(t->config.queue, t->config.context, what, &t->tend.ages, false, by_drover,
-                       &did, &err) != DR_OK) {
+    if (dr_cleanup_run(t->config.queue, t->config.context, what, &t->schedule.ages, false,
+                       by_drover, &did, &err) != DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "cleanup did not work", &err);
         return;
     }
@@ -348,7 +348,7 @@ static void clean(struct dr_tender *t, uint32_t what)
     json_decref(did);
 }
 
-static void do_round(struct dr_tender *t, enum round round)
+static void do_round(struct dr_scheduler *t, enum round round)
 {
     switch (round) {
     case HEALTH:
@@ -370,13 +370,13 @@ static void do_round(struct dr_tender *t, enum round round)
 
 static bool is_over(void *arg)
 {
-    struct dr_tender *t = arg;
+    struct dr_scheduler *t = arg;
     return atomic_load(&t->is_stopping);
 }
 
 static bool is_any_due(void *arg)
 {
-    struct dr_tender *t = arg;
+    struct dr_scheduler *t = arg;
     for (int r = 0; r < ROUNDS; r++) {
         if (is_due(t, (enum round)r)) {
             return true;
@@ -385,9 +385,9 @@ static bool is_any_due(void *arg)
     return is_over(t);
 }
 
-static void *tender_main(void *arg)
+static void *scheduler_main(void *arg)
 {
-    struct dr_tender *t = arg;
+    struct dr_scheduler *t = arg;
     while (!is_over(t)) {
         (void)dr_wait_ms(SLICE_MS, is_any_due, t);
         for (int r = 0; r < ROUNDS && !is_over(t); r++) {
@@ -400,11 +400,11 @@ static void *tender_main(void *arg)
     return NULL;
 }
 
-static enum dr_code prepare(struct dr_tender *t, struct dr_err *err)
+static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
 {
     struct dr_alert_rules alerts;
     const json_t *config = t->config.config;
-    enum dr_code rc = parse_tend(config, &t->tend, err);
+    enum dr_code rc = parse_schedule(config, &t->schedule, err);
     rc = rc == DR_OK ? dr_health_rules_of(config, &t->rules, err) : rc;
     rc = rc == DR_OK ? dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err) : rc;
     rc = rc == DR_OK ? dr_alerter_create(dr_queue_data_dir(t->config.queue), &alerts, t->config.log,
@@ -416,18 +416,18 @@ static enum dr_code prepare(struct dr_tender *t, struct dr_err *err)
     return rc;
 }
 
-enum dr_code dr_tender_start(const struct dr_tender_config *c, struct dr_tender **out,
-                             struct dr_err *err)
+enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_scheduler **out,
+                                struct dr_err *err)
 {
     *out = NULL;
-    struct dr_tender *t = dr_calloc(1, sizeof *t);
+    struct dr_scheduler *t = dr_calloc(1, sizeof *t);
     if (t == NULL) {
         return dr_fail_nomem(err);
     }
     t->config = *c;
     enum dr_code rc = prepare(t, err);
-    bool is_wanted = rc == DR_OK && t->tend.is_enabled;
-    if (is_wanted && pthread_create(&t->thread, NULL, tender_main, t) != 0) {
+    bool is_wanted = rc == DR_OK && t->schedule.is_enabled;
+    if (is_wanted && pthread_create(&t->thread, NULL, scheduler_main, t) != 0) {
         rc = dr_fail(err, DR_NOMEM,
                      "no thread to tend the data folder; raise the limit of processes (ulimit -u)");
     }
@@ -440,7 +440,7 @@ enum dr_code dr_tender_start(const struct dr_tender_config *c, struct dr_tender 
     return DR_OK;
 }
 
-void dr_tender_stop(struct dr_tender *t)
+void dr_scheduler_stop(struct dr_scheduler *t)
 {
     if (t != NULL) {
         atomic_store(&t->is_stopping, true);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a daemon is given to serve with. The command line prepares it and main knows who serves, so
- * that neither door has to include the other. */
+ * that neither folder has to include the other. */
 #ifndef DR_CARE_SERVE_H
 #define DR_CARE_SERVE_H
 
@@ -23,10 +23,10 @@ struct dr_serve {
     struct dr_queue *queue; /* owned already */
     struct dr_log *log;
     const struct dr_config *config;
-    const char *listen;             /* "ADDR:PORT", "[ADDR]:PORT"; port 0 takes a free one */
-    const char *tokens_path;        /* NULL: no tokens, which only loopback addresses allow */
-    uint32_t threads;               /* of the pool; 0: its default */
-    const struct dr_context *world; /* for stores that need the catalog; may be NULL */
+    const char *listen;               /* "ADDR:PORT", "[ADDR]:PORT"; port 0 takes a free one */
+    const char *tokens_path;          /* NULL: no tokens, which only loopback addresses allow */
+    uint32_t threads;                 /* of the pool; 0: its default */
+    const struct dr_context *context; /* for stores that need the catalog; may be NULL */
     const atomic_bool *ask_stop;
     enum dr_place *place; /* whom the running call talks to */
     /* The catalog; NULL: none in this build, or none is wanted. */

@@ -47,8 +47,8 @@ struct dr_cli {
     struct dr_log *log; /* NULL until dr_cli_log */
     int log_fd;
     struct dr_queue *queue; /* NULL until dr_cli_queue */
-    struct dr_port *port;   /* NULL until dr_cli_world */
-    struct dr_context world;
+    struct dr_port *port;   /* NULL until dr_cli_open_catalog */
+    struct dr_context context;
     struct dr_owner owner; /* of the data folder, when last looked up */
     bool is_following;     /* the owner does the work of this run */
     char who[DR_NAME_BYTES];
@@ -73,12 +73,11 @@ DR_MUST enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out,
 /* Open the existing queue and read the operation that the first word names. */
 DR_MUST enum dr_code dr_cli_op(struct dr_cli *c, struct dr_op *op, struct dr_err *err);
 
-/* --- world.c ---------------------------------------------------------------------------------- */
-bool dr_cli_is_fleet(const char *store_url);
-/* Have the catalog of sharded tables in c->world: opens and owns the data folder. `is_looking` (a
+/* --- catalog.c -------------------------------------------------------------------------------- */
+/* Have the catalog of sharded tables in c->context: opens and owns the data folder. `is_looking` (a
  * dry run): a folder that is not there is an empty catalog and stays away. */
-DR_MUST enum dr_code dr_cli_world(struct dr_cli *c, bool is_looking, struct dr_err *err);
-void dr_cli_world_fini(struct dr_cli *c);
+DR_MUST enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_err *err);
+void dr_cli_close_catalog(struct dr_cli *c);
 
 /* --- health_cmd.c ----------------------------------------------------------------------------- */
 /* The named parts that options ask for, DR_CLEAN_* together; 0: none. */

@@ -183,7 +183,7 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
         .queue = c->queue,
         .log = c->log,
         .threads = c->config.threads,
-        .world = &c->world,
+        .context = &c->context,
         .until_op = w->op_id,
         .waits_in_pause = true,
         .is_forever = is_forever,
@@ -230,7 +230,7 @@ enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struc
     c->place = DR_AT_DATA;
     enum dr_code rc = dr_cli_log(c, op_id != 0 ? DR_LOG_WARN : DR_LOG_INFO, err);
     if (rc == DR_OK) {
-        rc = dr_cli_world(c, false, err); /* it costs nothing before somebody asks it */
+        rc = dr_cli_open_catalog(c, false, err); /* it costs nothing before somebody asks it */
     }
     if (rc != DR_OK) {
         return rc;

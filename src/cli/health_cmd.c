@@ -13,7 +13,7 @@ enum { RUNS_PAGE = 64, WHEN_BYTES = 40, HOLDER_BYTES = 256 };
 
 /* Look at the tables as well, where the catalog can be had: whoever else owns the folder looks for
  * himself. */
-static const struct dr_context *world_of(struct dr_cli *c)
+static const struct dr_context *context_of(struct dr_cli *c)
 {
     char holder[HOLDER_BYTES];
     struct dr_err ignored = {0};
@@ -21,7 +21,7 @@ static const struct dr_context *world_of(struct dr_cli *c)
         dr_cli_say(c, "the nodes of sharded tables are not asked: %s works here", holder);
         return NULL;
     }
-    return dr_cli_world(c, true, &ignored) == DR_OK ? &c->world : NULL;
+    return dr_cli_open_catalog(c, true, &ignored) == DR_OK ? &c->context : NULL;
 }
 
 static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, struct dr_err *err)
@@ -31,10 +31,10 @@ static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, 
     json_t *one;
     enum dr_code rc = dr_cli_own(c, err);
     if (rc == DR_OK) {
-        rc = dr_cli_world(c, false, err);
+        rc = dr_cli_open_catalog(c, false, err);
     }
     if (rc == DR_OK) {
-        rc = dr_health_recover(c->queue, &c->world, r, c->who, &done, err);
+        rc = dr_health_recover(c->queue, &c->context, r, c->who, &done, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -67,7 +67,7 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
     dr_health_rules_default(&rules);
     enum dr_code rc = dr_cli_queue(c, true, err);
     if (rc == DR_OK) {
-        rc = dr_health_look(c->queue, world_of(c), &rules, &report, err);
+        rc = dr_health_look(c->queue, context_of(c), &rules, &report, err);
     }
     if (rc == DR_OK && (!recovers || !c->is_json)) {
         if (c->is_json) {
@@ -152,7 +152,7 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
     rc = rc == DR_OK ? dr_cli_log(c, DR_LOG_WARN, err) : rc;
     if (rc == DR_OK) {
         looked.stuck_ms = rules.stuck_ms > 0 ? rules.stuck_ms : looked.stuck_ms;
-        rc = dr_health_look(c->queue, world_of(c), &looked, &report, err);
+        rc = dr_health_look(c->queue, context_of(c), &looked, &report, err);
     }
     if (rc == DR_OK && !dr_args_has(c->args, "dry-run")) {
         rc = dr_alerter_create(c->data_dir, &rules, c->log, &alerter, err);
@@ -287,7 +287,7 @@ enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out
         rc = dr_cli_own(c, err);
     }
     if (rc == DR_OK) {
-        rc = dr_cleanup_run(c->queue, world_of(c), what, &ages, is_dry_run, c->who, &done, err);
+        rc = dr_cleanup_run(c->queue, context_of(c), what, &ages, is_dry_run, c->who, &done, err);
     }
     if (rc != DR_OK) {
         return rc;

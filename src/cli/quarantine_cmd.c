@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the verbs that tend: quarantine and cleanup. */
+/* The commands quarantine and cleanup. Main thread. */
 #include <stdio.h>
 #include <string.h>
 
@@ -116,7 +116,7 @@ static enum dr_code do_cleanup(struct dr_cli *c, const struct dr_cleanup *one, s
 {
     struct dr_err failure = {0};
     enum dr_code rc =
-        dr_session_run_once(&c->world, one->store_url, one->node, one->command, &failure);
+        dr_session_run_once(&c->context, one->store_url, one->node, one->command, &failure);
     if (rc == DR_OK) {
         t->done++;
     } else {
@@ -177,7 +177,8 @@ static enum dr_code may_clean(struct dr_cli *c, bool is_dry_run, bool *may_out, 
     }
     enum dr_code rc = dr_queue_own(c->queue, err);
     if (rc == DR_OK) {
-        rc = dr_cli_world(c, false, err); /* leftovers of sharded tables are found by the catalog */
+        rc = dr_cli_open_catalog(c, false,
+                                 err); /* leftovers of sharded tables are found by the catalog */
     }
     if (rc == DR_BUSY) {
         dr_cli_say(c, "leftovers in the database are the owner's: %s", err->msg);

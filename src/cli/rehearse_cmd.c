@@ -44,10 +44,10 @@ enum dr_code dr_cli_rehearse(struct dr_cli *c, const struct dr_prepared *p, int 
     int64_t op_id = 0;
     enum dr_code rc = dr_cli_approve(c, p, err);
     if (rc == DR_OK) {
-        rc = dr_cli_world(c, false, err);
+        rc = dr_cli_open_catalog(c, false, err);
     }
     if (rc == DR_OK) {
-        rc = dr_rehearse(c->queue, &c->world, p, c->who, &op_id, &r, err);
+        rc = dr_rehearse(c->queue, &c->context, p, c->who, &op_id, &r, err);
     }
     if (rc == DR_OK && c->is_json) {
         rc = dr_cli_put_json(json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:O?}", "operation",

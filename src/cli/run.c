@@ -72,10 +72,10 @@ static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
 {
     enum dr_code rc = dr_cli_parse_job(c, job, name, out, err);
     if (rc == DR_OK && needs_catalog(out->job)) {
-        rc = dr_cli_world(c, c->is_dry_run || c->command->action == dr_cli_plan, err);
+        rc = dr_cli_open_catalog(c, c->is_dry_run || c->command->action == dr_cli_plan, err);
     }
     if (rc == DR_OK) {
-        rc = dr_job_plan(&c->config, &c->world, out, &c->place, err);
+        rc = dr_job_plan(&c->config, &c->context, out, &c->place, err);
     }
     if (rc == DR_OK) {
         dr_cli_log_plan(c, out->plan);

@@ -277,7 +277,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     c->place = DR_AT_NOTHING;
     if (cluster != NULL) {
         dr_cluster_port(cluster, &port);
-        c->world.catalog = &port;
+        c->context.catalog = &port;
     }
     const struct dr_serve serve = {
         .queue = c->queue,
@@ -286,7 +286,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .listen = dr_args_text(c->args, "listen", DR_SERVE_LISTEN),
         .tokens_path = dr_args_text(c->args, "tokens", NULL),
         .threads = (uint32_t)threads,
-        .world = &c->world,
+        .context = &c->context,
         .ask_stop = &c->stop->is_asked,
         .place = &c->place,
         .cluster = cluster,
@@ -296,7 +296,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     };
     rc = c->serve(&serve, err);
 out:
-    c->world.catalog = NULL;
+    c->context.catalog = NULL;
     stop_cluster(cluster);
     dr_metrics_destroy(metrics);
     if (peer_token != NULL) {

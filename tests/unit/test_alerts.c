@@ -345,7 +345,7 @@ static void the_schedule_looks_recovers_and_counts(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    struct dr_tender *t = NULL;
+    struct dr_scheduler *t = NULL;
     struct dr_metrics *metrics = NULL;
     struct dr_str text;
     json_t *config = json_pack("{s:{s:s, s:s, s:s}}", "tend", "health_every", "50ms", "daily_at",
@@ -354,14 +354,14 @@ static void the_schedule_looks_recovers_and_counts(void **state)
     int64_t op = put(r);
     fail_after_a_retry(r, op, 1);
     OK(r, dr_metrics_create(&metrics, &r->err));
-    const struct dr_tender_config c = {
+    const struct dr_scheduler_config c = {
         .queue = r->q, .metrics = metrics, .config = config, .recovers = true};
-    OK(r, dr_tender_start(&c, &t, &r->err));
+    OK(r, dr_scheduler_start(&c, &t, &r->err));
     for (int i = 0; i < 500 && step_of(r, op, 1).status != DR_S_CREATED; i++) {
         (void)dr_wait_ms(10, NULL, NULL);
     }
     expect_step(r, op, 1, DR_S_CREATED);
-    dr_tender_stop(t);
+    dr_scheduler_stop(t);
     dr_str_init(&text);
     dr_metrics_text(metrics, &text);
     assert_has(dr_str_text(&text), "drover_orphans 0");
@@ -388,7 +388,7 @@ static void a_wrong_schedule_is_named(void **state)
         struct dr_err err = {0};
         json_t *j = NULL;
         assert_int_equal(dr_json_parse("t", wrong[i].json, strlen(wrong[i].json), &j, &err), DR_OK);
-        assert_int_equal(dr_tender_check(j, &err), DR_INPUT);
+        assert_int_equal(dr_scheduler_check(j, &err), DR_INPUT);
         assert_has(err.msg, wrong[i].part);
         json_decref(j);
     }
@@ -396,7 +396,7 @@ static void a_wrong_schedule_is_named(void **state)
     json_t *fine = json_pack("{s:{s:s, s:s, s:{s:s}}}", "tend", "daily_at", "23:59", "weekly_at",
                              "mon 00:00", "ages", "queue", "1d");
     struct dr_cleanup_ages ages;
-    assert_int_equal(dr_tender_check(fine, &err), DR_OK);
+    assert_int_equal(dr_scheduler_check(fine, &err), DR_OK);
     assert_int_equal(dr_cleanup_ages_of(fine, &ages, &err), DR_OK);
     assert_int_equal(ages.queue, 86400000);
     assert_int_equal(ages.clusters, 3600000);

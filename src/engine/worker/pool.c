@@ -104,7 +104,7 @@ static bool run_cleanups(struct pool *p)
                   : dr_queue_cleanups(p->config->queue, true, c, CLEANUPS_MAX, &count, &err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         enum dr_code did =
-            dr_session_run_once(p->config->world, c[i].store_url, c[i].node, c[i].command, &err);
+            dr_session_run_once(p->config->context, c[i].store_url, c[i].node, c[i].command, &err);
         dr_log(p->config->log, did == DR_OK ? DR_LOG_INFO : DR_LOG_WARN, "cleanup",
                "op=%lld step=%lld node=%s result=%s", (long long)c[i].op_id,
                (long long)c[i].step_id, c[i].node, did == DR_OK ? "done" : err.msg);

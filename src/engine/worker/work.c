@@ -48,7 +48,7 @@ static enum dr_code open_store(struct worker *w, const struct dr_lease *l,
     *s = (struct worker_store){.url = dr_strdup(url)};
     enum dr_code rc = s->url == NULL ? dr_fail_nomem(err) : dr_layout_create(&s->layout, err);
     if (rc == DR_OK) {
-        rc = dr_session_open(w->pool->config->world, runner, url, &s->session, err);
+        rc = dr_session_open(w->pool->config->context, runner, url, &s->session, err);
     }
     if (rc != DR_OK) {
         close_store(s);

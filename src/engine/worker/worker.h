@@ -21,7 +21,7 @@ struct dr_pool_config {
     struct dr_queue *queue; /* owned by the caller, already dr_queue_own()ed */
     struct dr_log *log;
     struct dr_metrics *metrics;            /* NULL: nobody counts */
-    const struct dr_context *world;        /* for runners; may be NULL */
+    const struct dr_context *context;      /* for runners; may be NULL */
     uint32_t threads;                      /* 0: 4 */
     uint32_t lease_ms;                     /* 0: 8000 */
     uint32_t tries_max;                    /* failures in a row before quarantine; 0: 10 */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/door_private.h"
+#include "api/catalog_private.h"
 
 enum kind { COUNT, U32, U64, BOOL, TEXT, LIST, OBJECT, KEY };
 
@@ -324,7 +324,7 @@ bool dr_check_scroll(const json_t *body, struct dr_fault *f)
 bool dr_check_name(const char *name, bool is_new, struct dr_fault *f)
 {
     size_t length = strlen(name);
-    if (length == 0 || length > DR_DOOR_NAME_BYTES_MAX) {
+    if (length == 0 || length > DR_CATALOG_API_NAME_BYTES_MAX) {
         return fault(f, DR_FAULT_RANGE, "", "collection_name", "must have 1 to 255 characters");
     }
     if (strchr(name, '/') != NULL) {
@@ -342,7 +342,7 @@ bool dr_check_timeout(uint64_t seconds, struct dr_fault *f)
     if (seconds < 1) {
         return fault(f, DR_FAULT_RANGE, "", "timeout", "value 0 invalid, must be 1 or larger");
     }
-    if (seconds > DR_DOOR_TIMEOUT_S_MAX) {
+    if (seconds > DR_CATALOG_API_TIMEOUT_S_MAX) {
         return fault(f, DR_FAULT_RANGE, "", "timeout", "must be 3600 or smaller");
     }
     return true;

@@ -10,13 +10,6 @@
 
 enum { PATH_BYTES = 4096 };
 
-static const char fleet_url[] = "fleet:";
-
-bool dr_cli_is_fleet(const char *store_url)
-{
-    return store_url != NULL && strncmp(store_url, fleet_url, sizeof fleet_url - 1) == 0;
-}
-
 /* A catalog nobody has written to yet, for plans in a place where there is no data folder: a dry
  * run makes none. */
 static enum dr_code read_nothing(void *arg, const char *table, json_t **out, struct dr_err *err)
@@ -51,13 +44,13 @@ static bool has_catalog(const struct dr_cli *c)
     return length > 0 && (size_t)length < sizeof path && stat(path, &info) == 0;
 }
 
-enum dr_code dr_cli_world(struct dr_cli *c, bool is_looking, struct dr_err *err)
+enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_err *err)
 {
-    if (c->world.catalog != NULL && c->world.catalog != &empty_catalog) {
+    if (c->context.catalog != NULL && c->context.catalog != &empty_catalog) {
         return DR_OK;
     }
     if (is_looking && !has_catalog(c)) {
-        c->world.catalog = &empty_catalog;
+        c->context.catalog = &empty_catalog;
         return DR_OK;
     }
     enum dr_code rc = dr_cli_queue(c, false, err);
@@ -68,14 +61,14 @@ enum dr_code dr_cli_world(struct dr_cli *c, bool is_looking, struct dr_err *err)
         rc = dr_port_create(c->data_dir, c->log, &c->port, err);
     }
     if (rc == DR_OK) {
-        c->world.catalog = dr_port_catalog(c->port);
+        c->context.catalog = dr_port_catalog(c->port);
     }
     return rc;
 }
 
-void dr_cli_world_fini(struct dr_cli *c)
+void dr_cli_close_catalog(struct dr_cli *c)
 {
     dr_port_destroy(c->port);
     c->port = NULL;
-    c->world.catalog = NULL;
+    c->context.catalog = NULL;
 }

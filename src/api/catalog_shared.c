@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The HTTP and gRPC status of each failure of the catalog, and the one call that two paths share.
  */
-#include "api/door_private.h"
+#include "api/catalog_private.h"
 
 #include <microhttpd.h>
 
@@ -47,8 +47,8 @@ int dr_class_grpc(enum dr_cluster_class class)
 }
 
 #ifdef DROVER_RAFT
-void dr_door_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller *who,
-                        const char *collection, const json_t *body, struct dr_cluster_reply *reply)
+void dr_api_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                       const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
     const json_t *promote = json_object_get(body, "promote_to_custom_sharding");
     if (promote == NULL) {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the two doors of the catalog share: how a failure looks on each, and what is wrong with a
+/* What REST and gRPC share: how a failure looks on each, and what is wrong with a
  * body before anybody is asked. gRPC messages become the JSON of REST, so that both are checked by
- * the same rules and end in the same calls. Pure but for dr_door_call. */
-#ifndef DR_API_DOOR_PRIVATE_H
-#define DR_API_DOOR_PRIVATE_H
+ * the same rules and end in the same calls. Pure but for dr_api_cluster_op. */
+#ifndef DR_API_CATALOG_PRIVATE_H
+#define DR_API_CATALOG_PRIVATE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -13,14 +13,14 @@
 #include "collections/peer/cluster.h"
 
 enum {
-    DR_DOOR_TEXT_BYTES = 512,
-    DR_DOOR_TIMEOUT_S_MAX = 3600,
-    DR_DOOR_NAME_BYTES_MAX = 255,
+    DR_CATALOG_API_TEXT_BYTES = 512,
+    DR_CATALOG_API_TIMEOUT_S_MAX = 3600,
+    DR_CATALOG_API_NAME_BYTES_MAX = 255,
 };
 
 /* What clients look at: they warn when it is far from their own. */
-#define DR_DOOR_TITLE "drover"
-#define DR_DOOR_VERSION "1.19.0"
+#define DR_CATALOG_API_TITLE "drover"
+#define DR_CATALOG_API_VERSION "1.19.0"
 
 unsigned dr_class_http(enum dr_cluster_class class);
 int dr_class_grpc(enum dr_cluster_class class); /* the number of the status */
@@ -30,7 +30,7 @@ int dr_class_grpc(enum dr_cluster_class class); /* the number of the status */
 enum dr_fault_kind { DR_FAULT_NONE, DR_FAULT_FORMAT, DR_FAULT_RANGE };
 struct dr_fault {
     enum dr_fault_kind kind;
-    char text[DR_DOOR_TEXT_BYTES]; /* "shard_number: value 0 invalid, must be 1 or larger" */
+    char text[DR_CATALOG_API_TEXT_BYTES]; /* "shard_number: value 0 invalid, must be 1 or larger" */
 };
 
 /* Each is true when nothing is wrong, else fills *f. A body NULL is an empty one. */
@@ -52,7 +52,7 @@ bool dr_check_timeout(uint64_t seconds, struct dr_fault *f);
 
 /* POST /collections/{c}/cluster: the promotion among its operations is the same call as the one
  * with a path of its own, and answers `true` like the others. */
-void dr_door_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller *who,
-                        const char *collection, const json_t *body, struct dr_cluster_reply *reply);
+void dr_api_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                       const char *collection, const json_t *body, struct dr_cluster_reply *reply);
 
 #endif
