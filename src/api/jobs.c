@@ -64,7 +64,8 @@ static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struc
         return dr_fail(err, DR_BUSY, "%d jobs are being planned at the moment; come again",
                        DR_API_PLANS_MAX);
     }
-    enum dr_code rc = dr_job_plan(c->api->serve->config, c->api->serve->context, p, &c->place, err);
+    enum dr_code rc =
+        dr_job_plan(&c->api->serve->config->rules, c->api->serve->context, p, &c->place, err);
     (void)atomic_fetch_sub(&c->api->plans, 1);
     return rc;
 }
@@ -109,7 +110,7 @@ static enum dr_code submit(struct dr_call *c, json_t *job, const json_t *asked, 
         rc = answer_op(c, op_id, true, err);
     } else if (rc == DR_OK) {
         c->place = DR_AT_NOTHING;
-        rc = dr_job_parse(c->api->serve->config, job, "job", &p, err);
+        rc = dr_job_parse(&c->api->serve->config->rules, job, "job", &p, err);
         if (rc == DR_OK && p.request->irreversible) {
             rc = may_be_irreversible(c, is_configured, err);
         }

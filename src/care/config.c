@@ -21,7 +21,7 @@ static enum dr_code read_protect(struct dr_config *c, const json_t *list, const 
         if (text == NULL || text[0] == '\0') {
             return dr_fail(err, DR_INPUT, "%s.protect[%zu]: must be a name or a pattern", name, i);
         }
-        c->protect.pattern[c->protect.count++] = text;
+        c->rules.protect.pattern[c->rules.protect.count++] = text;
     }
     return DR_OK;
 }
@@ -32,7 +32,7 @@ static enum dr_code check_defaults(const struct dr_config *c, const char *name, 
     struct dr_tuning checked;
     dr_tuning_default(&checked);
     (void)snprintf(path, sizeof path, "%s.defaults", name);
-    return dr_tuning_parse(c->defaults, path, &checked, err);
+    return dr_tuning_parse(c->rules.defaults, path, &checked, err);
 }
 
 /* The section that a kind's route starts its jobs from. Its other keys are checked with each job.
@@ -80,7 +80,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_u64(&r, "threads", false, 1, THREADS_MAX, &threads);
     (void)dr_jr_string(&r, "log_level", false, &level);
     (void)dr_jr_string(&r, "log_file", false, &c->log_file);
-    (void)dr_jr_object(&r, "defaults", false, &c->defaults);
+    (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);
     (void)dr_jr_object(&r, "alerts", false, &schedule);
     (void)dr_jr_object(&r, "tend", false, &schedule);
     enum dr_code rc = read_route_sections(&r, name, err);
@@ -97,7 +97,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
                          name, level);
         }
     }
-    if (rc == DR_OK && c->defaults != NULL) {
+    if (rc == DR_OK && c->rules.defaults != NULL) {
         rc = check_defaults(c, name, err);
     }
     if (rc == DR_OK && schedule != NULL) {

@@ -14,10 +14,9 @@
 
 struct dr_config {
     json_t *json; /* owns what the others borrow */
-    struct dr_protect protect;
-    uint32_t threads;       /* 0: the pool's default */
-    const json_t *defaults; /* tuning beneath a job's own; NULL: none */
-    const char *log_file;   /* NULL: standard error */
+    struct dr_job_rules rules;
+    uint32_t threads;     /* 0: the pool's default */
+    const char *log_file; /* NULL: standard error */
     enum dr_log_level log_level;
     bool is_log_level_given;
 };

@@ -51,7 +51,7 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
 {
     char text[WARNING_BYTES];
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_job_parse(&c->config, job, name, out, err);
+    enum dr_code rc = dr_job_parse(&c->config.rules, job, name, out, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -75,7 +75,7 @@ static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
         rc = dr_cli_open_catalog(c, c->is_dry_run || c->command->action == dr_cli_plan, err);
     }
     if (rc == DR_OK) {
-        rc = dr_job_plan(&c->config, &c->context, out, &c->place, err);
+        rc = dr_job_plan(&c->config.rules, &c->context, out, &c->place, err);
     }
     if (rc == DR_OK) {
         dr_cli_log_plan(c, out->plan);

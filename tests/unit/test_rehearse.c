@@ -13,8 +13,8 @@ struct theatre {
     struct town *t;
     struct dr_port *real;
     struct dr_catalog_port port; /* the real one, but for what it is told to swallow */
-    struct dr_context world;
-    struct dr_config config;
+    struct dr_context context;
+    struct dr_job_rules rules;
     const char *swallow; /* "op" of entries that are answered and not done; NULL: none */
 };
 
@@ -49,7 +49,7 @@ static struct theatre *open_theatre(void)
     OK(h->t->r, dr_port_create(h->t->r->dir, NULL, &h->real, &h->t->r->err));
     h->port = (struct dr_catalog_port){
         .arg = h, .read = read_real, .list = list_real, .change = change_real};
-    h->world.catalog = &h->port;
+    h->context.catalog = &h->port;
     return h;
 }
 
@@ -64,7 +64,7 @@ static void prepare(struct theatre *h, json_t *job, struct dr_prepared *p)
 {
     enum dr_place place = DR_AT_NOTHING;
     assert_non_null(job);
-    OK(h->t->r, dr_job_prepare(&h->config, &h->world, job, "job", p, &place, &h->t->r->err));
+    OK(h->t->r, dr_job_prepare(&h->rules, &h->context, job, "job", p, &place, &h->t->r->err));
 }
 
 static json_t *create_job(struct theatre *h)
@@ -78,7 +78,7 @@ static enum dr_code rehearse(struct theatre *h, json_t *job, int64_t *op, struct
 {
     struct dr_prepared p = {0};
     prepare(h, job, &p);
-    enum dr_code rc = dr_rehearse(h->t->r->q, &h->world, &p, "ann@host", op, out, &h->t->r->err);
+    enum dr_code rc = dr_rehearse(h->t->r->q, &h->context, &p, "ann@host", op, out, &h->t->r->err);
     dr_prepared_fini(&p);
     return rc;
 }
@@ -147,7 +147,7 @@ static void a_step_that_fails_ends_it_and_everything_is_taken_back(void **state)
     on_node(h->t, 1,
             "CREATE TABLE users_s0(mine INTEGER PRIMARY KEY); INSERT INTO users_s0 VALUES"
             "(7)");
-    assert_int_equal(dr_rehearse(h->t->r->q, &h->world, &p, "ann@host", &op, &out, &h->t->r->err),
+    assert_int_equal(dr_rehearse(h->t->r->q, &h->context, &p, "ann@host", &op, &out, &h->t->r->err),
                      DR_EXISTS);
     expect_op(h->t->r, op, DR_O_ROLLED_BACK);
     assert_int_equal(tables_on(h, 0) + tables_on(h, 1), 2); /* those that were there */
@@ -171,7 +171,7 @@ static void make_table(struct theatre *h)
     OK(r, dr_job_store(r->q, &p, &put, &op, NULL, &place, &r->err));
     dr_prepared_fini(&p);
     const struct dr_pool_config pool = {
-        .queue = r->q, .world = &h->world, .threads = 2, .until_op = op};
+        .queue = r->q, .context = &h->context, .threads = 2, .until_op = op};
     OK(r, dr_pool_run(&pool, &r->err));
     expect_op(r, op, DR_O_DONE);
 }

@@ -15,14 +15,14 @@ enum { URL_BYTES = 512, HASH_BYTES = 17 };
 
 /* A copy of the job with the configuration's tuning beneath its own. Wrong types are left for the
  * parser, which knows how to say what is wrong with them. */
-static json_t *with_defaults(const struct dr_config *config, json_t *job)
+static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
 {
     json_t *own = json_object_get(job, "tuning");
-    if (config->defaults == NULL || !json_is_object(job) || (own != NULL && !json_is_object(own))) {
+    if (rules->defaults == NULL || !json_is_object(job) || (own != NULL && !json_is_object(own))) {
         return json_copy(job);
     }
     json_t *merged = json_copy(job);
-    json_t *tuning = json_copy((json_t *)config->defaults);
+    json_t *tuning = json_copy((json_t *)rules->defaults);
     if (merged == NULL || tuning == NULL || (own != NULL && json_object_update(tuning, own) != 0)) {
         json_decref(tuning);
         json_decref(merged);
@@ -35,12 +35,12 @@ static json_t *with_defaults(const struct dr_config *config, json_t *job)
     return merged;
 }
 
-enum dr_code dr_job_parse(const struct dr_config *config, json_t *job, const char *name,
+enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
                           struct dr_prepared *out, struct dr_err *err)
 {
     memset(out, 0, sizeof *out);
     out->job = job;
-    json_t *effective = with_defaults(config, job);
+    json_t *effective = with_defaults(rules, job);
     if (effective == NULL) {
         return dr_fail_nomem(err);
     }
@@ -53,7 +53,7 @@ enum dr_code dr_job_parse(const struct dr_config *config, json_t *job, const cha
         return rc;
     }
     out->request->planned_at = dr_wall_now();
-    return dr_request_guard(out->request, &config->protect, err);
+    return dr_request_guard(out->request, &rules->protect, err);
 }
 
 static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
@@ -111,7 +111,7 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code survey_and_plan(const struct dr_config *config,
+static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
                                     const struct dr_context *context, struct dr_prepared *p,
                                     enum dr_place *place_out, struct dr_err *err)
 {
@@ -130,7 +130,7 @@ static enum dr_code survey_and_plan(const struct dr_config *config,
     *place_out = DR_AT_NOTHING;
     rc = dr_request_resolve(p->request, p->survey, err);
     if (rc == DR_OK) {
-        rc = dr_request_guard(p->request, &config->protect, err); /* the survey may bring names */
+        rc = dr_request_guard(p->request, &rules->protect, err); /* the survey may bring names */
     }
     if (rc == DR_OK) {
         uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
@@ -139,23 +139,23 @@ static enum dr_code survey_and_plan(const struct dr_config *config,
     return rc == DR_OK ? check_commands(p, err) : rc;
 }
 
-enum dr_code dr_job_plan(const struct dr_config *config, const struct dr_context *context,
+enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
                          struct dr_prepared *p, enum dr_place *place_out, struct dr_err *err)
 {
-    enum dr_code rc = survey_and_plan(config, context, p, place_out, err);
+    enum dr_code rc = survey_and_plan(rules, context, p, place_out, err);
     if (rc != DR_OK) {
         dr_request_explain(p->request, rc, err);
     }
     return rc;
 }
 
-enum dr_code dr_job_prepare(const struct dr_config *config, const struct dr_context *context,
+enum dr_code dr_job_prepare(const struct dr_job_rules *rules, const struct dr_context *context,
                             json_t *job, const char *name, struct dr_prepared *out,
                             enum dr_place *place_out, struct dr_err *err)
 {
     *place_out = DR_AT_NOTHING;
-    enum dr_code rc = dr_job_parse(config, job, name, out, err);
-    return rc == DR_OK ? dr_job_plan(config, context, out, place_out, err) : rc;
+    enum dr_code rc = dr_job_parse(rules, job, name, out, err);
+    return rc == DR_OK ? dr_job_plan(rules, context, out, place_out, err) : rc;
 }
 
 void dr_prepared_fini(struct dr_prepared *p)
@@ -319,7 +319,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         goto out;
     }
     const struct dr_put fields = {
-        .kind = r->kind_name,
+        .kind = r->kind->name,
         .target = dr_request_target(r),
         .store_url = r->store_url,
         .request_json = t.request,

@@ -10,7 +10,6 @@
 
 #include "base/err.h"
 #include "base/json.h"
-#include "care/config.h"
 #include "engine/operation/place.h"
 #include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
@@ -28,17 +27,17 @@ struct dr_prepared {
 /* Parse `job` with the configuration's tuning beneath its own, guard, survey, plan: reads only.
  * Takes the reference to `job` in any case. `name` stands in messages; *place_out says whom a
  * failure was talking to. Blocks for the survey. Release with dr_prepared_fini, also on failure. */
-DR_MUST enum dr_code dr_job_prepare(const struct dr_config *config,
+DR_MUST enum dr_code dr_job_prepare(const struct dr_job_rules *rules,
                                     const struct dr_context *context, json_t *job, const char *name,
                                     struct dr_prepared *out, enum dr_place *place_out,
                                     struct dr_err *err);
 /* The first half alone: parse and guard, no store is touched. */
-DR_MUST enum dr_code dr_job_parse(const struct dr_config *config, json_t *job, const char *name,
+DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
                                   struct dr_prepared *out, struct dr_err *err);
 /* The second half: open the store (in `context`, which may be NULL), survey, guard what only the
  * survey knows, plan; of an operation that shall roll itself back, have the store look at every
  * command and rollback command. */
-DR_MUST enum dr_code dr_job_plan(const struct dr_config *config, const struct dr_context *context,
+DR_MUST enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
                                  struct dr_prepared *p, enum dr_place *place_out,
                                  struct dr_err *err);
 void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
