@@ -371,8 +371,7 @@ static void what_the_store_cannot_is_said(void **state)
     w->request.irreversible = false;
     w->collection[2].drop_text = NULL;
     refuse(w, DR_REFUSED, "acme.settings: the store does not say how to drop");
-    w->request.kind_name = "copy";
-    refuse(w, DR_UNSUPPORTED, "\"copy\"");
+    assert_null(dr_kinds_find("copy"));
     free_world(w);
 }
 

@@ -461,7 +461,7 @@ static void print_reads_well(void **state)
                "db0.stats   key-list  high            2  up to 58  3,000,000\n"
                "    why: asks for 58 generated keys; a scan would read 3,000,000"
                "\n");
-    assert_has(dr_str_text(&text), "total: 2 steps, up to 58 of 3,000,000 items to erase\n");
+    assert_has(dr_str_text(&text), "total: 2 steps, up to 58 of 3,000,000 keys to erase\n");
     dr_str_clear(&text);
     free_world(w);
     w = make_world(HEAD "\"services\":[\"1006\"],\"allow_scan\":true}", 2, 3000000, "{}");
@@ -476,7 +476,7 @@ static void print_reads_well(void **state)
     plan_ok(w);
     dr_str_clear(&text);
     assert_int_equal(dr_plan_print(w->plan, true, 0, &text, &w->err), DR_OK);
-    assert_has(dr_str_text(&text), "total: 4 steps, unknown of 3,000,000 items to erase\n");
+    assert_has(dr_str_text(&text), "total: 4 steps, unknown of 3,000,000 keys to erase\n");
     free_world(w);
     dr_str_fini(&text);
 }

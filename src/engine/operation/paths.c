@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "engine/kind.h"
+
 static const char sqlite_scheme[] = "sqlite:";
 
 /* The path that follows `prefix`, if it is relative; otherwise NULL. */
@@ -44,8 +46,11 @@ static enum dr_code resolve(json_t *object, const char *key, const char *prefix,
 
 enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
 {
+    const char *name = json_string_value(json_object_get(job, "kind"));
+    const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
+    bool has_file = kind != NULL && kind->file_key != NULL;
     enum dr_code rc = resolve(job, "store", sqlite_scheme, err);
-    return rc == DR_OK ? resolve(job, "log_deleted", "", err) : rc;
+    return rc == DR_OK && has_file ? resolve(job, kind->file_key, "", err) : rc;
 }
 
 enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err)

@@ -61,8 +61,8 @@ const char *dr_plan_count_text(struct dr_plan *p, uint64_t n)
     return dr_plan_text(p, "%s", dr_human_count(n, text, sizeof text));
 }
 
-/* The array with room for one more item. It doubles whenever `count` is a power of two. */
-static void *make_room(struct dr_plan *p, void *array, size_t count, size_t item_bytes)
+/* The array doubles whenever `count` is a power of two. */
+void *dr_plan_grow(struct dr_plan *p, void *array, size_t count, size_t item_bytes)
 {
     if ((count & (count - 1)) != 0) {
         return array;
@@ -71,28 +71,74 @@ static void *make_room(struct dr_plan *p, void *array, size_t count, size_t item
     return larger == NULL || count == 0 ? larger : memcpy(larger, array, count * item_bytes);
 }
 
+int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source)
+{
+    struct dr_step_source *all =
+        source->count == 0 ? NULL : dr_plan_grow(p, p->source, p->source_count, sizeof *all);
+    if (all == NULL) {
+        return 0;
+    }
+    p->source = all;
+    struct dr_step_source *added = &all[p->source_count++];
+    *added = *source;
+    added->step.number = (int64_t)p->step_count + 1;
+    p->step_count += source->count;
+    if (source->part != NULL) {
+        source->part->steps += source->count;
+    }
+    return added->step.number;
+}
+
 int64_t dr_plan_add_step(struct dr_plan *p, const struct dr_plan_step *step)
 {
-    struct dr_plan_step *list = make_room(p, p->list, p->step_count, sizeof *list);
-    if (list == NULL || step->node == NULL || step->query == NULL || step->title == NULL) {
+    if (step->node == NULL || step->query == NULL || step->title == NULL) {
         p->is_short = true;
         return 0;
     }
-    int64_t number = (int64_t)++p->step_count;
-    p->list = list;
-    list[number - 1] = *step;
-    list[number - 1].number = number;
-    p->total = p->estimated += step->estimated;
-    p->is_estimate_known = p->is_estimate_known && step->is_estimate_known;
-    if (step->rollback_query == NULL && p->no_return == 0) {
-        p->no_return = number;
-    }
-    return number;
+    return dr_plan_add_steps(p, &(struct dr_step_source){.count = 1, .step = *step});
 }
 
 void dr_plan_undo_after(struct dr_plan *p, int64_t number, int64_t first)
 {
-    if (number > 0) {
-        p->list[number - 1].rollback_wait_for = first;
+    for (size_t i = p->source_count; i-- > 0;) {
+        if (p->source[i].step.number == number) {
+            p->source[i].step.rollback_wait_for = first;
+            return;
+        }
     }
+    assert(number == 0);
+}
+
+void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct dr_plan_part *part)
+{
+    *part = (struct dr_plan_part){.collection = c->name,
+                                  .surveyed = c,
+                                  .total = c->rows_total,
+                                  .warning = c->warning,
+                                  .is_estimate_known = true};
+    struct dr_plan_part **all =
+        dr_plan_grow(p, p->part, p->part_count, sizeof(struct dr_plan_part *));
+    if (all != NULL) {
+        p->part = all;
+        p->part[p->part_count++] = part;
+    }
+}
+
+void dr_plan_warn(struct dr_plan *p, struct dr_plan_part *part, const char *warning)
+{
+    part->warning = part->warning == NULL ? dr_plan_text(p, "%s", warning)
+                                          : dr_plan_text(p, "%s; %s", part->warning, warning);
+}
+
+void dr_plan_select_by(struct dr_plan *p, const char *const *keys)
+{
+    json_t *chosen = json_object();
+    for (; *keys != NULL; keys++) {
+        json_t *value = json_object_get(p->request->json, *keys);
+        if (value != NULL && json_object_set(chosen, *keys, value) != 0) {
+            p->is_short = true;
+        }
+    }
+    p->selection = keep_text(p, chosen == NULL ? NULL : dr_json_text(chosen));
+    json_decref(chosen);
 }

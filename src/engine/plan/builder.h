@@ -15,12 +15,32 @@
 /* The rollback command of a step that leaves nothing to undo. */
 #define DR_PLAN_UNDO_NOTHING "{\"do\":\"nothing\"}"
 
+/* Empty buffers for the texts of one step. */
+struct dr_step_texts {
+    struct dr_str query, undo, title;
+};
+
+/* Similar steps in a row. */
+struct dr_step_source {
+    uint64_t count;
+    /* What they have in common. If `wait_for` is set, step k waits for step wait_for + k. */
+    struct dr_plan_step step;
+    struct dr_plan_part *part; /* where they are counted, or NULL */
+    const void *arg;           /* must live as long as the plan */
+    /* Completes step k. A text written to `texts` replaces the step's own. May be NULL. */
+    void (*make)(const void *arg, uint64_t k, struct dr_plan_step *step,
+                 struct dr_step_texts *texts);
+    /* Returns the node of step k and writes whatever else sets it apart from step 0. The plan's
+     * hash uses this shortcut, because making a million steps takes seconds. May be NULL. */
+    const char *(*identify)(const void *arg, uint64_t k, struct dr_str *out);
+};
+
 struct dr_plan {
     /* Given to the kind. */
     struct dr_arena *arena; /* lives as long as the plan */
     const struct dr_request *request;
     const struct dr_survey *survey;
-    json_t *extra; /* the survey's `extra`, parsed; {} when it has none */
+    json_t *extra; /* the survey's `extra`, parsed; NULL when it has none */
     uint32_t can;  /* DR_CAN_* of the store */
     const char *target;
 
@@ -34,6 +54,10 @@ struct dr_plan {
     const char *selection; /* text that steps refer to, so that the hash must cover it */
     const char *about;     /* lines printed before the collections */
     json_t *facts; /* the same for programs: "layout" in the summary; the plan releases it */
+    /* Details that are too large to keep: printed before the steps (`rows_max` 0: all), and added
+     * to the summary. Both return false when memory is short. */
+    bool (*print_details)(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out);
+    bool (*add_details)(const struct dr_plan *p, bool with_steps, json_t *summary);
 
     /* Kept by the builder. */
     bool is_short;
@@ -41,23 +65,46 @@ struct dr_plan {
     uint64_t estimated, total;
     bool is_estimate_known;
     int64_t no_return;
+    enum dr_step_kind no_return_kind;
     uint64_t hash;
     json_t *scope; /* [{"label", "text"}] */
     struct dr_plan_step *list;
     bool is_list;
-    struct dr_pick *pick;
-    struct dr_run *run;
-    uint32_t pick_count, run_count;
-    bool has_chunk_table;
-    const char *where;
+    struct dr_step_source *source;
+    size_t source_count;
+    struct dr_plan_part **part;
+    uint32_t part_count;
 };
 
+/* Adds a copy of the source and returns the number of its first step; 0 if it adds none. */
+int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source);
 /* Adds one step and returns its number; 0 when memory is short. Its texts must live as long as the
  * plan. A NULL node, query or title counts as a failed allocation. In a plan without parts, the
  * estimates of these steps add up to the plan's. */
 int64_t dr_plan_add_step(struct dr_plan *p, const struct dr_plan_step *step);
 /* Step `number` of dr_plan_add_step is undone only after step `first` has been undone. */
 void dr_plan_undo_after(struct dr_plan *p, int64_t number, int64_t first);
+
+/* Fills `part`, which must live as long as the plan, from the survey and lists it in the plan. */
+void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct dr_plan_part *part);
+void dr_plan_warn(struct dr_plan *p, struct dr_plan_part *part, const char *warning);
+/* Sets `selection` to these keys of the job. The list ends with NULL. */
+void dr_plan_select_by(struct dr_plan *p, const char *const *keys);
+
+/* The surveyed collection "database.name", or NULL. */
+const struct dr_collection *dr_plan_find(const struct dr_plan *p, const char *name);
+/* The name of a collection without the request's database; "" if it is in another one. */
+const char *dr_plan_short_name(const struct dr_plan *p, const struct dr_collection *c);
+/* True if the job names this collection, or names none. */
+bool dr_plan_is_wanted(const struct dr_plan *p, const struct dr_collection *c);
+/* DR_NOT_FOUND if the job names a collection that the survey lacks. */
+DR_MUST enum dr_code dr_plan_guard_names(const struct dr_plan *p, struct dr_err *err);
+/* Refuses views, system collections, triggers, and an undo that the store cannot do. */
+DR_MUST enum dr_code dr_plan_guard_collection(const struct dr_plan *p,
+                                              const struct dr_collection *c, struct dr_err *err);
+/* Refuses a filter that does not fit the collection, or matches every `item` ("row") of it. */
+DR_MUST enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_collection *c,
+                                          const char *item, struct dr_err *err);
 
 /* Adds the line "label: text" to what the plan and every confirmation show. */
 void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...) DR_PRINTF(3, 4);
@@ -69,5 +116,7 @@ const char *dr_plan_json_text(struct dr_plan *p, json_t *j);   /* keys in order;
 const char *dr_plan_count_text(struct dr_plan *p, uint64_t n); /* "1,234" */
 /* Zeroed memory that lives as long as the plan; NULL when memory is short. */
 void *dr_plan_alloc(struct dr_plan *p, size_t bytes);
+/* Makes room for one more item in an array that began as NULL; NULL when memory is short. */
+void *dr_plan_grow(struct dr_plan *p, void *array, size_t count, size_t item_bytes);
 
 #endif

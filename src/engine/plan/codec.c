@@ -2,7 +2,7 @@
 /* Owns the text of a step's command: {"range": {...}, "archive": true|false}, the latter only in an
  * erase step. The range's own form belongs to the store. Whoever reads a text without "archive"
  * archives: losing the undo has to be asked for in so many words. No state; any thread. */
-#include "engine/plan/plan_private.h"
+#include "engine/plan/walk.h"
 
 #include <string.h>
 
@@ -62,7 +62,12 @@ char *dr_erase_spec_text(const struct dr_erase_spec *spec)
     return write_text(&spec->range, &spec->with_archive);
 }
 
-char *dr_verify_text(const struct dr_range *range)
+void dr_walk_print_query(const struct dr_plan_step *step, const struct dr_range *range,
+                         struct dr_str *out)
 {
-    return write_text(range, NULL);
+    const bool with_archive = step->rollback_query != NULL;
+    char *text = write_text(range, step->kind == DR_STEP_ERASE ? &with_archive : NULL);
+    dr_str_add(out, text != NULL ? text : "");
+    out->is_short = out->is_short || text == NULL;
+    dr_free(text);
 }

@@ -3,8 +3,7 @@
  *
  * A plan lists every step with strategy, efficiency, estimate, order and undo, and is what a dry
  * run prints. Steps come from an iterator so that a plan of a million steps never stands in memory
- * twice. Order: stage 0 prepares (temporary index), stage 1 erases, stage 2 verifies, later stages
- * tidy up (drop the temporary index, drop the empty collection, the point of no return last). */
+ * twice. */
 #ifndef DR_ENGINE_PLAN_PLAN_H
 #define DR_ENGINE_PLAN_PLAN_H
 
@@ -65,6 +64,8 @@ struct dr_plan_part { /* one collection */
     uint64_t steps;
     uint64_t estimated; /* items to erase */
     uint64_t total;     /* items there */
+    bool is_estimate_known;
+    const struct dr_collection *surveyed;
 };
 
 struct dr_plan;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/units.h"
+#include "engine/plan/columns.h"
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -46,61 +47,10 @@ void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ..
     (void)vsnprintf(text, (size_t)length + 1, fmt, args);
     va_end(args);
     json_t *line = json_pack("{s:s, s:o}", "label", label, "text", text_to_json(text));
-    size_t place = strcmp(label, "where") == 0 ? 0 : json_array_size(p->scope);
-    if (json_array_insert_new(p->scope, place, line) != 0) {
+    if (json_array_append_new(p->scope, line) != 0) {
         p->is_short = true;
     }
     dr_free(text);
-}
-
-static bool has_label(const struct dr_plan *p, const char *label)
-{
-    for (size_t i = 0; i < json_array_size(p->scope); i++) {
-        if (strcmp(text_of(json_array_get(p->scope, i), "label"), label) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Adds `text` unless it is empty, and releases it. */
-static void add_text(struct dr_plan *p, const char *label, struct dr_str *text)
-{
-    p->is_short = p->is_short || text->is_short;
-    if (text->len > 0) {
-        dr_plan_add_scope(p, label, "%s", dr_str_text(text));
-    }
-    dr_str_fini(text);
-}
-
-static void add_where(struct dr_plan *p)
-{
-    struct dr_str text;
-    dr_str_init(&text);
-    if (p->pick_count > 0 && p->pick[0].filter != NULL) {
-        dr_filter_print(p->pick[0].filter, &text);
-    } else if (p->where != NULL) {
-        dr_str_add(&text, p->where);
-    } else if (p->selection != NULL && p->has_chunk_table) {
-        dr_str_add(&text, p->selection);
-    }
-    add_text(p, "where", &text);
-}
-
-/* Only where the target is a whole database and so does not name them. */
-static void add_collections(struct dr_plan *p)
-{
-    struct dr_str text;
-    dr_str_init(&text);
-    for (uint32_t i = 0; i < p->pick_count; i++) {
-        const struct dr_pick *pick = &p->pick[i];
-        bool is_named = pick->stats != NULL || strcmp(pick->part.collection, p->target) == 0;
-        if (pick->part.steps > 0 && !is_named) {
-            dr_str_addf(&text, "%s%s%s", text.len > 0 ? ", " : "", pick->part.collection,
-                        pick->is_dropped ? " (then dropped)" : "");
-        }
-    }
-    add_text(p, "collections", &text);
 }
 
 static const char *date_text(const struct dr_request *r, dr_wall_ms at,
@@ -134,7 +84,7 @@ static void add_period(struct dr_plan *p, const char *label, const char *verb, d
 static void add_hold(struct dr_plan *p, dr_wall_ms start)
 {
     const struct dr_request *r = p->request;
-    uint64_t ms = (uint64_t)p->hold_s * DR_SECOND_MS;
+    uint64_t ms = (uint64_t)(r->hold_s + p->hold_s) * DR_SECOND_MS;
     if (ms == 0) {
         dr_plan_add_scope(p, "hold", "none; what goes out of use is dropped at once");
         return;
@@ -162,7 +112,7 @@ static void add_schedule(struct dr_plan *p)
         dr_plan_add_scope(p, "quiet hours", "would start at %s%s", date_text(r, start, date),
                           start == r->planned_at ? " (now)" : "");
     }
-    if (p->has_hold) {
+    if (r->has_hold || p->has_hold) {
         add_hold(p, start);
     } else if (r->irreversible) {
         dr_plan_add_scope(p, "archive", "none; what is erased cannot be put back");
@@ -172,7 +122,7 @@ static void add_schedule(struct dr_plan *p)
     }
 }
 
-static void add_dates_and_warnings(struct dr_plan *p, bool has_work)
+void dr_plan_finish_scope(struct dr_plan *p, bool has_work)
 {
     const struct dr_request *r = p->request;
     char date[DR_ZONE_TIME_BYTES];
@@ -187,16 +137,6 @@ static void add_dates_and_warnings(struct dr_plan *p, bool has_work)
     }
 }
 
-enum dr_code dr_plan_finish_scope(struct dr_plan *p, struct dr_err *err)
-{
-    add_where(p);
-    if (!has_label(p, "collections")) {
-        add_collections(p);
-    }
-    add_dates_and_warnings(p, p->step_count > 0);
-    return p->is_short ? dr_fail_nomem(err) : DR_OK;
-}
-
 const json_t *dr_plan_scope(const struct dr_plan *p)
 {
     return p->scope;
@@ -204,24 +144,19 @@ const json_t *dr_plan_scope(const struct dr_plan *p)
 
 enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, struct dr_err *err)
 {
-    /* The keys of a job that select data. None of them holds a URL, which may have a password. */
-    static const char *const keys[] = {"collections",  "filter",     "where",    "where_timezone",
-                                       "mode",         "hold_days",  "services", "marked",
-                                       "applications", "metrics",    "users",    "from",
-                                       "to",           "zero_values"};
     struct dr_plan p = {.request = r, .scope = json_array()};
     *out = NULL;
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        const json_t *value = json_object_get(r->json, keys[i]);
+    for (const struct dr_kind_key *k = r->kind->selecting; k != NULL && k->name != NULL; k++) {
+        const json_t *value = k->is_in_target ? NULL : json_object_get(r->json, k->name);
         char *text = value != NULL ? dr_json_text(value) : NULL;
         if (text != NULL) {
-            dr_plan_add_scope(&p, keys[i], "%s", text);
+            dr_plan_add_scope(&p, k->name, "%s", text);
         } else if (value != NULL) {
             p.is_short = true;
         }
         dr_free(text);
     }
-    add_dates_and_warnings(&p, true);
+    dr_plan_finish_scope(&p, true);
     if (p.is_short) {
         json_decref(p.scope);
         return dr_fail_nomem(err);

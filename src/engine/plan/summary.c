@@ -73,8 +73,8 @@ static json_t *part_json(const struct dr_plan_part *part)
 static json_t *parts_json(const struct dr_plan *p)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < p->pick_count; i++) {
-        if (json_array_append_new(list, part_json(&p->pick[i].part)) != 0) {
+    for (uint32_t i = 0; list != NULL && i < p->part_count; i++) {
+        if (json_array_append_new(list, part_json(p->part[i])) != 0) {
             json_decref(list);
             return NULL;
         }
@@ -141,39 +141,16 @@ static json_t *summary_json(const struct dr_plan *p)
 enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **out,
                              struct dr_err *err)
 {
-    *out = NULL;
     json_t *o = summary_json(p);
-    if (o == NULL) {
-        return dr_fail_nomem(err);
+    bool is_good = o != NULL && (!p->is_atomic || set(o, "atomic", json_true())) &&
+                   (p->facts == NULL || set(o, "layout", json_incref(p->facts))) &&
+                   (p->add_details == NULL || p->add_details(p, with_steps, o)) &&
+                   (!with_steps || set(o, "step_list", json_array()));
+    enum dr_code rc = is_good ? DR_OK : dr_fail_nomem(err);
+    if (rc == DR_OK && with_steps) {
+        rc = fill_step_list(p, json_object_get(o, "step_list"), err);
     }
-    if (p->is_list) {
-        if (!set(o, "atomic", json_boolean(p->is_atomic)) ||
-            json_object_set(o, "layout", p->facts) != 0) {
-            json_decref(o);
-            return dr_fail_nomem(err);
-        }
-    }
-    if (p->has_chunk_table) {
-        json_t *chunks = NULL;
-        enum dr_code rc = dr_chunk_table_to_json(p, with_steps, &chunks, err);
-        if (rc == DR_OK && json_object_set_new(o, "chunks", chunks) != 0) {
-            rc = dr_fail_nomem(err);
-        }
-        if (rc != DR_OK) {
-            json_decref(o);
-            return rc;
-        }
-    }
-    if (with_steps) {
-        json_t *list = json_array();
-        enum dr_code rc = list == NULL || json_object_set_new(o, "step_list", list) != 0
-                              ? dr_fail_nomem(err)
-                              : fill_step_list(p, list, err);
-        if (rc != DR_OK) {
-            json_decref(o);
-            return rc;
-        }
-    }
-    *out = o;
-    return DR_OK;
+    *out = rc == DR_OK ? json_incref(o) : NULL;
+    json_decref(o);
+    return rc;
 }

@@ -38,6 +38,8 @@ struct dr_request {
     struct dr_names collections; /* those that the job names, without the database */
     struct dr_names guarded;     /* other names that the configuration may protect */
     const struct dr_filter *filter; /* what the survey counts with */
+    bool has_hold;                  /* what goes out of use is kept for `hold_s`, then dropped */
+    uint32_t hold_s;
     DR_REQUEST_TABLE
 
     bool allow_scan;

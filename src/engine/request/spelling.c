@@ -7,16 +7,6 @@
 #include "base/unicode.h"
 #include "engine/request/parse.h"
 
-/* The keys that decide what is selected. */
-static const struct {
-    const char *key;
-    bool is_name;
-} selecting[] = {
-    {"database", true}, {"collection", true}, {"collections", true},  {"table", true},
-    {"key", true},      {"services", true},   {"applications", true}, {"metrics", true},
-    {"users", true},    {"filter", false},    {"where", false},
-};
-
 static const char *oddity_of_text(const char *text, bool is_name)
 {
     char composed[DR_COMPOSED_BYTES];
@@ -53,16 +43,16 @@ static const char *oddity_of(json_t *j, bool is_name)
 enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof selecting / sizeof selecting[0]; i++) {
-        const char *found =
-            oddity_of(json_object_get(r->json, selecting[i].key), selecting[i].is_name);
+    const struct dr_kind_key *key = r->kind->selecting;
+    for (; rc == DR_OK && key != NULL && key->name != NULL; key++) {
+        const char *found = oddity_of(json_object_get(r->json, key->name), key->holds_names);
         if (found == NULL) {
             continue;
         }
         rc = dr_request_warn(r, err,
                              "the text given with \"%s\" has %s and is used exactly so; retype it "
                              "unless it is stored that way",
-                             selecting[i].key, found);
+                             key->name, found);
         if (rc == DR_OK && r->spelling_hint == NULL) {
             r->spelling_hint = r->warning[r->warning_count - 1];
         }

@@ -6,9 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/plan/plan_private.h"
+#include "engine/plan/columns.h"
+#include "jobs/mongodb_drop/chunk_table.h"
 
-enum { COLUMNS = 7, NUMBER_BYTES = 40, BOUND_WIDTH_MAX = 40, BYTES_PER_MB = 1024 * 1024 };
+enum { NUMBER_BYTES = 40, BOUND_WIDTH_MAX = 40, BYTES_PER_MB = 1024 * 1024 };
 
 struct sum {
     const char *shard; /* NULL: all */
@@ -46,37 +47,28 @@ static void add_to_shard(struct sums *s, const struct dr_chunk *chunk)
 }
 
 /* Free `shard` with dr_free. */
-static enum dr_code sum_up(const struct dr_plan *p, struct sums *s, struct dr_err *err)
+static bool sum_up(const struct dr_plan *p, struct sums *s)
 {
     s->all = (struct sum){.are_rows_known = true};
     s->count = p->survey->node_count;
     s->shard = dr_calloc((size_t)s->count + 1, sizeof *s->shard);
     if (s->shard == NULL) {
-        return dr_fail_nomem(err);
+        return false;
     }
     for (uint32_t i = 0; i < s->count; i++) {
         s->shard[i] = (struct sum){.shard = p->survey->node[i], .are_rows_known = true};
     }
     qsort(s->shard, s->count, sizeof *s->shard, compare_sums);
-    for (uint32_t i = 0; i < p->pick_count; i++) {
-        const struct dr_collection *c = p->pick[i].collection;
+    for (uint32_t i = 0; i < p->part_count; i++) {
+        const struct dr_collection *c = p->part[i]->surveyed;
         for (uint64_t k = 0; k < c->chunk_count; k++) {
             add_to_shard(s, &c->chunk[k]);
         }
     }
-    return DR_OK;
+    return true;
 }
 
 /* --- for people ------------------------------------------------------------------------------ */
-
-struct row {
-    const char *cell[COLUMNS];
-    char number[NUMBER_BYTES], size[NUMBER_BYTES], rows[NUMBER_BYTES];
-    struct dr_str from, upto;
-};
-
-static const char *const heads[COLUMNS] = {"COLLECTION", "SHARD", "CHUNK",    "MIN",
-                                           "MAX",        "MB",    "DOCUMENTS"};
 
 /* Bytes of 0 are unknown unless nothing is there. */
 static const char *show_size(uint64_t bytes, uint64_t rows, bool is_known, char *buf, size_t room)
@@ -88,67 +80,40 @@ static const char *show_size(uint64_t bytes, uint64_t rows, bool is_known, char 
     return buf;
 }
 
-static const char *show_rows(uint64_t rows, bool is_known, char *buf, size_t room)
-{
-    return is_known ? dr_human_count(rows, buf, room) : "?";
-}
+struct cursor {
+    const struct dr_plan *plan;
+    uint32_t part;
+    uint64_t first_row; /* of that part */
+};
 
-static void fill_row(const struct dr_collection *c, uint64_t k, struct row *r)
+static bool fill_row(void *arg, uint64_t row, struct dr_str *cell)
 {
-    const struct dr_chunk *chunk = &c->chunk[k];
-    bool is_plain = c->sharding == DR_UNSHARDED;
-    dr_str_clear(&r->from);
-    dr_str_clear(&r->upto);
-    if (!is_plain) {
-        dr_print_bound(&chunk->from, "MinKey", &r->from);
-        dr_print_bound(&chunk->upto, "MaxKey", &r->upto);
+    struct cursor *at = arg;
+    char text[NUMBER_BYTES];
+    if (row == 0) {
+        *at = (struct cursor){.plan = at->plan};
     }
-    (void)snprintf(r->number, sizeof r->number, "%" PRIu64, k + 1);
-    r->cell[0] = c->name;
-    r->cell[1] = chunk->node;
-    r->cell[2] = r->number;
-    r->cell[3] = is_plain ? "-" : dr_str_text(&r->from);
-    r->cell[4] = is_plain ? "-" : dr_str_text(&r->upto);
-    r->cell[5] =
-        show_size(chunk->bytes, chunk->rows, chunk->is_rows_known, r->size, sizeof r->size);
-    r->cell[6] = show_rows(chunk->rows, chunk->is_rows_known, r->rows, sizeof r->rows);
-}
-
-static void measure(const struct row *r, size_t *width)
-{
-    for (int i = 0; i < COLUMNS; i++) {
-        size_t length = dr_print_width(r->cell[i]);
-        bool is_bound = i == 3 || i == 4;
-        length = is_bound && length > BOUND_WIDTH_MAX ? BOUND_WIDTH_MAX : length;
-        width[i] = length > width[i] ? length : width[i];
+    const struct dr_collection *c = at->plan->part[at->part]->surveyed;
+    while (row - at->first_row == c->chunk_count) {
+        at->first_row = row;
+        c = at->plan->part[++at->part]->surveyed;
     }
-}
-
-static void add_row(struct dr_str *out, const char *const *cell, const size_t *width)
-{
-    for (int i = 0; i < COLUMNS; i++) {
-        dr_str_add(out, i > 0 ? "  " : "");
-        dr_print_cell(out, cell[i], width[i], i == 2 || i >= 5);
+    const struct dr_chunk *chunk = &c->chunk[row - at->first_row];
+    dr_str_add(&cell[0], c->name);
+    dr_str_add(&cell[1], chunk->node);
+    dr_str_addf(&cell[2], "%" PRIu64, row - at->first_row + 1);
+    if (c->sharding == DR_UNSHARDED) {
+        dr_str_add(&cell[3], "-");
+        dr_str_add(&cell[4], "-");
+    } else {
+        dr_print_bound(&chunk->from, "MinKey", &cell[3]);
+        dr_print_bound(&chunk->upto, "MaxKey", &cell[4]);
     }
-    dr_str_addc(out, '\n');
-}
-
-/* One walk over the first `shown` chunks: measures when `out` is NULL, prints otherwise. */
-static void walk_rows(const struct dr_plan *p, uint64_t shown, struct row *r, size_t *width,
-                      struct dr_str *out)
-{
-    uint64_t done = 0;
-    for (uint32_t i = 0; i < p->pick_count; i++) {
-        const struct dr_collection *c = p->pick[i].collection;
-        for (uint64_t k = 0; k < c->chunk_count && done < shown; k++, done++) {
-            fill_row(c, k, r);
-            if (out == NULL) {
-                measure(r, width);
-            } else {
-                add_row(out, r->cell, width);
-            }
-        }
-    }
+    dr_str_add(&cell[5],
+               show_size(chunk->bytes, chunk->rows, chunk->is_rows_known, text, sizeof text));
+    dr_str_add(&cell[6],
+               chunk->is_rows_known ? dr_human_count(chunk->rows, text, sizeof text) : "?");
+    return true;
 }
 
 static void add_sum(struct dr_str *out, const struct sum *s, size_t width)
@@ -177,39 +142,32 @@ static void add_sums(struct dr_str *out, const struct sums *s)
     add_sum(out, &s->all, width);
 }
 
-enum dr_code dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out,
-                                  struct dr_err *err)
+bool dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out)
 {
+    static const struct dr_column columns[] = {{"COLLECTION", false, 0},
+                                               {"SHARD", false, 0},
+                                               {"CHUNK", true, 0},
+                                               {"MIN", false, BOUND_WIDTH_MAX},
+                                               {"MAX", false, BOUND_WIDTH_MAX},
+                                               {"MB", true, 0},
+                                               {"DOCUMENTS", true, 0}};
     struct sums s = {0};
-    struct row r = {0};
-    size_t width[COLUMNS];
+    struct cursor at = {.plan = p};
     char more[NUMBER_BYTES];
-    enum dr_code rc = sum_up(p, &s, err);
-    if (rc != DR_OK || s.all.chunks == 0) {
-        dr_free(s.shard);
-        return rc;
-    }
-    dr_str_init(&r.from);
-    dr_str_init(&r.upto);
-    for (int i = 0; i < COLUMNS; i++) {
-        width[i] = strlen(heads[i]);
+    if (!sum_up(p, &s)) {
+        return false;
     }
     uint64_t shown = rows_max == 0 || rows_max > s.all.chunks ? s.all.chunks : rows_max;
-    walk_rows(p, shown, &r, width, NULL);
-    dr_str_addc(out, '\n');
-    add_row(out, heads, width);
-    walk_rows(p, shown, &r, width, out);
-    if (shown < s.all.chunks) {
-        dr_str_addf(out, "... %s more\n", dr_human_count(s.all.chunks - shown, more, sizeof more));
+    if (shown > 0) {
+        dr_print_columns(columns, sizeof columns / sizeof columns[0], shown, fill_row, &at, out);
+        if (shown < s.all.chunks) {
+            dr_str_addf(out, "... %s more\n",
+                        dr_human_count(s.all.chunks - shown, more, sizeof more));
+        }
+        add_sums(out, &s);
     }
-    add_sums(out, &s);
-    if (r.from.is_short || r.upto.is_short) {
-        rc = dr_fail_nomem(err);
-    }
-    dr_str_fini(&r.from);
-    dr_str_fini(&r.upto);
     dr_free(s.shard);
-    return rc;
+    return true;
 }
 
 /* --- for programs ---------------------------------------------------------------------------- */
@@ -244,8 +202,8 @@ static json_t *chunk_json(const struct dr_collection *c, uint64_t k)
 
 static bool append_chunks(const struct dr_plan *p, json_t *list)
 {
-    for (uint32_t i = 0; i < p->pick_count; i++) {
-        const struct dr_collection *c = p->pick[i].collection;
+    for (uint32_t i = 0; i < p->part_count; i++) {
+        const struct dr_collection *c = p->part[i]->surveyed;
         for (uint64_t k = 0; k < c->chunk_count; k++) {
             if (json_array_append_new(list, chunk_json(c, k)) != 0) {
                 return false;
@@ -255,28 +213,23 @@ static bool append_chunks(const struct dr_plan *p, json_t *list)
     return true;
 }
 
-enum dr_code dr_chunk_table_to_json(const struct dr_plan *p, bool with_chunks, json_t **out,
-                                    struct dr_err *err)
+bool dr_chunk_table_add(const struct dr_plan *p, bool with_chunks, json_t *summary)
 {
     struct sums s = {0};
-    json_t *shards = json_array();
-    json_t *list = with_chunks ? json_array() : NULL;
-    *out = NULL;
-    enum dr_code rc = sum_up(p, &s, err);
-    bool is_short = shards == NULL || (with_chunks && list == NULL);
-    for (uint32_t i = 0; rc == DR_OK && !is_short && i < s.count; i++) {
-        is_short = s.shard[i].chunks > 0 && json_array_append_new(shards, sum_json(&s.shard[i]));
+    if (!sum_up(p, &s)) {
+        return false;
     }
-    if (rc == DR_OK && !is_short && with_chunks) {
-        is_short = !append_chunks(p, list);
+    json_t *table = json_pack("{s:[], s:o}", "shards", "all", sum_json(&s.all));
+    bool is_good = json_object_set_new(summary, "chunks", table) == 0;
+    for (uint32_t i = 0; is_good && i < s.count; i++) {
+        json_t *shards = json_object_get(table, "shards");
+        is_good =
+            s.shard[i].chunks == 0 || json_array_append_new(shards, sum_json(&s.shard[i])) == 0;
     }
-    if (rc == DR_OK && !is_short) {
-        *out =
-            json_pack("{s:O, s:o, s:O*}", "shards", shards, "all", sum_json(&s.all), "list", list);
-        is_short = *out == NULL;
+    if (is_good && with_chunks) {
+        json_t *list = json_array();
+        is_good = json_object_set_new(table, "list", list) == 0 && append_chunks(p, list);
     }
-    json_decref(shards);
-    json_decref(list);
     dr_free(s.shard);
-    return rc == DR_OK && is_short ? dr_fail_nomem(err) : rc;
+    return is_good;
 }

@@ -8,17 +8,11 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "engine/plan/plan_private.h"
+#include "engine/plan/walk.h"
+#include "jobs/mongodb_drop/chunk_table.h"
 #include "jobs/mongodb_drop/kind.h"
 
 enum { NAMES_SHOWN = 6 };
-
-/* What the survey says of one collection in the adapter's own words. */
-struct facts {
-    const json_t *extra;      /* of the whole survey */
-    const json_t *collection; /* NULL: nothing */
-    const json_t *filter;     /* NULL: no filter */
-};
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -30,259 +24,143 @@ static const struct dr_mongodb_drop *wants(const struct dr_plan *p)
     return p->request->details;
 }
 
-/* "acme.orders" of database "acme" is "orders". */
-static const char *short_name(const struct dr_plan *p, const struct dr_collection *c)
+/* What the survey says of one collection in the adapter's own words, or NULL. */
+static json_t *fact(const struct dr_plan *p, const struct dr_collection *c, const char *key)
 {
-    size_t length = strlen(p->request->database);
-    bool is_inside = strncmp(c->name, p->request->database, length) == 0 && c->name[length] == '.';
-    return is_inside ? c->name + length + 1 : "";
+    return json_object_get(json_object_get(json_object_get(p->extra, "collections"), c->name), key);
 }
 
-static bool is_named(const struct dr_plan *p, const struct dr_collection *c)
+/* Takes the reference to `command`. */
+static const char *command_text(struct dr_plan *p, const char *database, json_t *command)
 {
-    for (uint32_t i = 0; i < p->request->collections.count; i++) {
-        if (strcmp(p->request->collections.name[i], short_name(p, c)) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return dr_plan_json_text(p, json_pack("{s:s, s:o}", "db", database, "command", command));
 }
-
-static enum dr_code check_names(const struct dr_plan *p, struct dr_err *err)
-{
-    for (uint32_t i = 0; i < p->request->collections.count; i++) {
-        bool is_there = false;
-        for (uint32_t k = 0; k < p->survey->collection_count && !is_there; k++) {
-            is_there = strcmp(short_name(p, &p->survey->collection[k]),
-                              p->request->collections.name[i]) == 0;
-        }
-        if (!is_there) {
-            return dr_fail(err, DR_NOT_FOUND, "%s.%s: no such collection", p->request->database,
-                           p->request->collections.name[i]);
-        }
-    }
-    return DR_OK;
-}
-
-/* --- collections that stay ------------------------------------------------------------------- */
-
-/* Why it is left alone when it is not named, or NULL. */
-static const char *say_left_alone(const struct dr_collection *c, const struct facts *f)
-{
-    const char *why_not = text_of(f->collection, "why_not");
-    if (c->is_view) {
-        return "a view holds no documents: left alone";
-    }
-    if (c->is_system) {
-        return "belongs to the database system: left alone";
-    }
-    return why_not;
-}
-
-static enum dr_code refuse_named(const struct dr_plan *p, const struct dr_collection *c,
-                                 const struct facts *f, struct dr_err *err)
-{
-    const char *why_not = text_of(f->collection, "why_not");
-    enum dr_code rc = dr_plan_guard_collection(p, c, err);
-    if (rc == DR_OK && why_not != NULL) {
-        rc = dr_fail(err, DR_REFUSED, "%s cannot be erased document by document: %s", c->name,
-                     why_not);
-    }
-    return rc;
-}
-
-/* --- shards that are done -------------------------------------------------------------------- */
-
-/* The shards that status documents call completed and that are still empty. */
-struct completed {
-    json_t *shard; /* {"SHARD": "when"}, NULL: none */
-    uint64_t chunks;
-    struct dr_str names;
-    unsigned shown;
-};
-
-static void note_completed(struct completed *d, const struct dr_chunk *chunk)
-{
-    d->chunks++;
-    char mark[256];
-    (void)snprintf(mark, sizeof mark, "%.100s (%.60s)", chunk->node,
-                   json_is_string(json_object_get(d->shard, chunk->node))
-                       ? text_of(d->shard, chunk->node)
-                       : "?");
-    if (strstr(dr_str_text(&d->names), mark) != NULL) {
-        return;
-    }
-    if (d->shown < NAMES_SHOWN) {
-        dr_str_addf(&d->names, "%s%s", d->shown == 0 ? "" : ", ", mark);
-    } else if (d->shown == NAMES_SHOWN) {
-        dr_str_add(&d->names, ", ...");
-    }
-    d->shown++;
-}
-
-/* The chunks of shards that are not done; NULL and all of them when none is. */
-static enum dr_code list_open_chunks(struct dr_plan *p, const struct dr_collection *c,
-                                     struct completed *d, const uint64_t **out, uint64_t *count_out,
-                                     struct dr_err *err)
-{
-    *out = NULL;
-    *count_out = c->chunk_count;
-    if (d->shard == NULL || json_object_size(d->shard) == 0) {
-        return DR_OK;
-    }
-    uint64_t *open = dr_arena_alloc(p->arena, (c->chunk_count + 1) * sizeof *open);
-    if (open == NULL) {
-        return dr_fail_nomem(err);
-    }
-    /* A status document describes an earlier run: what was written since is this run's work. */
-    for (uint64_t i = 0; i < c->chunk_count; i++) {
-        if (c->chunk[i].rows > 0 || !c->chunk[i].is_rows_known) {
-            (void)json_object_del(d->shard, c->chunk[i].node);
-        }
-    }
-    *count_out = 0;
-    for (uint64_t i = 0; i < c->chunk_count; i++) {
-        if (json_object_get(d->shard, c->chunk[i].node) == NULL) {
-            open[(*count_out)++] = i;
-        } else {
-            note_completed(d, &c->chunk[i]);
-        }
-    }
-    *out = d->chunks == 0 ? NULL : open;
-    return d->names.is_short ? dr_fail_nomem(err) : DR_OK;
-}
-
-/* --- counting -------------------------------------------------------------------------------- */
 
 /* Rows of a step whose own were not counted are its share of those that the collection has beyond
  * what was counted, so that the sum of the steps stays right. */
-static void share_rows(struct dr_plan *p, struct dr_pick *pick, bool is_counted)
+static void share_rows(struct dr_plan *p, struct dr_walk *w, bool is_counted)
 {
     uint64_t sum = 0;
     uint64_t unknown = 0;
-    for (uint64_t k = 0; k < pick->work_count; k++) {
-        const struct dr_chunk *work = dr_pick_work(pick, k);
+    for (uint64_t k = 0; k < w->count; k++) {
+        const struct dr_chunk *work = dr_walk_chunk(w, k);
         sum += work->rows;
         unknown += !work->is_rows_known;
     }
-    uint64_t matched = pick->collection->rows_matched;
+    uint64_t matched = w->part.surveyed->rows_matched;
     if (unknown > 0 && matched > sum) {
-        pick->share = (matched - sum + unknown - 1) / unknown;
-        p->is_shared = true;
+        w->share = (matched - sum + unknown - 1) / unknown;
     }
-    pick->part.estimated = unknown > 0 && matched > sum ? matched : sum;
-    pick->is_estimate_known = unknown == 0 || is_counted;
+    w->part.estimated = unknown > 0 && matched > sum ? matched : sum;
+    w->part.is_estimate_known = unknown == 0 || is_counted;
     p->is_shared = p->is_shared || unknown > 0;
 }
 
 /* --- everything of a collection -------------------------------------------------------------- */
 
-static enum dr_code leave_out_completed(struct dr_plan *p, struct dr_pick *pick,
-                                        struct completed *d, struct dr_err *err)
+/* Adds "shard (when)" to a list, once. */
+static void note_completed(const char *shard, const char *when, struct dr_str *names,
+                           unsigned *count)
 {
-    const struct dr_collection *c = pick->collection;
-    const uint64_t *open = NULL;
-    uint64_t count = 0;
-    enum dr_code rc = list_open_chunks(p, c, d, &open, &count, err);
-    if (rc != DR_OK || d->chunks == 0) {
-        return rc;
+    char mark[256];
+    (void)snprintf(mark, sizeof mark, "%.100s (%.60s)", shard, when != NULL ? when : "?");
+    if (*count <= NAMES_SHOWN && strstr(dr_str_text(names), mark) == NULL) {
+        dr_str_addf(names, "%s%s", *count == 0 ? "" : ", ", *count < NAMES_SHOWN ? mark : "...");
+        (*count)++;
     }
-    const char *why = dr_arena_printf(
-        p->arena, "completed on %s per status documents; --again (\"again\": true) takes it",
-        dr_str_text(&d->names));
-    if (why == NULL) {
-        return dr_fail_nomem(err);
-    }
-    if (count == 0) {
-        return dr_pick_nothing(p, c, why, pick, err);
-    }
-    pick->chunk = open;
-    pick->work_count = count;
-    return dr_pick_warn(p, pick, why, err);
 }
 
-static enum dr_code pick_whole(struct dr_plan *p, const struct dr_collection *c,
-                               const struct facts *f, struct dr_pick *pick, struct dr_err *err)
+/* Leaves out the shards that status documents call completed and that are still empty. */
+static void leave_out_completed(struct dr_plan *p, struct dr_walk *w)
 {
-    struct completed d = {0};
-    dr_str_init(&d.names);
-    /* A drop needs every shard verified by this run. */
-    d.shard = wants(p)->again || wants(p)->drop_when_empty
-                  ? NULL
-                  : json_object_get(f->collection, "completed");
-    enum dr_code rc = dr_pick_whole(p, c, pick, err);
-    if (rc == DR_OK && pick->work_count > 0) {
-        rc = leave_out_completed(p, pick, &d, err);
-    }
-    if (rc == DR_OK && pick->work_count > 0) {
-        if (c->sharding == DR_UNSHARDED) {
-            pick->part.strategy = DR_BY_FULL_SCAN; /* no consent: all of it goes in any case */
+    const struct dr_collection *c = w->part.surveyed;
+    json_t *completed = fact(p, c, "completed"); /* {"SHARD": "when"} */
+    struct dr_str names = {0};
+    unsigned name_count = 0;
+    /* A status document describes an earlier run: what was written since is this run's work. */
+    for (uint64_t i = 0; i < c->chunk_count; i++) {
+        if (c->chunk[i].rows > 0 || !c->chunk[i].is_rows_known) {
+            (void)json_object_del(completed, c->chunk[i].node);
         }
-        share_rows(p, pick, false);
-        rc = wants(p)->drop_when_empty ? dr_pick_drop(p, pick, err) : DR_OK;
     }
-    dr_str_fini(&d.names);
-    return rc;
+    uint64_t *open =
+        json_object_size(completed) == 0 ? NULL : dr_plan_alloc(p, c->chunk_count * sizeof *open);
+    if (open == NULL) {
+        return;
+    }
+    w->chosen = open;
+    w->count = 0;
+    for (uint64_t i = 0; i < c->chunk_count; i++) {
+        const char *shard = c->chunk[i].node;
+        if (json_object_get(completed, shard) == NULL) {
+            open[w->count++] = i;
+        } else {
+            note_completed(shard, text_of(completed, shard), &names, &name_count);
+        }
+    }
+    const char *why =
+        dr_plan_text(p, "completed on %s per status documents; --again (\"again\": true) takes it",
+                     dr_plan_take_text(p, &names));
+    if (w->count == 0) {
+        dr_walk_skip(p, w, why);
+    } else if (name_count > 0) {
+        dr_plan_warn(p, &w->part, why);
+    }
+}
+
+static enum dr_code plan_whole(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
+{
+    enum dr_code rc = dr_walk_whole(p, w, err);
+    if (rc != DR_OK || w->count == 0) {
+        return rc;
+    }
+    if (w->part.surveyed->sharding == DR_UNSHARDED) {
+        w->part.strategy = DR_BY_FULL_SCAN; /* needs no consent: all of it goes in any case */
+    }
+    /* A drop needs every shard verified by this run. */
+    if (!wants(p)->again && !wants(p)->drop_when_empty) {
+        leave_out_completed(p, w);
+    }
+    share_rows(p, w, false);
+    return wants(p)->drop_when_empty ? dr_walk_drop(p, w, err) : DR_OK;
 }
 
 /* --- what a filter selects ------------------------------------------------------------------- */
 
-static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collection *c,
-                                 struct dr_err *err)
+/* One step for the whole collection: by `index`, or by reading it if that is NULL. */
+static void walk_once(struct dr_plan *p, struct dr_walk *w, const char *index, const char *why)
 {
-    if (c->filter_error != NULL) {
-        return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
+    const struct dr_collection *c = w->part.surveyed;
+    bool is_sharded = c->sharding != DR_UNSHARDED;
+    struct dr_chunk *all = dr_plan_alloc(p, sizeof *all);
+    if (all == NULL) {
+        return;
     }
-    if (c->rows_total > 0 && c->rows_matched >= c->rows_total && !p->request->whole_collection) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: the filter matches every document (%" PRIu64
-                       "); set \"whole_collection\": true if that is meant",
-                       c->name, c->rows_total);
+    *all = (struct dr_chunk){.node = is_sharded ? p->survey->node[0] : c->chunk[0].node,
+                             .rows = c->rows_matched,
+                             .is_rows_known = true};
+    w->chunk = all;
+    w->count = 1;
+    w->range.index = index;
+    if (index == NULL) {
+        dr_walk_choose(p, w, DR_BY_FULL_SCAN, DR_BY_SCAN, why);
+    } else {
+        dr_walk_choose(p, w, is_sharded ? DR_BY_BROADCAST : DR_BY_INDEXED, DR_BY_INDEX, why);
     }
-    return DR_OK;
 }
 
-/* One walk over the whole collection on `node`: by an index or by reading it. */
-static enum dr_code pick_one_walk(struct dr_plan *p, struct dr_pick *pick,
-                                  enum dr_strategy strategy, enum dr_access access,
-                                  const char *node, const char *index, const char *why,
-                                  struct dr_err *err)
+/* One step per chunk. Only the sum of the matches was counted. */
+static void walk_chunks(struct dr_plan *p, struct dr_walk *w, enum dr_strategy strategy,
+                        const char *why)
 {
-    const struct dr_collection *c = pick->collection;
-    struct dr_chunk *work = dr_arena_alloc(p->arena, sizeof *work);
-    if (work == NULL || why == NULL) {
-        return dr_fail_nomem(err);
+    bool is_hashed = w->part.surveyed->sharding == DR_SHARDED_HASHED;
+    w->part.strategy = strategy;
+    w->part.why = why;
+    w->range.access = is_hashed ? DR_BY_SHARD_HASHED : DR_BY_SHARD_RANGE;
+    share_rows(p, w, true);
+    if (w->count == 0) {
+        dr_walk_skip(p, w, "no chunk can hold a match: there is nothing to do");
     }
-    *work = (struct dr_chunk){.node = node, .rows = c->rows_matched, .is_rows_known = true};
-    pick->part.strategy = strategy;
-    pick->part.why = why;
-    pick->part.estimated = c->rows_matched;
-    pick->is_estimate_known = true;
-    pick->access = access;
-    pick->index = index;
-    pick->is_by_node = true;
-    pick->by_node = work;
-    pick->node_count = 1;
-    pick->work_count = 1;
-    return DR_OK;
-}
-
-/* Chunk by chunk: only the sum of the matches was counted. */
-static enum dr_code pick_chunks(struct dr_plan *p, struct dr_pick *pick, enum dr_strategy strategy,
-                                const char *why, struct dr_err *err)
-{
-    const struct dr_collection *c = pick->collection;
-    bool is_hashed = c->sharding == DR_SHARDED_HASHED;
-    if (c->chunk_count == 0) {
-        return dr_pick_nothing(p, c, "no chunk can hold a match: there is nothing to do", pick,
-                               err);
-    }
-    pick->part.strategy = strategy;
-    pick->part.why = why;
-    pick->access = is_hashed ? DR_BY_SHARD_HASHED : DR_BY_SHARD_RANGE;
-    pick->work_count = c->chunk_count;
-    share_rows(p, pick, true);
-    return DR_OK;
 }
 
 static enum dr_code need_consent(const struct dr_plan *p, const struct dr_collection *c,
@@ -323,52 +201,12 @@ static const char *first_field(const json_t *filter)
     return NULL;
 }
 
-/* One line for the adapter's command; NULL when memory is short. Takes the reference. */
-static const char *command_line(struct dr_arena *a, const char *database, json_t *command)
+static enum dr_code plan_temp_index(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
 {
-    json_t *line =
-        command == NULL ? NULL : json_pack("{s:s, s:o}", "db", database, "command", command);
-    char *text = line == NULL ? NULL : dr_json_text_in_order(line);
-    const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
-    dr_free(text);
-    json_decref(line);
-    return copy;
-}
-
-static enum dr_code add_temp_index(struct dr_plan *p, struct dr_pick *pick, const char *field,
-                                   const char **name_out, struct dr_err *err)
-{
-    const char *database = p->request->database;
-    const char *collection = short_name(p, pick->collection);
-    struct dr_aside index = {.make_title = "create temporary index on",
-                             .undo_title = "drop temporary index on"};
-    uint64_t hash = XXH64(field, strlen(field), XXH64(collection, strlen(collection), 0));
-    const char *name = dr_arena_printf(p->arena, "drover_tmp_%016" PRIx64, hash);
-    if (name == NULL) {
-        return dr_fail_nomem(err);
-    }
-    index.make = command_line(p->arena, database,
-                              json_pack("{s:s, s:[{s:{s:i}, s:s}], s:{s:s}}", "createIndexes",
-                                        collection, "indexes", "key", field, 1, "name", name,
-                                        "writeConcern", "w", "majority"));
-    index.undo = command_line(p->arena, database,
-                              json_pack("{s:s, s:s, s:{s:s}}", "dropIndexes", collection, "index",
-                                        name, "writeConcern", "w", "majority"));
-    if (index.make == NULL || index.undo == NULL) {
-        return dr_fail_nomem(err);
-    }
-    dr_pick_add_aside(pick, &index);
-    *name_out = name;
-    return DR_OK;
-}
-
-static enum dr_code pick_temp_index(struct dr_plan *p, struct dr_pick *pick, struct dr_err *err)
-{
-    const struct dr_collection *c = pick->collection;
+    const struct dr_collection *c = w->part.surveyed;
+    const char *collection = dr_plan_short_name(p, c);
     const char *field = first_field(json_object_get(p->request->json, "filter"));
-    /* DR_CAN_TEMP_INDEX is about SQL; this one is made by a command of this planner's own. */
-    const uint32_t bits = DR_CAN_INDEX | DR_CAN_COMMAND;
-    const char *name = NULL;
+    const uint32_t bits = DR_CAN_INDEX | DR_CAN_COMMAND; /* DR_CAN_TEMP_INDEX is about SQL */
     if (field == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "%s: no index can serve this filter, it compares no field that every "
@@ -379,20 +217,23 @@ static enum dr_code pick_temp_index(struct dr_plan *p, struct dr_pick *pick, str
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot make a temporary index",
                        c->name);
     }
-    enum dr_code rc = add_temp_index(p, pick, field, &name, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    bool is_plain = c->sharding == DR_UNSHARDED;
-    rc = pick_one_walk(
-        p, pick, is_plain ? DR_BY_INDEXED : DR_BY_BROADCAST, DR_BY_INDEX,
-        is_plain ? c->chunk[0].node : p->survey->node[0], name,
-        dr_arena_printf(p->arena, "temporary index on (%s), made and removed by this plan", field),
-        err);
-    return rc == DR_OK
-               ? dr_pick_warn(p, pick, "making the temporary index reads every document once: low",
-                              err)
-               : rc;
+    uint64_t hash = XXH64(field, strlen(field), XXH64(collection, strlen(collection), 0));
+    const char *name = dr_plan_text(p, "drover_tmp_%016" PRIx64, hash);
+    json_t *create =
+        json_pack("{s:s, s:[{s:{s:i}, s:s}], s:{s:s}}", "createIndexes", collection, "indexes",
+                  "key", field, 1, "name", name, "writeConcern", "w", "majority");
+    json_t *drop = json_pack("{s:s, s:s, s:{s:s}}", "dropIndexes", collection, "index", name,
+                             "writeConcern", "w", "majority");
+    w->temporary[w->temporary_count++] = (struct dr_temporary){
+        .make = command_text(p, p->request->database, create),
+        .remove = command_text(p, p->request->database, drop),
+        .make_title = "create temporary index on",
+        .remove_title = "drop temporary index on",
+    };
+    walk_once(p, w, name,
+              dr_plan_text(p, "temporary index on (%s), made and removed by this plan", field));
+    dr_plan_warn(p, &w->part, "making the temporary index reads every document once: low");
+    return DR_OK;
 }
 
 static enum dr_code fail_facts(const struct dr_collection *c, const char *use, struct dr_err *err)
@@ -401,66 +242,54 @@ static enum dr_code fail_facts(const struct dr_collection *c, const char *use, s
                    c->name, use);
 }
 
-/* The way the survey found, when no temporary index takes its place. */
-static enum dr_code pick_surveyed(struct dr_plan *p, struct dr_pick *pick, const struct facts *f,
-                                  struct dr_err *err)
+/* Takes the way that the survey found. */
+static enum dr_code plan_surveyed(struct dr_plan *p, struct dr_walk *w, const char *use,
+                                  const json_t *evidence, struct dr_err *err)
 {
-    const struct dr_collection *c = pick->collection;
-    const char *use = text_of(f->filter, "use");
-    const char *index = text_of(f->filter, "index");
-    const char *why = dr_arena_strdup(p->arena, text_of(f->filter, "why"));
-    const char *index_copy = index == NULL ? NULL : dr_arena_strdup(p->arena, index);
-    bool is_plain = c->sharding == DR_UNSHARDED;
-    if (why == NULL || (index != NULL && index_copy == NULL)) {
-        return dr_fail_nomem(err);
-    }
+    const struct dr_collection *c = w->part.surveyed;
+    const char *index = text_of(evidence, "index");
+    const char *why = text_of(evidence, "why");
+    bool is_sharded = c->sharding != DR_UNSHARDED;
+    bool is_scan = strcmp(use, "scan") == 0;
     if (strcmp(use, "shard-range") == 0 && c->sharding == DR_SHARDED_RANGE) {
-        return pick_chunks(p, pick, DR_BY_CHUNK_RANGE, why, err);
-    }
-    if (strcmp(use, "shard-hashed") == 0 && c->sharding == DR_SHARDED_HASHED) {
-        return pick_chunks(p, pick, DR_BY_CHUNK_HASHED, why, err);
-    }
-    if (strcmp(use, "indexed") == 0 && is_plain && index != NULL) {
-        return pick_one_walk(p, pick, DR_BY_INDEXED, DR_BY_INDEX, c->chunk[0].node, index_copy, why,
-                             err);
-    }
-    bool is_broadcast = strcmp(use, "broadcast") == 0 && !is_plain && index != NULL;
-    if (!is_broadcast && strcmp(use, "scan") != 0) {
+        walk_chunks(p, w, DR_BY_CHUNK_RANGE, why);
+    } else if (strcmp(use, "shard-hashed") == 0 && c->sharding == DR_SHARDED_HASHED) {
+        walk_chunks(p, w, DR_BY_CHUNK_HASHED, why);
+    } else if (strcmp(use, is_sharded ? "broadcast" : "indexed") == 0 && index != NULL) {
+        walk_once(p, w, index, why);
+        return is_sharded ? need_consent(p, c, DR_BY_BROADCAST, why, err) : DR_OK;
+    } else if (is_scan && is_sharded) {
+        walk_chunks(p, w, DR_BY_FULL_SCAN, why);
+    } else if (is_scan) {
+        walk_once(p, w, NULL, why);
+    } else {
         return fail_facts(c, use, err);
     }
-    enum dr_strategy strategy = is_broadcast ? DR_BY_BROADCAST : DR_BY_FULL_SCAN;
-    enum dr_code rc = need_consent(p, c, strategy, why, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    if (is_broadcast) {
-        return pick_one_walk(p, pick, strategy, DR_BY_INDEX, p->survey->node[0], index_copy, why,
-                             err);
-    }
-    return is_plain ? pick_one_walk(p, pick, strategy, DR_BY_SCAN, c->chunk[0].node, NULL, why, err)
-                    : pick_chunks(p, pick, strategy, why, err);
+    return is_scan ? need_consent(p, c, DR_BY_FULL_SCAN, why, err) : DR_OK;
 }
 
-static enum dr_code pick_filtered(struct dr_plan *p, const struct dr_collection *c,
-                                  const struct facts *f, struct dr_pick *pick, struct dr_err *err)
+static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
 {
-    const char *use = text_of(f->filter, "use");
-    if (use == NULL || text_of(f->filter, "why") == NULL || p->survey->node_count == 0 ||
+    const struct dr_collection *c = w->part.surveyed;
+    const json_t *evidence = fact(p, c, "filter");
+    const char *use = text_of(evidence, "use");
+    if (use == NULL || text_of(evidence, "why") == NULL || p->survey->node_count == 0 ||
         (c->sharding == DR_UNSHARDED && c->chunk_count != 1)) {
         return fail_facts(c, use == NULL ? "none" : use, err);
     }
-    enum dr_code rc = guard_filter(p, c, err);
+    enum dr_code rc = dr_plan_guard_filter(p, c, "document", err);
     if (rc != DR_OK) {
         return rc;
     }
-    *pick = (struct dr_pick){.collection = c, .is_spec_of_request = true};
-    pick->part.collection = c->name;
-    pick->part.total = c->rows_total;
-    pick->part.warning = c->warning;
-    bool is_served = json_is_true(json_object_get(f->filter, "has_index")) ||
+    w->range.is_spec_of_request = true;
+    bool is_served = json_is_true(json_object_get(evidence, "has_index")) ||
                      strncmp(use, "shard-", strlen("shard-")) == 0 || strcmp(use, "indexed") == 0;
-    return wants(p)->temp_index && !is_served ? pick_temp_index(p, pick, err)
-                                              : pick_surveyed(p, pick, f, err);
+    rc = wants(p)->temp_index && !is_served ? plan_temp_index(p, w, err)
+                                            : plan_surveyed(p, w, use, evidence, err);
+    if (c->is_counted && c->rows_matched == 0) {
+        dr_walk_skip(p, w, "nothing matches the filter");
+    }
+    return rc;
 }
 
 /* --- the balancer ---------------------------------------------------------------------------- */
@@ -475,160 +304,145 @@ static json_t *no_balance_command(const char *ns, bool is_on)
                            "q", "_id", ns, "u", change, "writeConcern", "w", "majority");
 }
 
-/* Only where nobody else has stopped it: it would be put back against their will. */
-static enum dr_code rest_balancer(struct dr_plan *p, struct dr_pick *pick, const struct facts *f,
-                                  struct dr_err *err)
+/* Only where nobody else has stopped it, because it is started again at the end. */
+static enum dr_code stop_balancer(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
 {
-    const struct dr_collection *c = pick->collection;
-    struct dr_aside rest = {
-        .make_title = "stop balancing", .undo_title = "balance again", .make = NULL, .undo = NULL};
-    if (!wants(p)->stop_balancer || c->sharding == DR_UNSHARDED || pick->work_count == 0 ||
-        json_is_true(json_object_get(f->collection, "no_balance"))) {
+    const struct dr_collection *c = w->part.surveyed;
+    if (c->sharding == DR_UNSHARDED || json_is_true(fact(p, c, "no_balance"))) {
         return DR_OK;
     }
     if ((p->can & DR_CAN_COMMAND) == 0) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "%s: this store runs no commands; leave out \"stop_balancer\"", c->name);
     }
-    rest.make = command_line(p->arena, "config", no_balance_command(c->name, true));
-    rest.undo = command_line(p->arena, "config", no_balance_command(c->name, false));
-    if (rest.make == NULL || rest.undo == NULL) {
-        return dr_fail_nomem(err);
-    }
-    dr_pick_add_aside(pick, &rest);
+    w->temporary[w->temporary_count++] = (struct dr_temporary){
+        .make = command_text(p, "config", no_balance_command(c->name, true)),
+        .remove = command_text(p, "config", no_balance_command(c->name, false)),
+        .make_title = "stop balancing",
+        .remove_title = "balance again",
+    };
     return DR_OK;
 }
 
-/* Moves under way that concern this collection: work on it waits for their end. */
-static enum dr_code warn_of_moves(struct dr_plan *p, struct dr_pick *pick, const struct facts *f,
-                                  struct dr_err *err)
+/* Work on a collection waits until its chunks have stopped moving. */
+static void warn_of_moves(struct dr_plan *p, struct dr_plan_part *part)
 {
-    const json_t *moving = json_object_get(json_object_get(f->extra, "balancer"), "moving");
-    size_t length = strlen(pick->collection->name);
-    for (size_t i = 0; i < json_array_size(moving) && pick->work_count > 0; i++) {
+    const json_t *moving = json_object_get(json_object_get(p->extra, "balancer"), "moving");
+    size_t length = strlen(part->collection);
+    for (size_t i = 0; i < json_array_size(moving); i++) {
         const char *text = json_string_value(json_array_get(moving, i));
-        if (text != NULL && strncmp(text, pick->collection->name, length) == 0 &&
-            text[length] == ':') {
-            const char *warning =
-                dr_arena_printf(p->arena, "rebalancing now (%s): waits until that has ended",
-                                text + length + 1 + (text[length + 1] == ' '));
-            return warning == NULL ? dr_fail_nomem(err) : dr_pick_warn(p, pick, warning, err);
+        if (text != NULL && strncmp(text, part->collection, length) == 0 && text[length] == ':') {
+            dr_plan_warn(p, part,
+                         dr_plan_text(p, "rebalancing now (%s): waits until that has ended",
+                                      text + length + 1 + (text[length + 1] == ' ')));
+            return;
         }
     }
-    return DR_OK;
 }
 
 /* --- the whole ------------------------------------------------------------------------------- */
 
-static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c,
-                             const struct facts *f, struct dr_pick *pick, struct dr_err *err)
+/* Why the collection cannot be erased, or NULL. */
+static const char *find_obstacle(const struct dr_plan *p, const struct dr_collection *c)
 {
-    const char *left_alone = say_left_alone(c, f);
-    enum dr_code rc = DR_OK;
-    if (p->request->collections.count > 0) {
-        rc = refuse_named(p, c, f, err);
-    } else if (left_alone != NULL) {
-        const char *why = dr_arena_strdup(p->arena, left_alone);
-        return why == NULL ? dr_fail_nomem(err) : dr_pick_nothing(p, c, why, pick, err);
-    } else {
-        rc = dr_plan_guard_collection(p, c, err);
+    if (c->is_view) {
+        return "a view holds no documents: left alone";
     }
-    if (rc == DR_OK) {
-        rc = wants(p)->has_filter ? pick_filtered(p, c, f, pick, err)
-                                  : pick_whole(p, c, f, pick, err);
+    if (c->is_system) {
+        return "belongs to the database system: left alone";
     }
-    if (rc == DR_OK && wants(p)->has_filter && c->is_counted && c->rows_matched == 0) {
-        rc = dr_pick_nothing(p, c, "nothing matches the filter", pick, err);
-    }
-    pick->is_live = true;
-    pick->is_routed = true;
-    pick->is_proved_alone = true;
-    if (rc == DR_OK) {
-        rc = rest_balancer(p, pick, f, err);
-    }
-    return rc == DR_OK ? warn_of_moves(p, pick, f, err) : rc;
+    return json_string_value(fact(p, c, "why_not"));
 }
 
-/* The database goes with its last collection, but only when nothing of it is left alone. */
-static enum dr_code drop_database(struct dr_plan *p, struct dr_err *err)
+static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collection *c,
+                                    struct dr_walk *w, struct dr_err *err)
 {
-    const struct dr_mongodb_drop *want = wants(p);
-    if (!want->drop_when_empty || p->request->collections.count > 0) {
+    const char *obstacle = find_obstacle(p, c);
+    dr_walk_init(p, c, w);
+    w->is_routed = true;
+    if (obstacle != NULL && p->request->collections.count == 0) {
+        dr_walk_skip(p, w, obstacle);
         return DR_OK;
     }
-    for (uint32_t i = 0; i < p->pick_count; i++) {
-        if (!p->pick[i].is_dropped) {
-            return dr_pick_warn(p, &p->pick[i], "the database stays because of it", err);
-        }
+    enum dr_code rc = dr_plan_guard_collection(p, c, err);
+    if (rc != DR_OK) {
+        return rc;
     }
-    json_t *line = json_pack("{s:s}", "drop_database_if_empty", p->request->database);
-    char *text = line == NULL ? NULL : dr_json_text_in_order(line);
-    const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    dr_free(text);
-    json_decref(line);
-    p->pick[p->pick_count - 1].drop_database = copy;
-    return copy == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (obstacle != NULL) {
+        return dr_fail(err, DR_REFUSED, "%s cannot be erased document by document: %s", c->name,
+                       obstacle);
+    }
+    rc = wants(p)->has_filter ? plan_filtered(p, w, err) : plan_whole(p, w, err);
+    if (rc != DR_OK || w->count == 0) {
+        return rc;
+    }
+    warn_of_moves(p, &w->part);
+    return wants(p)->stop_balancer ? stop_balancer(p, w, err) : DR_OK;
 }
 
-/* Steps refer to the filter without repeating it, so that the plan's hash must cover it. */
-static enum dr_code keep_selection(struct dr_plan *p, struct dr_err *err)
+/* The database goes after its last collection, unless one is left alone. There is nothing to undo:
+ * it comes back with its first collection. */
+static void drop_database(struct dr_plan *p, struct dr_walk *walks, uint32_t count)
 {
-    const struct dr_mongodb_drop *want = wants(p);
-    if (!want->has_filter) {
-        dr_plan_add_scope(p, "documents", "all, in %s%s",
-                          p->request->collections.count == 0 ? "every collection"
-                                                             : "the named collections",
-                          want->drop_when_empty ? "; emptied collections are dropped" : "");
-        return DR_OK;
+    const char *database = p->request->database;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!walks[i].is_dropped) {
+            dr_plan_warn(p, &walks[i].part, "the database stays because of it");
+            return;
+        }
     }
-    char *text = dr_json_text_in_order(json_object_get(p->request->json, "filter"));
-    p->selection = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    dr_free(text);
-    return p->selection == NULL ? dr_fail_nomem(err) : DR_OK;
+    struct dr_walk *last = &walks[count - 1];
+    struct dr_plan_step step = dr_walk_step(p, DR_STEP_COMMAND, DR_STAGE_DROP_DATABASE);
+    step.node = dr_walk_chunk(last, 0)->node;
+    step.query = dr_plan_json_text(p, json_pack("{s:s}", "drop_database_if_empty", database));
+    step.title = dr_plan_text(p, "drop empty database %s on %s", database, step.node);
+    (void)dr_plan_add_steps(
+        p, &(struct dr_step_source){.count = 1, .step = step, .part = &last->part});
 }
 
-static enum dr_code pick_all(struct dr_plan *p, const json_t *extra, struct dr_err *err)
+static void describe(struct dr_plan *p)
 {
-    const json_t *all = json_object_get(extra, "collections");
-    uint32_t with_data = 0;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < p->survey->collection_count; i++) {
-        const struct dr_collection *c = &p->survey->collection[i];
-        struct facts f = {.extra = extra, .collection = json_object_get(all, c->name)};
-        f.filter = json_object_get(f.collection, "filter");
-        if (p->request->collections.count > 0 && !is_named(p, c)) {
-            continue;
-        }
-        with_data += say_left_alone(c, &f) == NULL;
-        rc = pick_one(p, c, &f, &p->pick[p->pick_count], err);
-        p->pick_count += rc == DR_OK;
+    p->print_details = dr_chunk_table_print;
+    p->add_details = dr_chunk_table_add;
+    if (wants(p)->has_filter) {
+        p->selection =
+            dr_plan_json_text(p, json_incref(json_object_get(p->request->json, "filter")));
+        dr_plan_add_scope(p, "where", "%s", p->selection);
+        return;
     }
-    if (rc == DR_OK && with_data == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database",
-                     p->request->database);
-    }
-    return rc;
+    dr_plan_add_scope(p, "documents", "all, in %s%s",
+                      p->request->collections.count == 0 ? "every collection"
+                                                         : "the named collections",
+                      wants(p)->drop_when_empty ? "; emptied collections are dropped" : "");
 }
 
 enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
-    const char *text = p->survey->extra == NULL ? "{}" : p->survey->extra;
-    json_t *extra = NULL;
-    p->target = dr_request_target(p->request);
-    p->has_chunk_table = true;
-    enum dr_code rc = check_names(p, err);
-    if (rc == DR_OK) {
-        rc = dr_json_parse("survey", text, strlen(text), &extra, err);
+    struct dr_walk *walks = dr_plan_alloc(p, p->survey->collection_count * sizeof *walks);
+    uint32_t count = 0;
+    bool has_data = false;
+    if (walks == NULL) {
+        return dr_fail_nomem(err);
     }
-    if (rc == DR_OK) {
-        rc = pick_all(p, extra, err);
+    describe(p);
+    enum dr_code rc = dr_plan_guard_names(p, err);
+    for (uint32_t i = 0; rc == DR_OK && i < p->survey->collection_count; i++) {
+        const struct dr_collection *c = &p->survey->collection[i];
+        if (dr_plan_is_wanted(p, c)) {
+            has_data = has_data || find_obstacle(p, c) == NULL;
+            rc = plan_collection(p, c, &walks[count++], err);
+        }
     }
-    if (rc == DR_OK) {
-        rc = drop_database(p, err);
+    if (rc != DR_OK) {
+        return rc;
     }
-    if (rc == DR_OK) {
-        rc = keep_selection(p, err);
+    if (!has_data) {
+        return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database",
+                       p->request->database);
     }
-    json_decref(extra);
-    return rc;
+    dr_walk_add_steps(p, walks, count);
+    if (wants(p)->drop_when_empty && p->request->collections.count == 0) {
+        drop_database(p, walks, count);
+    }
+    return DR_OK;
 }

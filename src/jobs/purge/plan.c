@@ -1,20 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* "purge": what a filter selects in one collection. */
-#include "engine/plan/plan_private.h"
-#include "jobs/purge/kind.h"
+#include "jobs/purge/plan_private.h"
 
-#include <inttypes.h>
 #include <string.h>
-
-static const struct dr_collection *find_collection(const struct dr_survey *s, const char *name)
-{
-    for (uint32_t i = 0; i < s->collection_count; i++) {
-        if (strcmp(s->collection[i].name, name) == 0) {
-            return &s->collection[i];
-        }
-    }
-    return NULL;
-}
 
 static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                  const struct dr_filter *f, struct dr_err *err)
@@ -27,47 +15,38 @@ static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collec
     if (no_field != NULL) { /* the store's words for it, perhaps behind another warning */
         return dr_fail(err, DR_INPUT, "%s %s; correct the filter", c->name, no_field);
     }
-    if (c->filter_error != NULL) {
-        return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
-    }
-    if (c->rows_total > 0 && c->rows_matched >= c->rows_total && !p->request->whole_collection) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: the filter matches every row (%" PRIu64 "); set \"whole_collection\": "
-                       "true if that is meant",
-                       c->name, c->rows_total);
-    }
-    return DR_OK;
+    return dr_plan_guard_filter(p, c, "row", err);
 }
 
 enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    const struct dr_purge *want = p->request->details;
-    p->target = dr_arena_printf(p->arena, "%s.%s", p->request->database, want->collection);
-    if (p->target == NULL) {
-        return dr_fail_nomem(err);
+    const struct dr_collection *c = dr_plan_find(p, dr_purge_of(p->request)->collection);
+    struct dr_walk *w = dr_plan_alloc(p, sizeof *w);
+    struct dr_str where = {0};
+    if (c == NULL || w == NULL) {
+        return w == NULL ? dr_fail_nomem(err) : dr_plan_guard_names(p, err);
     }
-    const struct dr_collection *c = find_collection(p->survey, p->target);
-    if (c == NULL) {
-        return dr_fail(err, DR_NOT_FOUND, "%s: no such collection", p->target);
-    }
+    dr_walk_init(p, c, w);
+    w->range.filter = c->filter != NULL ? c->filter : p->request->filter;
     enum dr_code rc = dr_plan_guard_collection(p, c, err);
     if (rc == DR_OK) {
         rc = guard_filter(p, c, p->request->filter, err);
     }
     if (rc == DR_OK) {
-        const struct dr_filter *fitted = c->filter != NULL ? c->filter : p->request->filter;
-        rc = dr_pick_filtered(p, c, fitted, want->temp_index, &p->pick[0], err);
+        rc = dr_purge_choose(p, w, err);
     }
-    /* After the strategy's guards, so that a job fails on its first trial and not on a later night.
-     */
-    if (rc == DR_OK && c->is_counted && c->rows_matched == 0) {
-        rc = dr_pick_nothing(p, c, "nothing matches the filter", &p->pick[0], err);
+    if (rc != DR_OK) {
+        return rc;
     }
-    if (rc == DR_OK && c->has_reference) {
-        rc = dr_pick_warn(p, &p->pick[0], "other collections refer to it: they are not touched",
-                          err);
+    /* After the strategy's guards, so that a job fails at its first trial and not nights later. */
+    if (c->is_counted && c->rows_matched == 0) {
+        dr_walk_skip(p, w, "nothing matches the filter");
     }
-    p->pick[0].is_live = true;
-    p->pick_count = rc == DR_OK ? 1 : 0;
-    return rc;
+    if (c->has_reference) {
+        dr_plan_warn(p, &w->part, "other collections refer to it: they are not touched");
+    }
+    dr_filter_print(w->range.filter, &where);
+    dr_plan_add_scope(p, "where", "%s", dr_plan_take_text(p, &where));
+    dr_walk_add_steps(p, w, 1);
+    return DR_OK;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Says in words which statistics a plan deletes, including what the job leaves out. Pure. */
 #include "base/clock.h"
-#include "jobs/redis_stats/scope_private.h"
+#include "jobs/redis_stats/plan_private.h"
 
 enum { NAMES_SHOWN_MAX = 20, TIME_BYTES = 32 };
 
@@ -81,7 +81,7 @@ static void add_period(struct dr_plan *p, const json_t *job)
                       "outside the period");
 }
 
-enum dr_code dr_stats_add_scope(struct dr_plan *p, const struct dr_keyseq *seq, struct dr_err *err)
+void dr_stats_add_scope(struct dr_plan *p, const struct dr_keyseq *seq)
 {
     const struct dr_redis_stats *want = p->request->details;
     const json_t *job = p->request->json;
@@ -91,16 +91,12 @@ enum dr_code dr_stats_add_scope(struct dr_plan *p, const struct dr_keyseq *seq, 
     dr_str_init(&selection);
     add_names(&services, json_object_get(job, "services"));
     add_selection(&selection, job, seq);
-    dr_plan_add_scope(p, "services", "%s", dr_str_text(&services));
-    dr_plan_add_scope(p, "selects", "%s%s", dr_str_text(&selection),
+    dr_plan_add_scope(p, "services", "%s", dr_plan_take_text(p, &services));
+    dr_plan_add_scope(p, "selects", "%s%s", dr_plan_take_text(p, &selection),
                       want->zero_values ? "; only keys whose value is 0" : "");
     add_period(p, job);
     if (want->marked) {
         dr_plan_add_scope(p, "marks", "removed from %s when the selected keys are gone",
                           dr_keyseq_marked_set(seq));
     }
-    const bool is_short = services.is_short || selection.is_short;
-    dr_str_fini(&services);
-    dr_str_fini(&selection);
-    return is_short ? dr_fail_nomem(err) : DR_OK;
 }

@@ -10,18 +10,15 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "engine/plan/plan_private.h"
+#include "engine/plan/walk.h"
 #include "jobs/sql_purge/kind.h"
 #include "store/hold.h"
 #include "store/sqltext.h"
 
-enum { DATE_BYTES = 40, NUMBER_BYTES = 40 };
-
-static const char undo_nothing[] = "{\"do\":\"nothing\"}";
+enum { DATE_BYTES = 40 };
 
 /* What the survey says in the adapter's own words. Borrowed from `extra`. */
 struct facts {
-    json_t *extra; /* owned */
     const char *dialect;
     const char *key; /* "a, b" in the arena; NULL: no usable key */
     const char *first_column;
@@ -49,19 +46,15 @@ static const char *text_of(const json_t *object, const char *key, const char *ab
 
 static enum dr_code list_key(struct dr_plan *p, struct facts *f, struct dr_err *err)
 {
-    const json_t *key = json_object_get(f->extra, "key");
+    const json_t *key = json_object_get(p->extra, "key");
     for (size_t i = 0; i < json_array_size(key); i++) {
         const char *column = json_string_value(json_array_get(key, i));
         if (column == NULL) {
-            return dr_fail(err, DR_CORRUPT, "%s: the survey's key is no list of columns",
+            return dr_fail(err, DR_CORRUPT, "%s: the survey's key is not a list of columns",
                            p->target);
         }
         f->first_column = i == 0 ? column : f->first_column;
-        f->key = i == 0 ? dr_arena_strdup(p->arena, column)
-                        : dr_arena_printf(p->arena, "%s, %s", f->key, column);
-        if (f->key == NULL) {
-            return dr_fail_nomem(err);
-        }
+        f->key = i == 0 ? column : dr_plan_text(p, "%s, %s", f->key, column);
     }
     return DR_OK;
 }
@@ -73,24 +66,19 @@ static enum dr_code read_facts(struct dr_plan *p, const struct dr_collection *c,
     if (p->survey->extra == NULL) {
         return dr_fail(err, DR_INTERNAL, "%s: a survey without evidence", p->target);
     }
-    enum dr_code rc =
-        dr_json_parse("survey", p->survey->extra, strlen(p->survey->extra), &f->extra, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    f->dialect = text_of(f->extra, "dialect", "?");
-    f->key_index = text_of(f->extra, "key_index", NULL);
-    f->plan = text_of(f->extra, "plan", "?");
-    f->advice = text_of(f->extra, "advice", NULL);
-    f->is_unique = json_is_true(json_object_get(f->extra, "key_is_unique"));
-    f->uses_index = json_is_true(json_object_get(f->extra, "uses_index"));
-    f->matches_all = json_is_true(json_object_get(f->extra, "matches_all"));
-    rc = list_key(p, f, err);
+    f->dialect = text_of(p->extra, "dialect", "?");
+    f->key_index = text_of(p->extra, "key_index", NULL);
+    f->plan = text_of(p->extra, "plan", "?");
+    f->advice = text_of(p->extra, "advice", NULL);
+    f->is_unique = json_is_true(json_object_get(p->extra, "key_is_unique"));
+    f->uses_index = json_is_true(json_object_get(p->extra, "uses_index"));
+    f->matches_all = json_is_true(json_object_get(p->extra, "matches_all"));
+    enum dr_code rc = list_key(p, f, err);
     /* The few rows that an index finds may be sorted for each batch. */
     bool is_found_by_index =
-        json_is_true(json_object_get(f->extra, "other_index_serves")) ||
+        json_is_true(json_object_get(p->extra, "other_index_serves")) ||
         (!f->uses_index && f->key_index != NULL && dr_sql_has_name(f->plan, f->key_index));
-    f->serves = json_is_true(json_object_get(f->extra, "serves")) ||
+    f->serves = json_is_true(json_object_get(p->extra, "serves")) ||
                 (is_found_by_index && c->rows_matched <= DR_SQL_SORTED_ROWS_MAX) ||
                 (f->uses_index && where != NULL && f->first_column != NULL &&
                  dr_sql_has_name(where, f->first_column));
@@ -100,9 +88,9 @@ static enum dr_code read_facts(struct dr_plan *p, const struct dr_collection *c,
 /* --- refusals -------------------------------------------------------------------------------- */
 
 /* "app.sessions (cascade), app.keys": texts, or objects with "table" and "rule". */
-static enum dr_code guard_cascades(struct dr_plan *p, const struct facts *f, struct dr_err *err)
+static enum dr_code guard_cascades(struct dr_plan *p, struct dr_err *err)
 {
-    const json_t *list = json_object_get(f->extra, "cascades");
+    const json_t *list = json_object_get(p->extra, "cascades");
     struct dr_str names;
     dr_str_init(&names);
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -142,7 +130,6 @@ static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct d
 static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
                               const struct facts *f, struct dr_err *err)
 {
-    char rows[NUMBER_BYTES];
     if (!f->matches_all || p->request->whole_collection) {
         return DR_OK;
     }
@@ -151,8 +138,8 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
         "%s: the expression selects all %s rows. %s%sFor a whole table \"mode\": \"truncate\" or "
         "\"mode\": \"drop\" is one step instead of many, and so is dropping a partition; set "
         "\"whole_collection\": true if row by row is what is meant",
-        p->target, dr_human_count(c->rows_total, rows, sizeof rows),
-        f->advice == NULL ? "" : f->advice, f->advice == NULL ? "" : ". ");
+        p->target, dr_plan_count_text(p, c->rows_total), f->advice == NULL ? "" : f->advice,
+        f->advice == NULL ? "" : ". ");
 }
 
 static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
@@ -190,14 +177,12 @@ static const struct dr_index *find_better(const struct dr_plan *p, const struct 
 static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *c,
                                  const struct facts *f, struct dr_err *err)
 {
-    char rows[NUMBER_BYTES];
-    char matched[NUMBER_BYTES];
     if (p->request->allow_scan || c->rows_total == 0) {
         return DR_OK;
     }
     const struct dr_index *better = find_better(p, c, f);
-    (void)dr_human_count(c->rows_total, rows, sizeof rows);
-    (void)dr_human_count(c->rows_matched, matched, sizeof matched);
+    const char *rows = dr_plan_count_text(p, c->rows_total);
+    const char *matched = dr_plan_count_text(p, c->rows_matched);
     if (better == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "%s: no index serves the expression, so scan (low) would read %s rows for "
@@ -213,42 +198,36 @@ static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *
 }
 
 static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collection *c,
-                                    const struct facts *f, struct dr_pick *pick, struct dr_err *err)
+                                    const struct facts *f, struct dr_walk *w, struct dr_err *err)
 {
-    char matched[NUMBER_BYTES];
-    char rows[NUMBER_BYTES];
     bool is_many = dr_sql_is_many(c->rows_matched, c->rows_total);
-    const char *walk = f->key == NULL ? "without a key, row by row"
-                                      : dr_arena_printf(p->arena, "by %s key (%s)%s%s",
-                                                        f->is_unique ? "the unique" : "the", f->key,
-                                                        f->key_index == NULL ? "" : ", index ",
-                                                        f->key_index == NULL ? "" : f->key_index);
-    (void)dr_human_count(c->rows_matched, matched, sizeof matched);
-    (void)dr_human_count(c->rows_total, rows, sizeof rows);
-    pick->part.strategy = DR_BY_FULL_SCAN;
+    const char *walk =
+        f->key == NULL ? "without a key, row by row"
+                       : dr_plan_text(p, "by %s key (%s)%s%s", f->is_unique ? "the unique" : "the",
+                                      f->key, f->key_index == NULL ? "" : ", index ",
+                                      f->key_index == NULL ? "" : f->key_index);
+    const char *matched = dr_plan_count_text(p, c->rows_matched);
+    const char *rows = dr_plan_count_text(p, c->rows_total);
+    w->part.strategy = DR_BY_FULL_SCAN;
     if (f->key != NULL) {
-        pick->part.strategy = f->uses_index && f->is_unique && is_many ? DR_BY_CHUNK_RANGE
-                              : f->serves                              ? DR_BY_INDEXED
-                                                                       : DR_BY_FULL_SCAN;
+        w->part.strategy = f->uses_index && f->is_unique && is_many ? DR_BY_CHUNK_RANGE
+                           : f->serves                              ? DR_BY_INDEXED
+                                                                    : DR_BY_FULL_SCAN;
     }
-    const char *how = pick->part.strategy == DR_BY_CHUNK_RANGE ? "many of the rows read match"
-                      : pick->part.strategy == DR_BY_INDEXED   ? "an index serves the expression"
-                                                               : "no index serves the expression";
-    pick->part.why = walk == NULL ? NULL
-                                  : dr_arena_printf(p->arena, "%s: %s, %s of %s rows (%s: %s)",
-                                                    walk, how, matched, rows, f->dialect, f->plan);
-    if (pick->part.why == NULL) {
-        return dr_fail_nomem(err);
-    }
-    return pick->part.strategy == DR_BY_FULL_SCAN ? need_consent(p, c, f, err) : DR_OK;
+    const char *how = w->part.strategy == DR_BY_CHUNK_RANGE ? "many of the rows read match"
+                      : w->part.strategy == DR_BY_INDEXED   ? "an index serves the expression"
+                                                            : "no index serves the expression";
+    w->part.why = dr_plan_text(p, "%s: %s, %s of %s rows (%s: %s)", walk, how, matched, rows,
+                               f->dialect, f->plan);
+    return w->part.strategy == DR_BY_FULL_SCAN ? need_consent(p, c, f, err) : DR_OK;
 }
 
 static void add_rows_scope(struct dr_plan *p, const struct facts *f)
 {
-    const json_t *moment = json_object_get(f->extra, "moment");
+    const json_t *moment = json_object_get(p->extra, "moment");
     const char *named = text_of(p->request->json, "where_timezone", NULL);
     const char *owner = strcmp(f->dialect, "sqlite") == 0 ? "this machine's" : "the server's";
-    p->where = wants(p)->where;
+    dr_plan_add_scope(p, "where", "%s", wants(p)->where);
     if (!json_is_object(moment)) {
         return;
     }
@@ -258,8 +237,8 @@ static void add_rows_scope(struct dr_plan *p, const struct facts *f)
     dr_plan_add_scope(p, "selected at",
                       "%s by %s clock; rows that fall due later belong to the next run",
                       text_of(moment, "local", "?"), owner);
-    const char *fixed = text_of(moment, "where", p->where);
-    if (strcmp(fixed, p->where) != 0) {
+    const char *fixed = text_of(moment, "where", wants(p)->where);
+    if (strcmp(fixed, wants(p)->where) != 0) {
         dr_plan_add_scope(p, "evaluated as", "%s", fixed);
     }
 }
@@ -268,15 +247,15 @@ static void add_rows_scope(struct dr_plan *p, const struct facts *f)
 static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c,
                                 const struct facts *f, struct dr_err *err)
 {
-    enum dr_code rc = guard_cascades(p, f, err);
+    enum dr_code rc = guard_cascades(p, err);
     if (rc == DR_OK) {
         rc = dr_plan_guard_collection(p, c, err);
     }
     return rc == DR_OK ? guard_key(p, f, err) : rc;
 }
 
-static enum dr_code pick_rows(struct dr_plan *p, const struct dr_collection *c,
-                              const struct facts *f, struct dr_pick *pick, struct dr_err *err)
+static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
+                              const struct facts *f, struct dr_walk *w, struct dr_err *err)
 {
     enum dr_code rc = guard_table(p, c, f, err);
     if (rc != DR_OK) {
@@ -284,10 +263,9 @@ static enum dr_code pick_rows(struct dr_plan *p, const struct dr_collection *c,
     }
     add_rows_scope(p, f);
     if (c->rows_matched == 0 && c->chunk[0].is_rows_known) {
-        pick->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
-        pick->part.why = "no steps";
-        pick->part.warning = "no row matches"; /* warnings about the walk do not apply */
-        pick->is_estimate_known = true;
+        w->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
+        w->part.why = "no steps";
+        w->part.warning = "no row matches"; /* warnings about the walk do not apply */
         return DR_OK;
     }
     rc = guard_all(p, c, f, err);
@@ -295,78 +273,68 @@ static enum dr_code pick_rows(struct dr_plan *p, const struct dr_collection *c,
         rc = guard_plan(p, c, f, err);
     }
     if (rc == DR_OK) {
-        rc = choose_strategy(p, c, f, pick, err);
+        rc = choose_strategy(p, c, f, w, err);
     }
     if (rc == DR_OK && f->key == NULL) {
-        rc = dr_pick_warn(p, pick,
-                          "without a key: of rows alike in every column one at a time goes, and "
-                          "each deletion may read the whole table",
-                          err);
+        dr_plan_warn(p, &w->part,
+                     "without a key: of rows alike in every column one at a time goes, and "
+                     "each deletion may read the whole table");
     }
     if (rc == DR_OK && f->advice != NULL) {
-        rc = dr_pick_warn(p, pick, f->advice, err);
+        dr_plan_warn(p, &w->part, f->advice);
     }
-    pick->access = DR_BY_SCAN;
-    pick->is_spec_of_request = true;
-    pick->work_count = 1;
-    pick->part.estimated = c->chunk[0].rows;
-    pick->is_estimate_known = c->chunk[0].is_rows_known;
-    pick->is_live = true;
+    w->range.is_spec_of_request = true;
+    w->part.estimated = c->chunk[0].rows;
+    w->part.is_estimate_known = c->chunk[0].is_rows_known;
+    dr_walk_add_steps(p, w, 1);
     return rc;
 }
 
 /* --- whole tables ---------------------------------------------------------------------------- */
 
-static enum dr_code add_command(struct dr_plan *p, struct dr_pick *pick, uint32_t stage,
-                                const struct dr_whole_command *command,
-                                const struct dr_whole_command *undo, const char *title,
-                                struct dr_err *err)
+static const char *command_text(struct dr_plan *p, const struct dr_whole_command *command)
 {
-    struct dr_told *told = &pick->told[pick->told_count++];
-    struct dr_str text;
-    dr_str_init(&text);
+    struct dr_str text = {0};
     dr_whole_print(command, &text);
-    *told = (struct dr_told){.stage = stage, .title = title};
-    told->query = dr_arena_strdup(p->arena, dr_str_text(&text));
-    bool is_short = text.is_short || told->query == NULL || title == NULL;
-    dr_str_clear(&text);
-    if (command->what == DR_WHOLE_HOLD) {
-        told->undo = undo_nothing;
-    } else if (undo != NULL) {
-        dr_whole_print(undo, &text);
-        told->undo = dr_arena_strdup(p->arena, dr_str_text(&text));
-        is_short = is_short || told->undo == NULL;
-    }
-    is_short = is_short || text.is_short;
-    dr_str_fini(&text);
-    return is_short ? dr_fail_nomem(err) : DR_OK;
+    return dr_plan_take_text(p, &text);
 }
 
-static enum dr_code add_drop(struct dr_plan *p, struct dr_pick *pick, struct dr_err *err)
+static void add_command(struct dr_plan *p, struct dr_plan_part *part, uint32_t stage,
+                        const char *query, const char *undo, const char *title)
+{
+    const char *node = part->surveyed->chunk[0].node;
+    const struct dr_plan_step step = {.kind = DR_STEP_COMMAND,
+                                      .stage = stage,
+                                      .node = node,
+                                      .query = query,
+                                      .rollback_query = undo,
+                                      .is_estimate_known = true,
+                                      .title =
+                                          dr_plan_text(p, "%s %s on %s", title, p->target, node)};
+    (void)dr_plan_add_steps(p, &(struct dr_step_source){.count = 1, .step = step, .part = part});
+}
+
+static void add_drop(struct dr_plan *p, struct dr_plan_part *part)
 {
     const struct dr_sql_purge *want = wants(p);
     const char *schema = p->request->database;
     char date[DATE_BYTES];
-    const char *held = dr_arena_printf(p->arena, "%s%s", want->table, DR_HOLD_SUFFIX);
+    const char *held = dr_plan_text(p, "%s%s", want->table, DR_HOLD_SUFFIX);
     const struct dr_whole_command rename = {
         .what = DR_WHOLE_RENAME, .schema = schema, .name = want->table, .to = held};
     const struct dr_whole_command back = {
         .what = DR_WHOLE_RENAME, .schema = schema, .name = held, .to = want->table};
     const struct dr_whole_command hold = {.what = DR_WHOLE_HOLD, .until = want->hold_until};
     const struct dr_whole_command drop = {.what = DR_WHOLE_DROP, .schema = schema, .name = held};
-    if (held == NULL) {
-        return dr_fail_nomem(err);
-    }
-    enum dr_code rc = add_command(p, pick, DR_STAGE_ERASE, &rename, &back,
-                                  dr_arena_printf(p->arena, "rename to %s:", held), err);
-    if (rc == DR_OK && want->hold_until > 0) {
+    add_command(p, part, DR_STAGE_ERASE, command_text(p, &rename), command_text(p, &back),
+                dr_plan_text(p, "rename to %s:", held));
+    if (want->hold_until > 0) {
         (void)dr_wall_text(want->hold_until, date, sizeof date);
         dr_plan_add_scope(p, "hold", "kept as %s until %s, then dropped", held, date);
-        rc = add_command(p, pick, DR_STAGE_VERIFY, &hold, NULL,
-                         dr_arena_printf(p->arena, "hold until %s:", date), err);
+        add_command(p, part, DR_STAGE_VERIFY, command_text(p, &hold), DR_PLAN_UNDO_NOTHING,
+                    dr_plan_text(p, "hold until %s:", date));
     }
-    return rc == DR_OK ? add_command(p, pick, DR_STAGE_DROP, &drop, NULL, "drop with its rows", err)
-                       : rc;
+    add_command(p, part, DR_STAGE_DROP, command_text(p, &drop), NULL, "drop with its rows");
 }
 
 static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c,
@@ -400,8 +368,8 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
     return DR_OK;
 }
 
-static enum dr_code pick_table(struct dr_plan *p, const struct dr_collection *c,
-                               const struct facts *f, struct dr_pick *pick, struct dr_err *err)
+static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
+                               const struct facts *f, struct dr_walk *w, struct dr_err *err)
 {
     const struct dr_sql_purge *want = wants(p);
     const struct dr_whole_command truncate = {
@@ -412,75 +380,39 @@ static enum dr_code pick_table(struct dr_plan *p, const struct dr_collection *c,
     }
     dr_plan_add_scope(p, "rows", "all of %s%s", p->target,
                       want->mode == DR_SQL_DROP ? ", and the table itself" : "");
-    pick->part.strategy = DR_BY_CHUNK_RANGE;
-    pick->part.estimated = c->rows_total;
-    pick->is_estimate_known = true;
+    w->part.strategy = DR_BY_CHUNK_RANGE;
+    w->part.estimated = c->rows_total;
     if (want->mode == DR_SQL_DROP) {
-        pick->part.why = want->hold_until > 0
-                             ? "the whole table goes: renamed, held, then dropped"
-                             : "the whole table goes: renamed, then dropped at once";
-        return add_drop(p, pick, err);
+        w->part.why = want->hold_until > 0 ? "the whole table goes: renamed, held, then dropped"
+                                           : "the whole table goes: renamed, then dropped at once";
+        add_drop(p, &w->part);
+    } else {
+        w->part.why = "the whole table is emptied by one command";
+        add_command(p, &w->part, DR_STAGE_ERASE, command_text(p, &truncate), NULL, "truncate");
     }
-    pick->part.why = "the whole table is emptied by one command";
-    return add_command(p, pick, DR_STAGE_ERASE, &truncate, NULL, "truncate", err);
-}
-
-/* --- the whole ------------------------------------------------------------------------------- */
-
-/* Steps refer to the request without repeating it, so that the plan's hash must cover what it
- * selects. */
-static enum dr_code keep_selection(struct dr_plan *p, struct dr_err *err)
-{
-    static const char *const keys[] = {"where",    "where_timezone", "key",
-                                       "last_key", "mode",           "allow_no_key"};
-    json_t *chosen = json_object();
-    enum dr_code rc = chosen == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof keys / sizeof keys[0]; i++) {
-        json_t *value = json_object_get(p->request->json, keys[i]);
-        if (value != NULL && json_object_set(chosen, keys[i], value) != 0) {
-            rc = dr_fail_nomem(err);
-        }
-    }
-    char *text = rc == DR_OK ? dr_json_text(chosen) : NULL;
-    p->selection = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    dr_free(text);
-    json_decref(chosen);
-    return rc == DR_OK && p->selection == NULL ? dr_fail_nomem(err) : rc;
-}
-
-static const struct dr_collection *find_table(const struct dr_plan *p)
-{
-    for (uint32_t i = 0; i < p->survey->collection_count; i++) {
-        const struct dr_collection *c = &p->survey->collection[i];
-        if (strcmp(c->name, p->target) == 0 && (c->chunk_count == 1 || c->is_view)) {
-            return c;
-        }
-    }
-    return NULL;
+    return DR_OK;
 }
 
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    struct dr_pick *pick = &p->pick[0];
+    static const char *const selecting[] = {"where", "where_timezone", "key", "last_key",
+                                            "mode",  "allow_no_key",   NULL};
     struct facts f = {.dialect = "?", .plan = "?"};
-    p->target = dr_request_target(p->request);
-    const struct dr_collection *c = find_table(p);
-    if (c == NULL) {
+    const struct dr_collection *c = dr_plan_find(p, wants(p)->table);
+    if (c == NULL || (c->chunk_count != 1 && !c->is_view)) {
         return dr_fail(err, DR_NOT_FOUND,
                        "%s: there is no such table; check \"database\" and \"table\"", p->target);
     }
+    struct dr_walk *w = dr_plan_alloc(p, sizeof *w);
+    if (w == NULL) {
+        return dr_fail_nomem(err);
+    }
     enum dr_code rc = read_facts(p, c, &f, err);
     if (rc != DR_OK) {
-        goto out;
+        return rc;
     }
-    *pick = (struct dr_pick){.collection = c, .is_routed = true};
-    pick->part =
-        (struct dr_plan_part){.collection = c->name, .total = c->rows_total, .warning = c->warning};
-    rc = wants(p)->mode == DR_SQL_ROWS ? pick_rows(p, c, &f, pick, err)
-                                       : pick_table(p, c, &f, pick, err);
-    p->pick_count = rc == DR_OK ? 1 : 0;
-    rc = rc == DR_OK ? keep_selection(p, err) : rc;
-out:
-    json_decref(f.extra);
-    return rc;
+    dr_walk_init(p, c, w);
+    dr_plan_select_by(p, selecting);
+    return wants(p)->mode == DR_SQL_ROWS ? plan_rows(p, c, &f, w, err)
+                                         : plan_table(p, c, &f, w, err);
 }

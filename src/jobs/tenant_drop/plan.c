@@ -1,118 +1,59 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* "tenant.drop": everything a database holds, or the collections named. Walks the survey, not the
- * names, so that a collection named twice is worked on once. */
-#include "engine/plan/plan_private.h"
+/* Plans "tenant.drop": everything a database holds, or the collections named. Pure. */
+#include "engine/plan/walk.h"
 #include "jobs/tenant_drop/kind.h"
 
-#include <string.h>
-
-/* "acme.orders" is collection "orders" of database "acme". */
-static bool is_named(const struct dr_collection *c, const char *database, const char *name)
+static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
 {
-    size_t length = strlen(database);
-    return strncmp(c->name, database, length) == 0 && c->name[length] == '.' &&
-           strcmp(c->name + length + 1, name) == 0;
-}
-
-static bool is_wanted(const struct dr_plan *p, const struct dr_collection *c)
-{
-    for (uint32_t i = 0; i < p->request->collections.count; i++) {
-        if (is_named(c, p->request->database, p->request->collections.name[i])) {
-            return true;
-        }
-    }
-    return p->request->collections.count == 0;
-}
-
-static enum dr_code check_names(const struct dr_plan *p, struct dr_err *err)
-{
-    for (uint32_t i = 0; i < p->request->collections.count; i++) {
-        bool is_there = false;
-        for (uint32_t k = 0; k < p->survey->collection_count && !is_there; k++) {
-            is_there = is_named(&p->survey->collection[k], p->request->database,
-                                p->request->collections.name[i]);
-        }
-        if (!is_there) {
-            return dr_fail(err, DR_NOT_FOUND, "%s.%s: no such collection", p->request->database,
-                           p->request->collections.name[i]);
-        }
-    }
-    return DR_OK;
-}
-
-enum dr_code dr_pick_drop(struct dr_plan *p, struct dr_pick *pick, struct dr_err *err)
-{
-    const struct dr_collection *c = pick->collection;
-    if ((p->can & DR_CAN_COMMAND) == 0) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "%s: this store drops nothing on command; leave out \"drop_when_empty\"",
-                       c->name);
-    }
-    if (c->drop_text == NULL || (c->create_text == NULL && !p->request->irreversible)) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: the store does not say how to %s it, so dropping it could not be %s; "
-                       "leave out \"drop_when_empty\"",
-                       c->name, c->drop_text == NULL ? "drop" : "create",
-                       c->drop_text == NULL ? "planned" : "undone");
-    }
-    pick->is_dropped = true;
-    return DR_OK;
-}
-
-static enum dr_code pick_one(struct dr_plan *p, const struct dr_collection *c, struct dr_pick *pick,
-                             struct dr_err *err)
-{
-    const struct dr_tenant_drop *t = p->request->details;
-    if (p->request->collections.count == 0 && c->is_view) {
-        return dr_pick_nothing(p, c, "a view holds no data: left alone", pick, err);
-    }
-    if (p->request->collections.count == 0 && c->is_system) {
-        return dr_pick_nothing(p, c, "belongs to the database system: left alone", pick, err);
+    const struct dr_collection *c = w->part.surveyed;
+    bool is_named = p->request->collections.count > 0;
+    bool is_dropped = dr_tenant_drop_of(p->request)->drop_when_empty;
+    if (!is_named && (c->is_view || c->is_system)) {
+        dr_walk_skip(p, w,
+                     c->is_view ? "a view holds no data: left alone"
+                                : "belongs to the database system: left alone");
+        return DR_OK;
     }
     enum dr_code rc = dr_plan_guard_collection(p, c, err);
-    if (rc == DR_OK && c->is_counted && c->rows_total == 0 && !t->drop_when_empty) {
-        return dr_pick_nothing(p, c, "it is empty", pick, err);
+    if (rc != DR_OK) {
+        return rc;
     }
-    if (rc == DR_OK) {
-        rc = dr_pick_whole(p, c, pick, err);
+    if (c->is_counted && c->rows_total == 0 && !is_dropped) {
+        dr_walk_skip(p, w, "it is empty");
+        return DR_OK;
     }
-    pick->is_live = true;
-    if (rc == DR_OK && t->drop_when_empty && pick->work_count > 0) {
-        rc = dr_pick_drop(p, pick, err);
+    rc = dr_walk_whole(p, w, err);
+    if (c->has_reference) {
+        dr_plan_warn(p, &w->part,
+                     is_named ? "other collections refer to it, perhaps ones that stay"
+                              : "other collections refer to it: erased after them");
     }
-    if (rc == DR_OK && c->has_reference) {
-        rc = dr_pick_warn(p, pick,
-                          p->request->collections.count == 0
-                              ? "other collections refer to it: erased after them"
-                              : "other collections refer to it, perhaps ones that stay",
-                          err);
-    }
-    return rc;
+    return rc == DR_OK && is_dropped && w->count > 0 ? dr_walk_drop(p, w, err) : rc;
 }
 
 enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
-    const struct dr_survey *s = p->survey;
-    p->target = p->request->database;
-    enum dr_code rc = check_names(p, err);
+    struct dr_walk *walks = dr_plan_alloc(p, p->survey->collection_count * sizeof *walks);
+    uint32_t count = 0;
+    bool has_data = false;
+    if (walks == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = dr_plan_guard_names(p, err);
+    for (uint32_t i = 0; rc == DR_OK && i < p->survey->collection_count; i++) {
+        const struct dr_collection *c = &p->survey->collection[i];
+        if (dr_plan_is_wanted(p, c)) {
+            has_data = has_data || (!c->is_view && !c->is_system);
+            dr_walk_init(p, c, &walks[count]);
+            rc = plan_collection(p, &walks[count++], err);
+        }
+    }
     if (rc != DR_OK) {
         return rc;
     }
-    uint32_t with_data = 0;
-    for (uint32_t i = 0; i < s->collection_count; i++) {
-        if (!is_wanted(p, &s->collection[i])) {
-            continue;
-        }
-        rc = pick_one(p, &s->collection[i], &p->pick[p->pick_count], err);
-        if (rc != DR_OK) {
-            return rc;
-        }
-        with_data += !s->collection[i].is_view && !s->collection[i].is_system;
-        p->pick_count++;
+    if (!has_data) {
+        return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database", p->target);
     }
-    if (with_data == 0) {
-        return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database",
-                       p->request->database);
-    }
+    dr_walk_add_steps(p, walks, count);
     return DR_OK;
 }

@@ -5,7 +5,7 @@
  * A term on the first shard key field is a set of points (eq, in, is_null) or one interval (lt, le,
  * gt, ge) in the order of values. A chunk's first field spans [from, upto) or, when later fields
  * share the last value, [from, upto]. Pure; any thread. */
-#include "engine/plan/plan_private.h"
+#include "jobs/purge/plan_private.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -94,26 +94,24 @@ static bool is_prunable(const struct dr_term *t, bool is_hashed)
     return false;
 }
 
-static enum dr_code make_span(struct dr_arena *a, const struct dr_term *t, bool is_hashed,
-                              struct span *s, struct dr_err *err)
+static void make_span(struct dr_plan *p, const struct dr_term *t, bool is_hashed, struct span *s)
 {
     memset(s, 0, sizeof *s);
     if (t->op != DR_F_EQ && t->op != DR_F_IN && t->op != DR_F_IS_NULL) {
         narrow_to_term(t, s);
-        return DR_OK;
+        return;
     }
     s->is_null = t->op == DR_F_IS_NULL;
     s->point_count = s->is_null ? 1 : t->value_count;
-    s->point =
-        dr_arena_memdup(a, s->is_null ? &null_value : t->value, s->point_count * sizeof *s->point);
+    s->point = dr_plan_alloc(p, s->point_count * sizeof *s->point);
     if (s->point == NULL) {
-        return dr_fail_nomem(err);
+        return;
     }
+    memcpy(s->point, s->is_null ? &null_value : t->value, s->point_count * sizeof *s->point);
     for (uint32_t i = 0; is_hashed && i < s->point_count; i++) {
         s->point[i] = (struct dr_value){.type = DR_V_INT, .i = dr_value_hash(&t->value[i])};
     }
     qsort(s->point, s->point_count, sizeof *s->point, compare_points);
-    return DR_OK;
 }
 
 static bool starts_at_min(const struct dr_chunk *c)
@@ -185,53 +183,30 @@ static bool can_hold(const struct dr_collection *c, const struct dr_chunk *chunk
     return true;
 }
 
-static enum dr_code prune(struct dr_arena *a, const struct dr_collection *c,
-                          const struct dr_filter *f, bool is_hashed, bool *is_usable_out,
-                          const uint64_t **chunk_out, uint64_t *count_out, struct dr_err *err)
+bool dr_purge_prune(struct dr_plan *p, struct dr_walk *w)
 {
-    *is_usable_out = false;
-    struct span *set = dr_arena_alloc(a, DR_FILTER_TERMS_MAX * sizeof *set);
-    uint64_t *chunk = dr_arena_alloc(a, c->chunk_count * sizeof *chunk);
-    if (set == NULL || chunk == NULL) {
-        return dr_fail_nomem(err);
-    }
-    assert(f->term_count <= DR_FILTER_TERMS_MAX);
+    const struct dr_collection *c = w->part.surveyed;
+    const struct dr_filter *f = w->range.filter;
+    bool is_hashed = c->sharding == DR_SHARDED_HASHED;
+    struct span set[DR_FILTER_TERMS_MAX];
     uint32_t set_count = 0;
+    assert(f->term_count <= DR_FILTER_TERMS_MAX);
     for (uint32_t i = 0; i < f->term_count; i++) {
         const struct dr_term *t = &f->term[i];
-        if (strcmp(t->field, c->key[0]) != 0 || !is_prunable(t, is_hashed)) {
-            continue;
-        }
-        enum dr_code rc = make_span(a, t, is_hashed, &set[set_count++], err);
-        if (rc != DR_OK) {
-            return rc;
+        if (strcmp(t->field, c->key[0]) == 0 && is_prunable(t, is_hashed)) {
+            make_span(p, t, is_hashed, &set[set_count++]);
         }
     }
-    if (set_count == 0) {
-        return DR_OK;
+    uint64_t *chosen = set_count == 0 ? NULL : dr_plan_alloc(p, c->chunk_count * sizeof *chosen);
+    if (chosen == NULL || p->is_short) {
+        return false;
     }
-    uint64_t count = 0;
+    w->chosen = chosen;
+    w->count = 0;
     for (uint64_t i = 0; i < c->chunk_count; i++) {
         if (can_hold(c, &c->chunk[i], set, set_count)) {
-            chunk[count++] = i;
+            chosen[w->count++] = i;
         }
     }
-    *is_usable_out = true;
-    *chunk_out = chunk;
-    *count_out = count;
-    return DR_OK;
-}
-
-enum dr_code dr_prune_range(struct dr_arena *a, const struct dr_collection *c,
-                            const struct dr_filter *f, bool *is_usable_out,
-                            const uint64_t **chunk_out, uint64_t *count_out, struct dr_err *err)
-{
-    return prune(a, c, f, false, is_usable_out, chunk_out, count_out, err);
-}
-
-enum dr_code dr_prune_hashed(struct dr_arena *a, const struct dr_collection *c,
-                             const struct dr_filter *f, bool *is_usable_out,
-                             const uint64_t **chunk_out, uint64_t *count_out, struct dr_err *err)
-{
-    return prune(a, c, f, true, is_usable_out, chunk_out, count_out, err);
+    return true;
 }

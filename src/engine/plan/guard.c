@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The checks that need a survey and that several kinds share. Pure. */
+#include "engine/plan/plan_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+const char *dr_plan_short_name(const struct dr_plan *p, const struct dr_collection *c)
+{
+    size_t length = strlen(p->request->database);
+    bool is_inside = strncmp(c->name, p->request->database, length) == 0 && c->name[length] == '.';
+    return is_inside ? c->name + length + 1 : "";
+}
+
+const struct dr_collection *dr_plan_find(const struct dr_plan *p, const char *name)
+{
+    for (uint32_t i = 0; i < p->survey->collection_count; i++) {
+        if (strcmp(dr_plan_short_name(p, &p->survey->collection[i]), name) == 0) {
+            return &p->survey->collection[i];
+        }
+    }
+    return NULL;
+}
+
+bool dr_plan_is_wanted(const struct dr_plan *p, const struct dr_collection *c)
+{
+    const struct dr_names *named = &p->request->collections;
+    for (uint32_t i = 0; i < named->count; i++) {
+        if (strcmp(named->name[i], dr_plan_short_name(p, c)) == 0) {
+            return true;
+        }
+    }
+    return named->count == 0;
+}
+
+enum dr_code dr_plan_guard_names(const struct dr_plan *p, struct dr_err *err)
+{
+    const struct dr_names *named = &p->request->collections;
+    for (uint32_t i = 0; i < named->count; i++) {
+        if (dr_plan_find(p, named->name[i]) == NULL) {
+            return dr_fail(err, DR_NOT_FOUND, "%s.%s: no such collection", p->request->database,
+                           named->name[i]);
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_collection *c,
+                                  const char *item, struct dr_err *err)
+{
+    if (c->filter_error != NULL) {
+        return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
+    }
+    if (c->rows_total > 0 && c->rows_matched >= c->rows_total && !p->request->whole_collection) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: the filter matches every %s (%" PRIu64
+                       "); set \"whole_collection\": true if that is meant",
+                       c->name, item, c->rows_total);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_collection *c,
+                                      struct dr_err *err)
+{
+    if (c->is_view) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s is a view and holds no data; name the collections it reads from",
+                       c->name);
+    }
+    if (c->is_system) {
+        return dr_fail(err, DR_REFUSED, "%s belongs to the database system and is never erased",
+                       c->name);
+    }
+    if (c->has_triggers) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s has triggers: erasing or restoring would run code that touches other "
+                       "rows; drop the triggers first and create them again afterwards",
+                       c->name);
+    }
+    if (!p->request->irreversible && (p->can & DR_CAN_RESTORE) == 0) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "%s: this store cannot put items back; set \"irreversible\": true to erase "
+                       "without undo",
+                       c->name);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_plan_guard_items(const struct dr_plan *p, struct dr_err *err)
+{
+    uint64_t limit = p->request->max_items;
+    uint64_t tuned = p->request->tuning.max_items;
+    if (limit == 0 || (tuned != 0 && tuned < limit)) {
+        limit = tuned;
+    }
+    if (limit == 0 || p->estimated <= limit || p->is_upper_bound) { /* then it counts when run */
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: %" PRIu64 " %s would be erased, max_items allows %" PRIu64
+                   "; narrow the job or raise \"max_items\"",
+                   p->target, p->estimated, p->request->kind->say.items, limit);
+}

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Owns the choice of a strategy for one collection, and the sentence that says why.
+ *
+ * A filtered collection takes the first that fits: chunks by a term on the shard key, an index, the
+ * temporary index the job asked for, everything. Whatever reads everything needs "allow_scan".
+ * Pure: reads the survey, allocates from the plan's arena. */
+#include "jobs/purge/plan_private.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <string.h>
+#include <xxhash.h>
+
+static bool choose_chunks(struct dr_plan *p, struct dr_walk *w)
+{
+    const struct dr_collection *c = w->part.surveyed;
+    bool is_hashed = c->sharding == DR_SHARDED_HASHED;
+    uint32_t bit = is_hashed ? DR_CAN_SHARD_HASHED : DR_CAN_SHARD_RANGE;
+    if (c->sharding == DR_UNSHARDED || c->key_count == 0 || (is_hashed && c->key_count != 1) ||
+        (p->can & bit) == 0 || !dr_purge_prune(p, w)) {
+        return false;
+    }
+    const char *why = dr_plan_text(p,
+                                   "the filter names %s shard key field %s: %" PRIu64 " of %" PRIu64
+                                   " chunks can hold matches",
+                                   is_hashed ? "values of the hashed" : "the leading", c->key[0],
+                                   w->count, c->chunk_count);
+    dr_walk_choose(p, w, is_hashed ? DR_BY_CHUNK_HASHED : DR_BY_CHUNK_RANGE,
+                   is_hashed ? DR_BY_SHARD_HASHED : DR_BY_SHARD_RANGE, why);
+    if (w->count == 0) {
+        dr_plan_warn(p, &w->part, "no chunk can hold a match: there is nothing to do");
+    }
+    return true;
+}
+
+/* How narrow a term is: 3 eq, 2 in, 1 a range, 0 of no use to an index. */
+static int rank_term(const struct dr_term *t)
+{
+    switch (t->op) {
+    case DR_F_EQ:
+        return 3;
+    case DR_F_IN:
+        return 2;
+    case DR_F_LT:
+    case DR_F_LE:
+    case DR_F_GT:
+    case DR_F_GE:
+        return 1;
+    case DR_F_NE:
+    case DR_F_IS_NULL:
+    case DR_F_NOT_NULL:
+        return 0;
+    }
+    return 0;
+}
+
+static int rank_field(const struct dr_filter *f, const char *field)
+{
+    int best = 0;
+    for (uint32_t i = 0; i < f->term_count; i++) {
+        int rank = strcmp(f->term[i].field, field) == 0 ? rank_term(&f->term[i]) : 0;
+        best = rank > best ? rank : best;
+    }
+    return best;
+}
+
+static uint32_t count_leading_eq(const struct dr_filter *f, const struct dr_index *x)
+{
+    uint32_t count = 0;
+    while (count < x->field_count && rank_field(f, x->field[count]) == 3) {
+        count++;
+    }
+    return count;
+}
+
+static bool is_better_index(const struct dr_filter *f, const struct dr_index *x,
+                            const struct dr_index *than)
+{
+    if (than == NULL) {
+        return true;
+    }
+    if (x->is_unique != than->is_unique) {
+        return x->is_unique;
+    }
+    uint32_t matched = count_leading_eq(f, x);
+    uint32_t other = count_leading_eq(f, than);
+    return matched != other ? matched > other : strcmp(x->name, than->name) < 0;
+}
+
+static const struct dr_index *best_index(const struct dr_collection *c, const struct dr_filter *f)
+{
+    const struct dr_index *best = NULL;
+    for (uint32_t i = 0; i < c->index_count; i++) {
+        const struct dr_index *x = &c->index[i];
+        bool is_fit = !x->is_partial && x->field_count > 0 && rank_field(f, x->field[0]) > 0;
+        if (is_fit && is_better_index(f, x, best)) {
+            best = x;
+        }
+    }
+    return best;
+}
+
+static const char *best_field(const struct dr_filter *f)
+{
+    const char *best = NULL;
+    int best_rank = 0;
+    for (uint32_t i = 0; i < f->term_count; i++) {
+        int rank = rank_term(&f->term[i]);
+        if (rank > best_rank) {
+            best_rank = rank;
+            best = f->term[i].field;
+        }
+    }
+    return best;
+}
+
+/* Where the table's own, quoted name stands in the store's text for dropping it: stores name tables
+ * differently, and this is the only place to read it. 0 bytes when the text has another form. */
+static const char *find_physical_name(const char *drop_text, size_t *bytes_out)
+{
+    static const char head[] = "DROP TABLE ";
+    static const char guard[] = "IF EXISTS ";
+    *bytes_out = 0;
+    if (drop_text == NULL || strncmp(drop_text, head, sizeof head - 1) != 0) {
+        return NULL;
+    }
+    const char *from = drop_text + sizeof head - 1;
+    if (strncmp(from, guard, sizeof guard - 1) == 0) {
+        from += sizeof guard - 1;
+    }
+    size_t length = strlen(from);
+    while (length > 0 && strchr("; \t\r\n", from[length - 1]) != NULL) {
+        length--;
+    }
+    if (length > 2 && from[0] == '"' && from[length - 1] == '"') {
+        *bytes_out = length;
+    }
+    return from;
+}
+
+static const char *quote_name(struct dr_arena *a, const char *name)
+{
+    char *quoted = dr_arena_alloc(a, 2 * strlen(name) + 3);
+    if (quoted == NULL) {
+        return NULL;
+    }
+    char *to = quoted;
+    *to++ = '"';
+    for (const char *at = name; *at != '\0'; at++) {
+        if (*at == '"') {
+            *to++ = '"';
+        }
+        *to++ = *at;
+    }
+    *to++ = '"';
+    *to = '\0';
+    return quoted;
+}
+
+/* drover_tmp_<collection>_<hash>: readable, free of anything that needs quoting, and the same in
+ * every plan, so that a leftover is found again instead of doubled. */
+static const char *temp_index_name(struct dr_arena *a, const char *collection, const char *field)
+{
+    char readable[49];
+    size_t length = 0;
+    for (const char *at = collection; *at != '\0' && length + 1 < sizeof readable; at++) {
+        bool is_plain =
+            (*at >= 'a' && *at <= 'z') || (*at >= 'A' && *at <= 'Z') || (*at >= '0' && *at <= '9');
+        readable[length++] = is_plain ? *at : '_';
+    }
+    readable[length] = '\0';
+    uint64_t hash = XXH64(field, strlen(field), XXH64(collection, strlen(collection), 0));
+    return dr_arena_printf(a, "drover_tmp_%s_%016" PRIx64, readable, hash);
+}
+
+static enum dr_code choose_temp_index(struct dr_plan *p, struct dr_walk *w, const char *field,
+                                      struct dr_err *err)
+{
+    const struct dr_collection *c = w->part.surveyed;
+    size_t table_bytes;
+    const char *table = find_physical_name(c->drop_text, &table_bytes);
+    if (table_bytes == 0 || table_bytes > INT_MAX) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "%s: the store does not say how the table is really called, so no temporary "
+                       "index can be made; use \"allow_scan\" instead of \"temp_index\"",
+                       c->name);
+    }
+    const char *name = temp_index_name(p->arena, c->name, field);
+    const char *column = quote_name(p->arena, field);
+    const char *why =
+        dr_plan_text(p, "temporary index on (%s), made and removed by this plan", field);
+    if (name == NULL || column == NULL) {
+        return dr_fail_nomem(err);
+    }
+    struct dr_temporary index = {.make_title = "create temporary index on",
+                                 .remove_title = "drop temporary index on"};
+    index.make = dr_plan_text(p, "CREATE INDEX IF NOT EXISTS \"%s\" ON %.*s(%s)", name,
+                              (int)table_bytes, table, column);
+    index.remove = dr_plan_text(p, "DROP INDEX IF EXISTS \"%s\"", name);
+    w->temporary[w->temporary_count++] = index;
+    w->range.index = name;
+    dr_walk_choose(p, w, DR_BY_INDEXED, DR_BY_INDEX, why);
+    dr_plan_warn(p, &w->part, "making the temporary index reads every row once: low");
+    return DR_OK;
+}
+
+static enum dr_code choose_scan(struct dr_plan *p, struct dr_walk *w, const char *field,
+                                struct dr_err *err)
+{
+    const struct dr_collection *c = w->part.surveyed;
+    bool is_broadcast = c->sharding != DR_UNSHARDED && w->count > 1;
+    enum dr_strategy strategy = is_broadcast ? DR_BY_BROADCAST : DR_BY_FULL_SCAN;
+    if ((p->can & DR_CAN_SCAN) == 0) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot read a whole collection",
+                       c->name);
+    }
+    if (!p->request->allow_scan) {
+        char rows[32];
+        const char *on = field == NULL ? w->range.filter->term[0].field : field;
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s: neither shard key nor index fits the filter, so %s would read all %s rows on "
+            "%" PRIu64 " node%s (%s). Set \"allow_scan\": true to accept that, or create "
+            "an index on %s, or set \"temp_index\": true",
+            c->name, dr_strategy_name(strategy), dr_human_count(c->rows_total, rows, sizeof rows),
+            w->count, w->count == 1 ? "" : "s", dr_strategy_efficiency(strategy), on);
+    }
+    const char *why =
+        is_broadcast
+            ? dr_plan_text(p,
+                           "neither shard key nor index fits the filter: asks %" PRIu64
+                           " nodes and reads every row",
+                           w->count)
+            : dr_plan_text(p, "no index fits the filter: reads every row on %s", c->chunk[0].node);
+    dr_walk_choose(p, w, strategy, DR_BY_SCAN, why);
+    return DR_OK;
+}
+
+enum dr_code dr_purge_choose(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
+{
+    const struct dr_collection *c = w->part.surveyed;
+    const struct dr_filter *filter = w->range.filter;
+    bool wants_temp_index = dr_purge_of(p->request)->temp_index;
+    if (c->chunk_count == 0) {
+        dr_walk_skip(p, w, "the layout knows no chunk of it");
+        return DR_OK;
+    }
+    enum dr_code rc = dr_walk_check_chunks(p, w, err);
+    if (rc != DR_OK || choose_chunks(p, w)) {
+        return rc;
+    }
+    w->count = dr_walk_nodes(p, c, &w->chunk);
+    const struct dr_index *x = (p->can & DR_CAN_INDEX) != 0 ? best_index(c, filter) : NULL;
+    if (x != NULL) {
+        w->range.index = x->name;
+        dr_walk_choose(p, w, DR_BY_INDEXED, DR_BY_INDEX,
+                       dr_plan_text(p, "index %s (%s) fits the filter: one step per node", x->name,
+                                    dr_walk_fields_text(p, x->field_count, x->field)));
+        return DR_OK;
+    }
+    const char *field = best_field(filter);
+    const uint32_t bits = DR_CAN_INDEX | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND;
+    if (wants_temp_index && field != NULL && (p->can & bits) == bits) {
+        return choose_temp_index(p, w, field, err);
+    }
+    if (wants_temp_index && !p->request->allow_scan) {
+        return dr_fail(err, field == NULL ? DR_REFUSED : DR_UNSUPPORTED,
+                       field == NULL
+                           ? "%s: no index can serve this filter (eq, in, lt, le, gt or ge on a "
+                             "field is needed); set \"allow_scan\": true to read every row"
+                           : "%s: this store cannot make a temporary index; set \"allow_scan\": "
+                             "true to read every row",
+                       c->name);
+    }
+    return choose_scan(p, w, field, err);
+}
