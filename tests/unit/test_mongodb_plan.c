@@ -186,7 +186,7 @@ static void the_database_goes_last_and_only_with_all_of_its_collections(void **s
                  "  + {\"drop_if_empty\":\"acme.p\"}\n"
                  "  - {\"db\":\"acme\",\"p\":1}\n  ! NULL\n"
                  "4 7 w0 0 drop empty database acme on a\n"
-                 "  + {\"drop_database_if_empty\":\"acme\"}\n"
+                 "  + {\"action\":\"drop_database\",\"schema\":\"acme\"}\n"
                  "  - {\"do\":\"nothing\"}\n  ! NULL\n");
     free_world(w);
     /* A sharded collection is dropped once, through the router. */
@@ -217,7 +217,8 @@ static void a_drop_verifies_completed_shards_too(void **state)
 /* --- the balancer ---------------------------------------------------------------------------- */
 
 #define NO_BALANCE(op, value)                                                                      \
-    "{\"db\":\"config\",\"command\":{\"update\":\"collections\",\"updates\":[{\"q\":{\"_id\":"     \
+    "{\"action\":\"document\",\"schema\":\"config\",\"document\":{\"update\":\"collections\","     \
+    "\"updates\":[{\"q\":{\"_id\":"                                                                \
     "\"acme.orders\"},\"u\":{\"" op "\":{\"noBalance\":" value "}}}],\"writeConcern\":{\"w\":"     \
     "\"majority\"}}}"
 

@@ -187,9 +187,11 @@ static void a_temporary_index_is_made_before_and_removed_behind(void **state)
     const char *name = strstr(s.query, "drover_tmp_");
     assert_non_null(name);
     (void)snprintf(index, sizeof index, "%.*s", (int)strcspn(name, "\""), name);
-    assert_has(s.query, "{\"db\":\"acme\",\"command\":{\"createIndexes\":\"orders\",\"indexes\":[{"
+    assert_has(s.query, "{\"action\":\"document\",\"schema\":\"acme\",\"document\":{"
+                        "\"createIndexes\":\"orders\",\"indexes\":[{"
                         "\"key\":{\"a.b\":1},\"name\":\"drover_tmp_");
-    assert_has(s.cleanup, "{\"db\":\"acme\",\"command\":{\"dropIndexes\":\"orders\",\"index\":");
+    assert_has(s.cleanup, "{\"action\":\"document\",\"schema\":\"acme\",\"document\":{"
+                          "\"dropIndexes\":\"orders\",\"index\":");
     assert_has(s.cleanup, index);
     assert_string_equal(s.cleanup, s.rollback_query);
     assert_int_equal(dr_plan_next(it, &s, &has, &w->err), DR_OK);

@@ -189,7 +189,7 @@ static void temporary_index_is_made_used_and_removed(void **state)
     (void)state;
     struct world *w = make_purge("settings", "{\"a\\\"b\": {\"lt\": 5}, \"note\": {\"ne\": 1}}");
     w->purge.temp_index = true;
-    w->collection[2].drop_text = "DROP TABLE \"acme.settings\";";
+    w->collection[2].table = "acme.settings";
     plan_ok(w);
     struct dr_str text;
     dr_str_init(&text);
@@ -199,24 +199,30 @@ static void temporary_index_is_made_used_and_removed(void **state)
     char expected[2048];
     int length = (int)strcspn(name, "\"");
     assert_int_equal(length, (int)strlen("drover_tmp_acme_settings_") + 16);
-    (void)snprintf(expected, sizeof expected,
-                   "1 0 command w0 0 create temporary index on acme.settings on s1\n"
-                   "  + CREATE INDEX IF NOT EXISTS \"%.*s\" ON \"acme.settings\"(\"a\"\"b\")\n"
-                   "  - DROP INDEX IF EXISTS \"%.*s\"\n  ! DROP INDEX IF EXISTS \"%.*s\"\n"
-                   "2 1 erase w1 0 erase acme.settings by index %.*s on s1\n",
-                   length, name, length, name, length, name, length, name);
+    (void)snprintf(
+        expected, sizeof expected,
+        "1 0 command w0 0 create temporary index on acme.settings on s1\n"
+        "  + "
+        "{\"action\":\"create_index\",\"table\":\"acme.settings\",\"index\":\"%.*s\",\"column\":"
+        "\"a\\\"b\"}\n"
+        "  - {\"action\":\"drop_index\",\"table\":\"acme.settings\",\"index\":\"%.*s\"}\n  ! "
+        "{\"action\":\"drop_index\",\"table\":\"acme.settings\",\"index\":\"%.*s\"}\n"
+        "2 1 erase w1 0 erase acme.settings by index %.*s on s1\n",
+        length, name, length, name, length, name, length, name);
     assert_memory_equal(dr_str_text(&text), expected, strlen(expected));
     (void)snprintf(expected, sizeof expected,
                    "3 3 verify w2 0 verify acme.settings by index %.*s on s1\n", length, name);
     assert_has(dr_str_text(&text), expected);
-    (void)snprintf(expected, sizeof expected,
-                   "4 4 command w3 0 drop temporary index on acme.settings on s1\n"
-                   "  + DROP INDEX IF EXISTS \"%.*s\"\n  - {\"do\":\"nothing\"}\n  ! NULL\n",
-                   length, name);
+    (void)snprintf(
+        expected, sizeof expected,
+        "4 4 command w3 0 drop temporary index on acme.settings on s1\n"
+        "  + {\"action\":\"drop_index\",\"table\":\"acme.settings\",\"index\":\"%.*s\"}\n  - "
+        "{\"do\":\"nothing\"}\n  ! NULL\n",
+        length, name);
     assert_has(dr_str_text(&text), expected);
     dr_str_fini(&text);
     expect_part(w, DR_BY_INDEXED, "temporary index on (a\"b)");
-    w->collection[2].drop_text = NULL;
+    w->collection[2].table = NULL;
     refuse(w, DR_UNSUPPORTED, "temporary");
     free_world(w);
 }
@@ -397,7 +403,7 @@ static void irreversible_plans_name_the_point_of_no_return(void **state)
     struct world *w = make_purge("settings", "{\"a\": 5}");
     w->purge.temp_index = true;
     w->request.irreversible = true;
-    w->collection[2].drop_text = "DROP TABLE \"settings\"";
+    w->collection[2].table = "settings";
     plan_ok(w);
     assert_true(dr_plan_is_irreversible(w->plan));
     assert_int_equal(dr_plan_no_return(w->plan), 2); /* making the index can be undone */
@@ -534,7 +540,7 @@ static void every_failed_allocation_is_reported(void **state)
         make_purge("orders", "{\"status\": 5}"), make_purge("settings", "{\"status\": 5}")};
     add_indexes(w[2], 1);
     w[3]->purge.temp_index = true;
-    w[3]->collection[2].drop_text = "DROP TABLE \"x\"";
+    w[3]->collection[2].table = "x";
     w[0]->collection[1].has_reference = true;
     w[0]->collection[1].warning = "careful";
     json_set_alloc_funcs(dr_malloc, dr_free);

@@ -346,7 +346,7 @@ static void truncate_is_one_step_without_undo(void **state)
     w->collection.has_triggers = true; /* those of rows do not run */
     plan_ok(w);
     expect_steps(w, "1 1 command w0 0 truncate shop.t on main\n"
-                    "  + TRUNCATE TABLE \"shop\".\"t\"\n"
+                    "  + {\"action\":\"truncate\",\"schema\":\"shop\",\"table\":\"t\"}\n"
                     "  - NULL\n");
     assert_int_equal(dr_plan_no_return(w->plan), 1);
     assert_int_equal(dr_plan_estimated(w->plan), 1000);
@@ -367,15 +367,17 @@ static void a_drop_is_renamed_held_and_only_then_final(void **state)
     struct world *w =
         make_world(",\"mode\":\"drop\",\"hold_until\":1700000000000,\"irreversible\":true", 1000);
     plan_ok(w);
-    expect_steps(w, "1 1 command w0 0 rename to t_drover_hold: shop.t on main\n"
-                    "  + ALTER TABLE \"shop\".\"t\" RENAME TO \"t_drover_hold\"\n"
-                    "  - ALTER TABLE \"shop\".\"t_drover_hold\" RENAME TO \"t\"\n"
-                    "2 3 command w0 0 hold until 2023-11-14T22:13:20.000Z: shop.t on main\n"
-                    "  + HOLD UNTIL 1700000000000\n"
-                    "  - {\"do\":\"nothing\"}\n"
-                    "3 5 command w0 0 drop with its rows shop.t on main\n"
-                    "  + DROP HELD TABLE \"shop\".\"t_drover_hold\"\n"
-                    "  - NULL\n");
+    expect_steps(
+        w,
+        "1 1 command w0 0 rename to t_drover_hold: shop.t on main\n"
+        "  + {\"action\":\"rename\",\"schema\":\"shop\",\"table\":\"t\",\"to\":\"t_drover_hold\"}\n"
+        "  - {\"action\":\"rename\",\"schema\":\"shop\",\"table\":\"t_drover_hold\",\"to\":\"t\"}\n"
+        "2 3 command w0 0 hold until 2023-11-14T22:13:20.000Z: shop.t on main\n"
+        "  + {\"action\":\"hold\",\"until\":1700000000000}\n"
+        "  - {\"do\":\"nothing\"}\n"
+        "3 5 command w0 0 drop with its rows shop.t on main\n"
+        "  + {\"action\":\"drop_held\",\"schema\":\"shop\",\"table\":\"t_drover_hold\"}\n"
+        "  - NULL\n");
     assert_int_equal(dr_plan_no_return(w->plan), 3);
     assert_true(dr_plan_is_irreversible(w->plan));
     struct dr_str out;

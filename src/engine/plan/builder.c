@@ -55,6 +55,13 @@ const char *dr_plan_json_text(struct dr_plan *p, json_t *j)
     return keep_text(p, text);
 }
 
+const char *dr_plan_command_text(struct dr_plan *p, const struct dr_store_command *command)
+{
+    struct dr_str text = {0};
+    dr_store_command_encode(command, &text);
+    return dr_plan_take_text(p, &text);
+}
+
 const char *dr_plan_count_text(struct dr_plan *p, uint64_t n)
 {
     char text[40];

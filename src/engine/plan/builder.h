@@ -11,6 +11,7 @@
 #define DR_ENGINE_PLAN_BUILDER_H
 
 #include "engine/plan/plan.h"
+#include "store/command.h"
 
 /* The rollback command of a step that leaves nothing to undo. */
 #define DR_PLAN_UNDO_NOTHING "{\"do\":\"nothing\"}"
@@ -114,6 +115,7 @@ const char *dr_plan_text(struct dr_plan *p, const char *fmt, ...) DR_PRINTF(2, 3
 const char *dr_plan_take_text(struct dr_plan *p, struct dr_str *text); /* releases `text` */
 const char *dr_plan_json_text(struct dr_plan *p, json_t *j);   /* keys in order; releases `j` */
 const char *dr_plan_count_text(struct dr_plan *p, uint64_t n); /* "1,234" */
+const char *dr_plan_command_text(struct dr_plan *p, const struct dr_store_command *command);
 /* Zeroed memory that lives as long as the plan; NULL when memory is short. */
 void *dr_plan_alloc(struct dr_plan *p, size_t bytes);
 /* Makes room for one more item in an array that began as NULL; NULL when memory is short. */

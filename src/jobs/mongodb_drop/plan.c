@@ -33,7 +33,9 @@ static json_t *fact(const struct dr_plan *p, const struct dr_collection *c, cons
 /* Takes the reference to `command`. */
 static const char *command_text(struct dr_plan *p, const char *database, json_t *command)
 {
-    return dr_plan_json_text(p, json_pack("{s:s, s:o}", "db", database, "command", command));
+    const struct dr_store_command c = {
+        .action = DR_DO_DOCUMENT, .schema = database, .document = dr_plan_json_text(p, command)};
+    return dr_plan_command_text(p, &c);
 }
 
 /* Rows of a step whose own were not counted are its share of those that the collection has beyond
@@ -394,7 +396,8 @@ static void drop_database(struct dr_plan *p, struct dr_walk *walks, uint32_t cou
     struct dr_walk *last = &walks[count - 1];
     struct dr_plan_step step = dr_walk_step(p, DR_STEP_COMMAND, DR_STAGE_DROP_DATABASE);
     step.node = dr_walk_chunk(last, 0)->node;
-    step.query = dr_plan_json_text(p, json_pack("{s:s}", "drop_database_if_empty", database));
+    const struct dr_store_command drop = {.action = DR_DO_DROP_DATABASE, .schema = database};
+    step.query = dr_plan_command_text(p, &drop);
     step.title = dr_plan_text(p, "drop empty database %s on %s", database, step.node);
     (void)dr_plan_add_steps(
         p, &(struct dr_step_source){.count = 1, .step = step, .part = &last->part});

@@ -7,7 +7,6 @@
 #include "jobs/purge/plan_private.h"
 
 #include <inttypes.h>
-#include <limits.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -114,52 +113,9 @@ static const char *best_field(const struct dr_filter *f)
     return best;
 }
 
-/* Where the table's own, quoted name stands in the store's text for dropping it: stores name tables
- * differently, and this is the only place to read it. 0 bytes when the text has another form. */
-static const char *find_physical_name(const char *drop_text, size_t *bytes_out)
-{
-    static const char head[] = "DROP TABLE ";
-    static const char guard[] = "IF EXISTS ";
-    *bytes_out = 0;
-    if (drop_text == NULL || strncmp(drop_text, head, sizeof head - 1) != 0) {
-        return NULL;
-    }
-    const char *from = drop_text + sizeof head - 1;
-    if (strncmp(from, guard, sizeof guard - 1) == 0) {
-        from += sizeof guard - 1;
-    }
-    size_t length = strlen(from);
-    while (length > 0 && strchr("; \t\r\n", from[length - 1]) != NULL) {
-        length--;
-    }
-    if (length > 2 && from[0] == '"' && from[length - 1] == '"') {
-        *bytes_out = length;
-    }
-    return from;
-}
-
-static const char *quote_name(struct dr_arena *a, const char *name)
-{
-    char *quoted = dr_arena_alloc(a, 2 * strlen(name) + 3);
-    if (quoted == NULL) {
-        return NULL;
-    }
-    char *to = quoted;
-    *to++ = '"';
-    for (const char *at = name; *at != '\0'; at++) {
-        if (*at == '"') {
-            *to++ = '"';
-        }
-        *to++ = *at;
-    }
-    *to++ = '"';
-    *to = '\0';
-    return quoted;
-}
-
 /* drover_tmp_<collection>_<hash>: readable, free of anything that needs quoting, and the same in
  * every plan, so that a leftover is found again instead of doubled. */
-static const char *temp_index_name(struct dr_arena *a, const char *collection, const char *field)
+static const char *temp_index_name(struct dr_plan *p, const char *collection, const char *field)
 {
     char readable[49];
     size_t length = 0;
@@ -170,34 +126,35 @@ static const char *temp_index_name(struct dr_arena *a, const char *collection, c
     }
     readable[length] = '\0';
     uint64_t hash = XXH64(field, strlen(field), XXH64(collection, strlen(collection), 0));
-    return dr_arena_printf(a, "drover_tmp_%s_%016" PRIx64, readable, hash);
+    return dr_plan_text(p, "drover_tmp_%s_%016" PRIx64, readable, hash);
 }
 
 static enum dr_code choose_temp_index(struct dr_plan *p, struct dr_walk *w, const char *field,
                                       struct dr_err *err)
 {
     const struct dr_collection *c = w->part.surveyed;
-    size_t table_bytes;
-    const char *table = find_physical_name(c->drop_text, &table_bytes);
-    if (table_bytes == 0 || table_bytes > INT_MAX) {
+    if (c->table == NULL) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "%s: the store does not say how the table is really called, so no temporary "
                        "index can be made; use \"allow_scan\" instead of \"temp_index\"",
                        c->name);
     }
-    const char *name = temp_index_name(p->arena, c->name, field);
-    const char *column = quote_name(p->arena, field);
+    const char *name = temp_index_name(p, c->name, field);
     const char *why =
         dr_plan_text(p, "temporary index on (%s), made and removed by this plan", field);
-    if (name == NULL || column == NULL) {
-        return dr_fail_nomem(err);
-    }
-    struct dr_temporary index = {.make_title = "create temporary index on",
-                                 .remove_title = "drop temporary index on"};
-    index.make = dr_plan_text(p, "CREATE INDEX IF NOT EXISTS \"%s\" ON %.*s(%s)", name,
-                              (int)table_bytes, table, column);
-    index.remove = dr_plan_text(p, "DROP INDEX IF EXISTS \"%s\"", name);
-    w->temporary[w->temporary_count++] = index;
+    const struct dr_store_command create = {.action = DR_DO_CREATE_INDEX,
+                                            .schema = c->schema,
+                                            .table = c->table,
+                                            .index = name,
+                                            .column = field};
+    const struct dr_store_command drop = {
+        .action = DR_DO_DROP_INDEX, .schema = c->schema, .table = c->table, .index = name};
+    w->temporary[w->temporary_count++] = (struct dr_temporary){
+        .make = dr_plan_command_text(p, &create),
+        .remove = dr_plan_command_text(p, &drop),
+        .make_title = "create temporary index on",
+        .remove_title = "drop temporary index on",
+    };
     w->range.index = name;
     dr_walk_choose(p, w, DR_BY_INDEXED, DR_BY_INDEX, why);
     dr_plan_warn(p, &w->part, "making the temporary index reads every row once: low");

@@ -2,10 +2,8 @@
 /* The steps of a "redis.purge-stats" plan: erase, verify, and take services off the marked set. */
 #include "jobs/redis_stats/plan_private.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 enum { PRIORITY_LOW = -10 };
 
@@ -117,48 +115,18 @@ static void make_range_step(const void *arg, uint64_t k, struct dr_plan_step *st
     }
 }
 
-/* A word as redis-cli reads it: as it is, or in quotes with \xHH for what quotes cannot hold. */
-static void add_word(struct dr_str *out, const char *text)
-{
-    bool is_plain = true;
-    for (const char *at = text; *at != '\0'; at++) {
-        is_plain =
-            is_plain && (isalnum((unsigned char)*at) != 0 || strchr("_-.:@/+,", *at) != NULL);
-    }
-    if (is_plain) {
-        dr_str_add(out, text);
-        return;
-    }
-    dr_str_addc(out, '"');
-    for (const char *at = text; *at != '\0'; at++) {
-        unsigned char c = (unsigned char)*at;
-        if (c < ' ' || c >= 0x7f || c == '"' || c == '\\') {
-            dr_str_addf(out, "\\x%02x", c);
-        } else {
-            dr_str_addc(out, *at);
-        }
-    }
-    dr_str_addc(out, '"');
-}
-
-static void add_command(struct dr_str *out, const char *verb, const char *set, const char *service)
-{
-    dr_str_add(out, verb);
-    dr_str_addc(out, ' ');
-    add_word(out, set);
-    dr_str_addc(out, ' ');
-    add_word(out, service);
-}
-
 static void make_unmarking(const void *arg, uint64_t k, struct dr_plan_step *step,
                            struct dr_step_texts *texts)
 {
     const struct dr_stats *s = arg;
     const char *service = s->want->service[k / s->marked_nodes];
     step->node = s->part.surveyed->chunk[s->marked_first + k % s->marked_nodes].node;
-    add_command(&texts->query, "SREM", s->marked_set, service);
+    struct dr_store_command command = {
+        .action = DR_DO_REMOVE_MEMBER, .set = s->marked_set, .member = service};
+    dr_store_command_encode(&command, &texts->query);
     if (!s->request->irreversible) {
-        add_command(&texts->undo, "SADD", s->marked_set, service);
+        command.action = DR_DO_ADD_MEMBER;
+        dr_store_command_encode(&command, &texts->undo);
     }
     dr_str_addf(&texts->title, "take service %s off the marked set on %s", service, step->node);
 }

@@ -12,7 +12,6 @@
 #include "base/clock.h"
 #include "engine/plan/walk.h"
 #include "jobs/sql_purge/kind.h"
-#include "store/hold.h"
 #include "store/sqltext.h"
 
 enum { DATE_BYTES = 40 };
@@ -292,13 +291,6 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
 
 /* --- whole tables ---------------------------------------------------------------------------- */
 
-static const char *command_text(struct dr_plan *p, const struct dr_whole_command *command)
-{
-    struct dr_str text = {0};
-    dr_whole_print(command, &text);
-    return dr_plan_take_text(p, &text);
-}
-
 static void add_command(struct dr_plan *p, struct dr_plan_part *part, uint32_t stage,
                         const char *query, const char *undo, const char *title)
 {
@@ -320,21 +312,22 @@ static void add_drop(struct dr_plan *p, struct dr_plan_part *part)
     const char *schema = p->request->database;
     char date[DATE_BYTES];
     const char *held = dr_plan_text(p, "%s%s", want->table, DR_HOLD_SUFFIX);
-    const struct dr_whole_command rename = {
-        .what = DR_WHOLE_RENAME, .schema = schema, .name = want->table, .to = held};
-    const struct dr_whole_command back = {
-        .what = DR_WHOLE_RENAME, .schema = schema, .name = held, .to = want->table};
-    const struct dr_whole_command hold = {.what = DR_WHOLE_HOLD, .until = want->hold_until};
-    const struct dr_whole_command drop = {.what = DR_WHOLE_DROP, .schema = schema, .name = held};
-    add_command(p, part, DR_STAGE_ERASE, command_text(p, &rename), command_text(p, &back),
-                dr_plan_text(p, "rename to %s:", held));
+    const struct dr_store_command rename = {
+        .action = DR_DO_RENAME, .schema = schema, .table = want->table, .to = held};
+    const struct dr_store_command back = {
+        .action = DR_DO_RENAME, .schema = schema, .table = held, .to = want->table};
+    const struct dr_store_command hold = {.action = DR_DO_HOLD, .until = want->hold_until};
+    const struct dr_store_command drop = {
+        .action = DR_DO_DROP_HELD, .schema = schema, .table = held};
+    add_command(p, part, DR_STAGE_ERASE, dr_plan_command_text(p, &rename),
+                dr_plan_command_text(p, &back), dr_plan_text(p, "rename to %s:", held));
     if (want->hold_until > 0) {
         (void)dr_wall_text(want->hold_until, date, sizeof date);
         dr_plan_add_scope(p, "hold", "kept as %s until %s, then dropped", held, date);
-        add_command(p, part, DR_STAGE_VERIFY, command_text(p, &hold), DR_PLAN_UNDO_NOTHING,
+        add_command(p, part, DR_STAGE_VERIFY, dr_plan_command_text(p, &hold), DR_PLAN_UNDO_NOTHING,
                     dr_plan_text(p, "hold until %s:", date));
     }
-    add_command(p, part, DR_STAGE_DROP, command_text(p, &drop), NULL, "drop with its rows");
+    add_command(p, part, DR_STAGE_DROP, dr_plan_command_text(p, &drop), NULL, "drop with its rows");
 }
 
 static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c,
@@ -372,8 +365,8 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
                                const struct facts *f, struct dr_walk *w, struct dr_err *err)
 {
     const struct dr_sql_purge *want = wants(p);
-    const struct dr_whole_command truncate = {
-        .what = DR_WHOLE_TRUNCATE, .schema = p->request->database, .name = want->table};
+    const struct dr_store_command truncate = {
+        .action = DR_DO_TRUNCATE, .schema = p->request->database, .table = want->table};
     enum dr_code rc = guard_whole(p, c, f, err);
     if (rc != DR_OK) {
         return rc;
@@ -388,7 +381,8 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
         add_drop(p, &w->part);
     } else {
         w->part.why = "the whole table is emptied by one command";
-        add_command(p, &w->part, DR_STAGE_ERASE, command_text(p, &truncate), NULL, "truncate");
+        add_command(p, &w->part, DR_STAGE_ERASE, dr_plan_command_text(p, &truncate), NULL,
+                    "truncate");
     }
     return DR_OK;
 }
