@@ -24,12 +24,14 @@ static json_t *text_to_json(char *text)
     if (value != NULL) {
         return value;
     }
+    bool is_changed = false;
     for (char *at = text; *at != '\0'; at++) {
         if ((unsigned char)*at > 0x7f) {
             *at = '?';
+            is_changed = true;
         }
     }
-    return json_string(text);
+    return is_changed ? json_string(text) : NULL;
 }
 
 void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...)
