@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the process: signals, and which doors there are. */
+/* Owns the process: signals, and which kinds and interfaces there are. */
 #include <signal.h>
 #include <stdatomic.h>
 #include <stddef.h>
@@ -9,6 +9,8 @@
 #include "api/api.h"
 #endif
 #include "cli/cli.h"
+#include "jobs/jobs.h"
+#include "tables/plan/kinds.h"
 
 enum { EXIT_INTERRUPTED = 130 };
 
@@ -44,5 +46,7 @@ int main(int argc, char **argv)
 #else
     dr_serve_fn *serve = NULL;
 #endif
+    dr_kinds_register(dr_jobs_kinds);
+    dr_kinds_register(dr_tables_kinds);
     return dr_cli_main(argc, (const char *const *)argv, &stop, serve);
 }

@@ -52,9 +52,3 @@ const struct dr_kind_words *dr_kinds_words(const char *name)
     const struct dr_kind *kind = dr_kinds_find(name);
     return kind != NULL ? &kind->say : &general;
 }
-
-void dr_kinds_builtin(void);
-__attribute__((constructor)) static void register_builtin(void)
-{
-    dr_kinds_builtin();
-}

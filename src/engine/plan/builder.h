@@ -49,9 +49,7 @@ struct dr_plan {
     bool is_upper_bound; /* estimates mean "at most": nothing can be counted beforehand */
     bool is_shared;      /* estimates of steps mean "about": only their sum was counted */
     bool is_atomic; /* a failing step rolls everything back, by commands and without an archive */
-    uint32_t give_up_s; /* how long a step may fail; 0: for ever */
-    bool has_hold;      /* what goes out of use is kept for `hold_s`, then dropped */
-    uint32_t hold_s;
+    uint32_t give_up_s;    /* how long a step may fail; 0: for ever */
     const char *selection; /* text that steps refer to, so that the hash must cover it */
     const char *about;     /* lines printed before the collections */
     json_t *facts; /* the same for programs: "layout" in the summary; the plan releases it */
@@ -69,8 +67,6 @@ struct dr_plan {
     enum dr_step_kind no_return_kind;
     uint64_t hash;
     json_t *scope; /* [{"label", "text"}] */
-    struct dr_plan_step *list;
-    bool is_list;
     struct dr_step_source *source;
     size_t source_count;
     struct dr_plan_part **part;

@@ -84,13 +84,6 @@ static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
     if (rc == DR_OK) {
         rc = p->request->kind->plan(p, err);
     }
-    if (rc == DR_OK && p->list != NULL) {
-        uint64_t count = p->step_count;
-        p->step_count = p->estimated = 0;
-        for (uint64_t i = 0; i < count; i++) {
-            (void)dr_plan_add_step(p, &p->list[i]);
-        }
-    }
     if (rc == DR_OK) {
         sum_up(p);
         dr_plan_finish_scope(p, p->step_count > 0);

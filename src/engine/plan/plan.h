@@ -19,7 +19,7 @@ enum dr_step_kind {
     DR_STEP_ERASE,   /* query: {"range": {...}, "archive": true|false} */
     DR_STEP_VERIFY,  /* query: {"range": {...}}: fails on a match, unless the range is live */
     DR_STEP_COMMAND, /* query and rollback_query: text commands for the node */
-    DR_STEP_COPY,    /* query: a text for dr_store_copy, batch by batch; undo like a command's */
+    DR_STEP_COPY,    /* query: run by the kind's runner, batch by batch; undo like a command's */
     DR_STEP_KIND_COUNT
 };
 const char *dr_step_kind_name(enum dr_step_kind kind); /* "erase" */

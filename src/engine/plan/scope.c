@@ -86,7 +86,7 @@ static void add_period(struct dr_plan *p, const char *label, const char *verb, d
 static void add_hold(struct dr_plan *p, dr_wall_ms start)
 {
     const struct dr_request *r = p->request;
-    uint64_t ms = (uint64_t)(r->hold_s + p->hold_s) * DR_SECOND_MS;
+    uint64_t ms = (uint64_t)r->hold_s * DR_SECOND_MS;
     if (ms == 0) {
         dr_plan_add_scope(p, "hold", "none; what goes out of use is dropped at once");
         return;
@@ -114,7 +114,7 @@ static void add_schedule(struct dr_plan *p)
         dr_plan_add_scope(p, "quiet hours", "would start at %s%s", date_text(r, start, date),
                           start == r->planned_at ? " (now)" : "");
     }
-    if (r->has_hold || p->has_hold) {
+    if (r->has_hold) {
         add_hold(p, start);
     } else if (r->irreversible) {
         dr_plan_add_scope(p, "archive", "none; what is erased cannot be put back");

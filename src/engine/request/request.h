@@ -11,7 +11,6 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "engine/kind.h"
-#include "engine/request/table.h"
 #include "engine/request/tuning.h"
 #include "store/filter.h"
 #include "store/store.h"
@@ -40,7 +39,6 @@ struct dr_request {
     const struct dr_filter *filter; /* what the survey counts with */
     bool has_hold;                  /* what goes out of use is kept for `hold_s`, then dropped */
     uint32_t hold_s;
-    DR_REQUEST_TABLE
 
     bool allow_scan;
     bool irreversible;

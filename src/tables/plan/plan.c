@@ -342,8 +342,6 @@ enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err)
                            .rf = job->rf};
     plan->is_atomic = true;
     plan->give_up_s = job->give_up_s;
-    plan->has_hold = job->what != DR_TABLE_CREATE;
-    plan->hold_s = job->hold_s;
     enum dr_code rc = read_survey(&p, err);
     if (rc == DR_OK) {
         rc = planners[job->what](&p, err);

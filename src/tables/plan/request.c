@@ -236,6 +236,7 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
     }
     r->database = t->table;
     r->collections = (struct dr_names){1, &t->table};
+    r->has_hold = what != DR_TABLE_CREATE;
     r->archive_days = 0; /* what is replaced is held, nothing is archived */
     skip_resolved(jr);
     return jr->rc;
@@ -259,6 +260,7 @@ static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, stru
     struct dr_table_job *t = r->details;
     jr->rc = parse_table(jr, r, DR_TABLE_REBALANCE, err);
     read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_HOLD_S, &t->hold_s);
+    r->hold_s = t->hold_s;
     read_span(jr, "fence_ms", 1, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_GIVE_UP_S, &t->give_up_s);
     enum dr_code rc = jr->rc == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
@@ -270,6 +272,7 @@ static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr
     struct dr_table_job *t = r->details;
     jr->rc = parse_table(jr, r, DR_TABLE_DROP, err);
     read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_HOLD_S, &t->hold_s);
+    r->hold_s = t->hold_s;
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_exists", false, &t->if_exists);
     return jr->rc;

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Registers the kinds for programs that do not do it themselves. */
-#include "engine/request/request.h"
+/* Gives tests, benchmarks and fuzzers the kinds that main() registers in the program. */
 #include "jobs/jobs.h"
 #include "tables/plan/kinds.h"
 
-void dr_kinds_builtin(void)
+__attribute__((constructor)) static void register_kinds(void)
 {
     dr_kinds_register(dr_jobs_kinds);
     dr_kinds_register(dr_tables_kinds);
