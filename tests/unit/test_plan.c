@@ -545,19 +545,23 @@ static void every_failed_allocation_is_reported(void **state)
     w[0]->collection[1].warning = "careful";
     json_set_alloc_funcs(dr_malloc, dr_free);
     for (size_t i = 0; i < sizeof w / sizeof w[0]; i++) {
-        enum dr_code rc = DR_NOMEM;
-        uint64_t n = 0;
-        while (rc != DR_OK && n < 100000) {
-            (void)dr_mem_fail_at(++n);
-            rc = run_all(w[i]);
+        uint64_t reported = 0;
+        (void)dr_mem_fail_at(0);
+        assert_int_equal(run_all(w[i]), DR_OK);
+        const uint64_t allocations = dr_mem_fail_at(0);
+        for (uint64_t n = 1; n <= allocations; n++) {
+            (void)dr_mem_fail_at(n);
+            enum dr_code rc = run_all(w[i]);
             if (rc != DR_OK) {
                 assert_int_equal(rc, DR_NOMEM);
                 assert_has(w[i]->err.msg, "memory");
+                reported++;
             }
         }
         (void)dr_mem_fail_at(0);
-        assert_int_equal(rc, DR_OK);
-        assert_true(n > 20); /* it was armed */
+        assert_true(reported > 20); /* it was armed */
+        /* The command encoder falls back to percent-encoding: five names, two allocations each. */
+        assert_true(allocations - reported <= (w[i]->purge.temp_index ? 10 : 0));
         free_world(w[i]);
     }
     json_set_alloc_funcs(malloc, free);
