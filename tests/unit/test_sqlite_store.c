@@ -468,7 +468,7 @@ static void a_survey_of_a_plain_file_tells_what_may_be_erased(void **state)
     for (int i = 1; i < 5; i++) {
         assert_true(p->index[i].is_partial);
     }
-    assert_string_equal(p->drop_text, "DROP TABLE \"p\"");
+    assert_string_equal(p->drop_text, "{\"action\":\"drop_table\",\"table\":\"p\"}");
     const struct dr_collection *c = find_collection(&got, "main.c");
     assert_true(!c->has_reference && c->has_triggers);
     assert_has(c->warning, "has no field \"b\"");

@@ -99,7 +99,9 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
     enum dr_code rc = copy_indexes(t, a, out, err);
     if (rc == DR_OK && !t->is_view && !t->is_system) {
         rc = sa_create_text(s, t, a, &out->create_text, warning, err);
-        out->drop_text = dr_arena_printf(a, "DROP TABLE %s", t->quoted);
+        const struct dr_store_command drop = {
+            .action = DR_DO_DROP_TABLE, .schema = t->schema, .table = t->name};
+        out->drop_text = dr_store_command_text(&drop, a);
         out->schema = dr_arena_strdup(a, t->schema);
         out->table = dr_arena_strdup(a, t->name);
         if (rc == DR_OK && (out->drop_text == NULL || out->schema == NULL || out->table == NULL)) {

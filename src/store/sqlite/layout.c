@@ -178,10 +178,9 @@ static enum dr_code read_create_text(struct surveyor *v, struct sq_node *n, stru
     }
     sq_done(st);
     if (rc == DR_OK) {
-        const char *quoted = sq_quote(v->arena, v->table);
+        const struct dr_store_command drop = {.action = DR_DO_DROP_TABLE, .table = v->table};
         v->at->create_text = text.is_short ? NULL : dr_arena_strdup(v->arena, dr_str_text(&text));
-        v->at->drop_text =
-            quoted == NULL ? NULL : dr_arena_printf(v->arena, "DROP TABLE %s", quoted);
+        v->at->drop_text = dr_store_command_text(&drop, v->arena);
         v->at->table = dr_arena_strdup(v->arena, v->table);
         rc = v->at->table == NULL || v->at->create_text == NULL || v->at->drop_text == NULL
                  ? dr_fail_nomem(err)
