@@ -267,3 +267,17 @@ enum dr_code dr_shard_records(struct dr_store *s, struct dr_arena *a, struct dr_
     }
     return rc;
 }
+
+enum dr_code dr_shard_node_facts(struct dr_store *s, const char *spec, json_t **out,
+                                 struct dr_err *err)
+{
+    struct dr_survey *survey = NULL;
+    *out = NULL;
+    enum dr_code rc = dr_store_survey_spec(s, spec, &survey, err);
+    if (rc == DR_OK) {
+        const char *text = survey->extra == NULL ? "{}" : survey->extra;
+        rc = dr_json_parse("survey of a node", text, strlen(text), out, err);
+        dr_survey_destroy(survey);
+    }
+    return rc;
+}

@@ -169,5 +169,9 @@ DR_MUST enum dr_code dr_shard_facts(struct dr_store *s, const struct dr_shard_id
 DR_MUST enum dr_code dr_shard_records(struct dr_store *s, struct dr_arena *a,
                                       struct dr_shard_record **out, uint32_t *count_out,
                                       struct dr_err *err);
+/* For a node that keeps no records (Manticore): what it says of its tables and clusters when it is
+ * surveyed with `spec`. Release *out with json_decref. */
+DR_MUST enum dr_code dr_shard_node_facts(struct dr_store *s, const char *spec, json_t **out,
+                                         struct dr_err *err);
 
 #endif

@@ -4,33 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ROOM_FIRST = 64 };
-
-void dr_shard_rows_init(struct dr_shard_rows *r, struct dr_arena *arena)
-{
-    *r = (struct dr_shard_rows){.arena = arena};
-}
-
-void dr_shard_rows_fini(struct dr_shard_rows *r)
-{
-    dr_free(r->row);
-    *r = (struct dr_shard_rows){0};
-}
+#include "base/array.h"
 
 enum dr_code dr_shard_rows_add(struct dr_shard_rows *r, const void *key, size_t key_bytes,
                                uint64_t hash, struct dr_err *err)
 {
-    if (r->count == r->room) {
-        uint32_t room = r->room == 0 ? ROOM_FIRST : r->room * 2;
-        struct dr_shard_row *row = dr_realloc(r->row, room * sizeof *row);
-        if (row == NULL) {
-            return dr_fail_nomem(err);
-        }
-        r->row = row;
-        r->room = room;
-    }
     char *copy = dr_arena_alloc(r->arena, key_bytes + 1);
-    if (copy == NULL) {
+    if (copy == NULL || !DR_ARRAY_GROW(r->row, r->count, r->room)) {
         return dr_fail_nomem(err);
     }
     memcpy(copy, key, key_bytes);
@@ -49,21 +29,14 @@ static int compare_keys(const void *a, const void *b)
     return order != 0 ? order : (x->key_bytes > y->key_bytes) - (x->key_bytes < y->key_bytes);
 }
 
-void dr_shard_rows_sort(struct dr_shard_rows *r)
-{
-    if (r->count > 0) {
-        qsort(r->row, r->count, sizeof *r->row, compare_keys);
-    }
-}
-
 static bool has_key(const struct dr_shard_rows *log, const struct dr_shard_row *row)
 {
     return log->count > 0 &&
            bsearch(row, log->row, log->count, sizeof *log->row, compare_keys) != NULL;
 }
 
-bool dr_shard_rows_are_logged(const struct dr_shard_rows *source,
-                              const struct dr_shard_rows *target, const struct dr_shard_rows *log)
+static bool are_logged(const struct dr_shard_rows *source, const struct dr_shard_rows *target,
+                       const struct dr_shard_rows *log)
 {
     uint32_t s = 0;
     uint32_t t = 0;
@@ -83,4 +56,47 @@ bool dr_shard_rows_are_logged(const struct dr_shard_rows *source,
         t += order >= 0;
     }
     return true;
+}
+
+/* The source is read first and the log last: the write of a row that was seen has committed its
+ * entry by then, and nobody else takes entries. */
+enum dr_code dr_shard_rows_are_late(dr_shard_rows_reader *read_side, void *arg,
+                                    uint32_t target_count, struct dr_arena *a, bool *out,
+                                    struct dr_err *err)
+{
+    struct dr_shard_rows rows[DR_SHARD_TARGETS_MAX + 2] = {{0}};
+    uint32_t log = target_count + 1;
+    enum dr_code rc = DR_OK;
+    *out = true;
+    for (uint32_t i = 0; *out && i <= log; i++) {
+        rows[i].arena = a;
+        rc = read_side(arg, i, &rows[i], err);
+        *out = rc == DR_OK && (i == log || rows[i].count <= DR_SHARD_ROWS_MAX);
+        if (rows[i].count > 0) {
+            qsort(rows[i].row, rows[i].count, sizeof *rows[i].row, compare_keys);
+        }
+    }
+    for (uint32_t i = 1; *out && !rows[log].is_truncated && i < log; i++) {
+        *out = are_logged(&rows[0], &rows[i], &rows[log]);
+    }
+    for (uint32_t i = 0; i <= log; i++) {
+        dr_free(rows[i].row);
+    }
+    return rc;
+}
+
+void dr_shard_name_range(struct dr_str *after, struct dr_str *upto, struct dr_shard_compared *out)
+{
+    struct dr_str text;
+    dr_str_init(&text);
+    if (after->len > 0) {
+        dr_str_addf(&text, "behind %s", dr_str_text(after));
+    }
+    if (upto->len > 0) {
+        dr_str_addf(&text, "%sup to %s", after->len > 0 ? " " : "", dr_str_text(upto));
+    }
+    dr_copy_text(out->range, sizeof out->range, text.len == 0 ? "all" : dr_str_text(&text));
+    dr_str_fini(&text);
+    dr_str_fini(after);
+    dr_str_fini(upto);
 }

@@ -10,6 +10,8 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/str.h"
+#include "store/shard.h"
 
 enum { DR_SHARD_ROWS_MAX = 1000 }; /* of a range that is looked at row by row */
 
@@ -22,17 +24,23 @@ struct dr_shard_row {
 struct dr_shard_rows {
     struct dr_arena *arena; /* the caller's; keys are copied into it */
     struct dr_shard_row *row;
-    uint32_t count, room;
+    size_t count, room;
+    bool is_truncated; /* a log: an entry says that all rows went */
 };
 
-void dr_shard_rows_init(struct dr_shard_rows *r, struct dr_arena *arena);
-void dr_shard_rows_fini(struct dr_shard_rows *r);
 DR_MUST enum dr_code dr_shard_rows_add(struct dr_shard_rows *r, const void *key, size_t key_bytes,
                                        uint64_t hash, struct dr_err *err);
-/* By key, before the next. */
-void dr_shard_rows_sort(struct dr_shard_rows *r);
-/* Is the key of every row that only one of both has, or that has another hash, in the log? */
-bool dr_shard_rows_are_logged(const struct dr_shard_rows *source,
-                              const struct dr_shard_rows *target, const struct dr_shard_rows *log);
+
+/* Adds the rows of one side: 0 is the source, then come the targets, and the source's log last. */
+typedef enum dr_code dr_shard_rows_reader(void *arg, uint32_t side, struct dr_shard_rows *out,
+                                          struct dr_err *err);
+/* Finds out whether the targets are only late: the key of every row that differs is in the log.
+ * False as well when a copy has more than DR_SHARD_ROWS_MAX rows in the range. */
+DR_MUST enum dr_code dr_shard_rows_are_late(dr_shard_rows_reader *read_side, void *arg,
+                                            uint32_t target_count, struct dr_arena *a, bool *out,
+                                            struct dr_err *err);
+
+/* Writes out->range from the printed keys of its ends, and releases them. Empty: an open end. */
+void dr_shard_name_range(struct dr_str *after, struct dr_str *upto, struct dr_shard_compared *out);
 
 #endif

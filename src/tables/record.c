@@ -70,21 +70,15 @@ const char *dr_table_engine_of(const char *url)
 
 const char *dr_table_name_of_url(struct dr_arena *a, const char *url)
 {
-    const char *from = strstr(url, "://");
-    from = from != NULL ? from + 3 : strchr(url, ':') + 1;
+    bool is_file = strncmp(url, "sqlite:", 7) == 0;
+    const char *from = is_file ? NULL : dr_url_split(url, true).hosts.at;
+    if (from == NULL) {
+        from = strchr(url, ':') + 1;
+        from += strncmp(from, "//", 2) == 0 ? 2 : 0;
+    }
     size_t bytes = strcspn(from, "?");
-    if (strncmp(url, "sqlite:", 7) != 0) {
-        const char *at = NULL;
-        for (size_t i = 0; i < bytes && from[i] != '/'; i++) {
-            at = from[i] == '@' ? from + i : at;
-        }
-        if (at != NULL) {
-            bytes -= (size_t)(at + 1 - from);
-            from = at + 1;
-        }
-        while (bytes > 0 && from[bytes - 1] == '/') {
-            bytes--;
-        }
+    while (!is_file && bytes > 0 && from[bytes - 1] == '/') {
+        bytes--;
     }
     return dr_arena_printf(a, "%.*s", (int)bytes, from);
 }

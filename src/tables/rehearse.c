@@ -132,15 +132,10 @@ static enum dr_code print_shards(struct dr_store *s, const char *node, const jso
 static enum dr_code print_clusters(struct dr_store *s, const char *node, json_t *lines,
                                    struct dr_err *err)
 {
-    struct dr_survey *survey = NULL;
     json_t *facts = NULL;
     const char *name;
     json_t *one;
-    enum dr_code rc = dr_store_survey_spec(s, "{}", &survey, err);
-    if (rc == DR_OK) {
-        const char *extra = survey->extra == NULL ? "{}" : survey->extra;
-        rc = dr_json_parse("the node's facts", extra, strlen(extra), &facts, err);
-    }
+    enum dr_code rc = dr_shard_node_facts(s, "{}", &facts, err);
     if (rc == DR_OK) {
         json_object_foreach(json_object_get(facts, "clusters"), name, one)
         {
@@ -160,9 +155,6 @@ static enum dr_code print_clusters(struct dr_store *s, const char *node, json_t 
         }
     }
     json_decref(facts);
-    if (survey != NULL) {
-        dr_survey_destroy(survey);
-    }
     return rc;
 }
 

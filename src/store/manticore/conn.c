@@ -9,9 +9,10 @@
 #include <sys/socket.h>
 
 #include "base/fault.h"
+#include "base/url.h"
 #include "store/manticore/manticore_private.h"
 
-enum { PORT_MAX = 65535, LIMIT_S_MAX = 604800, ERROR_NO_TABLE = 1146, ERROR_DENIED = 1045 };
+enum { LIMIT_S_MAX = 604800, ERROR_NO_TABLE = 1146, ERROR_DENIED = 1045 };
 
 static enum dr_code fail_url(struct dr_err *err, const char *what)
 {
@@ -21,53 +22,22 @@ static enum dr_code fail_url(struct dr_err *err, const char *what)
                    what);
 }
 
-static enum dr_code decode(char **to, const char *from, size_t bytes, struct dr_err *err)
+static enum dr_code parse_host(struct mt_store *s, struct dr_url_part address, struct dr_err *err)
 {
-    dr_free(*to);
-    *to = dr_strndup(from, bytes);
-    if (*to == NULL) {
-        return dr_fail_nomem(err);
-    }
-    return dr_percent_decode(*to) ? DR_OK : fail_url(err, "a broken %-escape");
-}
-
-static enum dr_code parse_host(struct mt_store *s, const char *from, const char *end,
-                               struct dr_err *err)
-{
-    const char *host = from, *host_end = memchr(from, ':', (size_t)(end - from));
-    const char *colon = host_end;
-    if (from < end && *from == '[') {
-        host = from + 1;
-        host_end = memchr(from, ']', (size_t)(end - from));
-        colon = host_end != NULL && host_end + 1 < end ? host_end + 1 : NULL;
-        if (host_end == NULL || (colon != NULL && *colon != ':')) {
-            return fail_url(err, "the host is malformed");
-        }
-    }
-    host_end = host_end == NULL ? end : host_end;
+    struct dr_url_part host = {0};
     s->port = MT_SQL_PORT;
-    if (colon != NULL) {
-        char number[8];
-        uint64_t port = 0;
-        (void)snprintf(number, sizeof number, "%.*s", (int)(end - colon - 1), colon + 1);
-        if (end - colon > (ptrdiff_t)sizeof number - 1 || !dr_parse_u64(number, &port) ||
-            port == 0 || port > PORT_MAX) {
-            return fail_url(err, "the port is no number from 1 to 65535");
-        }
-        s->port = (uint32_t)port;
+    const char *wrong = dr_url_address(address, &host, &s->port);
+    if (wrong != NULL || host.len == 0) {
+        return fail_url(err, wrong != NULL ? wrong : "the host is missing");
     }
-    if (host_end == host) {
-        return fail_url(err, "the host is missing");
-    }
-    return decode(&s->host, host, (size_t)(host_end - host), err);
+    return dr_url_decode(host, &s->host, err);
 }
 
-static enum dr_code parse_option(struct mt_store *s, const char *from, size_t bytes,
-                                 struct dr_err *err)
+static enum dr_code parse_option(struct mt_store *s, struct dr_url_part option, struct dr_err *err)
 {
     char *text = NULL;
     uint64_t n = 0;
-    enum dr_code rc = decode(&text, from, bytes, err);
+    enum dr_code rc = dr_url_decode(option, &text, err);
     char *value = rc == DR_OK ? strchr(text, '=') : NULL;
     if (rc != DR_OK) {
         goto out;
@@ -93,34 +63,24 @@ out:
     return rc;
 }
 
-static enum dr_code parse_url(struct mt_store *s, const char *url, struct dr_err *err)
+static enum dr_code parse_url(struct mt_store *s, const char *text, struct dr_err *err)
 {
-    static const char scheme[] = "manticore://";
-    enum dr_code rc = DR_OK;
-    if (strncmp(url, scheme, sizeof scheme - 1) != 0) {
+    struct dr_url url = dr_url_split(text, true);
+    if (url.hosts.at == NULL) {
         return fail_url(err, "it does not begin with manticore://");
     }
-    const char *from = url + sizeof scheme - 1;
-    const char *end = from + strcspn(from, "/?");
-    const char *options = end + strspn(end, "/");
-    const char *at = memchr(from, '@', (size_t)(end - from));
-    if (at != NULL) {
-        const char *colon = memchr(from, ':', (size_t)(at - from));
-        rc = decode(&s->user, from, (size_t)((colon == NULL ? at : colon) - from), err);
-        if (rc == DR_OK && colon != NULL) {
-            rc = decode(&s->password, colon + 1, (size_t)(at - colon - 1), err);
-        }
-        from = at + 1;
+    if (url.path.len > 0 && strspn(url.path.at, "/") < url.path.len) {
+        return fail_url(err, "a node has no databases, there is nothing to name behind the host");
     }
-    rc = rc == DR_OK ? parse_host(s, from, end, err) : rc;
-    if (rc == DR_OK && *options != '\0' && *options != '?') {
-        rc = fail_url(err, "a node has no databases, there is nothing to name behind the host");
+    enum dr_code rc = parse_host(s, url.hosts, err);
+    if (rc == DR_OK) {
+        rc = dr_url_decode(url.user, &s->user, err);
     }
-    while (rc == DR_OK && *options != '\0') {
-        const char *option = options + 1;
-        size_t bytes = strcspn(option, "&");
-        rc = parse_option(s, option, bytes, err);
-        options = option + bytes;
+    if (rc == DR_OK) {
+        rc = dr_url_decode(url.password, &s->password, err);
+    }
+    while (rc == DR_OK && url.options.at != NULL) {
+        rc = parse_option(s, dr_url_next(&url.options, '&'), err);
     }
     return rc;
 }

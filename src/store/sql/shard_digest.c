@@ -233,28 +233,15 @@ static enum dr_code judge_target(const struct comparing *c, struct side *x, bool
     return DR_OK;
 }
 
-static void add_key(struct dr_str *to, char *const *text, uint32_t count)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        dr_str_addf(to, "%s%s", i > 0 ? ", " : "(", text[i]);
-    }
-    dr_str_addc(to, ')');
-}
-
-static void tell_range(const struct sh_range *at, uint32_t key_count, char *buf, size_t buf_bytes)
+static struct dr_str print_key(char *const *part, uint32_t count)
 {
     struct dr_str text;
     dr_str_init(&text);
-    if (at->has_after) {
-        dr_str_add(&text, "behind ");
-        add_key(&text, at->after, key_count);
+    for (uint32_t i = 0; i < count; i++) {
+        dr_str_addf(&text, "%s%s", i > 0 ? ", " : "(", part[i]);
     }
-    if (at->has_upto) {
-        dr_str_add(&text, at->has_after ? " up to " : "up to ");
-        add_key(&text, at->upto, key_count);
-    }
-    dr_copy_text(buf, buf_bytes, text.len == 0 ? "all" : dr_str_text(&text));
-    dr_str_fini(&text);
+    dr_str_add(&text, count > 0 ? ")" : "");
+    return text;
 }
 
 /* The range of the next rows, and what all sides have in it. */
@@ -317,7 +304,9 @@ enum dr_code sh_compare(void *source, void *const *target, uint32_t target_count
                                           .is_different = !is_same,
                                           .is_logged = is_logged,
                                           .is_end = !c->at.has_upto};
-        tell_range(&c->at, t->key_count, out->range, sizeof out->range);
+        struct dr_str after = print_key(c->at.after, c->at.has_after ? t->key_count : 0);
+        struct dr_str upto = print_key(c->at.upto, c->at.has_upto ? t->key_count : 0);
+        dr_shard_name_range(&after, &upto, out);
     }
     if (rc == DR_OK && (is_same || is_logged) && c->at.has_upto) {
         rc = sh_cursor_write(t, c->at.upto, cursor, err);

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whether what differs in a range is only late: the rows of both sides one by one, and the keys in
- * the log. The source is read first and the log last: the write of a row that was seen has
- * committed its entry by then, and nobody else takes entries. */
+/* Reads the rows of a range and the keys in its log, to find out whether copies are only late. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -14,7 +12,10 @@ struct taker {
     struct dr_shard_rows *rows;
     uint32_t key_count;
     struct dr_str key;
-    bool is_truncated; /* an entry of the log says that all rows went */
+    const struct sh_look_at *node; /* the source, then the targets */
+    uint32_t node_count;
+    const struct dr_shard_id *id;
+    const struct sh_range *range;
 };
 
 /* The key's parts, each with its length before it. */
@@ -30,7 +31,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
         if (v[i].type == DR_V_INT) {
             dr_str_addf(&x->key, "i%lld,", (long long)v[i].i);
         } else if (v[i].type == DR_V_NULL) {
-            x->is_truncated = true;
+            x->rows->is_truncated = true;
         } else {
             dr_str_addf(&x->key, "t%zu:", (size_t)v[i].len);
             dr_str_addn(&x->key, v[i].data, v[i].len);
@@ -51,10 +52,8 @@ static void add_key_texts(struct dr_str *to, const struct sh_table *t)
 static enum dr_code take_all(struct sa_store *s, struct dr_str *sql, struct taker *x,
                              struct dr_err *err)
 {
-    enum dr_code rc = sql->is_short ? dr_fail_nomem(err)
-                                    : sh_rows(s->db, take_row, x, err, "%s", dr_str_text(sql));
-    dr_shard_rows_sort(x->rows);
-    return rc;
+    return sql->is_short ? dr_fail_nomem(err)
+                         : sh_rows(s->db, take_row, x, err, "%s", dr_str_text(sql));
 }
 
 static enum dr_code read_rows(struct sa_store *s, const struct sh_table *t,
@@ -97,33 +96,24 @@ static enum dr_code read_log(struct sa_store *s, const struct dr_shard_id *id,
     return rc;
 }
 
+static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *out,
+                              struct dr_err *err)
+{
+    struct taker *x = arg;
+    x->rows = out;
+    return side < x->node_count ? read_rows(x->node[side].s, x->node[side].t, x->range, x, err)
+                                : read_log(x->node[0].s, x->id, x->node[0].t, x->range, x, err);
+}
+
 enum dr_code sh_is_logged(const struct sh_look_at *node, uint32_t count,
                           const struct dr_shard_id *id, const struct sh_range *range, bool *out,
                           struct dr_err *err)
 {
-    struct dr_shard_rows rows[DR_SHARD_TARGETS_MAX + 2]; /* source, targets, log */
     const struct sh_table *t = node[0].t;
-    struct taker x = {.key_count = t->key_count};
-    bool fits = true;
-    enum dr_code rc = DR_OK;
+    struct taker x = {
+        .key_count = t->key_count, .node = node, .node_count = count, .id = id, .range = range};
     dr_str_init(&x.key);
-    for (uint32_t i = 0; i <= count; i++) {
-        dr_shard_rows_init(&rows[i], t->arena);
-    }
-    for (uint32_t i = 0; rc == DR_OK && fits && i < count; i++) {
-        x.rows = &rows[i];
-        rc = read_rows(node[i].s, node[i].t, range, &x, err);
-        fits = rows[i].count <= DR_SHARD_ROWS_MAX;
-    }
-    x.rows = &rows[count];
-    rc = rc == DR_OK && fits ? read_log(node[0].s, id, t, range, &x, err) : rc;
-    *out = rc == DR_OK && fits;
-    for (uint32_t i = 1; *out && !x.is_truncated && i < count; i++) {
-        *out = dr_shard_rows_are_logged(&rows[0], &rows[i], &rows[count]);
-    }
-    for (uint32_t i = 0; i <= count; i++) {
-        dr_shard_rows_fini(&rows[i]);
-    }
+    enum dr_code rc = dr_shard_rows_are_late(read_side, &x, count - 1, t->arena, out, err);
     dr_str_fini(&x.key);
     return rc;
 }

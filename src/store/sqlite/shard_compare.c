@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what tells whether shards are equal: the digest of all rows of one, and the comparison of
+/* Tells whether shards are equal: the digest of all rows of one, and the comparison of
  * the next range of rows of one with the same range of others. */
 #include <inttypes.h>
 #include <string.h>
@@ -90,6 +90,9 @@ enum dr_code sqs_digest(void *impl, const struct dr_shard_id *id, struct dr_shar
 
 struct comparing {
     struct sqs from;
+    const char *name; /* of the source's table, unquoted */
+    void *const *target;
+    uint32_t target_count;
     struct sqs_shape shape;
     const struct dr_budget *budget;
     const struct dr_cursor *cursor; /* behind which the range begins */
@@ -255,35 +258,20 @@ static enum dr_code compare_target(const struct comparing *c, void *impl, bool *
     return rc;
 }
 
-static void print_bound(const void *data, size_t bytes, struct dr_str *out)
+static struct dr_str print_key(const void *data, size_t bytes)
 {
     struct dr_value key[DR_KEY_PARTS_MAX];
     uint32_t count = 0;
-    if (dr_values_decode(data, bytes, key, DR_KEY_PARTS_MAX, &count, NULL) != DR_OK) {
-        count = 0;
-    }
-    dr_str_addc(out, '(');
-    for (uint32_t i = 0; i < count; i++) {
-        dr_str_add(out, i == 0 ? "" : ", ");
-        dr_value_print(&key[i], out);
-    }
-    dr_str_addc(out, ')');
-}
-
-static void tell_range(const struct comparing *c, char *buf, size_t buf_bytes)
-{
     struct dr_str text;
     dr_str_init(&text);
-    if (c->cursor->len > 0) {
-        dr_str_add(&text, "behind ");
-        print_bound(c->cursor->data, c->cursor->len, &text);
+    if (bytes > 0 && dr_values_decode(data, bytes, key, DR_KEY_PARTS_MAX, &count, NULL) == DR_OK) {
+        for (uint32_t i = 0; i < count; i++) {
+            dr_str_add(&text, i == 0 ? "(" : ", ");
+            dr_value_print(&key[i], &text);
+        }
+        dr_str_addc(&text, ')');
     }
-    if (!c->is_end) {
-        dr_str_add(&text, c->cursor->len > 0 ? " up to " : "up to ");
-        print_bound(c->last.data, c->last.len, &text);
-    }
-    dr_copy_text(buf, buf_bytes, text.len == 0 ? "all" : dr_str_text(&text));
-    dr_str_fini(&text);
+    return text;
 }
 
 /* The log's columns have no collation of their own; keys are ordered by the table's. */
@@ -330,7 +318,6 @@ static enum dr_code take_rows(const struct comparing *c, struct sq_node *n, sqli
                                      XXH3_64bits(text.data + key_bytes, text.len - key_bytes), err)
                  : rc;
     }
-    dr_shard_rows_sort(out);
     dr_str_fini(&text);
     return rc;
 }
@@ -388,32 +375,15 @@ static enum dr_code read_target(const struct comparing *c, void *impl, struct dr
     return rc;
 }
 
-/* Is what differs only late? The source is read first and the log last: the write of a row that was
- * seen has committed its entry by then, and nobody else takes entries. */
-static enum dr_code find_logged(const struct comparing *c, const char *table, void *const *target,
-                                uint32_t target_count, bool *out, struct dr_err *err)
+static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *out,
+                              struct dr_err *err)
 {
-    struct dr_shard_rows rows[DR_SHARD_TARGETS_MAX + 2]; /* targets, source, log */
-    struct dr_shard_rows *source = &rows[target_count];
-    struct dr_shard_rows *log = &rows[target_count + 1];
-    for (uint32_t i = 0; i < target_count + 2; i++) {
-        dr_shard_rows_init(&rows[i], c->from.a);
+    const struct comparing *c = arg;
+    if (side == 0) {
+        return read_rows(c, c->from.n, c->shape.table, out, err);
     }
-    enum dr_code rc = read_rows(c, c->from.n, c->shape.table, source, err);
-    bool fits = source->count <= DR_SHARD_ROWS_MAX;
-    for (uint32_t i = 0; rc == DR_OK && fits && i < target_count; i++) {
-        rc = read_target(c, target[i], &rows[i], err);
-        fits = rows[i].count <= DR_SHARD_ROWS_MAX;
-    }
-    rc = rc == DR_OK && fits ? read_log(c, table, log, err) : rc;
-    *out = rc == DR_OK && fits;
-    for (uint32_t i = 0; *out && i < target_count; i++) {
-        *out = dr_shard_rows_are_logged(source, &rows[i], log);
-    }
-    for (uint32_t i = 0; i < target_count + 2; i++) {
-        dr_shard_rows_fini(&rows[i]);
-    }
-    return rc;
+    return side <= c->target_count ? read_target(c, c->target[side - 1], out, err)
+                                   : read_log(c, c->name, out, err);
 }
 
 enum dr_code sqs_compare(void *source, void *const *target, uint32_t target_count,
@@ -421,29 +391,31 @@ enum dr_code sqs_compare(void *source, void *const *target, uint32_t target_coun
                          struct dr_cursor *cursor, struct dr_shard_compared *out,
                          struct dr_err *err)
 {
-    const char *name = NULL;
     bool is_same = true;
     bool is_logged = false;
-    struct comparing c = {.budget = budget, .cursor = cursor};
+    struct comparing c = {
+        .target = target, .target_count = target_count, .budget = budget, .cursor = cursor};
     enum dr_code rc = sqs_begin_read(source, id, &c.from, err);
     if (rc != DR_OK) {
         return rc;
     }
     dr_str_init(&c.last);
-    rc = sqs_thing(&c.from, &name, err);
-    rc = rc == DR_OK ? sqs_read_shape(c.from.n, name, c.from.a, &c.shape, err) : rc;
+    rc = sqs_thing(&c.from, &c.name, err);
+    rc = rc == DR_OK ? sqs_read_shape(c.from.n, c.name, c.from.a, &c.shape, err) : rc;
     rc = rc == DR_OK ? sum_source(&c, err) : rc;
     sq_end_read(c.from.n);
     for (uint32_t i = 0; rc == DR_OK && is_same && i < target_count; i++) {
         rc = compare_target(&c, target[i], &is_same, err);
     }
     if (rc == DR_OK && !is_same && c.rows <= DR_SHARD_ROWS_MAX) {
-        rc = find_logged(&c, name, target, target_count, &is_logged, err);
+        rc = dr_shard_rows_are_late(read_side, &c, target_count, c.from.a, &is_logged, err);
     }
     if (rc == DR_OK) {
         *out = (struct dr_shard_compared){
             .rows = c.rows, .is_different = !is_same, .is_logged = is_logged, .is_end = c.is_end};
-        tell_range(&c, out->range, sizeof out->range);
+        struct dr_str after = print_key(cursor->data, cursor->len);
+        struct dr_str upto = print_key(c.last.data, c.is_end ? 0 : c.last.len);
+        dr_shard_name_range(&after, &upto, out);
         if ((is_same || is_logged) && c.last.len > 0) {
             memcpy(cursor->data, c.last.data, c.last.len);
             cursor->len = (uint32_t)c.last.len;

@@ -80,17 +80,12 @@ static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err 
 /* Manticore keeps no records: its clusters and tables are what there is. */
 static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err *err)
 {
-    struct dr_survey *survey = NULL;
     json_t *facts = NULL;
     const char *name;
     json_t *ignored;
     json_t *clusters = json_array();
     enum dr_code rc =
-        clusters == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(s, "{}", &survey, err);
-    if (rc == DR_OK) {
-        const char *extra = survey->extra == NULL ? "{}" : survey->extra;
-        rc = dr_json_parse("the node's facts", extra, strlen(extra), &facts, err);
-    }
+        clusters == NULL ? dr_fail_nomem(err) : dr_shard_node_facts(s, "{}", &facts, err);
     if (rc == DR_OK) {
         json_object_foreach(json_object_get(facts, "clusters"), name, ignored)
         {
@@ -105,9 +100,6 @@ static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err
     }
     json_decref(clusters);
     json_decref(facts);
-    if (survey != NULL) {
-        dr_survey_destroy(survey);
-    }
     return rc;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/url.h"
 #include "tables/plan/manticore_private.h"
 
 enum { BINARY_PORT = 9312, TEMP_HEX_OF_OPERATION = 5 };
@@ -91,20 +92,12 @@ const char *mc_address(struct tp_planner *p, uint32_t node, bool is_binary)
     if (told != NULL) {
         return told;
     }
-    const char *from = strstr(n->url, "://");
-    from = from == NULL ? n->url : from + 3;
-    size_t bytes = strcspn(from, "/?");
-    const char *at = memchr(from, '@', bytes);
-    if (at != NULL) {
-        bytes -= (size_t)(at + 1 - from);
-        from = at + 1;
-    }
+    struct dr_url_part address = dr_url_split(n->url, true).hosts;
     if (!is_binary) {
-        return tp_text(p, "%.*s", (int)bytes, from);
+        return tp_text(p, "%.*s", (int)address.len, address.at);
     }
-    const char *colon = memchr(from, ':', bytes);
-    return tp_text(p, "%.*s:%d", (int)(colon == NULL ? bytes : (size_t)(colon - from)), from,
-                   BINARY_PORT);
+    struct dr_url_part host = dr_url_next(&address, ':');
+    return tp_text(p, "%.*s:%d", (int)host.len, host.at, BINARY_PORT);
 }
 
 const char *mc_table_of(struct tp_planner *p, uint32_t shard)

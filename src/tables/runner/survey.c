@@ -106,21 +106,14 @@ static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *in
 static enum dr_code ask_store(struct prober *p, struct dr_store *s, json_t *node,
                               struct dr_err *err)
 {
-    struct dr_survey *survey = NULL;
     json_t *facts = NULL;
-    enum dr_code rc = dr_store_survey_spec(s, p->spec, &survey, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    const char *text = survey->extra == NULL ? "{}" : survey->extra;
-    rc = dr_json_parse("survey of a node", text, strlen(text), &facts, err);
+    enum dr_code rc = dr_shard_node_facts(s, p->spec, &facts, err);
     json_t *shards = json_object_get(facts, "shards");
     if (rc == DR_OK && json_is_array(shards)) {
         rc = json_object_set(node, "shards", shards) == 0 ? DR_OK : dr_fail_nomem(err);
     }
     rc = rc == DR_OK ? set(node, p->engine, json_incref(facts), err) : rc;
     json_decref(facts);
-    dr_survey_destroy(survey);
     return rc;
 }
 
