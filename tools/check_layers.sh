@@ -45,18 +45,13 @@ check_own_header() {
             complain "$file: \"$include\" is private to ${include%/*}/"
         ;;
     esac
-    case "$folder,$include" in
-    # obs knows nothing of stores; the store core names its adapters in one file only.
-    store,store/sqlite/* | store,store/redis/* | store,store/mongodb/* | store,store/sql/* | store,store/memory/* | store,store/fault/* | \
-        store,store/manticore/*)
+    case "$include" in
+    store/*/*)
         case "$path" in
-        store/store.c | "${include%/*}"/*) ;;
-        *) complain "$file: only store/store.c and the adapter itself include \"$include\"" ;;
+        store/adapters.c | "${include%/*}"/*) ;;
+        *) complain "$file: adapters are reached through store/store.h, not \"$include\"" ;;
         esac
         ;;
-    *,store/sqlite/* | *,store/redis/* | *,store/mongodb/* | *,store/sql/* | *,store/memory/* | *,store/fault/* | \
-        *,store/manticore/*)
-        complain "$file: adapters are reached through store/store.h, not \"$include\"" ;;
     esac
 }
 

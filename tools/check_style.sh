@@ -26,7 +26,7 @@ LC_ALL=C awk '
     /(^|[^_a-zA-Z])(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|gets) *\(/ { complain(FNR, "a banned function") }
     /(^|[^_a-zA-Z0-9])(usleep|nanosleep|clock_nanosleep|sleep) *\(/ &&
         FILENAME !~ /\/base\/(backoff|fault)\.c$/ { complain(FNR, "only base/backoff.c sleeps") }
-    /^extern [^"(]*[;=]/ { complain(FNR, "no extern variables") }
+    /^extern [^"(]*[;=]/ && !/^extern const / { complain(FNR, "no extern variables") }
     END { exit bad }' "$@" >&2 || fail=1
 for folder in src/*/; do
     if [ "$folder" != src/drover/ ] && [ ! -f "$folder/README.md" ]; then
