@@ -333,6 +333,7 @@ static enum dr_code open_raft(struct dr_node *n, struct dr_err *err)
         goto out;
     }
     n->raft.data = n;
+    dr_candidacy_guard(n);
     return DR_OK;
 out:
     close_transport(n);

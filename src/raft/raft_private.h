@@ -46,6 +46,16 @@ struct node_batch {
     struct dr_node *node;
 };
 
+/* libraft's own functions, which candidacy.c wraps, and a handover that waits for the disk. */
+struct candidacy {
+    int (*start)(struct raft_io *io, unsigned tick_ms, raft_io_tick_cb tick,
+                 raft_io_recv_cb receive);
+    raft_io_tick_cb tick;
+    raft_io_recv_cb receive;
+    struct raft_message handover;
+    bool has_handover;
+};
+
 struct dr_node {
     struct dr_node_config config;
     struct dr_fsm fsm;
@@ -66,6 +76,7 @@ struct dr_node {
     struct raft_io io;
     struct raft_fsm raft_fsm;
     struct raft raft;
+    struct candidacy candidacy;
     struct raft_transfer farewell; /* of a graceful stop */
     uint64_t nonce;                /* set once: tells our tokens from those of an earlier life */
     struct node_request *first_waiting, *last_waiting; /* proposals by index */
@@ -144,5 +155,8 @@ void dr_transport_fini(struct raft_uv_transport *t);
 
 /* --- raft_quiet.c: a transport for a cluster of one: no socket at all --- */
 void dr_quiet_transport(struct raft_uv_transport *t);
+
+/* candidacy.c: call between raft_init and raft_start. */
+void dr_candidacy_guard(struct dr_node *n);
 
 #endif
