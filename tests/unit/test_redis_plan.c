@@ -282,6 +282,11 @@ static void a_layout_without_tag_is_scanned_in_a_cluster(void **state)
     free_world(w);
 }
 
+#define MEMBER(verb, name)                                                                         \
+    "{\"action\":\"" verb "_member\",\"set\":\"set_with_services_marked_for_deletion\","           \
+    "\"member\":\"" name "\"}\n"
+#define UNMARK(name) "  + " MEMBER("remove", name) "  - " MEMBER("add", name)
+
 static void a_scan_reads_each_node_and_then_unmarks(void **state)
 {
     (void)state;
@@ -309,34 +314,16 @@ static void a_scan_reads_each_node_and_then_unmarks(void **state)
         "  + {\"range\":{\"access\":\"scan\",\"collection\":\"db0.stats\",\"epoch\":1,\"node\":"
         "\"h2:2\",\"spec\":\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n"
+        /* clang-format off */
         "5 6 0 w0 0 take service a off the marked set on h1:1\n"
-        "  + "
-        "{\"action\":\"remove_member\",\"set\":\"set_with_services_marked_for_deletion\","
-        "\"member\":\"a\"}\n"
-        "  - "
-        "{\"action\":\"add_member\",\"set\":\"set_with_services_marked_for_deletion\",\"member\":"
-        "\"a\"}\n"
+        UNMARK("a")
         "6 6 0 w0 0 take service a off the marked set on h2:2\n"
-        "  + "
-        "{\"action\":\"remove_member\",\"set\":\"set_with_services_marked_for_deletion\","
-        "\"member\":\"a\"}\n"
-        "  - "
-        "{\"action\":\"add_member\",\"set\":\"set_with_services_marked_for_deletion\",\"member\":"
-        "\"a\"}\n"
+        UNMARK("a")
         "7 6 0 w0 0 take service b\"\xc3\xbc x off the marked set on h1:1\n"
-        "  + "
-        "{\"action\":\"remove_member\",\"set\":\"set_with_services_marked_for_deletion\","
-        "\"member\":\"b\\\"ü x\"}\n"
-        "  - "
-        "{\"action\":\"add_member\",\"set\":\"set_with_services_marked_for_deletion\",\"member\":"
-        "\"b\\\"ü x\"}\n"
+        UNMARK("b\\\"ü x")
         "8 6 0 w0 0 take service b\"\xc3\xbc x off the marked set on h2:2\n"
-        "  + "
-        "{\"action\":\"remove_member\",\"set\":\"set_with_services_marked_for_deletion\","
-        "\"member\":\"b\\\"ü x\"}\n"
-        "  - "
-        "{\"action\":\"add_member\",\"set\":\"set_with_services_marked_for_deletion\",\"member\":"
-        "\"b\\\"ü x\"}\n");
+        UNMARK("b\\\"ü x"));
+    /* clang-format on */
     expect_part(w, DR_BY_FULL_SCAN, "nothing to generate keys from");
     w->can = CAN_ALL & ~(uint32_t)DR_CAN_COMMAND;
     assert_int_equal(plan(w), DR_UNSUPPORTED);
