@@ -26,6 +26,7 @@
 #include "base/json.h"
 #include "base/str.h"
 #include "store/mongodb/mongodb_store.h"
+#include "support/asserts.h"
 
 enum { CLUSTER_SHARDS_MAX = 4, LINE_BYTES = 4096 };
 
@@ -44,14 +45,6 @@ static DR_UNUSED void must(enum dr_code rc)
 {
     if (rc != DR_OK) {
         print_error("%s: %s\n", dr_code_name(rc), err.msg);
-        fail();
-    }
-}
-
-static DR_UNUSED void assert_has(const char *text, const char *part)
-{
-    if (text == NULL || strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text == NULL ? "" : text);
         fail();
     }
 }

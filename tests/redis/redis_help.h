@@ -34,6 +34,7 @@
 #include "base/str.h"
 #include "jobs/redis_stats/keyseq.h"
 #include "store/redis/redis_store.h"
+#include "support/asserts.h"
 
 enum { SERVERS_MAX = 12, WAIT_MS_MAX = 20000 };
 
@@ -55,14 +56,6 @@ static DR_UNUSED void must(enum dr_code rc)
 {
     if (rc != DR_OK) {
         print_error("%s: %s\n", dr_code_name(rc), err.msg);
-        fail();
-    }
-}
-
-static DR_UNUSED void assert_has(const char *text, const char *part)
-{
-    if (text == NULL || strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text == NULL ? "" : text);
         fail();
     }
 }

@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "engine/archive/archive.h"
+#include "support/asserts.h"
 
 enum { OP = 7, STEP = 41, FRAMES = 3, LEVEL = 1, IMAGE_BYTES_MAX = 1 << 20, LOOP_MAX = 400 };
 
@@ -58,14 +59,6 @@ static inline int remove_folder(void **state)
     (void)dr_mem_fail_at(0);
     remove_tree();
     return 0;
-}
-
-static inline void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
 }
 
 /* ---- batches whose content follows from their sequence ---- */

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "engine/plan/plan.h"
+#include "support/asserts.h"
 
 #define JOB "{\"kind\":\"mongodb.drop\",\"store\":\"mongodb://h:1\",\"database\":\"acme\""
 #define ORDERS JOB ",\"collections\":[\"orders\"]"
@@ -37,22 +38,6 @@ struct world {
     struct dr_plan *plan;
     struct dr_err err;
 };
-
-static DR_UNUSED void assert_has(const char *text, const char *part)
-{
-    if (text == NULL || strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text == NULL ? "NULL" : text);
-        fail();
-    }
-}
-
-static DR_UNUSED void assert_lacks(const char *text, const char *part)
-{
-    if (text != NULL && strstr(text, part) != NULL) {
-        print_error("did not expect \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static DR_UNUSED struct dr_bound number(int64_t i)
 {

@@ -19,6 +19,7 @@
 #include "engine/request/parse.h"
 #include "jobs/purge/kind.h"
 #include "jobs/tenant_drop/kind.h"
+#include "support/asserts.h"
 
 enum { COLLECTIONS = 4, CHUNKS = 8, CAN_ALL = 0xffff };
 
@@ -36,14 +37,6 @@ struct world {
     struct dr_plan *plan;
     struct dr_err err;
 };
-
-static DR_UNUSED void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static DR_UNUSED struct dr_value num(int64_t i)
 {

@@ -20,6 +20,7 @@
 #include "base/sql.h"
 #include "engine/queue/moves.h"
 #include "engine/queue/queue.h"
+#include "support/asserts.h"
 
 enum { PLAN_MAX = 40, LEASE_MS = 600000 };
 
@@ -44,14 +45,6 @@ static DR_UNUSED void check_ok(struct rig *r, enum dr_code rc, const char *what,
     if (rc != DR_OK) {
         print_error("%s: %s: %s\n", what, dr_code_name(rc), r->err.msg);
         _fail(file, line);
-    }
-}
-
-static DR_UNUSED void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
     }
 }
 

@@ -24,6 +24,7 @@
 #include "base/sql.h"
 #include "store/sqlite/sqlite_store.h"
 #include "store/store_private.h"
+#include "support/asserts.h"
 
 static char folder[64];
 static const struct dr_store_ops *ops;
@@ -60,14 +61,6 @@ static DR_UNUSED const char *in_folder(const char *name)
     char *path = paths[next++ % 4];
     (void)snprintf(path, sizeof paths[0], "%s/%s", folder, name);
     return path;
-}
-
-static DR_UNUSED void assert_has(const char *text, const char *part)
-{
-    if (text == NULL || strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
 }
 
 static DR_UNUSED void must(enum dr_code rc)

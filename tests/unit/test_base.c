@@ -15,14 +15,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
+#include "support/asserts.h"
 
 /* ---- err ---- */
 

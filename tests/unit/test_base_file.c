@@ -21,6 +21,7 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "support/asserts.h"
 
 static char folder[64];
 
@@ -47,14 +48,6 @@ static const char *in_folder(const char *name)
     char *path = paths[next++ % 4];
     (void)snprintf(path, sizeof paths[0], "%s/%s", folder, name);
     return path;
-}
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
 }
 
 static void write_file(const char *path, const char *text)

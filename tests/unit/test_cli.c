@@ -14,6 +14,7 @@
 #include "cli/exits.h"
 #include "cli/help.h"
 #include "cli/options.h"
+#include "support/asserts.h"
 
 static const struct dr_option global_options[] = {
     {"data", "DIR", "folder", .type = DR_OPT_TEXT},
@@ -47,14 +48,6 @@ static enum dr_code parse(const char *const *argv, struct dr_args *a, struct dr_
     return dr_args_parse(argc, argv, global_options, options_of, NULL, a, err);
 }
 #define PARSE(a, err, ...) parse((const char *const[]){"drover", __VA_ARGS__, NULL}, a, err)
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static void options_stand_anywhere_in_both_forms(void **state)
 {

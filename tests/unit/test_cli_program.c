@@ -17,14 +17,7 @@
 #include "base/sql.h"
 #include "base/str.h"
 #include "cli/cli.h"
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
+#include "support/asserts.h"
 
 static char folder[64];
 

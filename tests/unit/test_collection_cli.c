@@ -2,6 +2,7 @@
 /* The promises of `drover collection` and of the catalog's options of `drover serve`: requests over
  * HTTP to an API in this process, whose cluster only notes what it is asked; output, exit codes. */
 #include "api/api_help.h"
+#include "support/asserts.h"
 
 #include <fcntl.h>
 
@@ -60,14 +61,6 @@ static int run_serverless(const char *const *args)
 
 #define RUN(...) run_serverless((const char *const[]){__VA_ARGS__, "--server", server, NULL})
 #define RUN_ALONE(...) run_serverless((const char *const[]){__VA_ARGS__, NULL})
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static int make_world(void **state)
 {

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "jobs/redis_stats/keyseq.h"
+#include "support/asserts.h"
 
 enum { HOUR = 3600, DAY = 86400 };
 
@@ -626,13 +627,6 @@ static void a_layout_of_ones_own_is_followed(void **state)
     assert_int_equal(kind_of(s, "c:x/k-r-k/all2/m/eternity"), DR_KEY_ALIEN);
     dr_str_fini(&text);
     dr_keyseq_destroy(s);
-}
-
-static long peak_kb(void)
-{
-    struct rusage usage;
-    assert_int_equal(getrusage(RUSAGE_SELF, &usage), 0);
-    return usage.ru_maxrss;
 }
 
 static void add_names(struct dr_str *job, const char *key, int count)

@@ -16,16 +16,9 @@
 #include "base/mem.h"
 #include "cli/cli_private.h"
 #include "jobs/mongodb_drop/config.h"
+#include "support/asserts.h"
 
 static char folder[64];
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static int make_folder(void **state)
 {

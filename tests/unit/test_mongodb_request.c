@@ -14,17 +14,10 @@
 #include "base/str.h"
 #include "engine/request/request.h"
 #include "jobs/mongodb_drop/kind.h"
+#include "support/asserts.h"
 
 #define HEAD "{\"kind\":\"mongodb.drop\",\"store\":\"mongodb://h:27017\","
 #define ACME HEAD "\"database\":\"acme\""
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static enum dr_code parse(const char *text, struct dr_request **out, struct dr_err *err)
 {

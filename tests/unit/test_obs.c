@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "obs/log.h"
 #include "obs/progress.h"
+#include "support/asserts.h"
 
 enum { OUT_BYTES = 256 * 1024 };
 
@@ -77,14 +78,6 @@ static void close_bench(struct bench *b)
     dr_log_destroy(b->log);
     close(b->fd);
     dr_free(b);
-}
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
 }
 
 static unsigned count_lines(const char *text)

@@ -4,6 +4,7 @@
  * whole process. */
 #include <sys/resource.h>
 
+#include "support/asserts.h"
 #include "unit/plan_world.h"
 
 /* --- strategies ------------------------------------------------------------------------------ */
@@ -450,13 +451,6 @@ static void same_facts_give_the_same_plan_and_other_facts_another(void **state)
     plan_ok(w);
     assert_true(dr_plan_hash(w->plan) == hash);
     free_world(w);
-}
-
-static long peak_kb(void)
-{
-    struct rusage use;
-    assert_int_equal(getrusage(RUSAGE_SELF, &use), 0);
-    return use.ru_maxrss;
 }
 
 #if defined(__has_feature) /* clang's way to say what gcc says by __SANITIZE_ADDRESS__ */

@@ -2,6 +2,7 @@
 /* The promises of queue/ about putting, leasing and finishing. */
 #include <sys/resource.h>
 
+#include "support/asserts.h"
 #include "unit/queue_help.h"
 
 #if defined(__has_feature) /* clang's way to say what gcc says by __SANITIZE_ADDRESS__ */
@@ -196,13 +197,6 @@ static int64_t put_long(struct rig *r, int64_t steps)
     int64_t op = 0;
     OK(r, dr_queue_put(r->q, &r->put, next_of_long, &plan, &op, &r->err));
     return op;
-}
-
-static long peak_kb(void)
-{
-    struct rusage usage;
-    assert_int_equal(getrusage(RUSAGE_SELF, &usage), 0);
-    return usage.ru_maxrss;
 }
 
 /* First in main(): the peak is the process's. */

@@ -18,6 +18,7 @@
 #include "engine/plan/plan.h"
 #include "jobs/redis_stats/keyseq.h"
 #include "jobs/redis_stats/kind.h"
+#include "support/asserts.h"
 
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h1:1\","
 /* All that touches 2019-12-16: eternity, a year, a month, a week, a day and 24 hours. */
@@ -36,14 +37,6 @@ struct world {
     struct dr_plan *plan;
     struct dr_err err;
 };
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 /* `nodes` servers of `rows` keys each. */
 static struct world *make_world(const char *job, uint32_t nodes, uint64_t rows, const char *extra)
@@ -482,13 +475,6 @@ static void print_reads_well(void **state)
     assert_has(dr_str_text(&text), "total: 4 steps, unknown of 3,000,000 keys to erase\n");
     free_world(w);
     dr_str_fini(&text);
-}
-
-static long peak_kb(void)
-{
-    struct rusage usage;
-    assert_int_equal(getrusage(RUSAGE_SELF, &usage), 0);
-    return usage.ru_maxrss;
 }
 
 #if defined(__has_feature) /* clang's way to say what gcc says by __SANITIZE_ADDRESS__ */

@@ -14,16 +14,9 @@
 #include "base/str.h"
 #include "engine/request/request.h"
 #include "jobs/redis_stats/kind.h"
+#include "support/asserts.h"
 
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h:6379\","
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static json_t *json_of(const char *text)
 {

@@ -17,16 +17,9 @@
 #include "engine/request/request.h"
 #include "jobs/purge/kind.h"
 #include "jobs/tenant_drop/kind.h"
+#include "support/asserts.h"
 
 enum { LOOP_MAX = 500 };
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static json_t *json_of(const char *text)
 {

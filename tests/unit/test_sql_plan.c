@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "engine/plan/plan.h"
 #include "jobs/sql_purge/kind.h"
+#include "support/asserts.h"
 
 #define EXTRA                                                                                      \
     "{\"dialect\":\"mariadb\",\"version\":\"10.11.6\",\"key\":[\"id\"],\"key_index\":\"PRIMARY\"," \
@@ -32,14 +33,6 @@ struct world {
     struct dr_plan *plan;
     struct dr_err err;
 };
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static json_t *json_of(const char *text)
 {

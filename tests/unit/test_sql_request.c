@@ -15,18 +15,11 @@
 #include "base/str.h"
 #include "engine/request/request.h"
 #include "jobs/sql_purge/kind.h"
+#include "support/asserts.h"
 
 #define LITE "{\"kind\":\"sql.purge\",\"store\":\"sqlite:/a.db\",\"table\":\"t\""
 #define MARIA "{\"kind\":\"sql.purge\",\"store\":\"mysql://u:p@h:3306/shop\",\"table\":\"t\""
 #define POSTGRES "{\"kind\":\"sql.purge\",\"store\":\"postgres://u@h/shop\",\"table\":\"t\""
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static enum dr_code parse(const char *text, struct dr_request **out, struct dr_err *err)
 {

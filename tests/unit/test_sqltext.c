@@ -13,16 +13,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "store/sqltext.h"
+#include "support/asserts.h"
 
 static struct dr_err err;
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static void accept(const char *text)
 {

@@ -16,16 +16,9 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "engine/request/tuning.h"
+#include "support/asserts.h"
 
 enum { LOOP_MAX = 500 };
-
-static void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 static json_t *json_of(const char *text)
 {

@@ -24,6 +24,7 @@
 #include "engine/worker/worker.h"
 #include "store/fault/fault_store.h"
 #include "store/memory/memory_store.h"
+#include "support/asserts.h"
 
 #define ORDERS "acme.orders"
 
@@ -48,14 +49,6 @@ struct bed {
             fail();                                                                                \
         }                                                                                          \
     } while (0)
-
-static DR_UNUSED void assert_has(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
-}
 
 /* --- the database --------------------------------------------------------------------------------
  */
