@@ -16,6 +16,7 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "care/account.h"
@@ -62,24 +63,12 @@ struct dr_mirror {
     dr_mono_ms asked_at;
 };
 
-/* FNV-1a: numbers that differ when the facts differ, nothing more. */
-static uint64_t hash_bytes(uint64_t hash, const void *data, size_t bytes)
-{
-    const unsigned char *at = data;
-    for (size_t i = 0; i < bytes; i++) {
-        hash = (hash ^ at[i]) * UINT64_C(0x100000001b3);
-    }
-    return hash;
-}
-
-static const uint64_t hash_start = UINT64_C(0xcbf29ce484222325);
-
 static uint64_t mark_of(const struct dr_op *op)
 {
-    uint64_t h = hash_bytes(hash_start, op->count, sizeof op->count);
-    h = hash_bytes(h, &op->items_done, sizeof op->items_done);
-    h = hash_bytes(h, &op->items_undone, sizeof op->items_undone);
-    h = hash_bytes(h, &op->ended_at, sizeof op->ended_at);
+    uint64_t h = dr_fnv1a(DR_FNV_START, op->count, sizeof op->count);
+    h = dr_fnv1a(h, &op->items_done, sizeof op->items_done);
+    h = dr_fnv1a(h, &op->items_undone, sizeof op->items_undone);
+    h = dr_fnv1a(h, &op->ended_at, sizeof op->ended_at);
     return h == 0 ? 1 : h; /* 0: nothing was written yet */
 }
 
@@ -122,9 +111,9 @@ static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
         w->url = dr_strdup(text_at(j, "status_store", own));
         rc = w->url == NULL ? dr_fail_nomem(err) : DR_OK;
         if (rc == DR_OK) { /* with the ends, so that "a" + "bc" is not "ab" + "c" */
-            w->place = hash_bytes(hash_start, w->url, strlen(w->url) + 1);
-            w->place = hash_bytes(w->place, database, strlen(database) + 1);
-            w->place = hash_bytes(w->place, target, strlen(target) + 1);
+            w->place = dr_fnv1a(DR_FNV_START, w->url, strlen(w->url) + 1);
+            w->place = dr_fnv1a(w->place, database, strlen(database) + 1);
+            w->place = dr_fnv1a(w->place, target, strlen(target) + 1);
         }
     }
     json_decref(j);
@@ -268,7 +257,7 @@ static enum dr_code write_state(struct tracked *t, const struct wish_of_request 
     if (state == NULL) {
         return dr_fail_nomem(err);
     }
-    uint64_t hash = hash_bytes(hash_start, state, strlen(state));
+    uint64_t hash = dr_fnv1a(DR_FNV_START, state, strlen(state));
     *did_out = a->row_count > 0 && (t->is_forced || !t->has_state || t->state != hash);
     if (*did_out) {
         rc = publish_state(w, state, err);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "engine/operation/paths.h"
 #include "obs/log.h"
@@ -202,18 +203,14 @@ static void free_texts(struct texts *t)
     dr_free(t->tuning);
 }
 
-/* FNV-1a (Fowler, Noll, Vo) over the compact text with sorted keys: it tells two jobs of one sender
- * apart, it protects from nobody. */
+/* Tells two jobs of one sender apart. It is not a cryptographic hash. */
 static enum dr_code hash_asked(const json_t *asked, char *buf, size_t buf_bytes, struct dr_err *err)
 {
-    uint64_t hash = UINT64_C(14695981039346656037);
     char *text = dr_json_text(asked);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
-    for (const char *at = text; *at != '\0'; at++) {
-        hash = (hash ^ (unsigned char)*at) * UINT64_C(1099511628211);
-    }
+    uint64_t hash = dr_fnv1a(DR_FNV_START, text, strlen(text));
     (void)snprintf(buf, buf_bytes, "%016llx", (unsigned long long)hash);
     dr_free(text);
     return DR_OK;
