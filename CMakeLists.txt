@@ -120,12 +120,24 @@ if(DROVER_GRPC)
     set_source_files_properties(${PROTO_SOURCES} PROPERTIES COMPILE_OPTIONS "-w")
 endif()
 
+# Text files as C strings: <text/api/page/index.html.h> defines index_html[] from src/api/page/index.html.
+file(GLOB_RECURSE TEXTS CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR}/src
+    src/*.sql src/*.html src/*.css src/*.js src/*.svg)
+foreach(text IN LISTS TEXTS)
+    get_filename_component(name ${text} NAME)
+    string(MAKE_C_IDENTIFIER ${name} name)
+    set(header ${CMAKE_BINARY_DIR}/generated/text/${text}.h)
+    add_custom_command(OUTPUT ${header}
+        COMMAND ${CMAKE_COMMAND} -DFROM=${CMAKE_SOURCE_DIR}/src/${text} -DTO=${header} -DNAME=${name}
+                -P ${CMAKE_SOURCE_DIR}/tools/embed.cmake
+        DEPENDS src/${text} tools/embed.cmake VERBATIM)
+    list(APPEND TEXT_HEADERS ${header})
+endforeach()
+add_custom_target(generated_sources DEPENDS ${PROTO_SOURCES} ${TEXT_HEADERS}) # also for tools that only read sources
+
 add_library(libdrover STATIC ${DROVER_SOURCES} ${PROTO_SOURCES})
-if(DROVER_GRPC)
-    add_custom_target(api_proto DEPENDS ${PROTO_SOURCES}) # alone: for tools that only read sources
-    add_dependencies(libdrover api_proto)
-    target_include_directories(libdrover PUBLIC ${CMAKE_BINARY_DIR}/generated)
-endif()
+add_dependencies(libdrover generated_sources)
+target_include_directories(libdrover PUBLIC ${CMAKE_BINARY_DIR}/generated)
 set_target_properties(libdrover PROPERTIES OUTPUT_NAME drover)
 target_include_directories(libdrover PUBLIC src)
 target_compile_definitions(libdrover PUBLIC _GNU_SOURCE DROVER_VERSION="${PROJECT_VERSION}"
@@ -245,7 +257,8 @@ if(DROVER_FUZZ)
         "^src/(api|cli|care|tokenserver|engine/(queue|worker)|store/[a-z]+)/")
     list(FILTER FUZZED EXCLUDE REGEX "^src/(${RAFT_SOURCES})")
     add_library(fuzzed STATIC EXCLUDE_FROM_ALL ${FUZZED} src/raft/transport_hello.c)
-    target_include_directories(fuzzed PUBLIC src)
+    add_dependencies(fuzzed generated_sources)
+    target_include_directories(fuzzed PUBLIC src ${CMAKE_BINARY_DIR}/generated)
     target_compile_definitions(fuzzed PUBLIC _GNU_SOURCE DROVER_FAULTS DROVER_VERSION="${PROJECT_VERSION}")
     target_link_libraries(fuzzed PUBLIC PkgConfig::LIBRARIES Threads::Threads m)
     add_custom_target(fuzzers)
