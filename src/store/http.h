@@ -41,6 +41,7 @@ struct dr_http_answer {
     enum dr_http_failure failure;
     uint32_t status;         /* 0 without an answer */
     uint64_t retry_after_ms; /* from Retry-After (seconds or date), 0: none */
+    uint64_t backoff_ms;     /* from X-Weave-Backoff (seconds), 0: none */
     uint64_t elapsed_ms;
     char detail[256]; /* for people: the failure, or the answer's first bytes */
     char *body;       /* NUL-terminated; the caller's (dr_free); NULL unless asked for and whole */
@@ -51,8 +52,13 @@ struct dr_http_config {
     uint32_t connections_max;          /* over all hosts; 0: 64 */
     uint32_t connections_per_host_max; /* 0: 4 */
     uint64_t connect_timeout_ms;       /* 0: 10 s */
+    /* The authorities to trust instead of the system's: a PEM file, or a folder prepared with
+     * `openssl rehash`. Copied. NULL: the system's. */
+    const char *ca_file;
+    bool uses_proxy_variables; /* http_proxy, https_proxy, all_proxy, no_proxy, also in capitals */
 };
 
+/* DR_INPUT when ca_file cannot be read. */
 DR_MUST enum dr_code dr_http_create(const struct dr_http_config *config, struct dr_http **out,
                                     struct dr_err *err);
 void dr_http_destroy(struct dr_http *h); /* open requests are cut; accepts NULL */

@@ -8,9 +8,14 @@
 
 #include <assert.h>
 #include <curl/curl.h>
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -46,11 +51,29 @@ struct dr_http {
     struct open_request *open;
     uint32_t open_count;
     uint64_t connect_timeout_ms;
+    char *ca_path; /* NULL: the system's authorities */
+    bool is_ca_folder;
+    bool uses_proxy_variables;
 };
 
 static void start_curl(void)
 {
     (void)curl_global_init(CURL_GLOBAL_DEFAULT); /* a failure shows up in curl_multi_init */
+}
+
+static enum dr_code keep_authorities(struct dr_http *h, const char *path, struct dr_err *err)
+{
+    struct stat status;
+    if (path == NULL) {
+        return DR_OK;
+    }
+    if (stat(path, &status) != 0 || access(path, R_OK) != 0) {
+        return dr_fail(err, DR_INPUT, "cannot read the certificate authorities in %.200s: %s", path,
+                       strerror(errno));
+    }
+    h->is_ca_folder = S_ISDIR(status.st_mode);
+    h->ca_path = dr_strdup(path);
+    return h->ca_path == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_http_create(const struct dr_http_config *config, struct dr_http **out,
@@ -68,6 +91,12 @@ enum dr_code dr_http_create(const struct dr_http_config *config, struct dr_http 
         dr_free(h);
         return dr_fail_nomem(err);
     }
+    enum dr_code rc = keep_authorities(h, config->ca_file, err);
+    if (rc != DR_OK) {
+        dr_http_destroy(h);
+        return rc;
+    }
+    h->uses_proxy_variables = config->uses_proxy_variables;
     uint32_t all = config->connections_max == 0 ? CONNECTIONS_MAX : config->connections_max;
     uint32_t each =
         config->connections_per_host_max == 0 ? PER_HOST_MAX : config->connections_per_host_max;
@@ -109,6 +138,7 @@ void dr_http_destroy(struct dr_http *h)
         drop_request(h, h->open);
     }
     (void)curl_multi_cleanup(h->multi);
+    dr_free(h->ca_path);
     dr_free(h);
 }
 
@@ -204,6 +234,32 @@ static bool set_body(struct open_request *r, const struct dr_http_request *reque
            curl_easy_setopt(r->easy, CURLOPT_COPYPOSTFIELDS, request->body) == CURLE_OK;
 }
 
+static bool set_authorities(const struct dr_http *h, CURL *easy)
+{
+    if (h->ca_path == NULL) {
+        return true;
+    }
+    const char *file = h->is_ca_folder ? NULL : h->ca_path;
+    const char *folder = h->is_ca_folder ? h->ca_path : NULL;
+    return curl_easy_setopt(easy, CURLOPT_CAINFO, file) == CURLE_OK &&
+           curl_easy_setopt(easy, CURLOPT_CAPATH, folder) == CURLE_OK &&
+           curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, file) == CURLE_OK &&
+           curl_easy_setopt(easy, CURLOPT_PROXY_CAPATH, folder) == CURLE_OK;
+}
+
+/* "" means no proxy. With NULL libcurl reads the variables, all except HTTP_PROXY in capitals. */
+static const char *choose_proxy(const struct dr_http *h, const char *url)
+{
+    if (!h->uses_proxy_variables) {
+        return "";
+    }
+    if (strncasecmp(url, "http:", 5) != 0 || getenv("http_proxy") != NULL) {
+        return NULL;
+    }
+    const char *proxy = getenv("HTTP_PROXY");
+    return proxy != NULL && proxy[0] != '\0' ? proxy : NULL;
+}
+
 static bool set_options(const struct dr_http *h, struct open_request *r,
                         const struct dr_http_request *request)
 {
@@ -225,8 +281,7 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
         curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https"),
         /* The path is signed as it stands: no "..", no squashing. */
         curl_easy_setopt(e, CURLOPT_PATH_AS_IS, 1L),
-        /* A proxy from the environment would see, and could repeat, signed deletions. */
-        curl_easy_setopt(e, CURLOPT_PROXY, ""),
+        curl_easy_setopt(e, CURLOPT_PROXY, choose_proxy(h, request->url)),
         curl_easy_setopt(e, CURLOPT_TCP_KEEPALIVE, 1L),
         curl_easy_setopt(e, CURLOPT_USERAGENT, "drover/" DROVER_VERSION),
     };
@@ -235,7 +290,7 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
             return false;
         }
     }
-    return set_headers(r, request) && set_body(r, request);
+    return set_authorities(h, e) && set_headers(r, request) && set_body(r, request);
 }
 
 enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, struct dr_err *err)
@@ -298,6 +353,17 @@ static void write_head(const struct open_request *r, char *buf, size_t buf_bytes
     buf[len] = '\0';
 }
 
+static uint64_t read_backoff_ms(CURL *easy)
+{
+    struct curl_header *header = NULL;
+    uint64_t seconds = 0;
+    if (curl_easy_header(easy, "X-Weave-Backoff", 0, CURLH_HEADER, -1, &header) != CURLHE_OK ||
+        !dr_parse_u64(header->value, &seconds)) {
+        return 0;
+    }
+    return (seconds > RETRY_AFTER_S_MAX ? RETRY_AFTER_S_MAX : seconds) * 1000;
+}
+
 static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_answer *out)
 {
     *out = (struct dr_http_answer){.tag = r->tag, .failure = classify_failure(r->easy, code)};
@@ -324,6 +390,7 @@ static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_an
     }
     out->status = status > 0 ? (uint32_t)status : 0;
     out->retry_after_ms = retry_after_s > 0 ? (uint64_t)retry_after_s * 1000 : 0;
+    out->backoff_ms = read_backoff_ms(r->easy);
     write_head(r, out->detail, sizeof out->detail);
     if (r->is_kept && r->kept.len > 0) {
         out->body_bytes = r->kept.len;
