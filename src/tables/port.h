@@ -8,6 +8,7 @@
 /* Any thread may call these. */
 struct dr_catalog_port {
     void *arg;
+    const char *data_dir; /* the folder that holds the catalog; NULL: there is none */
     /* The record of a sharded table, as dr_table_to_json (tables/catalog/table.h) shows it, node
      * URLs included; the caller's. DR_NOT_FOUND. After a restart it answers only when everything
      * agreed on is applied here (waits up to 10 s, then DR_UNREACHABLE). */

@@ -501,3 +501,13 @@ out:
     dr_arena_destroy(a);
     return rc;
 }
+
+#define OPS                                                                                        \
+    {                                                                                              \
+        .ensure = sh_ensure, .drop = sh_drop, .capture = sh_capture, .fence = sh_fence,            \
+        .hold = sh_hold, .copy = sh_copy, .follow = sh_follow, .digest = sh_digest,                \
+        .compare = sh_compare, .facts = sh_facts, .records = sh_records,                           \
+    }
+
+const struct dr_shard_ops sh_ops_mariadb = OPS;
+const struct dr_shard_ops sh_ops_postgres = OPS;

@@ -181,6 +181,8 @@ enum dr_code sh_stage_apply(struct sh_move *m, struct sa_store *to, bool is_own_
                             struct dr_err *err);
 
 /* ---- the operations ---- */
+/* Two tables with the same functions: stores are of one kind when they share the table. */
+extern const struct dr_shard_ops sh_ops_mariadb, sh_ops_postgres;
 enum dr_code sh_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
                        const char *extra, struct dr_err *err);
 enum dr_code sh_drop(void *impl, const struct dr_shard_id *id, bool is_held, struct dr_err *err);
