@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "care/account.h"
+#include "engine/operation/certificate.h"
 #include "engine/operation/job.h"
 #include "engine/operation/show.h"
 #include "obs/log.h"
@@ -122,7 +123,8 @@ static int set_archive(json_t *j, const struct dr_queue *q, const struct dr_op *
 struct sources {
     struct dr_op op;
     struct dr_account *account;
-    json_t *summary; /* NULL: none is stored */
+    json_t *summary;     /* NULL: none is stored */
+    json_t *certificate; /* NULL: it has none */
     uint64_t late;
 };
 
@@ -130,6 +132,7 @@ static void drop_sources(struct sources *s)
 {
     dr_account_destroy(s->account);
     json_decref(s->summary);
+    json_decref(s->certificate);
 }
 
 static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sources *s,
@@ -145,6 +148,9 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
     }
     if (rc == DR_OK) {
         rc = dr_queue_late(q, op_id, &s->late, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_certificate_read(dr_queue_data_dir(q), op_id, &s->certificate, err);
     }
     if (rc != DR_OK) {
         drop_sources(s);
@@ -173,6 +179,9 @@ static int fill_op(json_t *j, const struct dr_queue *q, const struct sources *s)
     bad |= set_number(j, "late", s->late);
     bad |= set_account(j, s->account);
     bad |= set_archive(j, q, op, s->account);
+    if (s->certificate != NULL) {
+        bad |= json_object_set(j, "certificate", s->certificate);
+    }
     return bad | json_object_set_new(j, "notes", notes_of(s->summary));
 }
 
@@ -250,7 +259,9 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     }
     rc = print_notes(s.summary, out, err);
     dr_str_addc(out, '\n');
-    if (s.account->row_count > 0 || s.account->total.steps > 0) {
+    if (s.certificate != NULL) {
+        (void)dr_certificate_print(dr_queue_data_dir(q), op_id, out);
+    } else if (s.account->row_count > 0 || s.account->total.steps > 0) {
         dr_account_print(s.account, rows_max, out);
     } else { /* commands and copies: nothing that is counted by collection */
         dr_str_addf(out, "what was done, step by step: drover steps %lld\n", (long long)op_id);

@@ -7,6 +7,7 @@
 #include "care/account.h"
 #include "care/report.h"
 #include "cli/cli_private.h"
+#include "engine/operation/certificate.h"
 
 enum { ROWS_SHOWN = 60, HMS_BYTES = 40 };
 
@@ -120,10 +121,11 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     }
     dr_str_init(&out);
     /* The line about the ending follows in any case; the table is not worth a failure. */
-    if (dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
+    if (!dr_certificate_print(dr_queue_data_dir(c->queue), op_id, &out) &&
+        dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
         dr_account_print(a, ROWS_SHOWN, &out);
-        (void)fputs(dr_str_text(&out), stderr);
     }
+    (void)fputs(dr_str_text(&out), stderr);
     dr_account_destroy(a);
     dr_str_fini(&out);
 }

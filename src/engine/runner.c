@@ -56,6 +56,13 @@ void dr_session_close(struct dr_session *s)
     *s = (struct dr_session){0};
 }
 
+void dr_session_end_step(const struct dr_session *s)
+{
+    if (s->runner != NULL && s->runner->end != NULL) {
+        s->runner->end(s->impl);
+    }
+}
+
 static bool is_for_runner(const struct dr_session *s, const char *text)
 {
     return s->runner != NULL && (s->store == NULL || owns_command(s->runner, text));

@@ -35,12 +35,15 @@ struct dr_runner {
     enum dr_code (*check)(void *impl, const char *node, const char *text, bool is_now,
                           struct dr_err *err);
     enum dr_code (*command)(void *impl, const char *node, const char *text, struct dr_err *err);
-    /* Does one bounded batch of a DR_STEP_COPY step, or of its undo, moves the cursor and fills the
-     * zeroed report. The engine saves the cursor and counts report->items. A batch may be repeated
-     * from an older cursor. */
+    /* Does one bounded batch of a copy, erase or verify step, or of its undo, moves the cursor and
+     * fills the zeroed report. The engine saves the cursor and counts report->items. A batch may be
+     * repeated from an older cursor. An erase step is held to max_items and drift, and reports list
+     * it under its command's "range": {"collection": NAME}. */
     enum dr_code (*batch)(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
                           const struct dr_budget *budget, struct dr_cursor *cursor,
                           struct dr_step_report *report, struct dr_err *err);
+    /* The lease is over, however it went: releases what its batches kept. May be NULL. */
+    void (*end)(void *impl);
 };
 
 /* The runner of a command (may be NULL) in an operation on `url`. NULL: the store runs it. */
@@ -56,7 +59,8 @@ struct dr_session {
 DR_MUST enum dr_code dr_session_open(const struct dr_context *context,
                                      const struct dr_runner *runner, const char *url,
                                      struct dr_session *out, struct dr_err *err);
-void dr_session_close(struct dr_session *s); /* accepts a zeroed one */
+void dr_session_close(struct dr_session *s);          /* accepts a zeroed one */
+void dr_session_end_step(const struct dr_session *s); /* calls the runner's `end` */
 
 /* As their namesakes in store.h, answered by the runner or the store. */
 DR_MUST enum dr_code dr_session_health(const struct dr_session *s, const char *node,

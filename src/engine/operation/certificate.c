@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Stores certificates and shows them. No state. */
+#include "engine/operation/certificate.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "engine/plan/columns.h"
+
+enum { WORD_BYTES = 64, LABEL_WIDTH = 22 };
+
+static const char *folder_of(const char *data_dir, char path[PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, "%s/certificates", data_dir);
+    return path;
+}
+
+static const char *path_of(const char *data_dir, int64_t op_id, const char *type,
+                           char path[PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, "%s/certificates/op-%" PRId64 ".%s", data_dir, op_id, type);
+    return path;
+}
+
+static const char *label_of(const char *key, char word[WORD_BYTES])
+{
+    dr_copy_text(word, WORD_BYTES, key);
+    for (char *at = strchr(word, '_'); at != NULL; at = strchr(at, '_')) {
+        *at = ' ';
+    }
+    return word;
+}
+
+static const char *text_of(const json_t *value, char word[WORD_BYTES])
+{
+    if (json_is_integer(value)) {
+        return dr_human_count((uint64_t)json_integer_value(value), word, WORD_BYTES);
+    }
+    if (json_is_boolean(value)) {
+        return json_is_true(value) ? "yes" : "no";
+    }
+    return json_is_string(value) ? json_string_value(value) : "-";
+}
+
+static void add_element(struct dr_str *out, const char *tag, const char *text)
+{
+    dr_str_addf(out, "<%s>", tag);
+    for (; *text != '\0'; text++) {
+        if (strchr("<>&", *text) != NULL) {
+            dr_str_addf(out, "&#%d;", *text);
+        } else {
+            dr_str_addc(out, *text);
+        }
+    }
+    dr_str_addf(out, "</%s>", tag);
+}
+
+static void add_row(struct dr_str *out, json_t *row, bool is_head)
+{
+    char word[WORD_BYTES];
+    const char *key;
+    json_t *value;
+    dr_str_add(out, "<tr>");
+    json_object_foreach(row, key, value)
+    {
+        add_element(out, is_head ? "th" : "td",
+                    is_head ? label_of(key, word) : text_of(value, word));
+    }
+    dr_str_add(out, "</tr>\n");
+}
+
+void dr_certificate_page(const json_t *facts, struct dr_str *out)
+{
+    char word[WORD_BYTES];
+    const char *key;
+    json_t *value;
+    dr_str_add(out, "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\n"
+                    "<title>Certificate of deletion</title>\n<style>\n"
+                    "body{font:11pt/1.5 sans-serif;max-width:48em;margin:2em auto;padding:0 1em}\n"
+                    "dt{float:left;clear:left;font-weight:bold}\n"
+                    "dd{margin:0 0 .4em 12em;overflow-wrap:anywhere}\n"
+                    "table{border-collapse:collapse;width:100%}\n"
+                    "td,th{border-bottom:1px solid #999;text-align:right}\n"
+                    "tr>:first-child{text-align:left}\n"
+                    "</style>\n<h1>Certificate of deletion</h1>\n<dl>\n");
+    json_object_foreach((json_t *)facts, key, value)
+    {
+        add_element(out, "dt", label_of(key, word));
+        if (!json_is_array(value)) {
+            add_element(out, "dd", text_of(value, word));
+            continue;
+        }
+        dr_str_add(out, "<dd><table>\n");
+        add_row(out, json_array_get(value, 0), true);
+        for (size_t i = 0; i < json_array_size(value); i++) {
+            add_row(out, json_array_get(value, i), false);
+        }
+        dr_str_add(out, "</table></dd>\n");
+    }
+    dr_str_add(out, "</dl></html>\n");
+}
+
+enum dr_code dr_certificate_write(const char *data_dir, int64_t op_id, const json_t *facts,
+                                  struct dr_err *err)
+{
+    char path[PATH_MAX];
+    struct dr_str page = {0};
+    char *text = dr_json_text_in_order(facts);
+    dr_certificate_page(facts, &page);
+    enum dr_code rc = text == NULL || page.is_short ? dr_fail_nomem(err)
+                                                    : dr_dir_make(folder_of(data_dir, path), err);
+    if (rc == DR_OK) {
+        rc = dr_dir_sync(data_dir, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_file_replace(path_of(data_dir, op_id, "html", path), page.data, page.len, err);
+    }
+    if (rc == DR_OK) { /* last, because it marks the certificate as complete */
+        rc = dr_file_replace(path_of(data_dir, op_id, "json", path), text, strlen(text), err);
+    }
+    dr_str_fini(&page);
+    dr_free(text);
+    return rc;
+}
+
+enum dr_code dr_certificate_read(const char *data_dir, int64_t op_id, json_t **out,
+                                 struct dr_err *err)
+{
+    char path[PATH_MAX];
+    *out = NULL;
+    if (access(path_of(data_dir, op_id, "json", path), F_OK) != 0 && errno == ENOENT) {
+        return DR_OK;
+    }
+    return dr_json_load(path, out, err);
+}
+
+enum dr_code dr_certificate_withdraw(const char *data_dir, int64_t op_id, struct dr_err *err)
+{
+    static const char *const types[] = {"json", "html"};
+    char path[PATH_MAX];
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        if (unlink(path_of(data_dir, op_id, types[i], path)) != 0 && errno != ENOENT) {
+            return dr_fail_errno(err, errno, "remove", path);
+        }
+    }
+    return access(folder_of(data_dir, path), F_OK) == 0 ? dr_dir_sync(path, err) : DR_OK;
+}
+
+static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
+{
+    char word[WORD_BYTES];
+    const char *key;
+    json_t *value;
+    size_t count = 0;
+    json_object_foreach(json_array_get(list, row), key, value)
+    {
+        if (count < DR_COLUMNS_MAX) {
+            dr_str_add(&cell[count++], text_of(value, word));
+        }
+    }
+    return true;
+}
+
+static void print_list(json_t *list, struct dr_str *out)
+{
+    struct dr_column column[DR_COLUMNS_MAX];
+    const char *key;
+    json_t *value;
+    size_t count = 0;
+    json_object_foreach(json_array_get(list, 0), key, value)
+    {
+        if (count < DR_COLUMNS_MAX) {
+            column[count++] = (struct dr_column){.head = key, .is_number = json_is_integer(value)};
+        }
+    }
+    dr_print_columns(column, count, json_array_size(list), fill_row, list, out);
+}
+
+bool dr_certificate_print(const char *data_dir, int64_t op_id, struct dr_str *out)
+{
+    char path[PATH_MAX];
+    char word[WORD_BYTES];
+    struct dr_err ignored = {0};
+    const char *key;
+    json_t *value;
+    json_t *facts = NULL;
+    if (dr_certificate_read(data_dir, op_id, &facts, &ignored) != DR_OK || facts == NULL) {
+        return false;
+    }
+    dr_str_addf(out, "%-*s%s\n", LABEL_WIDTH, "certificate",
+                path_of(data_dir, op_id, "html", path));
+    json_object_foreach(facts, key, value)
+    {
+        if (json_array_size(value) > 0) {
+            print_list(value, out);
+            continue;
+        }
+        dr_str_addf(out, "%-*s", LABEL_WIDTH, label_of(key, word));
+        dr_print_cell(out, text_of(value, word), 0, false);
+        dr_str_addc(out, '\n');
+    }
+    json_decref(facts);
+    return true;
+}
