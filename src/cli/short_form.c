@@ -1,107 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Turns options into the keys of a job, and runs the short form of any kind. The job then takes the
+/* Runs the short form of any kind. The job then takes the
  * same path as a job file, so no check is skipped. Main thread. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/names.h"
 #include "cli/remote_private.h"
+#include "engine/draft.h"
 
 enum { SECONDS_PER_HOUR = 3600, SECONDS_PER_MINUTE = 60, WHEN_BYTES = 40, URL_BYTES = 512 };
-
-/* The value of an option as JSON by its type; it was checked when the options were parsed. */
-static json_t *value_of(const struct dr_given *given)
-{
-    uint64_t u = 0;
-    int64_t i = 0;
-    switch (given->option->type) {
-    case DR_OPT_FLAG:
-        return json_true();
-    case DR_OPT_TEXT:
-    case DR_OPT_NAME:
-    case DR_OPT_JSON:
-    case DR_OPT_ALIAS:
-        /* What stays out of the job, such as a path, need not be UTF-8. */
-        return given->option->key != NULL ? json_string(given->text)
-                                          : json_string_nocheck(given->text);
-    case DR_OPT_REAL:
-        return json_real(strtod(given->text, NULL));
-    case DR_OPT_I64:
-        return dr_parse_i64(given->text, &i) ? json_integer(i) : NULL;
-    case DR_OPT_U64:
-    case DR_OPT_SIZE:
-    case DR_OPT_DURATION:
-    case DR_OPT_SIGNED_DURATION:
-    case DR_OPT_DAYS:
-    case DR_OPT_MS:
-        /* A number that JSON cannot hold becomes a text, which the parser refuses by name. */
-        if (dr_option_number(given->option, given->text, &u) && u <= INT64_MAX) {
-            return json_integer((json_int_t)u);
-        }
-        return json_string(given->text);
-    }
-    return NULL;
-}
-
-/* The member `key`, which `create` makes when it is missing. NULL when memory is short. */
-static json_t *member(json_t *object, const char *key, json_t *(*create)(void))
-{
-    if (json_object_get(object, key) == NULL && json_object_set_new(object, key, create()) != 0) {
-        return NULL;
-    }
-    return json_object_get(object, key);
-}
 
 static enum dr_code read_option(const struct dr_args *a, const struct dr_given *given,
                                 json_t *values, struct dr_err *err)
 {
-    char name[DR_NAME_BYTES];
     const struct dr_option *o = given->option;
-    json_t *value = NULL;
-    json_t *list = o->is_many ? member(values, o->name, json_array) : NULL;
-    enum dr_code rc = DR_OK;
-    (void)snprintf(name, sizeof name, "--%s", o->name);
-    if (list != NULL && o->skips_empty && given->text[0] == '\0') {
-        return DR_OK;
+    if (o->type != DR_OPT_NAME || given->text != a->stdin_dash) {
+        return dr_draft_give(values, o, given->text, err);
     }
-    if (o->type == DR_OPT_NAME && given->text == a->stdin_dash) {
-        rc = dr_cli_read_names(list, err);
-        if (rc != DR_OK) {
-            dr_wrap(err, "%s", name);
-        }
-        return rc;
-    }
-    if (o->type == DR_OPT_JSON) {
-        rc = dr_json_parse(name, given->text, strlen(given->text), &value, err);
-    } else {
-        value = value_of(given);
-    }
+    enum dr_code rc = dr_cli_read_names(dr_draft_list(values, o), err);
     if (rc != DR_OK) {
-        return rc;
+        dr_wrap(err, "--%s", o->name);
     }
-    int failed = o->is_many ? json_array_append_new(list, value)
-                            : json_object_set_new(values, o->name, value);
-    return failed == 0 ? DR_OK
-                       : dr_fail(err, DR_INPUT, "%s: not valid UTF-8, or out of memory", name);
-}
-
-static enum dr_code set_key(const struct dr_option *o, const json_t *values, json_t *job,
-                            struct dr_err *err)
-{
-    static const char prefix[] = "tuning.";
-    for (const struct dr_option *other = o + 1; other->name != NULL; other++) {
-        if (other->key != NULL && strcmp(other->key, o->key) == 0 &&
-            json_object_get(values, other->name) != NULL) {
-            return dr_fail(err, DR_USAGE, "--%s and --%s are the same; give one of them", o->name,
-                           other->name);
-        }
-    }
-    const bool is_tuning = strncmp(o->key, prefix, strlen(prefix)) == 0;
-    json_t *object = is_tuning ? member(job, "tuning", json_object) : job;
-    const char *key = is_tuning ? o->key + strlen(prefix) : o->key;
-    int failed = json_object_set(object, key, json_object_get(values, o->name));
-    return failed == 0 ? DR_OK : dr_fail_nomem(err);
+    return rc;
 }
 
 static enum dr_code fill_job(const struct dr_cli *c, json_t *values, json_t *job,
@@ -111,12 +31,7 @@ static enum dr_code fill_job(const struct dr_cli *c, json_t *values, json_t *job
     for (uint32_t i = 0; rc == DR_OK && i < c->args->given_count; i++) {
         rc = read_option(c->args, &c->args->given[i], values, err);
     }
-    for (const struct dr_option *o = c->command->options; rc == DR_OK && o->name != NULL; o++) {
-        if (o->key != NULL && json_object_get(values, o->name) != NULL) {
-            rc = set_key(o, values, job, err);
-        }
-    }
-    return rc;
+    return rc == DR_OK ? dr_draft_set_keys(c->command->options, values, job, err) : rc;
 }
 
 enum dr_code dr_cli_add_options(const struct dr_cli *c, json_t *job, struct dr_err *err)

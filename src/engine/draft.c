@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the values of options and places them in a job. */
+#include "engine/draft.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/str.h"
+
+enum { NAME_BYTES = 128 };
+
+bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out)
+{
+    uint64_t ms = 0;
+    if (o->type == DR_OPT_DAYS || o->type == DR_OPT_MS) {
+        return dr_parse_span(text, o->type == DR_OPT_DAYS ? DR_DAY_MS : 1, out);
+    }
+    if (o->type != DR_OPT_DURATION && o->type != DR_OPT_SIGNED_DURATION) {
+        return o->type == DR_OPT_SIZE ? dr_parse_size(text, out) : dr_parse_count(text, out);
+    }
+    if (!dr_parse_duration_ms(text, &ms)) {
+        return false;
+    }
+    *out = ms / DR_SECOND_MS + (ms % DR_SECOND_MS != 0);
+    return true;
+}
+
+bool dr_option_is_cli_only(const struct dr_option *o)
+{
+    static const char *const names[] = {"report",  "idempotency-key", "server", "token-file",
+                                        "dry-run", "rehearse",        "live"};
+    for (size_t i = 0; o->key == NULL && i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(o->name, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static json_t *real_of(const char *text)
+{
+    char *end = NULL;
+    const double value = strtod(text, &end);
+    return end != text && *end == '\0' && isfinite(value) ? json_real(value) : json_string(text);
+}
+
+/* The value of an option as JSON by its type. A wrong number stays a text, which the job's parser
+ * refuses by name. */
+static json_t *value_of(const struct dr_option *o, const char *text)
+{
+    uint64_t u = 0;
+    int64_t i = 0;
+    switch (o->type) {
+    case DR_OPT_FLAG:
+        return json_true();
+    case DR_OPT_TEXT:
+    case DR_OPT_NAME:
+    case DR_OPT_JSON:
+    case DR_OPT_ALIAS:
+        /* What stays out of the job, such as a path, need not be UTF-8. */
+        return o->key != NULL ? json_string(text) : json_string_nocheck(text);
+    case DR_OPT_REAL:
+        return real_of(text);
+    case DR_OPT_I64:
+        return dr_parse_i64(text, &i) ? json_integer(i) : json_string(text);
+    case DR_OPT_U64:
+    case DR_OPT_SIZE:
+    case DR_OPT_DURATION:
+    case DR_OPT_SIGNED_DURATION:
+    case DR_OPT_DAYS:
+    case DR_OPT_MS:
+        if (dr_option_parse_number(o, text, &u) && u <= INT64_MAX) {
+            return json_integer((json_int_t)u);
+        }
+        return json_string(text);
+    }
+    return NULL;
+}
+
+/* The member `key`, which `create` makes when it is missing. NULL when memory is short. */
+static json_t *member(json_t *object, const char *key, json_t *(*create)(void))
+{
+    if (json_object_get(object, key) == NULL && json_object_set_new(object, key, create()) != 0) {
+        return NULL;
+    }
+    return json_object_get(object, key);
+}
+
+json_t *dr_draft_list(json_t *given, const struct dr_option *o)
+{
+    return member(given, o->name, json_array);
+}
+
+enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char *text,
+                           struct dr_err *err)
+{
+    char name[NAME_BYTES];
+    json_t *value = NULL;
+    json_t *list = o->is_many ? dr_draft_list(given, o) : NULL;
+    enum dr_code rc = DR_OK;
+    (void)snprintf(name, sizeof name, "--%s", o->name);
+    if (list != NULL && o->skips_empty && text[0] == '\0') {
+        return DR_OK;
+    }
+    if (o->type == DR_OPT_JSON) {
+        rc = dr_json_parse(name, text, strlen(text), &value, err);
+    } else {
+        value = value_of(o, text);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    int failed = o->is_many ? json_array_append_new(list, value)
+                            : json_object_set_new(given, o->name, value);
+    return failed == 0 ? DR_OK
+                       : dr_fail(err, DR_INPUT, "%s: not valid UTF-8, or out of memory", name);
+}
+
+static enum dr_code set_key(const struct dr_option *o, const json_t *values, json_t *job,
+                            struct dr_err *err)
+{
+    static const char prefix[] = "tuning.";
+    for (const struct dr_option *other = o + 1; other->name != NULL; other++) {
+        if (other->key != NULL && strcmp(other->key, o->key) == 0 &&
+            json_object_get(values, other->name) != NULL) {
+            return dr_fail(err, DR_USAGE, "--%s and --%s are the same; give one of them", o->name,
+                           other->name);
+        }
+    }
+    const bool is_tuning = strncmp(o->key, prefix, strlen(prefix)) == 0;
+    json_t *object = is_tuning ? member(job, "tuning", json_object) : job;
+    const char *key = is_tuning ? o->key + strlen(prefix) : o->key;
+    int failed = json_object_set(object, key, json_object_get(values, o->name));
+    return failed == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *given, json_t *job,
+                               struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (const struct dr_option *o = options; rc == DR_OK && o->name != NULL; o++) {
+        if (o->key != NULL && json_object_get(given, o->name) != NULL) {
+            rc = set_key(o, given, job, err);
+        }
+    }
+    return rc;
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns the options of a kind's short form into the keys of a job, for the command line and the
+ * web page alike. Pure. */
+#ifndef DR_ENGINE_DRAFT_H
+#define DR_ENGINE_DRAFT_H
+
+#include <stdint.h>
+
+#include "engine/option.h"
+
+/* A count, size or time span in the unit of the option's type. False if `text` is not one. */
+bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out);
+/* Whether it steers the command (where to report, whom to ask) and says nothing about the job. */
+bool dr_option_is_cli_only(const struct dr_option *o);
+
+/* The list in `given` for a repeatable option, made if necessary. NULL when memory is short. */
+json_t *dr_draft_list(json_t *given, const struct dr_option *o);
+/* Adds one value, as a person writes it, to `given`. A flag ignores `text`. */
+DR_MUST enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char *text,
+                                   struct dr_err *err);
+/* Copies the value of every given option that names a key into the job. */
+DR_MUST enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *given,
+                                       json_t *job, struct dr_err *err);
+
+#endif
