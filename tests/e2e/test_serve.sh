@@ -155,7 +155,7 @@ if "$drover" version | grep -qw redis && command -v redis-server >/dev/null; the
     keys() { redis-cli -p "$redis" --scan --pattern "$1" | wc -l; }
     start
     span='"metrics":["m1"],"from":1576454400,"to":1576627199'
-    for wrong in '"applications":"a1"' '"applications":[1]' '"metrics":"m1","applications":[]' '"applications":[]' '"metrics":[]'; do
+    for wrong in '"applications":"a1"' '"applications":[true]' '"metrics":"m1","applications":[]' '"applications":[]' '"metrics":[]'; do
         truth "a bad list" http 400 DELETE /services/1006/stats "{$wrong,\"from\":10,\"to\":20}"
         truth "is named" has '"field":"(applications|metrics)'
     done
