@@ -207,6 +207,10 @@ static enum dr_code advance(struct dr_step_run *run, bool is_end, struct dr_step
         report->is_done = true;
         return DR_OK;
     }
+    /* Keys cannot move behind the cursor, so a sweep could only find late writes. */
+    if (rc == DR_OK && range->is_live && is_key_store && dr_passes_is_cleared(&run->passes)) {
+        report->is_done = true;
+    }
     return rc;
 }
 
