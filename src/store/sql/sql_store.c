@@ -129,18 +129,6 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
     return sa_epoch_now(impl, collection, epoch_out, err);
 }
 
-/* Two tables of one content: that source and target of a move are of one dialect is told by them.
- */
-#define SHARD_OPS                                                                                  \
-    {                                                                                              \
-        .ensure = sh_ensure, .drop = sh_drop, .capture = sh_capture, .fence = sh_fence,            \
-        .hold = sh_hold, .copy = sh_copy, .follow = sh_follow, .digest = sh_digest,                \
-        .compare = sh_compare, .facts = sh_facts, .records = sh_records,                           \
-    }
-
-static const struct dr_shard_ops shards_mariadb = SHARD_OPS;
-static const struct dr_shard_ops shards_postgres = SHARD_OPS;
-
 #define OPS(name, legacy_form, shard_ops)                                                          \
     {                                                                                              \
         .scheme = (name),                                                                          \
@@ -154,24 +142,24 @@ static const struct dr_shard_ops shards_postgres = SHARD_OPS;
 
 const struct dr_store_ops *dr_store_mysql_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("mysql", DR_LEGACY_MARIADB, &shards_mariadb);
+    static const struct dr_store_ops ops = OPS("mysql", DR_LEGACY_MARIADB, &sh_ops_mariadb);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_mariadb_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("mariadb", DR_LEGACY_MARIADB, &shards_mariadb);
+    static const struct dr_store_ops ops = OPS("mariadb", DR_LEGACY_MARIADB, &sh_ops_mariadb);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_postgres_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("postgres", DR_LEGACY_POSTGRES, &shards_postgres);
+    static const struct dr_store_ops ops = OPS("postgres", DR_LEGACY_POSTGRES, &sh_ops_postgres);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_postgresql_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("postgresql", DR_LEGACY_POSTGRES, &shards_postgres);
+    static const struct dr_store_ops ops = OPS("postgresql", DR_LEGACY_POSTGRES, &sh_ops_postgres);
     return &ops;
 }
