@@ -35,9 +35,13 @@ void dr_batch_reset(struct dr_batch *b)
     b->count = 0;
     b->bytes = 0;
     b->is_end = false;
+    b->is_layered = false;
     b->after.len = 0;
     b->read_mark = 0;
     b->looked = 0;
+    b->scanned = 0;
+    b->unclear = 0;
+    b->unclear_example = NULL;
 }
 
 void dr_batch_destroy(struct dr_batch *b)

@@ -8,11 +8,14 @@
 #include "store/store.h"
 
 struct dr_key_selection {
-    void *state;         /* the first argument of the functions */
-    const char *pattern; /* a glob that every selected key matches */
-    bool takes_any_type; /* generated keys are erased unchecked unless the job names types */
+    void *state;               /* the first argument of the functions */
+    const char *pattern;       /* a glob that every selected key matches */
+    const char *first_pattern; /* "TEXT*" for some of them; access rights are tried below it */
+    bool takes_any_type;       /* generated keys are erased unchecked unless the job names types */
     /* Whether a key that a scan found is selected. */
     bool (*has)(const void *state, const char *key, size_t bytes);
+    /* Whether a key that is not selected may be meant, so that a person should hear of it. */
+    bool (*is_unclear)(const void *state, const char *key, size_t bytes);
     /* Generates up to *count keys, from number `offset` on, into the arena. Lowers *count at the
      * end of the sequence. False when memory is short. */
     bool (*generate)(const void *state, uint64_t offset, struct dr_arena *a, struct dr_item *items,

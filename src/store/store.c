@@ -157,6 +157,18 @@ enum dr_code dr_store_erase(struct dr_store *s, const struct dr_range *range,
     return rc;
 }
 
+enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *range, struct dr_take *take,
+                           struct dr_err *err)
+{
+    take->count = 0;
+    if (s->ops->take == NULL) {
+        return DR_OK;
+    }
+    dr_batch_reset(take->batch);
+    enum dr_code rc = check_range(s, range, err);
+    return rc == DR_OK ? s->ops->take(s->impl, range, take, err) : rc;
+}
+
 enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                             const struct dr_batch *batch, struct dr_tally *tally_out,
                             struct dr_err *err)

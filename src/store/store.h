@@ -90,6 +90,7 @@ struct dr_collection {
     const struct dr_filter *filter;
     const char *filter_text;  /* the same for a filter in the adapter's own language */
     const char *filter_error; /* why the filter cannot match this collection, or NULL */
+    const char *refusal;      /* why its rows cannot be erased and what to do about it, or NULL */
     bool is_counted;          /* rows_matched is an exact count */
 };
 
@@ -128,6 +129,8 @@ struct dr_budget {
     uint64_t bytes_max;
     uint64_t ms_max;
     bool with_values; /* false: keys only, nothing will be archived */
+    bool is_check;    /* verifies an erased range; the store may end early if it has other proof */
+    uint64_t looked_max; /* about as many candidates at most; 0: no limit */
 };
 
 enum { DR_CURSOR_BYTES_MAX = 16 * 1024 };
@@ -154,8 +157,12 @@ struct dr_batch {
     uint64_t looked; /* candidates looked at, when more than count: generated keys that are not
                         there, keys scanned that do not match; 0: as many as count */
     bool is_end;     /* nothing of the range lies behind this batch */
+    bool is_layered; /* erasing items uncovers others for the next pass, as in a tree */
     struct dr_cursor after; /* where the next scan goes on */
     uint64_t read_mark;     /* adapter's own: state of the node when this was read */
+    double scanned;   /* share of the range behind `after`, where only a scan can tell; or 0 */
+    uint64_t unclear; /* candidates that may be meant but could not be parsed; they stay */
+    const char *unclear_example; /* the first of them, in the arena */
 };
 DR_MUST enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err);
 void dr_batch_reset(struct dr_batch *b); /* empty, memory kept */
@@ -171,6 +178,17 @@ struct dr_tally {
     uint64_t restored;  /* put back by this very call */
     uint64_t same;      /* restore/probe: there already, identical */
     uint64_t conflicts; /* restore: something else is there now, left alone */
+};
+
+/* Reading and erasing a batch in one transaction; see dr_store_take. */
+struct dr_take {
+    const struct dr_budget *budget;
+    const struct dr_cursor *from;
+    /* Called with the batch filled. Nothing is erased unless it returns DR_OK. */
+    enum dr_code (*before_commit)(void *arg, struct dr_err *err);
+    void *arg;
+    struct dr_batch *batch; /* out: every item; without values at least one, to probe */
+    uint64_t count;         /* out: items of the transaction */
 };
 
 /* Reading of a node's health; it expires (DESIGN section 6: no reading means wait). */
@@ -201,6 +219,8 @@ struct dr_store_ops {
                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);
     enum dr_code (*erase)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err);
+    enum dr_code (*take)(void *impl, const struct dr_range *range, struct dr_take *take,
+                         struct dr_err *err); /* optional */
     enum dr_code (*probe)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*restore)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
@@ -270,6 +290,11 @@ DR_MUST enum dr_code dr_store_scan(struct dr_store *s, const struct dr_range *ra
 DR_MUST enum dr_code dr_store_erase(struct dr_store *s, const struct dr_range *range,
                                     const struct dr_batch *batch, struct dr_tally *tally_out,
                                     struct dr_err *err);
+/* Erases all items from the cursor up to batch->after, or none. DR_OK with take->count 0: the store
+ * has no such shortcut here, or the epoch has changed; scan and erase instead. DR_UNKNOWN when the
+ * outcome was not seen. */
+DR_MUST enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *range,
+                                   struct dr_take *take, struct dr_err *err);
 /* Look, touch nothing: tally.same = still there as read, .absent = gone, .changed = different. */
 DR_MUST enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                                     const struct dr_batch *batch, struct dr_tally *tally_out,

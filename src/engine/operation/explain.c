@@ -214,14 +214,29 @@ static void tell_disk(struct telling *t)
     }
 }
 
-static enum dr_code tell_if_goes_first(void *arg, const struct dr_op *other, struct dr_err *err)
+static enum dr_code tell_occupant(void *arg, const struct dr_step *s, bool *more,
+                                  struct dr_err *err)
 {
     struct telling *t = arg;
     (void)err;
+    dr_str_addf(t->out, "Steps on %s wait for step %lld of operation %lld: %s\n", s->node,
+                (long long)s->id, (long long)s->op_id, s->title);
+    *more = true;
+    return DR_OK;
+}
+
+static enum dr_code tell_if_goes_first(void *arg, const struct dr_op *other, struct dr_err *err)
+{
+    struct telling *t = arg;
     if (other->id != t->op->id && other->priority > t->op->priority &&
         !dr_op_status_is_resting(other->status)) {
         dr_str_addf(t->out, "Operation %lld (priority %d) goes before this one (priority %d).\n",
                     (long long)other->id, (int)other->priority, (int)t->op->priority);
+    }
+    if (other->id != t->op->id && other->count[DR_S_LEASED] > 0 && t->op->count[DR_S_LEASED] == 0 &&
+        !dr_op_status_is_resting(t->op->status) &&
+        strcmp(other->store_url, t->op->store_url) == 0) {
+        return dr_each_step(t->q, other->id, DR_S_LEASED, tell_occupant, t, err);
     }
     return DR_OK;
 }

@@ -204,8 +204,10 @@ struct dr_progress_mark {    /* what a save stores of a step */
     uint64_t archive_bytes;  /* acknowledged length of the step's archive segment */
     uint64_t archive_frames; /* frames in it whose batch is known to be erased or resolved */
     uint64_t undo_position;  /* undo: frames put back so far, counted from the last */
-    uint32_t pass;           /* erase: number of the pass over the range */
-    void *cursor;            /* opaque; owned by the lease */
+    uint64_t expected;       /* replaces the estimate of the step if `has_expected` */
+    bool has_expected;
+    uint32_t pass; /* erase: number of the pass over the range */
+    void *cursor;  /* opaque; owned by the lease */
     size_t cursor_len;
 };
 
@@ -248,6 +250,10 @@ struct dr_lease_rules {
 DR_MUST enum dr_code dr_queue_lease(struct dr_queue *q, const struct dr_lease_rules *rules,
                                     struct dr_lease *lease, uint32_t max, uint32_t *count_out,
                                     struct dr_err *err);
+/* Whether an operation of higher priority has a step that could run on the lease's node now. */
+DR_MUST enum dr_code dr_queue_is_outranked(struct dr_queue *q, const struct dr_lease_rules *rules,
+                                           const struct dr_lease *l, bool *is_out,
+                                           struct dr_err *err);
 /* Prolong; DR_LOST when it is somebody else's by now. Durable. */
 DR_MUST enum dr_code dr_queue_renew(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,
                                     struct dr_err *err);

@@ -14,8 +14,8 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
 {
     (void)budget;
     (void)err;
-    if (run->lease->kind == DR_STEP_COPY) {
-        run->lease->mark.cursor_len = 0; /* what was copied goes: done again, it starts anew */
+    if (run->lease->kind == DR_STEP_COPY || run->lease->kind == DR_STEP_VERIFY) {
+        run->lease->mark.cursor_len = 0; /* if it is done again, it starts anew */
     }
     report->is_done = true;
     return DR_OK;
@@ -24,6 +24,13 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
 static const struct step_way way_nothing = {.name = "nothing", .batch = do_nothing};
 
 static const char own_undo[] = "{\"do\"";
+
+static bool is_batched_by_runner(const struct dr_lease *l)
+{
+    return l->kind == DR_STEP_COPY ||
+           ((l->kind == DR_STEP_ERASE || l->kind == DR_STEP_VERIFY) && l->store_url != NULL &&
+            dr_runner_find(l->store_url, l->query) != NULL);
+}
 
 /* A rollback command is {"do": "restore"}, {"do": "nothing"}, or text for the store. */
 static enum dr_code choose_undo(const struct dr_lease *l, const struct step_way **out,
@@ -37,7 +44,7 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_way 
     }
     /* Stores have commands in JSON as well; none of them begins with "do". */
     if (strncmp(l->rollback_query, own_undo, strlen(own_undo)) != 0) {
-        *out = l->kind == DR_STEP_COPY ? dr_step_way_copy() : dr_step_way_command();
+        *out = is_batched_by_runner(l) ? dr_step_way_copy() : dr_step_way_command();
         return DR_OK;
     }
     enum dr_code rc =
@@ -78,7 +85,7 @@ static enum dr_code choose_way(const struct dr_lease *l, const struct step_way *
     if (l->is_undo) {
         return choose_undo(l, out, err);
     }
-    switch (l->kind) {
+    switch (is_batched_by_runner(l) ? DR_STEP_COPY : l->kind) {
     case DR_STEP_ERASE:
         *out = dr_step_way_erase();
         return DR_OK;
@@ -133,6 +140,9 @@ void dr_step_end(struct dr_step_run *run)
 {
     if (run == NULL) {
         return;
+    }
+    if (run->way == dr_step_way_copy()) {
+        dr_session_end_step(&run->env->session);
     }
     if (run->writer != NULL) {
         dr_archive_close(run->writer);

@@ -35,6 +35,7 @@ struct dr_step_env {
 
 struct dr_step_report {
     bool is_done;   /* nothing of the step is left */
+    bool is_full;   /* the budget limited the batch, even if `read` stayed below it */
     uint64_t items; /* erased or put back by this batch */
     uint64_t read;  /* items looked at */
     uint64_t bytes;

@@ -14,6 +14,8 @@ enum {
     RATE_SLICES_S = 4,
     HEALTH_RETRY_MS = 1000,
     WAIT_SLICE_MS = 200,
+    RANK_EVERY_MS = 250,
+    BRAKE_LOG_MS = 30000,
     BRAKED_MS = 10000
 };
 
@@ -159,11 +161,28 @@ static bool is_disturbed(void *arg)
            !is_wished(&o, f->lease);
 }
 
+/* Erasing and verifying can stop after any batch, so they make way for a more urgent operation. */
+static bool is_outranked(struct worker *w, const struct dr_lease *l)
+{
+    const struct dr_lease_rules rules = {.may_start = dr_control_may_start,
+                                         .may_start_arg = w->pool->control};
+    struct dr_err err = {0};
+    bool is_so = false;
+    if ((l->kind != DR_STEP_ERASE && l->kind != DR_STEP_VERIFY) || w->pool->control->only_op != 0 ||
+        dr_mono_now() < w->rank_until) {
+        return false;
+    }
+    dr_pool_note(w->pool, dr_queue_is_outranked(w->pool->config->queue, &rules, l, &is_so, &err),
+                 &err);
+    w->rank_until = dr_mono_now() + RANK_EVERY_MS;
+    return is_so;
+}
+
 /* False: give the step back. */
 static bool pass_rate(struct worker *w, const struct dr_lease *l)
 {
     struct wait_for f = {.worker = w, .lease = l};
-    for (;;) {
+    while (!is_outranked(w, l)) {
         int64_t us = dr_control_rate_wait_us(w->pool->control, l->op_id, dr_mono_us());
         if (us <= 0) {
             return true;
@@ -174,6 +193,7 @@ static bool pass_rate(struct worker *w, const struct dr_lease *l)
             return false;
         }
     }
+    return false;
 }
 
 /* DR_BRAKED with the reason when the node is not well. A good reading is used until it expires. */
@@ -192,6 +212,11 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
     if (!h.is_ok) {
         uint64_t ms = h.wait_hint_ms > 0 ? h.wait_hint_ms : HEALTH_RETRY_MS;
         dr_control_lane_brake(w->pool->control, l, ms, h.reason, false);
+        if (dr_mono_now() >= w->silent_until) {
+            w->silent_until = dr_mono_now() + BRAKE_LOG_MS;
+            dr_log(w->pool->config->log, DR_LOG_INFO, "waiting", "op=%lld node=%s why=%s",
+                   (long long)l->op_id, l->node, h.reason);
+        }
         return dr_fail(err, DR_BRAKED, "%s", h.reason);
     }
     dr_copy_text(s->health_node, sizeof s->health_node, l->node);
@@ -234,6 +259,7 @@ static struct dr_budget make_budget(const struct worker *w, const struct op_cont
     if (t->rate_items_s > 0) { /* a slow rate in small bites, so that a pause bites soon */
         uint64_t slice = t->rate_items_s / RATE_SLICES_S + 1;
         b.items_max = b.items_max < slice ? b.items_max : slice;
+        b.looked_max = slice;
     }
     return b;
 }
@@ -271,9 +297,10 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     uint64_t undone_before = l->mark.undone;
     rc = dr_step_batch(run, &budget, &report, err);
     double ms = (double)(dr_mono_us() - begin) / 1000.0;
-    dr_pool_count_batch(&w->pool->metrics, l,
-                        l->is_undo ? l->mark.undone - undone_before : l->mark.done - done_before,
-                        ms);
+    uint64_t items = l->is_undo ? l->mark.undone - undone_before : l->mark.done - done_before;
+    dr_pool_count_batch(&w->pool->metrics, l, items, ms);
+    dr_timeline_add(w->pool->config->timeline, dr_mono_now(),
+                    (struct dr_timeline_batch){l->op_id, items, ms, rc == DR_OK && report.is_done});
     if (is_counted && rc == DR_UNKNOWN) {
         dr_control_unseen(c, l, budget.items_max);
     }
@@ -292,8 +319,12 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     if (rc != DR_OK) {
         return rc;
     }
+    if (is_counted) {
+        dr_scan_note(&w->scan, w->batch, &l->mark);
+    }
     dr_control_rate_charge(c, l->op_id, report.read, dr_mono_us());
-    dr_pace_note(&w->pace, &o.tuning, report.read, ms, report.read >= budget.items_max);
+    dr_pace_note(&w->pace, &o.tuning, report.read, ms,
+                 report.is_full || report.read >= budget.items_max);
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "batch", "op=%lld step=%lld items=%llu ms=%.1f",
            (long long)l->op_id, (long long)l->step_id, (unsigned long long)report.items, ms);
     *is_done = report.is_done;
@@ -338,6 +369,11 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_err
         rc = one_batch(w, s, l, run, &is_done, err);
     }
     dr_step_end(run);
+    struct dr_err report_err = {0};
+    if (dr_scan_report(&w->scan, l, w->pool->config, &report_err) != DR_OK) {
+        dr_log_err(w->pool->config->log, DR_LOG_WARN, "the audit could not be written",
+                   &report_err);
+    }
     return rc;
 }
 
@@ -461,6 +497,9 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     struct dr_err err = {0};
     dr_mono_ms begin = dr_mono_now();
     hold(w, l);
+    w->scan = (struct dr_scan_notes){0};
+    dr_batch_reset(w->batch); /* a runner may never fill it */
+    w->rank_until = begin + RANK_EVERY_MS;
     dr_fault_mark("worker.leased");
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "step leased", "op=%lld step=%lld node=%s",
            (long long)l->op_id, (long long)l->step_id, l->node);

@@ -16,10 +16,12 @@
 #include "engine/runner.h"
 #include "obs/log.h"
 #include "obs/metrics.h"
+#include "obs/timeline.h"
 
 struct dr_pool_config {
     struct dr_queue *queue; /* owned by the caller, already dr_queue_own()ed */
     struct dr_log *log;
+    struct dr_timeline *timeline;          /* may be NULL */
     struct dr_metrics *metrics;            /* NULL: nobody counts */
     const struct dr_context *context;      /* for runners; may be NULL */
     uint32_t threads;                      /* 0: 4 */

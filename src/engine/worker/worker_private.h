@@ -30,6 +30,21 @@ uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t);
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
                   bool was_full);
 
+/* --- what a scan finds out on its way (scan.c) --- */
+
+struct dr_scan_notes {
+    double from_share, share; /* scanned when the measuring began, and now */
+    uint64_t from_done;
+    bool is_repeated; /* the first pass of this lease is over */
+    uint64_t unclear;
+    char example[256];
+};
+/* Call after each erased batch. Corrects the step's estimate in `mark`. Pure. */
+void dr_scan_note(struct dr_scan_notes *n, const struct dr_batch *b, struct dr_progress_mark *mark);
+/* Writes the items that the scan could not judge to the log and the audit. */
+DR_MUST enum dr_code dr_scan_report(const struct dr_scan_notes *n, const struct dr_lease *l,
+                                    const struct dr_pool_config *config, struct dr_err *err);
+
 /* --- retry: pure ---------------------------------------------------------------------------------
  */
 
@@ -150,7 +165,10 @@ struct worker {
     /* the thread's own */
     struct dr_batch *batch;
     struct dr_pace pace;
-    int64_t request_op; /* whose request is kept */
+    struct dr_scan_notes scan;
+    dr_mono_ms silent_until; /* no brake is logged before then */
+    dr_mono_ms rank_until;   /* no look for more urgent work before then */
+    int64_t request_op;      /* whose request is kept */
     char *request;
     unsigned store_count;
     struct worker_store {

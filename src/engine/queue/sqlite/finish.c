@@ -90,6 +90,17 @@ static enum dr_code store_mark(struct dr_queue *q, const struct mark_work *w, co
     return rc;
 }
 
+static enum dr_code store_estimate(struct dr_queue *q, const struct mark_work *w,
+                                   struct dr_err *err)
+{
+    static const char op[] = "UPDATE operations SET items_estimated=max(0, items_estimated+?-"
+                             "(SELECT estimated FROM steps WHERE id=?)) WHERE id=?";
+    static const char step[] = "UPDATE steps SET estimated=? WHERE id=?";
+    const int64_t expected = (int64_t)w->mark.expected;
+    enum dr_code rc = dr_q_run(&q->w, err, op, "iii", expected, w->step_id, w->op_id);
+    return rc == DR_OK ? dr_q_run(&q->w, err, step, "ii", expected, w->step_id) : rc;
+}
+
 static enum dr_step_event event_of(enum dr_outcome outcome)
 {
     switch (outcome) {
@@ -199,6 +210,9 @@ static enum dr_code run_mark(struct dr_queue *q, struct queue_job *job, struct d
     enum dr_code rc = look_up(q, w, &h, err);
     if (rc == DR_OK) {
         rc = store_mark(q, w, &h, now, err);
+    }
+    if (rc == DR_OK && w->mark.has_expected) {
+        rc = store_estimate(q, w, err);
     }
     return rc == DR_OK && w->is_finish ? run_finish(q, w, &h, now, err) : rc;
 }
