@@ -25,7 +25,7 @@ static void check_tuning(const struct dr_tuning *t)
     dr_tuning_default(&again);
     expect(dr_tuning_parse(j, "again", &again, &err) == DR_OK);
     json_decref(j);
-    expect(again.quiet_count == t->quiet_count && again.zone == t->zone);
+    expect(again.quiet_count == t->quiet_count && strcmp(again.zone.name, t->zone.name) == 0);
     expect(memcmp(again.quiet, t->quiet, t->quiet_count * sizeof t->quiet[0]) == 0);
     for (dr_wall_ms now = 1700000000123; now < 1700000000123 + 7 * 86400000LL; now += 39600000) {
         dr_wall_ms over = 0;
