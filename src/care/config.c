@@ -68,6 +68,20 @@ static enum dr_code read_route_sections(struct dr_jr *r, const char *name, struc
     return rc;
 }
 
+/* JSON has no comments, so a key that starts with // is one. */
+static void remove_comments(json_t *config)
+{
+    const char *key;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(config, next, key, value)
+    {
+        if (strncmp(key, "//", 2) == 0) {
+            (void)json_object_del(config, key);
+        }
+    }
+}
+
 static enum dr_code read_config(struct dr_config *c, const char *name, struct dr_err *err)
 {
     struct dr_jr r;
@@ -75,6 +89,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     const json_t *schedule = NULL; /* only checked here; schedule.c reads it */
     const char *level = NULL;
     uint64_t threads = 0;
+    remove_comments(c->json);
     dr_jr_init(&r, c->json, name, err);
     (void)dr_jr_array(&r, "protect", false, DR_PROTECT_MAX, &protect);
     (void)dr_jr_u64(&r, "threads", false, 1, THREADS_MAX, &threads);
