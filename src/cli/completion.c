@@ -5,6 +5,8 @@
 
 #include "cli/help.h"
 
+#define LIST_OPERATIONS "drover status 2>/dev/null | grep -oE \"^ *[0-9]+ \" | tr -d \" \""
+
 /* The first words of all commands, each once, or the second words that follow `first`. */
 static void add_words(const char *first, const char *separator, struct dr_str *out)
 {
@@ -78,11 +80,71 @@ static void add_bash_options(struct dr_str *out)
     }
 }
 
+static bool has_choices(const struct dr_option *o)
+{
+    return o->value != NULL && strchr(o->value, '|') != NULL;
+}
+
+/* "a|b" becomes 'a b'. */
+static void add_choices(const struct dr_option *o, struct dr_str *out)
+{
+    dr_str_addc(out, '\'');
+    for (const char *at = o->value; *at != '\0'; at++) {
+        dr_str_addc(out, *at == '|' ? ' ' : *at);
+    }
+    dr_str_addc(out, '\'');
+}
+
+static void add_bash_values_of(const char *command, const struct dr_option *options,
+                               struct dr_str *out)
+{
+    for (const struct dr_option *o = options; o->name != NULL; o++) {
+        if (has_choices(o)) {
+            dr_str_addf(out, "    \"%s\"*\" --%s\") words=", command, o->name);
+            add_choices(o, out);
+            dr_str_add(out, " ;;\n");
+        }
+    }
+}
+
+static bool takes_operation(const struct dr_command *c)
+{
+    return strstr(c->args, "OP") != NULL;
+}
+
+/* Values of options, and the numbers of operations in the data folder. */
+static void add_bash_values(struct dr_str *out)
+{
+    uint32_t count;
+    const struct dr_command *c = dr_command_table(&count);
+    dr_str_add(out, "    case \"$first $second ${COMP_WORDS[COMP_CWORD - 1]}\" in\n");
+    add_bash_values_of("", dr_global_options(), out);
+    for (uint32_t i = 0; i < count; i++) {
+        add_bash_values_of(c[i].name, c[i].options, out);
+    }
+    dr_str_add(out, "    *\" --\"*) ;;\n");
+    for (uint32_t i = 0; i < count; i++) {
+        if (takes_operation(&c[i])) {
+            dr_str_addf(out, "    \"%s \"*) words=$(_drover_operations)%s ;;\n", c[i].name,
+                        strstr(c[i].args, "JOB") != NULL ? " files=yes" : "");
+        }
+    }
+    dr_str_add(out, "    esac\n");
+}
+
 static void add_bash(struct dr_str *out)
 {
     dr_str_add(out, "# bash completion of drover\n"
+                    "_drover_operations() {\n"
+                    "    local word before data=${DROVER_DATA-}\n"
+                    "    for word in \"${COMP_WORDS[@]}\"; do\n"
+                    "        [[ ${before-} != --data ]] || data=$word\n"
+                    "        before=$word\n"
+                    "    done\n"
+                    "    DROVER_DATA=$data " LIST_OPERATIONS "\n"
+                    "}\n"
                     "_drover() {\n"
-                    "    local current=${COMP_WORDS[COMP_CWORD]} words=\n"
+                    "    local current=${COMP_WORDS[COMP_CWORD]} words= files=\n"
                     "    local first=${COMP_WORDS[1]} second=${COMP_WORDS[2]}\n"
                     "    if [[ $current == -* ]]; then\n"
                     "        words=\"");
@@ -105,9 +167,11 @@ static void add_bash(struct dr_str *out)
     dr_str_add(out, "\" ;;\n"
                     "        completion) words=\"bash zsh fish\" ;;\n"
                     "        esac\n"
-                    "    fi\n"
-                    "    COMPREPLY=($(compgen -W \"$words\" -- \"$current\"))\n"
-                    "    [[ -n ${COMPREPLY[*]} ]] || COMPREPLY=($(compgen -f -- \"$current\"))\n"
+                    "    fi\n");
+    add_bash_values(out);
+    dr_str_add(out, "    COMPREPLY=($(compgen -W \"$words\" -- \"$current\"))\n"
+                    "    [[ -n ${COMPREPLY[*]} && -z $files ]] ||\n"
+                    "        COMPREPLY+=($(compgen -f -- \"$current\"))\n"
                     "}\n"
                     "complete -o filenames -F _drover drover\n");
 }
@@ -140,6 +204,10 @@ static void add_fish_options(const char *condition, const struct dr_option *opti
         dr_str_addf(out, "complete -c drover%s -l %s%s -d ", condition, o->name,
                     o->value != NULL ? " -r" : "");
         add_quoted(o->help, out);
+        if (has_choices(o)) {
+            dr_str_add(out, " -f -a ");
+            add_choices(o, out);
+        }
         dr_str_addc(out, '\n');
     }
 }
@@ -170,6 +238,9 @@ static void add_fish(struct dr_str *out)
         }
         add_quoted(c[i].summary, out);
         dr_str_addc(out, '\n');
+        if (takes_operation(&c[i])) {
+            dr_str_addf(out, "complete -c drover%s -a '(" LIST_OPERATIONS ")'\n", condition);
+        }
         add_fish_options(condition, c[i].options, out);
     }
 }
