@@ -13,6 +13,7 @@ option(DROVER_TOKENSERVER "drover tokenserver purge (needs libcurl and OpenSSL)"
 option(DROVER_API "The HTTP API: drover serve" ON)
 option(DROVER_RAFT "The catalog's peer: consensus over libraft and libuv" ON)
 option(DROVER_GRPC "The catalog's gRPC interface: drover serve --grpc-listen" ON)
+option(DROVER_MODULES "Install database clients as modules that are loaded on demand" ON)
 option(DROVER_FAULTS "Named fault points, for tests only" OFF)
 option(DROVER_TESTS "Build the test programs" OFF)
 option(DROVER_BENCH "Build the benchmark programs" OFF)
@@ -70,13 +71,14 @@ if(DROVER_TOKENSERVER OR DROVER_RAFT)
 endif()
 
 file(GLOB_RECURSE DROVER_SOURCES CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} src/*.c)
-list(FILTER DROVER_SOURCES EXCLUDE REGEX "^src/drover/main")
-set(DROVER_LIBRARIES jansson>=2.14 sqlite3>=3.35 libzstd libxxhash icu-uc)
+list(FILTER DROVER_SOURCES EXCLUDE REGEX "^src/drover/main|_loader[.]c$")
+set(DROVER_LIBRARIES jansson>=2.14 sqlite3>=3.35 libzstd libxxhash)
 
 # An optional part: its switch, a pattern for its sources below src/, and its libraries.
 macro(part switch sources)
     if(${switch})
         list(APPEND DROVER_PARTS ${switch})
+        set(${switch}_SOURCES "${sources}")
         list(APPEND DROVER_LIBRARIES ${ARGN})
     else()
         list(FILTER DROVER_SOURCES EXCLUDE REGEX "^src/(${sources})")
@@ -122,7 +124,7 @@ endif()
 
 # Text files as C strings: <text/api/page/index.html.h> defines index_html[] from src/api/page/index.html.
 file(GLOB_RECURSE TEXTS CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR}/src
-    src/*.sql src/*.html src/*.css src/*.js src/*.svg)
+    src/*.sql src/*.html src/*.css src/*.js src/*.svg src/*.txt)
 foreach(text IN LISTS TEXTS)
     get_filename_component(name ${text} NAME)
     string(MAKE_C_IDENTIFIER ${name} name)
@@ -142,12 +144,12 @@ set_target_properties(libdrover PROPERTIES OUTPUT_NAME drover)
 target_include_directories(libdrover PUBLIC src)
 target_compile_definitions(libdrover PUBLIC _GNU_SOURCE DROVER_VERSION="${PROJECT_VERSION}"
     ${DROVER_PARTS})
-target_link_libraries(libdrover PUBLIC PkgConfig::LIBRARIES Threads::Threads m)
+target_link_libraries(libdrover PUBLIC PkgConfig::LIBRARIES Threads::Threads m unistring)
 
 add_executable(drover src/drover/main.c)
 target_link_libraries(drover PRIVATE libdrover)
 set_target_properties(drover PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
-install(TARGETS drover RUNTIME DESTINATION bin)
+include(packaging/install.cmake)
 
 # One Raft peer that takes commands on its standard input, for the catalog's tests and benchmark.
 if(DROVER_RAFT AND (DROVER_TESTS OR DROVER_BENCH))
@@ -260,7 +262,7 @@ if(DROVER_FUZZ)
     add_dependencies(fuzzed generated_sources)
     target_include_directories(fuzzed PUBLIC src ${CMAKE_BINARY_DIR}/generated)
     target_compile_definitions(fuzzed PUBLIC _GNU_SOURCE DROVER_FAULTS DROVER_VERSION="${PROJECT_VERSION}")
-    target_link_libraries(fuzzed PUBLIC PkgConfig::LIBRARIES Threads::Threads m)
+    target_link_libraries(fuzzed PUBLIC PkgConfig::LIBRARIES Threads::Threads m unistring)
     add_custom_target(fuzzers)
     file(GLOB FUZZERS CONFIGURE_DEPENDS tests/fuzz/fuzz_*.c)
     foreach(source IN LISTS FUZZERS)

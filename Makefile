@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# The door to the build: `make` builds, `make demo` shows, `make test` proves, `make check` keeps
-# the house in order. CMake does the work underneath.
+# The entry points of the build; README.md lists them. CMake does the work.
 JOBS ?= $(shell nproc)
 B ?= build
 CMAKE_FLAGS ?=
+prefix ?= $(PREFIX)
 MAKEFLAGS += --no-print-directory
 
-.PHONY: all deps demo test check format bench fuzz soak clean install
+.PHONY: all deps demo test check format bench fuzz soak clean installed install package
 
 all: deps
 	@cmake -S . -B $(B) $(CMAKE_FLAGS) >/dev/null
@@ -16,8 +16,15 @@ all: deps
 deps:
 	@tools/deps.sh build
 
-install: all
-	cmake --install $(B)
+installed: all
+	@cmake --build $(B) -j $(JOBS) --target installed
+
+install: installed
+	DESTDIR="$(DESTDIR)" cmake --install $(B) $(if $(prefix),--prefix "$(prefix)")
+
+package: installed
+	@tools/deps.sh package
+	@packaging/deb.sh $(B) $(B)/packages
 
 demo: all
 	@tools/deps.sh demo
@@ -25,7 +32,7 @@ demo: all
 	@tests/e2e/demo.sh $(B)
 
 test:
-	@tools/deps.sh build test
+	@tools/deps.sh build test package
 	@tests/run.sh
 
 check:
@@ -43,8 +50,9 @@ fuzz:
 	@tools/deps.sh build test check
 	@tests/fuzz/run.sh 600
 
-soak:
-	@tools/deps.sh build test demo check
+soak: package
+	@tools/deps.sh build test demo check soak
+	@tests/e2e/clean_root.sh $(B)/packages
 	@CHECK_STATES=225000 tools/check.sh
 	@tests/run.sh soak
 

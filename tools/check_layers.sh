@@ -48,7 +48,7 @@ check_own_header() {
     case "$include" in
     store/*/*)
         case "$path" in
-        store/adapters.c | "${include%/*}"/*) ;;
+        store/adapters*.c | "${include%/*}"/*) ;;
         *) complain "$file: adapters are reached through store/store.h, not \"$include\"" ;;
         esac
         ;;

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The only file that calls ICU. No state; any thread. */
+/* The only file that calls libunistring. No state; any thread. */
 #include "base/unicode.h"
 
+#include <stdlib.h>
 #include <string.h>
-#include <unicode/unorm2.h>
-#include <unicode/ustring.h>
+#include <uninorm.h>
+#include <unistr.h>
 
 const char *dr_unicode_compose(const char *text, char buf[DR_COMPOSED_BYTES])
 {
@@ -12,16 +13,16 @@ const char *dr_unicode_compose(const char *text, char buf[DR_COMPOSED_BYTES])
     while (*at != '\0' && (unsigned char)*at < 0x80) {
         at++;
     }
-    if (*at == '\0') {
+    if (*at == '\0' || u8_check((const uint8_t *)text, strlen(text)) != NULL) {
         return text;
     }
-    UChar wide[DR_COMPOSED_BYTES];
-    UChar composed[DR_COMPOSED_BYTES];
-    int32_t length = 0;
-    UErrorCode status = U_ZERO_ERROR; /* after a failure, the later calls do nothing */
-    const UNormalizer2 *nfc = unorm2_getNFCInstance(&status);
-    (void)u_strFromUTF8(wide, DR_COMPOSED_BYTES, &length, text, -1, &status);
-    length = unorm2_normalize(nfc, wide, length, composed, DR_COMPOSED_BYTES, &status);
-    (void)u_strToUTF8(buf, DR_COMPOSED_BYTES, &length, composed, length, &status);
-    return U_FAILURE(status) || length >= DR_COMPOSED_BYTES || strcmp(buf, text) == 0 ? text : buf;
+    size_t length = DR_COMPOSED_BYTES - 1;
+    uint8_t *composed =
+        u8_normalize(UNINORM_NFC, (const uint8_t *)text, strlen(text), (uint8_t *)buf, &length);
+    if (composed != (uint8_t *)buf) { /* it did not fit, and the library allocated */
+        free(composed);
+        return text;
+    }
+    buf[length] = '\0';
+    return strcmp(buf, text) == 0 ? text : buf;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Unicode normalization, over ICU. An accented letter can be one character or a letter and a
- * combining mark; the two look the same, but databases tell them apart. Pure. */
+/* Unicode normalization, over libunistring. An accented letter can be one character or a letter and
+ * a combining mark; the two look the same, but databases tell them apart. Pure. */
 #ifndef DR_BASE_UNICODE_H
 #define DR_BASE_UNICODE_H
 

@@ -69,10 +69,15 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
 enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_str out;
-    (void)c;
     (void)exit_out;
     dr_str_init(&out);
-    dr_help_manual(&out);
+    if (c->word_count == 0) {
+        dr_help_manual(&out);
+    } else if (!dr_help_group_manual(c->word[0], &out)) {
+        dr_str_fini(&out);
+        return dr_fail(err, DR_USAGE, "\"%.60s\" is not a group of commands, such as sql or table",
+                       c->word[0]);
+    }
     return dr_cli_put_text(&out, err);
 }
 

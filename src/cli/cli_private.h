@@ -39,7 +39,8 @@ struct dr_cli {
     dr_serve_fn *serve; /* NULL: this build has no API */
     bool is_json, is_quiet, is_yes;
     bool is_dry_run;      /* by --dry-run, or by the configuration file of a kind */
-    const char *data_dir; /* --data, $DROVER_DATA or ./drover-data; nothing is made from it here */
+    const char *data_dir; /* it may not exist yet */
+    char *state_dir;      /* owns data_dir when that is the user's state folder */
     enum dr_place place;  /* whom the running call talks to */
     struct dr_config config;
     enum dr_log_level log_level; /* the configuration's or the command line's */

@@ -13,7 +13,7 @@
 enum { WORDS_SHOWN_BYTES = 128, COMMANDS_MAX = 128 };
 
 static const struct dr_option global_options[] = {
-    {"data", "DIR", "the data folder (default $DROVER_DATA, else ./drover-data)",
+    {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or the state folder)",
      .type = DR_OPT_TEXT},
     {"config", "FILE", "configuration (default DIR/drover.json when it is there)",
      .type = DR_OPT_TEXT},
@@ -327,8 +327,8 @@ static const struct dr_command other_commands[] = {
      no_options, .action = dr_cli_audit},
     {"help", "[COMMAND]", 0, 2, "explain a command", "Without COMMAND: all of them in a line each.",
      no_options, .action = dr_cli_help},
-    {"manual", "", 0, 0, "print the manual page", "As roff: drover manual | man -l -", no_options,
-     .action = dr_cli_manual},
+    {"manual", "[GROUP]", 0, 1, "print the manual page", "As roff: drover manual | man -l -",
+     no_options, .action = dr_cli_manual},
     {"completion", "bash|zsh|fish", 1, 1, "print a completion script for a shell",
      "For bash: drover completion bash >/etc/bash_completion.d/drover", no_options,
      .action = dr_cli_completion},

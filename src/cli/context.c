@@ -7,9 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/module.h"
 #include "cli/cli_private.h"
 
 enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60 };
@@ -68,16 +70,46 @@ static enum dr_code read_log_options(struct dr_cli *c, struct dr_err *err)
     return DR_OK;
 }
 
+/* In the order of docs/install.md. NULL when memory is short. */
+static const char *default_data_dir(struct dr_cli *c)
+{
+    static const char here[] = "./drover-data";
+    static const char service[] = "/var/lib/drover";
+    const char *named = getenv("DROVER_DATA");
+    const char *state = getenv("XDG_STATE_HOME");
+    const char *home = getenv("HOME");
+    struct stat status;
+    if (named != NULL && named[0] != '\0') {
+        return named;
+    }
+    if (access(here, F_OK) == 0 || !dr_is_installed()) {
+        return here;
+    }
+    /* Only for its owner: files that root made there would lock the service out. */
+    if (stat(service, &status) == 0 && status.st_uid == geteuid()) {
+        return service;
+    }
+    if (state != NULL && state[0] == '/') {
+        c->state_dir = dr_asprintf("%s/drover", state);
+    } else if (home != NULL && home[0] == '/') {
+        c->state_dir = dr_asprintf("%s/.local/state/drover", home);
+    } else {
+        return here;
+    }
+    return c->state_dir;
+}
+
 enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
 {
-    const char *folder = getenv("DROVER_DATA");
     c->log_fd = -1;
     c->is_json = dr_args_has(c->args, "json");
     c->is_quiet = dr_args_has(c->args, "quiet");
     c->is_yes = dr_args_has(c->args, "yes");
     c->is_dry_run = dr_args_has(c->args, "dry-run");
-    c->data_dir = dr_args_text(c->args, "data",
-                               folder != NULL && folder[0] != '\0' ? folder : "./drover-data");
+    c->data_dir = dr_args_text(c->args, "data", default_data_dir(c));
+    if (c->data_dir == NULL) {
+        return dr_fail_nomem(err);
+    }
     note_who(c);
     if (c->data_dir[0] == '\0') {
         return dr_fail(err, DR_USAGE, "--data needs the path of a folder");
@@ -98,6 +130,8 @@ void dr_cli_fini(struct dr_cli *c)
         c->log_fd = -1;
     }
     dr_config_fini(&c->config);
+    dr_free(c->state_dir);
+    c->state_dir = NULL;
 }
 
 enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)

@@ -17,5 +17,7 @@ void dr_help_command(const struct dr_command *command, struct dr_str *out);
 void dr_help_manual(struct dr_str *out);
 /* `shell` is "bash", "zsh" or "fish"; else DR_USAGE. */
 DR_MUST enum dr_code dr_help_completion(const char *shell, struct dr_str *out, struct dr_err *err);
+/* The manual page of the commands that start with this word. False if there are none. */
+bool dr_help_group_manual(const char *group, struct dr_str *out);
 
 #endif

@@ -16,29 +16,33 @@
 
 enum { REGISTERED_MAX = 4, SCHEME_BYTES_MAX = 32, URL_BYTES_MAX = 4096 };
 
-static const struct dr_store_ops *(*const adapters[])(void) = {
+/* In the installed program, calling `ops` loads a module (adapters_loader.c). */
+static const struct {
+    const char *scheme;
+    const struct dr_store_ops *(*ops)(void);
+} adapters[] = {
 #ifdef DROVER_STORE_SQLITE
-    dr_store_sqlite_ops,
+    {"sqlite", dr_store_sqlite_ops},
 #endif
 #ifdef DROVER_STORE_REDIS
-    dr_store_redis_ops,
+    {"redis", dr_store_redis_ops},
 #endif
 #ifdef DROVER_STORE_MONGODB
-    dr_store_mongodb_ops,
-    dr_store_mongodb_srv_ops,
+    {"mongodb", dr_store_mongodb_ops},
+    {"mongodb+srv", dr_store_mongodb_srv_ops},
 #endif
 #ifdef DROVER_STORE_MARIADB
-    dr_store_mysql_ops,
-    dr_store_mariadb_ops,
+    {"mysql", dr_store_mysql_ops},
+    {"mariadb", dr_store_mariadb_ops},
 #endif
 #ifdef DROVER_STORE_POSTGRES
-    dr_store_postgres_ops,
-    dr_store_postgresql_ops,
+    {"postgres", dr_store_postgres_ops},
+    {"postgresql", dr_store_postgresql_ops},
 #endif
 #ifdef DROVER_STORE_MANTICORE
-    dr_store_manticore_ops,
+    {"manticore", dr_store_manticore_ops},
 #endif
-    NULL, /* a build may have no adapter at all */
+    {NULL, NULL}, /* a build may have no adapter at all */
 };
 
 static const struct dr_store_ops *registered[REGISTERED_MAX];
@@ -53,10 +57,10 @@ void dr_store_register(const struct dr_store_ops *ops)
 
 static void list_schemes(void)
 {
-    for (size_t i = 0; adapters[i] != NULL; i++) {
+    for (size_t i = 0; adapters[i].scheme != NULL; i++) {
         size_t used = strlen(schemes);
         (void)snprintf(schemes + used, sizeof schemes - used, "%s%s", i > 0 ? " " : "",
-                       adapters[i]()->scheme);
+                       adapters[i].scheme);
     }
 }
 
@@ -69,9 +73,9 @@ const char *dr_store_schemes(void)
 
 static const struct dr_store_ops *find_ops(const char *scheme)
 {
-    for (size_t i = 0; adapters[i] != NULL; i++) {
-        if (strcmp(adapters[i]()->scheme, scheme) == 0) {
-            return adapters[i]();
+    for (size_t i = 0; adapters[i].scheme != NULL; i++) {
+        if (strcmp(adapters[i].scheme, scheme) == 0) {
+            return adapters[i].ops();
         }
     }
     for (size_t i = 0; i < registered_count; i++) {
@@ -91,7 +95,8 @@ enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err
     size_t length = colon == NULL ? 0 : (size_t)(colon - url);
     if (length == 0 || length >= sizeof scheme || strlen(url) >= URL_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
-                       "\"%.64s\" is no store URL; write for example sqlite:/path/to/file.db", url);
+                       "\"%.64s\" is not a store URL; write for example sqlite:/path/to/file.db",
+                       url);
     }
     memcpy(scheme, url, length);
     scheme[length] = '\0';

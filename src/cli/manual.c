@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes manual pages from the command table and examples.txt. Pure. */
+#include <stdio.h>
+#include <string.h>
+#include <text/cli/examples.txt.h>
+
+#include "cli/exits.h"
+#include "cli/help.h"
+
+static const struct {
+    int number;
+    const char *text;
+} exit_codes[] = {
+#define X(name, number, text) {number, text},
+    DR_EXIT_MAP(X)
+#undef X
+};
+
+static const struct {
+    const char *name;
+    const char *text;
+} files[] = {
+    {"DIR/queue.db", "operations, steps, undo, audit; SQLite"},
+    {"DIR/owner.lock", "locked by the process that works; says which one"},
+    {"DIR/archive/op-N/", "what operation N erased, a checksummed segment per step"},
+    {"DIR/cluster/", "the catalog of drover serve: Raft log, snapshots, collections"},
+    {"DIR/drover.json", "configuration, unless --config names another file"},
+};
+
+static const struct {
+    const char *name;
+    const char *text;
+} environment[] = {
+    {"DROVER_DATA", "the data folder when --data is not given"},
+    {"DROVER_TOKEN", "the token of drover collection when --token-file is not given"},
+};
+
+static const struct {
+    const char *name;
+    const char *text;
+} config_keys[] = {
+    {"protect", "names nobody may erase, patterns with * and ?, beside the built-in ones"},
+    {"threads", "workers of the pool"},
+    {"log_level", "error, warn, info or debug"},
+    {"log_file", "append the log here instead of writing it to standard error"},
+    {"defaults", "tuning beneath a job's own, as {\"rate\": 5000}"},
+};
+
+/* Text for roff: a backslash and a leading dot or quote mean something there, and a plain dash may
+ * be set as a hyphen that nobody can copy into a shell. */
+static void add_roff(const char *text, struct dr_str *out)
+{
+    if (text[0] == '.' || text[0] == '\'') {
+        dr_str_add(out, "\\&");
+    }
+    for (const char *at = text; *at != '\0'; at++) {
+        if (*at == '\\') {
+            dr_str_add(out, "\\e");
+        } else if (*at == '-') {
+            dr_str_add(out, "\\-");
+        } else {
+            dr_str_addc(out, *at);
+        }
+    }
+}
+
+static void add_roff_item(const char *name, const char *value, const char *text, struct dr_str *out)
+{
+    dr_str_add(out, ".TP\n\\fB");
+    add_roff(name, out);
+    dr_str_add(out, "\\fR");
+    if (value != NULL) {
+        dr_str_add(out, " \\fI");
+        add_roff(value, out);
+        dr_str_add(out, "\\fR");
+    }
+    dr_str_addc(out, '\n');
+    add_roff(text, out);
+    dr_str_addc(out, '\n');
+}
+
+static void add_roff_options(const struct dr_option *options, struct dr_str *out)
+{
+    for (const struct dr_option *o = options; o->name != NULL; o++) {
+        char name[64];
+        (void)snprintf(name, sizeof name, "--%s", o->name);
+        add_roff_item(name, o->value, o->help, out);
+    }
+}
+
+static bool is_in_group(const char *command, const char *group)
+{
+    return group == NULL ||
+           (strncmp(command, group, strlen(group)) == 0 && command[strlen(group)] == ' ');
+}
+
+/* examples.txt holds pairs of lines: a sentence and a command. */
+static void add_roff_examples(const char *group, struct dr_str *out)
+{
+    char sentence[256];
+    char command[256];
+    int used = 0;
+    dr_str_add(out, ".SH EXAMPLES\n");
+    for (const char *at = examples_txt;
+         sscanf(at, " %255[^\n] drover %255[^\n]%n", sentence, command, &used) == 2; at += used) {
+        if (is_in_group(command, group)) {
+            dr_str_add(out, ".TP\n");
+            add_roff(sentence, out);
+            dr_str_add(out, "\n\\fBdrover ");
+            add_roff(command, out);
+            dr_str_add(out, "\\fR\n");
+        }
+    }
+}
+
+/* Returns how many commands the group has; NULL stands for all groups. */
+static uint32_t add_roff_commands(const char *group, struct dr_str *out)
+{
+    uint32_t count;
+    const struct dr_command *c = dr_command_table(&count);
+    dr_str_add(out, ".SH COMMANDS\n");
+    uint32_t added = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!is_in_group(c[i].name, group)) {
+            continue;
+        }
+        added++;
+        dr_str_add(out, ".SS \"");
+        add_roff(c[i].name, out);
+        if (c[i].args[0] != '\0') {
+            dr_str_addc(out, ' ');
+            add_roff(c[i].args, out);
+        }
+        dr_str_add(out, "\"\n");
+        add_roff(c[i].summary, out);
+        dr_str_add(out, ".\n");
+        add_roff(c[i].help, out);
+        dr_str_addc(out, '\n');
+        add_roff_options(c[i].options, out);
+    }
+    return added;
+}
+
+static void add_roff_route_sections(struct dr_str *out)
+{
+    const struct dr_kind *kind;
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+        char text[256];
+        const struct dr_form_route *r = dr_kind_route(kind);
+        if (r != NULL) {
+            (void)snprintf(text, sizeof text,
+                           "for drover serve: the job that %s %s starts from, {\"store\": URL}",
+                           r->method, r->path);
+            add_roff_item(r->config_key, NULL, text, out);
+        }
+    }
+}
+
+void dr_help_manual(struct dr_str *out)
+{
+    dr_str_addf(out,
+                ".TH DROVER 1 \"\" \"drover %s\" \"User Commands\"\n"
+                ".SH NAME\ndrover \\- delete sharded data at walking pace\n"
+                ".SH SYNOPSIS\n.B drover\n\\fICOMMAND\\fR [\\fIWORDS\\fR] [\\fIOPTIONS\\fR]\n",
+                DROVER_VERSION);
+    add_roff_examples(NULL, out);
+    dr_str_add(out, ".SH DESCRIPTION\n");
+    add_roff("drover plans a deletion, queues every step durably together with its undo, and works "
+             "through it in small batches. What is erased is archived first. An operation can be "
+             "paused, resumed, stopped, explained and rolled back at any moment, also after a "
+             "crash. One process at a time owns a data folder and works; any other may submit, "
+             "look and steer. JOB is a JSON file or - for standard input, OP the number of an "
+             "operation. Data goes to standard output, talk to standard error.\n",
+             out);
+    (void)add_roff_commands(NULL, out);
+    dr_str_add(out, ".SH OPTIONS OF ALL COMMANDS\n");
+    add_roff_options(dr_global_options(), out);
+    dr_str_add(out, ".SH EXIT STATUS\n");
+    for (size_t i = 0; i < sizeof exit_codes / sizeof exit_codes[0]; i++) {
+        dr_str_addf(out, ".TP\n\\fB%d\\fR\n%s\n", exit_codes[i].number, exit_codes[i].text);
+    }
+    dr_str_add(out, ".SH CONFIGURATION\nA JSON object; unknown keys are refused.\n");
+    for (size_t i = 0; i < sizeof config_keys / sizeof config_keys[0]; i++) {
+        add_roff_item(config_keys[i].name, NULL, config_keys[i].text, out);
+    }
+    add_roff_route_sections(out);
+    dr_str_add(out, ".SH FILES\n");
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        add_roff_item(files[i].name, NULL, files[i].text, out);
+    }
+    dr_str_add(out, ".SH ENVIRONMENT\n");
+    for (size_t i = 0; i < sizeof environment / sizeof environment[0]; i++) {
+        add_roff_item(environment[i].name, NULL, environment[i].text, out);
+    }
+}
+
+bool dr_help_group_manual(const char *group, struct dr_str *out)
+{
+    dr_str_addf(out, ".TH drover-%s 1 \"\" \"drover %s\" \"User Commands\"\n", group,
+                DROVER_VERSION);
+    dr_str_addf(out, ".SH NAME\ndrover-%s \\- the %s commands of drover\n", group, group);
+    add_roff_examples(group, out);
+    uint32_t count = add_roff_commands(group, out);
+    dr_str_add(out, ".SH SEE ALSO\n\\fBdrover\\fR(1) lists the common options and exit codes.\n");
+    return count > 0;
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The adapters and SQL drivers of the installed program, which are modules (base/module.h). In
+ * place of a missing one stands a table whose `open` says what to install. Any thread. */
+#include "base/module.h"
+#include "store/manticore/manticore_store.h"
+#include "store/mongodb/mongodb_store.h"
+#include "store/redis/redis_store.h"
+#include "store/sqldb.h"
+
+static struct dr_module redis = {.name = "redis", .package = "drover-redis"};
+static struct dr_module mongodb = {.name = "mongodb", .package = "drover-mongodb"};
+static struct dr_module manticore = {.name = "manticore", .package = "drover-manticore"};
+static struct dr_module mariadb = {.name = "mariadb", .package = "drover-mariadb"};
+static struct dr_module postgresql = {.name = "postgresql", .package = "drover-postgresql"};
+
+static _Thread_local struct dr_err load_failure;
+
+static enum dr_code refuse_store(const char *url, void **impl_out, struct dr_err *err)
+{
+    (void)url;
+    *impl_out = NULL;
+    return dr_fail(err, DR_UNSUPPORTED, "%s", load_failure.msg);
+}
+
+static enum dr_code refuse_connection(const char *url, void **impl_out, struct dr_sqldb_info *info,
+                                      struct dr_err *err)
+{
+    (void)info;
+    return refuse_store(url, impl_out, err);
+}
+
+static const struct dr_store_ops missing_store = {.open = refuse_store};
+static const struct dr_sqldb_driver missing_driver = {.open = refuse_connection};
+
+#define LOAD(module, getter, missing)                                                              \
+    (dr_module_load(module, &load_failure) == DR_OK ? DR_MODULE_FUNCTION(module, getter)()         \
+                                                    : (missing))
+
+const struct dr_store_ops *dr_store_redis_ops(void)
+{
+    return LOAD(&redis, dr_store_redis_ops, &missing_store);
+}
+
+const struct dr_store_ops *dr_store_mongodb_ops(void)
+{
+    return LOAD(&mongodb, dr_store_mongodb_ops, &missing_store);
+}
+
+const struct dr_store_ops *dr_store_mongodb_srv_ops(void)
+{
+    return LOAD(&mongodb, dr_store_mongodb_srv_ops, &missing_store);
+}
+
+const struct dr_store_ops *dr_store_manticore_ops(void)
+{
+    return LOAD(&manticore, dr_store_manticore_ops, &missing_store);
+}
+
+const struct dr_sqldb_driver *dr_sqldb_mariadb(void)
+{
+    return LOAD(&mariadb, dr_sqldb_mariadb, &missing_driver);
+}
+
+const struct dr_sqldb_driver *dr_sqldb_postgres(void)
+{
+    return LOAD(&postgresql, dr_sqldb_postgres, &missing_driver);
+}
