@@ -95,7 +95,7 @@ def scripts(is_soak, program, npm):
 
 def choose_tasks(is_soak, is_wanted):
     one = ["tests/one.sh", str(SOAK_SECONDS_MAX if is_soak else TEST_SECONDS_MAX)]
-    program = build("drover", "build/test", ["drover", "drover-sample"])
+    program = build("drover", "build/test", ["drover", "drover-sample", "installed"])
     # Tests have no network: they install their clients from npm's cache, which this fills.
     npm = Task("fetch npm clients",
                ["sh", "-c", "mkdir -p build/npm && cp tests/e2e/catalog/package*.json build/npm && cd build/npm && "
