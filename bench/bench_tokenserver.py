@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """bench_tokenserver.sh's work: the purge of obsolete records against the way of the reference, one
-record after the other. bench_tokenserver.py DROVER BENCH_NODE RECORDS SEQUENTIAL ROUNDS
+record after the other. bench_tokenserver.py DROVER BENCH_NODE RECORDS SEQUENTIAL ROUNDS COMMON
 
 The sequential client is kinder than the reference: one kept connection per node instead of one per
 request, PyMySQL without an ORM, no logging, no retries."""
@@ -24,6 +24,7 @@ import pymysql
 SUPPORT = pathlib.Path(__file__).resolve().parent.parent / "tests" / "support"
 sys.path.insert(0, str(SUPPORT))
 from sql_database import Database  # noqa: E402
+from tokenserver_world import clean_environment  # noqa: E402
 
 NODES, NODE_MS = 4, 2
 SECRET = b"bench"
@@ -75,6 +76,8 @@ def sequential(db, count):
                 answer.read()
                 if answer.status != 200:
                     raise RuntimeError(answer.status)
+                cursor.execute("UPDATE nodes SET available = available + 1, current_load = current_load - 1"
+                               " WHERE id = (SELECT nodeid FROM users WHERE uid = %s)", (uid,))
                 cursor.execute("DELETE FROM users WHERE service = 7 AND uid = %s", (uid,))
                 done += 1
     link.close()
@@ -90,16 +93,36 @@ def fill(db, ports, count):
 
 
 def drover(program, db, *options):
-    env = dict(os.environ, DROVER_SECRET=SECRET.decode(), SYNC_TOKENSERVER__DATABASE_URL=db.url)
+    env = dict(clean_environment(), DROVER_SECRET=SECRET.decode(), SYNC_TOKENSERVER__DATABASE_URL=db.url)
     out = subprocess.run([program, "tokenserver", "purge", "--oneshot", "--json", *options], check=True, env=env,
                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL).stdout
     return json.loads(out)["purged"]
 
 
+def time_common_replaced_at(program, top, ports, count):
+    """Seconds on PostgreSQL for records that were all replaced at one moment."""
+    seconds = {}
+    db = Database("postgres", os.path.join(top, "postgres"))
+    try:
+        db.load(SUPPORT / "tokenserver_schema.postgres.sql")
+        db.sql(f"INSERT INTO nodes VALUES (1, 7, 'http://127.0.0.1:{ports[0]}', 0, 0, 0, false, 0);")
+        for name, node, options in (("removed node", 2, ()), ("unassigned node, --per-node 16", 1, ("--per-node=16",))):
+            db.sql("TRUNCATE users; INSERT INTO users SELECT i, 7, 'user' || i || '@example.com', 1234, 'aabbccdd', 1,"
+                   f" 1000, {node} FROM generate_series(1, {count}) i; ANALYZE users;")
+            begin = time.monotonic()
+            drover(program, db, *options)
+            seconds[name] = time.monotonic() - begin
+            if db.number("SELECT COUNT(*) FROM users") != 0:
+                raise RuntimeError(f"{name} left records")
+    finally:
+        db.stop()
+    return seconds
+
+
 def main():
     program, node = sys.argv[1:3]
-    records, few, rounds = (int(x) for x in sys.argv[3:6])
-    wide = ("--concurrency", "64", "--per-node", "16", "--max-per-loop", "200")
+    records, few, rounds, common = (int(x) for x in sys.argv[3:7])
+    wide = ("--concurrency", "64", "--per-node", "16", "--max-per-loop", "100")
     contestants = {
         "one after the other (Python)": (few, lambda db: sequential(db, few)),
         "drover": (records, lambda db: drover(program, db)),
@@ -122,6 +145,7 @@ def main():
                     rates[name].append(count / (time.monotonic() - begin))
                     if db.number("SELECT COUNT(*) FROM users") != 0:
                         raise RuntimeError(f"{name} left records")
+            seconds = time_common_replaced_at(program, top, ports, common)
         finally:
             nodes.stdin.close()
             nodes.wait(10)
@@ -131,6 +155,9 @@ def main():
     for name, found in rates.items():
         rate = statistics.median(found)
         print(f"{name:32} {rate:10.0f} {rate / first:14.2f}")
+    print(f"\n{common} records with one replaced_at, PostgreSQL")
+    for name, took in seconds.items():
+        print(f"{name:32} {took:8.1f} s")
 
 
 if __name__ == "__main__":

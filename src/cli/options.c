@@ -101,6 +101,35 @@ static enum dr_code fail_unknown(const struct dr_option *global, const struct dr
     return dr_fail(err, DR_USAGE, "unknown option --%s; see drover help", shown);
 }
 
+/* Finds the script's option that begins with `name`. --help counts as one, as it does in Python. */
+static enum dr_code find_abbreviated(const struct dr_option *global, const struct dr_option *own,
+                                     const char *name, size_t length, const struct dr_option **out,
+                                     struct dr_err *err)
+{
+    *out = NULL;
+    for (const struct dr_option *o = own; length > 0 && o != NULL && o->name != NULL; o++) {
+        if (!o->is_optparse || strncmp(o->name, name, length) != 0) {
+            continue;
+        }
+        if (*out != NULL || strncmp("help", name, length) == 0) {
+            return dr_fail(err, DR_USAGE, "--%.*s is ambiguous: it could be --%s or --%s",
+                           (int)length, name, *out != NULL ? (*out)->name : "help", o->name);
+        }
+        *out = o;
+    }
+    return *out != NULL ? DR_OK : fail_unknown(global, own, name, length, err);
+}
+
+/* -h, -v, -vv and so on. NULL for anything else. */
+static const struct dr_option *find_letter(const struct dr_option *global,
+                                           const struct dr_option *own, const char *text)
+{
+    if (strcmp(text, "-h") == 0) {
+        return dr_option_find(global, "help");
+    }
+    return text[1 + strspn(text + 1, "v")] == '\0' ? dr_option_find(own, "verbose") : NULL;
+}
+
 static bool is_real(const char *text)
 {
     char *end = NULL;
@@ -181,9 +210,26 @@ static enum dr_code check_value(const struct dr_option *o, const char *text, str
     return DR_OK;
 }
 
+static void forget_option(struct dr_args *a, const struct dr_option *o)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < a->given_count; i++) {
+        if (a->given[i].option != o) {
+            a->given[kept++] = a->given[i];
+        }
+    }
+    a->given_count = kept;
+}
+
 static enum dr_code keep_option(struct dr_args *a, const struct dr_option *o, const char *text,
                                 struct dr_err *err)
 {
+    if (o->is_optparse && text != NULL) {
+        if (text[0] == '\0') {
+            return DR_OK;
+        }
+        forget_option(a, o);
+    }
     if (o->type != DR_OPT_FLAG && !o->is_many && dr_args_has(a, o->name)) {
         return dr_fail(err, DR_USAGE, "--%s is given twice", o->name);
     }
@@ -227,8 +273,8 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     if (o == NULL) {
         o = find_in(global, name, length);
     }
-    if (o == NULL) {
-        return fail_unknown(global, own, name, length, err);
+    if (o == NULL && (find_abbreviated(global, own, name, length, &o, err) != DR_OK || o == NULL)) {
+        return DR_USAGE;
     }
     if (o->type == DR_OPT_FLAG) {
         if (equals != NULL) {
@@ -276,10 +322,7 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
         }
         enum dr_code rc;
         const struct dr_option *own = options_of(arg, out->word, out->word_count);
-        const struct dr_option *letter = strcmp(text, "-h") == 0 ? find_in(global, "help", 4)
-                                         : strcmp(text, "-v") == 0 && own != NULL
-                                             ? find_in(own, "verbose", 7)
-                                             : NULL;
+        const struct dr_option *letter = find_letter(global, own, text);
         if (letter != NULL) {
             rc = keep_option(out, letter, NULL, err);
         } else if (text[1] != '-') {

@@ -4,7 +4,7 @@
  *
  * Options may stand anywhere, before and after the command: `--name VALUE`, `--name=VALUE`, flags
  * without a value; `--` ends them, `-` alone is a word (standard input), `-h` is --help,
- * `-v` is --verbose where a command has that. */
+ * `-v` and `-vv` are --verbose where a command has that. */
 #ifndef DR_CLI_OPTIONS_H
 #define DR_CLI_OPTIONS_H
 

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+#include <unistd.h>
 
 #include "base/text.h"
 #include "cli/cli_private.h"
@@ -30,6 +32,13 @@ struct given {
     char *secret;       /* owned, wiped */
     char *database_url; /* owned, wiped */
 };
+
+/* NULL if it is unset or empty: a chart's template leaves unused variables empty. */
+static const char *read_variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
 
 static enum dr_code read_secret_file(const char *path, char **out, struct dr_err *err)
 {
@@ -74,6 +83,20 @@ static enum dr_code take_secret(const struct dr_cli *c, struct given *g, struct 
     return DR_OK;
 }
 
+/* Removes the newline that a stored secret often ends with, and the Python driver's name from a
+ * scheme such as mysql+pymysql. */
+static void normalize_url(char *url)
+{
+    size_t length = strlen(url);
+    while (length > 0 && strchr(" \t\r\n", url[length - 1]) != NULL) {
+        url[--length] = '\0';
+    }
+    size_t plus = strcspn(url, "+:");
+    size_t colon = strcspn(url, ":");
+    memmove(url + plus, url + colon, length - colon);
+    memset(url + length - (colon - plus), 0, colon - plus);
+}
+
 static enum dr_code take_database(const struct dr_cli *c, struct given *g, struct dr_err *err)
 {
     const char *option = dr_args_text(c->args, "database", NULL);
@@ -87,6 +110,7 @@ static enum dr_code take_database(const struct dr_cli *c, struct given *g, struc
     if (g->database_url == NULL) {
         return dr_fail_nomem(err);
     }
+    normalize_url(g->database_url);
     dr_cli_hide_urls(c->args);
     return DR_OK;
 }
@@ -118,6 +142,12 @@ static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_
     o->requests_per_node_max = take_u32(a, "per-node", o->requests_per_node_max);
     o->breaker_failures = take_u32(a, "breaker-failures", o->breaker_failures);
     o->breaker_s = dr_args_u64(a, "breaker-rest", o->breaker_s);
+    o->uses_proxy_variables = true;
+    const char *spanner = read_variable("SYNC_TOKENSERVER__SPANNER_NODE_ID");
+    o->has_spanner_node = spanner != NULL;
+    if (spanner != NULL && !dr_parse_i64(spanner, &o->spanner_node_id)) {
+        return dr_fail(err, DR_INPUT, "$SYNC_TOKENSERVER__SPANNER_NODE_ID is not a number");
+    }
     if (o->max_per_loop == 0 || o->request_timeout_s == 0 || o->requests_max == 0 ||
         o->requests_per_node_max == 0 || o->breaker_failures == 0) {
         return dr_fail(err, DR_USAGE,
@@ -134,24 +164,69 @@ static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_
     return DR_OK;
 }
 
+static enum dr_log_level choose_level(const struct dr_cli *c)
+{
+    static const struct {
+        const char *name;
+        enum dr_log_level level;
+    } levels[] = {
+        {"CRITICAL", DR_LOG_ERROR}, {"FATAL", DR_LOG_ERROR},  {"ERROR", DR_LOG_ERROR},
+        {"WARNING", DR_LOG_WARN},   {"WARN", DR_LOG_WARN},    {"INFO", DR_LOG_INFO},
+        {"DEBUG", DR_LOG_DEBUG},    {"NOTSET", DR_LOG_DEBUG},
+    };
+    if (c->is_log_level_given) {
+        return c->log_level;
+    }
+    const char *name = read_variable("PYTHON_LOG");
+    for (size_t i = 0; name != NULL && i < sizeof levels / sizeof levels[0]; i++) {
+        if (strcasecmp(name, levels[i].name) == 0) {
+            return levels[i].level;
+        }
+    }
+    return dr_args_has(c->args, "verbose") ? DR_LOG_DEBUG : DR_LOG_INFO;
+}
+
 static enum dr_code make_log(struct dr_cli *c, struct dr_log **out, struct dr_err *err)
 {
     bool is_human = dr_args_has(c->args, "human_logs");
     const struct dr_log_config config = {
-        .level = c->is_log_level_given             ? c->log_level
-                 : dr_args_has(c->args, "verbose") ? DR_LOG_DEBUG
-                                                   : DR_LOG_INFO,
+        .level = choose_level(c),
         .is_json = !is_human,
         .is_cloud = !is_human,
     };
     return dr_log_create(&config, out, err);
 }
 
-static enum dr_code make_statsd(const struct dr_cli *c, struct dr_statsd **out, struct dr_err *err)
+static enum dr_code make_statsd(const struct dr_cli *c, struct dr_log *log, struct dr_statsd **out,
+                                struct dr_err *err)
 {
-    return dr_statsd_create(dr_args_text(c->args, "metric_host", NULL),
-                            (uint16_t)dr_args_u64(c->args, "metric_port", STATSD_PORT),
-                            "tokenserver", out, err);
+    const char *host = dr_args_text(c->args, "metric_host", read_variable("SYNC_STATSD_HOST"));
+    const char *text = read_variable("SYNC_STATSD_PORT");
+    uint64_t port = dr_args_u64(c->args, "metric_port", STATSD_PORT);
+    if (text != NULL && !dr_args_has(c->args, "metric_port") &&
+        (!dr_parse_u64(text, &port) || port == 0 || port > PORT_MAX)) {
+        dr_log(log, DR_LOG_WARN, "$SYNC_STATSD_PORT is not a port; no metrics are sent", "value=%s",
+               text);
+        host = NULL;
+    }
+    return dr_statsd_create_unconnected(host, (uint16_t)port, "tokenserver", out, err);
+}
+
+/* A variable may be inherited from an image and meant for another program, so a file that it names
+ * in vain is only a warning. */
+static const char *choose_authorities(const struct dr_args *a, struct dr_log *log)
+{
+    static const char *const names[] = {"REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL_CERT_FILE"};
+    const char *path = dr_args_text(a, "ca-file", NULL);
+    for (size_t i = 0; path == NULL && i < sizeof names / sizeof names[0]; i++) {
+        path = read_variable(names[i]);
+        if (path != NULL && access(path, R_OK) != 0) {
+            dr_log(log, DR_LOG_WARN, "cannot read certificate authorities", "variable=%s file=%s",
+                   names[i], path);
+            path = NULL;
+        }
+    }
+    return path;
 }
 
 static bool is_asked_to_stop(void *arg)
@@ -213,8 +288,7 @@ static void log_unit_warnings(const struct dr_args *a, struct dr_log *log)
     }
 }
 
-static enum dr_code run_purge(struct dr_cli *c, const struct given *g, int *exit_out,
-                              struct dr_err *err)
+static enum dr_code run_purge(struct dr_cli *c, struct given *g, int *exit_out, struct dr_err *err)
 {
     struct dr_log *log = NULL;
     struct dr_statsd *statsd = NULL;
@@ -223,7 +297,8 @@ static enum dr_code run_purge(struct dr_cli *c, const struct given *g, int *exit
     enum dr_code rc = make_log(c, &log, err);
     if (rc == DR_OK) {
         log_unit_warnings(c->args, log);
-        rc = make_statsd(c, &statsd, err);
+        g->options.ca_file = choose_authorities(c->args, log);
+        rc = make_statsd(c, log, &statsd, err);
     }
     if (rc == DR_OK && g->options.override_node != NULL && !g->options.is_forced) {
         dr_log_event(log, DR_LOG_WARN, "--override_node does nothing without --force");
@@ -273,25 +348,37 @@ static const struct dr_option purge_options[] = {
     {"database", "URL", "mysql:// or postgres:// (default $SYNC_TOKENSERVER__DATABASE_URL)",
      DR_OPT_TEXT, .is_url = true},
     {"secret-file", "FILE", "the first line is the master secret", .type = DR_OPT_TEXT},
-    {"purge-interval", "DURATION", "sleep between runs (default 3600s)", .type = DR_OPT_DURATION},
-    {"grace-period", "DURATION", "how long a replaced record stays (default 86400s)",
-     .type = DR_OPT_SIGNED_DURATION},
-    {"max-per-loop", "N", "records fetched at a time (default 10)", .type = DR_OPT_U64},
-    {"max-offset", "N", "begin the run at a random offset up to N (default 0)", .type = DR_OPT_U64},
-    {"max-records", "N", "end after N records, 0 for no limit", .type = DR_OPT_U64},
-    {"request-timeout", "DURATION", "limit for one request to a node (default 60s)",
-     .type = DR_OPT_DURATION},
-    {"oneshot", NULL, "one run, then end", .type = DR_OPT_FLAG},
-    {"dryrun", NULL, "only say what would be done: no request, no write", .type = DR_OPT_FLAG},
-    {"force", NULL, "also records whose node is down", .type = DR_OPT_FLAG},
-    {"override_node", "URL", "with --force: the node that has the copied data",
+    {"ca-file", "FILE", "authorities of the nodes' certificates (default $REQUESTS_CA_BUNDLE)",
      .type = DR_OPT_TEXT},
-    {"range_start", "UID", "only records behind this uid", .type = DR_OPT_I64},
-    {"range_end", "UID", "only records up to this uid", .type = DR_OPT_I64},
-    {"human_logs", NULL, "log lines for people instead of JSON", .type = DR_OPT_FLAG},
-    {"metric_host", "HOST", "statsd server (default: none)", .type = DR_OPT_TEXT},
-    {"metric_port", "PORT", "its UDP port (default 8125)", .type = DR_OPT_U64},
-    {"verbose", NULL, "log every record; also -v", DR_OPT_FLAG, .is_many = true},
+    {"purge-interval", "DURATION", "sleep between runs (default 3600s)", .type = DR_OPT_DURATION,
+     .is_optparse = true},
+    {"grace-period", "DURATION",
+     "how long a replaced record stays (default 86400s); negative: a week",
+     .type = DR_OPT_SIGNED_DURATION, .is_optparse = true},
+    {"max-per-loop", "N", "records fetched at a time (default 10)", .type = DR_OPT_U64,
+     .is_optparse = true},
+    {"max-offset", "N", "begin the run at a random offset up to N (default 0)", .type = DR_OPT_U64,
+     .is_optparse = true},
+    {"max-records", "N", "end a run after N records, 0 for no limit", .type = DR_OPT_U64,
+     .is_optparse = true},
+    {"request-timeout", "DURATION", "limit for one request to a node (default 60s)",
+     .type = DR_OPT_DURATION, .is_optparse = true},
+    {"oneshot", NULL, "one run, then end", .type = DR_OPT_FLAG, .is_optparse = true},
+    {"dryrun", NULL, "only say what would be done: no request, no write", .type = DR_OPT_FLAG,
+     .is_optparse = true},
+    {"force", NULL, "also records whose node is down", .type = DR_OPT_FLAG, .is_optparse = true},
+    {"override_node", "URL", "with --force: the node that has the copied data", .type = DR_OPT_TEXT,
+     .is_optparse = true},
+    {"range_start", "UID", "only records above this uid", .type = DR_OPT_I64, .is_optparse = true},
+    {"range_end", "UID", "only records below this uid", .type = DR_OPT_I64, .is_optparse = true},
+    {"human_logs", NULL, "log lines for people instead of JSON", .type = DR_OPT_FLAG,
+     .is_optparse = true},
+    {"metric_host", "HOST", "statsd server (default $SYNC_STATSD_HOST)", .type = DR_OPT_TEXT,
+     .is_optparse = true},
+    {"metric_port", "PORT", "its UDP port (default $SYNC_STATSD_PORT, else 8125)",
+     .type = DR_OPT_U64, .is_optparse = true},
+    {"verbose", NULL, "log every record; also -v, -vv", DR_OPT_FLAG, .is_many = true,
+     .is_optparse = true},
     {"concurrency", "N", "requests at once over all nodes (default 16)", .type = DR_OPT_U64},
     {"per-node", "N", "requests at once to one node (default 4)", .type = DR_OPT_U64},
     {"breaker-failures", "N", "failures in a row after which a node rests (default 5)",

@@ -39,6 +39,9 @@ struct dr_option {
     /* An empty value means "none". Elsewhere it stays in the list and is refused: an unset shell
      * variable must not widen what is erased. */
     bool skips_empty;
+    /* Stands in for an option of a Python script: a unique beginning of its name is enough, the
+     * last value wins, and an empty value is ignored. */
+    bool is_optparse;
     const char *key; /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
 };
 

@@ -414,10 +414,14 @@ static void emit(struct dr_log *l, enum dr_log_level level, const char *body, si
     char head[2 * TAIL_BYTES];
     char tail[TAIL_BYTES] = "";
     if (l->config.is_json) {
-        (void)snprintf(head, sizeof head,
-                       l->config.is_cloud ? "{\"time\":\"%s\",\"severity\":\"%s\""
-                                          : "{\"at\":\"%s\",\"level\":\"%s\"",
-                       wall, l->config.is_cloud ? severity_of(level) : dr_log_level_name(level));
+        if (l->config.is_cloud) { /* dashboards read "timestamp" in whole seconds */
+            (void)snprintf(head, sizeof head,
+                           "{\"time\":\"%s\",\"timestamp\":\"%.19sZ\",\"severity\":\"%s\"", wall,
+                           wall, severity_of(level));
+        } else {
+            (void)snprintf(head, sizeof head, "{\"at\":\"%s\",\"level\":\"%s\"", wall,
+                           dr_log_level_name(level));
+        }
         if (repeats > 0) {
             (void)snprintf(tail, sizeof tail, ",\"repeated\":%llu", (unsigned long long)repeats);
         }

@@ -21,6 +21,8 @@ enum { LINE_BYTES = 512 /* below any path's limit, so that a datagram is never c
 struct dr_statsd {
     int fd;       /* -1: everything is dropped */
     char *prefix; /* "" or "name." */
+    char *host;   /* NULL: none */
+    uint16_t port;
     _Atomic uint64_t dropped;
 };
 
@@ -62,11 +64,10 @@ static enum dr_code connect_to(const char *host, uint16_t port, int *fd_out, str
     return DR_OK;
 }
 
-enum dr_code dr_statsd_create(const char *host, uint16_t port, const char *prefix,
-                              struct dr_statsd **out, struct dr_err *err)
+enum dr_code dr_statsd_create_unconnected(const char *host, uint16_t port, const char *prefix,
+                                          struct dr_statsd **out, struct dr_err *err)
 {
     *out = NULL;
-    enum dr_code rc = DR_OK;
     struct dr_statsd *s = dr_calloc(1, sizeof *s);
     if (s == NULL) {
         return dr_fail_nomem(err);
@@ -74,19 +75,44 @@ enum dr_code dr_statsd_create(const char *host, uint16_t port, const char *prefi
     s->fd = -1;
     bool has_prefix = prefix != NULL && prefix[0] != '\0';
     s->prefix = has_prefix ? dr_asprintf("%s.", prefix) : dr_strdup("");
-    if (s->prefix == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
-    if (host != NULL) {
-        rc = connect_to(host, port, &s->fd, err);
-    }
-out:
-    if (rc != DR_OK) {
+    s->host = host != NULL ? dr_strdup(host) : NULL;
+    s->port = port;
+    if (s->prefix == NULL || (host != NULL && s->host == NULL)) {
         dr_statsd_destroy(s);
-        s = NULL;
+        return dr_fail_nomem(err);
     }
     *out = s;
+    return DR_OK;
+}
+
+enum dr_code dr_statsd_connect(struct dr_statsd *s, struct dr_err *err)
+{
+    int fd = -1;
+    if (s == NULL || s->host == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = connect_to(s->host, s->port, &fd, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (s->fd >= 0) {
+        (void)close(s->fd);
+    }
+    s->fd = fd;
+    return DR_OK;
+}
+
+enum dr_code dr_statsd_create(const char *host, uint16_t port, const char *prefix,
+                              struct dr_statsd **out, struct dr_err *err)
+{
+    enum dr_code rc = dr_statsd_create_unconnected(host, port, prefix, out, err);
+    if (rc == DR_OK) {
+        rc = dr_statsd_connect(*out, err);
+    }
+    if (rc != DR_OK) {
+        dr_statsd_destroy(*out);
+        *out = NULL;
+    }
     return rc;
 }
 
@@ -98,6 +124,7 @@ void dr_statsd_destroy(struct dr_statsd *s)
     if (s->fd >= 0) {
         (void)close(s->fd);
     }
+    dr_free(s->host);
     dr_free(s->prefix);
     dr_free(s);
 }

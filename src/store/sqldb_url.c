@@ -104,10 +104,18 @@ static enum dr_code set_option(struct dr_sqldb_url *u, const char *name, char **
     if (strcmp(name, "ssl-mode") == 0 || strcmp(name, "sslmode") == 0) {
         return set_tls(u, *value, err);
     }
-    if (strcmp(name, "ssl-ca") == 0 || strcmp(name, "sslrootcert") == 0) {
+    if (strcmp(name, "ssl-ca") == 0 || strcmp(name, "ssl_ca") == 0 ||
+        strcmp(name, "sslrootcert") == 0) {
         return move_text(&u->tls_ca, value);
     }
-    if (strcmp(name, is_pg ? "host" : "socket") == 0) {
+    if (strcmp(name, is_pg ? "client_encoding" : "charset") == 0) {
+        return DR_OK; /* sessions always use full UTF-8, and the server converts */
+    }
+    if (is_pg && strcmp(name, "application_name") == 0) {
+        return move_text(&u->application_name, value);
+    }
+    if (strcmp(name, is_pg ? "host" : "socket") == 0 ||
+        (!is_pg && strcmp(name, "unix_socket") == 0)) {
         return move_text(&u->socket, value);
     }
     if (strcmp(name, "connect_timeout") == 0) {
@@ -122,7 +130,8 @@ static enum dr_code set_option(struct dr_sqldb_url *u, const char *name, char **
     return fail_url(err,
                     "an unknown option; known: ssl-mode, sslmode, ssl-ca, sslrootcert, "
                     "connect_timeout, read_timeout, password_env, drover.*, ",
-                    is_pg ? "host" : "socket");
+                    is_pg ? "host, application_name, client_encoding"
+                          : "socket, unix_socket, charset");
 }
 
 static enum dr_code parse_options(struct dr_sqldb_url *u, struct dr_url_part rest,
@@ -187,7 +196,8 @@ void dr_sqldb_url_fini(struct dr_sqldb_url *u)
     if (u->password != NULL) {
         explicit_bzero(u->password, strlen(u->password));
     }
-    char *part[] = {u->user, u->password, u->host, u->database, u->socket, u->tls_ca};
+    char *part[] = {u->user,   u->password,        u->host, u->database, u->socket,
+                    u->tls_ca, u->application_name};
     for (size_t i = 0; i < sizeof part / sizeof part[0]; i++) {
         dr_free(part[i]);
     }

@@ -23,8 +23,9 @@ struct dr_sqldb_url {
     char *password; /* NULL: none given */
     char *host;     /* NULL: by socket */
     char *database;
-    char *socket; /* MariaDB: the file; PostgreSQL: the folder */
-    char *tls_ca; /* a file with certificates, or NULL */
+    char *socket;           /* MariaDB: the file; PostgreSQL: the folder */
+    char *tls_ca;           /* a file with certificates, or NULL */
+    char *application_name; /* PostgreSQL; NULL: drover's own */
     uint32_t port;
     enum dr_sql_tls tls;
     uint32_t connect_s; /* time limits in seconds, at least 1 */

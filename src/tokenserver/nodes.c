@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "tokenserver/purge_private.h"
 
+enum { DELAYED_ROWS_MAX = 256 };
+
 void dr_purge_list_push(struct dr_purge_list *l, struct dr_purge_row *row)
 {
     row->next = NULL;
@@ -93,12 +95,14 @@ bool dr_purge_node_is_blocked(const struct dr_purge_node *n, dr_mono_ms now)
 
 uint32_t dr_purge_node_waiting(const struct dr_purge_node *n)
 {
-    return n->fresh.count + n->retries.count;
+    return n->fresh.count + n->retries.count -
+           (n->delayed < DELAYED_ROWS_MAX ? n->delayed : DELAYED_ROWS_MAX);
 }
 
 bool dr_purge_node_is_pending(const struct dr_purge_node *n)
 {
-    return !n->is_dead && (dr_purge_node_waiting(n) > 0 || (n->has_scan && !n->scan.is_done));
+    return !n->is_dead &&
+           (n->fresh.count + n->retries.count > 0 || (n->has_scan && !n->scan.is_done));
 }
 
 void dr_purge_give_up(struct dr_tokenserver *t, struct dr_purge_node *n, const char *why)
@@ -113,26 +117,28 @@ void dr_purge_give_up(struct dr_tokenserver *t, struct dr_purge_node *n, const c
     while ((row = dr_purge_list_pop(&n->retries)) != NULL) {
         dr_purge_fail_row(t, row);
     }
-    dr_purge_list_clear(&n->fresh);
+    n->delayed = 0;
+    while ((row = dr_purge_list_pop(&n->fresh)) != NULL) {
+        dr_purge_drop_claim(t, row->uid);
+        dr_free(row);
+    }
 }
 
-enum dr_code dr_purge_split_off(struct dr_tokenserver *t, struct dr_purge_node *n,
-                                struct dr_err *err)
+void dr_purge_split_off(const struct dr_tokenserver *t, struct dr_purge_node *n)
 {
     assert(!n->has_scan);
     n->scan = t->scan;
-    n->scan.previous = NULL;
-    n->scan.previous_count = 0;
-    if (t->scan.previous_count > 0) {
-        n->scan.previous =
-            dr_memdup(t->scan.previous, t->scan.previous_count * sizeof *t->scan.previous);
-        if (n->scan.previous == NULL) {
-            return dr_fail_nomem(err);
-        }
-        n->scan.previous_count = t->scan.previous_count;
-    }
+    n->scan.page = (struct dr_purge_page){.limit = t->scan.page.limit};
     n->has_scan = true;
-    return DR_OK;
+}
+
+void dr_purge_restart_walks(struct dr_tokenserver *t)
+{
+    dr_purge_scan_fini(&t->scan);
+    for (size_t i = 0; i < t->node_count; i++) {
+        dr_purge_scan_fini(&t->node[i]->scan);
+        t->node[i]->has_scan = t->node[i]->is_dead;
+    }
 }
 
 /* Rows in flight belong to requests, and those to the HTTP handle: they are gone by now. */
@@ -143,7 +149,7 @@ static void reset_node(struct dr_purge_node *n)
     dr_purge_list_clear(&n->retries);
     dr_purge_scan_fini(&n->scan);
     dr_breaker_forget_probe(&n->breaker);
-    n->pause_until = 0;
+    n->delayed = 0;
     n->openings = 0;
     n->is_dead = n->has_scan = false;
     n->answers = n->not_found = 0;

@@ -15,7 +15,7 @@ enum {
     RETRY_MAX_MS = 60000,
     TRIES_MAX = 5,
     PAUSE_MS_MAX = 10 * 60 * 1000,
-    ERASE_ROWS_MAX = 64,
+    WEEK_S = 7 * 86400,
     ERASE_WAIT_MS = 20,
     BREAKER_MS_MAX = 10 * 60 * 1000,
     OFFSET_MAX = 1000000000,
@@ -92,8 +92,16 @@ static enum dr_code copy_options(struct dr_tokenserver *t, const struct dr_token
     t->o.database_url = t->database_url;
     t->o.secret = NULL;
     t->o.override_node = t->override_node;
-    bool is_short =
-        t->database_url == NULL || t->secret == NULL || (has_override && t->override_node == NULL);
+    t->ca_file = o->ca_file != NULL ? dr_strdup(o->ca_file) : NULL;
+    t->o.ca_file = t->ca_file;
+    if (o->grace_period_s < 0) {
+        t->o.grace_period_s = WEEK_S;
+    }
+    if (o->max_per_loop > DR_PURGE_BATCH_ROWS_MAX) {
+        t->o.max_per_loop = DR_PURGE_BATCH_ROWS_MAX;
+    }
+    bool is_short = (o->ca_file != NULL && t->ca_file == NULL) || t->database_url == NULL ||
+                    t->secret == NULL || (has_override && t->override_node == NULL);
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -101,7 +109,9 @@ static enum dr_code open_http(struct dr_tokenserver *t, struct dr_err *err)
 {
     /* How many go to one node at once is our own limit; two nodes may share a host. */
     const struct dr_http_config config = {.connections_max = t->o.requests_max,
-                                          .connections_per_host_max = t->o.requests_max};
+                                          .connections_per_host_max = t->o.requests_max,
+                                          .ca_file = t->ca_file,
+                                          .uses_proxy_variables = t->o.uses_proxy_variables};
     return dr_http_create(&config, &t->http, err);
 }
 
@@ -113,7 +123,7 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
         .retry = {.first_ms = RETRY_FIRST_MS, .max_ms = RETRY_MAX_MS},
         .tries_max = TRIES_MAX,
         .pause_ms_max = PAUSE_MS_MAX,
-        .erase_rows_max = ERASE_ROWS_MAX,
+        .erase_rows_max = DR_PURGE_ERASE_ROWS_MAX,
         .erase_wait_ms = ERASE_WAIT_MS,
     };
     *out = NULL;
@@ -158,9 +168,12 @@ static void reset_run(struct dr_tokenserver *t)
     for (unsigned kind = 0; kind < DR_PURGE_KINDS; kind++) {
         t->gone_count[kind] = 0;
     }
-    t->claimed = t->confirmed = 0;
+    t->begun = t->confirmed = 0;
     t->deferred_count = 0;
-    t->is_stopping = t->is_denied = false;
+    dr_sqldb_close(t->db); /* ends the remaining claims */
+    t->db = NULL;
+    t->claims = (struct dr_purge_claims){0};
+    t->is_stopping = t->is_denied = t->is_slot_denied = false;
     t->result = (struct dr_tokenserver_result){0};
 }
 
@@ -175,7 +188,7 @@ void dr_tokenserver_destroy(struct dr_tokenserver *t)
         dr_free(t->gone[kind]);
     }
     dr_http_destroy(t->http);
-    dr_sqldb_close(t->db);
+    dr_free(t->ca_file);
     dr_free(t->deferred);
     dr_free(t->override_node);
     dr_token_free_secret(t->database_url); /* it has a password in it */
@@ -193,10 +206,14 @@ static uint64_t choose_offset(const struct dr_tokenserver *t)
 static enum dr_code prepare_run(struct dr_tokenserver *t, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
+    if (dr_statsd_connect(t->statsd, err) != DR_OK) {
+        dr_log_err(t->log, DR_LOG_WARN, "the metrics server was not found", err);
+        dr_err_clear(err);
+    }
     if (t->http == NULL) {
         rc = open_http(t, err);
     }
-    if (rc == DR_OK && t->db == NULL) {
+    if (rc == DR_OK) {
         rc = dr_sqldb_open(t->database_url, &t->db, err);
     }
     if (rc != DR_OK) {
@@ -258,10 +275,6 @@ enum dr_code dr_tokenserver_run_once(struct dr_tokenserver *t, bool (*should_sto
     t->result.ms = (uint64_t)(dr_mono_now() - start);
     rc = finish_run(t, rc, err);
     *out = t->result;
-    if (t->db != NULL && rc != DR_OK && !dr_sqldb_is_alive(t->db)) {
-        dr_sqldb_close(t->db);
-        t->db = NULL;
-    }
     reset_run(t);
     return rc;
 }
@@ -295,7 +308,7 @@ enum dr_code dr_tokenserver_run(struct dr_tokenserver *t, bool (*should_stop)(vo
         struct dr_tokenserver_result one = {0};
         enum dr_code rc = dr_tokenserver_run_once(t, should_stop, arg, &one, err);
         add_result(out, &one);
-        if (t->o.is_oneshot || rc == DR_STOPPED || one.is_limit_reached) {
+        if (t->o.is_oneshot || rc == DR_STOPPED) {
             return rc;
         }
         if (rc != DR_OK) { /* the next run may fare better */

@@ -19,17 +19,21 @@ struct dr_tokenserver_options {
     const char *database_url;
     const char *secret;         /* wiped by nobody: the caller's */
     uint64_t purge_interval_s;  /* 3600 */
-    int64_t grace_period_s;     /* 86400; negative: records replaced up to that far in the future */
-    uint64_t max_per_loop;      /* 10 */
+    int64_t grace_period_s;     /* 86400; negative: one week */
+    uint64_t max_per_loop;      /* 10; more than 100 count as 100 */
     uint64_t max_offset;        /* 0 */
-    uint64_t max_records;       /* 0: no limit */
+    uint64_t max_records;       /* of one run; 0: no limit */
     uint64_t request_timeout_s; /* 60 */
     bool is_oneshot;
     bool is_dry_run;
     bool is_forced;
     const char *override_node; /* NULL: none */
     bool has_range_start, has_range_end;
-    int64_t range_start, range_end; /* uid, as the reference bounds them: uid > start, uid <= end */
+    int64_t range_start, range_end; /* uid, as the reference bounds them: uid > start, uid < end */
+    bool has_spanner_node;          /* then no slots are freed */
+    int64_t spanner_node_id;        /* keys its data by account and key id */
+    const char *ca_file;            /* NULL: the system's authorities */
+    bool uses_proxy_variables;
     uint32_t requests_max;          /* at once, over all nodes; 16 */
     uint32_t requests_per_node_max; /* 4 */
     uint32_t breaker_failures;      /* failures in a row that open a node's breaker; 5 */
@@ -54,7 +58,7 @@ void dr_tokenserver_destroy(struct dr_tokenserver *t); /* accepts NULL */
 DR_MUST enum dr_code dr_tokenserver_run_once(struct dr_tokenserver *t,
                                              bool (*should_stop)(void *arg), void *arg,
                                              struct dr_tokenserver_result *out, struct dr_err *err);
-/* Runs, and sleeps the interval +-30 % in between, until oneshot, max_records or should_stop. */
+/* Runs, and sleeps the interval +-30 % in between, until oneshot or should_stop. */
 DR_MUST enum dr_code dr_tokenserver_run(struct dr_tokenserver *t, bool (*should_stop)(void *arg),
                                         void *arg, struct dr_tokenserver_result *out,
                                         struct dr_err *err);

@@ -16,6 +16,14 @@
 #include "tokenserver/purge.h"
 
 #define DR_PURGE_SERVICE "sync-1.5"
+#define DR_PURGE_RETIRED INT64_MAX /* the generation of a deleted account */
+
+enum {
+    DR_PURGE_NO_NODE = -1,
+    DR_PURGE_BATCH_ROWS_MAX = 100,
+    DR_PURGE_ERASE_ROWS_MAX = 64,
+    DR_PURGE_CLAIMS_MAX = 1000, /* PostgreSQL's lock table is shared, and about 6400 by default */
+};
 
 /* Numbers that no option sets; tests make them small. */
 struct dr_purge_tuning {
@@ -44,8 +52,9 @@ struct dr_purge_node;
 struct dr_purge_row {
     int64_t uid, generation, replaced_at, keys_changed_at;
     bool has_keys_changed_at;
-    bool is_forced; /* its node is down */
-    bool is_probe;  /* the request in flight is its node's probe */
+    bool is_forced;  /* its node is down */
+    bool is_probe;   /* the request in flight is its node's probe */
+    bool is_delayed; /* waits after a 409, which concerns only this user */
     uint32_t tries;
     enum dr_purge_reason reason; /* of the last failure */
     dr_mono_ms not_before;       /* of the next try */
@@ -66,6 +75,29 @@ void dr_purge_list_clear(struct dr_purge_list *l);
 /* A place in the order of the walk. */
 struct dr_purge_key {
     int64_t replaced_at, uid;
+    int64_t node_id; /* the record's node when the key was listed */
+    bool is_downed;
+};
+
+/* Keys that a walk has listed ahead. */
+struct dr_purge_page {
+    struct dr_purge_key *key;
+    size_t next, count, room;
+    uint64_t limit; /* how many were asked for */
+};
+
+struct dr_purge_batch {
+    int64_t uid[DR_PURGE_BATCH_ROWS_MAX];
+    size_t count;
+};
+
+struct dr_purge_claims {
+    int64_t held[DR_PURGE_CLAIMS_MAX];
+    int64_t dropped[DR_PURGE_CLAIMS_MAX]; /* still locked, no longer needed */
+    size_t held_count, dropped_count;
+    bool is_contended; /* this pass skipped a record that another purger holds */
+    bool is_off;
+    uint64_t waited_ms; /* for other purgers */
 };
 
 /* A walk forward over the eligible rows, in the order of the index (service, replaced_at) and uid:
@@ -79,8 +111,8 @@ struct dr_purge_scan {
     bool is_turning;          /* after the end: from the start up to `first` */
     bool has_first;
     struct dr_purge_key first;
-    int64_t *previous; /* uids of the last batch */
-    size_t previous_count;
+    struct dr_purge_page page;
+    struct dr_purge_batch previous;
 };
 
 struct dr_purge_node {
@@ -88,11 +120,12 @@ struct dr_purge_node {
     bool is_override; /* stands for all nodes that are down */
     char *url;
     struct dr_breaker breaker; /* lives on between runs */
+    dr_mono_ms pause_until;    /* so does this */
 
     /* The rest is of this run. */
     struct dr_purge_list fresh, retries;
     uint32_t in_flight;
-    dr_mono_ms pause_until;
+    uint32_t delayed; /* retries that wait after a 409 */
     uint32_t openings;
     bool is_dead;  /* no more requests in this run */
     bool has_scan; /* walks its rows by itself; the main walk leaves them out */
@@ -107,12 +140,12 @@ struct dr_purge_gone {
 
 struct dr_tokenserver {
     struct dr_tokenserver_options o;
-    char *database_url, *secret, *override_node;
+    char *database_url, *secret, *override_node, *ca_file;
     struct dr_purge_tuning tuning;
     struct dr_breaker_rule breaker_rule;
     struct dr_log *log;
     struct dr_statsd *statsd;
-    struct dr_sqldb *db; /* NULL until the first run, and after a lost connection */
+    struct dr_sqldb *db; /* NULL between runs */
     struct dr_http *http;
     int64_t service_id;
     struct dr_purge_node **node; /* pointers: rows keep them */
@@ -124,6 +157,10 @@ struct dr_tokenserver {
     bool (*should_stop)(void *arg);
     void *stop_arg;
     bool is_stopping;
+    bool skips_retired;         /* deleted accounts' last records wait for a later pass */
+    bool is_slot_denied;        /* the database user may not update nodes */
+    uint32_t deletes_uncounted; /* confirmed requests that statsd has not heard of */
+    struct dr_purge_claims claims;
     bool is_denied;              /* a node refused our signature */
     struct dr_purge_row *flying; /* rows whose requests are open */
     struct dr_purge_scan scan;
@@ -131,7 +168,7 @@ struct dr_tokenserver {
     uint32_t gone_count[DR_PURGE_KINDS];
     size_t gone_room[DR_PURGE_KINDS];
     dr_mono_ms gone_since;
-    uint64_t claimed;   /* counted rows that are done or under way */
+    uint64_t begun;     /* counted rows that are done or under way */
     uint64_t confirmed; /* counted rows that are done */
     int64_t *deferred;  /* sorted uids, kept when a deferred row stays eligible */
     size_t deferred_count, deferred_room;
@@ -141,30 +178,48 @@ struct dr_tokenserver {
 /* ---- purge.c ---- */
 void dr_purge_tune(struct dr_tokenserver *t, const struct dr_purge_tuning *tuning);
 
-/* ---- rows.c: the table ---- */
+/* ---- rows.c: reading the table ---- */
+/* DR_CORRUPT, naming the column `what`, if the value is not an integer. */
+DR_MUST enum dr_code dr_purge_read_int(const struct dr_value *v, const char *what, int64_t *out,
+                                       struct dr_err *err);
+char *dr_purge_copy_text(const struct dr_value *v); /* dr_free; NULL when memory is short */
+void dr_purge_add_uids(struct dr_str *sql, const int64_t *uid, size_t count); /* "(1, 2)" */
 /* Fills service_id, result.backlog and result.skipped_downed. */
 DR_MUST enum dr_code dr_purge_survey(struct dr_tokenserver *t, struct dr_err *err);
 /* One batch of `scan`; `node` NULL: the main walk, which leaves out nodes with walks of their own.
  * Rows go to their nodes' queues, nodeless ones to `gone`. */
 DR_MUST enum dr_code dr_purge_fetch(struct dr_tokenserver *t, struct dr_purge_node *node,
                                     struct dr_purge_scan *scan, struct dr_err *err);
-/* Would deleting this row's data on the override node delete data that is in use? */
-DR_MUST enum dr_code dr_purge_is_active(struct dr_tokenserver *t, const struct dr_purge_row *row,
-                                        bool *is_active_out, struct dr_err *err);
-/* Delete the records in `gone`; counts and metrics. */
-DR_MUST enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err *err);
-/* Push a failing row's replaced_at to now. Its own failure is counted and logged, no more. */
-void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row);
 /* Is a batch the same as the one before? Pure. */
 bool dr_purge_is_same_batch(const int64_t *before, size_t before_count, const int64_t *now,
                             size_t now_count);
 void dr_purge_scan_fini(struct dr_purge_scan *scan);
+
+/* ---- claims.c ---- */
+/* Claims the batch, and removes from it what is gone or held by another purger. */
+DR_MUST enum dr_code dr_purge_claim(struct dr_tokenserver *t, struct dr_purge_batch *batch,
+                                    struct dr_err *err);
+/* Marks the claim on `uid`, if there is one, for the next dr_purge_release_claims(). */
+void dr_purge_drop_claim(struct dr_tokenserver *t, int64_t uid);
+void dr_purge_release_claims(struct dr_tokenserver *t);
+
+/* ---- active.c ---- */
+/* Would this row's request delete data that is in use? */
+DR_MUST enum dr_code dr_purge_is_active(struct dr_tokenserver *t, const struct dr_purge_row *row,
+                                        bool *is_active_out, struct dr_err *err);
+
+/* ---- erase.c ---- */
+/* Delete the records in `gone` and free their slots; counts and metrics. */
+DR_MUST enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err *err);
+/* Push a failing row's replaced_at to now. Its own failure is counted and logged, no more. */
+void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row);
 
 /* ---- nodes.c ---- */
 DR_MUST enum dr_code dr_purge_find_node(struct dr_tokenserver *t, int64_t id, const char *url,
                                         bool is_override, struct dr_purge_node **out,
                                         struct dr_err *err);
 bool dr_purge_node_is_blocked(const struct dr_purge_node *n, dr_mono_ms now);
+/* The length of its queue. A limited number of rows delayed by a 409 do not count. */
 uint32_t dr_purge_node_waiting(const struct dr_purge_node *n);
 /* Is there anything left to do for it in this run? */
 bool dr_purge_node_is_pending(const struct dr_purge_node *n);
@@ -172,8 +227,9 @@ bool dr_purge_node_is_pending(const struct dr_purge_node *n);
  * they are for the next run. */
 void dr_purge_give_up(struct dr_tokenserver *t, struct dr_purge_node *n, const char *why);
 /* Give it a walk of its own from where the main walk stands. */
-DR_MUST enum dr_code dr_purge_split_off(struct dr_tokenserver *t, struct dr_purge_node *n,
-                                        struct dr_err *err);
+void dr_purge_split_off(const struct dr_tokenserver *t, struct dr_purge_node *n);
+/* Begin another pass over the table. Nodes that were given up stay out. */
+void dr_purge_restart_walks(struct dr_tokenserver *t);
 void dr_purge_reset_nodes(struct dr_tokenserver *t);
 void dr_purge_destroy_nodes(struct dr_tokenserver *t);
 

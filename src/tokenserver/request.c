@@ -12,6 +12,7 @@
 #include "tokenserver/token.h"
 
 enum {
+    HTTP_CONFLICT = 409,
     TOKEN_LIFETIME_S = 300,  /* beyond the request's own time */
     SUSPICIOUS_ANSWERS = 20, /* so many first answers "not found": the wrong host or path? */
 };
@@ -62,6 +63,8 @@ enum dr_code dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row
         dr_fault_mark("tokenserver.confirmed");
         rc = keep_gone(t, row, kind, err);
     } else if (kind == DR_PURGE_NODELESS) {
+        dr_log(t->log, DR_LOG_INFO, "would delete a record without a node", "uid=%" PRId64,
+               row->uid);
         t->result.nodeless++;
     } else {
         t->result.purged++;
@@ -76,8 +79,8 @@ enum dr_code dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row
 void dr_purge_fail_row(struct dr_tokenserver *t, struct dr_purge_row *row)
 {
     char tags[32];
-    assert(t->claimed > 0);
-    t->claimed--;
+    assert(t->begun > 0);
+    t->begun--;
     t->result.failed++;
     (void)snprintf(tags, sizeof tags, "reason:%s", dr_purge_reason_name(row->reason));
     dr_statsd_count(t->statsd, "row_failure", 1, tags);
@@ -153,27 +156,38 @@ static enum dr_code send_request(struct dr_tokenserver *t, struct dr_purge_row *
     return rc;
 }
 
-/* The data is the active data now: only the record goes. True when the row came to its end. */
-static enum dr_code spare_active(struct dr_tokenserver *t, struct dr_purge_row *row,
-                                 bool *is_ended_out, struct dr_err *err)
+static enum dr_purge_kind kind_of(const struct dr_purge_row *row)
 {
-    bool is_active = false;
-    enum dr_code rc = dr_purge_is_active(t, row, &is_active, err);
-    *is_ended_out = rc == DR_INPUT || (rc == DR_OK && is_active);
-    if (rc == DR_INPUT) { /* a key id that cannot be told: nothing is deleted */
-        fail_unsent(t, row, false, err);
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    if (rc != DR_OK || !is_active) {
-        return rc;
-    }
+    return row->is_forced ? DR_PURGE_FORCED : DR_PURGE_NOT_DOWN;
+}
+
+/* The row's data is in use, so only the record goes. */
+static enum dr_code spare_data(struct dr_tokenserver *t, struct dr_purge_row *row,
+                               struct dr_err *err)
+{
     dr_statsd_count(t->statsd, "override", 1, NULL);
     dr_log(t->log, DR_LOG_INFO, "data is in use, only the record goes", "uid=%" PRId64, row->uid);
     if (row->is_probe) {
         dr_breaker_forget_probe(&row->node->breaker);
     }
-    return dr_purge_confirm(t, row, DR_PURGE_FORCED, err);
+    return dr_purge_confirm(t, row, kind_of(row), err);
+}
+
+static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row *row,
+                                   struct dr_err *err)
+{
+    bool is_active = false;
+    enum dr_code rc = dr_purge_is_active(t, row, &is_active, err);
+    if (rc != DR_OK && rc != DR_INPUT) {
+        dr_free(row);
+        return rc;
+    }
+    dr_err_clear(err);
+    const char *event =
+        is_active ? "would delete only the record, its data is in use" : "would purge";
+    dr_log(t->log, DR_LOG_INFO, rc == DR_OK ? event : "would defer, the key id is not valid",
+           "uid=%" PRId64 " node=%s forced=%d", row->uid, row->node->url, row->is_forced);
+    return dr_purge_confirm(t, row, kind_of(row), err);
 }
 
 static void note_flying(struct dr_tokenserver *t, struct dr_purge_row *row)
@@ -203,18 +217,14 @@ static void note_landed(struct dr_tokenserver *t, struct dr_purge_row *row)
 enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *row,
                                 struct dr_err *err)
 {
-    enum dr_purge_kind kind = row->is_forced ? DR_PURGE_FORCED : DR_PURGE_NOT_DOWN;
-    bool is_node = false, is_ended = false;
+    bool is_node = false, is_active = false;
     if (t->o.is_dry_run) {
-        return dr_purge_confirm(t, row, kind, err);
+        return report_dry_run(t, row, err);
     }
     row->is_probe = dr_breaker_start(&row->node->breaker);
-    enum dr_code rc = DR_OK;
-    if (row->is_forced && t->override_node != NULL) {
-        rc = spare_active(t, row, &is_ended, err);
-        if (is_ended) {
-            return rc;
-        }
+    enum dr_code rc = dr_purge_is_active(t, row, &is_active, err); /* before every try */
+    if (rc == DR_OK && is_active) {
+        return spare_data(t, row, err);
     }
     if (rc == DR_OK) {
         rc = send_request(t, row, &is_node, err);
@@ -297,19 +307,21 @@ static void watch_not_found(struct dr_tokenserver *t, struct dr_purge_node *n, u
     }
 }
 
-/* Let the node rest as it asked for. */
-static void honour_pause(struct dr_tokenserver *t, struct dr_purge_node *n, uint64_t pause_ms,
-                         dr_mono_ms now)
+/* Lets the node rest as long as it asks. The Retry-After of a 409 concerns only one user. */
+static void honour_pause(struct dr_tokenserver *t, struct dr_purge_node *n,
+                         const struct dr_http_answer *a, dr_mono_ms now)
 {
+    uint64_t pause_ms = a->status == HTTP_CONFLICT ? 0 : a->retry_after_ms;
+    pause_ms = a->backoff_ms > pause_ms ? a->backoff_ms : pause_ms;
     if (pause_ms == 0) {
-        return;
-    }
-    if (pause_ms > t->tuning.pause_ms_max) {
-        dr_purge_give_up(t, n, "it asks for a long pause (Retry-After)");
         return;
     }
     dr_mono_ms until = now + (dr_mono_ms)pause_ms;
     n->pause_until = until > n->pause_until ? until : n->pause_until;
+    dr_log(t->log, DR_LOG_INFO, "node asks for a pause", "node=%s ms=%" PRIu64, n->url, pause_ms);
+    if (pause_ms > t->tuning.pause_ms_max) {
+        dr_purge_give_up(t, n, "it asks for a long pause");
+    }
 }
 
 /* What a failure does to the node: its breaker, its part in this run. */
@@ -324,7 +336,7 @@ static void note_node_failure(struct dr_tokenserver *t, struct dr_purge_node *n,
         dr_log(t->log, DR_LOG_WARN, "node is left alone for a while", "node=%s ms=%lld", n->url,
                (long long)(n->breaker.open_until_ms - now));
     }
-    honour_pause(t, n, a->retry_after_ms, now);
+    honour_pause(t, n, a, now);
     if (v->is_denied) {
         t->is_denied = true;
         dr_log(t->log, DR_LOG_ERROR, "node refuses our signature; check the secret and both clocks",
@@ -348,13 +360,16 @@ static void take_failure(struct dr_tokenserver *t, struct dr_purge_row *row,
            "uid=%" PRId64 " node=%s reason=%s status=%u try=%u answer=%s", row->uid, n->url,
            dr_purge_reason_name(v->reason), a->status, row->tries, a->detail);
     note_node_failure(t, n, v, a, row->is_probe, now);
-    if (!v->is_again || n->is_dead || row->tries >= t->tuning.tries_max) {
+    if (!v->is_again || n->is_dead || row->tries >= t->tuning.tries_max ||
+        a->retry_after_ms > t->tuning.pause_ms_max) {
         dr_purge_fail_row(t, row);
         return;
     }
     uint64_t delay_ms = dr_backoff_ms(&t->tuning.retry, row->tries, dr_random());
     delay_ms = delay_ms > a->retry_after_ms ? delay_ms : a->retry_after_ms;
     row->not_before = now + (dr_mono_ms)delay_ms;
+    row->is_delayed = a->status == HTTP_CONFLICT;
+    n->delayed += row->is_delayed;
     dr_purge_list_push(&n->retries, row);
 }
 
@@ -372,7 +387,8 @@ enum dr_code dr_purge_take_answer(struct dr_tokenserver *t, const struct dr_http
         return DR_OK;
     }
     (void)dr_breaker_note(&n->breaker, &t->breaker_rule, row->is_probe, true, dr_mono_now());
-    honour_pause(t, n, a->retry_after_ms, dr_mono_now());
+    honour_pause(t, n, a, dr_mono_now());
     watch_not_found(t, n, a->status);
-    return dr_purge_confirm(t, row, row->is_forced ? DR_PURGE_FORCED : DR_PURGE_NOT_DOWN, err);
+    t->deletes_uncounted++;
+    return dr_purge_confirm(t, row, kind_of(row), err);
 }

@@ -7,6 +7,7 @@
 #include "tokenserver/token.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <limits.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -367,5 +368,13 @@ char *dr_token_data_url(const char *node, int64_t uid)
     while (len > 0 && node[len - 1] == '/') {
         len--;
     }
-    return dr_asprintf("%.*s/1.5/%lld", (int)len, node, (long long)uid);
+    char *url = dr_asprintf("%.*s/1.5/%lld", (int)len, node, (long long)uid);
+    /* Hawk signs the host in lower case, and nodes check that against the Host header as it came.
+     */
+    unsigned slashes = 0;
+    for (char *c = url; c != NULL && *c != '\0' && slashes < 3; c++) {
+        slashes += *c == '/';
+        *c = (char)tolower((unsigned char)*c);
+    }
+    return url;
 }

@@ -40,7 +40,7 @@ void dr_token_fini(struct dr_token *t);
 DR_MUST enum dr_code dr_hawk_header(const struct dr_token *t, const char *method, const char *url,
                                     int64_t ts, const char *nonce, char **out, struct dr_err *err);
 
-/* "{node}/1.5/{uid}", node's trailing slashes dropped. dr_free. */
+/* "{node}/1.5/{uid}", node's trailing slashes dropped and its host in lower case. dr_free. */
 char *dr_token_data_url(const char *node, int64_t uid);
 
 #endif

@@ -16,7 +16,10 @@
 #include "tokenserver/purge_private.h"
 
 enum {
-    QUEUE_SHARES = 4,  /* of a node's requests at once: as long may its queue be */
+    QUEUE_SHARES = 4, /* of a node's requests at once: as long may its queue be */
+    FETCHES_MAX = 32, /* in a row, before answers and the wish to stop are looked at */
+    PASS_WAIT_MS_MIN = 50,
+    PASS_WAIT_MS_MAX = 5000,
     WAIT_MS_MAX = 100, /* how late a wish to stop may be noticed */
 };
 
@@ -26,9 +29,9 @@ static bool is_limit_reached(const struct dr_tokenserver *t)
 }
 
 /* May one more counted row be begun? */
-static bool may_claim(const struct dr_tokenserver *t)
+static bool may_begin(const struct dr_tokenserver *t)
 {
-    return t->o.max_records == 0 || t->claimed < t->o.max_records;
+    return t->o.max_records == 0 || t->begun < t->o.max_records;
 }
 
 /* ---- fetching ---- */
@@ -55,26 +58,23 @@ static uint64_t count_useful(const struct dr_tokenserver *t, bool is_full, dr_mo
     return useful;
 }
 
-static enum dr_code split_off_blocked(struct dr_tokenserver *t, dr_mono_ms now, struct dr_err *err)
+static void split_off_blocked(struct dr_tokenserver *t, dr_mono_ms now)
 {
     for (size_t i = 0; i < t->node_count; i++) {
         struct dr_purge_node *n = t->node[i];
         bool is_long = dr_purge_node_waiting(n) >= queue_max(t);
-        if (n->has_scan || (!is_long && !dr_purge_node_is_blocked(n, now))) {
-            continue;
-        }
-        enum dr_code rc = dr_purge_split_off(t, n, err);
-        if (rc != DR_OK) {
-            return rc;
+        /* A resting node with an empty queue may have no rows left, and is not waited for. */
+        bool is_stuck = n->is_dead || (n->fresh.count > 0 && dr_purge_node_is_blocked(n, now));
+        if (!n->has_scan && (is_long || is_stuck)) {
+            dr_purge_split_off(t, n);
         }
     }
-    return DR_OK;
 }
 
 /* Enough to fill the room for requests, or one batch ahead when they fill it. */
 static bool wants_main(const struct dr_tokenserver *t, dr_mono_ms now)
 {
-    if (t->scan.is_done || !may_claim(t)) {
+    if (t->scan.is_done || !may_begin(t)) {
         return false;
     }
     uint32_t open = dr_http_open_count(t->http);
@@ -86,7 +86,7 @@ static bool wants_main(const struct dr_tokenserver *t, dr_mono_ms now)
 /* Retries count as waiting: while many rows fail there is no need for more. */
 static bool wants_own(const struct dr_tokenserver *t, const struct dr_purge_node *n)
 {
-    return n->has_scan && !n->scan.is_done && may_claim(t) &&
+    return n->has_scan && !n->scan.is_done && may_begin(t) &&
            dr_purge_node_waiting(n) < t->o.requests_per_node_max;
 }
 
@@ -94,11 +94,9 @@ static enum dr_code fetch_main(struct dr_tokenserver *t, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     dr_mono_ms now = dr_mono_now();
-    while (rc == DR_OK && wants_main(t, now)) {
-        rc = split_off_blocked(t, now, err);
-        if (rc == DR_OK) {
-            rc = dr_purge_fetch(t, NULL, &t->scan, err);
-        }
+    for (unsigned i = 0; i < FETCHES_MAX && rc == DR_OK && wants_main(t, now); i++) {
+        split_off_blocked(t, now);
+        rc = dr_purge_fetch(t, NULL, &t->scan, err);
         if (t->gone_count[DR_PURGE_NODELESS] >= t->tuning.erase_rows_max) {
             break; /* these need no node: delete them before there are more */
         }
@@ -149,9 +147,10 @@ static struct dr_purge_row *take_next(struct dr_tokenserver *t, struct dr_purge_
         return NULL;
     }
     struct dr_purge_row *row = take_retry(&n->retries, now);
-    if (row == NULL && may_claim(t)) {
+    n->delayed -= row != NULL && row->is_delayed;
+    if (row == NULL && may_begin(t)) {
         row = dr_purge_list_pop(&n->fresh);
-        t->claimed += row != NULL;
+        t->begun += row != NULL;
     }
     return row;
 }
@@ -197,7 +196,7 @@ static dr_mono_ms next_start(const struct dr_tokenserver *t, const struct dr_pur
         n->in_flight >= t->o.requests_per_node_max) {
         return far;
     }
-    bool has_fresh = (n->fresh.count > 0 && may_claim(t)) || wants_own(t, n);
+    bool has_fresh = (n->fresh.count > 0 && may_begin(t)) || wants_own(t, n);
     dr_mono_ms at = has_fresh ? now : earliest_retry(&n->retries, far);
     at = at > n->pause_until ? at : n->pause_until;
     if (n->breaker.state == DR_BREAKER_OPEN && n->breaker.open_until_ms > at) {
@@ -248,7 +247,7 @@ static bool is_erase_due(const struct dr_tokenserver *t)
     for (unsigned kind = 0; kind < DR_PURGE_KINDS; kind++) {
         waiting += t->gone_count[kind];
     }
-    return waiting >= t->tuning.erase_rows_max || dr_http_open_count(t->http) == 0 ||
+    return waiting >= t->tuning.erase_rows_max ||
            (uint64_t)(dr_mono_now() - t->gone_since) >= t->tuning.erase_wait_ms;
 }
 
@@ -267,7 +266,8 @@ static bool has_pending_nodes(struct dr_tokenserver *t)
         }
         dr_mono_ms rest_ms =
             n->breaker.state == DR_BREAKER_OPEN ? n->breaker.open_until_ms - now : 0;
-        if (rest_ms > (dr_mono_ms)t->breaker_rule.open_ms) {
+        if (rest_ms > (dr_mono_ms)t->breaker_rule.open_ms ||
+            n->pause_until - now > (dr_mono_ms)t->tuning.pause_ms_max) {
             dr_purge_give_up(t, n, "it is still resting from an earlier run");
             continue;
         }
@@ -284,7 +284,7 @@ static bool is_over(struct dr_tokenserver *t)
     return t->is_stopping || is_limit_reached(t) || (t->scan.is_done && !has_pending_nodes(t));
 }
 
-enum dr_code dr_purge_work(struct dr_tokenserver *t, struct dr_err *err)
+static enum dr_code work_one_pass(struct dr_tokenserver *t, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (;;) {
@@ -295,18 +295,67 @@ enum dr_code dr_purge_work(struct dr_tokenserver *t, struct dr_err *err)
                 rc = start_ready(t, err);
             }
         }
-        if (rc == DR_OK && is_erase_due(t)) {
+        bool is_last = rc == DR_OK && is_over(t);
+        if (rc == DR_OK && (is_last || is_erase_due(t))) {
             rc = dr_purge_erase_gone(t, err);
         }
-        if (rc != DR_OK || is_over(t)) {
-            break;
+        if (rc != DR_OK) {
+            return rc;
+        }
+        dr_purge_release_claims(t);
+        if (is_last) {
+            return DR_OK;
         }
         rc = take_answers(t, choose_wait(t), err);
         if (rc != DR_OK) {
-            break;
+            return rc;
         }
         dr_log_tick(t->log);
     }
+}
+
+/* The holder of a skipped record may die or stop, so the run looks again. After one request timeout
+ * it ignores claims: the database can take hours to notice that a machine has vanished. */
+static void wait_for_other_purgers(struct dr_tokenserver *t)
+{
+    struct dr_purge_claims *c = &t->claims;
+    uint64_t wait_ms = PASS_WAIT_MS_MIN + c->waited_ms / 2;
+    wait_ms = wait_ms < PASS_WAIT_MS_MAX ? wait_ms : PASS_WAIT_MS_MAX;
+    if (c->waited_ms == 0) {
+        dr_log_event(t->log, DR_LOG_INFO, "waiting for records that another purger holds");
+    }
+    (void)dr_wait_ms(wait_ms, t->should_stop, t->stop_arg);
+    c->waited_ms += wait_ms;
+    c->is_contended = false;
+    if (c->waited_ms >= t->o.request_timeout_s * 1000) {
+        dr_log_event(t->log, DR_LOG_WARN, "taking over records that another purger still holds");
+        c->is_off = true;
+    }
+}
+
+static bool begin_next_pass(struct dr_tokenserver *t)
+{
+    if (t->is_stopping || is_limit_reached(t) || (!t->claims.is_contended && !t->skips_retired)) {
+        return false;
+    }
+    if (t->claims.is_contended) {
+        wait_for_other_purgers(t);
+    } else {
+        t->skips_retired = false;
+    }
+    dr_purge_restart_walks(t);
+    return true;
+}
+
+enum dr_code dr_purge_work(struct dr_tokenserver *t, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    /* Only its last record shows that an account was deleted. Without that record, the older ones
+     * would look like a migrated user's, and their data would stay on the override node. */
+    t->skips_retired = t->o.is_forced && t->override_node != NULL && !t->o.is_dry_run;
+    do {
+        rc = work_one_pass(t, err);
+    } while (rc == DR_OK && begin_next_pass(t));
     t->result.is_limit_reached = is_limit_reached(t);
     if (rc != DR_OK && dr_code_retry(rc) == DR_RETRY_NEVER) {
         struct dr_err own = {0}; /* the first failure is the one to tell */

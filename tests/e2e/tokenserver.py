@@ -1,103 +1,28 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The cases of test_tokenserver.sh on one database: tokenserver.py DROVER mariadb|postgres [CASE]"""
-import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import time
-import traceback
 import urllib.parse
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-from tcp_proxy import Rule, TcpProxy  # noqa: E402
-from tokenserver_world import DAY_S, NEIGHBOURS, SECRET, World  # noqa: E402
+import tokenserver_production
+from tokenserver_lib import (DONE, DROVER, END_SECONDS_MAX, FAILED, INPUT, INTERRUPTED, NODES, STORE, USAGE, begin, end,
+                             main, once, same, truth, w, wait_for)
+from tcp_proxy import Rule, TcpProxy
+from tokenserver_world import DAY_S, NEIGHBOURS, SECRET
 
-DROVER, KIND = sys.argv[1:3]
-NODES = 10
-DONE, FAILED, USAGE, INPUT, STORE, INTERRUPTED = 0, 1, 2, 4, 5, 130
-END_SECONDS_MAX = 50
 # The requirement's table: option, its default as the manual writes it.
 TABLE = {"purge-interval": "3600", "grace-period": "86400", "max-per-loop": "10", "max-offset": "0",
          "max-records": "0", "request-timeout": "60", "oneshot": None, "dryrun": None, "force": None,
          "override_node": None, "range_start": None, "range_end": None, "human_logs": None}
-passed = failed = 0
-w = None
-
-
-class Ended:
-    def __init__(self, code, out, log):
-        self.code, self.out, self.log = code, out, log
-
-    def lines(self):
-        """The log, which has to be JSON to the last line."""
-        found = [json.loads(line) for line in self.log.splitlines()]
-        for line in found:
-            assert line["severity"] in ("DEBUG", "INFO", "WARNING", "ERROR"), line
-            assert re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", line["time"]), line
-            assert isinstance(line["message"], str) and line["message"], line
-        return found
-
-    def events(self, message):
-        return [line for line in self.lines() if line["message"] == message]
-
-    def result(self):
-        return json.loads(self.out)
-
-
-def truth(what, is_true, more=""):
-    global passed, failed
-    if is_true:
-        passed += 1
-    else:
-        failed += 1
-        print(f"FAIL {KIND}: {what} {more}")
-
-
-def same(what, found, wanted):
-    truth(what, found == wanted, f"(found {found!r}, not {wanted!r})")
-
-
-def begin(*args, env=None, secret=SECRET, url=None):
-    """Start a purge. Secret and database come by the environment unless a case says otherwise."""
-    full = {k: v for k, v in os.environ.items() if k not in
-            ("DROVER_SECRET", "SYNC_TOKENSERVER__DATABASE_URL")}
-    if secret is not None:
-        full["DROVER_SECRET"] = secret
-    if url is not False:
-        full["SYNC_TOKENSERVER__DATABASE_URL"] = url or w.db.url
-    full.update(env or {})
-    return subprocess.Popen([DROVER, "tokenserver", "purge", *map(str, args)], env=full, text=True,
-                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-
-
-def end(process):
-    try:
-        out, log = process.communicate(timeout=END_SECONDS_MAX)
-    except subprocess.TimeoutExpired:
-        process.kill()
-        out, log = process.communicate()
-        truth("the purge ends", False, log[-2000:])
-    is_told = any(s in text for text in (out, log)
-                  for s in (SECRET, w.db.password, w.db.password_url))
-    truth("no secret and no password is told", not is_told, log[-2000:])
-    return Ended(process.returncode, out, log)
-
-
-def once(*args, **how):
-    return end(begin("--oneshot", "--json", *args, **how))
-
-
-def wait_for(what, is_true, seconds=60):
-    limit = time.monotonic() + seconds
-    while not is_true():
-        if time.monotonic() > limit:
-            truth(what, False, "(waited in vain)")
-            return False
-        time.sleep(0.02)
-    return True
+REFUSING = socket.socket()  # bound, but it never listens
+REFUSING.bind(("127.0.0.1", 0))
+REFUSED = f"127.0.0.1:{REFUSING.getsockname()[1]}"
 
 
 def hidden(process, *words):
@@ -129,7 +54,7 @@ def case_every_option_is_accepted_by_its_spelling():
     w.old(range(1, 4))
     e = once("--purge-interval", 5, "--grace-period=100", "--max-per-loop", 2, "--max-offset", 1,
              "--max-records", 2, "--request-timeout", 7, "--dryrun", "--force", "--override_node",
-             w.nodes.url(0), "--range_start", 0, "--range_end", 3, "--metric_host", "127.0.0.1",
+             w.nodes.url(0), "--range_start", 0, "--range_end", 4, "--metric_host", "127.0.0.1",
              "--metric_port", w.statsd.port, "-v", "--concurrency", 2, "--per-node", 1,
              "--breaker-failures", 3, "--breaker-rest", 1)
     same("exit", e.code, DONE)
@@ -175,7 +100,7 @@ def case_secret_and_database_come_three_ways():
         "by $DROVER_SECRET": ([], {}),
         "database by --database": (["--database", w.db.url], {"url": False}),
         "--database before the environment":
-            ([f"--database={w.db.url}"], {"url": "mysql://nobody@127.0.0.1:1/none"}),
+            ([f"--database={w.db.url}"], {"url": f"mysql://nobody@{REFUSED}/none"}),
     }
     for uid, (what, (args, how)) in enumerate(ways.items(), 1):
         w.old([uid], node=0)
@@ -252,9 +177,9 @@ def case_metrics_have_names_and_tags():
     truth("gauge and timing", "tokenserver.purge.backlog.size:9|g" in s.lines
           and any(re.fullmatch(r"tokenserver\.purge\.run\.duration_ms:\d+\|ms", x) for x in s.lines),
           s.lines)
-    e = once("--metric_host", "no.such.host.invalid")
-    truth("a statsd server that cannot be found is no reason to fail quietly",
-          e.code == DONE or e.log != "", e.log)
+    same("every confirmed DELETE, without a tag", s.counted("delete_data"), 6)
+    same("records without a node are named",
+         sorted(x["uid"] for x in e.events("deleted a record without a node")), [21, 22])
 
 
 # ---- which records ----
@@ -265,6 +190,10 @@ def case_dry_run_counts_and_touches_nothing():
     before = w.db.sql("SELECT * FROM users ORDER BY uid;")
     e = once("--dryrun")
     same("counts", (e.code, e.result()["purged"], e.result()["nodeless"]), (DONE, 7, 1))
+    same("records and nodes are named", sorted((x["uid"], x["node"]) for x in e.events("would purge")),
+         [(uid, w.nodes.url(0)) for uid in range(1, 8)])
+    same("so is the one without a node", [x["uid"] for x in e.events("would delete a record without a node")], [21])
+    same("no slot is freed", w.freed(), 0)
     same("no request", w.requests(), 0)
     same("no write", w.db.sql("SELECT * FROM users ORDER BY uid;"), before)
 
@@ -306,18 +235,18 @@ def case_nodeless_records_go_without_a_request():
          (DONE, 2, 0, 0))
 
 
-def case_range_is_open_below_and_closed_above():
+def case_range_excludes_both_ends():
     w.old(range(1, 21))
     e = once("--range_start", 5, "--range_end", 15)
     same("exit", e.code, DONE)
     same("uids left", [int(x) for x in w.db.sql(
         f"SELECT uid FROM users WHERE uid < {NEIGHBOURS[0]} ORDER BY uid;").split()],
-        [*range(1, 6), *range(16, 21)])
+        [*range(1, 6), *range(15, 21)])
 
 
-def case_max_records_ends_the_program():
+def case_max_records_bounds_a_run():
     w.old(range(1, 61))
-    e = end(begin("--max-records", 7, "--json"))
+    e = once("--max-records", 7)
     same("exit", e.code, DONE)
     same("exactly so many", (e.result()["purged"], w.left(), w.data_left()), (7, 53, 53))
     truth("and it is said", e.result()["is_limit_reached"])
@@ -332,11 +261,13 @@ def case_max_offset_leaves_nothing_out():
     same("all of it", (e.code, e.result()["purged"], w.left(), w.data_left()), (DONE, 30, 0, 0))
 
 
-def case_grace_period_in_both_directions():
-    w.users([(1, 0, 100), (2, 0, 50), (3, 0, -20)])
-    same("75 s", (once("--grace-period", 75).code, w.left()), (DONE, 2))
+def case_negative_grace_period_is_a_week():
+    w.users([(1, 0, 1000), (2, 0, 50), (3, 0, -DAY_S)])
+    same("750 s", (once("--grace-period", 750).code, w.left()), (DONE, 2))
     same("0 s", (once("--grace-period", 0).code, w.left()), (DONE, 1))
-    same("30 s ahead", (once("--grace-period", -30).code, w.left()), (DONE, 0))
+    w.users([(4, 0, 7 * DAY_S + 600), (5, 0, 7 * DAY_S - 600)])
+    e = once("--grace-period", -1)
+    same("a week", (e.code, e.result()["backlog"], w.left("uid = 4"), w.left()), (DONE, 1, 0, 2))
 
 
 # ---- the loop ----
@@ -367,6 +298,7 @@ def case_sigterm_awaits_what_is_under_way():
     e = end(p)
     same("exit", e.code, INTERRUPTED)
     same("the three are finished, records and all", (w.data_left(), w.left()), (27, 27))
+    same("their slots are free", w.freed(), 3)
     same("nothing else was begun", w.nodes.report(0)["requests"], 3)
 
 
@@ -397,7 +329,7 @@ def case_a_node_that_stays_broken_is_left_out():
     w.nodes.tell(3, status=0)
     e = once()
     same("well again", (e.code, w.left()), (DONE, deferred))
-    e = once("--grace-period", -5)
+    e = once("--grace-period", 0)
     same("and the deferred", (e.code, w.left(), w.data_left()), (DONE, 0, 0))
 
 
@@ -421,7 +353,7 @@ def case_lying_or_lost_answers_do_not_lose_records():
 def case_unreachable_database_is_one_clear_line():
     password = "s3cret-pass"
     scheme = urllib.parse.urlsplit(w.db.url).scheme
-    gone = f"{scheme}://drover:{password}@127.0.0.1:1/drover"
+    gone = f"{scheme}://drover:{password}@{REFUSED}/drover"
     e = once(url=gone)
     same("exit", e.code, STORE)
     errors = [line for line in e.lines() if line["severity"] == "ERROR"]
@@ -474,22 +406,24 @@ def case_killed_and_run_again():
 
 
 def case_killed_between_data_and_record():
-    for point in ("tokenserver.confirmed", "tokenserver.erased"):
+    for n, point in enumerate(("tokenserver.confirmed", "tokenserver.deleted", "tokenserver.erased"), 1):
         w.old(range(1, 151))  # more than two statements take
         p = begin("--oneshot", env={"DROVER_FAULT": f"{point}@2=kill"})
         p.communicate(timeout=END_SECONDS_MAX)
         same(f"killed at {point}", p.returncode, -signal.SIGKILL)
         truth("no record went before its data", w.data_left() <= w.left() and w.left() > 0)
-        same("again", (once().code, w.left(), w.data_left()), (DONE, 0, 0))
+        same("again", (once().code, w.left(), w.data_left(), w.freed()), (DONE, 0, 0, 150 * n))
 
 
 def case_lost_answers_of_the_database():
     """What was asked of it has happened or has not; in the end each record is gone."""
     proxy = TcpProxy(w.db.port)
     url = w.db.url.replace(f":{w.db.port}/", f":{proxy.port}/") + "?read_timeout=2"
-    for do in ("cut_after", "cut_before", "hang"):
+    losses = [(do, rb"DELETE FROM users") for do in ("cut_after", "cut_before", "hang")]
+    losses += [("cut_after", rb"UPDATE nodes"), ("cut_after", rb"COMMIT(?!TED)"), ("cut_before", rb"COMMIT(?!TED)")]
+    for n, (do, statement) in enumerate(losses, 1):
         w.old(range(1, 41))
-        rule = Rule(do, rb"DELETE FROM users")
+        rule = Rule(do, statement)
         proxy.set(rule)
         e = once(url=url)
         same(f"{do}: the proxy lost one", rule.done, 1)
@@ -498,6 +432,7 @@ def case_lost_answers_of_the_database():
         truth("no record went before its data", w.data_left() <= w.left())
         e = once(url=url)
         same("in the end", (e.code, w.left(), w.data_left()), (DONE, 0, 0))
+        same("each slot is freed once", w.freed(), 40 * n)
     proxy.close()
 
 
@@ -509,40 +444,11 @@ def case_many_purgers_delete_each_record_once():
         same(f"{many} purgers", [e.code for e in ends], [DONE] * many)
         same("each record once", sum(e.result()["purged"] for e in ends), 240)
         same("all gone", (w.left(), w.data_left()), (0, 0))
+        same("one request and one slot a record", (w.requests(), w.freed()), (240, 240))
         deleted = [uid for i in range(NODES) for uid in w.nodes.report(i)["deleted"]]
         w.clear()
         same("each user's data once", len(set(deleted)), len(deleted))
 
 
-def main():
-    global w, failed
-    only = sys.argv[3] if len(sys.argv) > 3 else ""
-    w = World(KIND, NODES)
-    try:
-        for name, case in list(globals().items()):
-            if not name.startswith("case_") or only not in name:
-                continue
-            before, begun = failed, time.monotonic()
-            try:
-                w.clear()
-                case()
-                truth("neighbours are untouched", w.neighbours_are_safe())
-                truth("every request was signed rightly", "wrong_secret" in name or not any(
-                    w.nodes.report(i)["refusals"] for i in range(NODES)))
-                truth("no nonce came twice", not any(
-                    w.nodes.report(i)["is_nonce_repeated"] for i in range(NODES)))
-            except Exception:  # a case that breaks is one that failed, and the others go on
-                failed += 1
-                traceback.print_exc(file=sys.stdout)
-            if failed != before:
-                print(f"     {KIND}: in {name}")
-            if os.environ.get("TIMES"):
-                print(f"     {KIND}: {time.monotonic() - begun:5.1f} s {name}")
-    finally:
-        w.close()
-    print(f"{KIND}: {passed} passed, {failed} failed")
-    return 1 if failed or not passed else 0
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(globals() | vars(tokenserver_production)))

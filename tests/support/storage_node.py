@@ -9,6 +9,8 @@ the master secret up. What a node does is set by POST /__control with JSON, aske
 /__control; control needs no signature and is not counted:
 
     {"data": [1, 2]} or {"data_range": [from, upto]}   which uids have data (answers 404 for others)
+    {"accounts": ["name key-id"]}     data kept by account and key id, as on Spanner
+    {"backoff": "1"}                  X-Weave-Backoff on every answer
     {"slow_ms": 50}                   before each answer
     {"held": true}                    no answer until "held" is false again
     {"status": 503, "times": 2}       that many answers with this status, data kept; without
@@ -29,6 +31,7 @@ import hmac
 import json
 import re
 import socket
+import ssl
 import struct
 import sys
 import threading
@@ -66,7 +69,7 @@ def check_hawk(header, method, target, host_header, secret):
         return None, "the clock is off"
     derived = hkdf(secret, fields["salt"].encode(), PREFIX + b"derive/" + token.encode())
     host, _, port = host_header.rpartition(":")
-    lines = ["hawk.1.header", ts, nonce, method, target, host.lower(), port, "", ""]
+    lines = ["hawk.1.header", ts, nonce, method, target, host, port, "", ""]
     text = "\n".join(lines) + "\n"
     want = base64.b64encode(mac(base64.urlsafe_b64encode(derived), text.encode())).decode()
     if not hmac.compare_digest(want, given):
@@ -82,6 +85,7 @@ class Node:
 
     def reset(self):
         self.data = set()
+        self.accounts = set()
         self.mode = {}
         self.times = None
         self.connections = 0
@@ -101,6 +105,7 @@ class Node:
                 self.reset()
             if "data" in wish:
                 self.data = set(wish.pop("data"))
+            self.accounts |= set(wish.pop("accounts", ()))
             if "data_range" in wish:
                 self.data |= set(range(*wish.pop("data_range")))
             if "status" in wish or "fail" in wish:
@@ -111,6 +116,7 @@ class Node:
         with self.lock:
             return {
                 "data": sorted(self.data),
+                "accounts": sorted(self.accounts),
                 "connections": self.connections,
                 "requests": self.requests,
                 "open_max": self.open_max,
@@ -160,6 +166,8 @@ class Handler(BaseHTTPRequestHandler):
         with node.lock:
             node.answers[str(status)] = node.answers.get(str(status), 0) + 1
         self.send_response(status)
+        if node.mode.get("backoff"):
+            self.send_header("X-Weave-Backoff", node.mode["backoff"])
         for name, value in headers:
             self.send_header(name, value)
         self.send_header("Content-Length", str(len(body)))
@@ -236,6 +244,7 @@ class Handler(BaseHTTPRequestHandler):
             time.sleep(0.02)
         if mode.get("slow_ms"):
             time.sleep(mode["slow_ms"] / 1000)
+        self.path = re.sub(r"^http://[^/]*", "", self.path)  # asked as a proxy, it answers by itself
         match = re.fullmatch(r"/1\.5/(-?\d+)", self.path)
         if not match:
             return self.answer(404, "no such path")
@@ -247,7 +256,7 @@ class Handler(BaseHTTPRequestHandler):
         if fields is not None and fields["uid"] != uid:
             fields, why = None, "the token is another user's"
         if fields is not None:
-            here = "http://" + self.headers["Host"]
+            here = ("https://" if isinstance(self.connection, ssl.SSLSocket) else "http://") + self.headers["Host"]
             if fields["node"].rstrip("/").lower() != here.lower():
                 fields, why = None, "the token is another node's"
         if fields is None:
@@ -268,6 +277,8 @@ class Handler(BaseHTTPRequestHandler):
             return self.answer(mode["status"], "told to", [("Retry-After", after)] if after else [])
         if mode.get("lying"):
             return self.answer(200, "{}")
+        with node.lock:
+            node.accounts.discard(f"{fields['fxa_uid']} {fields['fxa_kid']}")
         return self.answer(200, "{}") if node.erase(uid) else self.answer(404, "0")
 
 

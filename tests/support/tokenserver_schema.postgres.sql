@@ -24,7 +24,7 @@ CREATE TABLE users (
     client_state varchar(32) NOT NULL,
     created_at bigint NOT NULL,
     replaced_at bigint,
-    nodeid bigint,
+    nodeid bigint NOT NULL,
     keys_changed_at bigint
 );
 CREATE INDEX lookup_idx ON users (email, service, created_at);

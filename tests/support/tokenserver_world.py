@@ -22,6 +22,12 @@ DAY_S = 86400
 NEIGHBOURS = range(900001, 900004)  # uids in use, with data on every node
 
 
+def clean_environment():
+    """The environment without anything that a purge reads."""
+    return {k: v for k, v in os.environ.items() if not k.upper().endswith(("_PROXY", "_CA_BUNDLE"))
+            and not k.startswith(("DROVER_SECRET", "SYNC_", "PYTHON_LOG", "SSL_CERT_"))}
+
+
 class Nodes:
     def __init__(self, count, secret=SECRET):
         self.process = subprocess.Popen(
@@ -103,10 +109,11 @@ class World:
     def users(self, rows, email="user{}@example.com", state="aabbccdd", generation=1234):
         """Rows (uid, node, replaced how many seconds ago or None); node None: one that is gone."""
         now = int(time.time() * 1000)
+        no_node = 0 if self.db.kind == "postgres" else "NULL"
         text = ", ".join(
             f"({uid}, {SERVICE}, '{email.format(uid)}', {generation}, '{state}', {now + uid},"
             f" {'NULL' if age is None else now - int(age * 1000)},"
-            f" {'NULL' if node is None else node + 1}, NULL)" for uid, node, age in rows)
+            f" {no_node if node is None else node + 1}, NULL)" for uid, node, age in rows)
         self.db.sql("INSERT INTO users (uid, service, email, generation, client_state, created_at,"
                     f" replaced_at, nodeid, keys_changed_at) VALUES {text};")
 
@@ -124,6 +131,10 @@ class World:
     def left(self, where="true"):
         """Records that are left, neighbours not counted."""
         return self.db.number(f"SELECT COUNT(*) FROM users WHERE uid < {NEIGHBOURS[0]} AND {where}")
+
+    def freed(self):
+        """Slots that the nodes got back, if both columns agree."""
+        return self.db.number("SELECT COALESCE(SUM(available), 0) FROM nodes WHERE available = -current_load")
 
     def data_left(self):
         return sum(len([uid for uid in self.nodes.report(i)["data"] if uid < NEIGHBOURS[0]])

@@ -58,7 +58,7 @@ static void nodeless_records_go_without_a_request_and_uncounted(void **state)
     add_node_row(0, false);
     add_users(0, 100, 102, 2 * DAY_S);
     add_users(14, 1, 200 - 100, 3 * DAY_S); /* a node that is no more; these come first */
-    do_sql("UPDATE users SET nodeid = NULL WHERE uid < 4");
+    do_sql("UPDATE users SET nodeid = %s WHERE uid < 4", w.is_postgres ? "0" : "NULL");
     w.o.max_records = 2;
     w.tuning.erase_rows_max = 16;
     purge_ok();
@@ -180,8 +180,8 @@ static void active_record_is_the_newest_by_generation_then_creation(void **state
     add_active(51, "user1@x", 9, 101, 7, "cc"); /* same generation: the later one */
     assert_true(is_data_deleted());
     add_active(50, "user1@x", 9, 100, 7, "cc");
-    add_active(51, "user1@x", INT64_MAX, 1, 5, "aabb"); /* retired is above all */
-    assert_false(is_data_deleted());
+    add_active(51, "user1@x", INT64_MAX, 1, 5, "aabb"); /* a deleted account has no active record */
+    assert_true(is_data_deleted());
     add_active(50, "user1@x", 9, 5000, 5, "aabb");
     do_sql("UPDATE users SET service = 3"); /* another service's record is not looked at */
     add_active(51, "user1@x", 6, 2000, 7, "cc");
@@ -198,14 +198,14 @@ static void only_the_twenty_newest_records_are_looked_at(void **state)
     assert_true(is_data_deleted());
 }
 
-static void range_bounds_are_exclusive_and_inclusive(void **state)
+static void range_bounds_are_exclusive(void **state)
 {
     (void)state;
     add_node_row(0, false);
     add_users(0, 1, 11, 2 * DAY_S);
     w.o.has_range_start = w.o.has_range_end = true;
     w.o.range_start = 3;
-    w.o.range_end = 6;
+    w.o.range_end = 7;
     purge_ok();
     assert_int_equal(w.result.purged, 3);
     assert_int_equal(w.result.backlog, 3);
@@ -216,7 +216,7 @@ static void range_bounds_are_exclusive_and_inclusive(void **state)
     assert_int_equal(users_left(), 3);
 }
 
-static void grace_period_works_in_both_directions(void **state)
+static void grace_period_never_reaches_into_the_future(void **state)
 {
     (void)state;
     add_node_row(0, false);
@@ -232,10 +232,11 @@ static void grace_period_works_in_both_directions(void **state)
     w.o.grace_period_s = 0;
     purge_ok();
     assert_int_equal(w.result.purged, 0);
-    w.o.grace_period_s = -200;
+    add_users(0, 4, 5, 8 * DAY_S);
+    w.o.grace_period_s = -200; /* a week */
     purge_ok();
     assert_int_equal(w.result.purged, 1);
-    assert_int_equal(number_of("SELECT MIN(uid) FROM users"), 3);
+    assert_int_equal(number_of("SELECT MIN(uid) FROM users"), 2);
 }
 
 static void max_records_is_never_passed(void **state)
@@ -362,34 +363,26 @@ static void loop_is_an_error(void **state)
     assert_int_equal(counted("purge.run.failure", ""), 1);
 }
 
+static bool has_run_twice(void *arg)
+{
+    (void)arg;
+    return counted("purge.run.success", "") >= 2;
+}
+
 static void run_sleeps_and_runs_again_until_stopped(void **state)
 {
     (void)state;
     add_node_row(0, false);
-    add_users(0, 1, 4, 2 * DAY_S);
+    add_users(0, 1, 14, 2 * DAY_S);
     w.o.purge_interval_s = 1;
-    w.o.max_records = 5;
+    w.o.max_records = 5; /* ends a run, not the loop */
     struct dr_statsd *statsd = NULL;
     struct dr_tokenserver *t = make_purger(&statsd);
-    /* The first run takes three; five more come, and the second run ends at its limit. */
-    pid_t child = fork();
-    assert_true(child >= 0);
-    if (child == 0) {
-        (void)dr_wait_ms(500, NULL, NULL);
-        w.db = sql_open(w.server.url);
-        add_users(0, 10, 20, 2 * DAY_S);
-        _exit(0);
-    }
     dr_mono_ms start = dr_mono_now();
-    sql_must(dr_tokenserver_run(t, NULL, NULL, &w.result, &w.err), &w.err);
-    int64_t took = dr_mono_now() - start;
-    int status = 0;
-    (void)waitpid(child, &status, 0);
-    assert_int_equal(status, 0);
-    assert_true(w.result.is_limit_reached);
-    assert_int_equal(w.result.purged, 8);
-    assert_int_equal(counted("purge.run.success", ""), 2);
-    assert_true(took >= 690 && took < 10000);
+    assert_int_equal(dr_tokenserver_run(t, has_run_twice, NULL, &w.result, &w.err), DR_STOPPED);
+    assert_true(dr_mono_now() - start >= 690);
+    assert_int_equal(w.result.purged, 10);
+    assert_int_equal(counted("max_records", ""), 2);
     dr_tokenserver_destroy(t);
     dr_statsd_destroy(statsd);
 }
@@ -445,8 +438,8 @@ int main(void)
         ON_STAGE(override_without_force_changes_nothing),
         ON_STAGE(active_record_is_the_newest_by_generation_then_creation),
         ON_STAGE(only_the_twenty_newest_records_are_looked_at),
-        ON_STAGE(range_bounds_are_exclusive_and_inclusive),
-        ON_STAGE(grace_period_works_in_both_directions),
+        ON_STAGE(range_bounds_are_exclusive),
+        ON_STAGE(grace_period_never_reaches_into_the_future),
         ON_STAGE(max_records_is_never_passed),
         ON_STAGE(failing_rows_do_not_use_up_max_records),
         ON_STAGE(batches_have_the_asked_size),

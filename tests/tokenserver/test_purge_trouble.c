@@ -3,6 +3,8 @@
  * each test is named for one promise. */
 #include "tokenserver/purge_help.h"
 
+#include "support/ports.h"
+
 static void one_row(int i)
 {
     add_node_row(i, false);
@@ -130,7 +132,8 @@ static void refused_connections_are_tried_again_then_deferred(void **state)
 {
     (void)state;
     do_sql("INSERT INTO nodes (id, service, node, available, current_load, capacity, downed,"
-           " backoff) VALUES (1, 7, 'http://127.0.0.1:1', 0, 0, 0, false, 0)");
+           " backoff) VALUES (1, 7, 'http://127.0.0.1:%u', 0, 0, 0, false, 0)",
+           reserve_port());
     add_users(14, 1, 2, 2 * DAY_S);
     do_sql("UPDATE users SET nodeid = 1");
     purge_ok();
@@ -285,7 +288,7 @@ static void deferred_row_is_not_fetched_again_in_the_run(void **state)
     add_node_row(0, false);
     add_users(0, 1, 9, 10);
     tell_node(0, "{\"status\": 400}");
-    w.o.grace_period_s = -1000; /* a deferred row stays eligible */
+    w.o.grace_period_s = 0;
     w.o.max_per_loop = 2;
     w.o.requests_per_node_max = 1;
     w.o.requests_max = 1;
@@ -445,6 +448,7 @@ static void two_and_four_purgers_delete_each_record_once(void **state)
         (void)close(out[0]);
         (void)close(out[1]);
         assert_int_equal(sum, 330);
+        assert_int_equal(all_requests(), 300);
         assert_int_equal(users_left(), 0);
         for (int i = 0; i < 3; i++) {
             assert_int_equal(node_number(i, "deleted"), 100);
@@ -508,8 +512,10 @@ static void stop_awaits_open_requests(void **state)
 static void missing_database_fails_the_run(void **state)
 {
     (void)state;
-    w.o.database_url = w.is_postgres ? "postgres://u:pw123@127.0.0.1:1/d?connect_timeout=2"
-                                     : "mysql://u:pw123@127.0.0.1:1/d";
+    char url[64];
+    (void)snprintf(url, sizeof url, "%s://u:pw123@127.0.0.1:%u/d",
+                   w.is_postgres ? "postgres" : "mysql", reserve_port());
+    w.o.database_url = url;
     assert_int_equal(purge(), DR_UNREACHABLE);
     assert_null(strstr(w.err.msg, "pw123"));
     assert_int_equal(counted("purge.run.failure", ""), 1);

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides whether an old record's data is still in use. Spanner keys data by account and key id,
+ * not by uid, so a DELETE for an old record can hit the data of the active one. One thread. */
+#include <assert.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "tokenserver/purge_private.h"
+#include "tokenserver/token.h"
+
+/* The token server also looks at the 20 latest records only. */
+static const char account_sql[] =
+    "SELECT uid, generation, created_at, COALESCE(keys_changed_at, 0), client_state, replaced_at"
+    " FROM users WHERE email = ? AND service = ? ORDER BY created_at DESC, uid DESC LIMIT 20";
+
+struct record {
+    int64_t uid, generation, created_at;
+    bool has_same_key;
+};
+
+struct account {
+    char *key_id; /* of the old record */
+    struct record newest;
+    bool has_newest;
+    bool is_key_live; /* a record that was never replaced has the same key id */
+};
+
+static enum dr_code compare_key(const struct account *a, const struct dr_value *v, struct record *r,
+                                struct dr_err *err)
+{
+    char *state = dr_purge_copy_text(&v[4]);
+    char *key_id = NULL;
+    struct dr_token_user u = {
+        .generation = r->generation, .has_keys_changed_at = true, .client_state = state};
+    if (state == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = dr_purge_read_int(&v[3], "keys_changed_at", &u.keys_changed_at, err);
+    if (rc == DR_OK) {
+        rc = dr_token_key_id(&u, &key_id, err);
+    }
+    r->has_same_key = rc == DR_OK && strcmp(key_id, a->key_id) == 0;
+    dr_free(key_id);
+    dr_free(state);
+    return rc;
+}
+
+static enum dr_code take_record(void *arg, const struct dr_value *v, uint32_t count,
+                                struct dr_err *err)
+{
+    struct account *a = arg;
+    struct record r = {0};
+    assert(count == 6);
+    if (dr_purge_read_int(&v[0], "uid", &r.uid, err) != DR_OK ||
+        dr_purge_read_int(&v[1], "generation", &r.generation, err) != DR_OK ||
+        dr_purge_read_int(&v[2], "created_at", &r.created_at, err) != DR_OK) {
+        return DR_CORRUPT;
+    }
+    bool is_live = v[5].type == DR_V_NULL;
+    bool is_newer = !a->has_newest || r.generation > a->newest.generation ||
+                    (r.generation == a->newest.generation && r.created_at > a->newest.created_at);
+    if (!is_live && !is_newer) {
+        return DR_OK;
+    }
+    enum dr_code rc = compare_key(a, v, &r, err);
+    a->is_key_live = a->is_key_live || (is_live && r.has_same_key);
+    if (is_newer) {
+        a->newest = r;
+        a->has_newest = true;
+    }
+    return rc;
+}
+
+static bool is_in_use(const struct account *a, const struct dr_purge_row *row)
+{
+    if (!a->has_newest) {
+        return true; /* another purger was here and has decided */
+    }
+    if (a->newest.generation == DR_PURGE_RETIRED) {
+        return false;
+    }
+    if (row->node->is_override) {
+        /* The newest may be the old record itself: a migrated user who has not signed in since. */
+        return a->newest.has_same_key;
+    }
+    /* The last record takes its data along, because nothing else would ever delete it. */
+    return a->is_key_live || (a->newest.has_same_key && a->newest.uid != row->uid);
+}
+
+enum dr_code dr_purge_is_active(struct dr_tokenserver *t, const struct dr_purge_row *row,
+                                bool *is_active_out, struct dr_err *err)
+{
+    const struct dr_token_user u = {.generation = row->generation,
+                                    .keys_changed_at = row->keys_changed_at,
+                                    .has_keys_changed_at = row->has_keys_changed_at,
+                                    .client_state = row->client_state};
+    const struct dr_value param[] = {
+        {.type = DR_V_TEXT, .data = row->email, .len = strlen(row->email)},
+        {.type = DR_V_INT, .i = t->service_id},
+    };
+    struct account account = {0};
+    bool is_spanner = t->o.has_spanner_node && row->node->id == t->o.spanner_node_id;
+    *is_active_out = false;
+    if (!is_spanner && !row->node->is_override) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_token_key_id(&u, &account.key_id, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_query(t->db, account_sql, param, 2, take_record, &account, err);
+    }
+    *is_active_out = rc != DR_OK || is_in_use(&account, row);
+    dr_free(account.key_id);
+    return rc;
+}

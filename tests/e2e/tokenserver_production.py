@@ -1,0 +1,222 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cases of tokenserver.py for an existing deployment: its environment, Spanner, several purgers."""
+import pathlib
+import signal
+import ssl
+import subprocess
+import threading
+
+from tokenserver_lib import DONE, INPUT, INTERRUPTED, KIND, USAGE, begin, end, once, same, truth, w, wait_for
+import storage_node
+from tokenserver_world import DAY_S, SECRET
+
+SPANNER = {"SYNC_TOKENSERVER__SPANNER_NODE_ID": "1"}
+RETIRED = 2**63 - 1
+KEY_ID = "0000000001234-qrvM3Q"  # of World.users()
+
+
+def read_until(process, text):
+    truth(f"the log says {text}", any(text in line for line in process.stderr))
+
+
+def stop(process):
+    process.terminate()
+    same("stopped", end(process).code, INTERRUPTED)
+
+
+def as_admin(sql):
+    user = {"-udrover": "-uroot", "-Udrover": "-Upostgres"}
+    subprocess.run([user.get(word, word) for word in w.db.shell], input=sql, env=w.db.env, text=True, check=True)
+
+
+# ---- data and capacity ----
+
+def case_slots_return_to_their_own_nodes():
+    w.old(range(1, 6), node=0)
+    w.old([11, 12], node=1)
+    w.old([21], node=2)
+    w.down(1)
+    w.nodes.tell(2, status=503)
+    once("--force", "--override_node", w.nodes.url(3))
+    same("slots", w.db.sql("SELECT available, current_load FROM nodes WHERE id <= 4 ORDER BY id;").split(),
+         "5 -5 2 -2 0 0 0 0".split())
+
+
+def case_documented_grants_are_enough():
+    manual = pathlib.Path(__file__).resolve().parents[2] / "docs" / "tokenserver-deployment.md"
+    *grants, for_slots = (line for line in manual.read_text().splitlines() if line.startswith("GRANT "))
+    as_admin(f"CREATE USER purger {'PASSWORD' if KIND == 'postgres' else 'IDENTIFIED BY'} 'pw';" + "".join(grants))
+    url = w.db.url.replace(f"drover:{w.db.password_url}", "purger:pw")
+    w.old([1, 2], node=0)
+    e = once(url=url)
+    same("without the grant on nodes", (e.code, w.left(), w.freed()), (DONE, 0, 0))
+    truth("the grant is named", e.events("slots are not freed; grant UPDATE on nodes"), e.log)
+    as_admin(for_slots)
+    w.old([1, 2, 3], node=0)
+    w.nodes.tell(0, status=503, times=1)
+    e = once(url=url)
+    same("with it", (e.code, e.result()["deferred"], w.freed()), (DONE, 1, 2))
+
+
+def case_spanner_keeps_the_data_of_active_records():
+    w.old(range(1, 6), node=0)
+    w.old([6], node=1)
+    w.nodes.tell(0, accounts=[f"user{uid} {KEY_ID}" for uid in range(1, 6)])
+    w.users([(101, 0, None)], email="user1@example.com")
+    w.users([(102, 0, None)], email="user2@example.com", state="00")
+    w.users([(103, 0, 60)], email="user3@example.com", generation=RETIRED)
+    w.users([(104, 0, None)], email="user4@example.com")
+    w.db.sql("UPDATE users SET created_at = 1 WHERE uid = 104;")  # of two sign-ins, the later one was replaced
+    w.users([(106, 1, None)], email="user6@example.com")
+    for wrong in ("99", "spanner"):
+        same("a wrong node id", (once(env=dict.fromkeys(SPANNER, wrong)).code, w.requests()), (INPUT, 0))
+    e = once("--dryrun", env=SPANNER)
+    same("the dry run", sorted(x["uid"] for x in e.events("would purge")), [2, 3, 5, 6])
+    same("records go, slots stay", (once(env=SPANNER).code, w.left("uid < 100"), w.freed()), (DONE, 0, 0))
+    same("active data stays", w.nodes.report(0)["accounts"], [f"user1 {KEY_ID}", f"user4 {KEY_ID}"])
+    same("other nodes keep data by uid", w.nodes.report(1)["deleted"], [6])
+
+
+def case_deleted_account_loses_its_data_on_the_override_node():
+    w.users([(1, 1, 4 * DAY_S)], email="gone@example.com", state="00", generation=RETIRED)
+    w.db.sql("UPDATE users SET keys_changed_at = 7 WHERE uid = 1;")
+    w.users([(2, 1, 2 * DAY_S)], email="gone@example.com")
+    w.down(1)
+    w.nodes.tell(0, accounts=[f"gone {KEY_ID}", "gone 0000000000007-AA"])
+    for _ in range(2):
+        once("--force", "--override_node", w.nodes.url(0), "--max-records", 1, env=SPANNER)
+    same("with every key it had", (w.left(), w.nodes.report(0)["accounts"]), (0, []))
+
+
+# ---- speed and company ----
+
+def case_common_replaced_at_is_sorted_a_few_times():
+    w.users([(uid, 77, 2 * DAY_S) for uid in range(1, 2501)])
+    e = once("-vv")
+    same("a removed node's records", (e.code, e.result()["nodeless"], w.left()), (DONE, 2500, 0))
+    same("pages", [x["keys"] for x in e.events("keys listed")], [10, 160, 2330])
+
+
+def begin_holder():
+    """A purger that has claimed all eight records and is then frozen."""
+    w.old(range(1, 9), node=0)
+    w.nodes.tell(0, held=True)
+    holder = begin("--oneshot", "--per-node", 1)
+    wait_for("its request", lambda: w.nodes.report(0)["requests"] == 1)
+    holder.send_signal(signal.SIGSTOP)
+    w.nodes.tell(0, held=False)
+    return holder
+
+
+def case_records_of_a_killed_purger_are_taken_over():
+    holder = begin_holder()
+    other = begin("--oneshot")
+    read_until(other, "waiting for records that another purger holds")
+    same("claims are respected", w.requests(), 1)
+    holder.kill()
+    end(holder)
+    same("in the same run", (end(other).code, w.left(), w.data_left(), w.freed()), (DONE, 0, 0, 8))
+
+
+def case_records_of_a_frozen_purger_are_taken_over():
+    holder = begin_holder()
+    same("after the timeout", (once("--request-timeout", 2, "--breaker-failures", 99).code, w.left()), (DONE, 0))
+    holder.send_signal(signal.SIGCONT)
+    same("each slot is freed once", (end(holder).code, w.freed()), (DONE, 8))
+
+
+def case_conflict_delays_only_its_record():
+    w.old(range(1, 61), node=0)
+    w.nodes.tell(0, status=409, times=8, retry_after="500")
+    p = begin("--oneshot")
+    wait_for("the others go", lambda: w.left() == 8)
+    stop(p)
+    same("nobody is asked again early", w.requests(), 60)
+    w.nodes.tell(0, status=409, times=1, retry_after="3600")
+    same("a long delay defers the record", (once().result()["deferred"], w.left()), (1, 1))
+
+
+def case_backoff_with_a_200_rests_the_node():
+    w.old(range(1, 4), node=0)
+    w.old(range(11, 14), node=1)
+    w.nodes.tell(0, backoff="3600")
+    p = begin("--per-node", 1, "--purge-interval", 0, "--log-level", "info")
+    for _ in range(2):
+        read_until(p, "purge run ended")
+    stop(p)
+    same("also in the next run", (w.nodes.report(0)["requests"], w.left()), (1, 2))
+
+
+# ---- deployments ----
+
+def case_metrics_and_log_level_come_from_the_environment():
+    w.old([1], node=0)
+    e = once("-v", "--metric_host=", env={"SYNC_STATSD_HOST": "127.0.0.1", "SYNC_STATSD_PORT": str(w.statsd.port),
+                                          "PYTHON_LOG": "warning"})
+    same("a quiet run", (e.code, e.log), (DONE, ""))
+    wait_for("its metric", lambda: w.statsd.counted("delete_data") == 1)
+    w.old([1], node=0)
+    e = once(env={"SYNC_STATSD_HOST": "not..a name"})  # refused without asking a name server
+    same("without metrics", (e.code, w.left(), len(e.events("the metrics server was not found"))), (DONE, 0, 1))
+
+
+def case_command_lines_are_read_as_by_optparse():
+    w.old(range(1, 6), node=0)
+    e = once("-vv", "--max-rec", 1, "--max-rec=2", "--range_start", "", "--range_end=", "--override_node=",
+             "--metric_port", "", "--d", env={"SYNC_TOKENSERVER__SPANNER_NODE_ID": "", "PYTHON_LOG": ""})
+    same("a dry run of two", (e.code, e.result()["purged"], w.left()), (DONE, 2, 5))
+    same("ambiguous beginnings", [once("--max", 1).code, once("--h").code], [USAGE, USAGE])
+
+
+def case_database_urls_of_sqlalchemy():
+    rest = w.db.url.split(":", 1)[1]
+    if KIND == "postgres":
+        urls = [f"postgresql+psycopg2:{rest}?application_name=purge",
+                f"postgresql:{rest.replace('127.0.0.1', '')}?host={w.db.folder}"]
+    else:
+        urls = [f"mysql+pymysql:{rest}?charset=utf8",
+                f"mysql:{rest.split('@')[0]}@/drover?unix_socket={w.db.folder}/sql.sock"]
+    for url in [w.db.url + "\n", *urls]:
+        w.old([1], node=0)
+        e = once(url=url)
+        truth(url, e.code == DONE and w.left() == 0, e.log)
+
+
+def start_tls_node(certificate):
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=localhost", "-addext",
+                    "subjectAltName=DNS:localhost", "-keyout", certificate + ".key", "-out", certificate],
+                   check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, certificate + ".key")
+    server = storage_node.Server(("127.0.0.1", 0), storage_node.Handler)
+    server.socket = context.wrap_socket(server.socket, server_side=True)
+    server.node = storage_node.Node(SECRET.encode())
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server
+
+
+def case_private_authority_and_host_in_capitals():
+    certificate = f"{w.top}/node.pem"
+    server = start_tls_node(certificate)
+    w.db.sql(f"UPDATE nodes SET node = 'https://LocalHost:{server.server_address[1]}' WHERE id = 1;")
+    w.old([1], node=0)
+    p = begin("--oneshot")
+    read_until(p, "certificate")
+    stop(p)
+    same("an unknown authority is not trusted", server.node.requests, 0)
+    same("a missing file", once("--ca-file", f"{w.top}/none").code, INPUT)
+    same("--ca-file", (once("--ca-file", certificate, "--grace-period", 0).code, w.left()), (DONE, 0))
+    for name in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL_CERT_FILE"):
+        w.old([1], node=0)
+        same(name, (once(env={name: certificate}).code, w.left()), (DONE, 0))
+    same("the signatures", (server.node.requests, server.node.refusals), (4, []))
+    server.shutdown()
+
+
+def case_proxy_variables_are_honoured():
+    proxy = w.nodes.url(1)
+    for env, requests in (({"http_proxy": proxy}, [0, 1]), ({"HTTP_PROXY": proxy}, [0, 2]),
+                          ({"HTTP_PROXY": proxy, "NO_PROXY": "127.0.0.1"}, [1, 2])):
+        w.old([1], node=0)
+        once(env=env)
+        same(f"node and proxy with {env}", [w.nodes.report(i)["requests"] for i in (0, 1)], requests)
