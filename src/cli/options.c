@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "base/units.h"
+#include "engine/draft.h"
 
 enum { SUGGEST_BYTES_MAX = 64, SHOWN_BYTES_MAX = 80 };
 
@@ -138,22 +138,6 @@ static bool is_real(const char *text)
     return end != text && *end == '\0' && errno == 0 && isfinite(value) && value >= 0;
 }
 
-bool dr_option_number(const struct dr_option *o, const char *text, uint64_t *out)
-{
-    uint64_t ms = 0;
-    if (o->type == DR_OPT_DAYS || o->type == DR_OPT_MS) {
-        return dr_parse_span(text, o->type == DR_OPT_DAYS ? DR_DAY_MS : 1, out);
-    }
-    if (o->type != DR_OPT_DURATION && o->type != DR_OPT_SIGNED_DURATION) {
-        return o->type == DR_OPT_SIZE ? dr_parse_size(text, out) : dr_parse_count(text, out);
-    }
-    if (!dr_parse_duration_ms(text, &ms)) {
-        return false;
-    }
-    *out = ms / DR_SECOND_MS + (ms % DR_SECOND_MS != 0);
-    return true;
-}
-
 static bool read_signed(const struct dr_option *o, const char *text, int64_t *out)
 {
     const bool is_negative = text[0] == '-';
@@ -161,7 +145,8 @@ static bool read_signed(const struct dr_option *o, const char *text, int64_t *ou
     if (dr_parse_i64(text, out)) {
         return true;
     }
-    if (o->type != DR_OPT_SIGNED_DURATION || !dr_option_number(o, text + is_negative, &size)) {
+    if (o->type != DR_OPT_SIGNED_DURATION ||
+        !dr_option_parse_number(o, text + is_negative, &size)) {
         return false;
     }
     *out = is_negative ? -(int64_t)size : (int64_t)size;
@@ -182,21 +167,22 @@ static const char *wanted_instead(const struct dr_option *o, const char *text)
     case DR_OPT_ALIAS:
         break;
     case DR_OPT_U64:
-        return dr_option_number(o, text, &u) ? NULL : "a whole number such as 500, 10k or 1M";
+        return dr_option_parse_number(o, text, &u) ? NULL : "a whole number such as 500, 10k or 1M";
     case DR_OPT_SIZE:
-        return dr_option_number(o, text, &u) ? NULL : "a size such as 4096, 64kB, 4MB or 4MiB";
+        return dr_option_parse_number(o, text, &u) ? NULL
+                                                   : "a size such as 4096, 64kB, 4MB or 4MiB";
     case DR_OPT_I64:
         return read_signed(o, text, &i) ? NULL : "a whole number";
     case DR_OPT_REAL:
         return is_real(text) ? NULL : "a number, 0 or more";
     case DR_OPT_DURATION:
-        return dr_option_number(o, text, &u) ? NULL : duration;
+        return dr_option_parse_number(o, text, &u) ? NULL : duration;
     case DR_OPT_SIGNED_DURATION:
         return read_signed(o, text, &i) ? NULL : duration;
     case DR_OPT_DAYS:
-        return dr_option_number(o, text, &u) ? NULL : "whole days, such as 30, 30d or 2w";
+        return dr_option_parse_number(o, text, &u) ? NULL : "whole days, such as 30, 30d or 2w";
     case DR_OPT_MS:
-        return dr_option_number(o, text, &u) ? NULL : "a duration such as 500ms or 2s";
+        return dr_option_parse_number(o, text, &u) ? NULL : "a duration such as 500ms or 2s";
     }
     return NULL;
 }
@@ -370,7 +356,8 @@ uint64_t dr_args_u64(const struct dr_args *a, const char *name, uint64_t absent)
 {
     const struct dr_given *given = find_given(a, name, 0);
     uint64_t value = absent;
-    return given != NULL && dr_option_number(given->option, given->text, &value) ? value : absent;
+    return given != NULL && dr_option_parse_number(given->option, given->text, &value) ? value
+                                                                                       : absent;
 }
 
 int64_t dr_args_i64(const struct dr_args *a, const char *name, int64_t absent)

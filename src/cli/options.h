@@ -43,8 +43,6 @@ DR_MUST enum dr_code dr_args_parse(int argc, const char *const *argv,
 
 /* NULL when `table` has no option of that name. An alias gives the option that it stands for. */
 const struct dr_option *dr_option_find(const struct dr_option *table, const char *name);
-/* A count, size or span in the option's own unit. A part of a second counts as a whole one. */
-bool dr_option_number(const struct dr_option *o, const char *text, uint64_t *out);
 
 bool dr_args_has(const struct dr_args *a, const char *name);
 /* The first value of an option, or `absent`. */

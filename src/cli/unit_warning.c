@@ -6,13 +6,14 @@
 #include <string.h>
 
 #include "cli/cli_private.h"
+#include "engine/draft.h"
 
 bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_bytes)
 {
     const struct dr_option *o = given->option;
     uint64_t seconds = 0;
     if ((o->type != DR_OPT_DURATION && o->type != DR_OPT_SIGNED_DURATION) ||
-        !dr_is_bare_number(given->text) || !dr_option_number(o, given->text, &seconds) ||
+        !dr_is_bare_number(given->text) || !dr_option_parse_number(o, given->text, &seconds) ||
         seconds == 0 || seconds > UINT32_MAX) {
         return false;
     }

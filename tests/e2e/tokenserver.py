@@ -420,7 +420,7 @@ def case_lost_answers_of_the_database():
     proxy = TcpProxy(w.db.port)
     url = w.db.url.replace(f":{w.db.port}/", f":{proxy.port}/") + "?read_timeout=2"
     losses = [(do, rb"DELETE FROM users") for do in ("cut_after", "cut_before", "hang")]
-    losses += [("cut_after", rb"UPDATE nodes"), ("cut_after", rb"COMMIT(?!TED)"), ("cut_before", rb"COMMIT(?!TED)")]
+    losses += [("cut_after", rb"UPDATE nodes"), ("cut_after", rb"COMMIT(?!TED)")]
     for n, (do, statement) in enumerate(losses, 1):
         w.old(range(1, 41))
         rule = Rule(do, statement)

@@ -180,7 +180,7 @@ static void refused_connection_was_never_sent(void **state)
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%d/1.5/7", ntohs(a.sin_port));
     start_url(url, NULL, TIMEOUT_MS, NULL);
     assert_int_equal(wait_answer().failure, DR_HTTP_CONNECT);
-    start_url("http://no.such.host.invalid/1.5/7", NULL, TIMEOUT_MS, NULL);
+    start_url("http://not..a.name/1.5/7", NULL, TIMEOUT_MS, NULL);
     assert_int_equal(wait_answer().failure, DR_HTTP_CONNECT);
     (void)snprintf(url, sizeof url, "https://127.0.0.1:%d/1.5/7", nodes.ports[0]);
     start_url(url, NULL, TIMEOUT_MS, NULL); /* TLS to a server that speaks none */

@@ -156,9 +156,9 @@ static void unknown_host_is_named(void **state)
 {
     (void)state;
     struct dr_statsd *s = NULL;
-    assert_int_equal(dr_statsd_create("no.such.host.invalid", 8125, "p", &s, &err), DR_UNREACHABLE);
+    assert_int_equal(dr_statsd_create("not..a name", 8125, "p", &s, &err), DR_UNREACHABLE);
     assert_null(s);
-    assert_non_null(strstr(err.msg, "no.such.host.invalid"));
+    assert_non_null(strstr(err.msg, "not..a name"));
 }
 
 static void *count_many(void *arg)
