@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "care/health.h"
+#include "care/notify.h"
 #include "engine/option.h"
 
 enum { THREADS_MAX = 256, PATH_BYTES = 4096 };
@@ -86,7 +87,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
 {
     struct dr_jr r;
     const json_t *protect = NULL;
-    const json_t *schedule = NULL; /* only checked here; schedule.c reads it */
+    const json_t *schedule = NULL; /* only checked here; schedule.c and notify.c read it */
     const char *level = NULL;
     uint64_t threads = 0;
     remove_comments(c->json);
@@ -98,6 +99,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);
     (void)dr_jr_object(&r, "alerts", false, &schedule);
     (void)dr_jr_object(&r, "tend", false, &schedule);
+    (void)dr_jr_object(&r, "notify", false, &schedule);
     enum dr_code rc = read_route_sections(&r, name, err);
     if (rc == DR_OK) {
         rc = dr_jr_finish(&r);
@@ -117,6 +119,9 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     }
     if (rc == DR_OK && schedule != NULL) {
         rc = dr_scheduler_check(c->json, err);
+        if (rc == DR_OK) {
+            rc = dr_notifier_check(c->json, err);
+        }
         if (rc == DR_INPUT) {
             dr_wrap(err, "%s", name);
         }

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "care/mirror.h"
+#include "care/notify.h"
 #include "cli/cli_private.h"
 #include "engine/worker/worker.h"
 #include "obs/progress.h"
@@ -194,6 +195,7 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
     if (dr_mirror_start(&mirrored, &mirror, &own) != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "nobody keeps status records", &own);
     }
+    struct dr_notifier *notifier = dr_notifier_start(c->queue, c->config.json, c->log);
     enum dr_code rc = dr_pool_run(&pool, err);
     if (rc == DR_OK && w->is_shown && w->is_terminal) {
         w->is_seen = false;
@@ -201,6 +203,7 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
     }
     close_line(w);
     dr_mirror_stop(mirror); /* by now the final state is in the queue */
+    dr_notifier_stop(notifier);
     return rc;
 }
 
@@ -294,7 +297,9 @@ static void say_late(struct dr_cli *c, const struct dr_op *op)
     uint64_t late = 0;
     struct dr_err ignored = {0};
     if (dr_queue_late(c->queue, op->id, &late, &ignored) == DR_OK && late > 0) {
-        dr_cli_say(c, "%s %s were written or came to match during the run; the next run takes them",
+        dr_cli_say(c,
+                   "%s %s still match: they were written or came to match during the run, or other "
+                   "data refers to them; the next run takes them if it can",
                    dr_human_count(late, count, sizeof count), dr_kinds_words(op->kind)->items);
     }
 }

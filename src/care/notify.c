@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Compares resting operations with those seen before, and keeps an outbox for each hook. */
+#include "care/notify.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/backoff.h"
+#include "base/file.h"
+#include "base/mem.h"
+#include "care/hook.h"
+#include "engine/operation/show.h"
+#include "engine/queue/watch.h"
+
+enum {
+    LOOK_MS = 1000,
+    APPROVAL_MS = 60000, /* whoever stores a plan usually approves it at once */
+    OVERLAP_MS = 600000, /* an ending becomes visible only when its transaction commits */
+    SEND_MS_MAX = 10000,
+    OUTBOX_MAX = 500,
+    HOOKS = 2,
+};
+
+struct hook {
+    const char *name;
+    enum dr_code (*send)(const char *target, const char *text, struct dr_err *err);
+    const char *target; /* NULL: not configured */
+    json_t *outbox;
+    uint32_t failures;
+    dr_mono_ms retry_at;
+};
+
+struct dr_notifier {
+    struct dr_queue *queue;
+    struct dr_log *log;
+    struct hook hook[HOOKS];
+    char *path;
+    dr_wall_ms since; /* earlier endings have been dealt with */
+    json_t *seen;     /* the ids of the events that were true at the last look */
+    bool is_unsaved;
+    atomic_bool is_stopping;
+    pthread_t thread;
+};
+
+static enum dr_code read_hooks(const json_t *config, struct hook *hook, struct dr_err *err)
+{
+    struct dr_jr r;
+    const json_t *section = json_object_get(config, "notify");
+    hook[0] = (struct hook){.name = "webhook", .send = dr_hook_post};
+    hook[1] = (struct hook){.name = "command", .send = dr_hook_run};
+    if (section == NULL) {
+        return DR_OK;
+    }
+    dr_jr_init(&r, section, "notify", err);
+    for (int i = 0; i < HOOKS; i++) {
+        (void)dr_jr_string(&r, hook[i].name, false, &hook[i].target);
+    }
+    enum dr_code rc = dr_jr_finish(&r);
+    return rc == DR_OK ? dr_hook_check("notify", hook[0].target, hook[1].target, err) : rc;
+}
+
+enum dr_code dr_notifier_check(const json_t *config, struct dr_err *err)
+{
+    struct hook hook[HOOKS];
+    return read_hooks(config, hook, err);
+}
+
+static void load(struct dr_notifier *n)
+{
+    struct dr_err err = {0};
+    json_t *state = NULL;
+    enum dr_code rc = dr_json_load(n->path, &state, &err);
+    if (rc != DR_OK && rc != DR_NOT_FOUND) {
+        dr_log_err(n->log, DR_LOG_WARN, "unsent notifications cannot be read", &err);
+    }
+    const json_t *since = json_object_get(state, "since");
+    n->is_unsaved = !json_is_integer(since);
+    n->since = n->is_unsaved ? dr_wall_now() : json_integer_value(since);
+    n->seen = json_incref(json_object_get(state, "seen"));
+    for (struct hook *h = n->hook; h < n->hook + HOOKS; h++) {
+        json_t *outbox = json_object_get(state, h->name);
+        h->outbox = h->target != NULL && json_is_array(outbox) ? json_incref(outbox) : json_array();
+    }
+    json_decref(state);
+}
+
+static void save(struct dr_notifier *n)
+{
+    struct dr_err err = {0};
+    if (!n->is_unsaved) {
+        return;
+    }
+    json_t *state =
+        json_pack("{s:I, s:O*, s:O, s:O}", "since", (json_int_t)n->since, "seen", n->seen,
+                  n->hook[0].name, n->hook[0].outbox, n->hook[1].name, n->hook[1].outbox);
+    char *text = state == NULL ? NULL : dr_json_text(state);
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(&err) : dr_file_replace(n->path, text, strlen(text), &err);
+    if (rc != DR_OK) {
+        dr_log_err(n->log, DR_LOG_WARN, "notifications may be repeated after a restart", &err);
+    }
+    n->is_unsaved = false;
+    dr_free(text);
+    json_decref(state);
+}
+
+/* NULL: nothing to tell. */
+static const char *event_of(const struct dr_op *op)
+{
+    if (dr_op_status_is_final(op->status)) {
+        return "ended";
+    }
+    if (op->status == DR_O_BLOCKED || op->status == DR_O_ROLLBACK_BLOCKED) {
+        return "blocked";
+    }
+    const bool is_at_limit = op->status == DR_O_PAUSED && !dr_op_is_paused_by_person(op);
+    const bool is_unapproved =
+        op->status == DR_O_PLANNED && dr_wall_now() - op->created_at >= APPROVAL_MS;
+    return is_at_limit || is_unapproved ? "needs_person" : NULL;
+}
+
+static json_t *payload_json(struct dr_notifier *n, const struct dr_op *op, const char *event,
+                            const char *id)
+{
+    char at[32];
+    char host[DR_NAME_BYTES] = "";
+    char text[2 * DR_REASON_BYTES];
+    (void)gethostname(host, sizeof host - 1);
+    (void)snprintf(text, sizeof text, "Operation %lld (%s of %s) is %s%s%s", (long long)op->id,
+                   op->kind, op->target,
+                   op->status == DR_O_PLANNED ? "waiting for approval"
+                                              : dr_op_status_name(op->status),
+                   op->wish_reason[0] != '\0' ? ": " : "", op->wish_reason);
+    return json_pack("{s:s, s:s, s:o, s:s, s:o, s:o, s:o?}", "event", event, "id", id, "text",
+                     dr_show_text_json(text), "at", dr_wall_text(dr_wall_now(), at, sizeof at),
+                     "host", dr_show_text_json(host), "data",
+                     dr_show_text_json(dr_queue_data_dir(n->queue)), "operation",
+                     dr_show_op_json(n->queue, op));
+}
+
+static enum dr_code enqueue(struct dr_notifier *n, json_t *payload, struct dr_err *err)
+{
+    int failed = 0;
+    for (struct hook *h = n->hook; h < n->hook + HOOKS; h++) {
+        if (json_array_size(h->outbox) >= OUTBOX_MAX) {
+            dr_log(n->log, DR_LOG_WARN, "the oldest unsent notification is dropped", "by=%s",
+                   h->name);
+            (void)json_array_remove(h->outbox, 0);
+        }
+        failed |= h->target != NULL && json_array_append(h->outbox, payload) != 0;
+    }
+    json_decref(payload);
+    return failed == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+static enum dr_code look_at(struct dr_notifier *n, int64_t op_id, json_t *seen, struct dr_err *err)
+{
+    char id[DR_NAME_BYTES];
+    struct dr_op op;
+    enum dr_code rc = dr_queue_op(n->queue, op_id, &op, err);
+    const char *event = rc == DR_OK ? event_of(&op) : NULL;
+    if (event == NULL) {
+        return rc == DR_NOT_FOUND ? DR_OK : rc;
+    }
+    (void)snprintf(id, sizeof id, "%lld-%s-%lld", (long long)op.id, event,
+                   (long long)(op.ended_at != 0 ? op.ended_at : op.progress_at));
+    if (json_object_set_new(seen, id, json_true()) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return json_object_get(n->seen, id) != NULL ? DR_OK
+                                                : enqueue(n, payload_json(n, &op, event, id), err);
+}
+
+static void look(struct dr_notifier *n)
+{
+    struct dr_err err = {0};
+    struct dr_op_ids ids = {.count = DR_WATCH_OPS};
+    const dr_wall_ms now = dr_wall_now();
+    int64_t after = 0;
+    json_t *seen = json_object();
+    enum dr_code rc = DR_OK;
+    if (n->since > now) { /* the clock was set back */
+        n->since = now - LOOK_MS;
+    }
+    while (rc == DR_OK && ids.count == DR_WATCH_OPS) {
+        rc = dr_queue_resting(n->queue, n->since, after, &ids, &err);
+        for (uint32_t i = 0; rc == DR_OK && i < ids.count; i++) {
+            after = ids.id[i];
+            rc = look_at(n, after, seen, &err);
+        }
+    }
+    if (rc != DR_OK) {
+        dr_log_err(n->log, DR_LOG_WARN, "notifications are delayed", &err);
+        (void)json_object_update(seen, n->seen);
+    } else if (n->since < now - OVERLAP_MS) {
+        n->since = now - OVERLAP_MS;
+    }
+    n->is_unsaved |= !json_equal(seen, n->seen);
+    json_decref(n->seen);
+    n->seen = seen;
+}
+
+static void deliver(struct dr_notifier *n, struct hook *h)
+{
+    static const struct dr_backoff backoff = {.first_ms = 1000, .max_ms = 60000};
+    const dr_mono_ms until = dr_mono_now() + SEND_MS_MAX;
+    while (json_array_size(h->outbox) > 0 && dr_mono_now() < until) {
+        struct dr_err err = {0};
+        char *text = dr_json_text(json_array_get(h->outbox, 0));
+        enum dr_code rc = text == NULL ? dr_fail_nomem(&err) : h->send(h->target, text, &err);
+        dr_free(text);
+        if (rc != DR_OK) {
+            dr_log(n->log, DR_LOG_WARN, "a notification could not be sent and is kept",
+                   "by=%s why=%s", h->name, err.msg);
+            h->retry_at =
+                dr_mono_now() + (dr_mono_ms)dr_backoff_ms(&backoff, ++h->failures, dr_random());
+            return;
+        }
+        h->failures = 0;
+        (void)json_array_remove(h->outbox, 0);
+        n->is_unsaved = true;
+    }
+}
+
+static bool is_stopping(void *arg)
+{
+    struct dr_notifier *n = arg;
+    return atomic_load(&n->is_stopping);
+}
+
+static void *notifier_main(void *arg)
+{
+    struct dr_notifier *n = arg;
+    for (bool is_last = false; !is_last;) {
+        is_last = dr_wait_ms(LOOK_MS, is_stopping, n);
+        look(n);
+        save(n);
+        for (struct hook *h = n->hook; h < n->hook + HOOKS; h++) {
+            if (is_last || dr_mono_now() >= h->retry_at) {
+                deliver(n, h);
+                save(n);
+            }
+        }
+    }
+    return NULL;
+}
+
+static void destroy(struct dr_notifier *n)
+{
+    if (n == NULL) {
+        return;
+    }
+    for (int i = 0; i < HOOKS; i++) {
+        json_decref(n->hook[i].outbox);
+    }
+    json_decref(n->seen);
+    dr_free(n->path);
+    dr_free(n);
+}
+
+static enum dr_code start(struct dr_notifier *n, const json_t *config, struct dr_err *err)
+{
+    n->path = dr_asprintf("%s/notifications.json", dr_queue_data_dir(n->queue));
+    enum dr_code rc = n->path == NULL ? dr_fail_nomem(err) : read_hooks(config, n->hook, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    load(n);
+    save(n); /* before any work, so that a crash cannot hide the first ending */
+    return pthread_create(&n->thread, NULL, notifier_main, n) == 0
+               ? DR_OK
+               : dr_fail(err, DR_NOMEM, "a thread cannot be started");
+}
+
+struct dr_notifier *dr_notifier_start(struct dr_queue *q, const json_t *config, struct dr_log *log)
+{
+    struct dr_err err = {0};
+    if (json_object_size(json_object_get(config, "notify")) == 0) {
+        return NULL;
+    }
+    struct dr_notifier *n = dr_calloc(1, sizeof *n);
+    if (n != NULL) {
+        n->queue = q;
+        n->log = log;
+    }
+    if ((n == NULL ? dr_fail_nomem(&err) : start(n, config, &err)) != DR_OK) {
+        dr_log_err(log, DR_LOG_WARN, "no notifications will be sent", &err);
+        destroy(n);
+        return NULL;
+    }
+    return n;
+}
+
+void dr_notifier_stop(struct dr_notifier *n)
+{
+    if (n != NULL) {
+        atomic_store(&n->is_stopping, true);
+        (void)pthread_join(n->thread, NULL);
+        destroy(n);
+    }
+}
