@@ -31,13 +31,13 @@ SINGLE_THREADED = re.compile("test_(conform|redis_|archive|keyseq|plan|request|c
                              "sqlite_shard|placement|table|ring|codec|route|replicas|promote|apply|random|"
                              "step_copy|tuning)")
 # These start first, so that none is left running alone at the end.
-SLOW = re.compile("crash|fuzz|e2e test_(table|sql|tokenserver|mongodb|points)|test_(conform|shard_ops|fleet|"
+SLOW = re.compile("crash|fuzz|e2e test_(table|sql|tokenserver|mongodb|points|page)|test_(conform|shard_ops|fleet|"
                   "manticore_store|redis_trouble|redis_cluster|purge_trouble|cluster|raft|files|queue_io|sql_walk|"
                   "sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
-WITH_LONG_FORM = {"test_cluster", "test_table", "test_table_manticore"}
-WITH_NPM = {"test_catalog", "test_cluster"}
+WITH_LONG_FORM = {"test_cluster", "test_peers", "test_table", "test_table_life", "test_table_manticore"}
+WITH_NPM = {"test_catalog", "test_cluster", "test_page"}
 
 
 def set_environment(templates):
@@ -98,8 +98,9 @@ def choose_tasks(is_soak, is_wanted):
     program = build("drover", "build/test", ["drover", "drover-sample", "installed"])
     # Tests have no network: they install their clients from npm's cache, which this fills.
     npm = Task("fetch npm clients",
-               ["sh", "-c", "mkdir -p build/npm && cp tests/e2e/catalog/package*.json build/npm && cd build/npm && "
-                "timeout 300 npm ci --ignore-scripts --no-audit --no-fund --prefer-offline"], is_test=False)
+               ["sh", "-c", "mkdir -p build/npm && cd build/npm && for lock in ../../tests/e2e/*/package-lock.json; do "
+                "cp ${lock%/*}/package*.json . && "
+                "timeout 300 npm ci --ignore-scripts --no-audit --no-fund --prefer-offline || exit; done"], is_test=False)
     builds = [npm, program]
     tests = [Task(name, one + command.split(), needs)
              for name, command, needs in scripts(is_soak, program, npm) if is_wanted(name)]
