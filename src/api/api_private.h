@@ -14,9 +14,14 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/str.h"
+#include "care/step_map.h"
 #include "engine/kind.h"
 #include "engine/option.h"
 #include "engine/queue/queue.h"
+#include "obs/timeline.h"
+
+#define API_PAGE_HEADER "Drover-Page"
+#define API_HTML "text/html; charset=utf-8"
 
 enum { API_PATH_BYTES = 256, API_TEXT_BYTES = 512, API_CODE_BYTES = 32, API_FIELD_BYTES = 128 };
 
@@ -64,6 +69,10 @@ struct dr_api {
     atomic_uint plans;         /* surveys going on */
     atomic_size_t large_bytes; /* of the large bodies being received or worked on */
     struct dr_grpc *grpc;      /* NULL: none */
+    struct dr_timeline *timeline;
+    struct dr_step_maps *maps;
+    atomic_uint streams; /* of events, open now */
+    atomic_bool is_stopping;
     struct dr_ready ready;
     pthread_mutex_t scrape; /* gauges are set and printed by one request at a time */
     struct {                /* of the rollbacks in the queue, what is counted already */
@@ -82,9 +91,10 @@ struct dr_call {
     char method[16];
     char path[API_PATH_BYTES]; /* as it came, cut: for the log */
     const struct dr_route *route;
-    char *param;     /* decoded {id}; NULL when the route has none */
-    char *param2;    /* the second one */
-    bool is_catalog; /* the path is one of the catalog's, whatever the method */
+    char *param;       /* decoded {id}; NULL when the route has none */
+    char *param2;      /* the second one */
+    bool is_catalog;   /* the path is one of the catalog's, whatever the method */
+    bool is_page_read; /* an open page asks all day, which must not fill the log */
     int64_t op_id;
     enum dr_api_role role;
     char who[DR_NAME_BYTES]; /* "api:NAME" */
@@ -99,7 +109,10 @@ struct dr_call {
     /* the answer */
     unsigned status;
     json_t *reply;
-    struct dr_str text; /* instead of reply, when it is plain text */
+    const char *content_type; /* of `text` or `stream`; NULL: `reply` is sent */
+    struct dr_str text;
+    struct MHD_Response *stream;
+    const char *policy; /* Content-Security-Policy, or NULL */
     char location[64];
     bool is_text;
     bool is_answered;
@@ -126,6 +139,15 @@ struct dr_kind_route {
  * does. The parameters are decoded into c->param and c->param2. */
 const struct dr_route *dr_route_find(struct dr_call *c, const char *path, char *allow_out,
                                      size_t allow_bytes);
+
+/* page.c: if the request is for a file of the web page, fills the answer. These need no token. */
+bool dr_page_answer(struct dr_call *c, const char *path);
+/* Why a browser's request is refused; NULL for our own page and for other clients. */
+const char *dr_page_refusal(const struct dr_call *c);
+
+/* form.c: `name` may be NULL. *out is the caller's, also on failure. */
+DR_MUST enum dr_code dr_api_job_of_form(const char *kind_name, const char *name,
+                                        const json_t *options, json_t **out, struct dr_err *err);
 
 /* reply.c */
 /* HTTP status of a failure. */
@@ -173,11 +195,18 @@ void dr_api_count_request(const struct dr_call *c);
 /* Note how long a durable call took; returns rc. */
 void dr_api_count_commit(struct dr_api *api, int64_t begin_us);
 
-/* the handlers: jobs.c, ops.c, health.c, monitor.c */
+/* the handlers */
 #define DR_API_HANDLER(name) enum dr_code name(struct dr_call *c, struct dr_err *err)
 DR_API_HANDLER(dr_api_submit);
 DR_API_HANDLER(dr_api_submit_form);
 DR_API_HANDLER(dr_api_kinds);
+DR_API_HANDLER(dr_api_plan);
+DR_API_HANDLER(dr_api_session);
+DR_API_HANDLER(dr_api_events);
+DR_API_HANDLER(dr_api_op_plan);
+DR_API_HANDLER(dr_api_op_map);
+DR_API_HANDLER(dr_api_op_certificate);
+DR_API_HANDLER(dr_api_retry);
 DR_API_HANDLER(dr_api_list);
 DR_API_HANDLER(dr_api_get);
 DR_API_HANDLER(dr_api_steps);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The requests that store a new operation: any job, and the routes that kinds describe.
- * What comes in here counts as approved by its sender. */
+ * A job counts as approved by its sender, except with POST /plans. */
 #include <stdio.h>
 #include <string.h>
 
@@ -70,12 +70,12 @@ static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struc
     return rc;
 }
 
-static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p, const char *key,
-                                   const json_t *asked, bool is_configured, struct dr_err *err)
+static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
+                                   const struct dr_job_put *put, bool is_configured,
+                                   struct dr_err *err)
 {
     int64_t op_id = 0;
     bool is_repeated = false;
-    const struct dr_job_put put = {.wish = DR_WISH_RUN, .by = c->who, .key = key, .asked = asked};
     enum dr_code rc = plan_in_turn(c, p, err);
     if (rc == DR_OK && dr_job_is_nothing_due(p)) {
         c->status = MHD_HTTP_OK;
@@ -87,7 +87,7 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p, con
     }
     if (rc == DR_OK) {
         int64_t begin = dr_mono_us();
-        rc = dr_job_store(c->api->serve->queue, p, &put, &op_id, &is_repeated, &c->place, err);
+        rc = dr_job_store(c->api->serve->queue, p, put, &op_id, &is_repeated, &c->place, err);
         dr_api_count_commit(c->api, begin);
     }
     return rc == DR_OK ? answer_op(c, op_id, is_repeated, err) : rc;
@@ -115,7 +115,9 @@ static enum dr_code submit(struct dr_call *c, json_t *job, const json_t *asked, 
             rc = may_be_irreversible(c, is_configured, err);
         }
         if (rc == DR_OK) {
-            rc = plan_and_store(c, &p, key, asked, is_configured, err);
+            const struct dr_job_put put = {
+                .wish = DR_WISH_RUN, .by = c->who, .key = key, .asked = asked};
+            rc = plan_and_store(c, &p, &put, is_configured, err);
         }
     }
     dr_prepared_fini(&p);
@@ -125,6 +127,51 @@ static enum dr_code submit(struct dr_call *c, json_t *job, const json_t *asked, 
 enum dr_code dr_api_submit(struct dr_call *c, struct dr_err *err)
 {
     return submit(c, json_incref(c->json), c->json, false, err);
+}
+
+/* *job_out is the caller's, also on failure. */
+static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out, bool *is_kept_out,
+                                   struct dr_err *err)
+{
+    struct dr_jr r;
+    const json_t *job = NULL;
+    const json_t *options = NULL;
+    const char *kind = NULL;
+    const char *name = NULL;
+    dr_jr_init(&r, c->json, "body", err);
+    (void)dr_jr_bool(&r, "keep", false, is_kept_out);
+    if (dr_jr_object(&r, "job", false, &job)) {
+        *job_out = json_incref((json_t *)job);
+        return dr_jr_finish(&r);
+    }
+    (void)dr_jr_string(&r, "kind", true, &kind);
+    (void)dr_jr_string(&r, "name", false, &name);
+    (void)dr_jr_object(&r, "options", true, &options);
+    enum dr_code rc = dr_jr_finish(&r);
+    return rc == DR_OK ? dr_api_job_of_form(kind, name, options, job_out, err) : rc;
+}
+
+static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p, struct dr_err *err)
+{
+    enum dr_code rc = plan_in_turn(c, p, err);
+    return rc == DR_OK ? dr_plan_to_json(p->plan, false, &c->reply, err) : rc;
+}
+
+/* A dry run, or with "keep" a stored plan that runs only when somebody resumes it. */
+enum dr_code dr_api_plan(struct dr_call *c, struct dr_err *err)
+{
+    const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = c->who};
+    struct dr_prepared p = {0};
+    bool is_kept = false;
+    enum dr_code rc = read_plan_body(c, &p.job, &is_kept, err);
+    if (rc == DR_OK) {
+        rc = dr_job_parse(&c->api->serve->config->rules, p.job, "job", &p, err);
+    }
+    if (rc == DR_OK) {
+        rc = is_kept ? plan_and_store(c, &p, &put, false, err) : dry_run(c, &p, err);
+    }
+    dr_prepared_fini(&p);
+    return rc;
 }
 
 /* What the sender asks for: the id and the body. This only refuses other keys; the kind's parser
@@ -141,6 +188,9 @@ static enum dr_code read_form(const struct dr_call *c, const struct dr_kind *kin
     }
     *out = json_pack("{s:s, s:[o]}", "kind", kind->name, route->id_key, id);
     int bad = *out == NULL;
+    if (c->json == NULL) {
+        return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+    }
     dr_jr_init(&r, c->json, "body", err);
     for (const char *const *key = route->body_keys; *key != NULL; key++) {
         if (dr_jr_any(&r, *key, false, &value)) {

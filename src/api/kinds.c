@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /kinds: the descriptions of the registered kinds. Runs in the connection's thread. */
 #include "api/api_private.h"
+#include "engine/draft.h"
 
 static const char *const type_names[] = {
     [DR_OPT_FLAG] = "flag",        [DR_OPT_TEXT] = "text",
@@ -18,9 +19,10 @@ static json_t *command_json(const struct dr_form *form)
         if (o->type == DR_OPT_ALIAS) {
             continue;
         }
-        json_t *one = json_pack("{s:s, s:s?, s:s, s:b, s:b, s:s}", "name", o->name, "key", o->key,
-                                "type", type_names[o->type], "required", o->is_required,
-                                "repeatable", o->is_many, "help", o->help);
+        json_t *one = json_pack("{s:s, s:s?, s:s, s:b, s:b, s:s, s:s?, s:b}", "name", o->name,
+                                "key", o->key, "type", type_names[o->type], "required",
+                                o->is_required, "repeatable", o->is_many, "help", o->help,
+                                "placeholder", o->value, "cli_only", dr_option_is_cli_only(o));
         if (json_array_append_new(options, one) != 0) {
             json_decref(options);
             return NULL;

@@ -387,7 +387,7 @@ enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
         set_gauge(api->metrics, &build, DROVER_VERSION, 1);
         set_gauge(api->metrics, &started, NULL, (double)api->started_at / 1000.0);
         dr_metrics_text(api->metrics, &c->text);
-        c->is_text = true;
+        c->content_type = "text/plain; version=0.0.4; charset=utf-8";
         rc = c->text.is_short ? dr_fail_nomem(err) : DR_OK;
     }
     (void)pthread_mutex_unlock(&api->scrape);

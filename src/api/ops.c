@@ -257,6 +257,15 @@ enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)
     return rc == DR_OK ? rollback_to(c, step_id, reason, err) : rc;
 }
 
+enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
+{
+    uint64_t count = 0;
+    c->place = DR_AT_DATA;
+    c->status = MHD_HTTP_ACCEPTED;
+    enum dr_code rc = dr_queue_redrive(queue_of(c), c->op_id, 0, c->who, &count, err);
+    return rc == DR_OK ? answer_op(c, err) : rc;
+}
+
 /* Speed is for operators; the number of items that may go is a guard, and guards are for admins. */
 enum dr_code dr_api_tune(struct dr_call *c, struct dr_err *err)
 {

@@ -146,7 +146,7 @@ void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const ch
     json_decref(c->reply);
     c->reply = error == NULL ? NULL : json_pack("{s:o}", "error", error);
     c->status = status;
-    c->is_text = false;
+    c->content_type = NULL;
 }
 
 void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err *err)
@@ -171,7 +171,7 @@ static char no_memory[] =
 /* The body as text; NULL when memory is short. */
 static char *body_text(struct dr_call *c)
 {
-    if (c->is_text) {
+    if (c->content_type != NULL) {
         return dr_str_take(&c->text);
     }
     char *text = NULL;
@@ -195,7 +195,7 @@ static struct MHD_Response *make_response(struct dr_call *c)
     }
     if (r == NULL) {
         c->status = MHD_HTTP_SERVICE_UNAVAILABLE;
-        c->is_text = false;
+        c->content_type = NULL;
         r = MHD_create_response_from_buffer(sizeof no_memory - 1, no_memory,
                                             MHD_RESPMEM_PERSISTENT);
     }
@@ -204,15 +204,17 @@ static struct MHD_Response *make_response(struct dr_call *c)
 
 enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *value)
 {
-    struct MHD_Response *r = make_response(c);
+    struct MHD_Response *r = c->stream != NULL ? c->stream : make_response(c);
     c->is_answered = true;
     if (r == NULL) {
         return MHD_NO; /* not even the response's head: the connection is closed */
     }
     /* A header that does not fit into memory is missing, which no caller's safety hangs on. */
     (void)MHD_add_response_header(r, MHD_HTTP_HEADER_CONTENT_TYPE,
-                                  c->is_text ? "text/plain; version=0.0.4; charset=utf-8"
-                                             : "application/json");
+                                  c->content_type != NULL ? c->content_type : "application/json");
+    if (c->policy != NULL) {
+        (void)MHD_add_response_header(r, "Content-Security-Policy", c->policy);
+    }
     (void)MHD_add_response_header(r, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
     (void)MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
     if (c->status == MHD_HTTP_SERVICE_UNAVAILABLE) {

@@ -10,6 +10,8 @@
 static const char *const no_query[] = {NULL};
 static const char *const page_query[] = {"before", "limit", NULL};
 static const char *const step_query[] = {"after", "limit", "status", NULL};
+static const char *const event_query[] = {"operation", "search", "offset", NULL};
+static const char *const format_query[] = {"format", NULL};
 
 #define OURS(method, path, name, role, query, body, run)                                           \
     {                                                                                              \
@@ -38,6 +40,16 @@ static const struct dr_route routes[] = {
          dr_api_tune),
     OURS("GET", "/operations/{id}/rollbacks", "listRollbacksOfOperation", DR_ROLE_READ, page_query,
          BODY_NONE, dr_api_op_rollbacks),
+    OURS("GET", "/operations/{id}/plan", "getPlan", DR_ROLE_READ, no_query, BODY_NONE,
+         dr_api_op_plan),
+    OURS("GET", "/operations/{id}/map", "getMap", DR_ROLE_READ, no_query, BODY_NONE, dr_api_op_map),
+    OURS("GET", "/operations/{id}/certificate", "getCertificate", DR_ROLE_READ, format_query,
+         BODY_NONE, dr_api_op_certificate),
+    OURS("POST", "/operations/{id}/retry", "retryQuarantinedSteps", DR_ROLE_OPERATE, no_query,
+         BODY_NONE, dr_api_retry),
+    OURS("POST", "/plans", "planJob", DR_ROLE_OPERATE, no_query, BODY_MUST, dr_api_plan),
+    OURS("GET", "/session", "getSession", DR_ROLE_READ, no_query, BODY_NONE, dr_api_session),
+    OURS("GET", "/events", "watchOperations", DR_ROLE_READ, event_query, BODY_NONE, dr_api_events),
     OURS("GET", "/rollbacks", "listRollbacks", DR_ROLE_READ, page_query, BODY_NONE,
          dr_api_rollbacks),
     OURS("GET", "/health", "getHealth", DR_ROLE_READ, no_query, BODY_NONE, dr_api_health),
@@ -65,7 +77,7 @@ static void collect_kind_routes(void)
             assert(kind_route_count < KIND_ROUTES_MAX);
             kind_routes[kind_route_count++] =
                 (struct dr_kind_route){OURS(r->method, r->path, r->name, DR_ROLE_OPERATE, no_query,
-                                            BODY_MUST, dr_api_submit_form),
+                                            BODY_MAY, dr_api_submit_form),
                                        kind};
         }
     }

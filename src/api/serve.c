@@ -6,15 +6,18 @@
 #include "api/api_private.h"
 #include "care/health.h"
 #include "care/mirror.h"
+#include "care/notify.h"
 #include "engine/worker/worker.h"
 
-static enum dr_code run_pool(const struct dr_serve *s, struct dr_metrics *m, struct dr_err *err)
+static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
 {
+    const struct dr_serve *s = api->serve;
     const struct dr_pool_config pool = {
         .queue = s->queue,
         .log = s->log,
-        .metrics = m,
+        .metrics = api->metrics,
         .context = s->context,
+        .timeline = api->timeline,
         .threads = s->threads,
         .is_forever = true,
         .ask_stop = s->ask_stop,
@@ -25,7 +28,7 @@ static enum dr_code run_pool(const struct dr_serve *s, struct dr_metrics *m, str
     const struct dr_scheduler_config schedule = {.queue = s->queue,
                                                  .context = s->context,
                                                  .log = s->log,
-                                                 .metrics = m,
+                                                 .metrics = api->metrics,
                                                  .config =
                                                      s->config == NULL ? NULL : s->config->json,
                                                  .recovers = true};
@@ -38,9 +41,11 @@ static enum dr_code run_pool(const struct dr_serve *s, struct dr_metrics *m, str
         dr_err_clear(err);
     }
     *s->place = DR_AT_DATA;
+    struct dr_notifier *notifier = dr_notifier_start(s->queue, schedule.config, s->log);
     enum dr_code rc = dr_pool_run(&pool, err);
     dr_scheduler_stop(scheduler);
     dr_mirror_stop(mirror); /* by now the final states are in the queue */
+    dr_notifier_stop(notifier);
     if (rc == DR_STOPPED) { /* that is how a daemon ends well */
         dr_err_clear(err);
         return DR_OK;
@@ -82,7 +87,7 @@ enum dr_code dr_api_serve(const struct dr_serve *s, struct dr_err *err)
         dr_log(s->log, DR_LOG_INFO, "serving gRPC", "listen=%s port=%u", s->grpc_listen,
                (unsigned)dr_api_grpc_port(api));
     }
-    rc = run_pool(s, m, err);
+    rc = run_pool(api, err);
     dr_log_event(s->log, DR_LOG_INFO, "ending");
 out:
     dr_api_stop(api);

@@ -130,15 +130,6 @@ static bool authenticate(struct dr_call *c)
     return c->role != DR_ROLE_NONE;
 }
 
-/* A browser says where a page's request comes from. No page has any business here, and a service on
- * a loopback address is what pages on the Internet like to reach. */
-static bool is_from_page(const struct dr_call *c)
-{
-    const char *site = dr_call_header(c, "Sec-Fetch-Site");
-    return dr_call_header(c, MHD_HTTP_HEADER_ORIGIN) != NULL ||
-           (site != NULL && strcmp(site, "none") != 0);
-}
-
 static bool is_json_type(const char *type)
 {
     static const char json[] = "application/json";
@@ -168,7 +159,7 @@ static bool check_body_headers(struct dr_call *c)
     const char *length = dr_call_header(c, MHD_HTTP_HEADER_CONTENT_LENGTH);
     bool is_chunked = dr_call_header(c, MHD_HTTP_HEADER_TRANSFER_ENCODING) != NULL;
     if (length != NULL && !dr_parse_u64(length, &bytes)) {
-        dr_call_fail(c, MHD_HTTP_BAD_REQUEST, "INPUT", "Content-Length is no number");
+        dr_call_fail(c, MHD_HTTP_BAD_REQUEST, "INPUT", "Content-Length is not a number");
         return false;
     }
     bool has_body = is_chunked || bytes > 0;
@@ -219,13 +210,17 @@ static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out
     c->route = dr_route_find(c, path, allow, sizeof allow);
     bool is_open = c->route != NULL && c->route->info.role == DR_ROLE_NONE;
     bool is_known = authenticate(c);
+    const char *refusal = dr_page_refusal(c);
     const char *header = NULL;
     const char *value = NULL;
     if (header_bytes > DR_API_HEADER_BYTES_MAX) {
         dr_call_fail(c, MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE, "HEADERS_TOO_LARGE",
                      "the headers are larger than 16 KiB");
-    } else if (is_from_page(c)) {
-        dr_call_fail(c, MHD_HTTP_FORBIDDEN, "DENIED", "requests of web pages are not served");
+    } else if (dr_page_answer(c, path)) {
+        header = MHD_HTTP_HEADER_VARY;
+        value = MHD_HTTP_HEADER_ACCEPT;
+    } else if (refusal != NULL) {
+        dr_call_fail(c, MHD_HTTP_FORBIDDEN, "DENIED", refusal);
     } else if (c->route != NULL && c->route->is_peer && !is_peer(c)) {
         dr_call_fail(c, MHD_HTTP_UNAUTHORIZED, "UNAUTHORIZED",
                      "this is for other peers: it needs the peer token (--peer-token-file)");
@@ -347,6 +342,7 @@ static struct dr_call *begin_call(struct dr_api *api, struct MHD_Connection *con
     c->connection = connection;
     c->begin_us = dr_mono_us();
     c->body_until = dr_mono_now() + (dr_mono_ms)DR_API_TIMEOUT_S * 1000;
+    c->is_page_read = strcmp(method, "GET") == 0 && dr_call_header(c, API_PAGE_HEADER) != NULL;
     dr_copy_text(c->method, sizeof c->method, method);
     dr_copy_text(c->path, sizeof c->path, path);
     dr_str_init(&c->body);
@@ -389,7 +385,8 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **ca
     if (c->is_answered) {
         dr_api_count_request(c);
     }
-    dr_log(c->api->serve->log, DR_LOG_INFO, "request",
+    dr_log(c->api->serve->log,
+           c->is_page_read && c->status == MHD_HTTP_OK ? DR_LOG_DEBUG : DR_LOG_INFO, "request",
            "method=%s path=%s code=%u ms=%.1f who=%s end=%s", c->method, c->path, c->status,
            (double)(dr_mono_us() - c->begin_us) / 1000.0, c->who[0] != '\0' ? c->who : "-",
            how == MHD_REQUEST_TERMINATED_COMPLETED_OK ? "sent" : "cut");
@@ -454,8 +451,12 @@ enum dr_code dr_api_start(const struct dr_serve *s, struct dr_metrics *m, struct
     api->started_at = dr_wall_now();
     (void)pthread_mutex_init(&api->ready.mutex, NULL);
     (void)pthread_mutex_init(&api->scrape, NULL);
-    enum dr_code rc =
-        s->tokens_path != NULL ? dr_tokens_load(s->tokens_path, &api->tokens, err) : DR_OK;
+    api->timeline = dr_timeline_create();
+    api->maps = dr_step_maps_create();
+    enum dr_code rc = api->timeline == NULL || api->maps == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (rc == DR_OK && s->tokens_path != NULL) {
+        rc = dr_tokens_load(s->tokens_path, &api->tokens, err);
+    }
     if (rc == DR_OK) {
         rc = dr_listen_open(s->listen, api->tokens == NULL, &fd, &api->port, err);
     }
@@ -491,10 +492,13 @@ void dr_api_stop(struct dr_api *api)
     if (api == NULL) {
         return;
     }
+    atomic_store(&api->is_stopping, true);
     dr_grpc_stop(api->grpc);
     if (api->daemon != NULL) {
         MHD_stop_daemon(api->daemon); /* closes the listening socket as well */
     }
+    dr_step_maps_destroy(api->maps);
+    dr_timeline_destroy(api->timeline);
     dr_tokens_destroy(api->tokens);
     (void)pthread_mutex_destroy(&api->scrape);
     (void)pthread_mutex_destroy(&api->ready.mutex);

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /events: server-sent events with the whole state of a list of operations, or of one. A client
+ * that reconnects has therefore missed nothing. Runs in the connection's thread. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/api_private.h"
+#include "base/backoff.h"
+#include "base/json_build.h"
+#include "base/mem.h"
+#include "engine/operation/explain.h"
+#include "engine/operation/show.h"
+#include "engine/operation/steer.h"
+#include "engine/queue/watch.h"
+
+enum { STREAMS_MAX = 48, INTERVAL_MS = 1000, BLOCK_BYTES = 16 * 1024, SEARCH_BYTES = 1024 };
+
+struct stream {
+    struct dr_api *api;
+    int64_t op_id; /* 0: the list */
+    int64_t offset;
+    char search[SEARCH_BYTES];
+    char *event;        /* the last one */
+    const char *unsent; /* the rest of `event` or of a heartbeat */
+};
+
+/* By items where the plan knows them and some are going; otherwise by steps. */
+static json_t *eta_json(const struct dr_op *op, struct dr_speed speed, uint64_t done,
+                        uint64_t total)
+{
+    const bool counts_steps =
+        op->is_atomic && (op->wish == DR_WISH_ROLLBACK || op->items_estimated == 0);
+    if (!counts_steps && speed.items_s > 0 && total > done) {
+        return json_real((double)(total - done) / speed.items_s);
+    }
+    const uint64_t left =
+        op->count[DR_S_CREATED] + op->count[DR_S_LEASED] + op->count[DR_S_UNDOING];
+    return speed.steps_s > 0 && left > 0 ? json_real((double)left / speed.steps_s) : json_null();
+}
+
+static json_t *live_json(struct dr_api *api, const struct dr_op *op)
+{
+    uint64_t done = 0;
+    uint64_t total = 0;
+    struct dr_speed speed = {0};
+    dr_show_progress_of(op, &done, &total);
+    if (!dr_op_status_is_resting(op->status)) {
+        speed = dr_timeline_speed(api->timeline, dr_mono_now(), op->id);
+    }
+    json_t *j = dr_show_op_json(api->serve->queue, op);
+    dr_json_put(&j, "progress",
+                json_pack("{s:I, s:I, s:f, s:o}", "done", (json_int_t)done, "total",
+                          (json_int_t)total, "rate", speed.items_s, "eta_s",
+                          eta_json(op, speed, done, total)));
+    dr_json_put(&j, "approved", json_boolean(dr_op_is_approved(op)));
+    dr_json_put(&j, "can_roll_back", json_boolean(dr_show_is_undo_possible(op)));
+    return j;
+}
+
+static enum dr_code read_list(const struct stream *s, json_t **out, struct dr_err *err)
+{
+    struct dr_op op;
+    struct dr_op_ids ids;
+    json_t *list = json_array();
+    enum dr_code rc = dr_queue_search(s->api->serve->queue, s->search, s->offset, &ids, err);
+    for (uint32_t i = 0; rc == DR_OK && i < ids.count; i++) {
+        rc = dr_queue_op(s->api->serve->queue, ids.id[i], &op, err);
+        if (rc == DR_OK) {
+            dr_json_push(&list, live_json(s->api, &op));
+        } else if (rc == DR_NOT_FOUND) { /* cleaned up meanwhile */
+            rc = DR_OK;
+        }
+    }
+    *out = json_pack("{s:o, s:i}", "operations", list, "limit", DR_WATCH_OPS);
+    return rc;
+}
+
+static enum dr_code read_one(const struct stream *s, json_t **out, struct dr_err *err)
+{
+    struct dr_op op;
+    json_t *explained = NULL;
+    enum dr_code rc = dr_queue_op(s->api->serve->queue, s->op_id, &op, err);
+    if (rc == DR_OK) {
+        rc = dr_explain_op_json(s->api->serve->queue, &op, &explained, err);
+    }
+    if (rc == DR_OK) {
+        /* The charts of an ended operation stop where it ended. */
+        const dr_mono_ms until =
+            dr_mono_now() - (op.ended_at != 0 ? dr_wall_now() - op.ended_at : 0);
+        *out = json_pack("{s:o, s:O, s:o}", "operation", live_json(s->api, &op), "explanation",
+                         json_object_get(explained, "explanation"), "timeline",
+                         dr_timeline_json(s->api->timeline, until, op.id));
+    }
+    json_decref(explained);
+    return rc;
+}
+
+static enum dr_code next_event(struct stream *s, struct dr_err *err)
+{
+    json_t *state = NULL;
+    enum dr_code rc = s->op_id != 0 ? read_one(s, &state, err) : read_list(s, &state, err);
+    char *text = rc == DR_OK && state != NULL
+                     ? json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(4))
+                     : NULL;
+    char *event = text != NULL ? dr_asprintf("data: %s\n\n", text) : NULL;
+    free(text);
+    json_decref(state);
+    if (event == NULL) {
+        return rc != DR_OK ? rc : dr_fail_nomem(err);
+    }
+    s->unsent = s->event != NULL && strcmp(s->event, event) == 0 ? ":\n\n" : event;
+    dr_free(s->event);
+    s->event = event;
+    return DR_OK;
+}
+
+static bool is_stopping(void *arg)
+{
+    struct dr_api *api = arg;
+    return atomic_load(&api->is_stopping);
+}
+
+/* A failure ends the stream. The client learns the reason when it connects again. */
+static ssize_t read_stream(void *arg, uint64_t position, char *buf, size_t buf_bytes)
+{
+    struct stream *s = arg;
+    struct dr_err err = {0};
+    (void)position;
+    if (s->unsent[0] == '\0' &&
+        (dr_wait_ms(INTERVAL_MS, is_stopping, s->api) || next_event(s, &err) != DR_OK)) {
+        return MHD_CONTENT_READER_END_OF_STREAM;
+    }
+    const size_t bytes = strnlen(s->unsent, buf_bytes);
+    memcpy(buf, s->unsent, bytes);
+    s->unsent += bytes;
+    return (ssize_t)bytes;
+}
+
+static void destroy_stream(void *arg)
+{
+    struct stream *s = arg;
+    (void)atomic_fetch_sub(&s->api->streams, 1);
+    dr_free(s->event);
+    dr_free(s);
+}
+
+static enum dr_code read_query(const struct dr_call *c, struct stream *s, struct dr_err *err)
+{
+    const char *search = dr_call_query(c, "search");
+    if (search != NULL && strlen(search) >= sizeof s->search) {
+        return dr_fail(err, DR_INPUT, "query.search: is longer than %d bytes", SEARCH_BYTES - 1);
+    }
+    dr_copy_text(s->search, sizeof s->search, search != NULL ? search : "");
+    (void)MHD_http_unescape(s->search);
+    enum dr_code rc = dr_call_query_i64(c, "operation", 1, INT64_MAX, &s->op_id, err);
+    return rc == DR_OK ? dr_call_query_i64(c, "offset", 0, INT32_MAX, &s->offset, err) : rc;
+}
+
+enum dr_code dr_api_events(struct dr_call *c, struct dr_err *err)
+{
+    struct stream *s = dr_calloc(1, sizeof *s);
+    if (s == NULL) {
+        return dr_fail_nomem(err);
+    }
+    s->api = c->api;
+    enum dr_code rc =
+        atomic_fetch_add(&c->api->streams, 1) >= STREAMS_MAX
+            ? dr_fail(err, DR_BUSY, "%d viewers are connected; try again later", STREAMS_MAX)
+            : read_query(c, s, err);
+    if (rc == DR_OK) {
+        c->place = DR_AT_DATA;
+        rc = next_event(s, err);
+    }
+    if (rc == DR_OK) {
+        c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_stream, s,
+                                                      destroy_stream);
+    }
+    if (c->stream == NULL) {
+        destroy_stream(s);
+        return rc != DR_OK ? rc : dr_fail_nomem(err);
+    }
+    c->content_type = "text/event-stream";
+    (void)MHD_add_response_header(c->stream, "X-Accel-Buffering", "no"); /* for nginx */
+    return DR_OK;
+}

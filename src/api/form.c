@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Builds a job from the options of a kind, written as on the command line. Pure. */
+#include <string.h>
+
+#include "api/api_private.h"
+#include "engine/draft.h"
+
+static enum dr_code give_value(const struct dr_option *o, const json_t *value, json_t *given,
+                               struct dr_err *err)
+{
+    if (o->type == DR_OPT_FLAG ? !json_is_boolean(value) : !json_is_string(value)) {
+        return dr_fail(err, DR_INPUT, "body.options.%s: must be %s", o->name,
+                       o->type == DR_OPT_FLAG ? "true or false" : "a string");
+    }
+    return json_is_false(value) ? DR_OK : dr_draft_give(given, o, json_string_value(value), err);
+}
+
+static enum dr_code give_option(const struct dr_option *o, const json_t *value, json_t *given,
+                                struct dr_err *err)
+{
+    /* An empty list is refused: leaving the option out could widen what is erased. */
+    if (!o->is_many || json_array_size(value) == 0) {
+        return give_value(o, value, given, err);
+    }
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(value); i++) {
+        rc = give_value(o, json_array_get(value, i), given, err);
+    }
+    return rc;
+}
+
+static enum dr_code read_options(const struct dr_form *form, const json_t *options, json_t *given,
+                                 struct dr_err *err)
+{
+    struct dr_jr r;
+    const json_t *value = NULL;
+    enum dr_code rc = DR_OK;
+    dr_jr_init(&r, options, "body.options", err);
+    for (const struct dr_option *o = form->options; rc == DR_OK && o->name != NULL; o++) {
+        if (o->type != DR_OPT_ALIAS && !dr_option_is_cli_only(o) &&
+            dr_jr_any(&r, o->name, o->is_required, &value)) {
+            rc = give_option(o, value, given, err);
+        }
+    }
+    return rc == DR_OK ? dr_jr_finish(&r) : rc;
+}
+
+enum dr_code dr_api_job_of_form(const char *kind_name, const char *name, const json_t *options,
+                                json_t **out, struct dr_err *err)
+{
+    const struct dr_kind *kind = dr_kinds_find(kind_name);
+    if (kind == NULL || kind->form == NULL) {
+        return dr_fail(err, DR_INPUT, "body.kind: must be one with a command in GET /kinds");
+    }
+    const struct dr_form *form = kind->form;
+    if ((form->name_key == NULL) != (name == NULL)) {
+        return dr_fail(err, DR_INPUT, "body.name: %s %s", kind->name,
+                       name == NULL ? "needs a name" : "takes no name");
+    }
+    struct dr_draft d = {.job = json_pack("{s:s}", "kind", kind->name), .given = json_object()};
+    enum dr_code rc = d.job == NULL || d.given == NULL ? dr_fail_nomem(err)
+                                                       : read_options(form, options, d.given, err);
+    if (rc == DR_OK) {
+        rc = dr_draft_set_keys(form->options, d.given, d.job, err);
+    }
+    if (rc == DR_OK && name != NULL &&
+        json_object_set_new(d.job, form->name_key, json_string(name)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK && form->finish != NULL) {
+        rc = form->finish(&d, err);
+    }
+    json_decref(d.given);
+    *out = d.job;
+    return rc;
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The larger things to read about one operation: its plan, its map and its certificate. Runs in the
+ * connection's thread. */
+#include <string.h>
+
+#include "api/api_private.h"
+#include "engine/operation/certificate.h"
+#include "engine/operation/job.h"
+#include "engine/operation/steer.h"
+
+enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_tuning tuning;
+    json_t *summary = NULL;
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_steer_read_tuning(c->api->serve->queue, c->op_id, &tuning, err);
+    if (rc == DR_OK) {
+        rc = dr_job_read_summary(c->api->serve->queue, c->op_id, &summary, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    (void)json_object_del(summary, "asked_hash"); /* of a job that may hold a password */
+    c->reply = json_pack("{s:o?, s:o}", "plan", summary, "tuning", dr_tuning_to_json(&tuning));
+    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code dr_api_op_map(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_op op;
+    struct dr_queue *q = c->api->serve->queue;
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_queue_op(q, c->op_id, &op, err);
+    return rc == DR_OK ? dr_step_map_read(c->api->maps, q, &op, &c->reply, err) : rc;
+}
+
+enum dr_code dr_api_op_certificate(struct dr_call *c, struct dr_err *err)
+{
+    const char *format = dr_call_query(c, "format");
+    const bool is_html = format != NULL && strcmp(format, "html") == 0;
+    if (format != NULL && !is_html && strcmp(format, "json") != 0) {
+        return dr_fail(err, DR_INPUT, "query.format: must be json or html");
+    }
+    c->place = DR_AT_DATA;
+    enum dr_code rc =
+        dr_certificate_read(dr_queue_data_dir(c->api->serve->queue), c->op_id, &c->reply, err);
+    if (rc == DR_OK && c->reply == NULL) {
+        rc = dr_fail(err, DR_NOT_FOUND, "operation %lld has no certificate", (long long)c->op_id);
+    }
+    if (rc == DR_OK && is_html) {
+        dr_certificate_page(c->reply, &c->text);
+        c->content_type = API_HTML;
+        c->policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
+    }
+    return rc;
+}

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Serves the files of the web page, and tells its requests from those of other pages. Runs in the
+ * connection's thread. */
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <text/api/page/actions.js.h>
+#include <text/api/page/api.js.h>
+#include <text/api/page/app.js.h>
+#include <text/api/page/catalog.js.h>
+#include <text/api/page/charts.js.h>
+#include <text/api/page/dom.js.h>
+#include <text/api/page/format.js.h>
+#include <text/api/page/health.js.h>
+#include <text/api/page/icon.svg.h>
+#include <text/api/page/index.html.h>
+#include <text/api/page/job.js.h>
+#include <text/api/page/list.js.h>
+#include <text/api/page/operation.js.h>
+#include <text/api/page/plan.js.h>
+#include <text/api/page/steps.js.h>
+#include <text/api/page/style.css.h>
+
+#include "api/api_private.h"
+
+#define SCRIPT "text/javascript; charset=utf-8"
+
+static const struct {
+    const char *path, *type, *text;
+} files[] = {
+    {"/", API_HTML, index_html},
+    {"/page/style.css", "text/css; charset=utf-8", style_css},
+    {"/page/icon.svg", "image/svg+xml", icon_svg},
+    {"/page/actions.js", SCRIPT, actions_js},
+    {"/page/api.js", SCRIPT, api_js},
+    {"/page/app.js", SCRIPT, app_js},
+    {"/page/catalog.js", SCRIPT, catalog_js},
+    {"/page/charts.js", SCRIPT, charts_js},
+    {"/page/dom.js", SCRIPT, dom_js},
+    {"/page/format.js", SCRIPT, format_js},
+    {"/page/health.js", SCRIPT, health_js},
+    {"/page/job.js", SCRIPT, job_js},
+    {"/page/list.js", SCRIPT, list_js},
+    {"/page/operation.js", SCRIPT, operation_js},
+    {"/page/plan.js", SCRIPT, plan_js},
+    {"/page/steps.js", SCRIPT, steps_js},
+};
+
+/* Trusted types without a policy: no script can turn a string into markup. */
+static const char policy[] =
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
+    "require-trusted-types-for 'script'; trusted-types 'none'";
+
+bool dr_page_answer(struct dr_call *c, const char *path)
+{
+    const char *accept = dr_call_header(c, MHD_HTTP_HEADER_ACCEPT);
+    /* Java's built-in client asks for "text/html, image/gif, ..." whatever it wants. */
+    const bool wants_html = accept != NULL && strcasestr(accept, "text/html") != NULL &&
+                            strstr(accept, "text/html, image/gif") == NULL;
+    if (strcmp(c->method, "GET") != 0 || (strcmp(path, "/") == 0 && !wants_html)) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        if (strcmp(files[i].path, path) == 0) {
+            dr_str_add(&c->text, files[i].text);
+            c->content_type = files[i].type;
+            c->policy = policy;
+            c->status = MHD_HTTP_OK;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_loopback_host(const char *host)
+{
+    char name[API_FIELD_BYTES];
+    struct in_addr address;
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(host, host[0] == '[' ? "]" : ":"), host);
+    return strcmp(name, "localhost") == 0 || strcmp(name, "[::1") == 0 ||
+           (inet_pton(AF_INET, name, &address) == 1 &&
+            ntohl(address.s_addr) >> 24 == IN_LOOPBACKNET);
+}
+
+/* Our page sends a header of its own, which a browser lets other origins send only after a
+ * preflight that we refuse. Without tokens that is not enough: a site that points its DNS name at
+ * 127.0.0.1 is the same origin to the browser. */
+const char *dr_page_refusal(const struct dr_call *c)
+{
+    const char *site = dr_call_header(c, "Sec-Fetch-Site");
+    const char *origin = dr_call_header(c, MHD_HTTP_HEADER_ORIGIN);
+    const char *host = dr_call_header(c, MHD_HTTP_HEADER_HOST);
+    const bool is_marked = dr_call_header(c, API_PAGE_HEADER) != NULL;
+    if (!is_marked && origin == NULL && (site == NULL || strcmp(site, "none") == 0)) {
+        return NULL;
+    }
+    if (!is_marked || (site != NULL && strcmp(site, "same-origin") != 0)) {
+        return "requests of other web pages are not served";
+    }
+    if (c->api->tokens == NULL && (host == NULL || !is_loopback_host(host))) {
+        return "without --tokens the page works only at localhost, 127.0.0.1 or [::1]";
+    }
+    return NULL;
+}
+
+enum dr_code dr_api_session(struct dr_call *c, struct dr_err *err)
+{
+    c->reply = json_pack("{s:s, s:s, s:b, s:s}", "name", c->who, "role", dr_role_name(c->role),
+                         "catalog", c->api->serve->cluster != NULL, "version", DROVER_VERSION);
+    return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// The buttons that steer an operation, and their questions.
+import {get, may, post} from './api.js';
+import {VERBATIM, button, dialog, field, h} from './dom.js';
+import {count, wordsOf} from './format.js';
+import {planSentence, scopeFacts} from './plan.js';
+
+const steer = (op, action, body) => post(`operations/${op.id}/${action}`, body);
+const reasonInput = () => h('input', {maxlength: 200});
+
+/** As on the command line: typing the name makes the operator read it. */
+export function askForName(verb, name, content, submit) {
+  const answer = h('input', {...VERBATIM, required: true, autofocus: true});
+  dialog(`${verb}?`, [content, field(['Type ', h('code', name), ' to go on'], answer)], verb, async () => {
+    if (answer.value !== name) throw new Error('That is not the name. Nothing was done.');
+    await submit();
+  });
+}
+
+export async function approve(op) {
+  const {plan} = await get(`operations/${op.id}/plan`);
+  askForName('Start', op.target, [plan && planSentence(plan), scopeFacts(plan)], () => steer(op, 'resume'));
+}
+
+async function rollBack(op) {
+  const {plan} = await get(`operations/${op.id}/plan`).catch(() => ({})); // must not prevent a rollback
+  const what = op.atomic ? `undoes ${op.kind}` : `puts back ${count(op.items.done)} ${wordsOf(op).items}`;
+  const reason = reasonInput();
+  const content = [h('p', `This ${what} of ${op.target}.`), scopeFacts(plan), field('Reason (optional)', reason)];
+  askForName('Roll back', op.target, content, () => steer(op, 'rollback', {reason: reason.value}));
+}
+
+function stop(op) {
+  const reason = reasonInput();
+  const content = [
+    h('p', `This stops the work on ${op.target} after the current batch. What is done stays done.`),
+    field('Reason (optional)', reason),
+  ];
+  dialog('Stop?', content, 'Stop', () => steer(op, 'stop', {reason: reason.value}));
+}
+
+const numberOrUnits = text => (text === '' || Number.isNaN(Number(text)) ? text : Number(text));
+const TUNING = [
+  {key: 'rate', name: 'Rate', help: 'Items a second, such as 5k; 0 for no limit'},
+  {key: 'sleep_ratio', name: 'Rest', help: 'After a batch, times its duration'},
+  {key: 'batch_items_max', name: 'Largest batch', help: 'Items'},
+  {key: 'batch_target_ms', name: 'Batch time', help: 'Milliseconds to aim for'},
+  {key: 'per_node', name: 'Steps per node', help: 'At the same time'},
+  {key: 'lanes', name: 'Steps in all', help: 'At the same time; 0 for no limit'},
+  {key: 'quiet', name: 'Quiet hours', help: 'Mon-Fri 08:00-20:00; Sat 10:00-14:00',
+    parse: text => text.split(/\s*;\s*/).filter(Boolean)},
+  {key: 'timezone', name: 'Time zone', help: 'Such as Europe/Berlin', parse: String},
+  {key: 'priority', name: 'Priority', help: 'From -100 to 100'},
+  {key: 'max_items', name: 'Item limit', help: 'Pause beyond this; 0 for no limit', role: 'admin'},
+];
+
+async function tune(op) {
+  const {tuning} = await get(`operations/${op.id}/plan`);
+  const settings = TUNING.filter(({role = 'operate'}) => may(role)).map(
+    setting => ({...setting, input: h('input', {...VERBATIM, value: [tuning[setting.key]].flat().join('; ')})}));
+  const changes = () => settings
+    .filter(({input}) => input.value !== input.defaultValue)
+    .map(({key, input, parse = numberOrUnits}) => [key, parse(input.value.trim())]);
+  dialog('Tune', h('div.fields', settings.map(({name, input, help}) => field(name, input, help))), 'Apply',
+    () => steer(op, 'tune', Object.fromEntries(changes())));
+}
+
+export function mainButton(op, attributes) {
+  if (!may('operate') || (op.ended_at && op.status !== 'stopped')) return null;
+  if (!op.approved) return (!op.irreversible || may('admin')) && button('Approve', () => approve(op), attributes);
+  return op.wish === 'pause' || op.wish === 'stop'
+    ? button('Resume', () => steer(op, 'resume'), attributes)
+    : button('Pause', () => steer(op, 'pause'), attributes);
+}
+
+export function allButtons(op) {
+  const asking = (label, ask) => button(label, () => ask(op), {'data-key': label});
+  return may('operate') && [
+    mainButton(op, {class: 'primary'}),
+    !op.ended_at && asking('Tune', tune),
+    !op.ended_at && op.wish !== 'rollback' && asking('Stop', stop),
+    op.can_roll_back && op.wish !== 'rollback' && asking('Roll back', rollBack),
+  ];
+}
+
+export const retryButton = (op, onDone) => may('operate') && button('Try again', () => steer(op, 'retry').then(onDone));

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// Signs in and shows the view that the address names: #/VIEW/NAME?QUERY.
+import {session, showConnection, signIn, signOut} from './api.js';
+import {collectionsView, tablesView} from './catalog.js';
+import {button, errorNote, field, form, h, render} from './dom.js';
+import {title} from './format.js';
+import {healthView} from './health.js';
+import {jobView} from './job.js';
+import {listView} from './list.js';
+import {operationView} from './operation.js';
+
+// A view takes {name, query, signal} and gives its content. The signal aborts when the view is left.
+const VIEWS = new Map([
+  ['operations', place => (place.name ? operationView(place) : listView(place))],
+  ['tables', tablesView],
+  ['collections', collectionsView],
+  ['health', healthView],
+  ['new', jobView],
+]);
+const MENU = ['operations', 'tables', 'collections', 'health'];
+
+const main = document.querySelector('main');
+let visit;
+
+async function navigate() {
+  visit?.abort();
+  visit = new AbortController();
+  const {signal} = visit;
+  const [path, query] = location.hash.split('?');
+  const [, asked, name = ''] = path.split('/');
+  const view = VIEWS.has(asked) ? asked : 'operations';
+
+  document.querySelectorAll('dialog').forEach(dialog => dialog.close());
+  document.title = `${title(view)} · drover`;
+  showConnection('');
+  render(document.querySelector('nav'),
+    MENU.map(item => h('a', {href: `#/${item}`, 'aria-current': item === view && 'page'}, title(item))));
+  const content = h('div');
+  main.replaceChildren(content);
+  main.focus({preventScroll: true});
+  try {
+    render(content, await VIEWS.get(view)({name: decodeURIComponent(name), query: new URLSearchParams(query), signal}));
+  } catch (error) {
+    render(content, errorNote(error));
+  }
+}
+
+async function start() {
+  await signIn();
+  render(document.querySelector('#session'),
+    h('small', `${session.name.replace('api:', '')} · ${session.role}`),
+    sessionStorage.token && button('Sign out', signOut));
+  addEventListener('hashchange', navigate);
+  await navigate();
+}
+
+function askForToken() {
+  const input = h('input', {type: 'password', required: true, autocomplete: 'current-password'});
+  async function submit() {
+    sessionStorage.token = input.value.trim();
+    try {
+      await start();
+    } catch (error) {
+      sessionStorage.removeItem('token');
+      throw error.status === 401 ? new Error('This token is not valid.') : error;
+    }
+  }
+  const content = field('Token', input, 'From the file that drover serve --tokens names. It stays in this tab.');
+  main.replaceChildren(h('section.card.narrow', h('h1', 'Sign in'), form(content, h('button.primary', 'Sign in'), submit)));
+  input.focus();
+}
+
+start().catch(error => (error.status === 401 ? askForToken() : render(main, errorNote(error))));

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// Builds and updates elements. Strings only ever become text nodes or attribute values.
+
+const SVG_TAGS = new Set(['svg', 'path']);
+const present = children => children.flat(Infinity).filter(child => child || child === 0);
+
+/** h('a.button', {href}, 'text'). The attributes are optional; false and null are left out. */
+export function h(selector, ...children) {
+  const [tag, ...classes] = selector.split('.');
+  const element = SVG_TAGS.has(tag)
+    ? document.createElementNS('http://www.w3.org/2000/svg', tag)
+    : document.createElement(tag);
+  element.classList.add(...classes);
+  const attributes = children[0]?.constructor === Object ? children.shift() : {};
+  for (const [name, value] of Object.entries(attributes)) {
+    if (name.startsWith('on')) element[name] = value;
+    else if (value !== false && value != null) element.setAttribute(name, value);
+  }
+  element.append(...present(children));
+  return element;
+}
+
+function patch(old, fresh) {
+  if (old.nodeName !== fresh.nodeName || old.dataset?.key !== fresh.dataset?.key) {
+    old.replaceWith(fresh);
+  } else if (old instanceof Text) {
+    if (old.data !== fresh.data) old.data = fresh.data;
+  } else {
+    for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
+    for (const name of fresh.getAttributeNames()) {
+      if (old.getAttribute(name) !== fresh.getAttribute(name)) old.setAttribute(name, fresh.getAttribute(name));
+    }
+    old.onclick = fresh.onclick;
+    render(old, ...fresh.childNodes);
+  }
+}
+
+/** Changes only what differs, so focus and selection survive. An element with another data-key is replaced. */
+export function render(parent, ...children) {
+  const old = [...parent.childNodes];
+  const fresh = present(children);
+  fresh.forEach((node, i) => (old[i] ? patch(old[i], node) : parent.append(node)));
+  old.slice(fresh.length).forEach(node => node.remove());
+}
+
+export const card = (title, ...content) => h('section.card', h('h2', title), content);
+export const errorNote = error => h('p.note.bad', {role: 'alert'}, error.message);
+export const field = (name, input, help) => h('label.field', h('span', name), input, help && h('small', help));
+export const facts = pairs => h('dl.facts', present(pairs.map(pair => pair?.[1] && [h('dt', pair[0]), h('dd', pair[1])])));
+
+export const table = (heads, rows) => h('table',
+  h('thead', h('tr', heads.map(head => h('th', head)))),
+  h('tbody', rows.map(row => h('tr', row.map((cell, i) => h('td', {'data-label': heads[i]}, cell))))));
+
+/** A failure of the action is shown in a dialog. */
+export function button(label, action, attributes = {}) {
+  async function onclick() {
+    try {
+      await action();
+    } catch (error) {
+      dialog(`${label} failed`, errorNote(error));
+    }
+  }
+  return h('button', {type: 'button', onclick, ...attributes}, label);
+}
+
+/** Submits once at a time, and shows a failure above the buttons. */
+export function form(content, buttons, submit) {
+  const failure = h('div');
+  async function onsubmit(event) {
+    event.preventDefault();
+    if (element.hasAttribute('aria-busy')) return;
+    element.setAttribute('aria-busy', true);
+    render(failure);
+    try {
+      await submit();
+    } catch (error) {
+      render(failure, errorNote(error));
+    }
+    element.removeAttribute('aria-busy');
+  }
+  const element = h('form', {onsubmit}, content, failure, h('div.buttons', buttons));
+  return element;
+}
+
+export function dialog(title, content, verb, submit) {
+  const close = () => element.close();
+  const buttons = [button(verb ? 'Cancel' : 'Close', close), verb && h('button.primary', verb)];
+  const element = h('dialog', {'aria-label': title, onclose: () => element.remove()},
+    h('h2', title), form(content, buttons, () => submit().then(close)));
+  document.body.append(element);
+  element.showModal();
+}
+
+/** Attributes for inputs that a phone's keyboard must not correct. */
+export const VERBATIM = {autocomplete: 'off', autocapitalize: 'off', autocorrect: 'off', spellcheck: 'false'};

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// Health findings, each with the action that ends it.
+import {askForName, retryButton} from './actions.js';
+import {get, may, poll, post} from './api.js';
+import {button, card, dialog, facts, h, table} from './dom.js';
+import {badge, count, duration, title, when} from './format.js';
+
+const REFRESH_MS = 30000; // each check asks all nodes
+const RETRIED = ['failed_operations', 'rollback_failures', 'quarantine'];
+
+/** Findings and results differ by type, so they are shown by their shape. */
+function show(value, key = '') {
+  if (value == null) return '';
+  if (key === 'operation' && Number.isInteger(value)) return h('a', {href: `#/operations/${value}`}, `#${value}`);
+  if (key.endsWith('_ms')) return duration(value / 1000);
+  if (Array.isArray(value)) return value.length > 0 ? value.map(item => h('div', show(item))) : 'none';
+  if (typeof value !== 'object') return String(value);
+  return facts(Object.entries(value).map(([name, member]) => [title(name), show(member, name)]));
+}
+
+function detailTable({type, details}, refresh) {
+  const keys = [...new Set(details.flatMap(Object.keys))];
+  const action = ({operation: id}) => RETRIED.includes(type) && id && retryButton({id}, refresh);
+  return table([...keys.map(key => title(key.replace(/_ms$/, ''))), ''],
+    details.map(detail => [...keys.map(key => show(detail[key], key)), action(detail)]));
+}
+
+function findingCard(finding, level, report, refresh) {
+  const prefix = `${finding.type}: `;
+  const advice = report.recommendations.find(line => line.startsWith(prefix))?.slice(prefix.length);
+  return card([`${title(finding.type)} (${count(finding.count)}) `, badge(level)],
+    advice && h('p.note.plain', h('strong', 'What to do: '), advice),
+    finding.details.length > 0 && detailTable(finding, refresh));
+}
+
+function recover(refresh) {
+  const text = 'This frees the steps of dead workers, tries failed steps again and removes leftovers. ' +
+    'Paused, stopped and planned operations are not touched.';
+  dialog('Recover?', h('p', text), 'Recover', async () => {
+    dialog('Result of the recovery', show(await post('health/recover')));
+    refresh();
+  });
+}
+
+async function cleanUp(refresh) {
+  const what = ['clusters'];
+  const preview = await post('cleanup', {what, dry_run: true});
+  askForName('Clean up', 'leftovers', [h('p', 'This removes leftovers on the nodes for good.'), show(preview)], async () => {
+    dialog('Result of the cleanup', show(await post('cleanup', {what})));
+    refresh();
+  });
+}
+
+export function healthView({signal}) {
+  const view = h('div', h('p.empty', 'Asking the nodes…'));
+  const refresh = poll(view, REFRESH_MS, signal, async () => {
+    const report = await get('health');
+    const checks = Object.entries(report.checks).filter(([, check]) => check.status);
+    return [
+      h('div.heading',
+        h('div', h('h1', 'Health ', badge(report.overall_status)), h('small', `Checked ${when(report.timestamp)}`)),
+        h('div.buttons',
+          button('Check now', refresh),
+          may('operate') && button('Recover', () => recover(refresh)),
+          may('admin') && button('Clean up', () => cleanUp(refresh)))),
+      report.issues.map(finding => findingCard(finding, 'issue', report, refresh)),
+      report.warnings.map(finding => findingCard(finding, 'warning', report, refresh)),
+      card('Checks', h('div.checks', checks.map(([name, {status}]) => h('div', title(name), badge(status))))),
+    ];
+  });
+  return view;
+}

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// The form for a new job, made from GET /kinds. What runs is the stored plan that the person confirms.
+import {approve} from './actions.js';
+import {postText, session} from './api.js';
+import {VERBATIM, card, field, form, h} from './dom.js';
+import {capital, title} from './format.js';
+import {planView} from './plan.js';
+
+function inputFor({name, type, repeatable, required, placeholder}) {
+  if (type === 'flag') return h('input', {type: 'checkbox', name});
+  return h(repeatable || type === 'json' ? 'textarea' : 'input', {...VERBATIM, name, required, placeholder});
+}
+
+/** False when the option is left out. A value of only blanks is sent, so that it cannot widen the job. */
+function valueOf({type, repeatable, input}) {
+  if (type === 'flag') return input.checked;
+  return input.value !== '' && (repeatable ? input.value.replace(/\n+$/, '').split('\n') : input.value);
+}
+
+function optionField({name, help, repeatable, required, input}) {
+  const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : help;
+  return field([title(name), required && ' *'], input, hint);
+}
+
+function optionsEditor({name: kind, command}) {
+  const options = command.options.filter(option => !option.cli_only).map(option => ({...option, input: inputFor(option)}));
+  const name = command.name_key ? inputFor({name: command.name_key, required: true}) : undefined;
+  const isTuning = option => option.key?.startsWith('tuning.');
+  const fields = test => options.filter(test).map(optionField);
+  return {
+    content: [
+      h('div.fields', name && field(`${title(command.name_key)} *`, name), fields(option => option.required),
+        fields(option => !option.required && !isTuning(option) && option.type !== 'flag')),
+      h('div.fields', fields(option => !isTuning(option) && option.type === 'flag')),
+      options.some(isTuning) && h('details', h('summary', 'Speed and quiet hours'), h('div.fields', fields(isTuning))),
+    ],
+    body(keep) {
+      const given = options.filter(valueOf).map(option => [option.name, valueOf(option)]);
+      return JSON.stringify({keep, kind, name: name?.value, options: Object.fromEntries(given)});
+    },
+  };
+}
+
+function fileEditor() {
+  const input = h('textarea', {...VERBATIM, name: 'job', rows: 12, required: true});
+  return {
+    content: field('Job', input, 'The JSON that drover run takes'),
+    body(keep) {
+      JSON.parse(input.value); // only a check: the text is sent as typed, since JavaScript would round large ids
+      return `{"keep": ${keep}, "job": ${input.value}}`;
+    },
+  };
+}
+
+async function store(body) {
+  const op = await postText('plans', body);
+  if (!op.id) throw new Error('Nothing is due any more.');
+  await new Promise(resolve => {
+    addEventListener('hashchange', resolve, {once: true});
+    location.hash = `/operations/${op.id}`;
+  });
+  await approve(op);
+}
+
+function jobForm(editor) {
+  const preview = h('div', {tabindex: -1});
+  const element = form(editor.content, h('button.primary', 'Show the plan'), async () => {
+    const body = editor.body(true);
+    const plan = await postText('plans', editor.body(false));
+    if (body !== editor.body(true)) return; // edited while the plan was made
+    const next = !plan.nothing_due && h('button.primary', 'Continue');
+    preview.replaceChildren(card('Plan', form(planView(plan), next, () => store(body))));
+    preview.focus();
+  });
+  element.oninput = () => preview.replaceChildren();
+  return [h('section.card', element), preview];
+}
+
+export function jobView({name}) {
+  const choices = [...session.kinds.filter(kind => kind.command), {name: 'job file', summary: 'paste a job as JSON'}];
+  const chosen = choices.find(kind => kind.name === name);
+  const label = kind => kind.command?.name ?? kind.name;
+  if (chosen) {
+    return [
+      h('div.heading', h('div', h('h1', `New job: ${label(chosen)}`), h('small', capital(chosen.summary)))),
+      jobForm(chosen.command ? optionsEditor(chosen) : fileEditor()),
+    ];
+  }
+  const link = kind => h('a.card', {href: `#/new/${encodeURIComponent(kind.name)}`},
+    h('strong', label(kind)), h('small', capital(kind.summary)));
+  return [h('div.heading', h('h1', 'New job')), h('div.choices', choices.map(link))];
+}

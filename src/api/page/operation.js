@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+// One operation: where it stands, how the store copes, its plan and its steps.
+import {allButtons} from './actions.js';
+import {get, request, watch} from './api.js';
+import {lineChart} from './charts.js';
+import {button, card, facts, h, render} from './dom.js';
+import {amount, badge, count, duration, percent, progressBar, rough, toneOf, waitingReason, when, wordsOf} from './format.js';
+import {planView} from './plan.js';
+import {quarantinePanel, stepPanels} from './steps.js';
+
+const RANGES = ['5 min', '3 h', '3 days'];
+
+const figure = (name, value, detail) => h('div', h('small', name), h('strong', value || '–'), h('small', detail));
+
+function timeFigure({started_at: started, ended_at: ended, progress: {eta_s: eta}}) {
+  if (ended) return figure('Took', started && duration((new Date(ended) - new Date(started)) / 1000), `until ${when(ended)}`);
+  return figure('Time left', eta && duration(eta), eta && eta < 1e9 && when(Date.now() + eta * 1000));
+}
+
+function summary({operation: op}) {
+  const reason = waitingReason(op);
+  return [
+    h('div.heading',
+      h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind} · ${op.store}`)),
+      h('div.buttons', allButtons(op))),
+    h('section.card',
+      h('div.figures',
+        figure('Progress', `${percent(op)}%`, amount(op)),
+        timeFigure(op),
+        figure('Rate', op.progress.rate && rough(op.progress.rate), `${wordsOf(op).items} a second`),
+        figure('Steps done', count(op.steps.processed), `of ${count(op.steps.total)}`)),
+      progressBar(op),
+      reason && h(`p.note.${toneOf(op.status)}`, reason),
+      op.items.conflicts > 0 && h('p.note.warn', `${count(op.items.conflicts)} were not put back: newer data is in their place.`)),
+  ];
+}
+
+function charts({operation: op, timeline}, range, onRange) {
+  if (timeline.length === 0) return null;
+  const {points, interval_ms: interval} = timeline[range];
+  const line = (name, tone, column) => ({name, tone, values: points.map(point => point[column])});
+  const chart = (...lines) => lineChart(lines, points.length * interval / 1000, op.ended_at);
+  const tabs = RANGES.map((name, i) => button(name, () => onRange(i), {'aria-pressed': String(i === range)}));
+  return h('section.card',
+    h('div.heading', h('h2', 'Speed and batch latency'), h('div.tabs', tabs)),
+    h('div.columns',
+      chart(line(`${wordsOf(op).items} a second`, 'good', 0)),
+      chart(line('longest, ms', 'warn', 2), line('mean, ms', 'busy', 1))));
+}
+
+function undoText(op) {
+  if (op.irreversible) return 'None: the operation is irreversible';
+  if (op.past_no_return) return 'None: the point of no return has passed';
+  if (op.archive_expired) return 'None: the archive has expired';
+  return op.archive_until && `Archive kept until ${when(op.archive_until)}`;
+}
+
+const history = op => facts([
+  ['Created', when(op.created_at)],
+  ['Started', when(op.started_at)],
+  ['Last request', `${op.wish}, by ${op.wish_by}${op.reason && `: ${op.reason}`}`],
+  ['Undo', undoText(op)],
+]);
+
+async function saveCertificate(id) {
+  const response = await request(`operations/${id}/certificate?format=html`);
+  const href = URL.createObjectURL(await response.blob());
+  h('a', {href, download: `certificate-${id}.html`}).click();
+  URL.revokeObjectURL(href);
+}
+
+async function certificateButton({id, status}) {
+  const exists = status === 'done' && await get(`operations/${id}/certificate`).catch(() => false);
+  return exists && h('p', button('Save the certificate', () => saveCertificate(id)));
+}
+
+export async function operationView({name, signal}) {
+  const id = Number(name);
+  const [{plan}, operation] = await Promise.all([get(`operations/${id}/plan`), get(`operations/${id}`)]);
+  const [top, certificate, middle, bottom] = [h('div'), h('div'), h('div'), h('div')];
+  let state;
+  let range = 0;
+
+  function showCharts(newRange) {
+    range = newRange;
+    render(middle, charts(state, range, showCharts));
+  }
+  watch({operation: id}, signal, fresh => {
+    const op = fresh.operation;
+    if (op.status !== state?.operation.status) certificateButton(op).then(content => render(certificate, content));
+    state = fresh;
+    document.title = `${percent(op)}% ${op.target} (${op.status}) · drover`;
+    render(top, summary(state));
+    showCharts(range);
+    render(bottom, state.explanation.map(line => h('div', line)), history(op));
+  });
+
+  const {map, list} = stepPanels(id, signal);
+  const quarantine = quarantinePanel(() => state?.operation ?? operation, signal);
+  return [top, certificate, quarantine, middle, map, card('Details', bottom), card('Plan', planView(plan)), list];
+}
