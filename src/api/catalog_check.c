@@ -177,6 +177,7 @@ static const struct {
     {"abort_transfer", transfer_rules},
     {"restart_transfer", transfer_rules},
     {"drop_replica", replica_rules},
+    {"activate_replica", replica_rules},
     {"create_sharding_key", create_key_rules},
     {"drop_sharding_key", drop_key_rules},
     {"promote_to_custom_sharding", promote_rules},

@@ -21,6 +21,9 @@ static void on_message(struct raft_io *io, struct raft_message *message)
 {
     struct dr_node *n = node_of(io);
     struct candidacy *c = &n->candidacy;
+    if (!dr_rejoin_admit(n, message)) {
+        return;
+    }
     if (message->type != RAFT_IO_TIMEOUT_NOW || !is_writing(n)) {
         c->receive(io, message);
         return;
@@ -34,7 +37,7 @@ static void on_tick(struct raft_io *io)
 {
     struct dr_node *n = node_of(io);
     struct candidacy *c = &n->candidacy;
-    if (is_writing(n)) {
+    if (is_writing(n) || dr_rejoin_is_abstaining(n)) {
         return;
     }
     if (c->has_handover) { /* libraft ignores it if the term or the log has moved on */

@@ -262,12 +262,16 @@ static void on_wake(uv_async_t *handle)
     struct dr_node *n = handle->data;
     (void)pthread_mutex_lock(&n->lock);
     bool is_stop_asked = n->is_stop_asked;
+    bool is_aborted = n->abort_err.code != DR_OK;
     bool is_failed = n->status.state == DR_NODE_FAILED;
     (void)pthread_mutex_unlock(&n->lock);
     if (n->is_closing) {
         return;
     }
-    if (is_failed) {
+    if (is_aborted) {
+        dr_node_fail(n, &n->abort_err);
+    }
+    if (is_failed || is_aborted) {
         close_raft(n);
         return;
     }
@@ -493,6 +497,7 @@ void *dr_loop_main(void *arg)
     sigset_t all; /* signals are the program's main thread's; a broken pipe is a code here */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, NULL);
+    dr_rejoin_prepare(n);
     enum dr_code rc = bring_up(n, &err);
     if (rc == DR_OK) {
         dr_loop_publish(n);

@@ -325,6 +325,16 @@ void dr_node_stop(struct dr_node *n)
     n->has_thread = false;
 }
 
+void dr_node_abort(struct dr_node *n, const struct dr_err *why)
+{
+    (void)pthread_mutex_lock(&n->lock);
+    if (n->is_started && !n->is_over && n->abort_err.code == DR_OK) {
+        n->abort_err = *why;
+        (void)uv_async_send(&n->wake);
+    }
+    (void)pthread_mutex_unlock(&n->lock);
+}
+
 /* --- looking --- */
 
 void dr_node_status(struct dr_node *n, struct dr_node_status *out)

@@ -57,18 +57,21 @@ struct dr_fsm {
 };
 
 struct dr_node_config {
-    uint64_t id;           /* 1 .. 2^53, the same for ever */
-    const char *listen;    /* "127.0.0.1:7010", as the others reach it; NULL: no listener, a
-                              cluster of one that nobody can join */
-    const char *bind;      /* where to listen if that differs; NULL: `listen` */
-    const char *secret;    /* what every peer of the cluster has to know to be heard, 16 to 512
-                              bytes; copied, never logged. NULL: whoever reaches the listener is
-                              believed, so it has to be on loopback */
-    bool is_open;          /* without a secret: allow an address other than loopback all the same */
-    const char *dir;       /* made when missing; holds raft/ and peer.json */
-    bool is_bootstrap;     /* a no-op once there is a log */
-    uint32_t election_ms;  /* 0: 1000 */
-    uint32_t heartbeat_ms; /* 0: a tenth of it */
+    uint64_t id;        /* 1 .. 2^53, the same for ever */
+    const char *listen; /* "127.0.0.1:7010", as the others reach it; NULL: no listener, a
+                           cluster of one that nobody can join */
+    const char *bind;   /* where to listen if that differs; NULL: `listen` */
+    const char *secret; /* what every peer of the cluster has to know to be heard, 16 to 512
+                           bytes; copied, never logged. NULL: whoever reaches the listener is
+                           believed, so it has to be on loopback */
+    bool is_open;       /* without a secret: allow an address other than loopback all the same */
+    const char *dir;    /* made when missing; holds raft/ and peer.json */
+    bool is_bootstrap;  /* a no-op once there is a log */
+    /* Before a bootstrap, wait this long for a cluster that already has this member. */
+    uint32_t discovery_ms;
+    bool is_log_stale;    /* restored from a backup: do not vote until a leader has sent the rest */
+    uint32_t election_ms; /* 0: 1000 */
+    uint32_t heartbeat_ms;       /* 0: a tenth of it */
     uint32_t snapshot_threshold; /* entries; 0: 1024 */
     uint32_t snapshot_trailing;  /* entries kept behind a snapshot; 0: 128 */
     struct dr_log *log;          /* borrowed; may be NULL */
@@ -161,6 +164,9 @@ DR_MUST enum dr_code dr_node_remove(struct dr_node *n, uint64_t id, uint32_t tim
 /* Hand leadership to the voter `id` (0: any). DR_OK: it was handed over; DR_BUSY: it was not. */
 DR_MUST enum dr_code dr_node_transfer(struct dr_node *n, uint64_t id, uint32_t timeout_ms,
                                       struct dr_node_answer *answer, struct dr_err *err);
+
+/* Makes the peer fail for good, as when its state machine fails. Does not wait. */
+void dr_node_abort(struct dr_node *n, const struct dr_err *why);
 
 void dr_node_status(struct dr_node *n, struct dr_node_status *out);
 /* Wait until this peer has applied `index`; DR_BUSY when time runs out, DR_STOPPED. */

@@ -56,6 +56,12 @@ struct candidacy {
     bool has_handover;
 };
 
+/* A node that lost entries abstains until it has stored what the leader of `term` had. */
+struct rejoin {
+    bool is_abstaining;
+    uint64_t term, index;
+};
+
 struct dr_node {
     struct dr_node_config config;
     struct dr_fsm fsm;
@@ -77,6 +83,7 @@ struct dr_node {
     struct raft_fsm raft_fsm;
     struct raft raft;
     struct candidacy candidacy;
+    struct rejoin rejoin;
     struct raft_transfer farewell; /* of a graceful stop */
     uint64_t nonce;                /* set once: tells our tokens from those of an earlier life */
     struct node_request *first_waiting, *last_waiting; /* proposals by index */
@@ -94,7 +101,7 @@ struct dr_node {
     struct node_request *first_in, *last_in;
     uint64_t next_token;
     bool is_started, is_over, is_stop_asked;
-    struct dr_err start_err;
+    struct dr_err start_err, abort_err;
     struct dr_node_status status;
 };
 
@@ -155,6 +162,13 @@ void dr_transport_fini(struct raft_uv_transport *t);
 
 /* --- raft_quiet.c: a transport for a cluster of one: no socket at all --- */
 void dr_quiet_transport(struct raft_uv_transport *t);
+
+/* --- rejoin.c --- */
+/* Before libraft starts: cancels the bootstrap if a cluster calls. Blocks for discovery_ms. */
+void dr_rejoin_prepare(struct dr_node *n);
+bool dr_rejoin_is_abstaining(struct dr_node *n);
+/* False: libraft must not see the message, and it has been released. */
+bool dr_rejoin_admit(struct dr_node *n, struct raft_message *message);
 
 /* candidacy.c: call between raft_init and raft_start. */
 void dr_candidacy_guard(struct dr_node *n);

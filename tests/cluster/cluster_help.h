@@ -228,7 +228,7 @@ static inline void world_start(struct world *w, unsigned peers)
         until(world_is_voter(w, i) && world_leader(w, i) != 0);
     }
     for (unsigned i = 1; i <= peers; i++) {
-        until(world_peer_count(w, i) == peers && atomic_load(&w->peer[i]->is_caught_up));
+        until(world_peer_count(w, i) == peers && atomic_load(&w->peer[i]->is_compared));
     }
 }
 

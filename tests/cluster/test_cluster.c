@@ -289,7 +289,7 @@ static void a_promotion_needs_all_peers_and_a_quorum(void **state)
     struct dr_cluster_reply r;
     const struct dr_cluster_caller hurried = {.who = "tester", .timeout_ms = 1500};
     dr_cluster_promote(w.peer[leader], &hurried, "a", NULL, &r);
-    assert_int_equal(r.class, DR_CLASS_SERVICE);
+    assert_int_equal(r.class, DR_CLASS_UNAVAILABLE);
     assert_non_null(strstr(r.message, "no quorum"));
     dr_cluster_reply_fini(&r);
     world_stop(&w);

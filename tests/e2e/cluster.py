@@ -250,15 +250,12 @@ def case_five_peers_lose_two_and_change_members():
     same("by force it goes", rest[0].ask("DELETE", f"{path}?force=true")[0], 200)
     leaving.kill()
     c.wait_members([p.number for p in rest], rest)
+    same("copies are missing", rest[0].get("/collections/five")["status"], "yellow")
     new = c.add().start(join=rest[1])
     wait_for("the new one is ready", new.is_ready)
     c.wait_members([p.number for p in rest + [new]], rest + [new])
-    wait_for("it is asked to hold a shard", lambda: rest[0].ask("POST", "/collections/five/cluster", {
-        "replicate_shard": {"shard_id": 0, "from_peer_id": rest[0].number,
-                            "to_peer_id": new.number}})[0] == 200)
-    wait_for("it holds the shard", lambda: any(
-        s["shard_id"] == 0 and s["state"] == "Active"
-        for s in new.get("/collections/five/cluster")["local_shards"]))
+    wait_for("it gets the lost copies by itself", lambda: ["Active"] * 5 == [
+        s["state"] for s in new.get("/collections/five/cluster")["local_shards"]])
     for p in rest + [new]:
         same(f"count at {p}", count(p, "five"), 400)
     listed = new.get("/collections/five/sharding/promotions")["promotions"]

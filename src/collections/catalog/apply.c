@@ -31,6 +31,7 @@ static const struct dr_apply_named operations[] = {
     {"drop_replica", dr_apply_drop_replica},
     {"finish_resharding", dr_apply_finish_resharding},
     {"finish_transfer", dr_apply_finish_transfer},
+    {"folder", dr_apply_folder},
     {"nop", apply_nothing},
     {"peer", dr_apply_peer},
     {"promote_to_custom_sharding", dr_apply_promote},

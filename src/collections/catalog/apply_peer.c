@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Operations on peers: what one announces about itself, and its removal. */
+/* Operations on peers: what one announces about itself, its data folder, and its removal. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -121,6 +121,9 @@ enum dr_code dr_apply_peer(struct dr_apply *a)
     if (peer == NULL) {
         return dr_fail_nomem(a->err);
     }
+    if (before != NULL) {
+        p.folder = before->folder;
+    }
     peer[count++] = p;
     return set_peers(a, peer, count);
 }
@@ -181,6 +184,126 @@ static enum dr_code strip_collection(struct dr_apply *a, const struct dr_collect
     return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
 }
 
+/* A member other than `leaving` without a replica of the shard, or 0. Shards take turns. */
+static uint64_t find_spare_peer(const struct dr_catalog *c, const struct dr_shard *s,
+                                uint64_t leaving)
+{
+    uint64_t spare[DR_PEERS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < c->peers->count; i++) {
+        uint64_t id = c->peers->peer[i].id;
+        if (id != leaving && dr_shard_replica(s, id) == NULL) {
+            spare[count++] = id;
+        }
+    }
+    return count == 0 ? 0 : spare[s->id % count];
+}
+
+/* A removed peer whose replica can be made again on another member, or 0. */
+static uint64_t find_orphan(const struct dr_catalog *c, const struct dr_shard *s, uint64_t leaving)
+{
+    uint64_t orphan = 0;
+    bool has_source = false;
+    for (uint32_t i = 0; i < s->replica_count; i++) {
+        const struct dr_replica *r = &s->replica[i];
+        if (r->peer_id == leaving || dr_catalog_peer(c, r->peer_id) == NULL) {
+            orphan = r->peer_id;
+        } else if (dr_replica_is_source(r->state)) {
+            has_source = true;
+        }
+    }
+    return orphan != 0 && has_source && find_spare_peer(c, s, leaving) != 0 ? orphan : 0;
+}
+
+static bool has_orphans(const struct dr_catalog *c, const struct dr_collection_info *info)
+{
+    for (uint32_t i = 0; i < info->shard_count; i++) {
+        if (find_orphan(c, &info->shard[i], 0) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum dr_code move_orphan(struct dr_apply *a, struct dr_draft *d, struct dr_shard *s,
+                                uint64_t leaving)
+{
+    uint64_t orphan = find_orphan(a->before, s, leaving);
+    if (orphan == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_draft_drop_replica(d, s, orphan, a->err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    return dr_draft_set_replica(d, s, find_spare_peer(a->before, s, leaving), DR_REPLICA_DEAD,
+                                a->err);
+}
+
+/* Marks the replicas of peer `lost` (0: none) Dead. Replicas of removed peers move to a member,
+ * which then asks for a copy; without a spare member they stay on the record as missing. */
+static enum dr_code replace_copies(struct dr_apply *a, const struct dr_collection *c, uint64_t lost,
+                                   bool is_leaving)
+{
+    struct dr_draft d;
+    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
+    if (rc == DR_OK) {
+        rc = end_transfers(a, &d, lost);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < d.shard_count; i++) {
+        if (dr_shard_replica(&d.shard[i], lost) != NULL) {
+            rc = dr_draft_set_replica(&d, &d.shard[i], lost, DR_REPLICA_DEAD, a->err);
+        }
+        if (rc == DR_OK) {
+            rc = move_orphan(a, &d, &d.shard[i], is_leaving ? lost : 0);
+        }
+    }
+    return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
+}
+
+enum dr_code dr_apply_folder(struct dr_apply *a)
+{
+    const struct dr_catalog *before = a->before;
+    struct dr_folder folder = {0};
+    uint64_t id = 0;
+    uint32_t count = 0;
+    (void)dr_jr_u64(&a->fields, "id", true, 1, INT64_MAX, &id);
+    (void)dr_jr_u64(&a->fields, "cluster", true, 1, INT64_MAX, &folder.cluster_id);
+    (void)dr_jr_u64(&a->fields, "folder", true, 1, INT64_MAX, &folder.id);
+    (void)dr_jr_u64(&a->fields, "generation", true, 1, INT64_MAX, &folder.generation);
+    if (!dr_apply_fields_end(a)) {
+        return DR_OK;
+    }
+    const struct dr_peer *listed = dr_catalog_peer(before, id);
+    if (listed == NULL) {
+        return dr_apply_refuse(a, DR_NOT_FOUND, "Peer %" PRIu64 " does not exist", id);
+    }
+    if (folder.generation <= listed->folder.generation) {
+        return dr_apply_refuse(a, DR_CONFLICT, "peer %" PRIu64 " has registered a newer folder",
+                               id);
+    }
+    uint64_t lost = listed->folder.id != 0 && listed->folder.id != folder.id ? id : 0;
+    for (uint32_t i = 0; i < before->count; i++) {
+        const struct dr_collection *c = before->collection[i];
+        if (is_on_peer(&c->info, lost) || has_orphans(before, &c->info)) {
+            enum dr_code rc = replace_copies(a, c, lost, false);
+            if (rc != DR_OK || a->result->code != DR_OK) {
+                return rc;
+            }
+        }
+    }
+    struct dr_peer *peer = copy_others(a, id, &count);
+    if (peer == NULL) {
+        return dr_fail_nomem(a->err);
+    }
+    if (dr_catalog_cluster_id(before) != 0) { /* the first registration names the cluster */
+        folder.cluster_id = dr_catalog_cluster_id(before);
+    }
+    peer[count] = *listed;
+    peer[count++].folder = folder;
+    return set_peers(a, peer, count);
+}
+
 enum dr_code dr_apply_remove_peer(struct dr_apply *a)
 {
     uint64_t id = 0;
@@ -209,7 +332,9 @@ enum dr_code dr_apply_remove_peer(struct dr_apply *a)
             return dr_apply_refuse(a, DR_CONFLICT,
                                    "Cannot remove peer %" PRIu64 " as there are shards on it", id);
         }
-        enum dr_code rc = strip_collection(a, c, id);
+        /* A log from before folders were registered must replay as it was first applied. */
+        enum dr_code rc = dr_catalog_cluster_id(a->before) == 0 ? strip_collection(a, c, id)
+                                                                : replace_copies(a, c, id, true);
         if (rc != DR_OK || a->result->code != DR_OK) {
             return rc;
         }

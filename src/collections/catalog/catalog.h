@@ -23,8 +23,9 @@
 #include "raft/entry.h"
 
 enum {
-    DR_CATALOG_FORMAT = 2,       /* the newest that this program understands */
-    DR_CATALOG_FORMAT_FIRST = 1, /* of all entries and states without a section */
+    DR_CATALOG_FORMAT = 3,         /* the newest that this program understands */
+    DR_CATALOG_FORMAT_FIRST = 1,   /* of all entries and states without a section */
+    DR_CATALOG_FORMAT_FOLDERS = 3, /* data folders, comparisons, ordered writes */
     DR_COLLECTION_NAME_BYTES_MAX = 255,
     DR_SHARDS_MAX = 100000, /* of one collection */
     DR_COLLECTIONS_PER_CATALOG_MAX = 10000,
@@ -121,6 +122,11 @@ struct dr_collection_info {
     uint64_t changed_at_index;              /* log index of the last change */
 };
 
+/* The identity of a data folder. All 0: not registered. */
+struct dr_folder {
+    uint64_t cluster_id, id; /* random */
+    uint64_t generation;     /* grows while the folder is used, so a backup has a lower one */
+};
 struct dr_peer {
     uint64_t id;
     char uri[DR_URI_BYTES_MAX];  /* its HTTP API */
@@ -128,6 +134,7 @@ struct dr_peer {
     uint32_t format;             /* newest entry format it understands; 0: not announced */
     char version[32];
     char store[DR_URI_BYTES_MAX]; /* where its points are, without user and password; "": unsaid */
+    struct dr_folder folder;
 };
 struct dr_alias {
     const char *name, *collection;
@@ -152,6 +159,7 @@ struct dr_alias dr_catalog_alias_at(const struct dr_catalog *c, uint32_t i);
 uint32_t dr_catalog_peer_count(const struct dr_catalog *c);
 const struct dr_peer *dr_catalog_peer_at(const struct dr_catalog *c, uint32_t i);
 const struct dr_peer *dr_catalog_peer(const struct dr_catalog *c, uint64_t id); /* NULL */
+uint64_t dr_catalog_cluster_id(const struct dr_catalog *c); /* 0 until a folder is registered */
 /* Has every peer announced at least this format? False when one has announced none. */
 bool dr_catalog_all_understand(const struct dr_catalog *c, uint32_t format);
 const struct dr_shard *dr_collection_shard(const struct dr_collection_info *c, uint32_t id);
@@ -219,6 +227,9 @@ DR_MUST enum dr_code dr_entry_peer(const struct dr_peer *p, char **out, struct d
 /* What a peer says of itself: refused (DR_NOT_FOUND) when it is not listed. One that is removed at
  * that very moment must not list itself again. */
 DR_MUST enum dr_code dr_entry_peer_news(const struct dr_peer *p, char **out, struct dr_err *err);
+/* Registers a peer's folder. If it had another one, all its replicas become Dead. */
+DR_MUST enum dr_code dr_entry_folder(uint64_t peer_id, const struct dr_folder *folder, char **out,
+                                     struct dr_err *err);
 DR_MUST enum dr_code dr_entry_remove_peer(const struct dr_catalog *c, uint64_t id, bool is_forced,
                                           char **out, struct dr_err *err);
 

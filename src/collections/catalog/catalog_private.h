@@ -166,7 +166,7 @@ dr_apply_op dr_apply_create_collection, dr_apply_delete_collection, dr_apply_upd
     dr_apply_start_transfer, dr_apply_restart_transfer, dr_apply_finish_transfer,
     dr_apply_abort_transfer, dr_apply_drop_replica, dr_apply_replica_state, dr_apply_peer,
     dr_apply_remove_peer, dr_apply_start_resharding, dr_apply_commit_read, dr_apply_commit_write,
-    dr_apply_finish_resharding, dr_apply_abort_resharding;
+    dr_apply_folder, dr_apply_finish_resharding, dr_apply_abort_resharding;
 
 /* --- making entries --- */
 /* A new object with v, op; NULL when memory is short. */

@@ -122,6 +122,10 @@ static void add_peer(struct dr_str *s, const struct dr_peer *p)
     add_text(s, p->uri);
     dr_str_add(s, ",\"version\":");
     add_text(s, p->version);
+    if (p->folder.id != 0) {
+        dr_str_addf(s, ",\"cluster\":%" PRIu64 ",\"folder\":%" PRIu64 ",\"generation\":%" PRIu64,
+                    p->folder.cluster_id, p->folder.id, p->folder.generation);
+    }
     dr_str_addc(s, '}');
 }
 
@@ -156,6 +160,9 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
         dr_str_addf(&s, ",\"%s\":", c->section->key);
         c->section->encode(c->section_state, &s);
         format = c->section->format;
+    }
+    if (dr_catalog_cluster_id(c) != 0 && format < DR_CATALOG_FORMAT_FOLDERS) {
+        format = DR_CATALOG_FORMAT_FOLDERS;
     }
     dr_str_addf(&s, ",\"v\":%u}", format);
     if (s.is_short) {

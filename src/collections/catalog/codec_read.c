@@ -340,6 +340,11 @@ static enum dr_code read_peers(struct dr_catalog *c, const json_t *list, struct 
         read_peer_text(&j, "raft", true, peer[i].raft, sizeof peer[i].raft);
         read_peer_text(&j, "version", true, peer[i].version, sizeof peer[i].version);
         read_peer_text(&j, "store", false, peer[i].store, sizeof peer[i].store);
+        struct dr_folder *folder = &peer[i].folder;
+        if (dr_jr_u64(&j, "folder", false, 1, INT64_MAX, &folder->id)) {
+            (void)dr_jr_u64(&j, "cluster", true, 1, INT64_MAX, &folder->cluster_id);
+            (void)dr_jr_u64(&j, "generation", true, 1, INT64_MAX, &folder->generation);
+        }
         peer[i].format = (uint32_t)format;
         rc = dr_jr_finish(&j);
     }

@@ -461,3 +461,13 @@ enum dr_code dr_entry_remove_peer(const struct dr_catalog *c, uint64_t id, bool 
                               "remove_peer", "id", (json_int_t)id, "force", (int)is_forced);
     return dr_entry_end(c, entry, entry == NULL ? dr_fail_nomem(err) : DR_OK, out, err);
 }
+
+enum dr_code dr_entry_folder(uint64_t peer_id, const struct dr_folder *folder, char **out,
+                             struct dr_err *err)
+{
+    json_t *entry =
+        json_pack("{s:i, s:s, s:I, s:I, s:I, s:I}", "v", (int)DR_CATALOG_FORMAT_FOLDERS, "op",
+                  "folder", "id", (json_int_t)peer_id, "cluster", (json_int_t)folder->cluster_id,
+                  "folder", (json_int_t)folder->id, "generation", (json_int_t)folder->generation);
+    return dr_entry_end(NULL, entry, entry == NULL ? dr_fail_nomem(err) : DR_OK, out, err);
+}

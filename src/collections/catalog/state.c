@@ -334,3 +334,13 @@ enum dr_code dr_catalog_check_compatible(const struct dr_catalog *before,
     }
     return DR_OK;
 }
+
+uint64_t dr_catalog_cluster_id(const struct dr_catalog *c)
+{
+    for (uint32_t i = 0; i < c->peers->count; i++) {
+        if (c->peers->peer[i].folder.id != 0) {
+            return c->peers->peer[i].folder.cluster_id;
+        }
+    }
+    return 0;
+}

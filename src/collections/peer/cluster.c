@@ -12,7 +12,7 @@
 #include "collections/peer/machine.h"
 #include "collections/points/points.h"
 
-enum { ALONE_MS = 5000, CATCH_UP_PAUSE_MS = 10 };
+enum { ALONE_MS = 5000, DISCOVERY_MS = 1500, CATCH_UP_PAUSE_MS = 10 };
 
 static void note_change(void *arg, const struct dr_catalog *cat)
 {
@@ -72,21 +72,25 @@ static enum dr_code copy_config(struct dr_cluster *c, const struct dr_cluster_co
 static enum dr_code start_node(struct dr_cluster *c, const struct dr_cluster_config *given,
                                struct dr_err *err)
 {
-    const struct dr_node_config config = {.id = c->id,
-                                          .listen = c->raft_listen,
-                                          .secret = given->raft_secret,
-                                          .is_open = given->is_raft_open,
-                                          .dir = c->dir,
-                                          .is_bootstrap = given->is_bootstrap || !c->is_distributed,
-                                          .election_ms = c->tuning.election_ms,
-                                          .snapshot_threshold = c->tuning.snapshot_threshold,
-                                          .snapshot_trailing = c->tuning.snapshot_trailing,
-                                          .log = c->log,
-                                          .fsm = &c->machine,
-                                          .on_failed = note_failure,
-                                          .on_failed_arg = c};
-    enum dr_code rc =
-        dr_catalog_fsm_create(c->section, c->dir, c->log, note_change, c, &c->machine, err);
+    struct dr_node_config config = {.id = c->id,
+                                    .listen = c->raft_listen,
+                                    .secret = given->raft_secret,
+                                    .is_open = given->is_raft_open,
+                                    .dir = c->dir,
+                                    .is_bootstrap = given->is_bootstrap || !c->is_distributed,
+                                    .discovery_ms = c->tuning.discovery_ms,
+                                    .election_ms = c->tuning.election_ms,
+                                    .snapshot_threshold = c->tuning.snapshot_threshold,
+                                    .snapshot_trailing = c->tuning.snapshot_trailing,
+                                    .log = c->log,
+                                    .fsm = &c->machine,
+                                    .on_failed = note_failure,
+                                    .on_failed_arg = c};
+    enum dr_code rc = c->is_distributed ? dr_folder_open(c, &config.is_log_stale, err) : DR_OK;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_catalog_fsm_create(c->section, c->dir, c->log, note_change, c, &c->machine, err);
     if (rc == DR_OK) {
         rc = dr_node_create(&config, &c->node, err);
     }
@@ -95,10 +99,17 @@ static enum dr_code start_node(struct dr_cluster *c, const struct dr_cluster_con
 
 static enum dr_code start_keeper(struct dr_cluster *c, struct dr_err *err)
 {
+    /* A stand-alone peer has applied its whole log by now. */
+    atomic_store(&c->is_caught_up, !c->is_distributed && c->is_announced);
+    atomic_store(&c->is_compared, !c->is_distributed);
     if (pthread_create(&c->keeper, NULL, dr_keeper_main, c) != 0) {
         return dr_fail(err, DR_IO, "no thread for the cluster's keeper: are there too many?");
     }
     c->has_keeper = true;
+    if (c->is_distributed && pthread_create(&c->repairer, NULL, dr_repair_main, c) != 0) {
+        return dr_fail(err, DR_IO, "cannot start the thread that compares replicas");
+    }
+    c->has_repairer = c->is_distributed;
     return DR_OK;
 }
 
@@ -134,6 +145,9 @@ static void init_locks(struct dr_cluster *c)
     (void)pthread_mutex_init(&c->lock, NULL);
     (void)pthread_mutex_init(&c->http_lock, NULL);
     (void)pthread_mutex_init(&c->record_lock, NULL);
+    for (unsigned i = 0; i < ORDER_LOCKS; i++) {
+        (void)pthread_mutex_init(&c->order_lock[i], NULL);
+    }
 }
 
 enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
@@ -149,6 +163,7 @@ enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
         c->tuning = *tuning;
     }
     init_locks(c);
+    atomic_store(&c->write_stamp, dr_random() >> 2);
     enum dr_code rc = copy_config(c, config, err);
     if (rc == DR_OK) {
         rc = dr_dir_make(c->dir, err);
@@ -180,7 +195,8 @@ enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
 enum dr_code dr_cluster_start(const struct dr_cluster_config *config, struct dr_cluster **out,
                               struct dr_err *err)
 {
-    return dr_cluster_start_tuned(config, NULL, out, err);
+    const struct cluster_tuning tuning = {.discovery_ms = DISCOVERY_MS};
+    return dr_cluster_start_tuned(config, &tuning, out, err);
 }
 
 void dr_cluster_stop(struct dr_cluster *c)
@@ -195,6 +211,10 @@ void dr_cluster_stop(struct dr_cluster *c)
     if (c->has_keeper) {
         (void)pthread_join(c->keeper, NULL);
     }
+    if (c->has_repairer) {
+        (void)pthread_join(c->repairer, NULL);
+    }
+    json_decref(c->folder_file);
     dr_transfer_fini(c);
     dr_node_destroy(c->node);
     dr_catalog_unref(c->seen);
@@ -202,6 +222,9 @@ void dr_cluster_stop(struct dr_cluster *c)
     dr_peers_fini(c);
     (void)pthread_mutex_destroy(&c->http_lock);
     (void)pthread_mutex_destroy(&c->record_lock);
+    for (unsigned i = 0; i < ORDER_LOCKS; i++) {
+        (void)pthread_mutex_destroy(&c->order_lock[i]);
+    }
     (void)pthread_mutex_destroy(&c->lock);
     (void)pthread_cond_destroy(&c->wake);
     dr_free(c->dir);
@@ -364,47 +387,14 @@ static bool are_shards_well(struct dr_cluster *c, char *why, size_t why_bytes)
     return is_well;
 }
 
-/* What had to be applied at the first look; false: the leader does not say. */
-static bool find_target(struct dr_cluster *c, const struct dr_node_status *s, uint64_t *out)
-{
-    (void)pthread_mutex_lock(&c->lock);
-    bool has_target = c->has_ready_index;
-    *out = c->ready_index;
-    (void)pthread_mutex_unlock(&c->lock);
-    if (has_target) {
-        return true;
-    }
-    if (!dr_cluster_ask_commit(c, s, out)) {
-        return false;
-    }
-    (void)pthread_mutex_lock(&c->lock);
-    c->has_ready_index = true;
-    c->ready_index = *out;
-    (void)pthread_mutex_unlock(&c->lock);
-    return true;
-}
-
-/* A peer that has just started sees an old state: that its replica is dead it may not know yet. */
+/* A peer that has just started sees an old state: it may not know yet that its replica is dead. */
 bool dr_cluster_catch_up(struct dr_cluster *c, uint64_t timeout_ms)
 {
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)timeout_ms;
-    struct dr_node_status *s = NULL;
-    while (!atomic_load(&c->is_caught_up)) {
-        uint64_t target = 0;
-        s = s == NULL ? dr_calloc(1, sizeof *s) : s;
-        if (s == NULL) {
-            return false;
-        }
-        dr_node_status(c->node, s);
-        if (s->leader_id != 0 && find_target(c, s, &target) && s->applied_index >= target) {
-            atomic_store(&c->is_caught_up, true);
-        } else if (dr_mono_now() >= until ||
-                   dr_wait_ms(CATCH_UP_PAUSE_MS, dr_cluster_is_stopping, c)) {
-            break;
-        }
+    while (!atomic_load(&c->is_caught_up) && dr_mono_now() < until &&
+           !dr_wait_ms(CATCH_UP_PAUSE_MS, dr_cluster_is_stopping, c)) {
     }
-    dr_free(s);
-    return atomic_load(&c->is_caught_up);
+    return atomic_load(&c->is_caught_up) && !atomic_load(&c->is_foreign);
 }
 
 /* One that has stopped for good falls behind: nobody should ask it any more. */
@@ -420,7 +410,7 @@ static bool does_run(const struct dr_node_status *s, char *why, size_t why_bytes
 static bool look_ready(struct dr_cluster *c, const struct dr_node_status *s, char *why,
                        size_t why_bytes)
 {
-    uint64_t target = 0;
+
     if (!does_run(s, why, why_bytes)) {
         return false;
     }
@@ -428,13 +418,13 @@ static bool look_ready(struct dr_cluster *c, const struct dr_node_status *s, cha
         (void)snprintf(why, why_bytes, "no leader is known");
         return false;
     }
-    if (!find_target(c, s, &target)) {
-        (void)snprintf(why, why_bytes, "the leader does not answer");
+    if (!atomic_load(&c->is_caught_up)) {
+        (void)snprintf(why, why_bytes, "catching up with the leader: applied %" PRIu64 " entries",
+                       s->applied_index);
         return false;
     }
-    if (s->applied_index < target) {
-        (void)snprintf(why, why_bytes, "applied %" PRIu64 " of %" PRIu64 " entries",
-                       s->applied_index, target);
+    if (!atomic_load(&c->is_compared)) {
+        (void)snprintf(why, why_bytes, "comparing its replicas with those of the other peers");
         return false;
     }
     return are_shards_well(c, why, why_bytes);

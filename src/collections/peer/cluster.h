@@ -74,10 +74,17 @@ void dr_reply_err(struct dr_cluster_reply *r, const struct dr_err *err);
 /* Takes the reference; NULL means that memory is short. */
 void dr_reply_give(struct dr_cluster_reply *r, json_t *result);
 
-/* Who asks, and for how long to wait. */
+/* Qdrant's write orderings and read consistencies; docs/catalog.md has their meanings. */
+enum dr_ordering { DR_ORDERING_WEAK, DR_ORDERING_MEDIUM, DR_ORDERING_STRONG };
+enum dr_consistency { DR_READ_FACTOR, DR_READ_MAJORITY, DR_READ_QUORUM, DR_READ_ALL };
+
+/* Who asks, for how long to wait, and with which guarantees. */
 struct dr_cluster_caller {
     const char *who;     /* for the audit; NULL: unknown */
     uint64_t timeout_ms; /* 0: DR_CLUSTER_TIMEOUT_MS */
+    enum dr_ordering ordering;
+    enum dr_consistency consistency;
+    uint64_t read_factor; /* replicas, with DR_READ_FACTOR; 0: 1 */
 };
 
 /* The newest state (dr_catalog_unref). A peer that has just started first waits until it has

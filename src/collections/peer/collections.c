@@ -251,6 +251,38 @@ void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *w
 
 /* --- POST /collections/{c}/cluster --- */
 
+/* Accepts a loss: the dead replica of a shard that has no readable one counts as whole again. */
+static void activate_replica(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                             const char *collection, const json_t *body,
+                             struct dr_cluster_reply *reply)
+{
+    const enum dr_replica_state dead = DR_REPLICA_DEAD;
+    struct dr_err err = {0};
+    char *entry = NULL;
+    uint32_t shard_id = (uint32_t)json_integer_value(json_object_get(body, "shard_id"));
+    uint64_t peer_id = (uint64_t)json_integer_value(json_object_get(body, "peer_id"));
+    enum dr_code rc = dr_member_sync(c, &err);
+    struct dr_catalog *cat = dr_cluster_catalog(c);
+    const struct dr_collection_info *info = dr_catalog_find(cat, collection);
+    const struct dr_shard *s = info == NULL ? NULL : dr_collection_shard(info, shard_id);
+    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
+        if (dr_replica_is_readable(s->replica[i].state)) {
+            rc = dr_fail(&err, DR_REFUSED,
+                         "shard %u has an active replica, from which dead ones are filled",
+                         shard_id);
+        }
+    }
+    if (dr_catalog_peer(cat, peer_id) == NULL) {
+        rc = dr_fail(&err, DR_INPUT, "Peer %" PRIu64 " does not exist", peer_id);
+    }
+    if (rc == DR_OK) {
+        rc = dr_entry_replica_state(cat, collection, shard_id, peer_id, DR_REPLICA_ACTIVE, &dead,
+                                    &entry, &err);
+    }
+    dr_catalog_unref(cat);
+    finish_change(c, who, entry, rc, &err, true, reply);
+}
+
 /* Operations that have a verb of their own, with its checks. */
 static bool run_own_verb(struct dr_cluster *c, const struct dr_cluster_caller *who,
                          const char *collection, const json_t *body, struct dr_cluster_reply *reply)
@@ -259,6 +291,7 @@ static bool run_own_verb(struct dr_cluster *c, const struct dr_cluster_caller *w
         const char *name;
         dr_cluster_verb *run;
     } own[] = {
+        {"activate_replica", activate_replica},
         {"create_sharding_key", dr_cluster_create_key},
         {"drop_sharding_key", dr_cluster_drop_key},
         {"promote_to_custom_sharding", dr_cluster_promote},

@@ -10,7 +10,13 @@
 #include "base/clock.h"
 #include "collections/points/points.h"
 
-enum { TICK_MS = 1000, JOIN_MS_FIRST = 200, JOIN_MS_MAX = 5000, HEAL_TICKS = 2 };
+enum {
+    TICK_MS = 1000,
+    START_TICK_MS = 50,
+    JOIN_MS_FIRST = 200,
+    JOIN_MS_MAX = 5000,
+    HEAL_TICKS = 2
+};
 
 void dr_keeper_wake(struct dr_cluster *c)
 {
@@ -28,7 +34,8 @@ static uint32_t tick_ms(const struct dr_cluster *c)
 /* Until woken, or a tick is over. False: stop. */
 static bool wait_for_work(struct dr_cluster *c)
 {
-    struct timespec until = dr_mono_deadline(tick_ms(c));
+    struct timespec until =
+        dr_mono_deadline(atomic_load(&c->is_caught_up) ? tick_ms(c) : START_TICK_MS);
     (void)pthread_mutex_lock(&c->lock);
     int rc = 0;
     while (!c->is_stopping && !c->is_woken && rc == 0) {
@@ -73,17 +80,57 @@ static void try_announce(struct dr_cluster *c)
     }
 }
 
+static bool try_register(struct dr_cluster *c)
+{
+    struct dr_err err = {0};
+    enum dr_code rc = c->is_distributed ? dr_folder_register(c, &err) : DR_OK;
+    if (rc != DR_OK && rc != DR_BUSY && rc != DR_STOPPED) {
+        dr_log_err(c->log, DR_LOG_WARN, "registering the data folder failed, trying again", &err);
+        (void)dr_wait_ms(tick_ms(c), dr_cluster_is_stopping, c);
+    }
+    return rc == DR_OK;
+}
+
+/* Until this succeeds the catalog may be old and the folder may not be the one that it describes,
+ * so nothing is served, copied or deleted. */
+static bool try_catch_up(struct dr_cluster *c)
+{
+    struct dr_err err = {0};
+    if (c->seen == NULL) {
+        c->seen = dr_cluster_catalog(c);
+    }
+    if (dr_member_leader(c) == 0 || dr_member_sync(c, &err) != DR_OK) {
+        return false;
+    }
+    try_announce(c);
+    if (!c->is_announced) {
+        (void)dr_wait_ms(tick_ms(c), dr_cluster_is_stopping, c);
+        return false;
+    }
+    if (!try_register(c)) {
+        return false;
+    }
+    atomic_store(&c->is_caught_up, true);
+    struct dr_catalog *now = dr_cluster_catalog(c);
+    (void)dr_transfer_tidy(c, NULL, now); /* what a resharding may have left behind */
+    dr_catalog_unref(now);
+    return true;
+}
+
 static void do_round(struct dr_cluster *c)
 {
     try_join(c);
-    try_announce(c);
-    (void)dr_cluster_catch_up(c, 0); /* one look, so that the first request need not wait */
+    dr_gauges_update(c);
+    if (!atomic_load(&c->is_caught_up) && !try_catch_up(c)) {
+        return;
+    }
+    (void)try_register(c);
     struct dr_catalog *now = dr_cluster_catalog(c);
     bool is_tidy = dr_transfer_tidy(c, c->seen, now);
     dr_transfer_step(c, now);
     if (!c->tuning.is_not_healing && dr_mono_now() >= c->heal_at) {
-        c->heal_at = dr_mono_now() + (dr_mono_ms)tick_ms(c) * HEAL_TICKS;
-        dr_transfer_heal(c, now);
+        bool has_backlog = dr_transfer_heal(c, now);
+        c->heal_at = has_backlog ? 0 : dr_mono_now() + (dr_mono_ms)tick_ms(c) * HEAL_TICKS;
     }
     /* What could not be cleared away yet is looked at again, from the same state. */
     dr_catalog_unref(is_tidy ? c->seen : now);

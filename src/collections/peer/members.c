@@ -345,6 +345,19 @@ static enum dr_code find_commit(struct dr_cluster *c, uint64_t *index_out, struc
     return rc;
 }
 
+uint64_t dr_member_leader(struct dr_cluster *c)
+{
+    uint64_t id = 0;
+    return dr_node_wait_leader(c->node, 0, &id, NULL) == DR_OK ? id : 0;
+}
+
+enum dr_code dr_member_sync(struct dr_cluster *c, struct dr_err *err)
+{
+    uint64_t index = 0;
+    enum dr_code rc = find_commit(c, &index, err);
+    return rc == DR_OK ? dr_node_wait_applied(c->node, index, DR_CLUSTER_TIMEOUT_MS, err) : rc;
+}
+
 /* Catch up with what the cluster has agreed on; the leader sends the log or a snapshot by itself.
  */
 void dr_cluster_recover(struct dr_cluster *c, struct dr_cluster_reply *reply)
@@ -354,12 +367,7 @@ void dr_cluster_recover(struct dr_cluster *c, struct dr_cluster_reply *reply)
     if (!dr_reply_need_cluster(c, reply)) {
         return;
     }
-    uint64_t index = 0;
-    enum dr_code rc = find_commit(c, &index, &err);
-    if (rc == DR_OK) {
-        rc = dr_node_wait_applied(c->node, index, DR_CLUSTER_TIMEOUT_MS, &err);
-    }
-    if (rc != DR_OK) {
+    if (dr_member_sync(c, &err) != DR_OK) {
         dr_reply_err(reply, &err);
         return;
     }

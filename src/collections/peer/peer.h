@@ -2,9 +2,9 @@
 /* The inside of a peer, shared by peer/ and points/. Other folders use cluster.h.
  *
  * Threads: any caller's thread, the node's thread (only in on_change, which wakes the keeper and
- * does nothing else), and the keeper, which announces, joins, copies shards and clears away files.
- * Locks, never across a call to a peer: shards.lock for moments only; one shard's lock, under it
- * the pool's. */
+ * does nothing else), the keeper, which announces, joins, copies shards and clears away files,
+ * and the repairer, which compares replicas. Only order_lock is held across a call to a peer.
+ * Others: shards.lock for moments only; one shard's lock, under it the pool's. */
 #ifndef DR_COLLECTIONS_PEER_PEER_H
 #define DR_COLLECTIONS_PEER_PEER_H
 
@@ -29,7 +29,7 @@ enum {
     POINTS_PAGE_MAX = 10000, /* of one scroll */
     POINTS_IDS_MAX = 100000, /* of one request */
     STALE_TRIES_MAX = 20,
-    SHARDS_OPEN_MAX = 128,
+    ORDER_LOCKS = 16,
     PROMOTIONS_KEPT = 64,
 };
 
@@ -58,7 +58,8 @@ struct cluster_tuning {
     uint32_t snapshot_threshold;
     uint32_t snapshot_trailing;
     uint32_t tick_ms;          /* of the keeper; 0: 1000 */
-    bool is_not_healing;       /* leave dead replicas dead */
+    uint32_t discovery_ms;     /* as in dr_node_config */
+    bool is_not_healing;       /* leave dead replicas dead, and compare only at the start */
     uint32_t announced_format; /* UINT32_MAX: none; 0: this program's */
 };
 DR_MUST enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
@@ -107,21 +108,26 @@ struct dr_cluster {
     struct shard_set shards;
     atomic_uint_fast64_t clock; /* the last version given */
     atomic_uint_fast64_t operations;
-    atomic_bool is_caught_up; /* with what was agreed on at its start */
+    atomic_uint_fast64_t
+        write_stamp;                 /* starts at random; changes with each write to a shard here */
+    atomic_uint_fast64_t cluster_id; /* as the data folder has it; 0: none yet */
+    atomic_bool is_caught_up; /* with what was agreed on at its start; its folder is registered */
+    atomic_bool is_foreign;   /* another cluster has claimed this peer: it serves nothing */
+    atomic_bool is_compared;  /* its replicas with the others, since its start */
     bool is_distributed;
 
+    pthread_mutex_t order_lock[ORDER_LOCKS]; /* by collection; held across an ordered write */
     pthread_mutex_t http_lock;
     struct http_spare *http;
 
     pthread_mutex_t record_lock; /* one writes promotions.json; taken before `lock` */
     pthread_mutex_t lock;        /* guards what follows */
     pthread_cond_t wake;
-    bool is_woken, is_stopping, has_keeper;
-    pthread_t keeper;
+    bool is_woken, is_stopping, has_keeper, has_repairer;
+    pthread_t keeper, repairer;
     struct promotion promotion[PROMOTIONS_KEPT];
     uint64_t promotion_count;
-    uint64_t ready_index; /* what had to be applied at the first look; 0: not asked yet */
-    bool has_ready_index, is_ready_once;
+    bool is_ready_once;
 
     /* The keeper's own. */
     struct dr_catalog *seen;
@@ -130,6 +136,10 @@ struct dr_cluster {
     uint32_t join_failures;
     dr_mono_ms join_at;
     dr_mono_ms heal_at;
+    struct dr_folder folder;  /* folder.c */
+    json_t *folder_file;      /* as last written */
+    dr_mono_ms registered_at; /* 0: not since the start */
+    uint64_t registered_stamp;
 };
 
 bool dr_cluster_is_stopping(void *cluster); /* as dr_wait_ms wants it */
@@ -143,6 +153,19 @@ bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s,
 /* Has this peer, once since its start, applied all that was agreed on by then? Waits for that. */
 bool dr_cluster_catch_up(struct dr_cluster *c, uint64_t timeout_ms);
 
+/* --- folder.c --- */
+/* Before the node starts: reads the folder's identity and asks the other peers about it.
+ * DR_CONFLICT: it belongs to another cluster. *is_stale_out: they know a newer one. */
+enum dr_code dr_folder_open(struct dr_cluster *c, bool *is_stale_out, struct dr_err *err);
+/* Keeps the catalog's record of the folder current. The keeper calls it once it has caught up. */
+enum dr_code dr_folder_register(struct dr_cluster *c, struct dr_err *err);
+/* The "folder" call between peers: its body for peer `to`, and its handler. */
+json_t *dr_folder_question(struct dr_cluster *c, uint64_t to);
+void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
+
+/* --- gauges.c --- */
+void dr_gauges_update(struct dr_cluster *c);
+
 /* --- keeper.c --- */
 void *dr_keeper_main(void *cluster);
 void dr_keeper_wake(struct dr_cluster *c);
@@ -150,6 +173,9 @@ void dr_keeper_wake(struct dr_cluster *c);
 /* --- members.c --- */
 enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err);
 enum dr_code dr_member_join(struct dr_cluster *c, struct dr_err *err);
+uint64_t dr_member_leader(struct dr_cluster *c); /* 0: none is known */
+/* Waits until everything that a quorum has committed by now is applied here. */
+enum dr_code dr_member_sync(struct dr_cluster *c, struct dr_err *err);
 /* What the leader does for others; the caller is the leader or the reply says who is. */
 void dr_member_take_in(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
 
@@ -177,6 +203,8 @@ struct proposal {
 /* Until applied here. DR_OK: see result (a refusal is there). DR_UNKNOWN: time ran out. */
 enum dr_code dr_propose(struct dr_cluster *c, const char *entry, uint64_t timeout_ms,
                         struct proposal *out, struct dr_err *err);
+/* Proposes and frees the entry; a refusal is returned as the code. */
+enum dr_code dr_propose_entry(struct dr_cluster *c, char *entry, struct dr_err *err);
 /* The whole of a verb: takes the entry (dr_free), proposes, and fills the reply on failure. True:
  * applied without a refusal; the caller makes the result. */
 bool dr_propose_for(struct dr_cluster *c, const struct dr_cluster_caller *who, char *entry,

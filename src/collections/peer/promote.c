@@ -35,7 +35,7 @@ static bool check_quorum(struct dr_cluster *c, uint64_t timeout_ms, struct dr_cl
                           : dr_lead_or_ask(c, "barrier", body, timeout_ms, dr_lead_barrier, &err);
     json_decref(body);
     if (rc != DR_OK) {
-        dr_reply_fail(reply, DR_CLASS_SERVICE,
+        dr_reply_fail(reply, DR_CLASS_UNAVAILABLE,
                       "the cluster has no quorum, so nothing can be promoted: %s", err.msg);
     }
     return rc == DR_OK;
@@ -59,7 +59,7 @@ static bool judge_hello(const struct peer_call *call, struct dr_cluster_reply *r
                       call->peer_id, call->uri, (long long)id);
         return false;
     }
-    if (format < DR_CATALOG_FORMAT) {
+    if (format < DR_CATALOG_FORMAT_FIRST) {
         dr_reply_fail(reply, DR_CLASS_BAD_REQUEST,
                       "peer %" PRIu64 " runs a program that does not understand promotions: update "
                       "it first",
@@ -79,6 +79,17 @@ static bool check_peers(struct dr_cluster *c, uint64_t timeout_ms, struct dr_clu
         body == NULL ? NULL : dr_peers_ask_all(c, "hello", body, wait_ms, &count);
     if (call == NULL) {
         dr_reply_give(reply, NULL);
+        is_good = false;
+    }
+    uint32_t reachable = 1;
+    for (uint32_t i = 0; is_good && i < count; i++) {
+        reachable += call[i].failure == DR_HTTP_NONE;
+    }
+    if (is_good && reachable <= (count + 1) / 2) {
+        dr_reply_fail(
+            reply, DR_CLASS_UNAVAILABLE,
+            "the cluster has no quorum, so nothing can be promoted: %u of %u peers are reachable",
+            reachable, count + 1);
         is_good = false;
     }
     for (uint32_t i = 0; is_good && i < count; i++) {
@@ -122,7 +133,7 @@ static char *validate(struct dr_cluster *c, const char *collection, const json_t
     }
     dr_mono_ms left = until - dr_mono_now();
     uint64_t wait_ms = left < 1 ? 1 : (uint64_t)left;
-    if (is_auto && (!check_quorum(c, wait_ms, reply) || !check_peers(c, wait_ms, reply))) {
+    if (is_auto && (!check_peers(c, wait_ms, reply) || !check_quorum(c, wait_ms, reply))) {
         return NULL;
     }
     cat = dr_cluster_catalog(c);

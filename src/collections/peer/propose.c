@@ -139,6 +139,18 @@ enum dr_code dr_propose(struct dr_cluster *c, const char *entry, uint64_t timeou
     }
 }
 
+enum dr_code dr_propose_entry(struct dr_cluster *c, char *entry, struct dr_err *err)
+{
+    struct proposal p;
+    enum dr_code rc = dr_propose(c, entry, PEER_WRITE_MS, &p, err);
+    dr_free(entry);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_decref(p.result.value);
+    return p.result.code == DR_OK ? DR_OK : dr_fail(err, p.result.code, "%s", p.result.message);
+}
+
 bool dr_propose_for(struct dr_cluster *c, const struct dr_cluster_caller *who, char *entry,
                     enum dr_code made, const struct dr_err *made_err, struct proposal *out,
                     struct dr_cluster_reply *reply)

@@ -26,7 +26,8 @@ static bool append_point(json_t *points, const struct point_row *row)
     json_t *one = json_array();
     bool is_whole = one != NULL &&
                     json_array_append_new(one, dr_point_key_to_json(row->key, row->key_len)) == 0 &&
-                    json_array_append_new(one, json_string(row->doc)) == 0;
+                    json_array_append_new(one, json_string(row->doc)) == 0 &&
+                    json_array_append_new(one, json_integer((json_int_t)row->version)) == 0;
     return json_array_append_new(points, one) == 0 && is_whole;
 }
 
@@ -73,6 +74,7 @@ struct read_here {
     size_t at; /* of the shard in the request */
     size_t bytes_max;
     struct get_taker got;
+    bool is_starting; /* its replicas cannot be trusted yet: ask another peer */
 };
 
 static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err *err)
@@ -160,18 +162,6 @@ static enum dr_code count_here(struct read_here *h, json_t **out, struct dr_err 
     return rc;
 }
 
-/* The shard, if this peer has a readable replica of it. */
-static const struct dr_shard *find_readable(const struct read_here *h, uint32_t shard_id)
-{
-    const struct dr_shard *s = dr_collection_shard(h->info, shard_id);
-    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
-        if (s->replica[i].peer_id == h->c->id && dr_replica_is_readable(s->replica[i].state)) {
-            return s;
-        }
-    }
-    return NULL;
-}
-
 static enum dr_code read_shard(struct read_here *h, json_t **out, struct dr_err *err)
 {
     enum dr_code rc =
@@ -208,8 +198,13 @@ static enum dr_code read_all(struct read_here *h, const char *uuid, json_t *out,
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         json_t *one = NULL;
         h->at = i;
-        h->shard = find_readable(h, (uint32_t)json_integer_value(json_array_get(shards, i)));
-        if (h->shard == NULL) {
+        h->shard =
+            dr_collection_shard(h->info, (uint32_t)json_integer_value(json_array_get(shards, i)));
+        if (!dr_points_is_readable_on(h->shard, h->c->id)) {
+            return DR_STALE;
+        }
+        if (h->shard->replica_count > 1 && !atomic_load(&h->c->is_compared)) {
+            h->is_starting = true;
             return DR_STALE;
         }
         rc = read_shard(h, &one, err);
@@ -233,8 +228,9 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "points/read: collection, uuid, op are needed");
         return;
     }
+    bool is_caught_up = dr_cluster_catch_up(c, 0);
     struct dr_catalog *cat = dr_cluster_catalog(c);
-    if (dr_catalog_index(cat) < index) {
+    if (is_caught_up && dr_catalog_index(cat) < index) {
         dr_catalog_unref(cat);
         /* Should it take longer, the look below says so. */
         enum dr_code waited = dr_node_wait_applied(c->node, index, CATCH_UP_MS, NULL);
@@ -242,11 +238,13 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
         cat = dr_cluster_catalog(c);
     }
     struct read_here h = {.c = c, .info = dr_catalog_find(cat, collection), .body = body, .op = op};
-    enum dr_code rc = read_all(&h, uuid, out, &err);
+    h.is_starting = !is_caught_up || dr_catalog_index(cat) < index;
+    enum dr_code rc = h.is_starting ? DR_STALE : read_all(&h, uuid, out, &err);
     uint64_t index_here = dr_catalog_index(cat);
     dr_catalog_unref(cat);
     if (rc == DR_OK || rc == DR_STALE) {
-        dr_reply_give(reply, json_pack("{s:b, s:I, s:O}", "stale", (int)(rc == DR_STALE), "index",
+        dr_reply_give(reply, json_pack("{s:b, s:b, s:I, s:O}", "starting", (int)h.is_starting,
+                                       "stale", (int)(rc == DR_STALE), "index",
                                        (json_int_t)index_here, "shards", out));
     } else {
         dr_reply_err(reply, &err);

@@ -35,6 +35,7 @@ const struct dr_ring *dr_points_read_ring(const struct dr_collection_info *info,
                                           const struct dr_shard *s);
 const struct dr_key_ring *dr_points_key_ring(const struct dr_collection_info *info,
                                              const struct dr_shard *s);
+bool dr_points_is_readable_on(const struct dr_shard *s, uint64_t peer_id); /* accepts NULL */
 /* An order of readable replicas to try: this peer first. Returns how many. */
 uint32_t dr_points_readers(const struct dr_cluster *c, const struct dr_shard *s,
                            uint64_t *peer_out);
@@ -59,14 +60,35 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
 bool dr_points_count_all(struct dr_cluster *c, const struct dr_catalog *cat,
                          const struct dr_collection_info *info, uint64_t *out, struct dr_err *err);
 
+/* --- compare.c, repair.c --- */
+/* Compares this peer's replica with that of `peer_id`, one range of ids at a time. */
+struct comparison {
+    const struct dr_catalog *cat;
+    const struct dr_collection_info *info;
+    uint32_t shard_id;
+    uint64_t peer_id;
+    struct point_key after; /* compared up to here; empty at the start and when done */
+};
+/* Compares the next range and takes what the other replica has newer. DR_UNREACHABLE: no answer. */
+enum dr_code dr_compare_step(struct dr_cluster *c, struct comparison *m, struct dr_err *err);
+/* The other direction: has `peer_id` take the next step against this peer's replica. */
+enum dr_code dr_compare_verify(struct dr_cluster *c, struct comparison *m, struct dr_err *err);
+void dr_compare_answer(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
+void dr_compare_verify_here(struct dr_cluster *c, const json_t *body,
+                            struct dr_cluster_reply *reply);
+void *dr_repair_main(void *cluster);
+
 /* --- transfer.c: the keeper's copying --- */
 void dr_transfer_step(struct dr_cluster *c, const struct dr_catalog *cat);
 void dr_transfer_fini(struct dr_cluster *c);
+/* Proposes "finish_transfer" or "abort_transfer". DR_NOT_FOUND: the transfer has ended. */
+enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_info *info,
+                             const char *op, const struct dr_transfer *t, struct dr_err *err);
 /* "shards/empty" here: the replica in Recovery that is about to be filled begins with nothing. */
 void dr_transfer_empty_here(struct dr_cluster *c, const json_t *body,
                             struct dr_cluster_reply *reply);
-/* Dead replicas here ask to be filled again. */
-void dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat);
+/* Dead replicas here ask to be filled again. True: more wait for their turn. */
+bool dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat);
 /* Remove files of shards that left between two states; clean those whose ring changed. False: some
  * are in use, so look again. */
 bool dr_transfer_tidy(struct dr_cluster *c, const struct dr_catalog *before,

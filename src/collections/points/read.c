@@ -14,6 +14,7 @@
 enum {
     CATCH_UP_MS = 2000,
     STALE_PAUSE_MS = 5,
+    STARTING_PAUSE_MS = 50,
 };
 
 /* --- from all shards --- */
@@ -33,6 +34,7 @@ struct read_plan {
     uint64_t timeout_ms;
     uint32_t *tries; /* of each target; UINT32_MAX: done */
     bool is_stale;
+    bool has_starting; /* a peer was passed over that will answer soon */
     uint64_t stale_index;
     char why[256];
 };
@@ -93,6 +95,11 @@ static enum dr_code take_answer(struct read_plan *p, const struct peer_call *cal
     }
     bool is_good = dr_peers_judge(call, &why) == DR_OK;
     const json_t *parts = json_object_get(call->reply.result, "shards");
+    if (is_good && json_is_true(json_object_get(call->reply.result, "starting"))) {
+        p->has_starting = true;
+        is_good = false;
+        (void)dr_fail(&why, DR_BUSY, "peer %" PRIu64 " is catching up", call->peer_id);
+    }
     if (is_good && json_is_true(json_object_get(call->reply.result, "stale"))) {
         uint64_t index = (uint64_t)json_integer_value(json_object_get(call->reply.result, "index"));
         p->is_stale = true;
@@ -371,12 +378,6 @@ static enum dr_code take_count(void *arg, const struct point_target *t, const js
     return DR_OK;
 }
 
-static int compare_keys(const struct point_key *a, const struct point_key *b)
-{
-    int order = memcmp(a->data, b->data, a->len < b->len ? a->len : b->len);
-    return order != 0 ? order : (a->len > b->len) - (a->len < b->len);
-}
-
 static enum dr_code take_page(void *arg, const struct point_target *t, const json_t *part,
                               struct dr_err *err)
 {
@@ -390,7 +391,7 @@ static enum dr_code take_page(void *arg, const struct point_target *t, const jso
             return rc;
         }
         dr_point_key_make(&id, &key);
-        if (v->bound_id == NULL || compare_keys(&key, &v->bound) < 0) {
+        if (v->bound_id == NULL || dr_point_key_compare(&key, &v->bound) < 0) {
             json_decref(v->bound_id);
             v->bound_id = json_incref(next);
             v->bound = key;
@@ -427,6 +428,7 @@ static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_calle
         p->c = c;
         p->r = r;
         p->is_stale = false;
+        p->has_starting = false;
         p->timeout_ms = left < 1 ? 1 : (uint64_t)left;
         if (p->ids == NULL) {
             rc = dr_points_aim_all(r, &err);
@@ -444,6 +446,11 @@ static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_calle
         }
         if (rc == DR_OK) {
             rc = run_plan(p, &err);
+        }
+        if (rc == DR_UNREACHABLE && p->has_starting && dr_mono_now() + STARTING_PAUSE_MS < until &&
+            !dr_wait_ms(STARTING_PAUSE_MS, dr_cluster_is_stopping, c)) {
+            dr_points_end(r);
+            continue;
         }
         if (rc != DR_STALE) {
             if (rc != DR_OK) {
@@ -570,8 +577,10 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
         if (is_bad) {
             goto fail;
         }
-        if (json_array_size(list) == limit ||
-            (v->bound_id != NULL && compare_keys(&key, &v->bound) >= 0)) {
+        if (v->bound_id != NULL && dr_point_key_compare(&key, &v->bound) >= 0) {
+            break;
+        }
+        if (json_array_size(list) == limit) {
             *next_out = json_incref(json_object_get(item, "id"));
             break;
         }

@@ -164,3 +164,13 @@ uint32_t dr_points_readers(const struct dr_cluster *c, const struct dr_shard *s,
     }
     return count;
 }
+
+bool dr_points_is_readable_on(const struct dr_shard *s, uint64_t peer_id)
+{
+    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
+        if (s->replica[i].peer_id == peer_id) {
+            return dr_replica_is_readable(s->replica[i].state);
+        }
+    }
+    return false;
+}

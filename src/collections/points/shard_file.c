@@ -13,15 +13,16 @@
 enum { BUSY_MS = 10000 };
 
 static const char layout[] =
+    "BEGIN;"
     "CREATE TABLE IF NOT EXISTS points(id BLOB PRIMARY KEY, hash INTEGER NOT NULL,"
     " version INTEGER NOT NULL, seq INTEGER NOT NULL, doc TEXT) WITHOUT ROWID;"
     "CREATE UNIQUE INDEX IF NOT EXISTS points_seq ON points(seq);"
     "CREATE TABLE IF NOT EXISTS facts(name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT "
-    "ROWID;";
+    "ROWID; COMMIT;";
 
 struct file {
     struct dr_sql sql;
-    sqlite3_stmt *put, *get, *page, *after, *hashes;
+    sqlite3_stmt *put, *get, *page, *after, *hashes, *versions;
     int64_t last_seq;
 };
 
@@ -34,7 +35,7 @@ static struct file *file_of(const struct shard_rows *r)
 
 static void close_file(struct file *f)
 {
-    sqlite3_stmt *all[] = {f->put, f->get, f->page, f->after, f->hashes};
+    sqlite3_stmt *all[] = {f->put, f->get, f->page, f->after, f->hashes, f->versions};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         (void)sqlite3_finalize(all[i]);
     }
@@ -57,6 +58,8 @@ static enum dr_code prepare_all(struct file *f, struct dr_err *err)
         {&f->after, "SELECT id,hash,version,seq,doc FROM points WHERE seq>?1 ORDER BY seq"},
         {&f->hashes, "SELECT id,hash,version,seq,NULL FROM points WHERE id>?1 AND doc IS NOT NULL"
                      " ORDER BY id LIMIT ?2"},
+        {&f->versions,
+         "SELECT id,hash,version,seq,NULL FROM points WHERE id>?1 ORDER BY id LIMIT ?2"},
     };
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof wanted / sizeof wanted[0]; i++) {
@@ -73,7 +76,10 @@ static enum dr_code open_at(const char *path, struct file **out, struct dr_err *
     }
     enum dr_code rc = dr_sql_open(&f->sql, path, DR_SQL_CREATE, BUSY_MS, err);
     if (rc == DR_OK) {
-        rc = dr_sql_exec(&f->sql, "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;", err);
+        /* A small cache, since thousands of shards may be open. */
+        rc = dr_sql_exec(
+            &f->sql, "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA cache_size=-512;",
+            err);
     }
     if (rc == DR_OK) {
         rc = dr_sql_exec(&f->sql, layout, err);
@@ -83,7 +89,7 @@ static enum dr_code open_at(const char *path, struct file **out, struct dr_err *
     }
     if (rc == DR_OK) {
         rc = dr_sql_int(&f->sql,
-                        "SELECT max(seq) FROM (SELECT seq FROM points UNION ALL"
+                        "SELECT max(seq) FROM (SELECT max(seq) AS seq FROM points UNION ALL"
                         " SELECT value FROM facts WHERE name='seq')",
                         0, &f->last_seq, err);
     }
@@ -293,9 +299,10 @@ static int bind_query(struct file *f, const struct shard_query *q, sqlite3_stmt 
         *out = f->after;
         return sqlite3_bind_int64(f->after, 1, q->seq);
     case SHARD_HASHES:
-        *out = f->hashes;
-        return sqlite3_bind_blob(f->hashes, 1, q->key.data, (int)q->key.len, SQLITE_STATIC) |
-               sqlite3_bind_int64(f->hashes, 2, q->limit);
+    case SHARD_VERSIONS:
+        *out = q->ask == SHARD_HASHES ? f->hashes : f->versions;
+        return sqlite3_bind_blob(*out, 1, q->key.data, (int)q->key.len, SQLITE_STATIC) |
+               sqlite3_bind_int64(*out, 2, q->limit);
     }
     return SQLITE_MISUSE;
 }

@@ -466,6 +466,10 @@ static enum dr_code read_page(struct dr_sqldb *db, const char *name, const struc
         param[0] = int_of(is_first ? q->seq : p->last_seq);
         where = "seq > ? ORDER BY seq LIMIT ?";
         break;
+    case SHARD_VERSIONS:
+        doc = "NULL";
+        where = "id > ? ORDER BY id LIMIT ?";
+        break;
     case SHARD_HASHES:
         doc = "NULL";
         where = "id > ? AND doc IS NOT NULL ORDER BY id LIMIT ?";
@@ -486,11 +490,9 @@ static enum dr_code read_rows(struct shard_rows *r, const struct shard_query *q,
     char name[SHARD_TABLE_BYTES];
     struct dr_sqldb *db = NULL;
     struct page p = {.fn = fn, .arg = arg, .goes_on = true};
-    bool is_one_page = q->ask == SHARD_ONE || q->ask == SHARD_HASHES;
+    bool is_one_page = q->ask == SHARD_ONE || q->ask == SHARD_HASHES || q->ask == SHARD_VERSIONS;
     bool is_more = true;
-    uint32_t limit = q->ask == SHARD_ONE      ? 1
-                     : q->ask == SHARD_HASHES ? q->limit
-                                              : (uint32_t)PAGE_ROWS_FIRST;
+    uint32_t limit = q->ask == SHARD_ONE ? 1 : is_one_page ? q->limit : (uint32_t)PAGE_ROWS_FIRST;
     dr_shard_table_name(r->uuid, r->shard_id, name);
     dr_str_init(&p.doc);
     enum dr_code rc = dr_sql_pool_lend(r->set->pool, &db, err);

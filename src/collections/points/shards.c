@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "base/fault.h"
 #include "base/file.h"
@@ -23,6 +24,10 @@ enum {
     COUNTER_BITS = 20,
     COMPLAIN_MS = 30 * 1000,
     HASH_BATCH = 256,
+    OPEN_MIN = 128,
+    OPEN_MAX = 4096,
+    FILES_PER_SHARD = 3,   /* database, WAL and its index */
+    FILES_RESERVED = 2048, /* for connections and everything else */
 };
 
 static const char file_scheme[] = "sqlite:";
@@ -74,6 +79,12 @@ json_t *dr_point_key_to_json(const uint8_t *data, size_t len)
         break;
     }
     return dr_point_id_to_json(&id);
+}
+
+int dr_point_key_compare(const struct point_key *a, const struct point_key *b)
+{
+    int order = memcmp(a->data, b->data, a->len < b->len ? a->len : b->len);
+    return order != 0 ? order : (a->len > b->len) - (a->len < b->len);
 }
 
 /* --- where they are --- */
@@ -160,12 +171,32 @@ static enum dr_code choose_database(struct shard_set *s, const struct shard_plac
     return rc;
 }
 
+/* How many shards may stay open. Raises the soft limit of open files as far as that needs. */
+static uint32_t reserve_files(void)
+{
+    const rlim_t wanted = (rlim_t)OPEN_MAX * FILES_PER_SHARD + FILES_RESERVED;
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
+        return OPEN_MIN;
+    }
+    if (limit.rlim_cur >= wanted) {
+        return OPEN_MAX;
+    }
+    limit.rlim_cur = limit.rlim_max < wanted ? limit.rlim_max : wanted;
+    if (setrlimit(RLIMIT_NOFILE, &limit) != 0 ||
+        limit.rlim_cur < (rlim_t)OPEN_MIN * FILES_PER_SHARD + FILES_RESERVED) {
+        return OPEN_MIN;
+    }
+    return (uint32_t)((limit.rlim_cur - FILES_RESERVED) / FILES_PER_SHARD);
+}
+
 enum dr_code dr_shards_init(struct shard_set *s, const struct shard_place *place,
                             struct dr_err *err)
 {
     bool is_files = place->store == NULL || strcmp(place->store, file_scheme) == 0;
     (void)pthread_mutex_init(&s->lock, NULL);
     s->log = place->log;
+    s->open_max = is_files ? reserve_files() : OPEN_MAX;
     s->dir = dr_asprintf("%s/shards", place->dir);
     if (s->dir == NULL) {
         return dr_fail_nomem(err);
@@ -174,6 +205,11 @@ enum dr_code dr_shards_init(struct shard_set *s, const struct shard_place *place
 }
 
 /* --- the set of open shards --- */
+
+static struct shard_rows **bucket_of(struct shard_set *s, const char *uuid, uint32_t shard_id)
+{
+    return &s->bucket[(dr_siphash(uuid, strlen(uuid)) + shard_id) % SHARD_BUCKETS];
+}
 
 static void free_rows(struct shard_rows *r)
 {
@@ -186,11 +222,13 @@ static void free_rows(struct shard_rows *r)
 
 void dr_shards_fini(struct shard_set *s)
 {
-    while (s->first != NULL) {
-        struct shard_rows *r = s->first;
-        s->first = r->next;
-        assert(r->refs == 0);
-        free_rows(r);
+    for (unsigned i = 0; i < SHARD_BUCKETS; i++) {
+        while (s->bucket[i] != NULL) {
+            struct shard_rows *r = s->bucket[i];
+            s->bucket[i] = r->next;
+            assert(r->refs == 0);
+            free_rows(r);
+        }
     }
     if (s->dir != NULL) {
         (void)pthread_mutex_destroy(&s->lock);
@@ -205,9 +243,11 @@ void dr_shards_fini(struct shard_set *s)
 static void close_idle(struct shard_set *s)
 {
     struct shard_rows **oldest = NULL;
-    for (struct shard_rows **at = &s->first; *at != NULL; at = &(*at)->next) {
-        if ((*at)->refs == 0 && (oldest == NULL || (*at)->used_at < (*oldest)->used_at)) {
-            oldest = at;
+    for (unsigned i = 0; i < SHARD_BUCKETS; i++) {
+        for (struct shard_rows **at = &s->bucket[i]; *at != NULL; at = &(*at)->next) {
+            if ((*at)->refs == 0 && (oldest == NULL || (*at)->used_at < (*oldest)->used_at)) {
+                oldest = at;
+            }
         }
     }
     if (oldest != NULL) {
@@ -224,12 +264,13 @@ static struct shard_rows *hold(struct shard_set *s, const char *uuid, uint32_t s
                                bool is_free_needed)
 {
     (void)pthread_mutex_lock(&s->lock);
-    struct shard_rows *r = s->first;
+    struct shard_rows **bucket = bucket_of(s, uuid, shard_id);
+    struct shard_rows *r = *bucket;
     while (r != NULL && (r->shard_id != shard_id || strcmp(r->uuid, uuid) != 0)) {
         r = r->next;
     }
     if (r == NULL) {
-        if (s->count >= SHARDS_OPEN_MAX) {
+        if (s->count >= s->open_max) {
             close_idle(s);
         }
         r = dr_calloc(1, sizeof *r);
@@ -239,8 +280,8 @@ static struct shard_rows *hold(struct shard_set *s, const char *uuid, uint32_t s
             r->shard_id = shard_id;
             r->ops = s->ops;
             r->set = s;
-            r->next = s->first;
-            s->first = r;
+            r->next = *bucket;
+            *bucket = r;
             s->count++;
         }
     }
@@ -264,7 +305,7 @@ void dr_shards_give(struct shard_set *s, struct shard_rows *r)
     r->refs--;
     /* Nobody else has it, so is_open is still; what is not open is not worth keeping. */
     if (r->refs == 0 && !r->is_open) {
-        struct shard_rows **at = &s->first;
+        struct shard_rows **at = bucket_of(s, r->uuid, r->shard_id);
         while (*at != r) {
             at = &(*at)->next;
         }
@@ -367,6 +408,13 @@ enum dr_code dr_shard_get(struct shard_rows *r, const struct point_key *key, poi
                           void *arg, struct dr_err *err)
 {
     const struct shard_query q = {.ask = SHARD_ONE, .key = *key};
+    return r->ops->read(r, &q, fn, arg, err);
+}
+
+enum dr_code dr_shard_versions(struct shard_rows *r, const struct point_key *after, uint32_t limit,
+                               point_row_fn *fn, void *arg, struct dr_err *err)
+{
+    const struct shard_query q = {.ask = SHARD_VERSIONS, .key = *after, .limit = limit};
     return r->ops->read(r, &q, fn, arg, err);
 }
 

@@ -31,6 +31,7 @@ struct shard_rows {
     uint64_t used_at;
     struct shard_rows *next;
 };
+enum { SHARD_BUCKETS = 1024 };
 struct sql_pool;
 struct shard_set {
     pthread_mutex_t lock;
@@ -39,8 +40,8 @@ struct shard_set {
     char *store;           /* as others are told: no user, no password */
     struct sql_pool *pool; /* NULL: files */
     struct dr_log *log;
-    struct shard_rows *first;
-    uint32_t count;
+    struct shard_rows *bucket[SHARD_BUCKETS];
+    uint32_t count, open_max;
     uint64_t uses;
     dr_mono_ms complained_at;
 };
@@ -53,6 +54,8 @@ struct point_key {
 };
 void dr_point_key_make(const struct dr_point_id *id, struct point_key *out);
 json_t *dr_point_key_to_json(const uint8_t *data, size_t len); /* NULL when memory is short */
+
+int dr_point_key_compare(const struct point_key *a, const struct point_key *b);
 
 /* One write. */
 struct point_op {
@@ -108,6 +111,10 @@ DR_MUST enum dr_code dr_shard_walk_after(struct shard_rows *r, int64_t seq, poin
                                          void *arg, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_get(struct shard_rows *r, const struct point_key *key,
                                   point_row_fn *fn, void *arg, struct dr_err *err);
+/* At most `limit` rows behind `after` in the order of ids, deletions too, without documents. */
+DR_MUST enum dr_code dr_shard_versions(struct shard_rows *r, const struct point_key *after,
+                                       uint32_t limit, point_row_fn *fn, void *arg,
+                                       struct dr_err *err);
 /* How many live points does this ring give to the shard? */
 DR_MUST enum dr_code dr_shard_count(struct shard_rows *r, const struct dr_ring *ring, uint64_t *out,
                                     struct dr_err *err);
@@ -118,10 +125,11 @@ DR_MUST enum dr_code dr_shard_clean(struct shard_rows *r, const struct dr_key_ri
 
 /* --- what a kind of store does for a shard; shards.c does the rest --- */
 enum shard_ask {
-    SHARD_ONE,    /* the row with this key */
-    SHARD_LIVE,   /* live rows from this key on, by key */
-    SHARD_AFTER,  /* rows written after `seq`, by seq */
-    SHARD_HASHES, /* live rows behind this key, by key, at most `limit`; their doc may be NULL */
+    SHARD_ONE,      /* the row with this key */
+    SHARD_LIVE,     /* live rows from this key on, by key */
+    SHARD_AFTER,    /* rows written after `seq`, by seq */
+    SHARD_HASHES,   /* live rows behind this key, by key, at most `limit`; their doc may be NULL */
+    SHARD_VERSIONS, /* the same, with deletions */
 };
 struct shard_query {
     enum shard_ask ask;

@@ -29,7 +29,8 @@ enum {
 struct shard_copy {
     char uuid[DR_UUID_TEXT_BYTES];
     struct dr_transfer what;
-    int64_t seq; /* sent up to here */
+    int64_t seq;               /* sent up to here */
+    struct point_key verified; /* compared up to here */
     uint32_t failures;
     dr_mono_ms not_before;
     bool is_seen;               /* in this round */
@@ -221,10 +222,10 @@ static enum dr_code stream(struct dr_cluster *c, const struct dr_catalog *cat,
 
 /* --- a whole transfer --- */
 
-static enum dr_code propose_end(struct dr_cluster *c, const struct dr_collection_info *info,
-                                const char *op, const struct dr_transfer *t, struct dr_err *err)
+enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_info *info,
+                             const char *op, const struct dr_transfer *t, struct dr_err *err)
 {
-    struct proposal p;
+
     char *entry = NULL;
     struct dr_catalog *cat = dr_cluster_catalog(c);
     json_t *fields =
@@ -242,38 +243,20 @@ static enum dr_code propose_end(struct dr_cluster *c, const struct dr_collection
                       : dr_entry_cluster(cat, info->name, body, dr_random(), &entry, err);
     dr_catalog_unref(cat);
     json_decref(body);
-    if (rc == DR_OK) {
-        rc = dr_propose(c, entry, PROPOSE_MS, &p, err);
-        dr_free(entry);
-        if (rc == DR_OK) {
-            json_decref(p.result.value);
-            rc = p.result.code == DR_OK ? DR_OK
-                                        : dr_fail(err, p.result.code, "%s", p.result.message);
-        }
-    }
-    return rc;
+    return rc == DR_OK ? dr_propose_entry(c, entry, err) : rc;
 }
 
+/* `from` NULL: whatever state the destination is in. */
 static enum dr_code propose_state(struct dr_cluster *c, const struct dr_collection_info *info,
-                                  const struct dr_transfer *t, enum dr_replica_state state,
-                                  struct dr_err *err)
+                                  const struct dr_transfer *t, const enum dr_replica_state *from,
+                                  enum dr_replica_state state, struct dr_err *err)
 {
-    struct proposal p;
     char *entry = NULL;
     struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc =
-        dr_entry_replica_state(cat, info->name, t->shard_id, t->to, state, NULL, &entry, err);
+        dr_entry_replica_state(cat, info->name, t->shard_id, t->to, state, from, &entry, err);
     dr_catalog_unref(cat);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_propose(c, entry, PROPOSE_MS, &p, err);
-    dr_free(entry);
-    if (rc == DR_OK) {
-        json_decref(p.result.value);
-        rc = p.result.code == DR_OK ? DR_OK : dr_fail(err, p.result.code, "%s", p.result.message);
-    }
-    return rc;
+    return rc == DR_OK ? dr_propose_entry(c, entry, err) : rc;
 }
 
 static bool find_state(const struct dr_collection_info *info, uint32_t shard_id, uint64_t peer_id,
@@ -297,6 +280,22 @@ static bool is_recovering(const struct dr_collection_info *info, uint32_t shard_
            (state == DR_REPLICA_RECOVERY || state == DR_REPLICA_PARTIAL_SNAPSHOT);
 }
 
+/* Has the destination compare its next range with this replica. Done when `verified` is empty. */
+static enum dr_code verify(struct dr_cluster *c, const struct dr_catalog *cat,
+                           const struct dr_collection_info *info, struct shard_copy *copy,
+                           struct dr_err *err)
+{
+    const struct dr_transfer *t = &copy->what;
+    if (t->has_to_shard || !dr_catalog_all_understand(cat, DR_CATALOG_FORMAT_FOLDERS) ||
+        !dr_points_is_readable_on(dr_collection_shard(info, t->shard_id), c->id)) {
+        return DR_OK;
+    }
+    struct comparison m = {cat, info, t->shard_id, t->to, copy->verified};
+    enum dr_code rc = dr_compare_verify(c, &m, err);
+    copy->verified = m.after;
+    return rc;
+}
+
 /* All is there: make it count, then send what was written until it did. */
 static enum dr_code finish(struct dr_cluster *c, const struct dr_catalog *cat,
                            const struct dr_collection_info *info, struct shard_copy *copy,
@@ -305,11 +304,19 @@ static enum dr_code finish(struct dr_cluster *c, const struct dr_catalog *cat,
     bool is_even = false;
     const struct dr_transfer *t = &copy->what;
     if (!t->has_to_shard && is_recovering(info, t->shard_id, t->to)) {
-        return propose_state(c, info, t, DR_REPLICA_PARTIAL, err); /* and one more pass */
+        enum dr_replica_state from = DR_REPLICA_RECOVERY;
+        (void)find_state(info, t->shard_id, t->to, &from);
+        copy->verified.len = 0;
+        return propose_state(c, info, t, &from, DR_REPLICA_PARTIAL, err); /* and one more pass */
     }
-    enum dr_code rc = close_source(c, copy, err);
+    enum dr_code rc = verify(c, cat, info, copy, err);
+    if (rc != DR_OK || copy->verified.len != 0) {
+        dr_keeper_wake(c);
+        return rc;
+    }
+    rc = close_source(c, copy, err);
     if (rc == DR_OK) {
-        rc = propose_end(c, info, "finish_transfer", t, err);
+        rc = dr_transfer_end(c, info, "finish_transfer", t, err);
     }
     if (rc != DR_OK) {
         if (rc != DR_UNKNOWN) { /* else it may have been agreed on: closed until that is known */
@@ -325,7 +332,7 @@ static enum dr_code finish(struct dr_cluster *c, const struct dr_catalog *cat,
     if (rc != DR_OK && !t->has_to_shard) {
         struct dr_err why = {0};
         dr_log_err(c->log, DR_LOG_WARN, "the last rows of a copy were not sent", err);
-        rc = propose_state(c, info, t, DR_REPLICA_DEAD, &why);
+        rc = propose_state(c, info, t, NULL, DR_REPLICA_DEAD, &why);
         if (rc != DR_OK) {
             dr_log_err(c->log, DR_LOG_ERROR, "a replica without its last rows counts as whole",
                        &why);
@@ -346,7 +353,7 @@ static void note_failure(struct dr_cluster *c, const struct dr_collection_info *
            "collection=%s shard=%u to=%llu failures=%u why=%s", info->name, copy->what.shard_id,
            (unsigned long long)copy->what.to, copy->failures, err->msg);
     if (copy->failures >= FAILURES_MAX &&
-        propose_end(c, info, "abort_transfer", &copy->what, &why) == DR_OK) {
+        dr_transfer_end(c, info, "abort_transfer", &copy->what, &why) == DR_OK) {
         dr_log(c->log, DR_LOG_WARN, "gave a transfer up", "collection=%s shard=%u to=%llu",
                info->name, copy->what.shard_id, (unsigned long long)copy->what.to);
     }
@@ -398,7 +405,7 @@ static void give_up_emptied(struct dr_cluster *c, const char *collection, uint32
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     const struct dr_transfer t = {.shard_id = shard_id, .to = c->id};
-    if (info != NULL && propose_state(c, info, &t, DR_REPLICA_DEAD, &err) != DR_OK) {
+    if (info != NULL && propose_state(c, info, &t, NULL, DR_REPLICA_DEAD, &err) != DR_OK) {
         dr_log_err(c->log, DR_LOG_ERROR, "a replica that was emptied counts as filled", &err);
     }
     dr_catalog_unref(cat);
@@ -456,7 +463,7 @@ static bool run_transfer(struct dr_cluster *c, const struct dr_catalog *cat,
         return false;
     }
     copy->is_seen = true;
-    if (dr_mono_now() < copy->not_before) {
+    if (dr_mono_now() < copy->not_before || !atomic_load(&c->is_compared)) {
         return false;
     }
     enum dr_code rc = DR_OK;
@@ -553,7 +560,7 @@ static bool heal_shard(struct dr_cluster *c, const struct dr_catalog *cat,
     return true;
 }
 
-void dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat)
+bool dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat)
 {
     uint32_t asked = 0;
     for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
@@ -565,12 +572,17 @@ void dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat)
     for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(cat, i);
         for (uint32_t k = 0; info->resharding == NULL && k < info->shard_count; k++) {
+            enum dr_replica_state state = DR_REPLICA_ACTIVE;
+            if (!find_state(info, info->shard[k].id, c->id, &state) || state != DR_REPLICA_DEAD) {
+                continue;
+            }
             if (asked >= HEALS_MAX || dr_cluster_is_stopping(c)) {
-                return;
+                return true;
             }
             asked += heal_shard(c, cat, info, &info->shard[k]);
         }
     }
+    return false;
 }
 
 /* --- files

@@ -15,7 +15,13 @@
 #include "base/json_build.h"
 #include "collections/points/points.h"
 
-enum { CATCH_UP_MS = 2000, STALE_PAUSE_MS = 5, DEAD_MS = 5000, DEAD_SETTLE_MS = 1000 };
+enum {
+    CATCH_UP_MS = 2000,
+    STALE_PAUSE_MS = 5,
+    DEAD_MS = 5000,
+    DEAD_SETTLE_MS = 1000,
+    WAVE_CALLS = 32
+};
 
 /* --- here --- */
 
@@ -60,6 +66,9 @@ static enum dr_code write_here(struct write_guard *g, const struct point_op *op,
 {
     struct shard_rows *f = NULL;
     struct dr_cluster *c = g->c;
+    if (!dr_cluster_catch_up(c, PEER_WRITE_MS)) {
+        return dr_fail(err, DR_BUSY, "this peer has not caught up since its start");
+    }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     uint64_t index = dr_catalog_index(cat);
     dr_catalog_unref(cat);
@@ -79,6 +88,7 @@ static enum dr_code write_here(struct write_guard *g, const struct point_op *op,
             dr_cluster_see_version(c, op[i].version);
         }
         rc = dr_shard_write(f, op, count, guard_write, g, err);
+        atomic_fetch_add(&c->write_stamp, 1);
     }
     dr_shards_give(&c->shards, f);
     return rc;
@@ -178,6 +188,7 @@ struct write_plan {
     uint32_t call_count;
     bool is_stale;
     uint64_t stale_index;
+    uint64_t dead_index; /* of the last entry that recorded a dead replica */
 };
 
 static bool is_whole_copy(enum dr_replica_state s)
@@ -233,10 +244,9 @@ static enum dr_code plan_target(struct write_plan *p, const struct point_target 
         for (size_t i = 0; i < w->count; i++) {
             w->op[i] = op[t->at[at + i]];
         }
-        uint32_t replicas = w->shard->replica_count;
-        w->need =
-            info->write_consistency_factor < replicas ? info->write_consistency_factor : replicas;
-        for (uint32_t k = 0; k < replicas; k++) {
+        for (uint32_t k = 0; k < w->shard->replica_count; k++) {
+            bool is_member = dr_catalog_peer(p->r->cat, w->shard->replica[k].peer_id) != NULL;
+            w->need += is_member && w->need < info->write_consistency_factor;
             w->has_whole = w->has_whole || is_whole_copy(w->shard->replica[k].state);
         }
         at = end;
@@ -332,6 +342,45 @@ static void write_local_parts(struct write_plan *p)
     }
 }
 
+static bool is_among(const uint64_t *id, uint32_t count, uint64_t wanted)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (id[i] == wanted) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sends in waves, each with its own time limit: a replica must not count as failed because a
+ * thousand other shards were ahead of it. A peer that stays silent is waited for only once. */
+static void send_calls(struct write_plan *p, uint64_t timeout_ms)
+{
+    uint64_t silent[DR_PEERS_MAX];
+    uint32_t silent_count = 0;
+    for (uint32_t from = 0; from < p->call_count;) {
+        uint32_t upto = from;
+        while (upto < p->call_count && upto - from < WAVE_CALLS &&
+               !is_among(silent, silent_count, p->call[upto].peer_id)) {
+            upto++;
+        }
+        if (upto == from) {
+            p->call[from].failure = DR_HTTP_TIMEOUT;
+            dr_copy_text(p->call[from].detail, sizeof p->call[from].detail, "no answer in time");
+            from++;
+            continue;
+        }
+        dr_peers_ask(p->c, &p->call[from], upto - from, timeout_ms);
+        for (; from < upto; from++) {
+            const struct peer_call *call = &p->call[from];
+            if (call->failure == DR_HTTP_TIMEOUT && silent_count < DR_PEERS_MAX &&
+                !is_among(silent, silent_count, call->peer_id)) {
+                silent[silent_count++] = call->peer_id;
+            }
+        }
+    }
+}
+
 static void judge_calls(struct write_plan *p)
 {
     for (uint32_t i = 0; i < p->call_count; i++) {
@@ -362,17 +411,17 @@ static void end_plan(struct write_plan *p)
 
 /* --- what failed --- */
 
-/* A replica being filled gets what it missed with the copy. */
-static bool is_being_filled(const struct dr_collection_info *info, uint32_t shard_id,
-                            uint64_t peer_id)
+/* The transfer that fills this replica, or NULL. */
+static const struct dr_transfer *find_filling(const struct dr_collection_info *info,
+                                              uint32_t shard_id, uint64_t peer_id)
 {
     for (uint32_t i = 0; i < info->transfer_count; i++) {
         const struct dr_transfer *t = &info->transfer[i];
         if (!t->has_to_shard && t->shard_id == shard_id && t->to == peer_id) {
-            return true;
+            return t;
         }
     }
-    return false;
+    return NULL;
 }
 
 /* DR_STALE: the state was not what it was. */
@@ -382,6 +431,11 @@ static enum dr_code record_dead(struct write_plan *p, const struct shard_write *
     char *entry = NULL;
     struct proposal done;
     const struct dr_replica *r = &w->shard->replica[replica];
+    const struct dr_transfer *filling = find_filling(p->r->info, w->shard->id, r->peer_id);
+    if (filling != NULL) { /* or it could become Active without this write */
+        enum dr_code ended = dr_transfer_end(p->c, p->r->info, "abort_transfer", filling, err);
+        return ended == DR_NOT_FOUND ? DR_STALE : ended;
+    }
     enum dr_code rc = dr_entry_replica_state(p->r->cat, p->r->info->name, w->shard->id, r->peer_id,
                                              DR_REPLICA_DEAD, &r->state, &entry, err);
     if (rc == DR_OK) {
@@ -399,7 +453,7 @@ static enum dr_code record_dead(struct write_plan *p, const struct shard_write *
     if (done.result.code != DR_OK) {
         return dr_fail(err, done.result.code, "%s", done.result.message);
     }
-    (void)dr_peers_settle(p->c, done.index, DEAD_SETTLE_MS); /* or another may still read there */
+    p->dead_index = done.index;
     dr_log(p->c->log, DR_LOG_WARN, "a replica failed a write and is dead now",
            "collection=%s shard=%u peer=%llu why=%s", p->r->info->name, w->shard->id,
            (unsigned long long)r->peer_id, w->why);
@@ -426,8 +480,7 @@ static enum dr_code settle_part(struct write_plan *p, uint32_t part, struct dr_e
         confirmed += w->is_done[k] && counts(w, k);
     }
     for (uint32_t k = 0; confirmed > 0 && rc == DR_OK && k < w->shard->replica_count; k++) {
-        if (w->is_failed[k] && !is_recorded(p, part, k) &&
-            !is_being_filled(p->r->info, w->shard->id, w->shard->replica[k].peer_id)) {
+        if (w->is_failed[k] && !is_recorded(p, part, k)) {
             rc = record_dead(p, w, k, err);
         }
     }
@@ -461,13 +514,15 @@ static enum dr_code write_round(struct dr_cluster *c, struct point_route *r,
     }
     if (rc == DR_OK) {
         write_local_parts(&p);
-        dr_peers_ask(c, p.call, p.call_count,
-                     timeout_ms < PEER_WRITE_MS ? timeout_ms : PEER_WRITE_MS);
+        send_calls(&p, timeout_ms < PEER_WRITE_MS ? timeout_ms : PEER_WRITE_MS);
         judge_calls(&p);
         rc = p.is_stale ? DR_STALE : DR_OK;
     }
     for (uint32_t i = 0; rc == DR_OK && i < p.count; i++) {
         rc = settle_part(&p, i, err);
+    }
+    if (p.dead_index != 0) { /* or another peer may still read there */
+        (void)dr_peers_settle(c, p.dead_index, DEAD_SETTLE_MS);
     }
     *index_out = p.stale_index;
     end_plan(&p);

@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The identity of the data folder: DIR/folder.json and its record in the catalog.
+ *
+ * The file is always written before the entry, so an intact folder is never behind its record. A
+ * folder that is behind takes a new id, and registering a new id makes the peer's replicas Dead.
+ * Runs on the keeper, except for the question and the answer. */
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/backoff.h"
+#include "base/fault.h"
+#include "base/file.h"
+#include "base/json_build.h"
+#include "collections/peer/peer.h"
+
+enum { GENERATION_MS = 60 * 1000 }; /* between generations, while points are written */
+
+static uint64_t random_id(void)
+{
+    return (dr_random() >> 12) + 1; /* small enough for every JSON tool */
+}
+
+static uint64_t number_of(const json_t *object, const char *key)
+{
+    return (uint64_t)json_integer_value(json_object_get(object, key));
+}
+
+static struct dr_folder folder_from_json(const json_t *j)
+{
+    return (struct dr_folder){number_of(j, "cluster"), number_of(j, "folder"),
+                              number_of(j, "generation")};
+}
+
+static json_t *folder_to_json(const struct dr_folder *f)
+{
+    return json_pack("{s:I, s:I, s:I}", "cluster", (json_int_t)f->cluster_id, "folder",
+                     (json_int_t)f->id, "generation", (json_int_t)f->generation);
+}
+
+static bool are_different(uint64_t a, uint64_t b)
+{
+    return a != 0 && b != 0 && a != b;
+}
+
+static enum dr_code fail_foreign(const struct dr_cluster *c, struct dr_err *err)
+{
+    return dr_fail(err, DR_CONFLICT,
+                   "%s belongs to another cluster than the other peers: start with the right "
+                   "--data, or move this folder away and the peer is filled again",
+                   c->dir);
+}
+
+/* --- between peers --- */
+
+json_t *dr_folder_question(struct dr_cluster *c, uint64_t to)
+{
+    return json_pack("{s:I, s:I, s:I}", "cluster", (json_int_t)atomic_load(&c->cluster_id), "from",
+                     (json_int_t)c->id, "to", (json_int_t)to);
+}
+
+void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
+{
+    struct dr_catalog *cat = dr_cluster_catalog(c);
+    const struct dr_peer *asker = dr_catalog_peer(cat, number_of(body, "from"));
+    struct dr_folder record = asker == NULL ? (struct dr_folder){0} : asker->folder;
+    bool is_alone = atomic_load(&c->is_caught_up) && dr_catalog_peer_count(cat) == 1;
+    dr_catalog_unref(cat);
+    record.cluster_id = atomic_load(&c->cluster_id);
+    /* This peer was bootstrapped again while its cluster was out of reach. */
+    if (is_alone && number_of(body, "to") == c->id &&
+        are_different(record.cluster_id, number_of(body, "cluster"))) {
+        struct dr_err err = {0};
+        (void)fail_foreign(c, &err);
+        dr_node_abort(c->node, &err);
+        atomic_store(&c->is_foreign, true);
+        dr_reply_err(reply, &err);
+        return;
+    }
+    json_t *answer = folder_to_json(&record);
+    dr_json_put(&answer, "stamp", json_integer((json_int_t)atomic_load(&c->write_stamp)));
+    dr_reply_give(reply, answer);
+}
+
+static enum dr_code judge_answers(const struct dr_cluster *c, const struct peer_call *call,
+                                  uint32_t count, bool *is_stale_out, struct dr_err *err)
+{
+    uint32_t own = 0;
+    uint32_t foreign = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct dr_folder record = folder_from_json(call[i].reply.result);
+        if (record.cluster_id == c->folder.cluster_id) {
+            own++;
+            *is_stale_out = *is_stale_out || record.generation > c->folder.generation;
+        } else if (record.cluster_id != 0) {
+            foreign++;
+        }
+    }
+    return foreign > 0 && own == 0 ? fail_foreign(c, err) : DR_OK;
+}
+
+/* Asks the peers that the file lists, and the one of --join. */
+static enum dr_code ask_others(struct dr_cluster *c, bool *is_stale_out, struct dr_err *err)
+{
+    const json_t *peers = json_object_get(c->folder_file, "peers");
+    uint32_t listed = (uint32_t)json_array_size(peers);
+    uint32_t count = listed + (c->join_uri != NULL);
+    struct peer_call *call = dr_calloc(count + 1, sizeof *call);
+    if (call == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const json_t *peer = json_array_get(peers, i);
+        const char *uri =
+            i < listed ? json_string_value(json_object_get(peer, "uri")) : c->join_uri;
+        dr_copy_text(call[i].uri, sizeof call[i].uri, uri == NULL ? "" : uri);
+        call[i].name = "folder";
+        call[i].body = dr_folder_question(c, number_of(peer, "id"));
+    }
+    dr_peers_ask(c, call, count, PEER_LOOK_MS);
+    enum dr_code rc = judge_answers(c, call, count, is_stale_out, err);
+    for (uint32_t i = 0; i < count; i++) {
+        json_decref(call[i].body);
+    }
+    dr_peers_free(call, count);
+    return rc;
+}
+
+/* --- the file --- */
+
+enum dr_code dr_folder_open(struct dr_cluster *c, bool *is_stale_out, struct dr_err *err)
+{
+    char *path = dr_asprintf("%s/folder.json", c->dir);
+    if (path == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = access(path, F_OK) == 0 ? dr_json_load(path, &c->folder_file, err) : DR_OK;
+    dr_free(path);
+    c->folder = folder_from_json(c->folder_file);
+    atomic_store(&c->cluster_id, c->folder.cluster_id);
+    if (rc == DR_OK && c->folder.cluster_id != 0) {
+        rc = ask_others(c, is_stale_out, err);
+    }
+    if (*is_stale_out) {
+        dr_log(c->log, DR_LOG_WARN,
+               "the data folder is an older copy: not voting until a leader has sent the rest",
+               "dir=%s", c->dir);
+    }
+    return rc;
+}
+
+/* Writes the file if it changed. It lists the peers, since a start needs them before the log. */
+static enum dr_code save(struct dr_cluster *c, const struct dr_catalog *cat, struct dr_err *err)
+{
+    json_t *peers = json_array();
+    for (uint32_t i = 0; i < dr_catalog_peer_count(cat); i++) {
+        const struct dr_peer *p = dr_catalog_peer_at(cat, i);
+        if (p->id != c->id) {
+            dr_json_push(&peers, json_pack("{s:I, s:s}", "id", (json_int_t)p->id, "uri", p->uri));
+        }
+    }
+    if (c->folder.cluster_id == 0) {
+        c->folder.cluster_id = dr_catalog_cluster_id(cat);
+        atomic_store(&c->cluster_id, c->folder.cluster_id);
+    }
+    json_t *file = folder_to_json(&c->folder);
+    dr_json_put(&file, "peers", peers);
+    if (json_equal(file, c->folder_file)) {
+        json_decref(file);
+        return DR_OK;
+    }
+    char *path = dr_asprintf("%s/folder.json", c->dir);
+    char *text = file == NULL ? NULL : dr_json_text(file);
+    enum dr_code rc = path == NULL || text == NULL ? dr_fail_nomem(err)
+                                                   : dr_file_replace(path, text, strlen(text), err);
+    if (rc == DR_OK) {
+        json_decref(c->folder_file);
+        c->folder_file = json_incref(file);
+    }
+    json_decref(file);
+    dr_free(text);
+    dr_free(path);
+    return rc;
+}
+
+/* --- the record --- */
+
+static enum dr_code next_generation(struct dr_cluster *c, const struct dr_catalog *cat,
+                                    const struct dr_folder *record, struct dr_err *err)
+{
+    char *entry = NULL;
+    uint64_t stamp = atomic_load(&c->write_stamp);
+    bool is_replaced = record->id != 0 &&
+                       (record->id != c->folder.id || record->generation > c->folder.generation);
+    if (is_replaced) {
+        dr_log(c->log, DR_LOG_WARN,
+               "the data folder was replaced: its replicas are dead until they are filled again",
+               "dir=%s found=%s", c->dir, c->folder.id == 0 ? "empty" : "older");
+    }
+    if (is_replaced || c->folder.id == 0) {
+        c->folder.id = random_id();
+        c->folder.generation = record->generation;
+    }
+    c->folder.generation++;
+    enum dr_code rc = save(c, cat, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_fault_mark("cluster.folder.before_propose");
+    struct dr_folder next = c->folder;
+    next.cluster_id = next.cluster_id == 0 ? random_id() : next.cluster_id;
+    rc = dr_entry_folder(c->id, &next, &entry, err);
+    if (rc == DR_OK) {
+        rc = dr_propose_entry(c, entry, err);
+    }
+    if (rc == DR_OK) {
+        c->registered_at = dr_mono_now();
+        c->registered_stamp = stamp;
+    }
+    return rc;
+}
+
+static bool is_due(struct dr_cluster *c)
+{
+    return c->registered_at == 0 ||
+           (dr_mono_now() - c->registered_at >= GENERATION_MS &&
+            atomic_load(&c->write_stamp) != c->registered_stamp && dr_member_leader(c) != 0);
+}
+
+enum dr_code dr_folder_register(struct dr_cluster *c, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    struct dr_catalog *cat = dr_cluster_catalog(c);
+    const struct dr_peer *self = dr_catalog_peer(cat, c->id);
+    if (are_different(c->folder.cluster_id, dr_catalog_cluster_id(cat))) {
+        rc = fail_foreign(c, err);
+        dr_node_abort(c->node, err);
+    } else if (self != NULL && is_due(c) &&
+               dr_catalog_all_understand(cat, DR_CATALOG_FORMAT_FOLDERS)) {
+        rc = next_generation(c, cat, &self->folder, err);
+    }
+    dr_catalog_unref(cat);
+    if (rc == DR_OK) {
+        cat = dr_cluster_catalog(c);
+        rc = save(c, cat, err);
+        dr_catalog_unref(cat);
+    }
+    return rc;
+}

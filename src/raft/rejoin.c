@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lets a member come back with an empty or older log. Raft assumes that disks never forget, so
+ * libraft alone would let such a member vote, and would never resend what it once acknowledged.
+ * Runs on the node's thread. */
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/str.h"
+#include "raft/hello.h"
+#include "raft/raft_private.h"
+
+enum { BACKLOG = 8, GREETING_MS = 500 };
+
+/* Returns -1 on failure; libraft reports the reason when it tries the same address. */
+static int listen_at(const char *address)
+{
+    char host[DR_NODE_ADDRESS_BYTES_MAX];
+    struct sockaddr_in at;
+    uint64_t port = 0;
+    const int on = 1;
+    size_t colon = strcspn(address, ":");
+    dr_copy_text(host, sizeof host, address);
+    host[colon] = '\0';
+    if (!dr_parse_u64(address + colon + 1, &port) || uv_ip4_addr(host, (int)port, &at) != 0) {
+        return -1;
+    }
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd >= 0 &&
+        (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+         bind(fd, (const struct sockaddr *)&at, sizeof at) != 0 || listen(fd, BACKLOG) != 0)) {
+        (void)close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+static bool wait_readable(int fd, dr_mono_ms timeout_ms)
+{
+    struct pollfd p = {.fd = fd, .events = POLLIN};
+    return timeout_ms > 0 && poll(&p, 1, (int)timeout_ms) > 0;
+}
+
+/* Tells a peer from a health check by the first bytes of its handshake. */
+static bool is_peer(const struct dr_node *n, int fd)
+{
+    static const unsigned char libraft_head[HELLO_HEAD_BYTES] = {1}; /* its protocol version */
+    unsigned char nonce[HELLO_NONCE_BYTES];
+    unsigned char challenge[HELLO_CHALLENGE_BYTES];
+    unsigned char head[HELLO_HEAD_BYTES];
+    if (n->secret != NULL && dr_hello_nonce(nonce, NULL) == DR_OK) {
+        dr_hello_put_challenge(nonce, challenge);
+        (void)send(fd, challenge, sizeof challenge, MSG_NOSIGNAL);
+    }
+    if (!wait_readable(fd, GREETING_MS) || read(fd, head, sizeof head) != (ssize_t)sizeof head) {
+        return false;
+    }
+    return memcmp(head, libraft_head, sizeof head) == 0 || dr_hello_check_head(head, NULL) == DR_OK;
+}
+
+/* The members of a cluster keep reconnecting to one that they have lost. */
+static bool is_called_by_cluster(const struct dr_node *n)
+{
+    dr_mono_ms until = dr_mono_now() + n->config.discovery_ms;
+    bool is_called = false;
+    int listener = listen_at(n->bind != NULL ? n->bind : n->address);
+    if (listener < 0) {
+        return false;
+    }
+    while (!is_called && wait_readable(listener, until - dr_mono_now())) {
+
+        int fd = accept(listener, NULL, NULL);
+        if (fd >= 0) {
+            is_called = is_peer(n, fd);
+            (void)close(fd);
+        }
+    }
+    (void)close(listener);
+    return is_called;
+}
+
+void dr_rejoin_prepare(struct dr_node *n)
+{
+    struct dr_node_config *c = &n->config;
+    if (n->is_fresh && c->is_bootstrap && c->listen != NULL && c->discovery_ms > 0 &&
+        is_called_by_cluster(n)) {
+        c->is_bootstrap = false;
+        dr_log(c->log, DR_LOG_WARN,
+               "a cluster already has this peer: rejoining it instead of starting a new one",
+               "raft=%s", n->address);
+    }
+    n->rejoin.is_abstaining = n->is_fresh ? !c->is_bootstrap : c->is_log_stale;
+}
+
+bool dr_rejoin_is_abstaining(struct dr_node *n)
+{
+    struct rejoin *r = &n->rejoin;
+    if (n->raft.state == RAFT_LEADER || (r->term != 0 && n->raft.last_stored >= r->index)) {
+        r->is_abstaining = false;
+    }
+    return r->is_abstaining;
+}
+
+static void note_leader(struct dr_node *n, const struct raft_append_entries *sent)
+{
+    uint64_t last = sent->prev_log_index + sent->n_entries;
+    if (sent->term > n->rejoin.term) {
+        n->rejoin.term = sent->term;
+        n->rejoin.index = last > sent->leader_commit ? last : sent->leader_commit;
+    }
+}
+
+/* libraft ignores the rejection of an entry that the follower has acknowledged before. */
+static void rewind_follower(struct dr_node *n, const struct raft_message *message)
+{
+    const struct raft_append_entries_result *result = &message->append_entries_result;
+    if (n->raft.state != RAFT_LEADER || result->rejected == 0 ||
+        result->term != n->raft.current_term) {
+        return;
+    }
+    for (unsigned i = 0; i < n->raft.configuration.n; i++) {
+        struct raft_progress *p = &n->raft.leader_state.progress[i];
+        if (n->raft.configuration.servers[i].id == message->server_id &&
+            result->last_log_index < p->match_index) {
+            p->match_index = result->last_log_index;
+        }
+    }
+}
+
+static void release(struct raft_message *message)
+{
+    if (message->type == RAFT_IO_APPEND_ENTRIES && message->append_entries.n_entries > 0) {
+        raft_free(message->append_entries.entries[0].batch);
+        raft_free(message->append_entries.entries);
+    } else if (message->type == RAFT_IO_INSTALL_SNAPSHOT) {
+        raft_configuration_close(&message->install_snapshot.conf);
+        raft_free(message->install_snapshot.data.base);
+    }
+}
+
+bool dr_rejoin_admit(struct dr_node *n, struct raft_message *message)
+{
+    const struct raft_configuration *members = &n->raft.configuration;
+    if (n->raft.state == RAFT_LEADER && members->n == 1 && members->servers[0].id == n->config.id) {
+        release(message); /* from another cluster, whose log must not mix with this one */
+        return false;
+    }
+    if (message->type == RAFT_IO_APPEND_ENTRIES) {
+        note_leader(n, &message->append_entries);
+    } else if (message->type == RAFT_IO_APPEND_ENTRIES_RESULT) {
+        rewind_follower(n, message);
+    }
+    bool is_election =
+        message->type == RAFT_IO_REQUEST_VOTE || message->type == RAFT_IO_TIMEOUT_NOW;
+    return !is_election || !dr_rejoin_is_abstaining(n);
+}
