@@ -277,6 +277,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     c->place = DR_AT_NOTHING;
     if (cluster != NULL) {
         dr_cluster_port(cluster, &port);
+        port.data_dir = c->data_dir;
         c->context.catalog = &port;
     }
     const struct dr_serve serve = {

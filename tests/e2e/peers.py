@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Peers with empty, older and foreign data folders, and replicas that differ. peers.py DROVER [--long] [CASE...]"""
+import os
+import random
+import signal
+import sys
+import time
+import traceback
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster_lib import ADMIN, Cluster, Counted, close_all, count, promote, same, truth, upsert, values, wait_for
+from peers_lib import HEAL_SECONDS, back_up, has_logged, replace_folder, run_sql, stored, wait_healed
+from peers_random import Run
+
+IDS = range(60)
+SOAK_SECONDS = 3600
+LONG_FAULTS = 15
+
+
+def filled(ids=IDS, **layout):
+    c = Cluster(3).start()
+    c.create("c", **layout)
+    same("points", upsert(c.peers[0], "c", ids)[0], 200)
+    return c
+
+
+def metric(peer, name):
+    request = urllib.request.Request(f"{peer.url}/metrics", headers={"api-key": ADMIN})
+    with urllib.request.urlopen(request, timeout=60) as answer:
+        return sum(float(line.split()[-1]) for line in answer.read().decode().splitlines() if line.startswith(name))
+
+
+def has_stopped(peer):
+    return has_logged(peer, "belongs to another cluster") and not peer.is_ready()
+
+
+def case_empty_and_older_folders_are_filled_again():
+    c = filled(shards=3, replicas=2)
+    first, second, third = c.peers
+    before = stored(second)
+    replace_folder(second)
+    second.start(first, fault="cluster.folder.before_propose=kill")
+    wait_for("it dies before the catalog knows its new folder", second.has_died)
+    second.start()
+    wait_healed(c, "c")
+    same("the emptied peer has its points", stored(second), before)
+
+    backup = back_up(second)
+    second.start()
+    wait_healed(c, "c")
+    same("newer points", upsert(first, "c", IDS, 1)[0], 200)
+    replace_folder(second, backup)
+    second.start(first)
+    wait_healed(c, "c")
+    same("the restored peer has the newer points", stored(second), dict.fromkeys(before, 1))
+
+    c.give_leadership(first)
+    third.kill()
+    same("a forced removal", first.ask("DELETE", "/cluster/peer/3?force=true")[0], 200)
+    wait_healed(c, "c")
+    same("the lost copies are made again", [stored(first), stored(second)], [dict.fromkeys(IDS, 1)] * 2)
+    wait_for("the gauges agree", lambda: [2, 0] == [
+        metric(first, f"drover_cluster_{name}") for name in ("members", "dead_replicas")])
+    second.kill()
+    same("a promotion without a quorum does not wait", promote(first, "c", timeout=3600)[0], 503)
+    return c
+
+
+def case_a_second_bootstrap_never_makes_a_second_catalog():
+    c = filled(shards=3, replicas=1)
+    first, second, third = c.peers
+    lost = stored(first)
+    second.kill()
+    third.kill()
+    replace_folder(first)
+    wait_for("with nobody to find, it starts alone", first.start().is_ready)
+    second.start()
+    third.start()
+    wait_for("it stops when its old cluster is back", lambda: has_stopped(first))
+    wait_for("the old cluster goes on", lambda: second.is_ready() and third.is_ready())
+    replace_folder(first, back_up(first))
+    truth("a foreign folder cannot join", first.start(second).process.wait(60) > 0)
+
+    def finds_its_cluster():  # it listens for a limited time, which a loaded machine may miss
+        replace_folder(first)
+        os.unlink(first.log)
+        first.start()
+        wait_for("it starts", lambda: has_logged(first, "catalog peer started"))
+        return has_logged(first, "rejoining it")
+    wait_for("--bootstrap finds the running cluster", finds_its_cluster)
+    wait_for("its only copy is lost", lambda: second.get("/collections/c")["status"] == "red")
+    truth("no answer has holes", "no active replica" in count(second, "c"))
+    shard = next(s for s in second.get("/collections/c/cluster")["remote_shards"] if s["peer_id"] == 1)
+    accept = {"activate_replica": {"shard_id": shard["shard_id"], "peer_id": 1}}
+    same("the loss is accepted", second.ask("POST", "/collections/c/cluster", accept)[0], 200)
+    same("only without an active replica", second.ask("POST", "/collections/c/cluster", accept)[0], 400)
+    wait_healed(c, "c")
+    same("the rest is there", count(first, "c"), len(IDS) - len(lost))
+    return c
+
+
+def case_replicas_that_differ_are_repaired():
+    ids = range(2100)  # several ranges
+    c = filled(ids, shards=1, replicas=3)
+    first, second, third = c.peers
+    same("a deletion", first.ask("POST", "/collections/c/points/delete", {"points": [0]})[0], 200)
+    wanted = dict.fromkeys(ids[1:], 0)
+    wait_healed(c, "c")
+    second.kill()
+    run_sql(second, "DELETE FROM points")
+    wait_for("it is back", second.start().is_ready)
+    truth("a peer compares before it serves", values(second, "c", ids) == wanted)
+
+    run_sql(third, "UPDATE points SET version = 1, doc = ? WHERE doc IS NULL OR seq % 500 = 0", '{"payload":{"v":-1}}')
+    same("a write", upsert(first, "c", [1])[0], 200)
+    wait_for("old points and a missed deletion are repaired", lambda: stored(third) == wanted, HEAL_SECONDS)
+    wait_for("and counted", lambda: metric(third, "drover_replica_repaired_points_total") >= 5)
+    return c
+
+
+def case_random_faults_of_three():
+    return Run(1).play(5)
+
+
+def case_random_faults_of_five():
+    return Run(2).play(2)
+
+
+def run_case(case):
+    begun = time.monotonic()
+    try:
+        case().close()
+    except Exception:  # a case that breaks has failed, the others go on
+        truth(case.__name__, False, traceback.format_exc())
+    print(f"{case.__name__}: {time.monotonic() - begun:.1f} s", flush=True)
+
+
+def main():
+    only = [a for a in sys.argv[2:] if not a.startswith("--")]
+    cases = [f for n, f in globals().items() if n.startswith("case_") and (not only or any(o in n for o in only))]
+    if "SEED" in os.environ:
+        cases = [lambda: Run(int(os.environ["SEED"])).play(LONG_FAULTS)]
+    os.environ["DROVER_COMPARE_SECONDS"] = "1"
+    signal.signal(signal.SIGTERM, lambda *_: (close_all(), os._exit(130)))
+    until = time.monotonic() + (SOAK_SECONDS if "--long" in sys.argv else 0)
+    try:
+        with ThreadPoolExecutor(3) as pool:  # the cases mostly wait
+            list(pool.map(run_case, reversed(cases)))
+        while time.monotonic() < until and not Counted.failed:
+            run_case(lambda: Run(random.randrange(10 ** 9)).play(LONG_FAULTS))
+        for peer in (p for c in Cluster.all_tops for p in c.peers if os.path.exists(p.log)):
+            lines = [line for line in peer.tail(100000).splitlines() if "request m" not in line]
+            print(f"--- {peer}", *lines[-15:], sep="\n")
+    finally:
+        close_all()
+    print(f"{Counted.checks - Counted.failed} passed, {Counted.failed} failed")
+    return 1 if Counted.failed or not Counted.checks else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
