@@ -50,7 +50,6 @@ void dr_rest_fail(struct dr_call *c, unsigned status, const char *text)
                              "time", seconds_since(c));
     }
     c->status = status;
-    c->is_text = false;
 }
 
 void dr_rest_fail_absent(struct dr_call *c)

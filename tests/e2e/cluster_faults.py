@@ -322,7 +322,8 @@ def make_network():
         run_ip("link", "set", "lo", "up", ns=ns)
         run_ip("addr", "del", "127.0.0.1/8", "dev", "lo", ns=ns)
         allow_loopback(ns, "all")
-    run_ip("link", "add", "sw", "type", "bridge", ns="s")
+    # Without an address of its own a bridge takes that of a port, and changes it when that one is cut.
+    run_ip("link", "add", "sw", "address", "02:00:00:00:00:fe", "type", "bridge", ns="s")
     allow_loopback("s", "sw")
     run_ip("addr", "add", "127.77.0.254/24", "dev", "sw", ns="s")
     run_ip("link", "set", "sw", "up", ns="s")

@@ -374,8 +374,8 @@ static enum dr_code read_state(struct dr_catalog *c, const json_t *object, struc
     (void)dr_jr_array(&j, "aliases", true, DR_ALIASES_MAX, &aliases);
     (void)dr_jr_array(&j, "collections", true, DR_COLLECTIONS_PER_CATALOG_MAX, &collections);
     (void)dr_jr_array(&j, "peers", true, DR_PEERS_MAX, &peers);
-    if (c->section != NULL && version >= c->section->format) {
-        (void)dr_jr_any(&j, c->section->key, true, &section);
+    if (c->section != NULL && version > DR_CATALOG_FORMAT_FIRST) {
+        (void)dr_jr_any(&j, c->section->key, version < DR_CATALOG_FORMAT_FOLDERS, &section);
     }
     enum dr_code rc = dr_jr_finish(&j);
     if (rc == DR_OK && section != NULL) {
