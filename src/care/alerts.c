@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The five thresholds: read from the configuration, held against a report of health, and written as
+/* The thresholds: read from the configuration, held against a report of health, and written as
  * rules for Prometheus. Sending is alerts_send.c's. Pure; any thread. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "care/health.h"
+#include "care/hook.h"
 
 enum { COUNT_MAX = 1000000000 };
 
@@ -21,27 +22,9 @@ void dr_alert_rules_default(struct dr_alert_rules *r)
                                  .orphans = 50,
                                  .queue_depth = 1000,
                                  .failed_last_hour = 10,
+                                 .dead_nodes = 1,
+                                 .lost_copies = 1,
                                  .repeat_ms = hour_ms};
-}
-
-static enum dr_code check_hooks(const struct dr_alert_rules *r, struct dr_err *err)
-{
-    if (r->command != NULL && r->command[strspn(r->command, " ")] == '\0') {
-        return dr_fail(err, DR_INPUT, "alerts.command: names no program");
-    }
-    if (r->webhook == NULL) {
-        return DR_OK;
-    }
-#ifdef DROVER_HTTP
-    if (strncmp(r->webhook, "http://", 7) != 0 && strncmp(r->webhook, "https://", 8) != 0) {
-        return dr_fail(err, DR_INPUT, "alerts.webhook: must be a URL, http:// or https://");
-    }
-    return DR_OK;
-#else
-    return dr_fail(err, DR_INPUT,
-                   "alerts.webhook: this drover was built without HTTP requests; use "
-                   "alerts.command with curl");
-#endif
 }
 
 enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, struct dr_err *err)
@@ -57,11 +40,13 @@ enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, s
     (void)dr_jr_count(&r, "orphans", false, 0, COUNT_MAX, &out->orphans);
     (void)dr_jr_count(&r, "queue_depth", false, 0, COUNT_MAX, &out->queue_depth);
     (void)dr_jr_count(&r, "failed_last_hour", false, 0, COUNT_MAX, &out->failed_last_hour);
+    (void)dr_jr_count(&r, "dead_nodes", false, 0, COUNT_MAX, &out->dead_nodes);
+    (void)dr_jr_count(&r, "lost_copies", false, 0, COUNT_MAX, &out->lost_copies);
     (void)dr_jr_string(&r, "webhook", false, &out->webhook);
     (void)dr_jr_string(&r, "command", false, &out->command);
     (void)dr_jr_duration(&r, "repeat", false, &out->repeat_ms);
     enum dr_code rc = dr_jr_finish(&r);
-    return rc == DR_OK ? check_hooks(out, err) : rc;
+    return rc == DR_OK ? dr_hook_check("alerts", out->webhook, out->command, err) : rc;
 }
 
 /* --- judging -----------------------------------------------------------------------------------
@@ -93,6 +78,21 @@ static struct dr_alert judge_one(const char *name, double value, double limit)
         .name = name, .is_firing = limit > 0 && value > limit, .value = value, .limit = limit};
 }
 
+static struct dr_alert judge_finding(const char *name, const struct dr_health_report *r,
+                                     const char *type, uint64_t limit, const char *text)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < r->count; i++) {
+        count += strcmp(r->finding[i].type, type) == 0 ? r->finding[i].count : 0;
+    }
+    struct dr_alert alert = {.name = name,
+                             .is_firing = limit > 0 && count >= limit,
+                             .value = (double)count,
+                             .limit = (double)limit};
+    (void)snprintf(alert.text, sizeof alert.text, "%" PRIu64 " %s", count, text);
+    return alert;
+}
+
 void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_report *r,
                      struct dr_alert alert[DR_ALERT_COUNT])
 {
@@ -109,6 +109,10 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
     alert[3] = judge_one("queue_depth", (double)n->depth, (double)rules->queue_depth);
     alert[4] = judge_one("failed_operations", (double)n->failed_last_hour,
                          (double)rules->failed_last_hour);
+    alert[5] = judge_finding("dead_nodes", r, "unreachable_nodes", rules->dead_nodes,
+                             "nodes of sharded tables do not answer");
+    alert[6] = judge_finding("lost_copies", r, "under_replicated", rules->lost_copies,
+                             "shards have fewer copies than they should");
     (void)snprintf(alert[0].text, sizeof alert[0].text,
                    "%" PRIu64 " of %" PRIu64 " rollbacks of the last 24 hours met a step that "
                    "could not be undone at once (limit %.1f %%)",
@@ -183,5 +187,13 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
                        rules->failed_last_hour);
         add_rule(out, "DroverFailedOperations", expr, "critical",
                  "Many operations failed within an hour");
+    }
+    if (rules->dead_nodes > 0) {
+        add_rule(out, "DroverDeadNodes", "drover_alert_firing{alert=\"dead_nodes\"} > 0",
+                 "critical", "A node of a sharded table does not answer");
+    }
+    if (rules->lost_copies > 0) {
+        add_rule(out, "DroverLostCopies", "drover_alert_firing{alert=\"lost_copies\"} > 0",
+                 "critical", "Shards have fewer copies than they should");
     }
 }

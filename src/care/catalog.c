@@ -118,6 +118,7 @@ void dr_cluster_route_table(struct dr_cluster *c, const struct dr_cluster_caller
 /* --- a peer that starts when it is first asked; most commands never ask --- */
 
 struct dr_port {
+    char *data_dir;
     char *dir; /* DIR/cluster */
     struct dr_log *log;
     struct dr_catalog_port outer;
@@ -219,13 +220,19 @@ enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_
     }
     p->dir = dr_asprintf("%s/cluster", data_dir);
     p->log = log;
-    if (p->dir == NULL) {
+    p->data_dir = dr_strdup(data_dir);
+    if (p->dir == NULL || p->data_dir == NULL) {
+        dr_free(p->dir);
+        dr_free(p->data_dir);
         dr_free(p);
         return dr_fail_nomem(err);
     }
     (void)pthread_mutex_init(&p->lock, NULL);
-    p->outer = (struct dr_catalog_port){
-        .arg = p, .read = read_lazily, .list = list_lazily, .change = change_lazily};
+    p->outer = (struct dr_catalog_port){.arg = p,
+                                        .data_dir = p->data_dir,
+                                        .read = read_lazily,
+                                        .list = list_lazily,
+                                        .change = change_lazily};
     *out = p;
     return DR_OK;
 }
@@ -242,6 +249,7 @@ void dr_port_destroy(struct dr_port *p)
     }
     dr_cluster_stop(p->cluster);
     (void)pthread_mutex_destroy(&p->lock);
+    dr_free(p->data_dir);
     dr_free(p->dir);
     dr_free(p);
 }

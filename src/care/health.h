@@ -35,7 +35,8 @@ DR_MUST enum dr_code dr_health_rules_of(const json_t *config, struct dr_health_r
 struct dr_finding {
     char type[32]; /* "stuck_operations" "failed_operations" "rollback_failures" "quarantine"
                       "orphaned_resources" "high_queue_depth" "dead_workers" "owner_missing"
-                      "unreachable_nodes" "under_replicated" "table_mismatch" "cleanup_failing" */
+                      "unreachable_nodes" "under_replicated" "table_mismatch" "cleanup_failing"
+                      "locked_tables" */
     bool is_issue; /* else a warning */
     uint64_t count;
     json_t *details;  /* array: what exactly; owned */
@@ -103,13 +104,15 @@ DR_MUST enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context 
 /* --- alerts ------------------------------------------------------------------------------------
  */
 
-struct dr_alert_rules { /* the requirement's five thresholds; 0 switches one off */
+struct dr_alert_rules { /* thresholds; 0 switches one off */
     double
         rollback_failure_rate; /* 0.05, of the rollbacks of the last 24 hours, once there are two */
     uint64_t stuck_ms;         /* 1,800,000 */
     uint64_t orphans;          /* 50 */
     uint64_t queue_depth;      /* 1000 */
     uint64_t failed_last_hour; /* 10 */
+    uint64_t dead_nodes;       /* 1; fires at this number, not above it */
+    uint64_t lost_copies;      /* 1; shards that lack a copy, likewise */
     const char *webhook;       /* URL: POST of the JSON below; NULL: none */
     const char *command;       /* program run with the JSON on standard input; NULL: none */
     uint64_t repeat_ms;        /* said again while it lasts: 3,600,000 */
@@ -118,7 +121,7 @@ struct dr_alert_rules { /* the requirement's five thresholds; 0 switches one off
 DR_MUST enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out,
                                           struct dr_err *err);
 void dr_alert_rules_default(struct dr_alert_rules *r);
-enum { DR_ALERT_COUNT = 5 };
+enum { DR_ALERT_COUNT = 7 };
 struct dr_alert {
     const char *name; /* "rollback_failure_rate" ... */
     bool is_firing;

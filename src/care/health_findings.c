@@ -68,7 +68,11 @@ enum dr_code dr_findings_of_tables(struct dr_queue *q, const struct dr_context *
     }
     const struct dr_finding found[] = {
         {"unreachable_nodes", false, json_array_size(h.silent), h.silent,
-         "see whether these nodes run; what is on them is not known until they answer"},
+         "see whether these nodes run; for one that is dead, drover table node down NODE lets "
+         "writes and operations go on without it"},
+        {"locked_tables", true, json_array_size(h.locked), h.locked,
+         "a stopped operation blocks other changes and may log every write: drover run OPERATION "
+         "finishes it, drover rollback OPERATION takes it back"},
         {"table_mismatch", true, json_array_size(h.missing), h.missing,
          "look at the node first; a table without a lost shard's other copies needs a restore"},
         {"under_replicated", false, json_array_size(h.few), h.few,
@@ -103,6 +107,7 @@ static const char *const all_types[] = {
     "stuck_operations",   "failed_operations", "rollback_failures", "quarantine",
     "orphaned_resources", "high_queue_depth",  "dead_workers",      "owner_missing",
     "unreachable_nodes",  "under_replicated",  "table_mismatch",    "cleanup_failing",
+    "locked_tables",
 };
 
 static const struct dr_finding *find_type(const struct dr_health_report *r, const char *type)

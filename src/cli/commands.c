@@ -96,6 +96,12 @@ static const struct dr_option serve_options[] = {
      "(default sqlite:, files in the data folder)",
      DR_OPT_TEXT, .is_url = true},
     {"grpc-listen", "ADDR:PORT", "answer gRPC there", .type = DR_OPT_TEXT},
+    {"tls-cert", "FILE", "use TLS for HTTP, gRPC and Raft, with this certificate chain (PEM)",
+     .type = DR_OPT_TEXT},
+    {"tls-key", "FILE", "the private key of --tls-cert (PEM)", .type = DR_OPT_TEXT},
+    {"tls-ca", "FILE",
+     "trust other peers' certificates from this authority instead of the system's",
+     .type = DR_OPT_TEXT},
     {"no-catalog", NULL, "serve no catalog of collections", .type = DR_OPT_FLAG},
     {0},
 };
@@ -325,7 +331,7 @@ static const struct dr_command other_commands[] = {
      expire_options, .action = dr_cli_archive_expire},
     {"audit", "[OP]", 0, 1, "who did what, and when", "Of one operation or all, oldest first.",
      no_options, .action = dr_cli_audit},
-    {"help", "[COMMAND]", 0, 2, "explain a command", "Without COMMAND: all of them in a line each.",
+    {"help", "[COMMAND]", 0, 3, "explain a command", "Without COMMAND: all of them in a line each.",
      no_options, .action = dr_cli_help},
     {"manual", "[GROUP]", 0, 1, "print the manual page", "As roff: drover manual | man -l -",
      no_options, .action = dr_cli_manual},
@@ -415,7 +421,18 @@ static uint32_t match_name(const char *name, const char *const *word, uint32_t w
     }
     size_t first = (size_t)(blank - name);
     bool is_first = strlen(word[0]) == first && strncmp(name, word[0], first) == 0;
-    return is_first && word_count > 1 && strcmp(blank + 1, word[1]) == 0 ? 2 : 0;
+    if (!is_first || word_count < 2) {
+        return 0;
+    }
+    size_t second = strlen(word[1]);
+    if (strncmp(blank + 1, word[1], second) != 0) {
+        return 0;
+    }
+    const char *rest = blank + 1 + second;
+    if (rest[0] == '-') { /* "table node down" for "table node-down" */
+        return word_count > 2 && strcmp(rest + 1, word[2]) == 0 ? 3 : 0;
+    }
+    return rest[0] == '\0' ? 2 : 0;
 }
 
 const struct dr_command *dr_command_find(const char *const *word, uint32_t word_count,

@@ -52,6 +52,11 @@ enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, js
         return dr_fail(err, DR_USAGE, "--%s plans here and cannot be used with --server",
                        c->is_dry_run ? "dry-run" : "rehearse");
     }
+    if (dr_args_has(c->args, "server") && dr_args_has(c->args, "report")) {
+        return dr_fail(err, DR_USAGE,
+                       "--report reads the data folder; name the daemon's folder with --data "
+                       "instead of --server");
+    }
     const char *key = dr_cli_idempotency_key(c);
     if (key != NULL && !is_header_value(key)) {
         return dr_fail(err, DR_USAGE,
@@ -141,11 +146,7 @@ enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name, i
                               struct dr_err *err)
 {
     json_t *op = NULL;
-    enum dr_code rc = dr_args_has(c->args, "report")
-                          ? dr_fail(err, DR_USAGE,
-                                    "--report reads the data folder; name the daemon's folder "
-                                    "with --data instead of --server")
-                          : dr_cli_send_job(c, job, name, &op, err);
+    enum dr_code rc = dr_cli_send_job(c, job, name, &op, err);
     json_decref(job);
     if (rc == DR_OK) {
         json_int_t id = json_integer_value(json_object_get(op, "id"));

@@ -6,7 +6,7 @@
 #include "cli/names.h"
 #include "cli/remote_private.h"
 #include "tables/catalog/table.h"
-#include "tables/port.h"
+#include "tables/record.h"
 
 static const char *text_in(const json_t *o, const char *key)
 {
@@ -45,7 +45,8 @@ static void print_table(const json_t *t)
     }
     json_array_foreach(json_object_get(t, "nodes"), i, one)
     {
-        (void)printf("node %s%s%s\n", text_in(one, "name"),
+        (void)printf("%s %s%s%s%s\n", dr_record_flag(one, "front") ? "front" : "node",
+                     text_in(one, "name"), dr_record_flag(one, "down") ? " (down)" : "",
                      json_is_true(json_object_get(one, "leaving")) ? " (leaving)" : "",
                      json_is_true(json_object_get(one, "coming")) ? " (new)" : "");
     }
@@ -166,6 +167,9 @@ static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out
         rc =
             dr_fail(err, DR_NOT_FOUND,
                     "there is no sharded table \"%s\"; drover table status lists them", c->word[0]);
+    }
+    if (strcmp(text_in(t, "routing"), "front") == 0) {
+        rc = dr_fail(err, DR_REFUSED, "table %s: " DR_TABLE_FRONT_ROUTES, c->word[0]);
     }
     const json_t *shards = json_object_get(t, "shards");
     json_t *answer = rc == DR_OK ? json_array() : NULL;

@@ -62,8 +62,8 @@ enum dr_code dr_shard_check_name(const char *name, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code check_id(const struct dr_store *s, const struct dr_shard_id *id,
-                             struct dr_err *err)
+enum dr_code dr_shard_check_id(const struct dr_store *s, const struct dr_shard_id *id,
+                               struct dr_err *err)
 {
     if (s->ops->shard == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store holds no shards", s->shown_url);
@@ -94,21 +94,28 @@ static enum dr_code wrap_shard(const struct dr_store *s, const struct dr_shard_i
 enum dr_code dr_shard_ensure(struct dr_store *s, const struct dr_shard_id *id, const char *columns,
                              const char *extra, struct dr_err *err)
 {
-    enum dr_code rc = check_id(s, id, err);
+    return dr_shard_ensure_as(s, id, columns, extra, NULL, err);
+}
+
+enum dr_code dr_shard_ensure_as(struct dr_store *s, const struct dr_shard_id *id,
+                                const char *columns, const char *extra, const json_t *definition,
+                                struct dr_err *err)
+{
+    enum dr_code rc = dr_shard_check_id(s, id, err);
     if (rc == DR_OK && (columns == NULL || columns[0] == '\0')) {
         rc = dr_fail(err, DR_INPUT, "shard %s: a table needs columns", id->name);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    rc = s->ops->shard->ensure(s->impl, id, columns, extra == NULL ? "" : extra, err);
+    rc = s->ops->shard->ensure(s->impl, id, columns, extra == NULL ? "" : extra, definition, err);
     return wrap_shard(s, id, "make", rc, err);
 }
 
 enum dr_code dr_shard_drop(struct dr_store *s, const struct dr_shard_id *id, bool is_held,
                            struct dr_err *err)
 {
-    enum dr_code rc = check_id(s, id, err);
+    enum dr_code rc = dr_shard_check_id(s, id, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -119,7 +126,7 @@ enum dr_code dr_shard_drop(struct dr_store *s, const struct dr_shard_id *id, boo
 enum dr_code dr_shard_capture(struct dr_store *s, const struct dr_shard_id *id, bool is_on,
                               struct dr_err *err)
 {
-    enum dr_code rc = check_id(s, id, err);
+    enum dr_code rc = dr_shard_check_id(s, id, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -130,7 +137,7 @@ enum dr_code dr_shard_capture(struct dr_store *s, const struct dr_shard_id *id, 
 enum dr_code dr_shard_fence(struct dr_store *s, const struct dr_shard_id *id, bool is_on,
                             uint32_t wait_ms, struct dr_err *err)
 {
-    enum dr_code rc = check_id(s, id, err);
+    enum dr_code rc = dr_shard_check_id(s, id, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -141,7 +148,7 @@ enum dr_code dr_shard_fence(struct dr_store *s, const struct dr_shard_id *id, bo
 enum dr_code dr_shard_hold(struct dr_store *s, const struct dr_shard_id *id, bool is_on,
                            struct dr_err *err)
 {
-    enum dr_code rc = check_id(s, id, err);
+    enum dr_code rc = dr_shard_check_id(s, id, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -154,7 +161,7 @@ static enum dr_code take_targets(struct dr_store *source, struct dr_store *const
                                  uint32_t target_count, const struct dr_shard_id *id, void **impl,
                                  struct dr_err *err)
 {
-    enum dr_code rc = check_id(source, id, err);
+    enum dr_code rc = dr_shard_check_id(source, id, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -216,7 +223,7 @@ enum dr_code dr_shard_digest(struct dr_store *s, const struct dr_shard_id *id,
                              struct dr_shard_digest *out, struct dr_err *err)
 {
     *out = (struct dr_shard_digest){0};
-    enum dr_code rc = check_id(s, id, err);
+    enum dr_code rc = dr_shard_check_id(s, id, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -245,7 +252,7 @@ enum dr_code dr_shard_facts(struct dr_store *s, const struct dr_shard_id *id,
                             struct dr_shard_facts *out, struct dr_err *err)
 {
     *out = (struct dr_shard_facts){0};
-    enum dr_code rc = check_id(s, id, err);
+    enum dr_code rc = dr_shard_check_id(s, id, err);
     if (rc != DR_OK) {
         return rc;
     }

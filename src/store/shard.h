@@ -45,6 +45,9 @@
 
 enum { DR_SHARD_NAME_BYTES_MAX = 50, DR_SHARD_FENCE_WAIT_MS = 2000, DR_SHARD_TARGETS_MAX = 16 };
 
+/* Followed by the owner, this begins the comment of every table that drover makes on a server. */
+#define DR_SHARD_STAMP "drover:"
+
 struct dr_shard_id {
     const char *name;      /* of the shard's table: "users_s0"; [A-Za-z_][A-Za-z0-9_]* */
     const char *table;     /* sharded table it belongs to: "users" */
@@ -89,9 +92,10 @@ struct dr_shard_ops {
     /* Record, then CREATE TABLE "name" (columns) extra. There already and owned by this owner with
      * the same columns: DR_OK. There and not ours: DR_EXISTS, untouched. A table without a primary
      * key is refused (DR_REFUSED) and removed again; so are foreign keys and triggers of its own.
-     */
+     * `definition` (may be NULL) lists statements that make the table instead, CREATE TABLE first
+     * on MariaDB; columns and extra are then only recorded. */
     enum dr_code (*ensure)(void *impl, const struct dr_shard_id *s, const char *columns,
-                           const char *extra, struct dr_err *err);
+                           const char *extra, const json_t *definition, struct dr_err *err);
     /* Drop the shard's table, its log and triggers, then the records. Absent: DR_OK. Not ours:
      * DR_REFUSED. `is_held`: only its held form, never the one in use. */
     enum dr_code (*drop)(void *impl, const struct dr_shard_id *s, bool is_held, struct dr_err *err);
@@ -133,14 +137,23 @@ struct dr_shard_ops {
     /* All records on this node; texts into the arena. */
     enum dr_code (*records)(void *impl, struct dr_arena *a, struct dr_shard_record **out,
                             uint32_t *count_out, struct dr_err *err);
+    /* Runs one statement for shard_admin/, and appends the last column of each row to `texts`
+     * (NULL: it has no rows). NULL values are left out. "BEGIN", "COMMIT" and "ROLLBACK" work
+     * everywhere. */
+    enum dr_code (*sql)(void *impl, const char *statement, json_t *texts, struct dr_err *err);
 };
 
 /* The same through a handle: checks names, counts and times. DR_UNSUPPORTED where the adapter has
  * no shards; DR_INPUT where source and targets are of different adapters. */
 DR_MUST enum dr_code dr_shard_check_name(const char *name, struct dr_err *err);
+DR_MUST enum dr_code dr_shard_check_id(const struct dr_store *s, const struct dr_shard_id *id,
+                                       struct dr_err *err);
 bool dr_shard_is_supported(const struct dr_store *s);
 DR_MUST enum dr_code dr_shard_ensure(struct dr_store *s, const struct dr_shard_id *id,
                                      const char *columns, const char *extra, struct dr_err *err);
+DR_MUST enum dr_code dr_shard_ensure_as(struct dr_store *s, const struct dr_shard_id *id,
+                                        const char *columns, const char *extra,
+                                        const json_t *definition, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_drop(struct dr_store *s, const struct dr_shard_id *id, bool is_held,
                                    struct dr_err *err);
 DR_MUST enum dr_code dr_shard_capture(struct dr_store *s, const struct dr_shard_id *id, bool is_on,

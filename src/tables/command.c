@@ -20,9 +20,10 @@ enum {
     HAS_LEFT = 16,   /* "left_max" */
     HAS_SWITCH = 32, /* "number", "from": [NODES], "to": [NODES], "fence_ms" */
     HAS_UNTIL = 64,
-    HAS_RETIRE = 128, /* "uncapture", "drop" */
-    HAS_EMPTY = 256,  /* "only_empty" */
-    HAS_URL = 512,    /* "url", "command" */
+    HAS_RETIRE = 128,     /* "uncapture", "drop" */
+    HAS_EMPTY = 256,      /* "only_empty" */
+    HAS_URL = 512,        /* "url", "command" */
+    HAS_STATEMENT = 1024, /* "statement", "fence_ms" */
 };
 
 static const struct {
@@ -45,6 +46,12 @@ static const struct {
     [DR_TC_RETIRE] = {"retire", HAS_SHARD | HAS_RETIRE},
     [DR_TC_CLEAN] = {"clean", HAS_SHARD | HAS_URL},
     [DR_TC_GIVE_UP] = {"give-up", 0},
+    [DR_TC_EXEC] = {"exec", HAS_SHARD | HAS_STATEMENT},
+    [DR_TC_UNEXEC] = {"unexec", HAS_SHARD | HAS_STATEMENT},
+    [DR_TC_FRONT] = {"front", HAS_SHARD},
+    [DR_TC_UNFRONT] = {"unfront", HAS_SHARD},
+    [DR_TC_PUBLISH] = {"publish", HAS_SHARD},
+    [DR_TC_ADOPT] = {"adopt", HAS_SHARD},
 };
 
 const char *dr_table_verb_name(enum dr_table_verb verb)
@@ -97,7 +104,7 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
     if ((has & HAS_ENTRY) != 0) {
         put(&j, "entry", json_incref(c->entry));
     }
-    if ((has & HAS_SHARD) != 0) {
+    if ((has & HAS_SHARD) != 0 || ((has & HAS_UNTIL) != 0 && c->shard.name != NULL)) {
         put(&j, "shard",
             json_pack("{s:s,s:s,s:s,s:s}", "name", c->shard.name, "table", c->shard.table, "owner",
                       c->shard.owner, "operation", c->shard.operation));
@@ -134,6 +141,10 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
     }
     if ((has & HAS_URL) != 0 && c->command != NULL) {
         put(&j, "command", json_string(c->command));
+    }
+    if ((has & HAS_STATEMENT) != 0) {
+        put(&j, "statement", json_string(c->statement));
+        put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
     }
     if ((has & HAS_EMPTY) != 0 && c->is_only_empty) {
         put(&j, "only_empty", json_true());
@@ -232,8 +243,13 @@ static void read_fields(struct dr_jr *r, unsigned has, struct dr_table_command *
         c->entry =
             dr_jr_object(r, "entry", true, &entry) ? json_object_get(c->root, "entry") : NULL;
     }
-    if ((has & HAS_SHARD) != 0) {
+    if ((has & HAS_SHARD) != 0 ||
+        ((has & HAS_UNTIL) != 0 && json_object_get(c->root, "shard") != NULL)) {
         read_shard(r, c);
+    }
+    if ((has & HAS_STATEMENT) != 0) {
+        (void)dr_jr_string(r, "statement", true, &c->statement);
+        (void)dr_jr_u64(r, "fence_ms", true, 1, FENCE_MS_MAX, &c->fence_ms);
     }
     if ((has & HAS_COLUMNS) != 0) {
         (void)dr_jr_string(r, "columns", true, &c->columns);

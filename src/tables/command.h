@@ -29,6 +29,12 @@ enum dr_table_verb {
     DR_TC_RETIRE,
     DR_TC_CLEAN,
     DR_TC_GIVE_UP,
+    DR_TC_EXEC,
+    DR_TC_UNEXEC,
+    DR_TC_FRONT,
+    DR_TC_UNFRONT,
+    DR_TC_PUBLISH,
+    DR_TC_ADOPT,
     DR_TC_COUNT
 };
 
@@ -47,8 +53,9 @@ struct dr_table_command {
     struct dr_table_names from, to, drop;
     struct dr_table_names dead; /* of `from`: known to be gone when the step was planned */
     const char *uncapture;      /* NULL: none */
-    const char *url;     /* clean: of a node that the catalog may not know any more, or NULL */
-    const char *command; /* clean: what cleans up in the words of the node's store, or NULL */
+    const char *url;       /* clean: of a node that the catalog may not know any more, or NULL */
+    const char *command;   /* clean: what cleans up in the words of the node's store, or NULL */
+    const char *statement; /* exec, unexec */
     uint64_t number, fence_ms, left_max;
     int64_t until;
     bool is_only_empty;

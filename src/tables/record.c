@@ -56,6 +56,24 @@ bool dr_record_is_holder(const json_t *table, const char *shard, const char *nod
     return has_text(json_object_get(dr_record_shard(table, shard), "holders"), node, strcmp);
 }
 
+bool dr_record_flag(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+bool dr_record_is_down(const json_t *table, const char *node)
+{
+    return dr_record_flag(dr_record_find(json_object_get(table, "nodes"), "name", node), "down");
+}
+
+int64_t dr_record_hold(const json_t *options, const char *operation)
+{
+    const json_t *hold = json_object_get(options, "hold");
+    return hold != NULL && strcmp(dr_record_text(hold, "operation"), operation) == 0
+               ? json_integer_value(json_object_get(hold, "until"))
+               : DR_HOLD_NONE;
+}
+
 const char *dr_table_engine_of(const char *url)
 {
     const char *engine = dr_url_engine(url);

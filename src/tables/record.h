@@ -17,6 +17,13 @@ const char *dr_record_node_url(const json_t *table, const char *node); /* NULL: 
 const json_t *dr_record_shard(const json_t *table, const char *shard);
 bool dr_record_is_holder(const json_t *table, const char *shard, const char *node);
 
+bool dr_record_flag(const json_t *object, const char *key);
+bool dr_record_is_down(const json_t *table, const char *node);
+
+enum { DR_HOLD_NONE = -1, DR_HOLD_OVER = 0 };
+/* When the hold of this operation ends, in ms since 1970, from a record's "options". */
+int64_t dr_record_hold(const json_t *options, const char *operation);
+
 /* "sqlite", "mysql", "postgres" or "manticore"; NULL when the URL cannot be that of a node. */
 const char *dr_table_engine_of(const char *url);
 /* The default name of a node, without secrets: "db1:3306/shop" for

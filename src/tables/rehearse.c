@@ -87,6 +87,7 @@ static enum dr_code print_catalog(struct stage *t, json_t *lines, json_t **recor
     size_t i;
     json_t *node;
     (void)json_object_del(record, "version");
+    (void)json_object_del(record, "options"); /* the note of the last hold stays */
     (void)json_object_del(record, "changed_at_index");
     json_array_foreach(json_object_get(record, "nodes"), i, node)
     {

@@ -50,7 +50,8 @@ class Store:
 class Sqlite(Store):
     url = "sqlite:app.db"
     OBJECTS = """SELECT type, name FROM sqlite_schema
-                 WHERE tbl_name NOT IN ('drover_shards', 'drover_collections', 'drover_pass', 'sqlite_sequence')"""
+                 WHERE tbl_name NOT IN ('drover_shards', 'drover_collections', 'drover_pass', 'drover_owners',
+                                        'sqlite_sequence')"""
 
     def seed(self, folder):
         rows = ",".join(f"({n}, {n % 4}, 'it''s {n}', x'00ff{n:02x}', {n / 4 if n % 5 else 'NULL'})" for n in range(12))

@@ -14,7 +14,8 @@ from sql_wire import Lost, MariaDb, Postgres, SqlError, Sqlite  # noqa: E402
 from tcp_proxy import TcpProxy  # noqa: E402
 
 KINDS = ("sqlite", "mariadb", "postgres")
-BOOKKEEPING = {"drover_shards", "drover_pass"}  # stay on a node; everything else of drover has to go
+# These stay on a node; everything else of drover has to go.
+BOOKKEEPING = {"drover_shards", "drover_pass", "drover_owners", "drover_changes"}
 COLUMNS = {
     "sqlite": "id INTEGER PRIMARY KEY, v TEXT, n INTEGER NOT NULL DEFAULT 0",
     "mariadb": "id BIGINT PRIMARY KEY, v VARCHAR(60), n INT NOT NULL DEFAULT 0",
@@ -57,10 +58,10 @@ class KillingProxy(TcpProxy):
 class Server:
     """One MariaDB or PostgreSQL server with some databases, which are the nodes."""
 
-    def __init__(self, kind, folder, databases):
+    def __init__(self, kind, folder, databases, *options):
         self.kind, self.folder = kind, folder
         self.lock = threading.Lock()
-        env = self.control("start", kind, folder, "--owner", str(os.getpid()))
+        env = self.control("start", kind, folder, "--owner", str(os.getpid()), *options)
         url = urllib.parse.urlsplit(env["URL"])
         self.password = urllib.parse.unquote(url.password)
         self.port = url.port

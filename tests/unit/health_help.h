@@ -6,7 +6,8 @@
 
 #include "base/json.h"
 #include "care/health.h"
-#include "store/shard.h"
+#include "store/shard_admin/admin.h"
+#include "tables/identity.h"
 #include "tables/port.h"
 #include "unit/queue_help.h"
 
@@ -59,8 +60,11 @@ static DR_UNUSED struct town *make_town(void)
     assert_non_null(t);
     t->r = make_rig();
     t->tables = json_array();
-    t->port = (struct dr_catalog_port){
-        .arg = t, .read = read_table, .list = list_tables, .change = change_table};
+    t->port = (struct dr_catalog_port){.arg = t,
+                                       .data_dir = t->r->dir,
+                                       .read = read_table,
+                                       .list = list_tables,
+                                       .change = change_table};
     t->world.catalog = &t->port;
     for (int i = 0; i < 2; i++) {
         struct dr_sql s = {0};
@@ -120,6 +124,8 @@ static DR_UNUSED void make_shard(struct town *t, int node, const char *name, con
         .name = name, .table = table, .owner = owner, .operation = operation};
     OK(t->r, dr_store_open(t->node[node], &s, &t->r->err));
     OK(t->r, dr_shard_ensure(s, &id, "id INTEGER PRIMARY KEY, v TEXT", "", &t->r->err));
+    const struct dr_identity self = dr_identity_of(&t->port);
+    OK(t->r, dr_shard_claim(s, &id, self.text, &t->r->err));
     dr_store_close(s);
 }
 

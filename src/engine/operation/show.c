@@ -80,6 +80,19 @@ static void show_percent(const struct dr_op *op, char *buf, size_t buf_bytes)
     }
 }
 
+/* The same for programs: 0 to 100. */
+static json_t *percent_json(const struct dr_op *op)
+{
+    uint64_t done;
+    uint64_t total;
+    dr_show_progress_of(op, &done, &total);
+    if (op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK) {
+        return json_integer(100);
+    }
+    double percent = total == 0 ? 0 : 100.0 * (double)done / (double)total;
+    return json_integer(percent > 99.0 ? 99 : (json_int_t)percent);
+}
+
 static int add_when(json_t *j, const char *key, dr_wall_ms at)
 {
     char text[WHEN_BYTES];
@@ -137,6 +150,7 @@ json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
     bad |= json_object_set_new(j, "rollback_to", json_integer(op->rollback_to));
     /* Items before steps: people and scripts look for the first "done". */
     bad |= json_object_set_new(j, "items", items_json(q, op));
+    bad |= json_object_set_new(j, "progress_percentage", percent_json(op));
     bad |= json_object_set_new(j, "steps", steps_json(op));
     if (bad != 0) {
         json_decref(j);

@@ -45,39 +45,34 @@ static void hash_columns(const char *columns, const char *extra, char *out)
     dr_str_fini(&text);
 }
 
-/* A question mark outside of quotes would be taken for a parameter (PostgreSQL only). */
-static void add_users_text(struct dr_str *to, const struct sa_store *s, const char *text)
+/* What a shard is made of. */
+struct recipe {
+    const char *columns, *extra;
+    const json_t *definition;
+};
+
+static enum dr_code run_definition(struct sa_store *s, const json_t *definition, size_t from,
+                                   struct dr_err *err)
 {
-    char quote = '\0';
-    for (; *text != '\0'; text++) {
-        if (quote == '\0' && (*text == '\'' || *text == '"')) {
-            quote = *text;
-        } else if (*text == quote) {
-            quote = '\0';
-        }
-        dr_str_add(to, *text == '?' && quote == '\0' && s->is_pg ? "?" : "");
-        dr_str_addc(to, *text);
+    enum dr_code rc = DR_OK;
+    for (size_t i = from; rc == DR_OK && i < json_array_size(definition); i++) {
+        rc = sh_sql(s, json_string_value(json_array_get(definition, i)), NULL, err);
     }
+    return rc;
 }
 
 static enum dr_code create_table(struct sa_store *s, const struct dr_shard_id *id,
-                                 const struct sh_thing *t, const char *columns, const char *extra,
+                                 const struct sh_thing *t, const struct recipe *r,
                                  struct dr_err *err)
 {
-    struct dr_str sql;
-    uint64_t affected = 0;
-    dr_str_init(&sql);
-    dr_str_addf(&sql, "CREATE TABLE %s (", t->quoted);
-    add_users_text(&sql, s, columns);
-    dr_str_addc(&sql, ')');
-    if (!s->is_pg) {
-        dr_str_addf(&sql, " COMMENT='" SH_STAMP "%s'", id->owner);
+    if (r->definition != NULL) {
+        return sh_sql(s, json_string_value(json_array_get(r->definition, 0)), NULL, err);
     }
-    dr_str_addc(&sql, ' ');
-    add_users_text(&sql, s, extra);
-    enum dr_code rc =
-        sql.is_short ? dr_fail_nomem(err) : dr_sqldb_exec(s->db, sql.data, NULL, 0, &affected, err);
-    dr_str_fini(&sql);
+    char *sql = s->is_pg ? dr_asprintf("CREATE TABLE %s (%s) %s", t->quoted, r->columns, r->extra)
+                         : dr_asprintf("CREATE TABLE %s (%s) COMMENT='" SH_STAMP "%s' %s",
+                                       t->quoted, r->columns, id->owner, r->extra);
+    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : sh_sql(s, sql, NULL, err);
+    dr_free(sql);
     if (rc == DR_OK && s->is_pg) {
         rc = sh_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SH_STAMP "%s'", t->quoted,
                      id->owner);
@@ -107,20 +102,20 @@ static enum dr_code check_table(struct sa_store *s, const struct dr_shard_id *id
 }
 
 static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *id,
-                                  const char *columns, const char *extra, struct dr_arena *a,
-                                  struct dr_err *err)
+                                  const struct recipe *r, struct dr_arena *a, struct dr_err *err)
 {
     struct sh_thing t;
     char made_of[MADE_OF_BYTES];
-    hash_columns(columns, extra, made_of);
+    hash_columns(r->columns, r->extra, made_of);
     enum dr_code rc = sh_records_table(s, err);
     rc = rc == DR_OK ? sh_look(s, id, SH_SHARD, s->is_pg, a, &t, err) : rc;
     if (rc != DR_OK) {
         return rc;
     }
     if (t.exists && t.is_ours) {
+        /* MariaDB may have been interrupted before the grants, which can be repeated. */
         return strcmp(t.made_of, made_of) == 0
-                   ? DR_OK
+                   ? run_definition(s, s->is_pg ? NULL : r->definition, 1, err)
                    : dr_fail(err, DR_CONFLICT, "%s is there already, made of other columns",
                              t.quoted);
     }
@@ -132,8 +127,11 @@ static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *
     if (rc != DR_OK) {
         return rc;
     }
-    rc = create_table(s, id, &t, columns, extra, err);
+    rc = create_table(s, id, &t, r, err);
     bool is_made = rc == DR_OK;
+    if (is_made) {
+        rc = run_definition(s, r->definition, 1, err);
+    }
     rc = rc == DR_OK ? check_table(s, id, a, err) : rc;
     if (!s->is_pg && rc != DR_OK && rc != DR_UNKNOWN && rc != DR_UNREACHABLE) {
         enum dr_code undone =
@@ -147,9 +145,10 @@ static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *
 }
 
 enum dr_code sh_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
-                       const char *extra, struct dr_err *err)
+                       const char *extra, const json_t *definition, struct dr_err *err)
 {
     struct sa_store *s = impl;
+    const struct recipe recipe = {columns, extra, definition};
     struct dr_arena *a = NULL;
     enum dr_code rc = begin_ddl(s, &a, err);
     if (rc == DR_OK && s->is_pg) {
@@ -158,7 +157,7 @@ enum dr_code sh_ensure(void *impl, const struct dr_shard_id *id, const char *col
         rc = sh_number(s->db, &unused, err,
                        "SELECT 1 FROM (SELECT pg_advisory_xact_lock(hashtext('drover_shards'))) x");
     }
-    rc = rc == DR_OK ? ensure_inside(s, id, columns, extra, a, err) : rc;
+    rc = rc == DR_OK ? ensure_inside(s, id, &recipe, a, err) : rc;
     return end_ddl(s, a, rc, err);
 }
 
@@ -173,12 +172,14 @@ enum dr_code sh_trigger_look(struct sa_store *s, const char *table, enum sh_trig
     const char *name = what == SH_CAPTURE ? "drover_capture" : "drover_fence";
     enum dr_code rc = schema == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && s->is_pg) {
-        rc = sh_number(s->db, &n, err,
-                       "SELECT count(*) FROM pg_catalog.pg_trigger g JOIN pg_catalog.pg_class c ON "
-                       "c.oid = g.tgrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
-                       "WHERE n.nspname = %s AND c.relname = '%s' AND g.tgname IN ('%s', "
-                       "'%s_truncate') AND g.tgenabled = 'A'",
-                       schema, table, name, name);
+        rc = sh_number(
+            s->db, &n, err,
+            "SELECT CASE WHEN bool_and(g.tgenabled = 'A') THEN count(*) ELSE least(count(*), 1) "
+            "END FROM pg_catalog.pg_trigger g JOIN pg_catalog.pg_class c ON "
+            "c.oid = g.tgrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
+            "WHERE n.nspname = %s AND c.relname = '%s' AND g.tgname IN ('%s', "
+            "'%s_truncate')",
+            schema, table, name, name);
     } else if (rc == DR_OK) {
         rc = sh_number(s->db, &n, err,
                        "SELECT COUNT(DISTINCT EVENT_MANIPULATION) FROM "
@@ -346,8 +347,11 @@ static enum dr_code check_log_empty(struct sa_store *s, const struct sh_thing *l
 static enum dr_code rename_table(struct sa_store *s, const struct sh_thing *from,
                                  const struct sh_thing *to, struct dr_err *err)
 {
-    return s->is_pg ? sh_exec(s->db, NULL, err, "ALTER TABLE %s RENAME TO \"%s\"", from->quoted,
-                              to->table)
+    /* Writers queue up behind a rename that waits, so it does not wait for a long reader. */
+    return s->is_pg ? sh_exec(s->db, NULL, err,
+                              "DO $$BEGIN LOCK TABLE ONLY %s IN SHARE ROW EXCLUSIVE MODE; SET "
+                              "LOCAL lock_timeout = %d; ALTER TABLE %s RENAME TO \"%s\"; END$$",
+                              from->quoted, SH_READERS_WAIT_MS, from->quoted, to->table)
                     : sh_exec(s->db, NULL, err, "RENAME TABLE %s TO %s", from->quoted, to->quoted);
 }
 
@@ -506,7 +510,7 @@ out:
     {                                                                                              \
         .ensure = sh_ensure, .drop = sh_drop, .capture = sh_capture, .fence = sh_fence,            \
         .hold = sh_hold, .copy = sh_copy, .follow = sh_follow, .digest = sh_digest,                \
-        .compare = sh_compare, .facts = sh_facts, .records = sh_records,                           \
+        .compare = sh_compare, .facts = sh_facts, .records = sh_records, .sql = sh_sql,            \
     }
 
 const struct dr_shard_ops sh_ops_mariadb = OPS;

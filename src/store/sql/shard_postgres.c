@@ -206,6 +206,7 @@ static enum dr_code make_function(struct sa_store *s, const struct dr_shard_id *
     return rc;
 }
 
+/* They may still be there, switched off. */
 static enum dr_code make_triggers(struct sa_store *s, const struct dr_shard_id *id,
                                   const char *place, enum sh_trigger what, struct dr_arena *a,
                                   struct dr_err *err)
@@ -213,27 +214,32 @@ static enum dr_code make_triggers(struct sa_store *s, const struct dr_shard_id *
     const char *name = trigger_of[what];
     const char *when = what == SH_CAPTURE ? "AFTER" : "BEFORE";
     char *function = sh_place(s, a, function_of[what], id->name);
-    enum dr_code rc = function == NULL ? dr_fail_nomem(err) : DR_OK;
-    rc = rc == DR_OK ? sh_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s ON %s", name, place)
-                     : rc;
-    rc = rc == DR_OK
-             ? sh_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s_truncate ON %s", name, place)
-             : rc;
-    rc = rc == DR_OK ? sh_exec(s->db, NULL, err,
-                               "CREATE TRIGGER %s %s INSERT OR UPDATE OR DELETE ON %s FOR EACH "
-                               "ROW EXECUTE FUNCTION %s()",
-                               name, when, place, function)
-                     : rc;
-    rc = rc == DR_OK ? sh_exec(s->db, NULL, err,
-                               "CREATE TRIGGER %s_truncate %s TRUNCATE ON %s FOR EACH STATEMENT "
-                               "EXECUTE FUNCTION %s()",
-                               name, when, place, function)
-                     : rc;
-    return rc == DR_OK ? sh_exec(s->db, NULL, err,
-                                 "ALTER TABLE %s ENABLE ALWAYS TRIGGER %s, ENABLE ALWAYS TRIGGER "
-                                 "%s_truncate",
-                                 place, name, name)
-                       : rc;
+    if (function == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return sh_exec(
+        s->db, NULL, err,
+        "DO $$BEGIN "
+        "BEGIN CREATE TRIGGER %s %s INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW "
+        "EXECUTE FUNCTION %s(); EXCEPTION WHEN duplicate_object THEN END; "
+        "BEGIN CREATE TRIGGER %s_truncate %s TRUNCATE ON %s FOR EACH STATEMENT "
+        "EXECUTE FUNCTION %s(); EXCEPTION WHEN duplicate_object THEN END; "
+        "ALTER TABLE %s ENABLE ALWAYS TRIGGER %s, ENABLE ALWAYS TRIGGER %s_truncate; END$$",
+        name, when, place, function, name, when, place, function, place, name, name);
+}
+
+/* Dropping a trigger waits for every reader, switching it off for none. The short wait also applies
+ * to the rest of the transaction, during which writers are held. */
+static enum dr_code remove_triggers(struct sa_store *s, const char *place, const char *name,
+                                    struct dr_err *err)
+{
+    return sh_exec(
+        s->db, NULL, err,
+        "DO $$BEGIN SET LOCAL lock_timeout = %d; "
+        "BEGIN DROP TRIGGER IF EXISTS %s ON %s; DROP TRIGGER IF EXISTS %s_truncate ON %s; "
+        "EXCEPTION WHEN lock_not_available OR deadlock_detected THEN "
+        "ALTER TABLE %s DISABLE TRIGGER %s, DISABLE TRIGGER %s_truncate; END; END$$",
+        SH_READERS_WAIT_MS, name, place, name, place, place, name, name);
 }
 
 enum dr_code sh_trigger_set_postgres(struct sa_store *s, const struct dr_shard_id *id,
@@ -247,17 +253,14 @@ enum dr_code sh_trigger_set_postgres(struct sa_store *s, const struct dr_shard_i
     rc = rc == DR_OK
              ? sh_exec(s->db, NULL, err, "SET LOCAL lock_timeout = %u", wait_ms == 0 ? 1 : wait_ms)
              : rc;
-    rc = rc == DR_OK ? sh_exec(s->db, NULL, err, "LOCK TABLE ONLY %s IN %s MODE", place,
-                               is_on ? "SHARE ROW EXCLUSIVE" : "ACCESS EXCLUSIVE")
-                     : rc;
+    rc = rc == DR_OK
+             ? sh_exec(s->db, NULL, err, "LOCK TABLE ONLY %s IN SHARE ROW EXCLUSIVE MODE", place)
+             : rc;
     if (rc == DR_OK && is_on) {
         rc = make_function(s, id, what, t, a, err);
         rc = rc == DR_OK ? make_triggers(s, id, place, what, a, err) : rc;
     } else if (rc == DR_OK) {
-        rc = sh_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s ON %s", trigger_of[what], place);
-        rc = rc == DR_OK ? sh_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s_truncate ON %s",
-                                   trigger_of[what], place)
-                         : rc;
+        rc = remove_triggers(s, place, trigger_of[what], err);
         rc = rc == DR_OK ? sh_functions_drop(s, id, err) : rc;
     }
     dr_arena_destroy(a);

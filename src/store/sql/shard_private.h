@@ -13,10 +13,12 @@
 #define SH_KEYS "drover_keys_"   /* temporary */
 #define SH_ROWS "drover_rows_"   /* temporary */
 #define SH_TAKEN "drover_taken_" /* temporary */
-#define SH_STAMP "drover:" /* and the owner: the comment of every table that drover has made */
+#define SH_STAMP DR_SHARD_STAMP
 #define SH_REFUSAL "drover: shard moved, ask the catalog"
 
 enum { SH_NAME_BYTES = 64, SH_KEYS_MAX = 16 };
+/* How long to wait for readers while writers are held. A dump does not end that soon. */
+enum { SH_READERS_WAIT_MS = 100 };
 
 /* ---- shard_run.c: statements put together from names that were checked ---- */
 enum dr_code sh_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_err *err, const char *fmt,
@@ -29,6 +31,8 @@ enum dr_code sh_text(struct dr_sqldb *db, struct dr_arena *a, char **out, struct
                      const char *fmt, ...) DR_PRINTF(5, 6);
 enum dr_code sh_rows(struct dr_sqldb *db, dr_sqldb_row_fn row, void *arg, struct dr_err *err,
                      const char *fmt, ...) DR_PRINTF(5, 6);
+/* dr_shard_ops.sql; the statement may hold a user's text. */
+enum dr_code sh_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err);
 /* "schema"."prefix_name" */
 char *sh_place(const struct sa_store *s, struct dr_arena *a, const char *prefix, const char *name);
 /* A string literal. */
@@ -131,7 +135,7 @@ enum dr_code sh_add_range(struct dr_str *to, const struct sa_store *s, const str
 
 /* ---- triggers: shard_capture.c, shard_fence.c over the two dialects ---- */
 enum sh_trigger { SH_CAPTURE, SH_FENCE };
-/* All of them there and switched on? *some_out: at least one. */
+/* All of them there and switched on? *some_out: at least one, on or off. */
 enum dr_code sh_trigger_look(struct sa_store *s, const char *table, enum sh_trigger what,
                              bool *all_out, bool *some_out, struct dr_err *err);
 /* Make what is missing, or remove what is there, while nobody writes; DR_BUSY after wait_ms with
@@ -184,7 +188,7 @@ enum dr_code sh_stage_apply(struct sh_move *m, struct sa_store *to, bool is_own_
 /* Two tables with the same functions: stores are of one kind when they share the table. */
 extern const struct dr_shard_ops sh_ops_mariadb, sh_ops_postgres;
 enum dr_code sh_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
-                       const char *extra, struct dr_err *err);
+                       const char *extra, const json_t *definition, struct dr_err *err);
 enum dr_code sh_drop(void *impl, const struct dr_shard_id *id, bool is_held, struct dr_err *err);
 enum dr_code sh_capture(void *impl, const struct dr_shard_id *id, bool is_on, struct dr_err *err);
 enum dr_code sh_fence(void *impl, const struct dr_shard_id *id, bool is_on, uint32_t wait_ms,

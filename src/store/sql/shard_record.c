@@ -75,7 +75,8 @@ static enum dr_code look_at_table(struct sa_store *s, struct dr_arena *a, const 
                            "TABLE_SCHEMA = %s AND TABLE_NAME = %s",
                            schema, table);
     t->exists = comment != NULL;
-    t->is_stamped = comment != NULL && strcmp(comment, stamp) == 0;
+    t->is_stamped = comment != NULL && strncmp(comment, stamp, strlen(stamp)) == 0 &&
+                    (comment[strlen(stamp)] == '\0' || comment[strlen(stamp)] == ' ');
     return rc;
 }
 

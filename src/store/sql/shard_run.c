@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Statements put together from names and literals, and their simplest answers. Question marks are
- * parameters for store/sqldb.h: no user's text may come in here. */
+ * parameters for store/sqldb.h: a user's text may come in through sh_sql only. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -132,4 +132,56 @@ char *sh_literal(const struct sa_store *s, struct dr_arena *a, const char *text)
     }
     dr_str_fini(&to);
     return out;
+}
+
+/* A question mark outside of quotes would be taken for a parameter (PostgreSQL only). */
+static void add_users_text(struct dr_str *to, const struct sa_store *s, const char *text)
+{
+    char quote = '\0';
+    for (; *text != '\0'; text++) {
+        if (quote == '\0' && (*text == '\'' || *text == '"')) {
+            quote = *text;
+        } else if (*text == quote) {
+            quote = '\0';
+        }
+        dr_str_add(to, *text == '?' && quote == '\0' && s->is_pg ? "?" : "");
+        dr_str_addc(to, *text);
+    }
+}
+
+static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
+{
+    if (count == 0 || v[count - 1].type == DR_V_NULL) {
+        return DR_OK;
+    }
+    v += count - 1;
+    json_t *text = v->type == DR_V_INT
+                       ? json_sprintf("%lld", (long long)v->i)
+                       : json_stringn_nocheck(v->len == 0 ? "" : (const char *)v->data, v->len);
+    return json_array_append_new(arg, text) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+enum dr_code sh_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
+{
+    struct sa_store *s = impl;
+    struct dr_str sql;
+    if (strcmp(statement, "BEGIN") == 0) {
+        return dr_sqldb_begin(s->db, err);
+    }
+    if (strcmp(statement, "COMMIT") == 0) {
+        return dr_sqldb_commit(s->db, err);
+    }
+    if (strcmp(statement, "ROLLBACK") == 0) {
+        dr_sqldb_rollback(s->db);
+        return DR_OK;
+    }
+    dr_str_init(&sql);
+    add_users_text(&sql, s, statement);
+    enum dr_code rc =
+        sql.is_short    ? dr_fail_nomem(err)
+        : texts == NULL ? dr_sqldb_exec(s->db, dr_str_text(&sql), NULL, 0, NULL, err)
+                        : dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take_text, texts, err);
+    dr_str_fini(&sql);
+    return rc;
 }

@@ -241,29 +241,67 @@ enum dr_code sqs_drop_record(struct sqs *x, const char *role, struct dr_err *err
 
 /* ---- making ---- */
 
-/* One statement and nothing behind it: the columns come from a user and must not bring others. */
-static enum dr_code create_table(struct sqs *x, const char *columns, const char *extra,
-                                 struct dr_err *err)
+/* One statement and nothing behind it: it comes from a user and must not bring others. */
+static enum dr_code run_one(struct sq_node *n, const char *text, json_t *texts, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     const char *tail = NULL;
-    const char *text =
-        dr_arena_printf(x->a, "CREATE TABLE \"%s\" (%s\n) %s", x->id->name, columns, extra);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
-    int rc = sqlite3_prepare_v2(x->n->sql.db, text, -1, &st, &tail);
+    int rc = sqlite3_prepare_v2(n->sql.db, text, -1, &st, &tail);
     if (rc != SQLITE_OK) {
-        return dr_sql_fail(&x->n->sql, rc, "reading the columns", err);
+        return dr_sql_fail(&n->sql, rc, "reading the statement", err);
     }
     enum dr_code code = DR_OK;
     if (tail[strspn(tail, " \t\r\n;")] != '\0') {
-        code = dr_fail(err, DR_INPUT, "the columns are followed by another statement: \"%.60s\"",
+        code = dr_fail(err, DR_INPUT, "the statement is followed by another statement: \"%.60s\"",
                        tail);
     }
-    code = code == DR_OK ? dr_sql_run(&x->n->sql, st, err) : code;
+    for (bool is_row = st != NULL; code == DR_OK && is_row;) {
+        int last = sqlite3_column_count(st) - 1;
+        code = dr_sql_step(&n->sql, st, &is_row, err);
+        if (code == DR_OK && is_row && texts != NULL &&
+            sqlite3_column_type(st, last) != SQLITE_NULL &&
+            json_array_append_new(texts, json_string_nocheck(dr_sql_text(st, last))) != 0) {
+            code = dr_fail_nomem(err);
+        }
+    }
     (void)sqlite3_finalize(st);
     return code;
+}
+
+enum dr_code sqs_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
+{
+    struct sq_node *n = NULL;
+    enum dr_code rc = sq_node_find(impl, "main", &n, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (strcmp(statement, "ROLLBACK") == 0) {
+        dr_sql_rollback(&n->sql);
+        return DR_OK;
+    }
+    if (strcmp(statement, "BEGIN") == 0) {
+        return sq_begin_write(n, err);
+    }
+    return strcmp(statement, "COMMIT") == 0 ? sq_commit(n, err) : run_one(n, statement, texts, err);
+}
+
+static enum dr_code create_table(struct sqs *x, const char *columns, const char *extra,
+                                 const json_t *definition, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    if (definition == NULL) {
+        return run_one(
+            x->n,
+            dr_arena_printf(x->a, "CREATE TABLE \"%s\" (%s\n) %s", x->id->name, columns, extra),
+            NULL, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(definition); i++) {
+        rc = run_one(x->n, json_string_value(json_array_get(definition, i)), NULL, err);
+    }
+    return rc;
 }
 
 static enum dr_code ask_int(struct sqs *x, const char *text, int64_t *out, struct dr_err *err)
@@ -305,7 +343,8 @@ static enum dr_code check_made(struct sqs *x, struct dr_err *err)
                          "node; leave them out");
 }
 
-static enum dr_code make(struct sqs *x, const char *columns, const char *extra, struct dr_err *err)
+static enum dr_code make(struct sqs *x, const char *columns, const char *extra,
+                         const json_t *definition, struct dr_err *err)
 {
     bool is_foreign = x->in_use.is_there ? !x->in_use.is_ours : x->has_table;
     if (is_foreign) {
@@ -321,16 +360,16 @@ static enum dr_code make(struct sqs *x, const char *columns, const char *extra, 
                                  x->n->path, x->id->name);
     }
     enum dr_code rc = sqs_add_record(x, "shard", columns, extra, err);
-    rc = rc == DR_OK ? create_table(x, columns, extra, err) : rc;
+    rc = rc == DR_OK ? create_table(x, columns, extra, definition, err) : rc;
     return rc == DR_OK ? check_made(x, err) : rc;
 }
 
 enum dr_code sqs_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
-                        const char *extra, struct dr_err *err)
+                        const char *extra, const json_t *definition, struct dr_err *err)
 {
     struct sqs x;
     enum dr_code rc = sqs_begin_write(impl, id, true, &x, err);
-    return rc == DR_OK ? sqs_end(&x, make(&x, columns, extra, err), err) : rc;
+    return rc == DR_OK ? sqs_end(&x, make(&x, columns, extra, definition, err), err) : rc;
 }
 
 /* ---- dropping ---- */

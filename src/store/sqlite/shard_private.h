@@ -69,7 +69,8 @@ enum dr_code sqs_read_shape(struct sq_node *n, const char *table, struct dr_aren
 
 /* ---- shard.c ---- */
 enum dr_code sqs_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
-                        const char *extra, struct dr_err *err);
+                        const char *extra, const json_t *definition, struct dr_err *err);
+enum dr_code sqs_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err);
 enum dr_code sqs_drop(void *impl, const struct dr_shard_id *id, bool is_held, struct dr_err *err);
 enum dr_code sqs_hold(void *impl, const struct dr_shard_id *id, bool is_on, struct dr_err *err);
 enum dr_code sqs_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_facts *out,

@@ -146,6 +146,7 @@ static const struct dr_shard_ops shard_ops = {
     .compare = sqs_compare,
     .facts = sqs_facts,
     .records = sqs_records,
+    .sql = sqs_sql,
 };
 
 static const struct dr_store_ops ops = {

@@ -4,8 +4,10 @@
  * entries of all others are refused: two rebalances cannot meet. */
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/str.h"
 #include "tables/catalog/table_private.h"
+#include "tables/record.h"
 
 /* What every entry says. */
 struct head {
@@ -120,6 +122,7 @@ static bool read_nodes(struct dr_apply *a, const json_t *list, bool is_coming,
         dr_jr_init(&j, json_array_get(list, i), "node", &a->input_err);
         (void)dr_jr_string(&j, "name", true, &n.name);
         (void)dr_jr_string(&j, "url", true, &n.url);
+        (void)dr_jr_bool(&j, "front", false, &n.is_front);
         if (dr_jr_finish(&j) != DR_OK) {
             (void)dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
             return false;
@@ -409,8 +412,8 @@ static enum dr_code apply_begin(struct dr_apply *a)
     if (t == NULL) {
         return DR_OK;
     }
-    if (strcmp(what, "rebalance") != 0) {
-        return dr_apply_refuse(a, DR_INPUT, "entry.what: \"rebalance\" is the only one there is");
+    if (strcmp(what, "rebalance") != 0 && strcmp(what, "exec") != 0) {
+        return dr_apply_refuse(a, DR_INPUT, "entry.what: expected \"rebalance\" or \"exec\"");
     }
     if (t->info.state != DR_TABLE_READY) {
         return t->info.state == DR_TABLE_CHANGING && is_same_change(&t->info, add, remove)
@@ -426,7 +429,7 @@ static enum dr_code apply_begin(struct dr_apply *a)
     }
     d.info.state = DR_TABLE_CHANGING;
     d.info.operation = h.operation;
-    d.info.what = "rebalance";
+    d.info.what = what;
     rc = dr_table_draft_sort(&d, NULL, a->err);
     return rc == DR_OK ? finish(a, &d) : rc;
 }
@@ -520,6 +523,12 @@ static enum dr_code apply_switch(struct dr_apply *a)
     if (!is_held_by(now, from_holder, json_array_size(from))) {
         return refuse_holders(a, &t->info, (uint32_t)shard);
     }
+    for (size_t i = 0; i < json_array_size(to); i++) {
+        if (t->info.node[to_holder[i]].is_down) {
+            return dr_apply_refuse(a, DR_CONFLICT, "node %s is down",
+                                   t->info.node[to_holder[i]].name);
+        }
+    }
     rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
     if (rc != DR_OK) {
         return rc;
@@ -553,7 +562,18 @@ static const struct dr_table *find_to_undo(struct dr_apply *a, const struct head
     return is_another ? NULL : t;
 }
 
-/* End the change: those that leave (the ones that came, when it is cancelled) go. */
+static bool has_down_node(const struct dr_table_info *info)
+{
+    for (uint32_t i = 0; i < info->node_count; i++) {
+        if (info->node[i].is_down) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* End the change: those that leave (the ones that came, when it is cancelled) go. A switch with a
+ * node that is down is not taken back, so new nodes may have to stay. */
 static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
 {
     struct head h;
@@ -577,6 +597,10 @@ static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
     for (uint32_t i = 0; i < d.info.node_count; i++) {
         uint32_t shard = 0;
         is_gone[i] = is_cancelled ? d.node[i].is_coming : d.node[i].is_leaving;
+        if (is_cancelled && has_down_node(&t->info) &&
+            (d.node[i].is_down || is_holder(&t->info, i, &shard))) {
+            is_gone[i] = false;
+        }
         if (is_gone[i] && is_holder(&t->info, i, &shard)) {
             return dr_apply_refuse(a, DR_REFUSED, "node %s still holds shard %u of table `%s`: %s",
                                    d.node[i].name, shard, t->info.name,
@@ -599,6 +623,97 @@ static enum dr_code apply_end(struct dr_apply *a)
 static enum dr_code apply_cancel(struct dr_apply *a)
 {
     return end_change(a, true);
+}
+
+/* --- nodes that die, and holds --- */
+
+static enum dr_code remove_holder(struct dr_table_draft *d, uint32_t node, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < d->info.shard_count; i++) {
+        struct dr_table_shard *s = &d->shard[i];
+        uint32_t count = 0;
+        uint32_t *rest = dr_arena_alloc(d->arena, s->holder_count * sizeof *rest);
+        if (rest == NULL) {
+            return dr_fail_nomem(err);
+        }
+        for (uint32_t k = 0; k < s->holder_count; k++) {
+            if (s->holder[k] != node) {
+                rest[count++] = s->holder[k];
+            }
+        }
+        if (count > 0) {
+            *s = (struct dr_table_shard){.holder_count = count, .holder = rest};
+        }
+    }
+    d->info.version++;
+    return DR_OK;
+}
+
+static enum dr_code set_down(struct dr_apply *a, bool is_down)
+{
+    struct head h;
+    struct dr_table_draft d;
+    const char *name = "";
+    read_head(a, &h);
+    (void)dr_jr_string(&a->fields, "node", true, &name);
+    if (!end_head(a, &h)) {
+        return DR_OK;
+    }
+    const struct dr_table *t = is_down ? find_namesake(a, &h) : find_table(a, &h);
+    uint32_t node = t == NULL ? UINT32_MAX : find_node(&t->info, name);
+    if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
+        t->info.node[node].is_down == is_down) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
+    if (rc == DR_OK) {
+        d.node[node].is_down = is_down;
+        rc = is_down ? remove_holder(&d, node, a->err) : DR_OK;
+    }
+    return rc == DR_OK ? finish(a, &d) : rc;
+}
+
+static enum dr_code apply_down(struct dr_apply *a)
+{
+    return set_down(a, true);
+}
+
+static enum dr_code apply_up(struct dr_apply *a)
+{
+    return set_down(a, false);
+}
+
+static enum dr_code apply_hold(struct dr_apply *a)
+{
+    struct head h;
+    struct dr_table_draft d;
+    int64_t from = 0;
+    int64_t until = 0;
+    read_head(a, &h);
+    (void)dr_jr_i64(&a->fields, "from", true, DR_HOLD_NONE, INT64_MAX, &from);
+    (void)dr_jr_i64(&a->fields, "until", true, DR_HOLD_OVER, INT64_MAX, &until);
+    const struct dr_table *t = end_head(a, &h) ? find_table(a, &h) : NULL;
+    if (t == NULL) {
+        return DR_OK;
+    }
+    json_t *options = json_loads(t->options[0] == '\0' ? "{}" : t->options, 0, NULL);
+    int64_t now = dr_record_hold(options, h.operation);
+    dr_json_put(&options, "hold",
+                json_pack("{s:s,s:I}", "operation", h.operation, "until", (json_int_t)until));
+    char *text = options == NULL ? NULL : dr_json_text(options);
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(a->err) : dr_table_draft_begin(&d, a->arena, t, 0, a->err);
+    if (rc == DR_OK && now != until) {
+        d.options = text;
+        rc = now == from && is_owner(&t->info, &h) && strlen(text) <= DR_TABLE_OPTIONS_BYTES_MAX
+                 ? finish(a, &d)
+                 : dr_apply_refuse(a, DR_CONFLICT,
+                                   "the hold of table `%s` has ended or was changed meanwhile",
+                                   t->info.name);
+    }
+    dr_free(text);
+    json_decref(options);
+    return rc;
 }
 
 /* --- dropping --- */
@@ -640,17 +755,13 @@ static enum dr_code apply_remove(struct dr_apply *a)
 }
 
 static const struct dr_apply_named operations[] = {
-    {"table_begin", apply_begin},
-    {"table_cancel", apply_cancel},
-    {"table_drop", apply_drop},
-    {"table_end", apply_end},
-    {"table_ready", apply_ready},
-    {"table_release", apply_release},
-    {"table_remove", apply_remove},
-    {"table_reserve", apply_reserve},
-    {"table_switch", apply_switch},
-    {"table_undrop", apply_undrop},
-    {0},
+    {"table_begin", apply_begin},   {"table_cancel", apply_cancel},
+    {"table_down", apply_down},     {"table_drop", apply_drop},
+    {"table_end", apply_end},       {"table_hold", apply_hold},
+    {"table_ready", apply_ready},   {"table_release", apply_release},
+    {"table_remove", apply_remove}, {"table_reserve", apply_reserve},
+    {"table_switch", apply_switch}, {"table_undrop", apply_undrop},
+    {"table_up", apply_up},         {0},
 };
 
 static const struct dr_section section = {

@@ -48,9 +48,11 @@ static json_t *show_nodes(const struct dr_table_info *t, bool with_secrets)
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < t->node_count; i++) {
         const struct dr_table_node *n = &t->node[i];
-        dr_json_push(&list, json_pack("{s:s, s:o, s:b, s:b}", "name", n->name, "url",
+        dr_json_push(&list, json_pack("{s:s, s:o, s:b, s:b, s:o*, s:o*}", "name", n->name, "url",
                                       show_url(t->engine, n->url, with_secrets), "leaving",
-                                      (int)n->is_leaving, "coming", (int)n->is_coming));
+                                      (int)n->is_leaving, "coming", (int)n->is_coming, "down",
+                                      n->is_down ? json_true() : NULL, "front",
+                                      n->is_front ? json_true() : NULL));
     }
     return list;
 }
@@ -74,12 +76,13 @@ static json_t *show_shards(const struct dr_table_info *t)
 json_t *dr_table_to_json(const struct dr_table_info *t, bool with_secrets)
 {
     const char *options = dr_table_of(t)->options;
-    json_t *j = json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:s, s:s, s:s, s:I, s:s, s:o, s:o}",
-                          "name", t->name, "uuid", t->uuid, "engine", t->engine, "columns",
-                          t->columns, "extra", t->extra, "rf", (json_int_t)t->rf, "state",
-                          dr_table_state_name(t->state), "operation", t->operation, "what", t->what,
-                          "version", (json_int_t)t->version, "routing", DR_TABLE_ROUTING, "nodes",
-                          show_nodes(t, with_secrets), "shards", show_shards(t));
+    json_t *j =
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:s, s:s, s:s, s:I, s:s, s:o, s:o}", "name",
+                  t->name, "uuid", t->uuid, "engine", t->engine, "columns", t->columns, "extra",
+                  t->extra, "rf", (json_int_t)t->rf, "state", dr_table_state_name(t->state),
+                  "operation", t->operation, "what", t->what, "version", (json_int_t)t->version,
+                  "routing", dr_table_has_front(t) ? "front" : DR_TABLE_ROUTING, "nodes",
+                  show_nodes(t, with_secrets), "shards", show_shards(t));
     if (j != NULL && options[0] != '\0' &&
         json_object_set_new(j, "options", json_loads(options, 0, NULL)) != 0) {
         json_decref(j);
@@ -90,16 +93,17 @@ json_t *dr_table_to_json(const struct dr_table_info *t, bool with_secrets)
 
 /* --- snapshots --- */
 
-enum { NODE_LEAVES = 1, NODE_COMES = 2 };
+enum { NODE_LEAVES = 1, NODE_COMES = 2, NODE_DOWN = 4, NODE_FRONT = 8, NODE_FLAGS = 15 };
 
 static json_t *encode_nodes(const struct dr_table_info *t)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < t->node_count; i++) {
         const struct dr_table_node *n = &t->node[i];
-        dr_json_push(
-            &list, json_pack("[s, s, i]", n->name, n->url,
-                             (n->is_leaving ? NODE_LEAVES : 0) | (n->is_coming ? NODE_COMES : 0)));
+        dr_json_push(&list,
+                     json_pack("[s, s, i]", n->name, n->url,
+                               (n->is_leaving ? NODE_LEAVES : 0) | (n->is_coming ? NODE_COMES : 0) |
+                                   (n->is_down ? NODE_DOWN : 0) | (n->is_front ? NODE_FRONT : 0)));
     }
     return list;
 }
@@ -155,9 +159,11 @@ static enum dr_code decode_nodes(struct dr_table_draft *d, const json_t *list, s
         struct dr_table_node n = {.name = json_string_value(json_array_get(one, 0)),
                                   .url = json_string_value(json_array_get(one, 1)),
                                   .is_leaving = (flag & NODE_LEAVES) != 0,
-                                  .is_coming = (flag & NODE_COMES) != 0};
+                                  .is_coming = (flag & NODE_COMES) != 0,
+                                  .is_down = (flag & NODE_DOWN) != 0,
+                                  .is_front = (flag & NODE_FRONT) != 0};
         if (json_array_size(one) != 3 || n.name == NULL || n.url == NULL ||
-            !json_is_integer(flags) || flag < 0 || flag > (NODE_LEAVES | NODE_COMES)) {
+            !json_is_integer(flags) || flag < 0 || flag > NODE_FLAGS) {
             return dr_fail(err, DR_INPUT, "node %zu: expected [name, url, flags]", i);
         }
         d->node[d->info.node_count++] = n;

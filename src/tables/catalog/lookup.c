@@ -90,6 +90,9 @@ enum dr_code dr_table_locate(const struct dr_table_info *t, const json_t *ids, j
         return dr_fail(err, DR_UNREACHABLE, "table `%s` is %s: it has no shards to go to", t->name,
                        t->state == DR_TABLE_MAKING ? "being made" : "being dropped");
     }
+    if (dr_table_has_front(t)) {
+        return dr_fail(err, DR_REFUSED, "table `%s`: " DR_TABLE_FRONT_ROUTES, t->name);
+    }
     json_t *shown = dr_table_to_json(t, false);
     *out = shown == NULL ? NULL : route_ids(t, shown, ids);
     json_decref(shown);

@@ -35,6 +35,16 @@ bool dr_table_state_parse(const char *name, enum dr_table_state *out)
     return false;
 }
 
+bool dr_table_has_front(const struct dr_table_info *t)
+{
+    for (uint32_t i = 0; i < t->node_count; i++) {
+        if (t->node[i].is_front) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* --- counting --- */
 
 struct dr_table *dr_table_ref(const struct dr_table *t)
@@ -319,7 +329,7 @@ static enum dr_code check_shards(const struct dr_table_draft *d, struct dr_err *
                            DR_TABLE_HOLDERS_MAX, s->holder_count);
         }
         for (uint32_t k = 0; k < s->holder_count; k++) {
-            if (s->holder[k] >= d->info.node_count) {
+            if (s->holder[k] >= d->info.node_count || d->node[s->holder[k]].is_front) {
                 return dr_fail(err, DR_INPUT, "shard %u: one of its holders is no node", i);
             }
             for (uint32_t other = 0; other < k; other++) {
@@ -344,7 +354,8 @@ static enum dr_code check_state(const struct dr_table_draft *d, struct dr_err *e
     };
     bool is_held = d->info.state != DR_TABLE_READY;
     bool is_good =
-        strcmp(d->info.what, whats[d->info.state]) == 0 &&
+        (strcmp(d->info.what, whats[d->info.state]) == 0 ||
+         (d->info.state == DR_TABLE_CHANGING && strcmp(d->info.what, "exec") == 0)) &&
         (is_held ? dr_uuid_text_is_good(d->info.operation) : d->info.operation[0] == '\0');
     for (uint32_t i = 0; is_good && i < d->info.node_count; i++) {
         const struct dr_table_node *n = &d->node[i];

@@ -24,6 +24,9 @@
  *  table_end     removed nodes leave the record (refused while one still holds a shard)
  *  table_cancel  added nodes leave it (refused while one holds a shard)
  *  table_drop, table_undrop, table_remove
+ *  table_down    {"node"}, in any state and by any operation; table_up {"node"}, when ready
+ *  table_hold    {"from","until"}: compare-and-set of the end of the operation's hold (record.h)
+ * A node may have "front":true, and "what" may be "exec".
  *
  * Any thread. */
 #ifndef DR_TABLES_CATALOG_TABLE_H
@@ -43,11 +46,16 @@ enum {
 enum dr_table_state { DR_TABLE_MAKING, DR_TABLE_READY, DR_TABLE_CHANGING, DR_TABLE_DROPPING };
 const char *dr_table_state_name(enum dr_table_state s); /* "making" ... */
 
+/* Why drover cannot route the rows of a table that has a front. */
+#define DR_TABLE_FRONT_ROUTES "its front decides where a row lives; send plain SQL there"
+
 struct dr_table_node {
     const char *name; /* "db1:3306/shop"; unique in the table; ascending */
     const char *url;  /* may hold a secret: never shown */
     bool is_leaving;  /* removed by the rebalance that runs */
     bool is_coming;   /* added by it */
+    bool is_down;     /* declared dead: it keeps only shards that have no other copy */
+    bool is_front;    /* holds no shards, and presents them as one table */
 };
 struct dr_table_shard {
     uint32_t holder_count;
@@ -70,6 +78,8 @@ struct dr_table_info {
     const struct dr_table_shard *shard;
     uint64_t changed_at_index;
 };
+
+bool dr_table_has_front(const struct dr_table_info *t);
 
 const struct dr_section *dr_tables_section(void);
 struct dr_table_set; /* the section's state: tables by name; NULL is the empty set */

@@ -5,14 +5,17 @@
 #define DR_TABLES_HEALTH_HEALTH_PRIVATE_H
 
 #include "tables/health/health.h"
+#include "tables/identity.h"
 #include "tables/port.h"
 #include "tables/record.h"
 
 /* Everything seen outside the queue. */
 struct dr_seen {
+    struct dr_identity identity;
     json_t *tables; /* of the catalog; with URLs */
     /* {"name","url","engine","answered","why","records":[{"name","table","owner","operation",
-     * "role","created_at","exists"}],"clusters":[names],"system_tables":[names]} */
+     * "role","created_at","exists"}],"owners":{uuid: catalog},
+     * "clusters":[names],"system_tables":[names]} */
     json_t *nodes;
     /* uuids of table operations in the queue that are not over: uuid -> number of the operation */
     json_t *busy;

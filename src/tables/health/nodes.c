@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "store/shard.h"
+#include "store/shard_admin/admin.h"
 #include "tables/health/health_private.h"
 
 enum { THREADS_MAX = 16, ARENA_BLOCK_BYTES = 16 * 1024 };
@@ -71,6 +71,13 @@ static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err 
     }
     if (rc == DR_OK) {
         rc = json_object_set(said, "records", list) != 0 ? dr_fail_nomem(err) : DR_OK;
+    }
+    json_t *owners = NULL;
+    if (rc == DR_OK) {
+        rc = dr_shard_owners(s, &owners, err);
+    }
+    if (rc == DR_OK && json_object_set_new(said, "owners", owners) != 0) {
+        rc = dr_fail_nomem(err);
     }
     json_decref(list);
     dr_arena_destroy(a);

@@ -48,6 +48,22 @@ static void look_at_holder(const struct dr_seen *seen, struct dr_table_health *h
     }
 }
 
+static void look_at_lock(struct dr_queue *q, const struct dr_seen *seen, struct dr_table_health *h,
+                         const json_t *table)
+{
+    struct dr_op op;
+    struct dr_err ignored = {0};
+    json_int_t id =
+        json_integer_value(json_object_get(seen->busy, dr_record_text(table, "operation")));
+    if (id != 0 && dr_queue_op(q, id, &op, &ignored) == DR_OK && op.status == DR_O_STOPPED) {
+        (void)json_array_append_new(
+            h->locked, json_pack("{s:s, s:I, s:o}", "table", dr_record_text(table, "name"),
+                                 "operation", id, "command",
+                                 json_sprintf("drover %s %lld",
+                                              op.is_past_no_return ? "run" : "rollback", id)));
+    }
+}
+
 enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *context,
                                   uint32_t wait_ms, struct dr_table_health *out, struct dr_err *err)
 {
@@ -62,6 +78,7 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
     *out = (struct dr_table_health){.silent = json_array(),
                                     .missing = json_array(),
                                     .few = json_array(),
+                                    .locked = json_array(),
                                     .orphans = json_incref(seen.orphans)};
     json_array_foreach(seen.nodes, i, one)
     {
@@ -77,6 +94,7 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
         bool is_comparable =
             seen.nodes != NULL && strcmp(dr_record_text(one, "state"), "making") != 0;
         look_at_holder(&seen, out, one);
+        look_at_lock(q, &seen, out, one);
         for (size_t s = 0; is_comparable && s < json_array_size(shards); s++) {
             look_at_shard(&seen, out, one, json_array_get(shards, s));
         }

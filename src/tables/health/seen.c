@@ -151,12 +151,19 @@ static bool is_busy(const struct dr_seen *s, const char *operation)
 }
 
 /* NULL: it belongs to somebody. */
-static const char *why_orphan(const struct dr_seen *s, const char *url, const json_t *record,
+static const char *why_orphan(const struct dr_seen *s, const json_t *node, const json_t *record,
                               bool *is_copy)
 {
     const json_t *table = dr_record_find(s->tables, "name", dr_record_text(record, "table"));
     bool is_same = strcmp(dr_record_text(table, "uuid"), dr_record_text(record, "owner")) == 0;
+    const char *url = dr_record_text(node, "url");
+    const char *claim =
+        dr_record_text(json_object_get(node, "owners"), dr_record_text(record, "owner"));
     *is_copy = false;
+    /* Shards without a claim are known to be ours only by the catalog's record. */
+    if (claim[0] == '\0' ? !is_same : !dr_identity_owns(&s->identity, claim, is_same)) {
+        return NULL;
+    }
     if (is_busy(s, dr_record_text(record, "operation"))) {
         return NULL;
     }
@@ -166,14 +173,12 @@ static const char *why_orphan(const struct dr_seen *s, const char *url, const js
     if (!is_same) {
         return "it is of an earlier table of this name";
     }
-    if (is_busy(s, dr_record_text(table, "operation"))) {
+    if (dr_record_text(table, "operation")[0] != '\0') { /* it may run at another peer */
         return NULL;
     }
     const json_t *shard = dr_record_shard(table, dr_record_text(record, "name"));
     if (strcmp(dr_record_text(record, "role"), "log") == 0) {
-        return dr_record_text(table, "operation")[0] == '\0'
-                   ? "a log of changes that nobody follows"
-                   : NULL;
+        return "a log of changes that nobody follows";
     }
     if (shard != NULL && is_placed(table, shard, url) &&
         strcmp(dr_record_text(record, "role"), "held") != 0) {
@@ -209,9 +214,8 @@ static enum dr_code add_records(struct dr_seen *s, const json_t *node, const jso
         bool is_copy = false;
         (void)snprintf(key, sizeof key, "%.128s %.128s", dr_record_text(node, "name"),
                        dr_record_text(record, "name"));
-        const char *why = json_object_get(recorded, key) != NULL
-                              ? NULL
-                              : why_orphan(s, dr_record_text(node, "url"), record, &is_copy);
+        const char *why =
+            json_object_get(recorded, key) != NULL ? NULL : why_orphan(s, node, record, &is_copy);
         rc = why == NULL ? DR_OK : add_orphan(s, node, record, why, is_copy, err);
     }
     return rc;
@@ -331,6 +335,7 @@ enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, 
     *out = (struct dr_seen){.orphans = json_array()};
     const struct dr_catalog_port *port = context == NULL ? NULL : context->catalog;
     bool is_silent = false;
+    out->identity = dr_identity_of(port);
     enum dr_code rc = out->orphans == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && port != NULL) {
         /* The nodes before the queue and the catalog: what an operation has made by then is on

@@ -12,7 +12,16 @@ struct dr_table_job_node {
     const char *url;
     const char *name;
 };
-enum dr_table_what { DR_TABLE_CREATE, DR_TABLE_REBALANCE, DR_TABLE_DROP };
+enum dr_table_what {
+    DR_TABLE_CREATE,
+    DR_TABLE_REBALANCE,
+    DR_TABLE_DROP,
+    DR_TABLE_EXEC,
+    DR_TABLE_HOLD,
+    DR_TABLE_ADOPT,
+    DR_TABLE_NODE_DOWN,
+    DR_TABLE_NODE_UP
+};
 struct dr_table_job {
     enum dr_table_what what;
     const char *table;
@@ -21,7 +30,11 @@ struct dr_table_job {
     uint32_t node_count; /* create: nodes; rebalance: those to add */
     struct dr_table_job_node *node;
     uint32_t remove_count;
-    const char **remove; /* names */
+    const char **remove;  /* names */
+    uint32_t front_count; /* to add; the survey has them */
+    const char *statement, *undo;
+    bool is_fronts_first, skips_fronts;
+    const char *named; /* the node that goes down or up */
     uint32_t hold_s, fence_ms, give_up_s;
     bool if_exists; /* drop: if_exists; create: if_not_exists */
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes the commands `drover table create`, `rebalance` and `drop`. Runs in the main thread. */
+/* Describes the commands `drover table ...` that start a job. Runs in the main thread. */
 #include <string.h>
 
 #include "engine/option_shared.h"
@@ -15,6 +15,11 @@
     DR_OPTIONS_IDEMPOTENCY, \
     {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS}, \
     DR_OPTIONS_REPORT
+#define OPT_SMALL_JOB \
+    DR_OPTIONS_DAEMON, \
+    {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
+    {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
+    DR_OPTIONS_IDEMPOTENCY
 /* clang-format on */
 
 static const struct dr_option create_options[] = {
@@ -26,6 +31,8 @@ static const struct dr_option create_options[] = {
     {"rf", "N", "on how many nodes each piece is", DR_OPT_U64, .key = "rf", .is_required = true},
     {"node", "[NAME=]URL", "sqlite:, mysql://, postgres:// or manticore://; repeat it", DR_OPT_TEXT,
      .key = "nodes", .is_many = true, .is_required = true, .is_url = true},
+    {"front", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
+     DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
     {"if-not-exists", NULL, "do nothing when the table is there", DR_OPT_FLAG,
      .key = "if_not_exists"},
     OPT_TABLE_JOB("timeout_s"),
@@ -36,6 +43,8 @@ static const struct dr_option create_options[] = {
 static const struct dr_option rebalance_options[] = {
     {"add", "[NAME=]URL", "a new node; may be repeated", DR_OPT_TEXT, .key = "add", .is_many = true,
      .is_url = true},
+    {"front", "[NAME=]URL", "a further front; may be repeated", DR_OPT_TEXT, .key = "fronts",
+     .is_many = true, .is_url = true},
     {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
     {"hold", "AGE", "keep what was replaced for so long (default 1h)", DR_OPT_DURATION,
@@ -56,6 +65,32 @@ static const struct dr_option drop_options[] = {
     {0},
 };
 
+static const struct dr_option exec_options[] = {
+    {"do", "SQL", "one statement, with {shard} for the table's name", DR_OPT_TEXT, .key = "do",
+     .is_required = true},
+    {"undo", "SQL", "the statement that takes it back", DR_OPT_TEXT, .key = "undo",
+     .is_required = true},
+    {"on-fronts", "last|first|never", "when fronts get the statement (default last)", DR_OPT_TEXT,
+     .key = "on_fronts"},
+    {"hold", "AGE", "allow a rollback for so long (default 0s)", DR_OPT_DURATION, .key = "hold_s"},
+    {"fence-ms", "MS", "how long one try waits for the table's lock (default 2000)", DR_OPT_MS,
+     .key = "fence_ms"},
+    {"give-up", "AGE", "a step that fails for so long rolls it all back", DR_OPT_DURATION,
+     .key = "give_up_s"},
+    OPT_SMALL_JOB,
+    DR_OPTIONS_REPORT,
+    {0},
+};
+
+static const struct dr_option hold_options[] = {
+    {"for", "AGE", "how much longer, from now; 0s ends it", DR_OPT_DURATION, .key = "hold_s",
+     .is_required = true},
+    OPT_SMALL_JOB,
+    {0},
+};
+
+static const struct dr_option small_options[] = {OPT_SMALL_JOB, {0}};
+
 /* --node NAME=URL or URL. A name has no colon, a URL begins with one behind its scheme. */
 static json_t *node_of(const char *text)
 {
@@ -69,14 +104,14 @@ static json_t *node_of(const char *text)
 
 static enum dr_code convert_nodes(struct dr_draft *d, struct dr_err *err)
 {
-    json_t *nodes = json_object_get(d->job, "nodes");
-    if (nodes == NULL) {
-        nodes = json_object_get(d->job, "add");
-    }
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        json_t *node = node_of(json_string_value(json_array_get(nodes, i)));
-        if (json_array_set_new(nodes, i, node) != 0) {
-            return dr_fail_nomem(err);
+    static const char *const keys[] = {"nodes", "add", "fronts"};
+    for (size_t k = 0; k < sizeof keys / sizeof keys[0]; k++) {
+        json_t *nodes = json_object_get(d->job, keys[k]);
+        for (size_t i = 0; i < json_array_size(nodes); i++) {
+            json_t *node = node_of(json_string_value(json_array_get(nodes, i)));
+            if (json_array_set_new(nodes, i, node) != 0) {
+                return dr_fail_nomem(err);
+            }
         }
     }
     return DR_OK;
@@ -115,4 +150,50 @@ const struct dr_form dr_table_drop_form = {
     .options = drop_options,
     .name_key = "table",
     .is_detached = true,
+};
+
+const struct dr_form dr_table_exec_form = {
+    .command = "table exec",
+    .summary = "run a statement on all shards and fronts",
+    .help = "For columns, indexes and grants. If the statement fails anywhere, --undo runs "
+            "wherever it had succeeded. Use --on-fronts first to drop a column.",
+    .options = exec_options,
+    .name_key = "table",
+};
+
+const struct dr_form dr_table_hold_form = {
+    .command = "table hold",
+    .summary = "end a hold early, or prolong it",
+    .help = "For the rebalance, drop or exec that holds this table. When its hold ends, that "
+            "operation can no longer be rolled back.",
+    .options = hold_options,
+    .name_key = "table",
+};
+
+const struct dr_form dr_table_adopt_form = {
+    .command = "table adopt",
+    .summary = "let a restored or copied data folder take over a table",
+    .help = "The nodes record which data folder a table belongs to. After this command they name "
+            "this folder, and the other one is refused.",
+    .options = small_options,
+    .name_key = "table",
+};
+
+const struct dr_form dr_table_down_form = {
+    .command = "table node-down",
+    .summary = "take a dead node out of the maps at once",
+    .help = "Also written: table node down NAME. Writes go on with the remaining copies, and "
+            "operations end without the node. drover table rebalance then makes new copies. "
+            "Writers must check the version of the map (docs/sharded-tables.md).",
+    .options = small_options,
+    .name_key = "node",
+};
+
+const struct dr_form dr_table_up_form = {
+    .command = "table node-up",
+    .summary = "empty a node that was down and take it in again",
+    .help = "Also written: table node up NAME. Drops its outdated copies; drover table rebalance "
+            "then gives it shards again.",
+    .options = small_options,
+    .name_key = "node",
 };

@@ -15,10 +15,12 @@ enum { ABOUT_HOLDERS_MAX = 40 };
 
 static int compare_nodes(const void *a, const void *b)
 {
-    return strcmp(((const struct tp_node *)a)->name, ((const struct tp_node *)b)->name);
+    const struct tp_node *x = a;
+    const struct tp_node *y = b;
+    return x->is_front != y->is_front ? x->is_front - y->is_front : strcmp(x->name, y->name);
 }
 
-static uint32_t find_node(const struct tp_planner *p, const char *name)
+uint32_t tp_find_node(const struct tp_planner *p, const char *name)
 {
     for (uint32_t i = 0; i < p->node_count; i++) {
         if (strcmp(p->node[i].name, name) == 0) {
@@ -28,9 +30,8 @@ static uint32_t find_node(const struct tp_planner *p, const char *name)
     return UINT32_MAX;
 }
 
-static enum dr_code read_nodes(struct tp_planner *p, struct dr_err *err)
+static enum dr_code read_nodes(struct tp_planner *p, const json_t *list, struct dr_err *err)
 {
-    const json_t *list = json_object_get(p->plan->extra, "nodes");
     size_t count = json_array_size(list);
     p->node = dr_plan_alloc(p->plan, (count + 1) * sizeof *p->node);
     if (p->node == NULL) {
@@ -45,6 +46,9 @@ static enum dr_code read_nodes(struct tp_planner *p, struct dr_err *err)
                                       .is_new = json_is_true(json_object_get(one, "is_new")),
                                       .shards = json_object_get(one, "shards"),
                                       .manticore = json_object_get(one, "manticore")};
+        p->node[i].is_down = dr_record_is_down(p->record, p->node[i].name);
+        p->node[i].is_front = dr_record_flag(one, "is_front");
+        p->front_count += p->node[i].is_front;
         if (!json_is_object(p->node[i].manticore)) {
             p->node[i].manticore = NULL;
         }
@@ -78,7 +82,7 @@ static enum dr_code read_layout(struct tp_planner *p, struct dr_err *err)
         }
         for (uint32_t i = 0; i < copies; i++) {
             const char *name = json_string_value(json_array_get(holders, i));
-            row[i] = name == NULL ? UINT32_MAX : find_node(p, name);
+            row[i] = name == NULL ? UINT32_MAX : tp_find_node(p, name);
             if (row[i] == UINT32_MAX) {
                 return dr_fail(err, DR_CORRUPT,
                                "%s: the catalog puts shard %" PRIu32
@@ -92,9 +96,8 @@ static enum dr_code read_layout(struct tp_planner *p, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code read_survey(struct tp_planner *p, struct dr_err *err)
+enum dr_code tp_read_survey(struct tp_planner *p, const json_t *extra, struct dr_err *err)
 {
-    const json_t *extra = p->plan->extra;
     const json_t *record = json_object_get(extra, "record");
     p->operation = dr_record_text(extra, "operation");
     p->uuid = dr_record_text(extra, "uuid");
@@ -108,33 +111,41 @@ static enum dr_code read_survey(struct tp_planner *p, struct dr_err *err)
         p->extra = dr_record_text(record, "extra");
         p->rf = (uint32_t)json_integer_value(json_object_get(record, "rf"));
     }
-    enum dr_code rc = read_nodes(p, err);
+    enum dr_code rc = read_nodes(p, json_object_get(extra, "nodes"), err);
     return rc == DR_OK && p->record != NULL ? read_layout(p, err) : rc;
 }
 
 /* --- what may be planned --------------------------------------------------------------------- */
 
-static enum dr_code check_ready(const struct tp_planner *p, struct dr_err *err)
+enum dr_code tp_check_exists(const struct tp_planner *p, struct dr_err *err)
 {
     if (p->record == NULL) {
         return dr_fail(err, DR_NOT_FOUND,
                        "there is no sharded table \"%s\"; drover table status lists them",
                        p->table);
     }
+    return DR_OK;
+}
+
+enum dr_code tp_check_ready(const struct tp_planner *p, struct dr_err *err)
+{
+    if (p->record == NULL) {
+        return tp_check_exists(p, err);
+    }
     if (strcmp(dr_record_text(p->record, "state"), "ready") != 0) {
         return dr_fail(err, DR_REFUSED,
                        "%s is %s: another operation (%s, \"%s\") holds it; wait for its end, or "
-                       "roll it back",
+                       "roll it back. If it waits for a dead node: drover table node down NODE",
                        p->table, dr_record_text(p->record, "state"),
                        dr_record_text(p->record, "operation"), dr_record_text(p->record, "what"));
     }
     return DR_OK;
 }
 
-static enum dr_code check_all_alive(const struct tp_planner *p, struct dr_err *err)
+enum dr_code tp_check_alive(const struct tp_planner *p, struct dr_err *err)
 {
     for (uint32_t i = 0; i < p->node_count; i++) {
-        if (!p->node[i].is_alive) {
+        if (!p->node[i].is_alive && !p->node[i].is_down) {
             return dr_fail(err, DR_UNREACHABLE, "%s: node %s does not answer: %s", p->table,
                            p->node[i].name, p->node[i].why);
         }
@@ -146,7 +157,7 @@ static enum dr_code mark_leaving(struct tp_planner *p, struct dr_err *err)
 {
     const struct dr_table_job *t = p->job;
     for (uint32_t i = 0; i < t->remove_count; i++) {
-        uint32_t n = find_node(p, t->remove[i]);
+        uint32_t n = tp_find_node(p, t->remove[i]);
         if (n == UINT32_MAX || p->node[n].is_new) {
             return dr_fail(err, DR_NOT_FOUND,
                            "%s: there is no node \"%s\"; drover table status %s "
@@ -157,7 +168,13 @@ static enum dr_code mark_leaving(struct tp_planner *p, struct dr_err *err)
     }
     for (uint32_t n = 0; n < p->node_count; n++) {
         const struct tp_node *node = &p->node[n];
-        if (!node->is_alive && !node->is_leaving) {
+        if (node->is_front && !node->is_alive && !node->is_down) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s: %s does not answer (%s); wait until it is back, or run: drover "
+                           "table node down %s",
+                           p->table, node->name, node->why, node->name);
+        }
+        if (!node->is_alive && !node->is_leaving && !node->is_down) {
             return dr_fail(err, DR_REFUSED,
                            "%s: node %s does not answer (%s); wait until it is back, or give up "
                            "its copies with --remove %s",
@@ -165,6 +182,33 @@ static enum dr_code mark_leaving(struct tp_planner *p, struct dr_err *err)
         }
     }
     return DR_OK;
+}
+
+/* A front places rows by its database's own hash, so a table has fronts always or never. */
+static enum dr_code check_fronts(const struct tp_planner *p, struct dr_err *err)
+{
+    uint32_t staying = 0;
+    const char *flaw = NULL;
+    if (p->front_count == 0) {
+        return DR_OK;
+    }
+    for (uint32_t n = 0; n < p->node_count; n++) {
+        staying += p->node[n].is_front && !p->node[n].is_leaving;
+    }
+    if (strcmp(p->engine, "postgres") != 0 && strcmp(p->engine, "mysql") != 0) {
+        flaw = "a front needs PostgreSQL or MariaDB";
+    } else if (p->record != NULL && p->front_count == p->job->front_count) {
+        flaw =
+            "it was created without a front, and a front would look for its rows in other shards";
+    } else if (p->rf != 1) {
+        flaw = "a front writes one copy; use --rf 1, and the database's replication for standbys";
+    } else if (staying == 0) {
+        flaw = "its last front cannot be removed; add another with --front in the same job";
+    } else if (p->front_count > DR_TABLE_NAMES_MAX) {
+        return dr_fail(err, DR_REFUSED, "%s: a table has at most %d fronts", p->table,
+                       DR_TABLE_NAMES_MAX);
+    }
+    return flaw == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "%s: %s", p->table, flaw);
 }
 
 static enum dr_code want_layout(struct tp_planner *p, struct dr_err *err)
@@ -177,7 +221,7 @@ static enum dr_code want_layout(struct tp_planner *p, struct dr_err *err)
     uint32_t left = 0;
     for (uint32_t n = 0; n < p->node_count; n++) {
         is_alive[n] = p->node[n].is_alive;
-        may_hold[n] = p->node[n].is_alive && !p->node[n].is_leaving;
+        may_hold[n] = p->node[n].is_alive && !p->node[n].is_leaving && !p->node[n].is_front;
         left += may_hold[n];
     }
     if (left < p->rf) {
@@ -213,6 +257,14 @@ static void describe_nodes(const struct tp_planner *p, struct dr_str *out)
     }
 }
 
+/* What the source of a move has around the shard that the new copy will lack, or NULL. */
+static json_t *left_behind(struct tp_planner *p, uint32_t shard)
+{
+    uint32_t source =
+        p->record != NULL && tp_is_moved(p, shard) ? tp_first_alive(p, shard) : UINT32_MAX;
+    return source == UINT32_MAX ? NULL : json_object_get(tp_seen(p, shard, source), "attached");
+}
+
 static void describe(struct tp_planner *p)
 {
     struct dr_str out;
@@ -239,6 +291,13 @@ static void describe(struct tp_planner *p)
     if (shown > ABOUT_HOLDERS_MAX) {
         dr_str_addf(&out, "... and %" PRIu32 " more shards\n", shown - ABOUT_HOLDERS_MAX);
     }
+    for (uint32_t s = 0; s < p->to.shard_count; s++) {
+        const json_t *left = left_behind(p, s);
+        for (size_t i = 0; i < json_array_size(left); i++) {
+            dr_str_addf(&out, "not moved with %s: %s\n", tp_shard_name(p, s),
+                        json_string_value(json_array_get(left, i)));
+        }
+    }
     if (p->record != NULL && shown == 0 && p->job->what == DR_TABLE_REBALANCE) {
         dr_str_add(&out, "every shard stays where it is\n");
     }
@@ -250,8 +309,9 @@ static enum dr_code make_facts(struct tp_planner *p, struct dr_err *err)
     json_t *shards = json_array();
     for (uint32_t s = 0; shards != NULL && s < p->to.shard_count; s++) {
         json_t *from = p->record != NULL ? tp_holders_json(p, &p->from, s) : json_array();
-        if (json_array_append_new(shards, json_pack("{s:i,s:o,s:o}", "shard", (int)s, "from", from,
-                                                    "to", tp_holders_json(p, &p->to, s))) != 0) {
+        if (json_array_append_new(shards, json_pack("{s:i,s:o,s:o,s:O*}", "shard", (int)s, "from",
+                                                    from, "to", tp_holders_json(p, &p->to, s),
+                                                    "not_moved", left_behind(p, s))) != 0) {
             json_decref(shards);
             shards = NULL;
         }
@@ -279,19 +339,27 @@ static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
         return dr_fail(err, DR_EXISTS, "the sharded table \"%s\" exists already (%s)", p->table,
                        dr_record_text(p->record, "state"));
     }
-    enum dr_code rc = check_all_alive(p, err);
+    enum dr_code rc = tp_check_alive(p, err);
     if (rc == DR_OK) {
-        rc = dr_place_new(p->node_count, p->job->shards, p->rf, p->plan->arena, &p->to, err);
+        rc = check_fronts(p, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_place_new(p->node_count - p->front_count, p->job->shards, p->rf, p->plan->arena,
+                          &p->to, err);
     }
     return rc == DR_OK ? engine_of(p)->create(p, err) : rc;
 }
 
 static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
 {
-    bool changes_nodes = p->job->node_count > 0 || p->job->remove_count > 0;
-    enum dr_code rc = check_ready(p, err);
+    bool changes_nodes =
+        p->job->node_count > 0 || p->job->remove_count > 0 || p->job->front_count > 0;
+    enum dr_code rc = tp_check_ready(p, err);
     if (rc == DR_OK) {
         rc = mark_leaving(p, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_fronts(p, err);
     }
     if (rc == DR_OK) {
         rc = want_layout(p, err);
@@ -316,9 +384,9 @@ static enum dr_code plan_drop(struct tp_planner *p, struct dr_err *err)
     if (p->record == NULL && p->job->if_exists) {
         return DR_OK;
     }
-    enum dr_code rc = check_ready(p, err);
+    enum dr_code rc = tp_check_ready(p, err);
     if (rc == DR_OK) {
-        rc = check_all_alive(p, err);
+        rc = tp_check_alive(p, err);
     }
     if (rc == DR_OK) {
         engine_of(p)->drop(p);
@@ -329,11 +397,14 @@ static enum dr_code plan_drop(struct tp_planner *p, struct dr_err *err)
 enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err)
 {
     static enum dr_code (*const planners[])(struct tp_planner *, struct dr_err *) = {
-        [DR_TABLE_CREATE] = plan_create,
-        [DR_TABLE_REBALANCE] = plan_rebalance,
-        [DR_TABLE_DROP] = plan_drop,
+        [DR_TABLE_CREATE] = plan_create, [DR_TABLE_REBALANCE] = plan_rebalance,
+        [DR_TABLE_DROP] = plan_drop,     [DR_TABLE_EXEC] = tp_plan_exec,
+        [DR_TABLE_HOLD] = tp_plan_hold,  [DR_TABLE_ADOPT] = tp_plan_adopt,
     };
     const struct dr_table_job *job = plan->request->details;
+    if (job->named != NULL) {
+        return tp_plan_node(plan, err);
+    }
     struct tp_planner p = {.plan = plan,
                            .job = job,
                            .table = job->table,
@@ -342,7 +413,7 @@ enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err)
                            .rf = job->rf};
     plan->is_atomic = true;
     plan->give_up_s = job->give_up_s;
-    enum dr_code rc = read_survey(&p, err);
+    enum dr_code rc = tp_read_survey(&p, plan->extra, err);
     if (rc == DR_OK) {
         rc = planners[job->what](&p, err);
     }

@@ -9,15 +9,16 @@
 #include "tables/command.h"
 #include "tables/plan/kinds.h"
 
-/* A node of the table, or one that shall become one. Nodes are sorted by name; placement knows them
- * by their index. */
+/* A node of the table, or one that shall become one. Nodes are sorted by name, fronts last;
+ * placement knows them by their index. */
 struct tp_node {
     const char *name;
     const char *url; /* as given or in the catalog */
     bool is_alive;
-    const char *why;         /* when not alive */
-    bool is_new;             /* added by this job */
-    bool is_leaving;         /* named to be removed */
+    const char *why; /* when not alive */
+    bool is_new;     /* added by this job */
+    bool is_leaving; /* named to be removed */
+    bool is_down, is_front;
     const json_t *shards;    /* survey: [{"name","exists","owned","held","rows","bytes"}] */
     const json_t *manticore; /* survey: facts of a Manticore node, or NULL */
 };
@@ -33,6 +34,7 @@ struct tp_planner {
     uint32_t rf;
     int64_t now; /* ms since 1970 at the survey */
     uint32_t node_count;
+    uint32_t front_count; /* included in node_count */
     struct tp_node *node;
     struct dr_layout_plan from; /* no shards for a table that does not exist yet */
     struct dr_layout_plan to;
@@ -47,10 +49,27 @@ struct tp_engine {
 };
 extern const struct tp_engine tp_sql, tp_manticore;
 
-/* The `plan` function of all three kinds. */
+/* The `plan` function of all kinds. */
 enum dr_code tp_plan(struct dr_plan *plan, struct dr_err *err);
 
+/* Fills the planner from the survey of one table. */
+enum dr_code tp_read_survey(struct tp_planner *p, const json_t *extra, struct dr_err *err);
+uint32_t tp_find_node(const struct tp_planner *p, const char *name); /* UINT32_MAX: none */
+enum dr_code tp_check_exists(const struct tp_planner *p, struct dr_err *err);
+enum dr_code tp_check_ready(const struct tp_planner *p, struct dr_err *err);
+enum dr_code tp_check_alive(const struct tp_planner *p, struct dr_err *err); /* unless down */
+
+/* --- admin.c --- */
+enum dr_code tp_plan_exec(struct tp_planner *p, struct dr_err *err);
+enum dr_code tp_plan_hold(struct tp_planner *p, struct dr_err *err);
+enum dr_code tp_plan_adopt(struct tp_planner *p, struct dr_err *err);
+enum dr_code tp_plan_node(struct dr_plan *plan, struct dr_err *err);
+
 /* --- steps.c --- */
+
+#define TP_WHOLE UINT32_MAX /* in place of a shard: the table itself, as a front has it */
+/* What the survey saw of a shard on this node; NULL: nothing. */
+const json_t *tp_seen(struct tp_planner *p, uint32_t shard, uint32_t node);
 
 /* Some nodes of one shard. */
 struct tp_nodes {

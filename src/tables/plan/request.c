@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The kinds "table.create", "table.rebalance" and "table.drop": sharded tables and the nodes they
+/* The kinds "table.*": sharded tables and the nodes they
  * live on. They have no store of their own: the fleet finds each node by the job or the catalog. No
  * state. */
 #include <ctype.h>
@@ -145,6 +145,20 @@ static enum dr_code read_nodes(struct dr_jr *jr, struct dr_request *r, const cha
     return check_nodes(where, t, err);
 }
 
+static enum dr_code read_fronts(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_table_job *t = r->details;
+    const json_t *array = NULL;
+    struct dr_table_job_node front;
+    char where[PATH_BYTES];
+    (void)dr_jr_array(jr, "fronts", false, DR_TABLE_NAMES_MAX, &array);
+    for (; jr->rc == DR_OK && t->front_count < json_array_size(array); t->front_count++) {
+        (void)snprintf(where, sizeof where, "%.460s.fronts[%u]", jr->path, t->front_count);
+        jr->rc = read_node(r, where, json_array_get(array, t->front_count), &front, err);
+    }
+    return jr->rc;
+}
+
 /* Names, or URLs of which the name is made the same way as when they were added. */
 static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
@@ -236,7 +250,7 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
     }
     r->database = t->table;
     r->collections = (struct dr_names){1, &t->table};
-    r->has_hold = what != DR_TABLE_CREATE;
+    r->has_hold = what == DR_TABLE_REBALANCE || what == DR_TABLE_DROP || what == DR_TABLE_EXEC;
     r->archive_days = 0; /* what is replaced is held, nothing is archived */
     skip_resolved(jr);
     return jr->rc;
@@ -252,7 +266,7 @@ static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct 
     read_number(jr, "rf", RF_MAX, &t->rf);
     read_span(jr, "timeout_s", DR_SECOND_MS, 1, SECONDS_MAX, TIMEOUT_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_not_exists", false, &t->if_exists);
-    return jr->rc == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc;
+    return read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc;
 }
 
 static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -263,7 +277,8 @@ static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, stru
     r->hold_s = t->hold_s;
     read_span(jr, "fence_ms", 1, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_GIVE_UP_S, &t->give_up_s);
-    enum dr_code rc = jr->rc == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
+    enum dr_code rc =
+        read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
     return rc == DR_OK ? read_remove(jr, r, err) : rc;
 }
 
@@ -276,6 +291,81 @@ static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_exists", false, &t->if_exists);
     return jr->rc;
+}
+
+static void read_statement(struct dr_jr *jr, struct dr_request *r, const char *key,
+                           const char **out)
+{
+    const char *text = NULL;
+    if (!dr_jr_string(jr, key, true, &text)) {
+        return;
+    }
+    if (strlen(text) > EXTRA_BYTES_MAX || strstr(text, "{shard}") == NULL) {
+        jr->rc = dr_fail(
+            jr->err, DR_INPUT,
+            "%s.%s: expected one statement of at most %d bytes, with {shard} for the table's name",
+            jr->path, key, EXTRA_BYTES_MAX);
+        return;
+    }
+    *out = dr_arena_strdup(r->arena, text);
+    jr->rc = *out == NULL ? dr_fail_nomem(jr->err) : DR_OK;
+}
+
+static enum dr_code parse_exec(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_table_job *t = r->details;
+    const char *order = "last";
+    jr->rc = parse_table(jr, r, DR_TABLE_EXEC, err);
+    read_statement(jr, r, "do", &t->statement);
+    read_statement(jr, r, "undo", &t->undo);
+    read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, 0, &t->hold_s);
+    r->hold_s = t->hold_s;
+    read_span(jr, "fence_ms", 1, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
+    read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
+    (void)dr_jr_string(jr, "on_fronts", false, &order);
+    t->is_fronts_first = strcmp(order, "first") == 0;
+    t->skips_fronts = strcmp(order, "never") == 0;
+    if (!t->is_fronts_first && !t->skips_fronts && strcmp(order, "last") != 0) {
+        return dr_fail(err, DR_INPUT, "%s.on_fronts: expected last, first or never", jr->path);
+    }
+    return jr->rc;
+}
+
+static enum dr_code parse_hold(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_table_job *t = r->details;
+    uint64_t seconds = 0;
+    jr->rc = parse_table(jr, r, DR_TABLE_HOLD, err);
+    (void)dr_jr_span(jr, "hold_s", true, DR_SECOND_MS, 0, SECONDS_MAX, &seconds);
+    t->hold_s = (uint32_t)seconds;
+    t->give_up_s = TIMEOUT_S;
+    return jr->rc;
+}
+
+static enum dr_code parse_adopt(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    ((struct dr_table_job *)r->details)->give_up_s = TIMEOUT_S;
+    return parse_table(jr, r, DR_TABLE_ADOPT, err);
+}
+
+static enum dr_code parse_node(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_table_job *t = r->details;
+    const char *name = NULL;
+    t->what = strcmp(r->kind->name, "table.node-down") == 0 ? DR_TABLE_NODE_DOWN : DR_TABLE_NODE_UP;
+    t->give_up_s = TIMEOUT_S;
+    r->archive_days = 0;
+    skip_resolved(jr);
+    if (!dr_jr_string(jr, "node", true, &name)) {
+        return jr->rc;
+    }
+    if (name[0] == '\0' || strlen(name) > NODE_NAME_BYTES_MAX || dr_table_engine_of(name) != NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.node: expected a node's name, as drover table status shows it",
+                       jr->path);
+    }
+    r->database = t->named = dr_arena_strdup(r->arena, name);
+    return t->named == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code guard_table(const struct dr_request *r, struct dr_err *err)
@@ -317,7 +407,9 @@ static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *
 }
 
 /* Their command lines, in options.c. */
-extern const struct dr_form dr_table_create_form, dr_table_rebalance_form, dr_table_drop_form;
+extern const struct dr_form dr_table_create_form, dr_table_rebalance_form, dr_table_drop_form,
+    dr_table_exec_form, dr_table_hold_form, dr_table_adopt_form, dr_table_down_form,
+    dr_table_up_form;
 
 #define TABLE_KIND                                                                                 \
     .say = {"copy", "copies", "copied", "rows"}, .runner = &dr_table_runner,                       \
@@ -349,4 +441,45 @@ static const struct dr_kind drop = {
     TABLE_KIND,
 };
 
-const struct dr_kind *const dr_tables_kinds[] = {&create, &rebalance, &drop, NULL};
+static const struct dr_kind exec = {
+    .name = "table.exec",
+    .summary = "Run a statement on all shards and fronts of a table",
+    .form = &dr_table_exec_form,
+    .parse = parse_exec,
+    TABLE_KIND,
+};
+
+static const struct dr_kind hold = {
+    .name = "table.hold",
+    .summary = "End the hold of a table early, or prolong it",
+    .form = &dr_table_hold_form,
+    .parse = parse_hold,
+    TABLE_KIND,
+};
+
+static const struct dr_kind adopt = {
+    .name = "table.adopt",
+    .summary = "Let a restored data folder take over a table",
+    .form = &dr_table_adopt_form,
+    .parse = parse_adopt,
+    TABLE_KIND,
+};
+
+static const struct dr_kind down = {
+    .name = "table.node-down",
+    .summary = "Take a dead node out of the maps of all tables",
+    .form = &dr_table_down_form,
+    .parse = parse_node,
+    TABLE_KIND,
+};
+
+static const struct dr_kind up = {
+    .name = "table.node-up",
+    .summary = "Empty a node that was down and take it in again",
+    .form = &dr_table_up_form,
+    .parse = parse_node,
+    TABLE_KIND,
+};
+
+const struct dr_kind *const dr_tables_kinds[] = {&create, &rebalance, &drop, &exec, &hold,
+                                                 &adopt,  &down,      &up,   NULL};

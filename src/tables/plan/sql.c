@@ -18,12 +18,6 @@
 enum { STAGE_WORK = 1, STAGE_HOLD, STAGE_RETIRE, STAGE_END };
 enum { STAGE_READY = STAGE_HOLD, LEFT_MAX = 1000 };
 
-/* What the survey saw of a shard on this node; NULL: nothing. */
-static const json_t *seen_shard(struct tp_planner *p, uint32_t shard, uint32_t node)
-{
-    return dr_record_find(p->node[node].shards, "name", tp_shard_name(p, shard));
-}
-
 /* A new table may hold rows by the time its creation is rolled back: then it stays. */
 static struct dr_plan_step ensure_step(struct tp_planner *p, uint32_t shard, uint32_t node)
 {
@@ -41,6 +35,37 @@ static const char *drop_command(struct tp_planner *p, uint32_t shard, uint32_t n
     return tp_command(p, shard, .verb = DR_TC_RETIRE, .drop = tp_names(p, &node, 1));
 }
 
+/* `after` is a step of the same stage to wait for and to be undone before, or 0. */
+static void add_fronts(struct tp_planner *p, uint32_t stage, int64_t after)
+{
+    for (uint32_t n = p->node_count - p->front_count; n < p->node_count; n++) {
+        const char *name = p->node[n].name;
+        if (!p->node[n].is_new) {
+            continue;
+        }
+        int64_t step =
+            tp_add_after(p, after,
+                         tp_step(stage, name, tp_command(p, TP_WHOLE, .verb = DR_TC_FRONT),
+                                 tp_command(p, TP_WHOLE, .verb = DR_TC_UNFRONT),
+                                 tp_text(p, "make %s on %s", p->table, name)));
+        if (after != 0) {
+            dr_plan_undo_after(p->plan, after, step);
+        }
+        after = step;
+    }
+}
+
+static void drop_fronts(struct tp_planner *p)
+{
+    for (uint32_t n = p->node_count - p->front_count; n < p->node_count; n++) {
+        if (p->node[n].is_leaving || p->job->what == DR_TABLE_DROP) {
+            tp_add_command(p, STAGE_RETIRE, p->node[n].name,
+                           tp_command(p, TP_WHOLE, .verb = DR_TC_UNFRONT), NULL,
+                           tp_text(p, "drop %s on %s", p->table, p->node[n].name));
+        }
+    }
+}
+
 static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
 {
     (void)err;
@@ -50,7 +75,8 @@ static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
             tp_add_after(p, 0, ensure_step(p, s, p->to.holder[s][i]));
         }
     }
-    tp_add_last(p, STAGE_READY);
+    add_fronts(p, STAGE_READY, 0);
+    tp_add_last(p, p->front_count > 0 ? STAGE_END : STAGE_READY);
     return DR_OK;
 }
 
@@ -79,7 +105,7 @@ static void add_transfer(struct tp_planner *p, struct move *m, enum dr_table_ver
             to.node[to.count++] = m->change.staying.node[i];
         }
     }
-    const json_t *rows = json_object_get(seen_shard(p, m->shard, m->source), "rows");
+    const json_t *rows = json_object_get(tp_seen(p, m->shard, m->source), "rows");
     const struct dr_plan_step step = {
         .kind = DR_STEP_COPY,
         .node = p->node[to.node[0]].name,
@@ -146,14 +172,14 @@ static void add_move(struct tp_planner *p, uint32_t shard, int64_t *last_switch)
  * there. */
 static bool may_have_leftover(struct tp_planner *p, uint32_t shard, uint32_t node)
 {
-    if (!p->node[node].is_leaving || tp_holds(&p->from, shard, node) ||
+    if (!p->node[node].is_leaving || p->node[node].is_front || tp_holds(&p->from, shard, node) ||
         tp_holds(&p->to, shard, node)) {
         return false;
     }
     if (!p->node[node].is_alive) {
-        return p->from.count[shard] < p->rf;
+        return p->node[node].is_down || p->from.count[shard] < p->rf;
     }
-    const json_t *seen = seen_shard(p, shard, node);
+    const json_t *seen = tp_seen(p, shard, node);
     return json_is_true(json_object_get(seen, "owned")) ||
            json_is_true(json_object_get(seen, "held"));
 }
@@ -193,6 +219,7 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     tp_add_first(p);
+    add_fronts(p, 0, 1);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         if (tp_is_moved(p, s)) {
             add_move(p, s, last_switch);
@@ -205,6 +232,7 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         add_retire(p, s);
     }
+    drop_fronts(p);
     tp_add_last(p, STAGE_END);
     return DR_OK;
 }
@@ -223,11 +251,17 @@ static void plan_drop(struct tp_planner *p)
         }
     }
     tp_add_hold(p, STAGE_HOLD, "hold the tables");
+    drop_fronts(p);
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
             const char *node = p->node[p->from.holder[s][i]].name;
             tp_add_command(p, STAGE_RETIRE, node, drop_command(p, s, p->from.holder[s][i]), NULL,
                            tp_text(p, "drop %s on %s with its rows", tp_shard_name(p, s), node));
+        }
+        for (uint32_t n = 0; n < p->node_count - p->front_count; n++) {
+            if (p->node[n].is_down) {
+                tp_add_give_up(p, STAGE_RETIRE, s, n, NULL);
+            }
         }
     }
     tp_add_last(p, STAGE_END);

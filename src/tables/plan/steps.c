@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tables/plan/plan_private.h"
+#include "tables/record.h"
 
 /* --- layouts --- */
 
@@ -71,7 +72,12 @@ json_t *tp_holders_json(const struct tp_planner *p, const struct dr_layout_plan 
 
 const char *tp_shard_name(struct tp_planner *p, uint32_t shard)
 {
-    return tp_text(p, "%s_s%" PRIu32, p->table, shard);
+    return shard == TP_WHOLE ? p->table : tp_text(p, "%s_s%" PRIu32, p->table, shard);
+}
+
+const json_t *tp_seen(struct tp_planner *p, uint32_t shard, uint32_t node)
+{
+    return dr_record_find(p->node[node].shards, "name", tp_shard_name(p, shard));
 }
 
 const char *tp_encode(struct tp_planner *p, uint32_t shard, struct dr_table_command c)
@@ -81,6 +87,9 @@ const char *tp_encode(struct tp_planner *p, uint32_t shard, struct dr_table_comm
                                    .table = p->table,
                                    .owner = p->uuid,
                                    .operation = p->operation};
+    if (c.verb == DR_TC_HOLD_UNTIL && strcmp(p->engine, "manticore") == 0) {
+        c.shard.name = NULL; /* its date is fixed */
+    }
     return dr_plan_json_text(p->plan, dr_table_command_encode(&c));
 }
 
@@ -121,7 +130,8 @@ static void append(struct tp_planner *p, json_t *list, json_t *item)
 
 static json_t *node_json(const struct tp_node *node)
 {
-    return json_pack("{s:s,s:s}", "name", node->name, "url", node->url);
+    return json_pack("{s:s,s:s,s:o*}", "name", node->name, "url", node->url, "front",
+                     node->is_front ? json_true() : NULL);
 }
 
 static json_t *reserve_fields(struct tp_planner *p)
@@ -148,7 +158,9 @@ static json_t *reserve_fields(struct tp_planner *p)
 
 static json_t *begin_fields(struct tp_planner *p)
 {
-    json_t *fields = json_pack("{s:s,s:[],s:[]}", "what", "rebalance", "add", "remove");
+    json_t *fields =
+        json_pack("{s:s,s:[],s:[]}", "what", p->job->what == DR_TABLE_EXEC ? "exec" : "rebalance",
+                  "add", "remove");
     for (uint32_t n = 0; n < p->node_count; n++) {
         if (p->node[n].is_new) {
             append(p, json_object_get(fields, "add"), node_json(&p->node[n]));
@@ -169,6 +181,8 @@ static const struct frame {
                             "end the rebalance", begin_fields},
     [DR_TABLE_DROP] = {"table_drop", "table_undrop", "close the table", "table_remove",
                        "forget the table", NULL},
+    [DR_TABLE_EXEC] = {"table_begin", "table_cancel", "begin the change", "table_end",
+                       "end the change", begin_fields},
 };
 
 void tp_add_first(struct tp_planner *p)

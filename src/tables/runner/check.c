@@ -19,6 +19,12 @@ static enum dr_code check_thing(const struct dr_table_command *c,
         is_there = facts->is_captured || facts->log_rows > 0;
         break;
     case DR_TC_UNHOLD:
+        if (!facts->is_held && !(facts->exists && facts->is_owned)) {
+            return dr_fail(err, DR_CONFLICT,
+                           "node %s: the held table of shard %s is gone, so its rows cannot be put "
+                           "back; restore it from a backup",
+                           node, c->shard.name);
+        }
         is_there = facts->is_held;
         break;
     case DR_TC_CAPTURE:
@@ -34,6 +40,12 @@ static enum dr_code check_thing(const struct dr_table_command *c,
     case DR_TC_HOLD_UNTIL:
     case DR_TC_RETIRE:
     case DR_TC_CLEAN:
+    case DR_TC_EXEC:
+    case DR_TC_UNEXEC:
+    case DR_TC_FRONT:
+    case DR_TC_UNFRONT:
+    case DR_TC_PUBLISH:
+    case DR_TC_ADOPT:
     case DR_TC_GIVE_UP:
     case DR_TC_COUNT:
         return DR_OK;
@@ -101,6 +113,12 @@ static enum dr_code check_now(struct fl_fleet *f, const struct dr_table_command 
         return check_all_on(f, c, &c->drop, err);
     case DR_TC_HOLD_UNTIL:
     case DR_TC_CLEAN: /* of a node that may be away for long */
+    case DR_TC_EXEC:
+    case DR_TC_UNEXEC:
+    case DR_TC_FRONT:
+    case DR_TC_UNFRONT:
+    case DR_TC_PUBLISH:
+    case DR_TC_ADOPT:
     case DR_TC_GIVE_UP:
         return DR_OK;
     case DR_TC_ENSURE:
@@ -147,7 +165,7 @@ enum dr_code fl_check(void *impl, const char *node, const char *text, bool is_no
     if (rc == DR_OK) {
         rc = fl_check_place(&c, node, err);
     }
-    if (rc == DR_OK && is_now) {
+    if (rc == DR_OK && is_now && !fl_meets_down(f, &c, node)) {
         rc = check_now(f, &c, node, err);
     }
     dr_table_command_fini(&c);

@@ -111,25 +111,13 @@ static enum dr_code read_place(struct fl_fleet *f, const struct dr_table_command
     return rc;
 }
 
-static json_t *list_names(const struct dr_table_names *names)
-{
-    json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < names->count; i++) {
-        if (json_array_append_new(list, json_string(names->name[i])) != 0) {
-            json_decref(list);
-            return NULL;
-        }
-    }
-    return list;
-}
-
 static json_t *make_entry(const struct dr_table_command *c, const struct dr_table_names *from,
                           const struct dr_table_names *to)
 {
     return json_pack("{s:i, s:s, s:s, s:s, s:s, s:I, s:o, s:o}", "v", 1, "op", "table_switch",
                      "name", c->shard.table, "uuid", c->shard.owner, "operation",
-                     c->shard.operation, "shard", (json_int_t)c->number, "from", list_names(from),
-                     "to", list_names(to));
+                     c->shard.operation, "shard", (json_int_t)c->number, "from",
+                     dr_table_names_json(from), "to", dr_table_names_json(to));
 }
 
 /* Refused by the catalog's state: whatever was asked for earlier has been decided by then. */
@@ -330,8 +318,8 @@ static enum dr_code time_left(const struct turn *t, uint32_t *out, struct dr_err
 static enum dr_code fence_all(struct turn *t, const struct dr_table_names *names, const char *point,
                               struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     t->until = dr_mono_now() + (dr_mono_ms)t->c->fence_ms;
+    enum dr_code rc = fl_fronts_lock(t->f, &t->c->shard, t->until, err);
     for (uint32_t i = 0; rc == DR_OK && i < names->count; i++) {
         uint32_t left = 0;
         if (is_gone(t, names->name[i])) {
@@ -490,8 +478,15 @@ static enum dr_code settle(struct turn *t, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < t->c->to.count; i++) {
-        rc = fence(t, t->c->to.name[i], false, UNFENCE_WAIT_MS, err);
+        /* If no holder leaves, only the version tells a writer that its map lacks a copy. */
+        rc = fl_publish(t->f, &t->c->shard, t->c->to.name[i], err);
+        if (rc == DR_OK) {
+            rc = fence(t, t->c->to.name[i], false, UNFENCE_WAIT_MS, err);
+        }
         rc = pass(rc, "fleet.cutover.unfenced", err);
+    }
+    if (rc == DR_OK) {
+        rc = fl_fronts_follow(t->f, t->c, err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
         const char *node = t->c->from.name[i];
@@ -575,20 +570,15 @@ enum dr_code fl_cutover(struct fl_fleet *f, const struct dr_table_command *c, st
 
 /* ---- and back ---- */
 
-/* Still fenced, so that nothing is between the two logs: the one that led back goes, and the one
- * that copies are followed from is there again, for an out of use table has none. Its step's undo
- * takes it away, or the step that is done again needs it. */
-static enum dr_code change_logs(struct turn *t, struct dr_err *err)
+/* Still fenced, so that nothing is missed: the log that copies are followed from is there again,
+ * for an out of use table has none. Its step's undo takes it away, or the step that is done again
+ * needs it. */
+static enum dr_code restore_log(struct turn *t, struct dr_err *err)
 {
-    const char *first = t->c->to.name[0];
     bool is_home =
         dr_table_names_has(&t->c->from, t->home) && !dr_table_names_has(&t->c->dead, t->home);
     enum dr_code rc = is_home ? capture(t, t->home, true, err) : DR_OK;
-    rc = pass(rc, "fleet.cutback.captured", err);
-    if (rc == DR_OK && strcmp(first, t->home) != 0) {
-        rc = capture(t, first, false, err);
-    }
-    return pass(rc, "fleet.cutback.uncaptured", err);
+    return pass(rc, "fleet.cutback.captured", err);
 }
 
 /* In use and, at the end, open to writers again. One that was dead when the step was planned may
@@ -612,12 +602,19 @@ static enum dr_code settle_back(struct turn *t, struct dr_err *err)
     for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
         rc = reopen(t, t->c->from.name[i], false, err);
     }
-    rc = rc == DR_OK ? change_logs(t, err) : rc;
+    rc = rc == DR_OK ? restore_log(t, err) : rc;
     for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
         rc = reopen(t, t->c->from.name[i], true, err);
         rc = pass(rc, "fleet.cutback.unfenced", err);
     }
-    return rc;
+    if (rc == DR_OK) {
+        rc = fl_fronts_follow(t->f, t->c, err);
+    }
+    /* The log that led back goes last: a dump may be reading it. */
+    if (rc == DR_OK && strcmp(t->c->to.name[0], t->home) != 0) {
+        rc = capture(t, t->c->to.name[0], false, err);
+    }
+    return pass(rc, "fleet.cutback.uncaptured", err);
 }
 
 /* The switch has not been taken back: the new holders go on. */

@@ -156,6 +156,34 @@ static enum dr_code open_by_record(struct fl_fleet *f, const char *table, const 
     return open_url(f, node, url, out, err);
 }
 
+static enum dr_code claim(struct fl_fleet *f, const char *table, struct dr_store *store,
+                          struct dr_err *err)
+{
+    const char *uuid = dr_record_text(f->seen.record, "uuid");
+    const struct dr_shard_id id = {.name = table, .table = table, .owner = uuid, .operation = uuid};
+    struct fl_node *n = f->node;
+    bool is_claimed = false;
+    while (n->store != store) {
+        n++;
+    }
+    if (f->catalog->data_dir == NULL || !dr_shard_is_supported(store) ||
+        strcmp(n->owner, uuid) == 0) {
+        return DR_OK;
+    }
+    const struct dr_identity self = dr_identity_of(f->catalog);
+    enum dr_code rc = dr_identity_check(&self, store, &id, &is_claimed, err);
+    if (rc == DR_OK && !is_claimed) {
+        rc = dr_shard_claim(store, &id, self.text, err);
+        if (rc != DR_OK && dr_code_retry(rc) == DR_RETRY_NEVER) {
+            return DR_OK; /* nothing can be made there either, and the rollback must get through */
+        }
+    }
+    if (rc == DR_OK) {
+        dr_copy_text(n->owner, sizeof n->owner, uuid);
+    }
+    return rc;
+}
+
 enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *node,
                           struct dr_store **out, struct dr_err *err)
 {
@@ -170,7 +198,20 @@ enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *nod
         rc = open_by_record(f, table == NULL ? found : table, node, out, err);
     }
     dr_free(found);
-    return rc;
+    return rc == DR_OK && table != NULL ? fl_note(f, node, claim(f, table, *out, err)) : rc;
+}
+
+enum dr_code fl_publish(struct fl_fleet *f, const struct dr_shard_id *id, const char *node,
+                        struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    if (f->catalog->data_dir == NULL) {
+        return DR_OK;
+    }
+    fl_forget_record(f);
+    enum dr_code rc = fl_open_node(f, id->table, node, &s, err);
+    json_int_t version = json_integer_value(json_object_get(f->seen.record, "version"));
+    return rc == DR_OK ? fl_note(f, node, dr_shard_publish(s, id, version, err)) : rc;
 }
 
 /* ---- the handle ---- */
@@ -203,12 +244,27 @@ static enum dr_code open_fleet(const struct dr_context *context, struct dr_store
     return DR_OK;
 }
 
+/* The steps of such a node end without it, so its health must not hold them back. */
+static bool is_down(struct fl_fleet *f, const char *node)
+{
+    json_t *all = NULL;
+    struct dr_err ignored = {0};
+    bool found = false;
+    if (f->catalog->list(f->catalog->arg, &all, &ignored) == DR_OK) {
+        for (size_t i = 0; i < json_array_size(all); i++) {
+            found = found || dr_record_is_down(json_array_get(all, i), node);
+        }
+        json_decref(all);
+    }
+    return found;
+}
+
 static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
                                 struct dr_err *err)
 {
     struct fl_fleet *f = impl;
     struct dr_store *store = NULL;
-    if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0) {
+    if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0 || is_down(f, node)) {
         *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
         return DR_OK;
     }

@@ -5,8 +5,9 @@
 
 #include "base/json.h"
 #include "engine/step/step.h"
-#include "store/shard.h"
+#include "store/shard_admin/admin.h"
 #include "tables/command.h"
+#include "tables/identity.h"
 #include "tables/port.h"
 #include "tables/record.h"
 #include "tables/runner/runner.h"
@@ -23,6 +24,7 @@ struct fl_node {
     char *name;
     char *url;
     struct dr_store *store;
+    char owner[DR_IDENTITY_BYTES]; /* the table last found to be ours there */
     uint64_t used_at; /* counts uses: the longest unused one goes when there are too many */
 };
 
@@ -35,6 +37,8 @@ struct fl_table {
 struct fl_fleet {
     const struct dr_catalog_port *catalog;
     uint64_t clock;
+    struct dr_table_names locked; /* fronts; the names are those of `locked_record` */
+    json_t *locked_record;
     uint32_t node_count;
     struct fl_node node[FL_NODES_OPEN_MAX];
     struct fl_table seen; /* one: the commands of an operation are about one table */
@@ -46,12 +50,36 @@ enum dr_code fl_read_record(struct fl_fleet *f, const char *table, json_t **out,
                             struct dr_err *err);
 /* The next one who asks reads it anew. */
 void fl_forget_record(struct fl_fleet *f);
-/* The store of a node, opened when it is not. `table` NULL: of any table that has such a node. */
+/* The store of a node, opened when it is not. `table` NULL: of any table that has such a node.
+ * With a table: DR_REFUSED if it is another catalog's there; claims it if it is nobody's. */
 enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *node,
                           struct dr_store **out, struct dr_err *err);
 /* Note what a call to a node gave: a broken connection is not used again. Returns rc. */
 enum dr_code fl_note(struct fl_fleet *f, const char *node, enum dr_code rc);
 void fl_close_node(struct fl_fleet *f, const char *node);
+
+/* Tells the writers of a node the version of the map. */
+enum dr_code fl_publish(struct fl_fleet *f, const struct dr_shard_id *id, const char *node,
+                        struct dr_err *err);
+
+/* ---- front.c; without fronts these do nothing ---- */
+/* Locks all fronts by `until`, unless they are locked. fl_fronts_unlock must follow in any case. */
+enum dr_code fl_fronts_lock(struct fl_fleet *f, const struct dr_shard_id *id, dr_mono_ms until,
+                            struct dr_err *err);
+/* Locks them if necessary, points them at the holders in the catalog, and unlocks them. */
+enum dr_code fl_fronts_follow(struct fl_fleet *f, const struct dr_table_command *c,
+                              struct dr_err *err);
+void fl_fronts_unlock(struct fl_fleet *f);
+/* The commands front and unfront. */
+enum dr_code fl_front(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
+                      struct dr_err *err);
+
+/* ---- down.c ---- */
+/* Whether the command names a node that is down, or is affected by one. Reads the record anew. */
+bool fl_meets_down(struct fl_fleet *f, const struct dr_table_command *c, const char *node);
+/* Runs such a command without those nodes, or refuses it. */
+enum dr_code fl_run_without_down(struct fl_fleet *f, const struct dr_table_command *c,
+                                 const char *node, struct dr_err *err);
 
 /* ---- what the commands do ---- */
 /* DR_INPUT for a command that does not belong on this node. */

@@ -69,6 +69,10 @@ static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
         if (rc == DR_OK && (facts.is_captured || facts.log_rows > 0)) {
             rc = dr_shard_capture(s, &c->shard, false, err);
         }
+        if (rc == DR_OK && facts.exists && facts.is_owned) {
+            /* Removes a fence that a reader allowed only to be switched off. */
+            rc = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, err);
+        }
         if (fl_note(f, node, rc) != DR_OK) {
             return rc;
         }
@@ -137,6 +141,21 @@ static enum dr_code is_made_by(struct dr_store *s, const struct dr_table_command
     return rc;
 }
 
+/* A holder that was down may have missed the rollback of a drop or of a switch. */
+static enum dr_code reopen(struct dr_store *s, const struct dr_table_command *c,
+                           const json_t *record, struct dr_err *err)
+{
+    struct dr_shard_facts facts;
+    enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
+    if (rc == DR_OK && facts.is_held && !facts.exists && !is_dropping(record, c)) {
+        rc = dr_shard_hold(s, &c->shard, false, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, err);
+    }
+    return rc == DR_OK ? dr_shard_capture(s, &c->shard, false, err) : rc;
+}
+
 /* A holder keeps its shard; what the operation put around it goes. Anybody else drops it, when it
  * is of this operation, or of none that still runs: then nobody can want it. */
 static enum dr_code clean_store(struct dr_store *s, const struct dr_table_command *c,
@@ -147,13 +166,7 @@ static enum dr_code clean_store(struct dr_store *s, const struct dr_table_comman
     bool is_quiet = record == NULL || is_of(record, "operation", "") ||
                     is_of(record, "operation", c->shard.operation) || !is_same_table;
     if (is_holder) {
-        enum dr_code rc = DR_OK;
-        if (is_quiet) {
-            rc = dr_shard_capture(s, &c->shard, false, err);
-            rc =
-                rc == DR_OK ? dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, err) : rc;
-        }
-        return rc;
+        return is_quiet ? reopen(s, c, record, err) : DR_OK;
     }
     enum dr_code rc = is_made_by(s, c, &is_ours, err);
     if (rc != DR_OK || (!is_ours && !is_quiet)) {
@@ -196,7 +209,12 @@ enum dr_code fl_clean(struct fl_fleet *f, const struct dr_table_command *c, cons
     rc = rc == DR_NOT_FOUND ? DR_OK : rc; /* the table is gone: nobody holds anything */
     bool is_same = record != NULL && is_of(record, "uuid", c->shard.owner);
     if (rc == DR_OK && c->url != NULL) {
+        const struct dr_identity self = dr_identity_of(f->catalog);
+        bool is_claimed = false;
         rc = dr_store_open(c->url, &s, err);
+        if (rc == DR_OK) {
+            rc = dr_identity_check(&self, s, &c->shard, &is_claimed, err);
+        }
         rc = rc == DR_OK ? clean_node(c, s, record, is_same && is_held_at(record, c), err) : rc;
         dr_store_close(s);
     } else if (rc == DR_OK) {

@@ -41,6 +41,85 @@ static enum dr_code drop_ours(struct dr_store *s, const struct dr_table_command 
     return c->is_only_empty ? drop_empty(s, c, err) : dr_shard_drop(s, &c->shard, false, err);
 }
 
+/* A further copy of a shard gets the definition that its first living holder has now. */
+static enum dr_code ensure(struct fl_fleet *f, struct dr_store *s, const char *node,
+                           const struct dr_table_command *c, struct dr_err *err)
+{
+    json_t *record = json_incref(f->seen.record);
+    json_t *definition = NULL;
+    const json_t *holders = json_object_get(dr_record_shard(record, c->shard.name), "holders");
+    bool is_move = strcmp(dr_record_text(record, "state"), "changing") == 0 &&
+                   !dr_record_is_holder(record, c->shard.name, node);
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; is_move && definition == NULL && i < json_array_size(holders); i++) {
+        struct dr_store *source = NULL;
+        const char *holder = json_string_value(json_array_get(holders, i));
+        rc = fl_open_node(f, c->shard.table, holder, &source, err);
+        if (rc == DR_OK) {
+            rc = fl_note(f, holder, dr_shard_definition(source, &c->shard, &definition, err));
+        }
+    }
+    if (rc == DR_OK) {
+        rc = dr_shard_ensure_as(s, &c->shard, c->columns, c->extra, definition, err);
+    }
+    json_decref(definition);
+    json_decref(record);
+    return rc;
+}
+
+/* The end of a hold is kept in the catalog, where `table hold` can change it. Closing it there
+ * makes sure that a hold which was prolonged is never ended by its old date. */
+static enum dr_code hold_until(struct fl_fleet *f, const struct dr_table_command *c,
+                               struct dr_err *err)
+{
+    json_t *record = NULL;
+    dr_wall_ms now = dr_wall_now();
+    if (c->shard.table == NULL) {
+        return dr_store_hold_until(c->until, now, err);
+    }
+    enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
+    int64_t noted = dr_record_hold(json_object_get(record, "options"), c->shard.operation);
+    int64_t until = noted == DR_HOLD_NONE ? c->until : noted;
+    json_decref(record);
+    if (until <= now) {
+        until = DR_HOLD_OVER;
+    }
+    if (rc == DR_OK && until != noted) {
+        json_t *entry =
+            json_pack("{s:i,s:s,s:s,s:s,s:s,s:I,s:I}", "v", 1, "op", "table_hold", "name",
+                      c->shard.table, "uuid", c->shard.owner, "operation", c->shard.operation,
+                      "from", (json_int_t)noted, "until", (json_int_t)until);
+        rc = entry == NULL ? dr_fail_nomem(err) : f->catalog->change(f->catalog->arg, entry, err);
+        json_decref(entry);
+    }
+    if (rc == DR_CONFLICT) {
+        return DR_BUSY;
+    }
+    return rc == DR_OK ? dr_store_hold_until(until, now, err) : rc;
+}
+
+static enum dr_code adopt(struct fl_fleet *f, const char *node, const struct dr_table_command *c,
+                          struct dr_err *err)
+{
+    json_t *record = NULL;
+    struct dr_store *s = NULL;
+    const struct dr_identity self = dr_identity_of(f->catalog);
+    enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
+    json_decref(record);
+    if (rc == DR_OK) { /* by the record just read, without asking whose the table is */
+        rc = fl_open_node(f, NULL, node, &s, err);
+    }
+    return rc == DR_OK ? fl_note(f, node, dr_shard_claim(s, &c->shard, self.text, err)) : rc;
+}
+
+/* A move's copy is a holder by now if its switch was not taken back (down.c). */
+static enum dr_code drop_unless_holder(struct fl_fleet *f, struct dr_store *s, const char *node,
+                                       const struct dr_table_command *c, struct dr_err *err)
+{
+    bool is_in_use = !c->is_only_empty && dr_record_is_holder(f->seen.record, c->shard.name, node);
+    return is_in_use ? DR_OK : drop_ours(s, c, err);
+}
+
 static enum dr_code run_on_node(struct fl_fleet *f, const char *node,
                                 const struct dr_table_command *c, struct dr_err *err)
 {
@@ -50,9 +129,12 @@ static enum dr_code run_on_node(struct fl_fleet *f, const char *node,
         return rc;
     }
     if (c->verb == DR_TC_ENSURE) {
-        rc = dr_shard_ensure(s, &c->shard, c->columns, c->extra, err);
+        rc = ensure(f, s, node, c, err);
+    } else if (c->verb == DR_TC_EXEC || c->verb == DR_TC_UNEXEC) {
+        rc = dr_shard_change(s, &c->shard, c->statement, c->verb == DR_TC_UNEXEC,
+                             (uint32_t)c->fence_ms, err);
     } else if (c->verb == DR_TC_DROP) {
-        rc = drop_ours(s, c, err);
+        rc = drop_unless_holder(f, s, node, c, err);
     } else if (c->verb == DR_TC_CAPTURE || c->verb == DR_TC_UNCAPTURE) {
         rc = dr_shard_capture(s, &c->shard, c->verb == DR_TC_CAPTURE, err);
     } else {
@@ -80,7 +162,17 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
     if (rc != DR_OK) {
         return rc;
     }
+    if (fl_meets_down(f, c, node)) {
+        return fl_run_without_down(f, c, node, err);
+    }
     switch (c->verb) {
+    case DR_TC_FRONT:
+    case DR_TC_UNFRONT:
+        return fl_front(f, c, node, err);
+    case DR_TC_PUBLISH:
+        return fl_publish(f, &c->shard, node, err);
+    case DR_TC_ADOPT:
+        return adopt(f, node, c, err);
     case DR_TC_CATALOG:
         return f->catalog->change(f->catalog->arg, c->entry, err);
     case DR_TC_CUTOVER:
@@ -88,7 +180,7 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
     case DR_TC_CUTBACK:
         return fl_cutback(f, c, node, err);
     case DR_TC_HOLD_UNTIL:
-        return dr_store_hold_until(c->until, dr_wall_now(), err);
+        return hold_until(f, c, err);
     case DR_TC_RETIRE:
         return fl_retire(f, c, err);
     case DR_TC_CLEAN:
@@ -106,6 +198,8 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
     case DR_TC_UNCAPTURE:
     case DR_TC_HOLD:
     case DR_TC_UNHOLD:
+    case DR_TC_EXEC:
+    case DR_TC_UNEXEC:
     case DR_TC_COUNT:
         break;
     }
@@ -147,6 +241,7 @@ enum dr_code fl_command(void *impl, const char *node, const char *text, struct d
     enum dr_code rc = dr_table_command_decode(text, &c, err);
     rc = rc == DR_OK ? pass_verb(&c, "", err) : rc;
     rc = rc == DR_OK ? run(f, node, &c, err) : rc;
+    fl_fronts_unlock(f);
     rc = rc == DR_OK ? lose_answer(&c, err) : rc;
     dr_table_command_fini(&c);
     if (rc == DR_NOT_FOUND) { /* the record may be older than what was asked for */
@@ -172,6 +267,9 @@ enum dr_code fl_copy(void *impl, const struct dr_step_env *env, struct dr_lease 
         rc = dr_fail(err, DR_INPUT, "\"%s\" is not a copy step", dr_table_verb_name(c.verb));
     }
     rc = rc == DR_OK ? pass_verb(&c, "", err) : rc;
+    if (rc == DR_OK && fl_meets_down(f, &c, c.source)) {
+        rc = fl_run_without_down(f, &c, c.source, err);
+    }
     rc = rc == DR_OK ? fl_open_node(f, c.shard.table, c.source, &source, err) : rc;
     for (uint32_t i = 0; rc == DR_OK && i < c.to.count; i++) {
         rc = fl_open_node(f, c.shard.table, c.to.name[i], &target[i], err);
@@ -179,6 +277,9 @@ enum dr_code fl_copy(void *impl, const struct dr_step_env *env, struct dr_lease 
     if (rc == DR_OK && c.verb == DR_TC_COPY) {
         rc = dr_shard_copy(source, target, c.to.count, &c.shard, budget, cursor, &out->items,
                            &out->bytes, &out->is_done, err);
+        for (uint32_t i = 0; rc == DR_OK && out->is_done && i < c.to.count; i++) {
+            rc = dr_shard_analyze(target[i], &c.shard, err);
+        }
     } else if (rc == DR_OK && c.verb == DR_TC_VERIFY) {
         rc = fl_verify(f, &c, source, target, budget, cursor, out, err);
     } else if (rc == DR_OK) {

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/json_build.h"
+
 #include "obs/log.h"
 #include "tables/runner/fleet_private.h"
 
@@ -21,7 +23,10 @@ struct prober {
     const char *spec;
     json_t *request;
     const char *table;
-    bool is_create;
+    const char *kind;
+    const char *named; /* the node that the job is about, or "" */
+    struct dr_identity identity;
+    bool is_create, is_foreign;
     json_t *record; /* NULL: there is none */
     json_t *nodes;
     const char *engine;
@@ -70,7 +75,15 @@ static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *
                             facts.exists, "owned", facts.is_owned, "held", facts.is_held, "rows",
                             (json_int_t)facts.rows, "bytes", (json_int_t)facts.bytes, "captured",
                             facts.is_captured, "fenced", facts.is_fenced);
-    return json_array_append_new(into, one) == 0 ? DR_OK : dr_fail_nomem(err);
+    if (facts.exists && strcmp(p->kind, "table.rebalance") == 0) {
+        json_t *attached = NULL;
+        rc = dr_shard_attachments(s, &id, &attached, err);
+        if (json_array_size(attached) > 0) {
+            dr_json_put(&one, "attached", json_incref(attached));
+        }
+        json_decref(attached);
+    }
+    return json_array_append_new(into, one) == 0 ? rc : dr_fail_nomem(err);
 }
 
 static bool is_listed(const json_t *list, const char *name)
@@ -117,6 +130,24 @@ static enum dr_code ask_store(struct prober *p, struct dr_store *s, json_t *node
     return rc;
 }
 
+static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *node,
+                                struct dr_err *err)
+{
+    const struct dr_shard_id id = {.table = p->table, .owner = p->uuid};
+    bool is_claimed = false;
+    enum dr_code rc = dr_record_flag(node, "is_new") ? dr_shard_check_writable(s, err) : DR_OK;
+    if (rc == DR_OK && strcmp(p->kind, "table.adopt") != 0) {
+        rc = dr_identity_check(&p->identity, s, &id, &is_claimed, err);
+        p->is_foreign = rc == DR_REFUSED;
+    }
+    /* Counting rows takes time, and writes wait until a dead node is down. */
+    if (rc != DR_OK || dr_record_flag(node, "is_front") ||
+        strcmp(p->kind, "table.node-down") == 0) {
+        return rc;
+    }
+    return list_shards(p, s, json_object_get(node, "shards"), err);
+}
+
 static enum dr_code look_at(struct prober *p, const char *url, json_t *node, struct dr_err *err)
 {
     struct dr_store *s = NULL;
@@ -124,8 +155,7 @@ static enum dr_code look_at(struct prober *p, const char *url, json_t *node, str
     if (rc != DR_OK) {
         return rc;
     }
-    rc = dr_shard_is_supported(s) ? list_shards(p, s, json_object_get(node, "shards"), err)
-                                  : ask_store(p, s, node, err);
+    rc = dr_shard_is_supported(s) ? look_at_sql(p, s, node, err) : ask_store(p, s, node, err);
     dr_store_close(s);
     return rc;
 }
@@ -137,7 +167,7 @@ static bool is_mistake(enum dr_code rc)
 }
 
 static enum dr_code probe(struct prober *p, const char *name, const char *url, bool is_new,
-                          struct dr_err *err)
+                          bool is_front, struct dr_err *err)
 {
     const char *engine = dr_table_engine_of(url);
     struct dr_err why;
@@ -153,12 +183,18 @@ static enum dr_code probe(struct prober *p, const char *name, const char *url, b
     if (is_listed(p->nodes, name)) {
         return dr_fail(err, DR_EXISTS, "table %s has a node %s already", p->table, name);
     }
-    json_t *node =
-        json_pack("{s:s, s:s, s:b, s:[]}", "name", name, "url", url, "is_new", is_new, "shards");
+    json_t *node = json_pack("{s:s, s:s, s:b, s:[], s:o*}", "name", name, "url", url, "is_new",
+                             is_new, "shards", "is_front", is_front ? json_true() : NULL);
     if (json_array_append_new(p->nodes, node) != 0) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = look_at(p, url, node, &why);
+    bool is_left_out = dr_record_is_down(p->record, name) && strcmp(p->named, name) != 0 &&
+                       strcmp(p->kind, "table.adopt") != 0;
+    enum dr_code rc = is_left_out ? dr_fail(&why, DR_UNREACHABLE, "it was declared down")
+                                  : look_at(p, url, node, &why);
+    if (p->is_foreign || (is_new && rc == DR_READONLY)) {
+        return dr_fail(err, DR_REFUSED, "node %s: %s", name, why.msg);
+    }
     if (is_new && is_mistake(rc)) {
         return dr_fail(err, rc, "node %s: %s", name, why.msg);
     }
@@ -181,7 +217,11 @@ static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *
             return dr_fail(err, DR_INPUT, "%s: \"%.64s\" is no URL of a node", key, url);
         }
         const char *name = given[0] != '\0' ? given : dr_table_name_of_url(p->arena, url);
-        rc = name == NULL ? dr_fail_nomem(err) : probe(p, name, url, true, err);
+        bool is_front = strcmp(key, "fronts") == 0;
+        if (is_front && name != NULL && given[0] == '\0') {
+            name = dr_arena_printf(p->arena, "front@%s", name);
+        }
+        rc = name == NULL ? dr_fail_nomem(err) : probe(p, name, url, true, is_front, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -196,9 +236,9 @@ static enum dr_code probe_record(struct prober *p, struct dr_err *err)
     enum dr_code rc = DR_OK;
     json_array_foreach(json_object_get(p->record, "nodes"), i, one)
     {
-        rc = rc == DR_OK
-                 ? probe(p, dr_record_text(one, "name"), dr_record_text(one, "url"), false, err)
-                 : rc;
+        rc = rc == DR_OK ? probe(p, dr_record_text(one, "name"), dr_record_text(one, "url"), false,
+                                 dr_record_flag(one, "front"), err)
+                         : rc;
     }
     return rc;
 }
@@ -273,47 +313,89 @@ static enum dr_code fill(const struct prober *p, struct dr_survey *out, struct d
     return DR_OK;
 }
 
-static enum dr_code tell(const struct prober *p, struct dr_survey *out, struct dr_err *err)
+/* Surveys p->record, or the table that is to be made. */
+static enum dr_code survey_table(struct prober *p, json_t **out, struct dr_err *err)
 {
-    json_t *extra =
-        json_pack("{s:s, s:s, s:I, s:s, s:o, s:O}", "operation", p->operation, "uuid", p->uuid,
-                  "now", (json_int_t)dr_wall_now(), "engine", p->engine == NULL ? "" : p->engine,
-                  "record", copy_record(p->record), "nodes", p->nodes);
-    char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
-    json_decref(extra);
-    out->extra = text == NULL ? NULL : dr_arena_strdup(out->arena, text);
-    dr_free(text);
-    return out->extra == NULL ? dr_fail_nomem(err) : fill(p, out, err);
-}
-
-static enum dr_code start(struct fl_fleet *f, struct prober *p, struct dr_err *err)
-{
-    enum dr_code rc = dr_json_parse("request", p->spec, strlen(p->spec), &p->request, err);
+    json_decref(p->nodes);
+    p->nodes = json_array();
+    p->engine = NULL;
+    take_uuid(p->record != NULL ? p->record : p->request, "uuid", p->uuid);
+    enum dr_code rc = p->is_create ? DR_OK : probe_record(p, err);
+    if (rc == DR_OK) {
+        rc = probe_job(p, p->is_create ? "nodes" : "add", err);
+    }
+    if (rc == DR_OK) {
+        rc = probe_job(p, "fronts", err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
-    p->table = dr_record_text(p->request, "table");
-    p->is_create = strcmp(dr_record_text(p->request, "kind"), "table.create") == 0;
-    p->nodes = json_array();
-    if (p->table[0] == '\0' || p->nodes == NULL) {
-        return p->nodes == NULL ? dr_fail_nomem(err)
-                                : dr_fail(err, DR_INPUT, "request.table is missing");
+    *out = json_pack("{s:s, s:s, s:I, s:s, s:o, s:O}", "operation", p->operation, "uuid", p->uuid,
+                     "now", (json_int_t)dr_wall_now(), "engine", p->engine == NULL ? "" : p->engine,
+                     "record", copy_record(p->record), "nodes", p->nodes);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* {"tables": [the survey of each table that has the node]} */
+static enum dr_code survey_node(struct fl_fleet *f, struct prober *p, json_t **out,
+                                struct dr_err *err)
+{
+    json_t *all = NULL;
+    *out = json_pack("{s:s, s:[]}", "operation", p->operation, "tables");
+    enum dr_code rc =
+        *out == NULL ? dr_fail_nomem(err) : f->catalog->list(f->catalog->arg, &all, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(all); i++) {
+        json_t *one = NULL;
+        p->record = json_array_get(all, i);
+        p->table = dr_record_text(p->record, "name");
+        if (dr_record_node_url(p->record, p->named) != NULL) {
+            rc = survey_table(p, &one, err);
+        }
+        if (one != NULL && json_array_append_new(json_object_get(*out, "tables"), one) != 0) {
+            rc = dr_fail_nomem(err);
+        }
     }
-    rc = fl_read_record(f, p->table, &p->record, err);
-    rc = rc == DR_NOT_FOUND ? DR_OK : rc;
-    take_uuid(p->request, "operation", p->operation);
-    take_uuid(p->record != NULL ? p->record : p->request, "uuid", p->uuid);
+    p->record = NULL;
+    p->table = p->named;
+    json_decref(all);
     return rc;
+}
+
+static enum dr_code survey_job(struct fl_fleet *f, struct prober *p, json_t **out,
+                               struct dr_err *err)
+{
+    p->table = dr_record_text(p->request, "table");
+    p->kind = dr_record_text(p->request, "kind");
+    p->named = dr_record_text(p->request, "node");
+    p->is_create = strcmp(p->kind, "table.create") == 0;
+    p->identity = dr_identity_of(f->catalog);
+    take_uuid(p->request, "operation", p->operation);
+    if (p->named[0] != '\0') {
+        return survey_node(f, p, out, err);
+    }
+    if (p->table[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "request.table is missing");
+    }
+    enum dr_code rc = fl_read_record(f, p->table, &p->record, err);
+    return rc == DR_OK || rc == DR_NOT_FOUND ? survey_table(p, out, err) : rc;
 }
 
 static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *survey,
                                struct dr_err *err)
 {
     struct prober p = {.arena = survey->arena, .spec = spec};
-    enum dr_code rc = start(impl, &p, err);
-    rc = rc == DR_OK && p.record != NULL && !p.is_create ? probe_record(&p, err) : rc;
-    rc = rc == DR_OK ? probe_job(&p, p.is_create ? "nodes" : "add", err) : rc;
-    rc = rc == DR_OK ? tell(&p, survey, err) : rc;
+    json_t *extra = NULL;
+    enum dr_code rc = dr_json_parse("request", spec, strlen(spec), &p.request, err);
+    if (rc == DR_OK) {
+        rc = survey_job(impl, &p, &extra, err);
+    }
+    if (rc == DR_OK) {
+        char *text = dr_json_text_in_order(extra);
+        survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
+        dr_free(text);
+        rc = survey->extra == NULL ? dr_fail_nomem(err) : fill(&p, survey, err);
+    }
+    json_decref(extra);
     json_decref(p.request);
     json_decref(p.record);
     json_decref(p.nodes);

@@ -244,8 +244,10 @@ enum dr_code dr_queue_late(struct dr_queue *q, int64_t op_id, uint64_t *items_ou
  */
 
 /* Ended, old, nothing left to clean up, and no archive that could still bring data back. */
+/* An atomic operation that was stopped half way (wish 3) still holds what it has begun. */
 #define RETAIN_DUE                                                                                 \
     "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR items_done=0)"         \
+    " AND NOT (atomic=1 AND wish=3 AND started_at>0)"                                              \
     " AND NOT EXISTS(SELECT 1 FROM cleanups c WHERE c.op_id=operations.id AND c.is_done=0)"
 
 struct retain_work {

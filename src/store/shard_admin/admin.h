@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Administers shards in plain SQL: whose they are, their definition, changes to it, and the fronts
+ * that present them as one table. For stores that have shards (store/shard.h). Every call blocks
+ * and may be repeated. Lists are JSON arrays of texts, which the caller releases. */
+#ifndef DR_STORE_SHARD_ADMIN_ADMIN_H
+#define DR_STORE_SHARD_ADMIN_ADMIN_H
+
+#include "store/shard.h"
+
+/* --- owner.c: the node's table drover_owners, with one row per sharded table --- */
+
+/* An object that gives the catalog of each owner. */
+DR_MUST enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *err);
+/* Records the catalog of the shard's table, in place of any other. */
+DR_MUST enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id *id,
+                                    const char *catalog, struct dr_err *err);
+/* Tells writers that maps older than `version` are out of date. The table must be claimed. */
+DR_MUST enum dr_code dr_shard_publish(struct dr_store *s, const struct dr_shard_id *id,
+                                      int64_t version, struct dr_err *err);
+
+/* --- shape.c --- */
+
+/* The statements that make an empty copy of the shard, for dr_shard_ensure_as. */
+DR_MUST enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *id,
+                                         json_t **out, struct dr_err *err);
+/* What belongs to the shard and is not in its definition, such as "view v". */
+DR_MUST enum dr_code dr_shard_attachments(struct dr_store *s, const struct dr_shard_id *id,
+                                          json_t **out, struct dr_err *err);
+DR_MUST enum dr_code dr_shard_analyze(struct dr_store *s, const struct dr_shard_id *id,
+                                      struct dr_err *err);
+/* DR_READONLY on a standby or a read-only database. */
+DR_MUST enum dr_code dr_shard_check_writable(struct dr_store *s, struct dr_err *err);
+
+/* --- change.c --- */
+
+/* Runs a user's statement with id->name in place of {shard}, once per operation. With `is_undo` it
+ * runs only if the operation's statement has run. DR_BUSY when the table cannot be locked in time.
+ */
+DR_MUST enum dr_code dr_shard_change(struct dr_store *s, const struct dr_shard_id *id,
+                                     const char *statement, bool is_undo, uint32_t wait_ms,
+                                     struct dr_err *err);
+
+/* --- front.c: PostgreSQL and MariaDB --- */
+
+struct dr_front {
+    struct dr_shard_id id; /* its name is that of the sharded table */
+    json_t *urls;          /* of the node of each shard */
+    json_t *node_urls;     /* of all nodes that may get a shard */
+    bool is_original;      /* the only front of an empty table: it may number rows */
+};
+/* Makes the front with the columns of shard 0, which `model` holds. DR_EXISTS: the name is taken.
+ */
+DR_MUST enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f,
+                                   struct dr_store *model, struct dr_err *err);
+/* Leaves alone a table of that name that is not this front. Never touches rows. */
+DR_MUST enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f,
+                                   struct dr_err *err);
+/* Makes the front's users wait until dr_front_point or dr_front_unlock. DR_BUSY after `wait_ms`. */
+DR_MUST enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f, uint32_t wait_ms,
+                                   struct dr_err *err);
+/* Points a locked front at f->urls, and unlocks it. */
+DR_MUST enum dr_code dr_front_point(struct dr_store *s, const struct dr_front *f,
+                                    struct dr_err *err);
+void dr_front_unlock(struct dr_store *s);
+
+#endif

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the fronts of both engines have in common. A front has one foreign server per node, named by
+ * hashes of the front and of the node's URL. */
+#include <string.h>
+
+#include "store/shard_admin/admin_private.h"
+
+#include <xxhash.h>
+
+static const struct adm_front *engine_of(const struct adm_script *x)
+{
+    return x->dialect == ADM_POSTGRES ? &adm_front_postgres : &adm_front_spider;
+}
+
+static unsigned long long hash_of(const char *text)
+{
+    return XXH64(text, strlen(text), 0);
+}
+
+/* Servers are shared by all schemas, each of which may have a front of the same table. */
+static const char *server_prefix(struct adm_script *x)
+{
+    const char *schema =
+        adm_text(x, x->dialect == ADM_POSTGRES ? "SELECT current_schema()" : "SELECT DATABASE()");
+    return adm_format(x, "drover_%016llx_", hash_of(adm_format(x, "%s %s", x->id->owner, schema)));
+}
+
+static bool lists(const json_t *list, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (strcmp(adm_at(list, i), name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The names of the servers at `urls`; with `adds`, makes those that are missing. Anyone may read a
+ * name, so the password is not part of its hash. */
+static const json_t *find_servers(struct adm_script *x, const json_t *urls, bool adds)
+{
+    const char *prefix = server_prefix(x);
+    json_t *known = adds ? adm_query(x, engine_of(x)->list_servers) : NULL;
+    json_t *names = adm_keep(x, json_array());
+    for (size_t i = 0; x->rc == DR_OK && i < json_array_size(urls); i++) {
+        struct dr_sqldb_url url;
+        char address[1024];
+        x->rc = dr_sqldb_url_parse(adm_at(urls, i), &url, x->err);
+        if (x->rc == DR_OK) {
+            json_t *name = adm_keep(
+                x, json_sprintf("%s%016llx", prefix,
+                                hash_of(dr_sqldb_url_show(&url, address, sizeof address))));
+            if (json_array_append(names, name) != 0) {
+                x->rc = dr_fail_nomem(x->err);
+            } else if (adds && !lists(known, json_string_value(name))) {
+                engine_of(x)->add_server(x, json_string_value(name), &url);
+                (void)json_array_append(known, name);
+            }
+        }
+        dr_sqldb_url_fini(&url);
+    }
+    return names;
+}
+
+static void drop_servers_except(struct adm_script *x, const json_t *kept)
+{
+    const char *prefix = server_prefix(x);
+    const json_t *known = adm_query(x, engine_of(x)->list_servers);
+    for (size_t i = 0; i < json_array_size(known); i++) {
+        const char *name = adm_at(known, i);
+        if (strncmp(name, prefix, strlen(prefix)) == 0 &&
+            name[strspn(name, "drover_0123456789abcdef")] == '\0' && !lists(kept, name)) {
+            adm_run(x, "DROP SERVER IF EXISTS %s%s", name, engine_of(x)->drop_server);
+        }
+    }
+}
+
+enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct dr_store *model,
+                           struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, &f->id, err);
+    if (adm_is_stamped(&x) || x.rc != DR_OK) {
+        return adm_end(&x);
+    }
+    struct dr_shard_id first = f->id;
+    first.name = adm_format(&x, "%s_s0", f->id.table);
+    struct adm_script m = adm_begin(model, &first, err);
+    if (json_array_size(adm_comment(&x, f->id.name)) > 0) {
+        x.rc = dr_fail(err, DR_EXISTS, "the front already has another table named %s", f->id.name);
+    } else if (!f->is_original &&
+               json_array_size(adm_query(&m, adm_fill(&m, engine_of(&x)->has_numbering))) > 0) {
+        x.rc = dr_fail(err, DR_REFUSED,
+                       "%s numbers its rows, and a second front would give out the same numbers",
+                       f->id.name);
+    }
+    engine_of(&x)->prepare(&x);
+    const json_t *servers = find_servers(&x, f->urls, true);
+    if (x.rc == DR_OK) {
+        engine_of(&x)->make(&x, &m, servers);
+    }
+    if (adm_end(&m) != DR_OK) {
+        x.rc = m.rc;
+    }
+    return adm_end(&x);
+}
+
+enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f, struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, &f->id, err);
+    if (adm_is_stamped(&x)) {
+        adm_run(&x, "DROP TABLE \"%s\"", f->id.name);
+    }
+    bool is_gone = x.rc == DR_OK;
+    drop_servers_except(&x, NULL);
+    if (is_gone && x.rc == DR_DENIED) { /* then this user has not made any either */
+        x.rc = DR_OK;
+    }
+    return adm_end(&x);
+}
+
+enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f, uint32_t wait_ms,
+                           struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, &f->id, err);
+    if (!adm_is_stamped(&x) && x.rc == DR_OK) {
+        x.rc = dr_fail(err, DR_CONFLICT,
+                       "the front's table %s is missing or belongs to someone else", f->id.name);
+    }
+    (void)find_servers(&x, f->node_urls, true);
+    if (x.rc == DR_EXISTS) { /* another move adds the same server */
+        x.rc = DR_BUSY;
+    }
+    engine_of(&x)->lock(&x, wait_ms);
+    return adm_end(&x);
+}
+
+enum dr_code dr_front_point(struct dr_store *s, const struct dr_front *f, struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, &f->id, err);
+    engine_of(&x)->point(&x, find_servers(&x, f->urls, false));
+    dr_front_unlock(s);
+    drop_servers_except(&x, find_servers(&x, f->node_urls, false));
+    return adm_end(&x);
+}
+
+void dr_front_unlock(struct dr_store *s)
+{
+    struct adm_script x = adm_begin(s, NULL, NULL);
+    adm_exec(&x, engine_of(&x)->unlock);
+    (void)adm_end(&x); /* a lost connection unlocks it too */
+}

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A front on MariaDB: a Spider table with one partition per shard. ALTER and DROP of such a table
+ * change only its definition and never reach the nodes. */
+#include <string.h>
+
+#include "store/shard_admin/admin_private.h"
+
+static void prepare(struct adm_script *x)
+{
+    const json_t *found = adm_query(
+        x, "SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> 'NO'");
+    if (x->rc == DR_OK && json_array_size(found) == 0) {
+        x->rc = dr_fail(x->err, DR_REFUSED,
+                        "the front lacks the Spider engine; install mariadb-plugin-spider there");
+    }
+}
+
+static const char *option(struct adm_script *x, const char *name, const char *value)
+{
+    return value == NULL ? "" : adm_format(x, ", %s %s", name, adm_literal(x, value));
+}
+
+static void add_server(struct adm_script *x, const char *name, const struct dr_sqldb_url *url)
+{
+    if (url->tls >= DR_SQL_TLS_REQUIRE) {
+        x->rc = dr_fail(x->err, DR_REFUSED,
+                        "a node's URL requires TLS, but a Spider front connects without it");
+    }
+    adm_run(x,
+            "CREATE SERVER IF NOT EXISTS %s FOREIGN DATA WRAPPER mysql OPTIONS (PORT %u%s%s%s%s%s)",
+            name, url->port, option(x, "HOST", url->host), option(x, "SOCKET", url->socket),
+            option(x, "DATABASE", url->database), option(x, "USER", url->user),
+            option(x, "PASSWORD", url->password));
+}
+
+static const char *partitioning(struct adm_script *x, const char *key, const json_t *servers)
+{
+    struct dr_str out;
+    dr_str_init(&out);
+    dr_str_addf(&out, "PARTITION BY KEY (%s) (", key);
+    for (size_t shard = 0; shard < json_array_size(servers); shard++) {
+        dr_str_addf(&out, "%sPARTITION s%zu COMMENT = 'srv \"%s\", table \"%s_s%zu\"'",
+                    shard == 0 ? "" : ", ", shard, adm_at(servers, shard), x->id->table, shard);
+    }
+    dr_str_addc(&out, ')');
+    return adm_take(x, &out);
+}
+
+static void make(struct adm_script *x, struct adm_script *model, const json_t *servers)
+{
+    const char *shard = model->id->name;
+    const char *key = adm_text(model,
+                               "SELECT CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`') FROM "
+                               "information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND "
+                               "TABLE_NAME = '%s' AND INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1",
+                               shard);
+    const char *collation = adm_text(model,
+                                     "SELECT TABLE_COLLATION FROM information_schema.TABLES WHERE "
+                                     "TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '%s'",
+                                     shard);
+    const char *from = strchr(adm_text(model, "SHOW CREATE TABLE \"%s\"", shard), '(');
+    const char *upto = from == NULL ? NULL : strstr(from, "\n)");
+    if (upto != NULL) {
+        adm_run(x, "CREATE TABLE \"%s\" %.*s) ENGINE = SPIDER COLLATE = %s COMMENT = '%s' %s",
+                x->id->name, (int)(upto - from), from, collation, adm_stamp(x),
+                partitioning(x, key, servers));
+    } else if (model->rc == DR_OK) {
+        x->rc = dr_fail(x->err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
+    }
+}
+
+/* By default Spider would lock the shards as well, and drover could not fence them. */
+static void lock(struct adm_script *x, uint32_t wait_ms)
+{
+    adm_exec(x, "SET SESSION spider_local_lock_table = 1");
+    adm_run(x, "LOCK TABLES \"%s\" WRITE WAIT %u", x->id->name, (wait_ms + 999) / 1000);
+}
+
+static void point(struct adm_script *x, const json_t *servers)
+{
+    static const char before[] = "\n PARTITION BY KEY (";
+    const char *from = strstr(adm_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name), before);
+    if (from != NULL) {
+        from += strlen(before);
+        const char *key = adm_format(x, "%.*s", (int)strcspn(from, "\n") - 1, from);
+        adm_run(x, "ALTER TABLE \"%s\" %s", x->id->name, partitioning(x, key, servers));
+    } else if (x->rc == DR_OK) {
+        x->rc = dr_fail(x->err, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
+                        x->id->name);
+    }
+}
+
+const struct adm_front adm_front_spider = {
+    .has_numbering = "SELECT 1 FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND "
+                     "TABLE_NAME = '{shard}' AND INSTR(EXTRA, 'auto_increment')",
+    .list_servers = "SELECT Server_name FROM mysql.servers",
+    .drop_server = "",
+    .unlock = "UNLOCK TABLES",
+    .prepare = prepare,
+    .add_server = add_server,
+    .make = make,
+    .lock = lock,
+    .point = point,
+};

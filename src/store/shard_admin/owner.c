@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps drover_owners: which catalog a table's shards on this node belong to, and the oldest map
+ * that writers may use. */
+#include <string.h>
+
+#include "store/shard_admin/admin_private.h"
+
+enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, NULL, err);
+    json_t *owners = adm_keep(&x, json_object());
+    const json_t *rows = NULL;
+    if (json_array_size(adm_comment(&x, "drover_owners")) > 0) {
+        rows = adm_query(&x, x.dialect == ADM_MARIADB
+                                 ? "SELECT CONCAT(owner, ' ', catalog_id) FROM drover_owners"
+                                 : "SELECT owner || ' ' || catalog_id FROM drover_owners");
+    }
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const char *row = adm_at(rows, i);
+        size_t bytes = strcspn(row, " ");
+        if (json_object_setn_new(owners, row, bytes, json_string(row + bytes + 1)) != 0) {
+            x.rc = dr_fail_nomem(err);
+        }
+    }
+    *out = x.rc == DR_OK ? json_incref(owners) : NULL;
+    return adm_end(&x);
+}
+
+enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id *id, const char *catalog,
+                            struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    const char *value = adm_literal(&x, catalog);
+    adm_ensure_table(&x, "drover_owners",
+                     "owner VARCHAR(64) PRIMARY KEY, catalog_id VARCHAR(64) NOT NULL, map_version "
+                     "BIGINT NOT NULL");
+    adm_exec(&x, "BEGIN");
+    adm_run(&x, "INSERT INTO drover_owners VALUES ('%s', %s, 0) ON %s catalog_id = %s", id->owner,
+            value,
+            x.dialect == ADM_MARIADB ? "DUPLICATE KEY UPDATE" : "CONFLICT (owner) DO UPDATE SET",
+            value);
+    adm_exec(&x, "COMMIT");
+    return adm_end(&x);
+}
+
+enum dr_code dr_shard_publish(struct dr_store *s, const struct dr_shard_id *id, int64_t version,
+                              struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    adm_exec(&x, "BEGIN");
+    adm_run(&x,
+            "UPDATE drover_owners SET map_version = %lld WHERE owner = '%s' AND map_version < %lld",
+            (long long)version, id->owner, (long long)version);
+    adm_exec(&x, "COMMIT");
+    return adm_end(&x);
+}

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads what a shard consists of, so that a move can bring all of it. */
+#include <string.h>
+
+#include "store/shard_admin/admin_private.h"
+
+#include <text/store/shard_admin/mariadb_attachments.sql.h>
+#include <text/store/shard_admin/mariadb_grants.sql.h>
+#include <text/store/shard_admin/postgres_attachments.sql.h>
+#include <text/store/shard_admin/postgres_details.sql.h>
+#include <text/store/shard_admin/postgres_grants.sql.h>
+#include <text/store/shard_admin/postgres_table.sql.h>
+
+static const struct {
+    const char *definition[4]; /* queries that give statements; ends with NULL */
+    const char *attachments, *analyze;
+    const char *read_only; /* gives a row if so */
+} dialects[ADM_DIALECTS] = {
+    [ADM_SQLITE] =
+        {
+            .definition = {"SELECT sql FROM sqlite_master WHERE tbl_name = '{shard}' COLLATE "
+                           "NOCASE AND type IN ('table', 'index') ORDER BY type DESC, name"},
+            .attachments =
+                "SELECT type || ' ' || name FROM sqlite_master WHERE type IN ('view', 'trigger') "
+                "AND name NOT GLOB 'drover_*' AND sql || ' ' GLOB '*{shard}[^0-9]*'",
+            .analyze = "ANALYZE \"{shard}\"",
+            .read_only = "SELECT 1 FROM pragma_query_only WHERE query_only",
+        },
+    [ADM_MARIADB] =
+        {
+            .definition = {"SHOW CREATE TABLE \"{shard}\"", mariadb_grants_sql},
+            .attachments = mariadb_attachments_sql,
+            .analyze = "ANALYZE TABLE \"{shard}\"",
+            .read_only = "SELECT 1 FROM DUAL WHERE @@read_only",
+        },
+    [ADM_POSTGRES] =
+        {
+            .definition = {postgres_table_sql, postgres_details_sql, postgres_grants_sql},
+            .attachments = postgres_attachments_sql,
+            .analyze = "ANALYZE \"{shard}\"",
+            .read_only = "SELECT 1 WHERE current_setting('transaction_read_only')::boolean",
+        },
+};
+
+enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
+                                 struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    json_t *all = adm_keep(&x, json_array());
+    for (const char *const *query = dialects[x.dialect].definition; *query != NULL; query++) {
+        if (json_array_extend(all, adm_query(&x, adm_fill(&x, *query))) != 0 && x.rc == DR_OK) {
+            x.rc = dr_fail_nomem(err);
+        }
+    }
+    if (x.rc == DR_OK && json_array_size(all) == 0) {
+        x.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s", id->name);
+    }
+    *out = x.rc == DR_OK ? json_incref(all) : NULL;
+    return adm_end(&x);
+}
+
+enum dr_code dr_shard_attachments(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
+                                  struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    *out = json_incref(adm_query(&x, adm_fill(&x, dialects[x.dialect].attachments)));
+    return adm_end(&x);
+}
+
+enum dr_code dr_shard_analyze(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    /* SQLite keeps statistics only in files whose user has asked for them. */
+    if (x.dialect != ADM_SQLITE || json_array_size(adm_comment(&x, "sqlite_stat1")) > 0) {
+        (void)adm_query(&x, adm_fill(&x, dialects[x.dialect].analyze));
+    }
+    return adm_end(&x);
+}
+
+enum dr_code dr_shard_check_writable(struct dr_store *s, struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, NULL, err);
+    if (json_array_size(adm_query(&x, dialects[x.dialect].read_only)) > 0) {
+        x.rc = dr_fail(err, DR_READONLY, "it is read-only; use the URL of the primary");
+    }
+    return adm_end(&x);
+}

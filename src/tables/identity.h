@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The identity of a catalog, as nodes record it. It comes from the data folder's inode and time of
+ * birth, because a copy of the folder would share anything that is written inside. Any thread. */
+#ifndef DR_TABLES_IDENTITY_H
+#define DR_TABLES_IDENTITY_H
+
+#include "store/shard.h"
+#include "tables/port.h"
+
+enum { DR_IDENTITY_BYTES = 64 };
+
+struct dr_identity {
+    char text[DR_IDENTITY_BYTES]; /* "" for a catalog without a folder */
+};
+struct dr_identity dr_identity_of(const struct dr_catalog_port *port);
+/* Whether a table that a node records under `claim` is this catalog's. The peers of a cluster share
+ * the tables that their catalog lists (`is_listed`). */
+bool dr_identity_owns(const struct dr_identity *self, const char *claim, bool is_listed);
+/* DR_REFUSED when the node records a listed table under another catalog. */
+DR_MUST enum dr_code dr_identity_check(const struct dr_identity *self, struct dr_store *node,
+                                       const struct dr_shard_id *id, bool *is_claimed_out,
+                                       struct dr_err *err);
+
+#endif

@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the jobs that move no rows: exec, hold, adopt, node down and node up. Pure. */
+#include <string.h>
+
+#include "tables/plan/plan_private.h"
+#include "tables/record.h"
+
+enum { STAGE_FIRST = 1, STAGE_SECOND, STAGE_HOLD, STAGE_END };
+
+static enum dr_code check_sql(const struct tp_planner *p, struct dr_err *err)
+{
+    return strcmp(p->engine, "manticore") != 0
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED,
+                         "%s is on Manticore; this command is for SQLite, MariaDB and PostgreSQL",
+                         p->table);
+}
+
+/* Adds a step that follows the one before it and cannot be undone. */
+static void add_final(struct tp_planner *p, const char *node, const char *command,
+                      const char *title)
+{
+    tp_add_after(p, (int64_t)p->plan->step_count, tp_step(0, node, command, NULL, title));
+}
+
+static bool has_copy(struct tp_planner *p, uint32_t shard, uint32_t node)
+{
+    const json_t *seen = tp_seen(p, shard, node);
+    return dr_record_flag(seen, "exists") && dr_record_flag(seen, "owned");
+}
+
+/* --- exec --- */
+
+static void add_statement(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node)
+{
+    const struct dr_table_job *job = p->job;
+    tp_add_command(p, stage, p->node[node].name,
+                   tp_command(p, shard, .verb = DR_TC_EXEC, .statement = job->statement,
+                              .fence_ms = job->fence_ms),
+                   tp_command(p, shard, .verb = DR_TC_UNEXEC, .statement = job->undo,
+                              .fence_ms = job->fence_ms),
+                   tp_text(p, "change %s on %s", tp_shard_name(p, shard), p->node[node].name));
+}
+
+static void change_shards(struct tp_planner *p, uint32_t stage)
+{
+    for (uint32_t s = 0; s < p->from.shard_count; s++) {
+        for (uint32_t i = 0; i < p->from.count[s]; i++) {
+            add_statement(p, stage, s, p->from.holder[s][i]);
+        }
+    }
+}
+
+static void change_fronts(struct tp_planner *p, uint32_t stage)
+{
+    for (uint32_t n = p->node_count - p->front_count; !p->job->skips_fronts && n < p->node_count;
+         n++) {
+        add_statement(p, stage, TP_WHOLE, n);
+    }
+}
+
+/* A node that is down may be left out only if it serves nothing. */
+static enum dr_code check_none_missing(const struct tp_planner *p, struct dr_err *err)
+{
+    for (uint32_t n = 0; n < p->node_count; n++) {
+        bool is_needed = p->node[n].is_front && !p->job->skips_fronts;
+        for (uint32_t s = 0; s < p->from.shard_count; s++) {
+            is_needed = is_needed || tp_holds(&p->from, s, n);
+        }
+        if (is_needed && p->node[n].is_down) {
+            return dr_fail(
+                err, DR_REFUSED,
+                "%s: %s is down and would miss the change; bring it up or remove it first",
+                p->table, p->node[n].name);
+        }
+    }
+    return tp_check_alive(p, err);
+}
+
+enum dr_code tp_plan_exec(struct tp_planner *p, struct dr_err *err)
+{
+    enum dr_code rc = tp_check_ready(p, err);
+    if (rc == DR_OK) {
+        rc = check_sql(p, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_none_missing(p, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    p->to = p->from;
+    tp_add_first(p);
+    (p->job->is_fronts_first ? change_fronts : change_shards)(p, STAGE_FIRST);
+    (p->job->is_fronts_first ? change_shards : change_fronts)(p, STAGE_SECOND);
+    tp_add_hold(p, STAGE_HOLD, "keep the change open for a rollback");
+    tp_add_last(p, STAGE_END);
+    return DR_OK;
+}
+
+/* --- hold and adopt --- */
+
+enum dr_code tp_plan_hold(struct tp_planner *p, struct dr_err *err)
+{
+    if (p->record == NULL) {
+        return tp_check_exists(p, err);
+    }
+    p->to = p->from;
+    p->operation = dr_record_text(p->record, "operation");
+    json_int_t from = dr_record_hold(json_object_get(p->record, "options"), p->operation);
+    json_int_t until = p->now + (int64_t)p->job->hold_s * 1000;
+    if (from == DR_HOLD_NONE || from == DR_HOLD_OVER) {
+        return dr_fail(err, DR_REFUSED, "no operation on %s is waiting for the end of a hold",
+                       p->table);
+    }
+    add_final(p, DR_TABLE_CATALOG_NODE,
+              tp_entry(p, "table_hold", json_pack("{s:I,s:I}", "from", from, "until", until)),
+              "change the end of the hold");
+    return DR_OK;
+}
+
+enum dr_code tp_plan_adopt(struct tp_planner *p, struct dr_err *err)
+{
+    bool is_ready = strcmp(dr_record_text(p->record, "state"), "ready") == 0;
+    enum dr_code rc = p->record == NULL ? tp_check_exists(p, err) : check_sql(p, err);
+    p->to = p->from;
+    for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
+        const char *name = p->node[n].name;
+        if (!p->node[n].is_alive) {
+            continue;
+        }
+        for (uint32_t s = 0; is_ready && s < p->from.shard_count; s++) {
+            if (tp_holds(&p->from, s, n) && !has_copy(p, s, n)) {
+                return dr_fail(err, DR_REFUSED,
+                               "this folder's map is out of date: %s is no longer on %s",
+                               tp_shard_name(p, s), name);
+            }
+        }
+        add_final(p, name, tp_command(p, TP_WHOLE, .verb = DR_TC_ADOPT),
+                  tp_text(p, "record this data folder on %s", name));
+    }
+    return rc == DR_OK && p->plan->step_count == 0 ? tp_check_alive(p, err) : rc;
+}
+
+/* --- node down and up --- */
+
+static enum dr_code plan_down(struct tp_planner *p, uint32_t node, struct dr_str *about,
+                              struct dr_err *err)
+{
+    uint32_t last_copies = 0;
+    bool answers = p->node[node].is_alive;
+    p->node[node].is_alive = false;
+    for (uint32_t s = 0; s < p->from.shard_count; s++) {
+        if (tp_holds(&p->from, s, node) && tp_first_alive(p, s) == UINT32_MAX) {
+            last_copies++;
+        }
+    }
+    if (last_copies > 0 && answers) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s answers, and has the only reachable copy of %u shards of %s; move them "
+                       "with drover table rebalance --remove",
+                       p->job->named, last_copies, p->table);
+    }
+    dr_str_addf(about,
+                "%s: %u shards have no other copy that answers. New copies: drover table rebalance "
+                "%s; its writers must check the map's version (docs/sharded-tables.md)\n",
+                p->table, last_copies, p->table);
+    add_final(p, DR_TABLE_CATALOG_NODE,
+              tp_entry(p, "table_down", json_pack("{s:s}", "node", p->job->named)),
+              tp_text(p, "take %s out of the map of %s", p->job->named, p->table));
+    for (uint32_t n = 0; n < p->node_count - p->front_count; n++) {
+        if (p->node[n].is_alive) {
+            add_final(p, p->node[n].name, tp_command(p, TP_WHOLE, .verb = DR_TC_PUBLISH),
+                      tp_text(p, "outdate older maps of %s on %s", p->table, p->node[n].name));
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code plan_up(struct tp_planner *p, uint32_t node, struct dr_err *err)
+{
+    const char *name = p->node[node].name;
+    if (!p->node[node].is_alive) {
+        return dr_fail(err, DR_UNREACHABLE, "node %s does not answer: %s", name, p->node[node].why);
+    }
+    for (uint32_t s = 0; s < p->from.shard_count; s++) {
+        uint32_t holder = tp_first_alive(p, s);
+        if (tp_seen(p, s, node) == NULL) {
+            continue;
+        }
+        if (holder != node && (holder == UINT32_MAX || !has_copy(p, s, holder))) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s on %s may be the last copy: no holder answers with one",
+                           tp_shard_name(p, s), name);
+        }
+        add_final(p, name, tp_command(p, s, .verb = DR_TC_CLEAN),
+                  tp_text(p, "%s %s on %s", holder == node ? "reopen" : "drop the outdated",
+                          tp_shard_name(p, s), name));
+    }
+    if (p->node[node].is_front) {
+        add_final(p, name, tp_command(p, TP_WHOLE, .verb = DR_TC_FRONT),
+                  tp_text(p, "bring %s on %s up to date", p->table, name));
+    }
+    add_final(p, DR_TABLE_CATALOG_NODE, tp_entry(p, "table_up", json_pack("{s:s}", "node", name)),
+              tp_text(p, "let %s serve %s again", name, p->table));
+    return tp_check_ready(p, err);
+}
+
+enum dr_code tp_plan_node(struct dr_plan *plan, struct dr_err *err)
+{
+    const struct dr_table_job *job = plan->request->details;
+    const json_t *tables = json_object_get(plan->extra, "tables");
+    bool goes_down = job->what == DR_TABLE_NODE_DOWN;
+    struct dr_str about;
+    enum dr_code rc = DR_OK;
+    if (json_array_size(tables) == 0) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "no table has a node \"%s\"; drover table status NAME lists them",
+                       job->named);
+    }
+    plan->is_atomic = true;
+    plan->give_up_s = job->give_up_s;
+    dr_str_init(&about);
+    dr_str_addc(&about, '\n');
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
+        const json_t *survey = json_array_get(tables, i);
+        struct tp_planner p = {.plan = plan,
+                               .job = job,
+                               .table = dr_record_text(json_object_get(survey, "record"), "name")};
+        rc = tp_read_survey(&p, survey, err);
+        if (rc == DR_OK) {
+            rc = check_sql(&p, err);
+        }
+        uint32_t node = tp_find_node(&p, job->named);
+        if (rc == DR_OK && node != UINT32_MAX && p.node[node].is_down != goes_down) {
+            rc = goes_down ? plan_down(&p, node, &about, err) : plan_up(&p, node, err);
+        }
+    }
+    plan->about = dr_plan_take_text(plan, &about);
+    return rc;
+}

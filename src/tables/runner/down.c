@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Ends commands that were planned with a node that has since been declared down. What would build
+ * on that node fails, so that the operation rolls back. What would tidy it up is left to `table
+ * node up`. A switch is not taken back, because the old copy or the log that leads to it may be on
+ * that node. */
+#include <string.h>
+
+#include "tables/runner/fleet_private.h"
+
+static struct dr_table_names living(const json_t *record, const struct dr_table_names *names)
+{
+    struct dr_table_names rest = {0};
+    for (uint32_t i = 0; i < names->count; i++) {
+        if (!dr_record_is_down(record, names->name[i])) {
+            rest.name[rest.count++] = names->name[i];
+        }
+    }
+    return rest;
+}
+
+static bool has_down(const json_t *record, const struct dr_table_names *names)
+{
+    return living(record, names).count < names->count;
+}
+
+static struct dr_table_names living_holders(const json_t *record, const char *shard)
+{
+    struct dr_table_names all = {0};
+    const json_t *holders = json_object_get(dr_record_shard(record, shard), "holders");
+    for (; all.count < json_array_size(holders) && all.count < DR_TABLE_NAMES_MAX; all.count++) {
+        all.name[all.count] = json_string_value(json_array_get(holders, all.count));
+    }
+    return living(record, &all);
+}
+
+bool fl_meets_down(struct fl_fleet *f, const struct dr_table_command *c, const char *node)
+{
+    json_t *record = NULL;
+    struct dr_err ignored = {0}; /* the command itself meets the same failure */
+    bool takes_back_in = c->verb == DR_TC_CLEAN || c->verb == DR_TC_FRONT || c->verb == DR_TC_ADOPT;
+    if (c->shard.table == NULL || takes_back_in ||
+        fl_read_record(f, c->shard.table, &record, &ignored) != DR_OK) {
+        return false;
+    }
+    bool meets = dr_record_is_down(record, node) ||
+                 (c->source != NULL && dr_record_is_down(record, c->source)) ||
+                 has_down(record, &c->from) || has_down(record, &c->to) ||
+                 has_down(record, &c->drop);
+    json_decref(record);
+    return meets;
+}
+
+static enum dr_code retire(struct fl_fleet *f, const json_t *record, struct dr_table_command c,
+                           struct dr_err *err)
+{
+    c.drop = living(record, &c.drop);
+    c.uncapture = NULL; /* the logs of all holders are closed anyway */
+    if (living_holders(record, c.shard.name).count == 0) {
+        return DR_OK; /* the replaced copy may be all that is left */
+    }
+    return fl_retire(f, &c, err);
+}
+
+/* The holders in the catalog take writes, and the other copies of the move go. */
+static enum dr_code stay(struct fl_fleet *f, const json_t *record, const struct dr_table_command *c,
+                         struct dr_err *err)
+{
+    struct dr_table_names holders = living_holders(record, c->shard.name);
+    struct dr_table_command rest = *c;
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < holders.count; i++) {
+        rc = fl_publish(f, &c->shard, holders.name[i], err);
+        if (rc == DR_OK) {
+            rc = fl_clean(f, c, holders.name[i], err);
+        }
+    }
+    for (uint32_t i = 0; i < c->from.count; i++) {
+        if (!dr_table_names_has(&holders, c->from.name[i]) &&
+            !dr_table_names_has(&c->dead, c->from.name[i])) {
+            rest.drop.name[rest.drop.count++] = c->from.name[i];
+        }
+    }
+    if (rc == DR_OK) {
+        rc = fl_fronts_follow(f, c, err);
+    }
+    return rc == DR_OK ? retire(f, record, rest, err) : rc;
+}
+
+/* Whether the map names exactly the living nodes that the switch leads to. */
+static bool is_switched(const json_t *record, const struct dr_table_command *c)
+{
+    struct dr_table_names holders = living_holders(record, c->shard.name);
+    struct dr_table_names to = living(record, &c->to);
+    bool is_same = to.count > 0 && to.count == holders.count;
+    for (uint32_t i = 0; is_same && i < to.count; i++) {
+        is_same = dr_table_names_has(&holders, to.name[i]);
+    }
+    return is_same;
+}
+
+enum dr_code fl_run_without_down(struct fl_fleet *f, const struct dr_table_command *c,
+                                 const char *node, struct dr_err *err)
+{
+    static const bool is_skipped[DR_TC_COUNT] = {
+        [DR_TC_DROP] = true,    [DR_TC_UNCAPTURE] = true, [DR_TC_HOLD] = true,
+        [DR_TC_UNHOLD] = true,  [DR_TC_UNEXEC] = true,    [DR_TC_UNFRONT] = true,
+        [DR_TC_PUBLISH] = true,
+    };
+    json_t *record = json_incref(f->seen.record);
+    enum dr_code rc = DR_OK;
+    if (c->verb == DR_TC_RETIRE) {
+        rc = retire(f, record, *c, err);
+    } else if (c->verb == DR_TC_CUTBACK || (c->verb == DR_TC_CUTOVER && is_switched(record, c))) {
+        rc = stay(f, record, c, err);
+    } else if (!is_skipped[c->verb]) {
+        rc = dr_fail(
+            err, DR_REFUSED,
+            "%s of %s on %s needs a node that is down; start the job again after the rollback",
+            dr_table_verb_name(c->verb), c->shard.name, node);
+    }
+    json_decref(record);
+    return rc;
+}

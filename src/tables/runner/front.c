@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the fronts of a table in line with the catalog. They are locked in the order of their names
+ * before a shard is fenced, so their users wait for a switch and never meet the fence. */
+#include <string.h>
+
+#include "base/json_build.h"
+#include "tables/runner/fleet_private.h"
+
+enum action { MAKE, DROP, LOCK, POINT };
+
+static const char *first_holder(const json_t *record, size_t shard)
+{
+    const json_t *one = json_array_get(json_object_get(record, "shards"), shard);
+    return json_string_value(json_array_get(json_object_get(one, "holders"), 0));
+}
+
+/* The caller releases the two lists, which are NULL when memory is short. */
+static struct dr_front describe(const json_t *record, const struct dr_shard_id *id)
+{
+    struct dr_front front = {.id = *id, .urls = json_array(), .node_urls = json_array()};
+    const json_t *nodes = json_object_get(record, "nodes");
+    front.id.name = id->table;
+    for (size_t i = 0; i < json_array_size(json_object_get(record, "shards")); i++) {
+        dr_json_push(&front.urls, json_string(dr_record_node_url(record, first_holder(record, i))));
+    }
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        if (!dr_record_flag(json_array_get(nodes, i), "front")) {
+            dr_json_push(&front.node_urls,
+                         json_string(dr_record_text(json_array_get(nodes, i), "url")));
+        }
+    }
+    front.is_original = strcmp(dr_record_text(record, "state"), "making") == 0 &&
+                        json_array_size(front.node_urls) + 1 == json_array_size(nodes);
+    return front;
+}
+
+/* Reads the record anew: another shard may have moved while this one waited for the lock. */
+static enum dr_code act(struct fl_fleet *f, const struct dr_shard_id *id, const char *node,
+                        enum action action, dr_mono_ms wait_ms, struct dr_err *err)
+{
+    json_t *record = NULL;
+    struct dr_store *s = NULL;
+    struct dr_store *model = NULL;
+    enum dr_code rc = fl_read_record(f, id->table, &record, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    struct dr_front front = describe(record, id);
+    rc = front.urls == NULL || front.node_urls == NULL ? dr_fail_nomem(err)
+                                                       : fl_open_node(f, id->table, node, &s, err);
+    if (rc == DR_OK && action == MAKE) {
+        rc = fl_open_node(f, id->table, first_holder(record, 0), &model, err);
+    }
+    if (rc != DR_OK) {
+        goto out;
+    }
+    switch (action) {
+    case MAKE:
+        rc = dr_front_make(s, &front, model, err);
+        break;
+    case DROP:
+        rc = dr_front_drop(s, &front, err);
+        break;
+    case LOCK:
+        rc = dr_front_lock(s, &front, wait_ms < 1 ? 1 : (uint32_t)wait_ms, err);
+        break;
+    case POINT:
+        rc = dr_front_point(s, &front, err);
+        break;
+    }
+out:
+    if (rc != DR_OK) {
+        dr_wrap(err, "%s", node);
+        fl_close_node(f, node); /* which releases its lock */
+    }
+    json_decref(front.urls);
+    json_decref(front.node_urls);
+    json_decref(record);
+    return rc;
+}
+
+enum dr_code fl_fronts_lock(struct fl_fleet *f, const struct dr_shard_id *id, dr_mono_ms until,
+                            struct dr_err *err)
+{
+    if (f->locked_record != NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = fl_read_record(f, id->table, &f->locked_record, err);
+    const json_t *nodes = json_object_get(f->locked_record, "nodes");
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (!dr_record_flag(node, "front") || dr_record_flag(node, "down")) {
+            continue;
+        }
+        if (f->locked.count == DR_TABLE_NAMES_MAX) {
+            return dr_fail(err, DR_CORRUPT, "table %s has too many fronts", id->table);
+        }
+        f->locked.name[f->locked.count++] = dr_record_text(node, "name");
+        rc = act(f, id, dr_record_text(node, "name"), LOCK, until - dr_mono_now(), err);
+    }
+    return rc;
+}
+
+void fl_fronts_unlock(struct fl_fleet *f)
+{
+    for (uint32_t i = 0; i < f->node_count; i++) {
+        if (dr_table_names_has(&f->locked, f->node[i].name)) {
+            dr_front_unlock(f->node[i].store);
+        }
+    }
+    json_decref(f->locked_record);
+    f->locked_record = NULL;
+    f->locked.count = 0;
+}
+
+enum dr_code fl_fronts_follow(struct fl_fleet *f, const struct dr_table_command *c,
+                              struct dr_err *err)
+{
+    enum dr_code rc = fl_fronts_lock(f, &c->shard, dr_mono_now() + (dr_mono_ms)c->fence_ms, err);
+    for (uint32_t i = f->locked.count; rc == DR_OK && i > 0; i--) {
+        rc = act(f, &c->shard, f->locked.name[i - 1], POINT, 0, err);
+    }
+    fl_fronts_unlock(f);
+    return rc;
+}
+
+enum dr_code fl_front(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
+                      struct dr_err *err)
+{
+    if (c->verb == DR_TC_UNFRONT) {
+        return act(f, &c->shard, node, DROP, 0, err);
+    }
+    enum dr_code rc = act(f, &c->shard, node, MAKE, 0, err);
+    if (rc == DR_OK) { /* it may be one that was down and has missed a switch */
+        rc = act(f, &c->shard, node, LOCK, DR_SHARD_FENCE_WAIT_MS, err);
+    }
+    if (rc == DR_OK) {
+        rc = act(f, &c->shard, node, POINT, 0, err);
+    }
+    fl_close_node(f, node);
+    return rc;
+}
