@@ -45,6 +45,12 @@ SHORT_FORMS = [
     ("table rebalance t --add sqlite:/b.db --remove a --hold 1h",
      {"kind": "table.rebalance", "table": "t", "add": [{"url": "sqlite:/b.db"}], "remove": ["a"], "hold_s": 3600}),
     ("table drop t --if-exists --give-up 1m", {"kind": "table.drop", "table": "t", "if_exists": True, "give_up_s": 60}),
+    ("table exec t --do 'A {shard}' --undo 'B {shard}'",
+     {"kind": "table.exec", "table": "t", "do": "A {shard}", "undo": "B {shard}"}),
+    ("table hold t --for 1m", {"kind": "table.hold", "table": "t", "hold_s": 60}),
+    ("table adopt t", {"kind": "table.adopt", "table": "t"}),
+    ("table node-down a", {"kind": "table.node-down", "node": "a"}),
+    ("table node-up a", {"kind": "table.node-up", "node": "a"}),
     ("mongodb drop --config drop.json", None),  # a dry run unless the file says otherwise
     ("sql purge --url sqlite:/a.db --table t", None),
     ("sql purge --url sqlite:/a.db --table t --where a=1 --key a --order-by b", None),
@@ -114,6 +120,23 @@ def test_short_forms_build_their_jobs(folder):
         server.shutdown()
 
 
+def test_no_option_is_dropped_on_the_way_to_a_daemon(folder, kinds):
+    """An option either goes into the job, or means something to the sender, or is refused."""
+    of_the_sender = {"server", "token-file", "idempotency-key", "key"}
+    with http.server.HTTPServer(("127.0.0.1", 0), Recorder) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        for command in filter(None, (kind["command"] for kind in kinds)):
+            line, job = next((form for form in SHORT_FORMS if form[0].startswith(command["name"] + " ")), ("", None))
+            for option in command["options"] if job else ():
+                if option.get("key") or option["name"] in of_the_sender or f"--{option['name']} " in line:
+                    continue
+                server.job = None
+                run = drover(folder, *shlex.split(line), f"--{option['name']}", *(["7"] if option.get("value") else []),
+                             "--yes", "--server", f"http://127.0.0.1:{server.server_port}")
+                check(f"{command['name']} --{option['name']}", server.job != job, run.stderr)
+        server.shutdown()
+
+
 def test_only_their_folders_name_the_kinds(kinds):
     """A name that is an ordinary word, or the prefix of a family, counts only in quotes."""
     names = [kind["name"] for kind in kinds]
@@ -136,6 +159,7 @@ def main():
         kinds = read_kinds(folder)
         test_the_api_and_the_help_agree(folder, kinds)
         test_short_forms_build_their_jobs(folder)
+        test_no_option_is_dropped_on_the_way_to_a_daemon(folder, kinds)
     test_only_their_folders_name_the_kinds(kinds)
     print(f"{results.count(True)} passed, {results.count(False)} failed")
     return 0 if all(results) else 1
