@@ -27,11 +27,14 @@ static const char *skip_quotes(const struct scan *s, const char *at)
 {
     const char quote = *at;
     for (const char *p = at + 1; *p != '\0'; p++) {
-        if (*p == '\\') {
-            (void)refuse(s, p, "a backslash inside quotes, which dialects read differently");
+        /* Dialects agree on where a string ends unless a backslash escapes a quote. */
+        if (*p == '\\' && (quote == '"' || p[1] == quote)) {
+            (void)refuse(s, p,
+                         "a backslash inside quotes that dialects end differently (write '' for a "
+                         "quote, and ESCAPE '!' in a LIKE)");
             return NULL;
         }
-        if (*p == quote && p[1] == quote) {
+        if ((*p == quote || *p == '\\') && p[1] == *p) {
             p++;
         } else if (*p == quote) {
             return p + 1;
@@ -71,14 +74,18 @@ static const char *find_forbidden(const char *at)
     if (at[0] == ':' && at[1] == '=') {
         return "an assignment";
     }
+    if (at[0] == '#' && at[1] == '>') {
+        return "a comment sign (for doc #>> '{a,b}' write doc -> 'a' ->> 'b', and -> alone for #>)";
+    }
     if ((at[0] == '-' && at[1] == '-') || *at == '#' || (at[0] == '/' && at[1] == '*')) {
         return "a comment";
     }
     if (*at == '$') {
-        return "a dollar sign outside of quotes";
+        return "a dollar sign (write strings in single quotes)";
     }
     if (*at == '?') {
-        return "a parameter sign outside of quotes";
+        return "a parameter sign (for doc ? 'a' write jsonb_exists(doc, 'a'); for ?|, ?& and @? "
+               "jsonb_exists_any, jsonb_exists_all and jsonb_path_exists)";
     }
     return *at == '\\' ? "a backslash" : NULL;
 }
@@ -152,6 +159,21 @@ size_t dr_sql_token_bytes(const char *at)
         len++;
     }
     return len == 0 && *at != '\0' ? 1 : len;
+}
+
+bool dr_sql_reads_table(const char *text, const char *table)
+{
+    size_t bytes = strlen(table);
+    bool has_query = dr_sql_has_name(text, "select");
+    for (const char *at = text; has_query && *at != '\0'; at += dr_sql_token_bytes(at)) {
+        size_t len = dr_sql_token_bytes(at);
+        size_t quotes = *at == '"';
+        if (len == bytes + 2 * quotes && strncasecmp(at + quotes, table, bytes) == 0 &&
+            at[len] != '.') {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool dr_sql_is_many(uint64_t rows_matched, uint64_t rows_total)

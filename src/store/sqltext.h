@@ -17,8 +17,8 @@ enum {
 /* Can `text` stand as (text) without ending the parentheses, the statement or the line? Refused
  * with DR_INPUT: nothing but blanks; a semicolon, a comment sign (-- # / * ) or a closing
  * parenthesis too many outside of quotes; quotes or parentheses left open; dollar quotes; a
- * backslash inside quotes, backticks and brackets that hold more than names and numbers (dialects
- * differ in what they mean); a parameter sign; an assignment. `where` is shown in
+ * backslash before a quote or in a name, backticks and brackets that hold more than names and
+ * numbers (dialects differ in what they mean); a parameter sign; an assignment. `where` is shown in
  * messages. */
 DR_MUST enum dr_code dr_sql_check_expression(const char *where, const char *text,
                                              struct dr_err *err);
@@ -28,6 +28,8 @@ DR_MUST enum dr_code dr_sql_check_expression(const char *where, const char *text
 size_t dr_sql_token_bytes(const char *at);
 /* Whether `name` stands in the text as a whole word, outside of single quotes. */
 bool dr_sql_has_name(const char *text, const char *name);
+/* Whether a subquery names the table, other than in front of a column. */
+bool dr_sql_reads_table(const char *text, const char *table);
 /* Whether an expression selects so many rows, a tenth or more, that reading all is no waste. */
 bool dr_sql_is_many(uint64_t rows_matched, uint64_t rows_total);
 /* Whether a zone's name can stand between single quotes in every dialect. */

@@ -323,6 +323,56 @@ static void cascades_and_triggers_are_told_and_refused(void **state)
     }
 }
 
+static void a_parent_that_gets_a_child_after_it_was_read_stays(void **state)
+{
+    struct side *s = *state;
+    make_numbers(s, "a", 5);
+    run(s,
+        "CREATE TABLE shop.b (a bigint, FOREIGN KEY (a) REFERENCES shop.a (id) ON DELETE CASCADE)");
+    struct dr_range r = range_of(s, "a", "{\"where\": \"id >= 0\"}");
+    read_some(s, &r, 10, true);
+    run(s, "INSERT INTO shop.b VALUES (2)");
+    struct dr_tally tally = erase(s, &r);
+    assert_int_equal(tally.erased, 4);
+    assert_int_equal(tally.changed, 1);
+    assert_int_equal(rows_of(s, "b"), 1);
+}
+
+static enum dr_code answer_with(void *arg, struct dr_err *err)
+{
+    enum dr_code rc = *(const enum dr_code *)arg;
+    return rc == DR_OK ? rc : dr_fail(err, rc, "the archive fails");
+}
+
+static void a_take_needs_its_archive_its_budget_and_its_epoch(void **state)
+{
+    struct side *s = *state;
+    enum dr_code answer = DR_FULL;
+    make_numbers(s, "w", 300);
+    struct dr_range r = range_of(s, "w", NULL);
+    read_some(s, &r, 10, true);
+    struct dr_cursor from = s->batch->after;
+    const struct dr_budget budget = {
+        .items_max = 100, .bytes_max = 1 << 20, .ms_max = 600000, .with_values = true};
+    struct dr_take take = {.budget = &budget,
+                           .from = &from,
+                           .before_commit = answer_with,
+                           .arg = &answer,
+                           .batch = s->batch};
+    assert_fails(s, DR_FULL, dr_store_take(s->store, &r, &take, &s->err));
+    assert_int_equal(rows_of(s, "w"), 300);
+    answer = DR_OK;
+    read_some(s, &r, 10, true);
+    assert_ok(s, dr_store_take(s->store, &r, &take, &s->err));
+    assert_int_equal(s->batch->count, 100);
+    assert_int_equal(rows_of(s, "w"), 200);
+    from = s->batch->after;
+    run(s, "ALTER TABLE shop.w ADD COLUMN more int");
+    assert_ok(s, dr_store_take(s->store, &r, &take, &s->err));
+    assert_int_equal(take.count, 0);
+    assert_int_equal(rows_of(s, "w"), 200);
+}
+
 /* ---- layout ---- */
 
 static void a_changed_definition_is_stale_but_an_index_is_not(void **state)
@@ -577,6 +627,8 @@ int main(void)
         ON_BOTH(a_survey_shows_key_plan_and_bound),
         ON_BOTH(partitions_are_listed_and_whole_ones_advised),
         ON_BOTH(cascades_and_triggers_are_told_and_refused),
+        ON_BOTH(a_parent_that_gets_a_child_after_it_was_read_stays),
+        ON_BOTH(a_take_needs_its_archive_its_budget_and_its_epoch),
         ON_BOTH(a_changed_definition_is_stale_but_an_index_is_not),
         ON_BOTH(tables_are_dropped_empty_and_made_again_alike),
         ON_BOTH(other_commands_are_refused),

@@ -218,9 +218,26 @@ static void children_are_told(void **state)
                    "CREATE TABLE aunt(t REFERENCES t);");
     struct dr_survey *v = survey_spec(s, "{\"table\":\"t\",\"where\":\"id = 1\"}", DR_OK);
     assert_has(v->extra, "\"cascades\":[{\"rule\":\"CASCADE\",\"table\":\"kid\"}]");
-    assert_has(v->collection[0].warning, "aunt");
+    assert_has(v->extra, "\"references\":{\"is_tree\":true,\"rows\":0,\"tables\":\"aunt, kid\"}");
     assert_true(v->collection[0].has_reference);
     free_survey(v);
+    ops->close(s);
+}
+
+static void a_parent_that_gets_a_child_after_it_was_read_stays(void **state)
+{
+    (void)state;
+    void *s = open_fresh(
+        "spec.db", "CREATE TABLE t(id INTEGER PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3);"
+                   "CREATE TABLE kid(t REFERENCES t ON DELETE CASCADE);");
+    struct dr_range r = spec_range("{\"table\":\"t\",\"where\":\"id > 0\"}");
+    struct dr_tally tally;
+    struct dr_batch *b = scan_all(s, &r, true);
+    change_file("spec.db", "INSERT INTO kid VALUES (2)");
+    must(ops->erase(s, &r, b, &tally, &err));
+    assert_tally(&tally, 2, 0, 1);
+    assert_int_equal(ask_file("spec.db", "SELECT sum(id) FROM t"), 2);
+    dr_batch_destroy(b);
     ops->close(s);
 }
 
@@ -355,6 +372,7 @@ int main(void)
         cmocka_unit_test(a_rowid_table_has_the_rowid_for_its_key),
         cmocka_unit_test(bad_expressions_are_input_errors),
         cmocka_unit_test(children_are_told),
+        cmocka_unit_test(a_parent_that_gets_a_child_after_it_was_read_stays),
         cmocka_unit_test(erase_compares_and_rollback_brings_back),
         cmocka_unit_test(without_values_the_expression_decides_again),
         cmocka_unit_test(a_table_is_held_given_back_and_dropped),

@@ -47,6 +47,7 @@ static void plain_expressions_pass(void **state)
     accept("tags[1] = 'old' AND tags[i] <> '['");
     accept("id IN (SELECT user_id FROM gone)");
     accept("a\n= 1");
+    accept("a LIKE '\\_x%' AND b = 'c:\\\\'");
     accept("a - b > 3 AND a / b < 2 AND a * -1 < 0");
 }
 
@@ -87,6 +88,15 @@ static void quotes_that_only_some_know_are_refused(void **state)
     refuse("[a = 1", "a bracket that is not closed");
 }
 
+static void a_subquery_on_the_table_itself_is_noticed(void **state)
+{
+    (void)state;
+    assert_true(dr_sql_reads_table("id NOT IN (SELECT up FROM app.\"tree\")", "tree"));
+    assert_false(
+        dr_sql_reads_table("EXISTS (SELECT 'tree' FROM trees WHERE id = tree.id)", "tree"));
+    assert_false(dr_sql_reads_table("tree = 1", "tree"));
+}
+
 static void length_has_a_limit(void **state)
 {
     (void)state;
@@ -102,15 +112,17 @@ static void length_has_a_limit(void **state)
 
 /* A model of all readings at once: whatever bytes come, an accepted text never lets a parenthesis
  * close outside of quotes, whichever of the quotes the reader knows. */
-static bool stays_inside(const char *text, const char *quotes)
+static bool stays_inside(const char *text, const char *quotes, bool has_escapes)
 {
     long depth = 0;
     for (const char *at = text; *at != '\0'; at++) {
         if ((*at != ']' && strchr(quotes, *at) != NULL) ||
             (*at == '[' && strchr(quotes, ']') != NULL)) {
             const char close = *at == '[' ? ']' : *at;
-            at = strchr(at + 1, close);
-            if (at == NULL) {
+            for (at++; *at != '\0' && *at != close; at++) {
+                at += has_escapes && *at == '\\' && at[1] != '\0';
+            }
+            if (*at == '\0') {
                 return false;
             }
             continue;
@@ -140,8 +152,8 @@ static void random_texts_that_pass_are_safe_in_every_dialect(void **state)
         }
         if (dr_sql_check_expression("w", text, &err) == DR_OK) {
             accepted++;
-            if (!stays_inside(text, "'\"") || !stays_inside(text, "'\"`") ||
-                !stays_inside(text, "'\"`]")) {
+            if (!stays_inside(text, "'\"", false) || !stays_inside(text, "'\"`", true) ||
+                !stays_inside(text, "'\"`", false) || !stays_inside(text, "'\"`]", false)) {
                 print_error("unsafe: %s\n", text);
                 fail();
             }
@@ -156,6 +168,7 @@ int main(void)
         cmocka_unit_test(plain_expressions_pass),
         cmocka_unit_test(whatever_could_leave_the_parentheses_is_refused),
         cmocka_unit_test(quotes_that_only_some_know_are_refused),
+        cmocka_unit_test(a_subquery_on_the_table_itself_is_noticed),
         cmocka_unit_test(length_has_a_limit),
         cmocka_unit_test(random_texts_that_pass_are_safe_in_every_dialect),
     };

@@ -72,6 +72,9 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
         return dr_fail(err, DR_REFUSED, "%s belongs to the database system and is never erased",
                        c->name);
     }
+    if (c->refusal != NULL) {
+        return dr_fail(err, DR_REFUSED, "%s: %s", c->name, c->refusal);
+    }
     if (c->has_triggers) {
         return dr_fail(err, DR_REFUSED,
                        "%s has triggers: erasing or restoring would run code that touches other "

@@ -146,58 +146,109 @@ static enum dr_code archive_batch(struct dr_step_run *run, const struct dr_batch
 
 /* The reply to an erase was lost. An archived batch is looked at when the step is begun again; of
  * one without archive nobody will know then what it was, so its count is made good at once. */
-static void count_lost_reply(struct dr_step_run *run)
+static uint64_t count_absent(struct dr_step_run *run)
 {
     struct dr_err err;
     struct dr_tally seen = {0};
-    if (dr_store_probe(run->env->session.store, &run->spec.range, run->env->batch, &seen, &err) ==
-        DR_OK) {
-        run->lease->mark.done += seen.absent;
+    enum dr_code rc =
+        dr_store_probe(run->env->session.store, &run->spec.range, run->env->batch, &seen, &err);
+    return rc == DR_OK ? seen.absent : 0;
+}
+
+struct erasing {
+    struct dr_step_run *run;
+    uint64_t archive_bytes; /* with this batch; 0 without an archive */
+};
+
+/* Everything that must be done before the batch is lost to the store. */
+static enum dr_code secure_batch(void *arg, struct dr_err *err)
+{
+    struct erasing *e = arg;
+    struct dr_step_run *run = e->run;
+    enum dr_code rc = DR_OK;
+    if (run->spec.with_archive) {
+        rc = archive_batch(run, run->env->batch, &e->archive_bytes, err);
     }
+    if (rc == DR_OK) {
+        rc = run->env->still_mine(run->env->arg, err);
+    }
+    return rc == DR_OK ? dr_fault_pass("erase.before", err) : rc;
+}
+
+static void note_erased(const struct erasing *e, const struct dr_tally *tally,
+                        struct dr_step_report *report)
+{
+    struct dr_step_run *run = e->run;
+    struct dr_progress_mark *m = &run->lease->mark;
+    dr_fault_mark("erase.after");
+    run->has_open_frame = false;
+    m->done += tally->erased;
+    m->archive_frames += run->spec.with_archive;
+    m->archive_bytes = e->archive_bytes;
+    dr_passes_note(&run->passes, run->env->batch, tally);
+    report->items = tally->erased;
 }
 
 static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *report,
                                 struct dr_err *err)
 {
-    struct dr_progress_mark *m = &run->lease->mark;
-    const struct dr_batch *b = run->env->batch;
+    struct erasing e = {.run = run};
     struct dr_tally tally = {0};
-    uint64_t length = 0;
-    enum dr_code rc = DR_OK;
-    if (run->spec.with_archive) {
-        rc = archive_batch(run, b, &length, err);
+    enum dr_code rc = secure_batch(&e, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_store_erase(run->env->session.store, &run->spec.range, run->env->batch, &tally, err);
+    /* Generated keys need not have been there: their absence says nothing. */
+    if (rc == DR_UNKNOWN && !run->spec.with_archive && run->spec.range.access != DR_BY_KEYS) {
+        run->lease->mark.done += count_absent(run);
     }
     if (rc == DR_OK) {
-        rc = run->env->still_mine(run->env->arg, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("erase.before", err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_store_erase(run->env->session.store, &run->spec.range, b, &tally, err);
-        /* Generated keys need not have been there: their absence says nothing. */
-        if (rc == DR_UNKNOWN && !run->spec.with_archive && run->spec.range.access != DR_BY_KEYS) {
-            count_lost_reply(run);
-        }
-    }
-    if (rc == DR_OK) {
-        dr_fault_mark("erase.after");
-        run->has_open_frame = false;
-        m->done += tally.erased;
-        m->archive_frames += run->spec.with_archive;
-        m->archive_bytes = run->spec.with_archive ? length : 0;
-        dr_passes_note(&run->passes, b, &tally);
-        report->items = tally.erased;
+        note_erased(&e, &tally, report);
     }
     return rc;
 }
 
-static enum dr_code advance(struct dr_step_run *run, bool is_end, struct dr_step_report *report,
+/* Reads and erases in one transaction, where the store can. */
+static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *budget,
+                               struct dr_step_report *report, bool *is_taken_out,
+                               struct dr_err *err)
+{
+    struct dr_batch *b = run->env->batch;
+    struct erasing e = {.run = run};
+    struct dr_take take = {.budget = budget,
+                           .from = &run->cursor,
+                           .before_commit = secure_batch,
+                           .arg = &e,
+                           .batch = b};
+    enum dr_code rc = dr_store_take(run->env->session.store, &run->spec.range, &take, err);
+    if (rc == DR_UNKNOWN && !run->spec.with_archive && count_absent(run) == b->count) {
+        run->lease->mark.done += take.count;
+    }
+    *is_taken_out = rc == DR_OK && take.count > 0;
+    if (*is_taken_out) {
+        note_erased(&e, &(struct dr_tally){.erased = take.count}, report);
+        report->read = b->looked > take.count ? b->looked : take.count;
+        report->bytes = b->bytes;
+    }
+    return rc;
+}
+
+static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *report,
                             struct dr_err *err)
 {
     const struct dr_range *range = &run->spec.range;
+    const struct dr_batch *b = run->env->batch;
+    run->cursor = b->after;
+    if (b->is_end) {
+        run->cursor.len = 0;
+    }
+    dr_step_note_cursor(run, false);
+    if (b->is_layered) {
+        dr_passes_note_layers(&run->passes);
+    }
     enum dr_code rc =
-        dr_passes_advance(&run->passes, range, is_end, &run->lease->mark, &report->is_done, err);
+        dr_passes_advance(&run->passes, range, b->is_end, &run->lease->mark, &report->is_done, err);
     /* A key store has no locks: a key that outlasts all passes was written during each of them,
      * and the verify step reports it like any other late write. */
     bool is_key_store = (dr_store_can(run->env->session.store) &
@@ -223,6 +274,13 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     own.items_max = is_look ? 1 : budget->items_max;
     own.with_values = run->spec.with_archive;
     enum dr_code rc = run->has_open_frame ? resolve_open_frames(run, err) : DR_OK;
+    bool is_taken = false;
+    if (rc == DR_OK && !is_look) {
+        rc = take_items(run, &own, report, &is_taken, err);
+    }
+    if (is_taken) {
+        return advance(run, report, err);
+    }
     if (rc == DR_OK) {
         rc = dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false,
                              err);
@@ -249,15 +307,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     if (b->count > 0) {
         rc = erase_items(run, report, err);
     }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    run->cursor = b->after;
-    if (b->is_end) {
-        run->cursor.len = 0;
-    }
-    dr_step_note_cursor(run, false);
-    return advance(run, b->is_end, report, err);
+    return rc == DR_OK ? advance(run, report, err) : rc;
 }
 
 const struct step_way *dr_step_way_erase(void)

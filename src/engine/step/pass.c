@@ -94,6 +94,11 @@ void dr_passes_note(struct passes *p, const struct dr_batch *batch, const struct
     }
 }
 
+void dr_passes_note_layers(struct passes *p)
+{
+    p->left.is_everything = p->left.is_everything || p->has_found;
+}
+
 static void start_next_pass(struct passes *p)
 {
     bool has_progress = p->left.is_everything

@@ -28,6 +28,8 @@ void dr_passes_fini(struct passes *p);
 bool dr_passes_is_cleared(const struct passes *p);
 /* Records the outcome of erasing a batch. */
 void dr_passes_note(struct passes *p, const struct dr_batch *batch, const struct dr_tally *tally);
+/* The range is erased layer by layer: only a pass that finds nothing clears it. */
+void dr_passes_note_layers(struct passes *p);
 /* Call after every batch; `is_end` when it was the last of a pass. Updates mark->pass. DR_CONFLICT
  * when pending items cannot be erased. */
 DR_MUST enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *range, bool is_end,

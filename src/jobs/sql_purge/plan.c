@@ -24,6 +24,8 @@ struct facts {
     const char *key_index;
     const char *plan;
     const char *advice;
+    const json_t *references; /* null if the store cannot check every cascade for children */
+    uint64_t referenced;      /* selected rows that other tables refer to */
     bool is_unique;
     bool uses_index;
     bool serves; /* an index narrows what the expression selects */
@@ -72,6 +74,8 @@ static enum dr_code read_facts(struct dr_plan *p, const struct dr_collection *c,
     f->is_unique = json_is_true(json_object_get(p->extra, "key_is_unique"));
     f->uses_index = json_is_true(json_object_get(p->extra, "uses_index"));
     f->matches_all = json_is_true(json_object_get(p->extra, "matches_all"));
+    f->references = json_object_get(p->extra, "references");
+    f->referenced = (uint64_t)json_integer_value(json_object_get(f->references, "rows"));
     enum dr_code rc = list_key(p, f, err);
     /* The few rows that an index finds may be sorted for each batch. */
     bool is_found_by_index =
@@ -87,7 +91,7 @@ static enum dr_code read_facts(struct dr_plan *p, const struct dr_collection *c,
 /* --- refusals -------------------------------------------------------------------------------- */
 
 /* "app.sessions (cascade), app.keys": texts, or objects with "table" and "rule". */
-static enum dr_code guard_cascades(struct dr_plan *p, struct dr_err *err)
+static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct dr_err *err)
 {
     const json_t *list = json_object_get(p->extra, "cascades");
     struct dr_str names;
@@ -105,9 +109,8 @@ static enum dr_code guard_cascades(struct dr_plan *p, struct dr_err *err)
     enum dr_code rc = DR_OK;
     if (names.len > 0) {
         rc = dr_fail(err, DR_REFUSED,
-                     "%s: deleting its rows would change rows of %s, which nobody archives; purge "
-                     "the children first, then drop those constraints or their rows are gone",
-                     p->target, dr_str_text(&names));
+                     "%s: deleting its rows would change rows of %s, which nobody archives; %s",
+                     p->target, dr_str_text(&names), remedy);
     }
     dr_str_fini(&names);
     return rc;
@@ -246,11 +249,38 @@ static void add_rows_scope(struct dr_plan *p, const struct facts *f)
 static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c,
                                 const struct facts *f, struct dr_err *err)
 {
-    enum dr_code rc = guard_cascades(p, err);
+    enum dr_code rc = DR_OK;
+    if (!json_is_object(f->references)) {
+        rc = guard_cascades(p,
+                            "use --with-children, which deletes the children first. Purging only "
+                            "rows without children needs a key, the right to read every child, and "
+                            "an expression that does not query a table that cascades to itself",
+                            err);
+    } else if (f->referenced > 0 && f->referenced >= c->rows_matched) {
+        rc = guard_cascades(
+            p, "use --with-children or --skip-referenced, or purge the children first", err);
+    }
     if (rc == DR_OK) {
         rc = dr_plan_guard_collection(p, c, err);
     }
     return rc == DR_OK ? guard_key(p, f, err) : rc;
+}
+
+static void tell_references(struct dr_plan *p, const struct facts *f, struct dr_plan_part *part)
+{
+    if (f->referenced > 0) {
+        dr_plan_warn(p, part,
+                     dr_plan_text(p,
+                                  "%s of the selected rows will stay, because rows of %s refer to "
+                                  "them; --with-children deletes those too",
+                                  dr_plan_count_text(p, f->referenced),
+                                  text_of(f->references, "tables", "other tables")));
+    }
+    if (json_is_true(json_object_get(f->references, "is_tree"))) {
+        dr_plan_add_scope(p, "order",
+                          "leaves first, one pass for each level; rows in a cycle or above a row "
+                          "that is not selected stay (see --with-children)");
+    }
 }
 
 static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
@@ -285,6 +315,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     w->range.is_spec_of_request = true;
     w->part.estimated = c->chunk[0].rows;
     w->part.is_estimate_known = c->chunk[0].is_rows_known;
+    tell_references(p, f, &w->part);
     dr_walk_add_steps(p, w, 1);
     return rc;
 }
@@ -336,6 +367,7 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
     bool is_drop = wants(p)->mode == DR_SQL_DROP;
     struct dr_collection seen = *c;
     seen.has_triggers = false; /* neither way runs triggers of rows */
+    seen.refusal = NULL;
     enum dr_code rc = dr_plan_guard_collection(p, &seen, err);
     if (rc != DR_OK) {
         return rc;
@@ -344,7 +376,7 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
         return dr_fail(err, DR_REFUSED,
                        "%s: other tables refer to it, so the server would refuse %s or they would "
                        "lose what they refer to; purge the children first and drop their "
-                       "constraints, or use \"mode\": \"rows\"",
+                       "constraints, or use \"mode\": \"rows\" or --with-children",
                        p->target, is_drop ? "to drop it" : "TRUNCATE");
     }
     if (!is_drop && strcmp(f->dialect, "sqlite") == 0) {

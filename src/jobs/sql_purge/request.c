@@ -252,6 +252,11 @@ static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, stru
     if (r->json == NULL) {
         return dr_fail_nomem(err);
     }
+    /* Without a database the adapter would read "a.b" as table b of schema a. */
+    if (strchr(dr_sql_purge_of(r)->table, '.') != NULL &&
+        json_object_set_new(r->json, "database", json_string(r->database)) != 0) {
+        return dr_fail_nomem(err);
+    }
     /* A table that goes as a whole is never walked. */
     if (dr_sql_purge_of(r)->mode != DR_SQL_ROWS &&
         json_object_set_new(r->json, "allow_no_key", json_true()) != 0) {

@@ -68,14 +68,40 @@ static enum dr_code connect_server(struct md_conn *c, const struct dr_sqldb_url 
     return DR_OK;
 }
 
-static enum dr_code note_read_only(void *arg, const struct dr_value *value, uint32_t count,
-                                   struct dr_err *err)
+static enum dr_code note_flag(void *arg, const struct dr_value *value, uint32_t count,
+                              struct dr_err *err)
 {
-    bool *is_read_only = arg;
+    bool *flag = arg;
     (void)err;
     assert(count == 1);
-    *is_read_only = value[0].type == DR_V_INT && value[0].i != 0;
+    *flag = value[0].type == DR_V_INT && value[0].i != 0;
     return DR_OK;
+}
+
+/* A time limit would end the same statement on every try; the URL's read_timeout applies instead.
+ * InnoDB cannot log statements at READ COMMITTED. If this user may not choose ROW, reading still
+ * works, and plans are refused with the reason. */
+static enum dr_code override_defaults(struct md_conn *c, struct dr_err *err)
+{
+    uint64_t affected = 0;
+    bool logs_statements = false;
+    enum dr_code rc =
+        md_run_text(c,
+                    mariadb_connection(c->mysql) ? "SET SESSION max_statement_time = 0"
+                                                 : "/*!50708 SET SESSION max_execution_time = 0 */",
+                    &affected, NULL, NULL, err);
+    if (rc == DR_OK) {
+        rc = md_run_text(c, "SELECT @@log_bin AND @@binlog_format = 'STATEMENT'", &affected,
+                         note_flag, &logs_statements, err);
+    }
+    if (rc == DR_OK && logs_statements) {
+        rc = md_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected, NULL, NULL, err);
+    }
+    if (rc == DR_DENIED) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
 }
 
 static enum dr_code set_session(struct md_conn *c, const struct dr_sqldb_url *u,
@@ -87,12 +113,15 @@ static enum dr_code set_session(struct md_conn *c, const struct dr_sqldb_url *u,
     (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s);
     enum dr_code rc = md_run_text(c, sql, &affected, NULL, NULL, err);
     if (rc == DR_OK) {
+        rc = override_defaults(c, err);
+    }
+    if (rc == DR_OK) {
         rc = md_run_text(c, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", &affected,
                          NULL, NULL, err);
     }
     if (rc == DR_OK) {
-        rc = md_run_text(c, "SELECT @@global.read_only", &affected, note_read_only,
-                         &info->is_read_only, err);
+        rc = md_run_text(c, "SELECT @@global.read_only", &affected, note_flag, &info->is_read_only,
+                         err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");

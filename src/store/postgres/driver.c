@@ -10,7 +10,9 @@
 
 enum { NUMBER_BYTES = 24, VERSION_CHECKS_CLIENT = 140000, IDLE_READS_MAX = 8 };
 
-/* One statement, for each costs a round trip. client_min_messages spares notices nobody reads. */
+/* One statement, for each costs a round trip. client_min_messages spares notices nobody reads.
+ * A role's statement_timeout would end the same statement on every try; the URL's read_timeout is
+ * the limit instead. Compiling a batch's statement takes longer than running it. */
 static const char session_setup[] =
     "SELECT set_config('TimeZone', 'UTC', false), set_config('DateStyle', 'ISO, YMD', false), "
     "set_config('IntervalStyle', 'postgres', false), set_config('extra_float_digits', '3', false), "
@@ -18,6 +20,8 @@ static const char session_setup[] =
     "set_config('lc_monetary', 'C', false), set_config('standard_conforming_strings', 'on', "
     "false), "
     "set_config('default_transaction_isolation', 'read committed', false), "
+    "set_config('statement_timeout', '0', false), "
+    "(SELECT set_config('jit', 'off', false) WHERE current_setting('jit', true) IS NOT NULL), "
     "set_config('client_min_messages', 'error', false), set_config('lock_timeout', '%us', false)";
 
 static const char *tls_name(const struct dr_sqldb_url *u)

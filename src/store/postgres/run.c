@@ -232,27 +232,6 @@ static enum dr_code read_value(const PGresult *result, int column, struct dr_val
     }
 }
 
-static enum dr_code give_row(const PGresult *result, dr_sqldb_row_fn row, void *arg,
-                             struct dr_err *err)
-{
-    int count = PQnfields(result);
-    struct dr_value *value = dr_calloc((size_t)count + 1, sizeof *value);
-    unsigned char **owned = dr_calloc((size_t)count + 1, sizeof *owned);
-    enum dr_code rc = value == NULL || owned == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (int i = 0; rc == DR_OK && i < count; i++) {
-        rc = read_value(result, i, &value[i], &owned[i], err);
-    }
-    if (rc == DR_OK) {
-        rc = row(arg, value, (uint32_t)count, err);
-    }
-    for (int i = 0; owned != NULL && i < count; i++) {
-        dr_free(owned[i]);
-    }
-    dr_free(owned);
-    dr_free(value);
-    return rc;
-}
-
 /* ---- one statement ---- */
 
 struct reading {
@@ -261,7 +240,36 @@ struct reading {
     void *arg;
     bool is_commit;
     uint64_t dropped;
+    struct dr_value *value; /* one row; all rows of a statement have the same columns */
+    unsigned char **owned;  /* its decoded byteas */
+    int count;
 };
+
+static enum dr_code give_row(const PGresult *result, struct reading *r, struct dr_err *err)
+{
+    if (r->value == NULL) {
+        r->count = PQnfields(result);
+        r->value = dr_calloc((size_t)r->count + 1, sizeof *r->value);
+        r->owned = dr_calloc((size_t)r->count + 1, sizeof *r->owned);
+    }
+    if (r->value == NULL || r->owned == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = DR_OK;
+    for (int i = 0; rc == DR_OK && i < r->count; i++) {
+        rc = read_value(result, i, &r->value[i], &r->owned[i], err);
+    }
+    if (rc == DR_OK) {
+        rc = r->row(r->arg, r->value, (uint32_t)r->count, err);
+    }
+    for (int i = 0; i < r->count; i++) {
+        if (r->owned[i] != NULL) {
+            dr_free(r->owned[i]);
+            r->owned[i] = NULL;
+        }
+    }
+    return rc;
+}
 
 void pg_stop_server(struct pg_conn *c)
 {
@@ -293,7 +301,7 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
             }
             return rc;
         }
-        return give_row(result, r->row, r->arg, err);
+        return give_row(result, r, err);
     case PGRES_TUPLES_OK:
     case PGRES_COMMAND_OK:
         note_affected(result, r->affected);
@@ -389,6 +397,8 @@ enum dr_code pg_run(void *impl, const char *sql, const struct dr_value *param, u
         rc = read_results(c, &r, err);
     }
 out:
+    dr_free(r.value);
+    dr_free(r.owned);
     free_params(&p);
     dr_str_fini(&text);
     return rc;

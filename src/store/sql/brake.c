@@ -28,9 +28,11 @@ void sa_judge(const struct sa_vitals *v, const struct sa_store *limits, struct d
                        v->replica);
         brake(out, WAIT_LONG_MS);
     } else if (v->lag_s > 0 && (uint64_t)v->lag_s > limits->lag_s_max) {
-        (void)snprintf(out->reason, sizeof out->reason,
-                       "replica %s is %" PRId64 " s behind, limit %" PRIu64 " s", v->replica,
-                       v->lag_s, limits->lag_s_max);
+        (void)snprintf(
+            out->reason, sizeof out->reason,
+            "replica %s is %" PRId64 " s behind, limit %" PRIu64 " s%s", v->replica, v->lag_s,
+            limits->lag_s_max,
+            v->is_standby ? "; if that is intended, add drover.ignoreStandby=NAME to the URL" : "");
         brake(out, WAIT_MS);
     } else if (v->history > 0 && (uint64_t)v->history > limits->history_max) {
         (void)snprintf(out->reason, sizeof out->reason,

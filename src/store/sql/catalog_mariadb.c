@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "store/sql/sql_private.h"
 
 /* ---- columns ---- */
@@ -55,6 +56,16 @@ static enum sa_class class_of(const struct dr_value *type, bool *is_sortable)
                : SA_PLAIN;
 }
 
+/* A 64th member is compared as a sign, and an empty one cannot be seen in a value. */
+static bool is_plain_set(const char *type)
+{
+    uint32_t members = 1;
+    for (const char *at = type; *at != '\0'; at++) {
+        members += *at == ',';
+    }
+    return members < 64 && strstr(type, "(''") == NULL && strstr(type, ",''") == NULL;
+}
+
 static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t count,
                                 struct dr_err *err)
 {
@@ -83,11 +94,17 @@ static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t co
         c->param = dr_arena_printf(t->arena, "CAST(? AS DECIMAL(%lld,%lld))",
                                    (long long)sa_int(&v[5]), (long long)sa_int(&v[6]));
     }
-    /* The catalog shows "?" for a character it cannot hold; such a name would not be found. */
-    if (sa_is(&v[2], "enum") && strchr(c->type, '?') == NULL) {
+    if (sa_is(&v[2], "bit")) {
+        c->param = "CAST(CONV(HEX(?), 16, 10) AS UNSIGNED)";
+        c->rank = c->param;
         c->is_sortable = true;
-        c->rank =
-            dr_arena_printf(t->arena, "FIELD(CAST(? AS BINARY), %s", c->type + strlen("enum("));
+    }
+    /* The catalog shows "?" for a character it cannot hold; such a name would not be found. */
+    if ((sa_is(&v[2], "enum") || (sa_is(&v[2], "set") && is_plain_set(c->type))) &&
+        strchr(c->type, '?') == NULL) {
+        c->is_sortable = true;
+        c->rank = dr_arena_printf(t->arena, "FIELD(CAST(? AS BINARY), %s",
+                                  c->type + strcspn(c->type, "(") + 1);
         if (c->rank == NULL) {
             return dr_fail_nomem(err);
         }
@@ -112,6 +129,28 @@ static enum dr_code take_index(void *arg, const struct dr_value *v, uint32_t cou
                               is_unusable, err);
 }
 
+/* An index that is hidden from the optimizer cannot be forced, so it is left out. */
+static enum dr_code load_indexes(struct sa_store *s, struct sa_table *t, struct dr_err *err)
+{
+    struct sa_query q;
+    const struct dr_value schema = sa_text(t->schema);
+    const struct dr_value name = sa_text(t->name);
+    const char *visible = s->info->is_mysql ? "IS_VISIBLE = 'YES'" : "IGNORED = 'NO'";
+    bool can_hide = s->info->version >= (s->info->is_mysql ? 80000U : 100600U);
+    sa_query_init(&q, s);
+    dr_str_addf(
+        &q.text,
+        "SELECT INDEX_NAME, NON_UNIQUE, COLUMN_NAME, COLLATION, SUB_PART, INDEX_TYPE FROM "
+        "information_schema.STATISTICS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND %s ORDER BY "
+        "INDEX_NAME, SEQ_IN_INDEX",
+        can_hide ? visible : "TRUE");
+    sa_bind(&q, &schema);
+    sa_bind(&q, &name);
+    enum dr_code rc = sa_query_rows(s, &q, take_index, t, err);
+    sa_query_fini(&q);
+    return rc;
+}
+
 /* ---- what hangs on the table ---- */
 
 static enum dr_code take_trigger(void *arg, const struct dr_value *v, uint32_t count,
@@ -125,29 +164,95 @@ static enum dr_code take_trigger(void *arg, const struct dr_value *v, uint32_t c
     return t->triggers == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
+struct foreign_key {
+    const char *schema, *table, *name;
+};
+
+struct foreign_keys {
+    struct sa_table *table;
+    struct foreign_key *key; /* of each child */
+    size_t room;
+    struct sa_child *child; /* whose columns are being read */
+};
+
 static enum dr_code take_child(void *arg, const struct dr_value *v, uint32_t count,
                                struct dr_err *err)
 {
-    struct sa_table *t = arg;
-    char *schema = count < 3 ? NULL : sa_copy(t->arena, &v[0]);
-    char *name = schema == NULL ? NULL : sa_copy(t->arena, &v[1]);
-    if (name == NULL) {
+    struct foreign_keys *keys = arg;
+    struct sa_table *t = keys->table;
+    if (count < 4 || !DR_ARRAY_GROW_IN(t->arena, keys->key, t->child_count, keys->room)) {
         return dr_fail_nomem(err);
     }
-    const char *rule = sa_is(&v[2], "CASCADE")       ? "cascade"
-                       : sa_is(&v[2], "SET NULL")    ? "set null"
-                       : sa_is(&v[2], "SET DEFAULT") ? "set default"
-                                                     : NULL;
-    if (rule == NULL && strcmp(schema, t->schema) == 0 && strcmp(name, t->name) == 0) {
-        return DR_OK; /* a table that refers to itself can still be erased */
-    }
+    struct foreign_key key = {sa_copy(t->arena, &v[0]), sa_copy(t->arena, &v[1]),
+                              sa_copy(t->arena, &v[3])};
+    keys->key[t->child_count] = key;
+    const char *schema = key.schema == NULL ? NULL : sa_quote(t->arena, key.schema);
+    const char *table = key.table == NULL ? NULL : sa_quote(t->arena, key.table);
     struct sa_child *child = sa_new_child(t);
-    if (child == NULL) {
+    if (schema == NULL || table == NULL || key.name == NULL || child == NULL) {
         return dr_fail_nomem(err);
     }
-    child->rule = rule;
-    child->name = dr_arena_printf(t->arena, "%s.%s", schema, name);
-    return child->name == NULL ? dr_fail_nomem(err) : DR_OK;
+    child->rule = sa_is(&v[2], "CASCADE")       ? "cascade"
+                  : sa_is(&v[2], "SET NULL")    ? "set null"
+                  : sa_is(&v[2], "SET DEFAULT") ? "set default"
+                                                : NULL;
+    child->is_self = strcmp(key.schema, t->schema) == 0 && strcmp(key.table, t->name) == 0;
+    child->is_indexed = true; /* InnoDB insists on it */
+    child->name = dr_arena_printf(t->arena, "%s.%s", key.schema, key.table);
+    child->quoted = dr_arena_printf(t->arena, "%s.%s", schema, table);
+    return child->name == NULL || child->quoted == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code take_child_column(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                      struct dr_err *err)
+{
+    const struct foreign_keys *keys = arg;
+    return sa_add_child_column(keys->table, keys->child, &v[0], &v[1], err);
+}
+
+static enum dr_code try_child(struct sa_store *s, const struct sa_table *t, struct sa_child *child,
+                              struct dr_err *err)
+{
+    struct sa_query q;
+    sa_query_init(&q, s);
+    dr_str_addf(&q.text, "SELECT 1 FROM %s, %s drover_child WHERE %s LIMIT 0", t->quoted,
+                child->quoted, child->join);
+    enum dr_code rc = sa_query_exec(s, &q, NULL, err);
+    sa_query_fini(&q);
+    child->is_readable = rc == DR_OK;
+    if (rc == DR_DENIED || rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code load_children(struct sa_store *s, struct sa_table *t, struct dr_err *err)
+{
+    struct foreign_keys keys = {.table = t};
+    const struct dr_value parent[] = {sa_text(t->schema), sa_text(t->name)};
+    enum dr_code rc = dr_sqldb_query(
+        s->db,
+        "SELECT CONSTRAINT_SCHEMA, TABLE_NAME, DELETE_RULE, CONSTRAINT_NAME FROM "
+        "information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_SCHEMA = ? AND "
+        "REFERENCED_TABLE_NAME = ? ORDER BY 1, 2",
+        parent, 2, take_child, &keys, err);
+    for (uint32_t i = 0; rc == DR_OK && i < t->child_count; i++) {
+        const struct foreign_key *key = &keys.key[i];
+        const struct dr_value param[] = {sa_text(key->schema), sa_text(key->table),
+                                         sa_text(key->name)};
+        keys.child = &t->child[i];
+        rc = dr_sqldb_query(
+            s->db,
+            "SELECT COLUMN_NAME, REFERENCED_COLUMN_NAME FROM information_schema.KEY_COLUMN_USAGE "
+            "WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND CONSTRAINT_NAME = ? AND "
+            "REFERENCED_COLUMN_NAME IS NOT NULL",
+            param, 3, take_child_column, &keys, err);
+        if (rc == DR_OK && keys.child->join != NULL) {
+            rc = try_child(s, t, keys.child, err);
+        }
+    }
+    return rc;
 }
 
 static enum dr_code take_kind(void *arg, const struct dr_value *v, uint32_t count,
@@ -155,7 +260,8 @@ static enum dr_code take_kind(void *arg, const struct dr_value *v, uint32_t coun
 {
     struct sa_table *t = arg;
     (void)err;
-    if (count >= 4) {
+    if (count >= 5) {
+        t->is_transactional = sa_is(&v[4], "InnoDB");
         t->is_versioned = sa_is(&v[0], "SYSTEM VERSIONED");
         t->is_view = !t->is_versioned && !sa_is(&v[0], "BASE TABLE");
         t->rows_estimate = v[1].type == DR_V_NULL ? -1 : sa_int(&v[1]);
@@ -172,24 +278,16 @@ enum dr_code sa_load_mariadb(struct sa_store *s, struct sa_table *t, struct dr_e
         dr_sqldb_row_fn row;
     } asked[] = {
         {"SELECT TABLE_TYPE, TABLE_ROWS, CAST(COALESCE(DATA_LENGTH + INDEX_LENGTH, 0) AS SIGNED), "
-         "CONCAT(COALESCE(CREATE_OPTIONS, ''), '') FROM information_schema.TABLES WHERE "
+         "CONCAT(COALESCE(CREATE_OPTIONS, ''), ''), ENGINE FROM information_schema.TABLES WHERE "
          "TABLE_SCHEMA = ? AND TABLE_NAME = ?",
          take_kind},
         {"SELECT COLUMN_NAME, COLUMN_TYPE, DATA_TYPE, IS_NULLABLE, EXTRA, NUMERIC_PRECISION, "
          "NUMERIC_SCALE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? "
          "ORDER BY ORDINAL_POSITION",
          take_column},
-        {"SELECT INDEX_NAME, NON_UNIQUE, COLUMN_NAME, COLLATION, SUB_PART, INDEX_TYPE FROM "
-         "information_schema.STATISTICS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? ORDER BY "
-         "INDEX_NAME, SEQ_IN_INDEX",
-         take_index},
         {"SELECT TRIGGER_NAME FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = ? AND "
          "EVENT_OBJECT_TABLE = ? ORDER BY TRIGGER_NAME",
          take_trigger},
-        {"SELECT CONSTRAINT_SCHEMA, TABLE_NAME, DELETE_RULE FROM "
-         "information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_SCHEMA = ? AND "
-         "REFERENCED_TABLE_NAME = ? ORDER BY 1, 2",
-         take_child},
     };
     static const char *const systems[] = {"mysql", "information_schema", "performance_schema",
                                           "sys"};
@@ -197,6 +295,12 @@ enum dr_code sa_load_mariadb(struct sa_store *s, struct sa_table *t, struct dr_e
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof asked / sizeof asked[0]; i++) {
         rc = dr_sqldb_query(s->db, asked[i].sql, param, 2, asked[i].row, t, err);
+    }
+    if (rc == DR_OK) {
+        rc = load_indexes(s, t, err);
+    }
+    if (rc == DR_OK) {
+        rc = load_children(s, t, err);
     }
     for (size_t i = 0; i < sizeof systems / sizeof systems[0]; i++) {
         t->is_system = t->is_system || strcasecmp(t->schema, systems[i]) == 0;

@@ -2,6 +2,7 @@
 /* Owns what PostgreSQL's catalogs say of a table. */
 #include <string.h>
 #include <strings.h>
+#include <text/store/sql/children_postgres.sql.h>
 
 #include "store/sql/sql_private.h"
 
@@ -80,23 +81,26 @@ static enum dr_code take_child(void *arg, const struct dr_value *v, uint32_t cou
                                struct dr_err *err)
 {
     struct sa_table *t = arg;
-    char *name = count < 3 ? NULL : sa_copy(t->arena, &v[0]);
-    if (name == NULL) {
-        return dr_fail_nomem(err);
+    if (count < 9) {
+        return dr_fail(err, DR_CORRUPT, "%s: its foreign keys cannot be read", t->shown);
     }
-    const char *rule = sa_is(&v[1], "c")   ? "cascade"
-                       : sa_is(&v[1], "n") ? "set null"
-                       : sa_is(&v[1], "d") ? "set default"
-                                           : NULL;
-    if (rule == NULL && sa_int(&v[2]) != 0) {
-        return DR_OK; /* a table that refers to itself can still be erased */
-    }
-    struct sa_child *child = sa_new_child(t);
+    bool is_next = t->child_count == 0 || sa_int(&v[6]) == 1;
+    struct sa_child *child = is_next ? sa_new_child(t) : &t->child[t->child_count - 1];
     if (child == NULL) {
         return dr_fail_nomem(err);
     }
-    *child = (struct sa_child){.name = name, .rule = rule};
-    return DR_OK;
+    child->name = sa_copy(t->arena, &v[0]);
+    child->quoted = sa_copy(t->arena, &v[1]);
+    child->rule = sa_is(&v[2], "c")   ? "cascade"
+                  : sa_is(&v[2], "n") ? "set null"
+                  : sa_is(&v[2], "d") ? "set default"
+                                      : NULL;
+    child->is_self = sa_int(&v[3]) != 0;
+    child->is_readable = sa_int(&v[4]) != 0;
+    child->is_indexed = sa_int(&v[5]) != 0;
+    return child->name == NULL || child->quoted == NULL
+               ? dr_fail_nomem(err)
+               : sa_add_child_column(t, child, &v[7], &v[8], err);
 }
 
 static enum dr_code take_kind(void *arg, const struct dr_value *v, uint32_t count,
@@ -108,6 +112,7 @@ static enum dr_code take_kind(void *arg, const struct dr_value *v, uint32_t coun
     }
     bool is_plain = sa_is(&v[0], "r");
     t->is_partitioned = sa_is(&v[0], "p");
+    t->is_transactional = true;
     t->is_view = !is_plain && !t->is_partitioned;
     t->rows_estimate = sa_int(&v[1]);
     t->bytes = (uint64_t)sa_int(&v[2]);
@@ -152,12 +157,6 @@ static const char index_sql[] =
     "i.indrelid AND a.attnum = i.indkey[k - 1] AND a.attnum > 0 LEFT JOIN pg_catalog.pg_opclass o "
     "ON o.oid = i.indclass[k - 1] WHERE i.indrelid = (" RELATION ") ORDER BY x.relname, k";
 
-static const char child_sql[] =
-    "SELECT n.nspname || '.' || r.relname, f.confdeltype::text, (f.conrelid = f.confrelid)::int "
-    "FROM pg_catalog.pg_constraint f JOIN pg_catalog.pg_class r ON r.oid = f.conrelid JOIN "
-    "pg_catalog.pg_namespace n ON n.oid = r.relnamespace WHERE f.contype = 'f' AND f.conparentid "
-    "= 0 AND f.confrelid = (" RELATION ") ORDER BY 1, f.conname";
-
 enum dr_code sa_load_postgres(struct sa_store *s, struct sa_table *t, struct dr_err *err)
 {
     static const struct {
@@ -167,7 +166,7 @@ enum dr_code sa_load_postgres(struct sa_store *s, struct sa_table *t, struct dr_
         {kind_sql, take_kind},
         {column_sql, take_column},
         {index_sql, take_index},
-        {child_sql, take_child},
+        {children_postgres_sql, take_child},
     };
     struct dr_value param[2] = {sa_text(t->schema), sa_text(t->name)};
     enum dr_code rc = DR_OK;

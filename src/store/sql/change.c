@@ -282,11 +282,13 @@ static uint64_t pick_absent(const struct sa_change *c, const uint64_t *pick, uin
     return found;
 }
 
-/* Give items that were not met yet the state `mark` when a row of that key (and selected, if asked)
- * is there. */
+enum condition { ANY_ROW, SELECTED_ROW, UNREFERENCED_ROW };
+
+/* Give items that were not met yet the state when such a row of that key is there. */
 static enum dr_code mark_rest(struct sa_change *c, const uint64_t *pick, uint64_t count,
-                              bool is_selected, enum sa_state state, struct dr_err *err)
+                              enum condition condition, enum sa_state state, struct dr_err *err)
 {
+    bool is_selected = condition == SELECTED_ROW;
     struct sa_query q;
     bool is_first = true;
     struct mark m = {.change = c, .state = state};
@@ -299,6 +301,9 @@ static enum dr_code mark_rest(struct sa_change *c, const uint64_t *pick, uint64_
     sa_add_keys(&q, c->table, c->key, pick, 0, count);
     if (is_selected) {
         sa_add_selection(&q, &c->walk, &is_first);
+    }
+    if (condition == UNREFERENCED_ROW) {
+        sa_add_unreferenced(&q, &c->walk, &is_first);
     }
     enum dr_code rc = sa_query_rows(c->store, &q, take_mark, &m, err);
     sa_query_fini(&q);
@@ -340,15 +345,35 @@ static enum dr_code look_at_some(struct sa_change *c, const uint64_t *pick, uint
     uint64_t rest = pick_absent(c, pick, count, left);
     if (rc == DR_OK && rest > 0 && is_locking) {
         c->strangers = 0;
-        rc = mark_rest(c, left, rest, !c->has_values, SA_LOCKED, err);
+        rc = mark_rest(c, left, rest, c->has_values ? ANY_ROW : SELECTED_ROW, SA_LOCKED, err);
         rest = pick_absent(c, pick, count, left);
     }
     if (rc == DR_OK && rest > 0 && !c->has_values) {
         c->strangers = 0;
-        rc = mark_rest(c, left, rest, false, SA_CHANGED, err);
+        rc = mark_rest(c, left, rest, ANY_ROW, SA_CHANGED, err);
     }
     if (rc == DR_OK) {
         note_strangers(c, pick, count);
+    }
+    return rc;
+}
+
+/* Locked rows can get no new children. This must be a statement of its own, so that it sees every
+ * child that was committed before the lock. */
+static enum dr_code spare_referenced(struct sa_change *c, const uint64_t *pick, uint64_t count,
+                                     uint64_t *locked, struct dr_err *err)
+{
+    uint64_t found = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        if (c->state[pick[i]] == SA_SAME) {
+            c->state[pick[i]] = SA_ABSENT;
+            locked[found++] = pick[i];
+        }
+    }
+    enum dr_code rc =
+        found == 0 ? DR_OK : mark_rest(c, locked, found, UNREFERENCED_ROW, SA_SAME, err);
+    for (uint64_t i = 0; i < found; i++) {
+        c->state[locked[i]] = c->state[locked[i]] == SA_SAME ? SA_SAME : SA_CHANGED;
     }
     return rc;
 }
@@ -365,6 +390,9 @@ enum dr_code sa_look_at(struct sa_change *c, const uint64_t *pick, uint64_t coun
     for (uint64_t from = 0; rc == DR_OK && from < count; from += each) {
         uint64_t some = count - from < each ? count - from : each;
         rc = look_at_some(c, pick + from, some, look, left, err);
+        if (rc == DR_OK && look == SA_LOOK_LOCK && c->walk.checks_references) {
+            rc = spare_referenced(c, pick + from, some, left, err);
+        }
     }
     return rc;
 }

@@ -17,7 +17,7 @@
 #include "base/fault.h"
 #include "store/sql/sql_private.h"
 
-enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20 };
+enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256 };
 
 static enum dr_code refuse_code(const struct sa_change *c, struct dr_err *err)
 {
@@ -29,12 +29,11 @@ static enum dr_code refuse_code(const struct sa_change *c, struct dr_err *err)
                      "table %s has triggers or rules (%s); erasing its rows would run them and "
                      "change other rows",
                      c->table->shown, c->table->triggers);
-    } else if (sa_has_cascades(c->table)) {
+    } else if (c->walk.may_cascade) {
         sa_add_cascades(c->table, &children);
         rc = dr_fail(err, DR_REFUSED,
-                     "erasing rows of %s would change rows of other tables: %s; erase the children "
-                     "first and drop the rule, because a cascade can be neither throttled nor "
-                     "undone",
+                     "erasing rows of %s would change rows of other tables: %s; a cascade can be "
+                     "neither throttled nor undone, so use drover sql purge --with-children",
                      c->table->shown, dr_str_text(&children));
     }
     dr_str_fini(&children);
@@ -92,7 +91,8 @@ static bool is_span(const struct sa_change *c)
 {
     const struct sa_table *t = c->table;
     uint64_t count = c->batch->count;
-    bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && count > 1;
+    bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && count > 1 &&
+                    t->is_transactional && !c->walk.checks_references;
     for (uint64_t i = 0; is_plain && i < count; i++) {
         is_plain = !c->is_double[i];
     }
@@ -100,19 +100,20 @@ static bool is_span(const struct sa_change *c)
         is_plain = dr_value_compare(&c->key[k], &c->key[(count - 1) * t->key_count + k]) == 0;
     }
     /* MySQL forbids to delete from a table that the condition reads. */
-    return is_plain &&
-           (c->walk.spec.where == NULL || strcasestr(c->walk.spec.where, "select") == NULL);
+    return is_plain && (c->store->is_pg || c->walk.spec.where == NULL ||
+                        strcasestr(c->walk.spec.where, "select") == NULL);
 }
 
 static void add_side(struct sa_change *c, struct sa_query *q, const struct dr_value *key,
-                     const char *sign)
+                     uint32_t from, const char *sign)
 {
     const struct sa_table *t = c->table;
-    dr_str_addc(&q->text, '(');
-    sa_add_key_columns(q, t);
+    for (uint32_t k = from; k < t->key_count; k++) {
+        dr_str_addf(&q->text, "%s%s", k == from ? "(" : ", ", t->column[t->key[k]].quoted);
+    }
     dr_str_addf(&q->text, ") %s (", sign);
-    for (uint32_t k = 0; k < t->key_count; k++) {
-        dr_str_add(&q->text, k == 0 ? "" : ", ");
+    for (uint32_t k = from; k < t->key_count; k++) {
+        dr_str_add(&q->text, k == from ? "" : ", ");
         sa_add_value(q, &t->column[t->key[k]], &key[k]);
     }
     dr_str_addc(&q->text, ')');
@@ -123,17 +124,19 @@ static void add_span(struct sa_change *c, struct sa_query *q, bool *is_first)
     const struct sa_table *t = c->table;
     const struct dr_value *first = c->key;
     const struct dr_value *last = &c->key[(c->batch->count - 1) * t->key_count];
-    uint32_t equal = t->key_count - 1;
+    uint32_t equal = 0;
     sa_add_and(q, is_first);
-    if (c->store->is_pg && equal > 0) {
-        add_side(c, q, first, ">=");
+    /* PostgreSQL ends an index scan by the first column of a row comparison only. */
+    for (; equal + 1 < t->key_count && dr_value_compare(&first[equal], &last[equal]) == 0;
+         equal++) {
+        sa_add_equal(q, &t->column[t->key[equal]], &first[equal]);
         dr_str_add(&q->text, " AND ");
-        add_side(c, q, last, "<=");
+    }
+    if (equal + 1 < t->key_count) {
+        add_side(c, q, first, equal, ">=");
+        dr_str_add(&q->text, " AND ");
+        add_side(c, q, last, equal, "<=");
     } else {
-        for (uint32_t k = 0; k < equal; k++) {
-            sa_add_equal(q, &t->column[t->key[k]], &first[k]);
-            dr_str_add(&q->text, " AND ");
-        }
         const struct sa_column *column = &t->column[t->key[equal]];
         sa_add_compare(q, column, ">=", &first[equal]);
         dr_str_add(&q->text, " AND ");
@@ -178,11 +181,30 @@ static enum dr_code delete_span(struct sa_change *c, bool *is_done_out, struct d
     return rc;
 }
 
-/* Does a DELETE give back what it took? PostgreSQL's does, and MariaDB's, whose lock waits can be
- * switched off for one statement from 10.3 on; MySQL's does not. */
-static bool gives_back(const struct sa_store *s)
+/* MariaDB can switch lock waits off for one statement; MySQL cannot. */
+static bool can_skip_waits(const struct sa_store *s)
 {
-    return s->is_pg || (!s->info->is_mysql && s->info->version >= 100300);
+    return !s->is_pg && !s->info->is_mysql && s->info->version >= 100300;
+}
+
+bool sa_can_delete_first(const struct sa_store *s, const struct sa_table *t)
+{
+    return t->is_transactional && (s->is_pg || can_skip_waits(s));
+}
+
+enum dr_code sa_limit_lock_waits(struct sa_store *s, struct dr_err *err)
+{
+    return s->is_pg ? dr_sqldb_exec(s->db, "SET LOCAL lock_timeout = '50ms'", NULL, 0, NULL, err)
+                    : DR_OK;
+}
+
+/* Even a locked row may have to wait, for its entry in another index. Whoever holds that entry is
+ * waiting for the row, and InnoDB would end the deadlock at the application's expense. */
+void sa_add_delete(const struct sa_change *c, struct sa_query *q)
+{
+    dr_str_addf(&q->text, "%sDELETE FROM %s",
+                can_skip_waits(c->store) ? "SET STATEMENT innodb_lock_wait_timeout=0 FOR " : "",
+                c->table->from);
 }
 
 /* Delete the span and look at what came back. Rows that others hold end the statement at once, or
@@ -191,18 +213,13 @@ static enum dr_code delete_and_look(struct sa_change *c, struct dr_err *err)
 {
     struct sa_query q;
     bool is_first = true;
-    enum dr_code rc = DR_OK;
     c->strangers = 0;
-    if (c->store->is_pg) {
-        rc = dr_sqldb_exec(c->store->db, "SET LOCAL lock_timeout = '50ms'", NULL, 0, NULL, err);
-    }
+    enum dr_code rc = sa_limit_lock_waits(c->store, err);
     if (rc != DR_OK) {
         return rc;
     }
     sa_query_init_in(&q, c->store, &c->walk);
-    dr_str_addf(&q.text, "%sDELETE FROM %s",
-                c->store->is_pg ? "" : "SET STATEMENT innodb_lock_wait_timeout=0 FOR ",
-                c->table->from);
+    sa_add_delete(c, &q);
     add_span(c, &q, &is_first);
     sa_add_delete_order(&q, c->table, c->batch->count + 1); /* one more tells that it is too many */
     dr_str_add(&q.text, " RETURNING ");
@@ -246,11 +263,13 @@ static enum dr_code delete_some(struct sa_change *c, const uint64_t *pick, uint6
     struct sa_query q;
     uint64_t affected = 0;
     sa_query_init(&q, c->store);
-    dr_str_addf(&q.text, "DELETE FROM %s WHERE ", c->table->from);
+    sa_add_delete(c, &q);
+    dr_str_add(&q.text, " WHERE ");
     sa_add_keys(&q, c->table, c->key, pick, 0, count);
     sa_add_delete_order(&q, c->table, count);
     enum dr_code rc = sa_query_exec(c->store, &q, &affected, err);
     sa_query_fini(&q);
+    c->has_yielded = rc == DR_BUSY && can_skip_waits(c->store);
     if (rc == DR_OK && affected != count) {
         rc = dr_fail(err, DR_CONFLICT,
                      "%s: %" PRIu64 " rows were deleted where %" PRIu64
@@ -285,7 +304,7 @@ static enum dr_code erase_span(struct sa_change *c, bool *is_done_out, struct dr
 {
     bool is_whole = false;
     *is_done_out = false;
-    if (gives_back(c->store)) {
+    if (sa_can_delete_first(c->store, c->table)) {
         return take_span(c, is_done_out, err);
     }
     enum dr_code rc = lock_span(c, &is_whole, err);
@@ -330,11 +349,21 @@ static enum dr_code erase_picked(struct sa_change *c, const uint64_t *pick, uint
     return rc;
 }
 
-static void note_erased(struct sa_change *c, const uint64_t *pick, uint64_t count)
+/* One transaction, counted. The items of one that failed or gave way count as locked. */
+static enum dr_code try_erase(struct sa_change *c, const uint64_t *pick, uint64_t count,
+                              bool is_span_tried, struct dr_err *err)
 {
+    c->has_yielded = false;
+    enum dr_code rc = erase_picked(c, pick, count, is_span_tried, err);
     for (uint64_t i = 0; i < count; i++) {
+        c->state[pick[i]] = rc == DR_OK ? c->state[pick[i]] : SA_LOCKED;
         c->tally->erased += c->state[pick[i]] == SA_SAME;
     }
+    if (c->has_yielded) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
 }
 
 static uint64_t pick_locked(const struct sa_change *c, uint64_t *pick)
@@ -353,20 +382,20 @@ static uint64_t pick_locked(const struct sa_change *c, uint64_t *pick)
 static enum dr_code erase_locked(struct sa_change *c, uint64_t *pick, struct dr_err *err)
 {
     uint64_t count = pick_locked(c, pick);
+    uint64_t each = c->has_yielded ? RETRY_ROWS_FIRST : count;
     for (int i = 0; i < LOCK_TRIES_MAX && count > 0; i++) {
-        struct dr_err other = {0};
+        bool has_yielded = false;
         (void)dr_wait_ms((uint64_t)LOCK_WAIT_MS << i, NULL, NULL);
-        enum dr_code rc = erase_picked(c, pick, count, false, &other);
-        if (rc == DR_UNKNOWN) {
-            return dr_fail(err, rc, "%s", other.msg);
-        }
-        if (rc != DR_OK) {
-            for (uint64_t k = 0; k < count; k++) {
-                c->state[pick[k]] = SA_LOCKED;
+        for (uint64_t from = 0; from < count; from += each) {
+            struct dr_err other = {0};
+            enum dr_code rc =
+                try_erase(c, pick + from, count - from < each ? count - from : each, false, &other);
+            if (rc != DR_OK) {
+                return rc == DR_UNKNOWN ? dr_fail(err, rc, "%s", other.msg) : DR_OK;
             }
-            return DR_OK;
+            has_yielded = has_yielded || c->has_yielded;
         }
-        note_erased(c, pick, count);
+        each = has_yielded ? (each + 3) / 4 : each; /* so that one busy row holds back no other */
         count = pick_locked(c, pick);
     }
     return DR_OK;
@@ -384,11 +413,10 @@ static enum dr_code erase_keys(struct sa_change *c, struct dr_err *err)
             pick[count++] = i;
         }
     }
-    enum dr_code rc = erase_picked(c, pick, count, is_span(c), err);
+    enum dr_code rc = try_erase(c, pick, count, is_span(c), err);
     if (rc != DR_OK) {
         return rc;
     }
-    note_erased(c, pick, count);
     rc = erase_locked(c, pick, err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         c->tally->changed +=
@@ -399,7 +427,7 @@ static enum dr_code erase_keys(struct sa_change *c, struct dr_err *err)
     return rc;
 }
 
-static void remember_table(struct sa_store *s, const char *name)
+void sa_remember_table(struct sa_store *s, const char *name)
 {
     if (s->last_table == NULL || strcmp(s->last_table, name) != 0) {
         dr_free(s->last_table);
@@ -417,7 +445,7 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
     }
     rc = rc == DR_OK ? refuse_code(&c, err) : rc;
     if (rc == DR_OK) {
-        remember_table(impl, r->collection);
+        sa_remember_table(impl, r->collection);
         rc = c.table->key_count == 0 ? sa_keyless_erase(&c, err) : erase_keys(&c, err);
     }
     if (rc != DR_OK) {

@@ -148,7 +148,9 @@ static void add_column(struct sa_query *q, const struct sa_column *c)
 static void add_bytes(struct sa_query *q, const struct sa_column *c)
 {
     if (c->class == SA_BLOB) {
-        dr_str_addf(&q->text, q->is_pg || c->is_sortable ? "%s" : "CAST(%s AS BINARY)", c->quoted);
+        dr_str_addf(&q->text,
+                    q->is_pg || (c->is_sortable && c->rank == NULL) ? "%s" : "CAST(%s AS BINARY)",
+                    c->quoted);
     } else if (q->is_pg) {
         dr_str_addf(&q->text, "%s::text COLLATE \"C\"", c->quoted);
     } else {

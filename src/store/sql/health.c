@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
+#include <text/store/sql/standby_lag.sql.h>
 
 #include "obs/log.h"
 #include "store/sql/sql_private.h"
@@ -30,7 +31,18 @@ static enum dr_code take_reading(void *arg, const struct dr_value *v, uint32_t c
     return DR_OK;
 }
 
-/* Ask for one vital; a refusal or an unknown catalog makes us blind for it. */
+/* A refusal or an unknown catalog makes us blind for that vital. */
+static enum dr_code accept_blindness(struct sa_store *s, enum sa_brake brake, enum dr_code rc,
+                                     struct dr_err *err)
+{
+    if (rc == DR_DENIED || rc == DR_NOT_FOUND || rc == DR_INPUT || rc == DR_UNSUPPORTED) {
+        s->blind |= brake;
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
 static enum dr_code read_vital(struct sa_store *s, enum sa_brake brake, const char *sql,
                                const char *param, struct reading *out, struct dr_err *err)
 {
@@ -43,12 +55,7 @@ static enum dr_code read_vital(struct sa_store *s, enum sa_brake brake, const ch
         return DR_OK;
     }
     enum dr_code rc = dr_sqldb_query(s->db, sql, &v, param == NULL ? 0 : 1, take_reading, out, err);
-    if (rc == DR_DENIED || rc == DR_NOT_FOUND || rc == DR_INPUT || rc == DR_UNSUPPORTED) {
-        s->blind |= brake;
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    return rc;
+    return accept_blindness(s, brake, rc, err);
 }
 
 /* ---- MariaDB and MySQL ---- */
@@ -74,8 +81,8 @@ static enum dr_code read_mariadb(struct sa_store *s, struct sa_vitals *out, stru
     if (rc == DR_OK) {
         rc = read_vital(s, SA_BRAKE_WAITS,
                         "SELECT 'waits', count(*) FROM information_schema.INNODB_TRX WHERE "
-                        "trx_state = 'LOCK WAIT' AND trx_wait_started < CURRENT_TIMESTAMP - "
-                        "INTERVAL 5 SECOND",
+                        "trx_state = 'LOCK WAIT' AND trx_wait_started < "
+                        "CONVERT_TZ(NOW() - INTERVAL 5 SECOND, '+00:00', 'SYSTEM')",
                         NULL, &r, err);
         out->lock_waits = r.value;
     }
@@ -84,10 +91,12 @@ static enum dr_code read_mariadb(struct sa_store *s, struct sa_vitals *out, stru
 
 /* The columns of SHOW SLAVE STATUS have no names here; their order has been the same since 5.0. */
 enum { SLAVE_IO_RUNNING = 10, SLAVE_SQL_RUNNING = 11, SECONDS_BEHIND = 32 };
+enum { MYSQL_SQL_DELAY = 42, MARIADB_SQL_DELAY = 47 };
 
 struct slave {
-    uint32_t skipped; /* columns in front of the well-known ones */
-    int64_t lag_s;    /* the worst channel's; -1: none replicates */
+    uint32_t skipped;  /* columns in front of the well-known ones */
+    int64_t lag_s;     /* the worst channel's; -1: none replicates */
+    uint32_t delay_at; /* the column SQL_Delay */
     bool is_stopped;
 };
 
@@ -101,11 +110,13 @@ static enum dr_code take_slave(void *arg, const struct dr_value *v, uint32_t cou
         return DR_OK;
     }
     v += s->skipped;
+    int64_t delay_s = count > s->skipped + s->delay_at ? sa_int(&v[s->delay_at]) : 0;
+    int64_t lag_s = sa_int(&v[SECONDS_BEHIND]) > delay_s ? sa_int(&v[SECONDS_BEHIND]) - delay_s : 0;
     if (v[SECONDS_BEHIND].type == DR_V_NULL || !sa_is(&v[SLAVE_SQL_RUNNING], "Yes") ||
         sa_is(&v[SLAVE_IO_RUNNING], "No")) {
         s->is_stopped = true;
-    } else if (sa_int(&v[SECONDS_BEHIND]) > s->lag_s) {
-        s->lag_s = sa_int(&v[SECONDS_BEHIND]);
+    } else if (lag_s > s->lag_s) {
+        s->lag_s = lag_s;
     }
     return DR_OK;
 }
@@ -113,7 +124,9 @@ static enum dr_code take_slave(void *arg, const struct dr_value *v, uint32_t cou
 static enum dr_code ask_slave(struct dr_sqldb *db, int64_t *lag_s, struct dr_err *err)
 {
     const struct dr_sqldb_info *info = dr_sqldb_info(db);
-    struct slave slave = {.skipped = info->is_mysql ? 0 : 2, .lag_s = -1};
+    struct slave slave = {.skipped = info->is_mysql ? 0 : 2,
+                          .lag_s = -1,
+                          .delay_at = info->is_mysql ? MYSQL_SQL_DELAY : MARIADB_SQL_DELAY};
     const char *sql = !info->is_mysql          ? "SHOW ALL SLAVES STATUS"
                       : info->version >= 80022 ? "SHOW REPLICA STATUS"
                                                : "SHOW SLAVE STATUS";
@@ -134,9 +147,11 @@ static const char slots_sql[] =
     "SELECT slot_name::text, pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN "
     "pg_last_wal_receive_lsn() ELSE pg_current_wal_lsn() END, restart_lsn)::bigint FROM "
     "pg_catalog.pg_replication_slots WHERE restart_lsn IS NOT NULL";
+/* pg_receivewal and backups have no replay position. A user without pg_monitor sees no state. */
 static const char senders_sql[] =
-    "SELECT COALESCE(NULLIF(application_name, ''), client_addr::text, 'standby'), "
-    "COALESCE(EXTRACT(EPOCH FROM replay_lag), 0)::bigint FROM pg_catalog.pg_stat_replication";
+    "SELECT COALESCE(NULLIF(application_name, ''), host(client_addr), 'standby'), "
+    "COALESCE(EXTRACT(EPOCH FROM replay_lag), 0)::bigint, host(client_addr), state IS NULL FROM "
+    "pg_catalog.pg_stat_replication WHERE replay_lsn IS NOT NULL OR state IS NULL ORDER BY 2 DESC";
 static const char vacuum_sql[] =
     "SELECT 'vacuum', count(*) FROM pg_catalog.pg_stat_progress_vacuum p WHERE p.datname = "
     "current_database() AND (p.relid = to_regclass(?::text) OR p.relid IN (SELECT relid FROM "
@@ -187,11 +202,6 @@ static enum dr_code read_postgres(struct sa_store *s, struct sa_vitals *out, str
                                     NULL, NULL, &is_read_only, NULL, err);
     out->is_read_only = is_read_only != 0;
     if (rc == DR_OK) {
-        rc = read_vital(s, SA_BRAKE_LAG, senders_sql, NULL, &r, err);
-        out->lag_s = r.value;
-        dr_copy_text(out->replica, sizeof out->replica, r.is_found ? r.name : "");
-    }
-    if (rc == DR_OK) {
         rc = read_vital(s, SA_BRAKE_SLOTS, slots_sql, NULL, &r, err);
         out->slot_bytes = r.value;
         dr_copy_text(out->slot, sizeof out->slot, r.is_found ? r.name : "");
@@ -207,27 +217,74 @@ static enum dr_code read_postgres(struct sa_store *s, struct sa_vitals *out, str
     return rc == DR_OK ? read_vacuum(s, out, err) : rc;
 }
 
-static enum dr_code ask_standby(struct dr_sqldb *db, int64_t *lag_s, struct dr_err *err)
+/* ---- replicas ---- */
+
+struct standbys {
+    struct sa_store *store;
+    struct sa_vitals *out;
+    int64_t written;                  /* the primary's position in its WAL */
+    int64_t lag_s;                    /* of the standby that was asked last */
+    int64_t delay_s[SA_REPLICAS_MAX]; /* intended delays of the named standbys, ascending */
+    uint32_t delay_count;
+};
+
+static enum dr_code take_standby(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                 DR_UNUSED struct dr_err *err)
 {
-    return sa_ask_number(
-        db,
-        "SELECT CASE WHEN NOT pg_is_in_recovery() THEN -1 WHEN pg_last_wal_receive_lsn() = "
-        "pg_last_wal_replay_lsn() THEN 0 ELSE COALESCE(EXTRACT(EPOCH FROM now() - "
-        "pg_last_xact_replay_timestamp()), 0)::bigint END",
-        NULL, NULL, lag_s, NULL, err);
+    struct standbys *all = arg;
+    all->lag_s = sa_int(&v[0]);
+    if (all->delay_count < SA_REPLICAS_MAX) {
+        uint32_t at = all->delay_count++;
+        for (; at > 0 && all->delay_s[at - 1] > sa_int(&v[1]); at--) {
+            all->delay_s[at] = all->delay_s[at - 1];
+        }
+        all->delay_s[at] = sa_int(&v[1]);
+    }
+    return DR_OK;
 }
 
-/* ---- replicas named in the URL ---- */
-
-static void read_replica(struct sa_replica *r, struct sa_vitals *out)
+/* The primary knows neither the delays nor which row is which named standby. Rows come worst first,
+ * and each delay excuses one of them. */
+static enum dr_code take_sender(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *err)
 {
+    struct standbys *all = arg;
+    struct sa_store *s = all->store;
+    s->blind |= sa_int(&v[3]) != 0 ? SA_BRAKE_LAG : 0U;
+    for (uint32_t i = 0; i < s->ignored_count; i++) {
+        if (sa_is(&v[0], s->ignored_standby[i]) || sa_is(&v[2], s->ignored_standby[i])) {
+            return DR_OK;
+        }
+    }
+    int64_t lag_s = sa_int(&v[1]) - (all->delay_count > 0 ? all->delay_s[--all->delay_count] : 0);
+    if (lag_s > all->out->lag_s) {
+        all->out->lag_s = lag_s;
+        all->out->is_standby = true;
+        (void)snprintf(all->out->replica, sizeof all->out->replica, "%.*s", (int)v[0].len,
+                       (const char *)v[0].data);
+    }
+    return DR_OK;
+}
+
+static enum dr_code read_senders(struct standbys *all, struct dr_err *err)
+{
+    enum dr_code rc = dr_sqldb_query(all->store->db, senders_sql, NULL, 0, take_sender, all, err);
+    return accept_blindness(all->store, SA_BRAKE_LAG, rc, err);
+}
+
+static void read_replica(struct sa_replica *r, struct standbys *all)
+{
+    struct sa_vitals *out = all->out;
+    const struct dr_value written = {.type = DR_V_INT, .i = all->written};
     struct dr_err err = {0};
-    int64_t lag_s = -1;
+    all->lag_s = -1;
     enum dr_code rc = r->db == NULL ? dr_sqldb_open(r->url, &r->db, &err) : DR_OK;
     if (rc == DR_OK) {
-        rc = dr_sqldb_info(r->db)->dialect == DR_SQL_POSTGRES ? ask_standby(r->db, &lag_s, &err)
-                                                              : ask_slave(r->db, &lag_s, &err);
+        rc = dr_sqldb_info(r->db)->dialect == DR_SQL_POSTGRES
+                 ? dr_sqldb_query(r->db, standby_lag_sql, &written, 1, take_standby, all, &err)
+                 : ask_slave(r->db, &all->lag_s, &err);
     }
+    int64_t lag_s = all->lag_s;
     bool is_down = rc != DR_OK || lag_s < 0;
     if (is_down || (!out->is_replica_down && lag_s > out->lag_s)) {
         (void)dr_url_redact(r->url, out->replica, sizeof out->replica);
@@ -241,8 +298,16 @@ enum dr_code sa_read_vitals(struct sa_store *s, struct sa_vitals *out, struct dr
     *out = (struct sa_vitals){
         .lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1};
     enum dr_code rc = s->is_pg ? read_postgres(s, out, err) : read_mariadb(s, out, err);
+    struct standbys all = {.store = s, .out = out};
+    if (rc == DR_OK && s->is_pg && s->replica_count > 0 && !out->is_read_only) {
+        rc = sa_ask_number(s->db, "SELECT (pg_current_wal_lsn() - '0/0')::bigint", NULL, NULL,
+                           &all.written, NULL, err);
+    }
     for (uint32_t i = 0; rc == DR_OK && i < s->replica_count && !out->is_replica_down; i++) {
-        read_replica(&s->replica[i], out);
+        read_replica(&s->replica[i], &all);
+    }
+    if (rc == DR_OK && s->is_pg && !out->is_replica_down && (s->blind & SA_BRAKE_LAG) == 0) {
+        rc = read_senders(&all, err);
     }
     return rc;
 }
@@ -266,7 +331,7 @@ void sa_add_blind(const struct sa_store *s, struct dr_str *warning)
         enum sa_brake brake;
         const char *text;
     } all[] = {
-        {SA_BRAKE_LAG, "the lag of standbys cannot be read with this user's rights"},
+        {SA_BRAKE_LAG, "the lag of standbys cannot be read (grant pg_monitor)"},
         {SA_BRAKE_HISTORY, "InnoDB's history length cannot be read (grant PROCESS)"},
         {SA_BRAKE_SLOTS, "replication slots cannot be read (grant pg_monitor)"},
         {SA_BRAKE_VACUUM, "running vacuums cannot be read (grant pg_monitor)"},

@@ -62,6 +62,21 @@ void sa_add_value(struct sa_query *q, const struct sa_column *c, const struct dr
     sa_bind(q, &bound);
 }
 
+/* A SET is sorted by the bits of its members, whose names hold no commas. */
+static void add_set_rank(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
+{
+    dr_str_add(&q->text, "(0");
+    for (size_t at = 0; v->type == DR_V_TEXT && at < v->len;) {
+        const char *member = (const char *)v->data + at;
+        const char *comma = memchr(member, ',', v->len - at);
+        size_t len = comma == NULL ? v->len - at : (size_t)(comma - member);
+        dr_str_addf(&q->text, " | (1 << (%s - 1))", c->rank);
+        sa_bind(q, &(struct dr_value){.type = DR_V_TEXT, .data = member, .len = len});
+        at += len + 1;
+    }
+    dr_str_addc(&q->text, ')');
+}
+
 void sa_add_compare(struct sa_query *q, const struct sa_column *c, const char *sign,
                     const struct dr_value *v)
 {
@@ -70,6 +85,15 @@ void sa_add_compare(struct sa_query *q, const struct sa_column *c, const char *s
         return;
     }
     dr_str_addf(&q->text, "%s %s ", c->quoted, sign);
+    if (c->rank != NULL && sign[0] != '=' && strncmp(c->type, "set(", 4) == 0) {
+        add_set_rank(q, c, v);
+        return;
+    }
+    if (q->is_pg && c->class == SA_INT && !c->is_bool && sign[0] == '>') {
+        dr_str_add(&q->text, "?::bigint"); /* a cursor of take.c may lie beyond the column's type */
+        sa_bind(q, v);
+        return;
+    }
     if (c->rank != NULL && sign[0] != '=') {
         dr_str_add(&q->text, c->rank);
         sa_bind(q, v);

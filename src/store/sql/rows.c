@@ -74,7 +74,23 @@ enum dr_code sa_key_decode(const struct sa_table *t, const struct dr_item *item,
                              "table %s has another key than when its rows were read", t->shown);
 }
 
-/* One column: IN, which both planners turn into a series of index look-ups; more: an OR of all. */
+/* PostgreSQL takes far longer to plan a long OR than to run it. */
+static void add_key_rows(struct sa_query *q, const struct sa_table *t, const struct dr_value *keys,
+                         const uint64_t *pick, uint64_t from, uint64_t upto)
+{
+    dr_str_addc(&q->text, '(');
+    sa_add_key_columns(q, t);
+    dr_str_add(&q->text, ") IN (VALUES ");
+    for (uint64_t i = from; i < upto; i++) {
+        for (uint32_t k = 0; k < t->key_count; k++) {
+            dr_str_add(&q->text, k > 0 ? "," : i == from ? "(" : "),(");
+            sa_add_value(q, &t->column[t->key[k]], &keys[pick[i] * t->key_count + k]);
+        }
+    }
+    dr_str_add(&q->text, "))");
+}
+
+/* One column: IN, which both planners turn into a series of index look-ups. */
 void sa_add_keys(struct sa_query *q, const struct sa_table *t, const struct dr_value *keys,
                  const uint64_t *pick, uint64_t from, uint64_t upto)
 {
@@ -86,6 +102,10 @@ void sa_add_keys(struct sa_query *q, const struct sa_table *t, const struct dr_v
             sa_add_value(q, c, &keys[pick[i]]);
         }
         dr_str_addc(&q->text, ')');
+        return;
+    }
+    if (q->is_pg) {
+        add_key_rows(q, t, keys, pick, from, upto);
         return;
     }
     for (uint64_t i = from; i < upto; i++) {

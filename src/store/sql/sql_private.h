@@ -28,7 +28,7 @@ struct sa_column {
     const char *type;  /* for a cast: PostgreSQL without length, MariaDB the column's whole type */
     const char *param; /* what stands for a value of this column in a comparison: "?" and casts */
     const char *whole_type; /* as a CREATE TABLE has it */
-    const char *rank; /* ENUM: stands for the number of a value, by which it is sorted; else NULL */
+    const char *rank; /* ENUM, SET, BIT: stands for the number that a value is sorted by, or NULL */
     enum sa_class class;
     bool is_nullable;
     bool is_generated; /* computed: neither stored by us nor written */
@@ -41,14 +41,20 @@ struct sa_index {
     struct dr_index shown;
     int column[DR_KEY_PARTS_MAX];
     bool is_primary;
-    bool has_enum;
+    bool has_enum;  /* or SET or BIT */
     bool is_strict; /* unique, whole, of columns that are never NULL: it names rows */
 };
 
-/* Another table that refers to this one, and what deleting a row here does there. */
+/* A foreign key that refers to this table, and what deleting a row here does there. */
 struct sa_child {
     const char *name; /* schema.table */
     const char *rule; /* "cascade", "set null", "set default", or NULL: it forbids */
+    const char *quoted;
+    const char *columns; /* the child's, quoted */
+    const char *join;    /* compares a row of "drover_child" with one of this table */
+    bool is_self;
+    bool is_readable; /* this user sees all of its rows */
+    bool is_indexed;
 };
 
 struct sa_table {
@@ -77,8 +83,9 @@ struct sa_table {
     bool is_view;
     bool is_system;
     bool is_partitioned;
-    bool is_versioned; /* keeps the history of its rows itself */
-    bool has_policies; /* row level security: some rows may be hidden from us */
+    bool is_transactional; /* a DELETE can be rolled back */
+    bool is_versioned;     /* keeps the history of its rows itself */
+    bool has_policies;     /* row level security: some rows may be hidden from us */
     int64_t rows_estimate;
     uint64_t bytes;
     uint64_t row_bytes; /* of the rows read last, for the size of the next fetch; 0: not known */
@@ -106,6 +113,9 @@ struct sa_store {
     uint64_t horizon_age_max;
     uint32_t replica_count;
     struct sa_replica replica[SA_REPLICAS_MAX];
+    uint32_t ignored_count;
+    char *ignored_standby[SA_REPLICAS_MAX];
+    uint32_t takes_skipped; /* batches until sa_take tries again */
     struct sa_table *table[SA_TABLES_MAX];
     uint32_t table_next;
     char *last_table; /* schema.name that was changed last: its autovacuum is a brake */
@@ -220,7 +230,10 @@ struct sa_walk {
     const struct sa_index *index; /* what is followed; NULL: no order at all */
     uint32_t ref_count;           /* columns rows are ordered by, identity last */
     int ref[2 * DR_KEY_PARTS_MAX];
-    bool is_by_key; /* the order is the identity's own */
+    bool is_by_key;         /* the order is the identity's own */
+    bool checks_references; /* rows that a foreign key refers to are left out */
+    bool is_tree;           /* one of those keys is the table's own */
+    bool may_cascade;       /* a key that changes other rows cannot be checked */
 };
 enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct dr_arena *a,
                           struct sa_walk *out, struct dr_err *err);
@@ -245,6 +258,17 @@ enum dr_code sa_count(void *impl, const struct dr_range *r, uint64_t *out, struc
 enum dr_code sa_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
                      const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);
 enum dr_code sa_find_node(const char *node, struct dr_err *err);
+
+/* ---- references.c ---- */
+/* While loading: adds a pair of columns to a foreign key. */
+enum dr_code sa_add_child_column(struct sa_table *t, struct sa_child *child,
+                                 const struct dr_value *column, const struct dr_value *referenced,
+                                 struct dr_err *err);
+void sa_plan_references(struct sa_walk *w);
+void sa_add_unreferenced(struct sa_query *q, const struct sa_walk *w, bool *is_first);
+/* How many selected rows other tables refer to. The caller owns *out. */
+enum dr_code sa_survey_references(struct sa_store *s, const struct sa_walk *w, json_t **out,
+                                  struct dr_str *warning, struct dr_err *err);
 
 /* ---- rows.c: identities and encoded rows ---- */
 /* A row is [count, names ..., values ...] of its stored columns; a key the identity's values. */
@@ -279,6 +303,7 @@ struct sa_change {
     struct dr_str key_text;
     uint64_t strangers; /* rows found whose key is equal to the server but not to us */
     bool has_values;
+    bool has_yielded; /* a DELETE gave way to the lock of another session */
 };
 /* With `is_restore` only the table's name of the range matters. */
 enum dr_code sa_change_init(struct sa_change *c, void *impl, const struct dr_range *r,
@@ -302,7 +327,16 @@ uint64_t sa_keys_each(const struct sa_table *t); /* of one statement */
 /* Copy the states of keys to the items that name them again. */
 void sa_settle_doubles(struct sa_change *c);
 
-/* ---- erase.c, keyless.c, restore.c ---- */
+/* ---- erase.c, take.c, keyless.c, restore.c ---- */
+enum dr_code sa_take(void *impl, const struct dr_range *r, struct dr_take *take,
+                     struct dr_err *err);
+/* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.
+ */
+bool sa_can_delete_first(const struct sa_store *s, const struct sa_table *t);
+/* Together these make a DELETE fail with DR_BUSY rather than wait for a row. */
+enum dr_code sa_limit_lock_waits(struct sa_store *s, struct dr_err *err);
+void sa_add_delete(const struct sa_change *c, struct sa_query *q);
+void sa_remember_table(struct sa_store *s, const char *name);
 enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                       struct dr_tally *tally, struct dr_err *err);
 enum dr_code sa_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
@@ -324,6 +358,9 @@ enum dr_code sa_survey_spec(void *impl, const char *spec, struct dr_survey *surv
 /* Facts of one table into a zeroed collection; `warning` collects what a person should know. */
 enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena *a,
                          struct dr_collection *out, struct dr_str *warning, struct dr_err *err);
+/* Sets *out if the server would reject every DELETE (refusal.c). */
+enum dr_code sa_find_refusal(struct sa_store *s, const struct sa_table *t, struct dr_arena *a,
+                             const char **out, struct dr_err *err);
 void sa_warn(struct dr_str *warning, const char *text);
 struct sa_explained {
     char plan[160];
@@ -360,6 +397,7 @@ struct sa_vitals {
     bool is_read_only;
     bool is_replica_down; /* a replica that cannot be asked, or does not replicate */
     char replica[96];     /* the worst one, for the message */
+    bool is_standby;      /* found in pg_stat_replication, not named in the URL */
     int64_t lag_s;
     int64_t history;
     int64_t slot_bytes;

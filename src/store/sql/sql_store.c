@@ -25,6 +25,9 @@ static void close_store(void *impl)
         }
         dr_free(s->replica[i].url);
     }
+    for (uint32_t i = 0; i < s->ignored_count; i++) {
+        dr_free(s->ignored_standby[i]);
+    }
     dr_sqldb_close(s->db);
     dr_free(s->last_table);
     dr_free(s);
@@ -55,6 +58,12 @@ static enum dr_code read_option(struct sa_store *s, struct dr_url_part option, s
                              SA_REPLICAS_MAX)
                    : dr_url_decode(option, &s->replica[s->replica_count++].url, err);
     }
+    if (dr_url_part_is(name, "drover.ignoreStandby")) {
+        return s->ignored_count == SA_REPLICAS_MAX
+                   ? dr_fail(err, DR_INPUT, "drover.ignoreStandby: more than %d names",
+                             SA_REPLICAS_MAX)
+                   : dr_url_decode(option, &s->ignored_standby[s->ignored_count++], err);
+    }
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         if (dr_url_part_is(name, numbers[i].name)) {
             char *text = NULL;
@@ -66,10 +75,11 @@ static enum dr_code read_option(struct sa_store *s, struct dr_url_part option, s
             return rc;
         }
     }
-    return dr_fail(err, DR_INPUT,
-                   "URL option %.*s is unknown; drover knows drover.replica, drover.maxLag, "
-                   "drover.maxHistory, drover.maxSlotLag and drover.maxHorizonAge",
-                   (int)name.len, name.at);
+    return dr_fail(
+        err, DR_INPUT,
+        "URL option %.*s is unknown; drover knows drover.replica, drover.maxLag, "
+        "drover.maxHistory, drover.maxSlotLag, drover.maxHorizonAge and drover.ignoreStandby",
+        (int)name.len, name.at);
 }
 
 static enum dr_code read_options(struct sa_store *s, const char *url, struct dr_err *err)
@@ -136,8 +146,8 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
                DR_CAN_COUNT,                                                                       \
         .open = open_store, .close = close_store, .survey = sa_survey, .epoch = read_epoch,        \
         .health = sa_health, .count = sa_count, .scan = sa_scan, .erase = sa_erase,                \
-        .probe = sa_probe, .restore = sa_restore, .run = sa_command, .legacy = (legacy_form),      \
-        .survey_spec = sa_survey_spec, .shard = (shard_ops),                                       \
+        .take = sa_take, .probe = sa_probe, .restore = sa_restore, .run = sa_command,              \
+        .legacy = (legacy_form), .survey_spec = sa_survey_spec, .shard = (shard_ops),              \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

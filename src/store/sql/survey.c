@@ -49,17 +49,7 @@ static void warn_of_table(const struct sa_table *t, struct dr_str *warning)
 {
     struct dr_str text;
     dr_str_init(&text);
-    if (sa_has_cascades(t)) {
-        sa_add_cascades(t, &text);
-        struct dr_str line;
-        dr_str_init(&line);
-        dr_str_addf(&line, "deleting here changes rows of %s: delete the children first",
-                    dr_str_text(&text));
-        sa_warn(warning, dr_str_text(&line));
-        dr_str_fini(&line);
-    }
     if (t->triggers != NULL) {
-        dr_str_clear(&text);
         dr_str_addf(&text, "has triggers or rules: %s", t->triggers);
         sa_warn(warning, dr_str_text(&text));
     }
@@ -91,12 +81,17 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
     out->epoch = t->epoch;
     out->is_view = t->is_view;
     out->is_system = t->is_system;
-    out->has_triggers = t->triggers != NULL || sa_has_cascades(t);
-    out->has_reference = t->child_count > 0;
+    out->has_triggers = t->triggers != NULL;
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        out->has_reference = out->has_reference || !t->child[i].is_self || t->child[i].rule != NULL;
+    }
     /* Statistics of small tables change by themselves: a survey is to be the same twice. */
     out->bytes_total = t->bytes / BYTES_STEP * BYTES_STEP;
     warn_of_table(t, warning);
     enum dr_code rc = copy_indexes(t, a, out, err);
+    if (rc == DR_OK) {
+        rc = sa_find_refusal(s, t, a, &out->refusal, err);
+    }
     if (rc == DR_OK && !t->is_view && !t->is_system) {
         rc = sa_create_text(s, t, a, &out->create_text, warning, err);
         const struct dr_store_command drop = {
@@ -289,6 +284,24 @@ static enum dr_code list_tables(struct sa_store *s, const char *schema, struct l
     return rc;
 }
 
+/* Only a purge by expression checks for children row by row. */
+static void refuse_cascades(const struct sa_table *t, struct dr_arena *a, struct dr_collection *c,
+                            struct dr_str *warning)
+{
+    struct dr_str names;
+    dr_str_init(&names);
+    sa_add_cascades(t, &names);
+    c->has_triggers = true;
+    c->refusal = dr_arena_printf(a,
+                                 "deleting here changes rows of %s: use drover sql purge "
+                                 "--with-children, which deletes the children first",
+                                 dr_str_text(&names));
+    if (c->refusal != NULL) {
+        sa_warn(warning, c->refusal);
+    }
+    dr_str_fini(&names);
+}
+
 static enum dr_code survey_table(struct sa_store *s, const char *name,
                                  const struct dr_filter *filter, struct dr_survey *survey,
                                  struct dr_collection *c, struct dr_err *err)
@@ -299,6 +312,9 @@ static enum dr_code survey_table(struct sa_store *s, const char *name,
     sa_table_forget(s, name);
     enum dr_code rc = sa_table_get(s, name, &t, err);
     rc = rc == DR_OK ? sa_describe(s, t, survey->arena, c, &warning, err) : rc;
+    if (rc == DR_OK && sa_has_cascades(t)) {
+        refuse_cascades(t, survey->arena, c, &warning);
+    }
     if (rc == DR_OK && !t->is_view) {
         rc = count_rows(s, t, survey->arena, filter, c, &warning, err);
     }

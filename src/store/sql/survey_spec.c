@@ -208,8 +208,9 @@ struct facts {
     json_t *partitions;
     struct dr_str advice;
     struct dr_str warning;
-    json_t *moment; /* NULL without an expression */
-    bool serves;    /* the walked index narrows what the expression selects */
+    json_t *references; /* NULL if a cascade cannot be ruled out */
+    json_t *moment;     /* NULL without an expression */
+    bool serves;        /* the walked index narrows what the expression selects */
     bool matches_all;
 };
 
@@ -227,7 +228,7 @@ static json_t *make_extra(const struct sa_store *s, const struct facts *f,
     const char *dialect = s->is_pg ? "postgres" : s->info->is_mysql ? "mysql" : "mariadb";
     return json_pack(
         "{s:s, s:o, s:o, s:s?, s:b, s:o, s:s, s:b, s:I, s:I, s:b, s:b, s:O, s:o, s:s?, "
-        "s:o, s:O?, s:b, s:b}",
+        "s:o, s:O?, s:b, s:b, s:O?}",
         "dialect", dialect, "version", version_text(s), "key", list_names(&f->walk), "key_index",
         x == NULL ? NULL : x->shown.name, "key_is_unique", x != NULL && x->is_strict, "last_key",
         list_values(&f->last), "plan", f->explained.plan, "uses_index", f->explained.uses_index,
@@ -235,7 +236,8 @@ static json_t *make_extra(const struct sa_store *s, const struct facts *f,
         "matches_all", f->matches_all, "partitioned", t->is_partitioned, "partitions",
         f->partitions, "cascades", list_cascades(t), "advice",
         f->advice.len > 0 ? dr_str_text(&f->advice) : NULL, "warnings", warnings, "moment",
-        f->moment, "serves", f->serves, "other_index_serves", f->explained.has_other_index);
+        f->moment, "serves", f->serves, "other_index_serves", f->explained.has_other_index,
+        "references", f->references);
 }
 
 /* ---- gathering ---- */
@@ -276,22 +278,45 @@ static enum dr_code explain_both(struct sa_store *s, struct facts *f, struct dr_
     return rc;
 }
 
+static enum dr_code take_counts(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *err)
+{
+    struct dr_collection *c = arg;
+    c->rows_total = (uint64_t)sa_int(&v[0]);
+    c->rows_matched = (uint64_t)sa_int(&v[1]);
+    return DR_OK;
+}
+
+/* Whether counting the matches has to read the whole table anyway. */
+static bool is_unindexed(const struct sa_walk *w)
+{
+    bool is_so = w->spec.where != NULL && !w->table->is_partitioned &&
+                 !dr_sql_has_name(w->spec.where, "select");
+    for (uint32_t i = 0; is_so && i < w->table->index_count; i++) {
+        const struct dr_index *x = &w->table->index[i].shown;
+        is_so = !x->is_partial && !dr_sql_has_name(w->spec.where, x->field[0]);
+    }
+    return is_so;
+}
+
 static enum dr_code count_all(struct sa_store *s, struct facts *f, struct dr_collection *c,
                               struct dr_err *err)
 {
     struct sa_query q;
-    bool is_first = true;
-    int64_t rows = 0;
+    bool is_first = false;
+    const char *from = f->walk.table->from;
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     sa_query_init_in(&q, s, &f->walk);
-    dr_str_addf(&q.text, "SELECT count(*) FROM %s", f->walk.table->from);
-    enum dr_code rc = sa_query_number(s, &q, &rows, err);
-    c->rows_total = (uint64_t)rows;
-    sa_query_clear(&q);
-    dr_str_addf(&q.text, "SELECT count(*) FROM %s", f->walk.table->from);
-    sa_add_selection(&q, &f->walk, &is_first);
-    rc = rc == DR_OK ? sa_query_number(s, &q, &rows, err) : rc;
-    c->rows_matched = (uint64_t)rows;
+    if (is_unindexed(&f->walk)) {
+        dr_str_add(&q.text, "SELECT count(*), count(CASE WHEN TRUE");
+        sa_add_selection(&q, &f->walk, &is_first);
+        dr_str_addf(&q.text, " THEN 1 END) FROM %s", from);
+    } else {
+        dr_str_addf(&q.text, "SELECT (SELECT count(*) FROM %s), count(*) FROM %s WHERE TRUE", from,
+                    from);
+        sa_add_selection(&q, &f->walk, &is_first);
+    }
+    enum dr_code rc = sa_query_rows(s, &q, take_counts, c, err);
     sa_query_fini(&q);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* it takes longer than the connection lasts */
         const struct sa_table *t = f->walk.table;
@@ -324,10 +349,6 @@ static enum dr_code find_serving(struct sa_store *s, const struct sa_walk *w, bo
             continue;
         }
         enum dr_code rc = sa_try_index(s, w, x, &tried, err);
-        if (rc == DR_NOT_FOUND) { /* an IGNORED or INVISIBLE index cannot be forced */
-            dr_err_clear(err);
-            continue;
-        }
         if (rc != DR_OK) {
             return rc;
         }
@@ -415,6 +436,24 @@ static enum dr_code survey_walk(struct sa_store *s, struct facts *f, struct dr_a
     return rc;
 }
 
+static void hint_at_quotes(enum dr_code rc, const char *where, struct dr_err *err)
+{
+    if (rc == DR_NOT_FOUND && where != NULL && strchr(where, '"') != NULL) {
+        dr_wrap(err, "where: double quotes enclose names; write strings in single quotes");
+    }
+}
+
+static void warn_of_brake(const struct sa_store *s, const struct sa_vitals *vitals,
+                          struct dr_str *warning)
+{
+    struct dr_health health;
+    sa_judge(vitals, s, &health);
+    if (!health.is_ok) {
+        sa_warn(warning, "it will have to wait: ");
+        dr_str_add(warning, health.reason);
+    }
+}
+
 static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f,
                            struct dr_survey *survey, struct dr_err *err)
 {
@@ -437,6 +476,9 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     survey->collection_count = 1;
     sa_table_forget(s, r.collection);
     rc = sa_walk_plan(s, &r, a, &f->walk, err);
+    if (rc == DR_NOT_FOUND && strchr(spec.table, '.') != NULL) {
+        dr_wrap(err, "a dot in \"table\" is part of its name; give the schema as \"database\"");
+    }
     rc = rc == DR_OK ? sa_read_vitals(s, &vitals, err) : rc;
     rc = rc == DR_OK ? sa_describe(s, f->walk.table, a, c, &f->warning, err) : rc;
     survey->database = rc == DR_OK ? dr_arena_strdup(a, f->walk.table->schema) : NULL;
@@ -445,6 +487,13 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     f->last.arena = a;
     if (rc == DR_OK) {
         rc = survey_walk(s, f, a, c, err);
+        hint_at_quotes(rc, spec.written, err);
+    }
+    if (rc == DR_OK && !f->walk.may_cascade) {
+        rc = sa_survey_references(s, &f->walk, &f->references, &f->warning, err);
+    }
+    if (rc == DR_OK) {
+        warn_of_brake(s, &vitals, &f->warning);
     }
     if (rc == DR_OK && f->walk.table->is_partitioned) {
         rc = read_partitions(s, f->walk.table, f->partitions, err);
@@ -495,5 +544,6 @@ enum dr_code sa_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     dr_str_fini(&f.warning);
     json_decref(f.partitions);
     json_decref(f.moment);
+    json_decref(f.references);
     return rc;
 }

@@ -167,6 +167,7 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
     if (rc != DR_OK) {
         return rc;
     }
+    sa_plan_references(out);
     switch (r->access) {
     case DR_BY_INDEX:
         rc = out->table->key_count == 0
@@ -513,6 +514,7 @@ static enum dr_code read_range(struct scan *c, uint32_t number, bool *is_over_ou
         is_possible = sa_add_behind(&q, &c->walk, c->at, number, &is_first);
     }
     sa_add_selection(&q, &c->walk, &is_first);
+    sa_add_unreferenced(&q, &c->walk, &is_first);
     sa_add_order(&q, &c->walk, false);
     dr_str_addf(&q.text, " LIMIT %" PRIu64, rows);
     c->rows = 0;
@@ -621,6 +623,7 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
         return rc;
     }
     c->batch->is_end = is_end;
+    c->batch->is_layered = c->walk.is_tree;
     if (c->batch->count > 0 && c->at_text.len > 0) {
         c->batch->after.len = (uint32_t)c->at_text.len;
         memcpy(c->batch->after.data, c->at_text.data, c->at_text.len);

@@ -154,10 +154,43 @@ static enum dr_code prepare_delete(struct change *c, sqlite3_stmt **out, struct 
     return rc;
 }
 
+/* Which items nothing refers to now. *out stays NULL if no foreign key has to be checked. */
+static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_err *err)
+{
+    enum { VALUES_MAX = 10000 };
+    struct dr_purge_spec spec;
+    enum dr_code rc = sq_spec_parse(c->range->spec, c->arena, &spec, err);
+    struct sq_walk w = {.table = c->table, .where = spec.where};
+    if (rc == DR_OK) {
+        rc = sq_plan_references(c->node, &w, c->arena, err);
+    }
+    if (rc != DR_OK || w.references.none == NULL) {
+        return rc;
+    }
+    uint64_t each = VALUES_MAX / c->table->id_count;
+    struct dr_value *id = dr_arena_alloc(c->arena, VALUES_MAX * sizeof *id);
+    *out = dr_arena_alloc(c->arena, c->batch->count * sizeof **out);
+    if (id == NULL || *out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        uint64_t at = i % each;
+        rc = sq_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err);
+        if (rc == DR_OK && (at + 1 == each || i + 1 == c->batch->count)) {
+            rc = sq_find_unreferenced(c->node, &w, id, at + 1, *out + (i - at), err);
+        }
+    }
+    return rc;
+}
+
 static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
+    bool *is_free = NULL;
     enum dr_code rc = plan_selection(c, err);
+    if (rc == DR_OK) {
+        rc = find_unreferenced(c, &is_free, err);
+    }
     rc = rc == DR_OK ? prepare_delete(c, &st, err) : rc;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         const struct dr_item *item = &c->batch->item[i];
@@ -166,6 +199,9 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
         rc = rc == DR_OK ? look_at_row(c, item, &state, err) : rc;
         if (rc != DR_OK) {
             break;
+        }
+        if (state == ROW_SAME && is_free != NULL && !is_free[i]) {
+            state = ROW_CHANGED;
         }
         switch (state) {
         case ROW_ABSENT:

@@ -17,7 +17,8 @@ struct evidence {
     struct sq_node *node;
     const struct sq_table *table;
     struct dr_arena *arena;
-    json_t *job; /* the request with what the survey has decided so far; owned */
+    json_t *job;        /* the request with what the survey has decided so far; owned */
+    json_t *references; /* owned */
     struct dr_purge_spec spec;
     struct sq_walk walk;
     char plan[SPEC_PLAN_BYTES];
@@ -191,8 +192,7 @@ static json_t *list_key(const struct evidence *e)
 }
 
 /* Tables whose rows would follow, if the foreign keys were obeyed. */
-static enum dr_code list_children(struct evidence *e, bool is_changed, json_t *list,
-                                  struct dr_err *err)
+static enum dr_code list_children(struct evidence *e, json_t *list, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_row = false;
@@ -201,11 +201,10 @@ static enum dr_code list_children(struct evidence *e, bool is_changed, json_t *l
         "SELECT DISTINCT m.name, f.on_delete FROM sqlite_master m, pragma_foreign_key_list(m.name) "
         "f WHERE m.type = 'table' AND f.\"table\" = ?1 COLLATE NOCASE AND m.name <> ?1 COLLATE "
         "NOCASE AND (f.on_delete IN "
-        "('CASCADE', 'SET NULL', 'SET DEFAULT')) = ?2 ORDER BY 1",
+        "('CASCADE', 'SET NULL', 'SET DEFAULT')) ORDER BY 1",
         &st, err);
     if (rc == DR_OK) {
         (void)sqlite3_bind_text(st, 1, e->table->name, -1, SQLITE_STATIC);
-        (void)sqlite3_bind_int(st, 2, is_changed);
     }
     while (rc == DR_OK && (rc = dr_sql_step(&e->node->sql, st, &is_row, err)) == DR_OK && is_row) {
         json_t *one =
@@ -216,43 +215,25 @@ static enum dr_code list_children(struct evidence *e, bool is_changed, json_t *l
     return rc;
 }
 
-static enum dr_code warn_of_children(struct evidence *e, struct dr_collection *c,
-                                     struct dr_err *err)
-{
-    json_t *list = json_array();
-    enum dr_code rc = list == NULL ? dr_fail_nomem(err) : list_children(e, false, list, err);
-    if (rc == DR_OK && json_array_size(list) > 0) {
-        const char *child = json_string_value(json_object_get(json_array_get(list, 0), "table"));
-        c->warning = dr_arena_printf(e->arena,
-                                     "%s%stable %s refers to it; drover does not enforce SQLite's "
-                                     "foreign keys: purge the children first",
-                                     c->warning == NULL ? "" : c->warning,
-                                     c->warning == NULL ? "" : "; ", child == NULL ? "?" : child);
-        rc = c->warning == NULL ? dr_fail_nomem(err) : DR_OK;
-    }
-    json_decref(list);
-    return rc;
-}
-
 static json_t *make_extra(struct evidence *e, const struct dr_collection *c, struct dr_err *err)
 {
     const struct sq_walk *w = &e->walk;
     json_t *cascades = json_array();
-    bool is_good = cascades != NULL && list_children(e, true, cascades, err) == DR_OK;
+    bool is_good = cascades != NULL && list_children(e, cascades, err) == DR_OK;
     const char *index = w->index != NULL ? w->index_name : "PRIMARY KEY";
     bool is_all = c->rows_total > 0 && c->rows_matched >= c->rows_total;
     json_t *extra =
         !is_good
             ? NULL
             : json_pack("{s:s, s:s, s:o, s:s, s:b, s:o, s:s, s:b, s:b, s:I, s:I, s:b, s:b, s:[], "
-                        "s:O, s:n, s:[], s:O?}",
+                        "s:O, s:n, s:[], s:O?, s:O}",
                         "dialect", "sqlite", "version", sqlite3_libversion(), "key", list_key(e),
                         "key_index", index, "key_is_unique", w->is_own_tree, "last_key",
                         dr_bound_to_json(&e->last), "plan", e->plan, "uses_index", !e->has_sort,
                         "serves", e->serves, "estimate", (json_int_t)c->rows_matched, "rows",
                         (json_int_t)c->rows_matched, "matches_all", is_all, "partitioned", false,
                         "partitions", "cascades", cascades, "advice", "warnings", "moment",
-                        json_object_get(e->job, "moment"));
+                        json_object_get(e->job, "moment"), "references", e->references);
     json_decref(cascades);
     return extra;
 }
@@ -382,7 +363,12 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     if (rc == DR_OK) {
         rc = choose_index(e, &r, c, err);
     }
-    rc = rc == DR_OK ? warn_of_children(e, c, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_plan_references(e->node, &e->walk, e->arena, err);
+    }
+    if (rc == DR_OK) {
+        rc = sq_survey_references(e->node, &e->walk, &e->references, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -418,5 +404,6 @@ enum dr_code sq_survey_spec(void *impl, const char *spec, struct dr_survey *surv
         rc = survey_table(&e, spec, survey, err);
     }
     json_decref(e.job);
+    json_decref(e.references);
     return rc;
 }

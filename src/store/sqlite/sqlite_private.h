@@ -154,6 +154,14 @@ enum dr_code sq_row_fetch(struct sq_node *n, const struct sq_table *t, const str
 void sq_row_encode(const struct sq_table *t, const struct dr_value *id,
                    const struct dr_value *value, struct dr_value *scratch, struct dr_str *out);
 
+/* The foreign keys that refer to a walk's table. Each text may be NULL. */
+struct sq_references {
+    const char *none;           /* condition: nothing refers to this row */
+    const char *none_elsewhere; /* the same for other tables only */
+    const char *tables;         /* their names */
+    bool is_tree;
+};
+
 /* ---- where.c: conditions ---- */
 struct sq_walk {
     const struct sq_table *table;
@@ -166,6 +174,7 @@ struct sq_walk {
     int hashed_column;    /* the field whose hash is stored, -1 */
     const char *where;    /* an expression that a person wrote, or NULL */
     struct dr_bound last; /* the walk ends with rows that begin with this; parts 0: open */
+    struct sq_references references;
 };
 /* What lies behind a position and before a bound, as a series of simple queries. */
 struct sq_span {
@@ -194,6 +203,15 @@ void sq_add_where(struct sq_query *q, const struct sq_walk *w, bool *is_first);
 /* Does the row with this identity match the walk's expression? */
 enum dr_code sq_where_matches(struct sq_node *n, const struct sq_walk *w, const struct dr_value *id,
                               bool *out, struct dr_err *err);
+enum dr_code sq_plan_references(struct sq_node *n, struct sq_walk *w, struct dr_arena *a,
+                                struct dr_err *err);
+/* How many selected rows other tables refer to. The caller owns *out. */
+enum dr_code sq_survey_references(struct sq_node *n, const struct sq_walk *w, json_t **out,
+                                  struct dr_err *err);
+/* For each of `count` identities: whether the row exists and nothing refers to it. */
+enum dr_code sq_find_unreferenced(struct sq_node *n, const struct sq_walk *w,
+                                  const struct dr_value *id, uint64_t count, bool *is_free_out,
+                                  struct dr_err *err);
 enum dr_code sq_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                             struct dr_err *err);
 

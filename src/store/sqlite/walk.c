@@ -300,6 +300,9 @@ static bool build_scan(const struct scan *c, uint32_t segment, struct sq_query *
     }
     sq_add_filter(q, c->walk.table, c->range->filter, &is_first);
     sq_add_where(q, &c->walk, &is_first);
+    if (c->walk.references.none != NULL) {
+        dr_str_addf(&q->text, " AND %s", c->walk.references.none);
+    }
     add_order(q, &c->walk);
     /* One more than fits tells whether this was the end; without an index it bounds the sorting. */
     uint64_t left = c->budget->items_max - c->batch->count;
@@ -553,9 +556,13 @@ static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *nam
     enum dr_code rc = sq_table_usable(c->node, name, &t, err);
     rc = rc == DR_OK ? sq_node_mark(c->node, t->name, &c->batch->read_mark, err) : rc;
     rc = rc == DR_OK ? sq_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_plan_references(c->node, &c->walk, c->arena, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
+    c->batch->is_layered = c->walk.references.is_tree;
     struct dr_value *at = dr_arena_alloc(c->arena, c->walk.ref_count * sizeof *at);
     rc = at == NULL ? dr_fail_nomem(err) : make_span(&c->walk, c->range, from, at, &c->span, err);
     rc = rc == DR_OK ? prepare_scan(c, err) : rc;

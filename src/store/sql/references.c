@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps a purge by expression away from rows that a foreign key still refers to. Such rows are not
+ * read, and are looked for again once a batch is locked, so no cascade ever runs and no constraint
+ * fails. In a tree each pass takes the leaves; undoing the passes backwards puts parents first. */
+#include <string.h>
+
+#include "store/sql/sql_private.h"
+#include "store/sqltext.h"
+
+enum dr_code sa_add_child_column(struct sa_table *t, struct sa_child *child,
+                                 const struct dr_value *column, const struct dr_value *referenced,
+                                 struct dr_err *err)
+{
+    const char *theirs = sa_copy(t->arena, column);
+    const char *ours = sa_copy(t->arena, referenced);
+    theirs = theirs == NULL ? NULL : sa_quote(t->arena, theirs);
+    ours = ours == NULL ? NULL : sa_quote(t->arena, ours);
+    if (theirs == NULL || ours == NULL) {
+        return dr_fail_nomem(err);
+    }
+    bool is_first = child->join == NULL;
+    child->join =
+        dr_arena_printf(t->arena, "%s%sdrover_child.%s = %s.%s", is_first ? "" : child->join,
+                        is_first ? "" : " AND ", theirs, t->quoted, ours);
+    child->columns = dr_arena_printf(t->arena, "%s%s%s", is_first ? "" : child->columns,
+                                     is_first ? "" : ", ", theirs);
+    return child->join == NULL || child->columns == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* An expression that reads the table may select more after each pass ("has no replies"), so it
+ * must not be repeated level by level. */
+static bool can_check(const struct sa_walk *w, const struct sa_child *child)
+{
+    return w->spec.where != NULL && w->table->key_count > 0 && child->is_readable &&
+           !(child->is_self && dr_sql_reads_table(w->spec.where, w->table->name));
+}
+
+void sa_plan_references(struct sa_walk *w)
+{
+    for (uint32_t i = 0; i < w->table->child_count; i++) {
+        const struct sa_child *child = &w->table->child[i];
+        bool is_checked = can_check(w, child);
+        w->checks_references = w->checks_references || is_checked;
+        w->is_tree = w->is_tree || (is_checked && child->is_self);
+        w->may_cascade = w->may_cascade || (!is_checked && child->rule != NULL);
+    }
+}
+
+/* With `is_per_row` the form is one that planners cannot turn into a join, which would read all of
+ * the child for every batch. */
+static void add_no_child(struct sa_query *q, const struct sa_table *t, const struct sa_child *child,
+                         bool is_per_row)
+{
+    dr_str_addf(&q->text, "%s(SELECT 1 FROM %s drover_child WHERE %s",
+                q->is_pg ? "NOT EXISTS " : "", child->quoted, child->join);
+    /* A row does not hold itself, except under a restricting key of InnoDB. */
+    if (child->is_self && (q->is_pg || child->rule != NULL)) {
+        for (uint32_t k = 0; k < t->key_count; k++) {
+            const char *column = t->column[t->key[k]].quoted;
+            dr_str_addf(&q->text, "%sdrover_child.%s <> %s.%s", k == 0 ? " AND (" : " OR ", column,
+                        t->quoted, column);
+        }
+        dr_str_addc(&q->text, ')');
+    }
+    dr_str_add(&q->text, !q->is_pg ? " LIMIT 1) IS NULL" : is_per_row ? " OFFSET 0)" : ")");
+}
+
+void sa_add_unreferenced(struct sa_query *q, const struct sa_walk *w, bool *is_first)
+{
+    for (uint32_t i = 0; i < w->table->child_count; i++) {
+        const struct sa_child *child = &w->table->child[i];
+        if (can_check(w, child)) {
+            sa_add_and(q, is_first);
+            add_no_child(q, w->table, child, child->is_indexed);
+        }
+    }
+}
+
+/* ---- the survey ---- */
+
+static void warn_of_child(const struct sa_child *child, struct dr_str *warning)
+{
+    if (!child->is_readable) {
+        sa_warn(warning, child->name);
+        dr_str_add(warning, " refers to it, and this user cannot read all of that table");
+    } else if (!child->is_indexed) {
+        sa_warn(warning, "deleting one row reads all of ");
+        dr_str_addf(warning, "%s: first run CREATE INDEX CONCURRENTLY ON %s (%s)", child->name,
+                    child->quoted, child->columns);
+    }
+}
+
+enum dr_code sa_survey_references(struct sa_store *s, const struct sa_walk *w, json_t **out,
+                                  struct dr_str *warning, struct dr_err *err)
+{
+    struct sa_query q;
+    struct dr_str names;
+    bool is_first = true;
+    int64_t rows = 0;
+    dr_str_init(&names);
+    sa_query_init_in(&q, s, w);
+    /* A difference, because only "no child AND no child" can be planned as joins. */
+    for (int i = 0; i < 2; i++) {
+        dr_str_addf(&q.text, "%s (SELECT count(*) FROM %s", i == 0 ? "SELECT" : ") -",
+                    w->table->from);
+        is_first = true;
+        sa_add_selection(&q, w, &is_first);
+    }
+    for (uint32_t i = 0; i < w->table->child_count; i++) {
+        const struct sa_child *child = &w->table->child[i];
+        warn_of_child(child, warning);
+        if (child->is_self || !can_check(w, child)) {
+            continue;
+        }
+        sa_add_and(&q, &is_first);
+        add_no_child(&q, w->table, child, false);
+        if (i == 0 || strcmp(child[-1].name, child->name) != 0) {
+            dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", child->name);
+        }
+    }
+    dr_str_addc(&q.text, ')');
+    enum dr_code rc = names.len > 0 ? sa_query_number(s, &q, &rows, err) : DR_OK;
+    if (rc == DR_UNREACHABLE || rc == DR_BUSY) {
+        sa_warn(warning, "rows that other tables refer to stay; they could not be counted in time");
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    if (rc == DR_OK) {
+        *out = json_pack("{s:s, s:I, s:b}", "tables", dr_str_text(&names), "rows", (json_int_t)rows,
+                         "is_tree", w->is_tree);
+        rc = *out == NULL || names.is_short ? dr_fail_nomem(err) : DR_OK;
+    }
+    sa_query_fini(&q);
+    dr_str_fini(&names);
+    return rc;
+}

@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Erases a batch without reading it first: DELETE ... RETURNING, archive, COMMIT.
+ *
+ * A window of n consecutive values of an integer key holds at most n rows, so windows as wide as
+ * the rest of the budget fill a batch without ever exceeding it. That pays while the selected rows
+ * lie close together. In every other case the transaction is rolled back, and the caller scans. */
+#include <string.h>
+
+#include "base/fault.h"
+#include "store/sql/sql_private.h"
+#include "store/sqltext.h"
+
+enum {
+    FIRST_WINDOW = 32,    /* small: it finds out whether the rows lie close together */
+    DENSE_ONE_IN = 8,     /* fewer rows per key end the batch */
+    FULL_BUT_ONE_IN = 16, /* so nearly full counts as full */
+    BACK_OFF_BATCHES = 8,
+    BLOCK_BYTES = 4096,
+};
+
+struct taking {
+    struct sa_change change;
+    struct dr_take *take;
+    int64_t at; /* everything up to this key is deleted */
+    uint64_t rows_max;
+    uint64_t rows;
+};
+
+static bool has_integer_key(const struct sa_table *t)
+{
+    const struct sa_column *key = &t->column[t->key[0]];
+    return t->key_count == 1 && key->class == SA_INT && !key->is_bool &&
+           strncmp(key->type, "year", 4) != 0;
+}
+
+/* A subquery would be evaluated again for every window. */
+static bool is_plain(const struct sa_change *c)
+{
+    const struct sa_table *t = c->table;
+    const char *where = c->walk.spec.where;
+    return c->walk.is_by_key && has_integer_key(t) && sa_can_delete_first(c->store, t) &&
+           t->epoch == c->range->epoch && t->triggers == NULL && t->child_count == 0 &&
+           (where == NULL || !dr_sql_has_name(where, "select"));
+}
+
+static bool plan_windows(struct taking *x)
+{
+    const struct dr_budget *budget = x->take->budget;
+    const struct dr_cursor *from = x->take->from;
+    struct dr_err ignored = {0}; /* the scan reports a damaged cursor */
+    struct dr_value at = {0};
+    uint32_t count = 0;
+    if (!is_plain(&x->change) ||
+        dr_values_decode(from->data, from->len, &at, 1, &count, &ignored) != DR_OK || count != 1 ||
+        at.type != DR_V_INT) {
+        return false;
+    }
+    x->at = at.i;
+    x->rows_max = budget->items_max < INT32_MAX ? budget->items_max : INT32_MAX;
+    if (budget->with_values) {
+        uint64_t row_bytes = x->change.table->row_bytes;
+        uint64_t fit = row_bytes == 0 ? 0 : budget->bytes_max / row_bytes / 4 * 3;
+        x->rows_max = fit < x->rows_max ? fit : x->rows_max;
+    }
+    return x->rows_max > FIRST_WINDOW;
+}
+
+static enum dr_code keep_row(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+                             struct dr_err *err)
+{
+    struct taking *x = arg;
+    struct sa_change *c = &x->change;
+    struct dr_batch *batch = x->take->batch;
+    dr_str_clear(&c->key_text);
+    dr_str_clear(&c->text);
+    dr_values_encode(value, 1, &c->key_text);
+    if (c->has_values) {
+        sa_row_encode(c->table, value + 1, c->room, &c->text);
+    }
+    if (c->key_text.is_short || c->text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    if (batch->bytes + c->key_text.len + c->text.len > x->take->budget->bytes_max) {
+        return DR_STOPPED;
+    }
+    x->rows++;
+    return dr_batch_add(batch, c->key_text.data, c->key_text.len,
+                        c->has_values ? c->text.data : NULL, c->text.len, err);
+}
+
+/* Without an archive only the first window returns its keys: after a lost COMMIT they tell what
+ * became of all. */
+static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err *err)
+{
+    struct sa_change *c = &x->change;
+    const char *key = c->table->column[c->table->key[0]].quoted;
+    const char *param = c->store->is_pg ? "?::bigint" : "?";
+    struct sa_query q;
+    bool is_first = false;
+    uint64_t affected = 0;
+    enum dr_code rc;
+    sa_query_init_in(&q, c->store, &c->walk);
+    sa_add_delete(c, &q);
+    dr_str_addf(&q.text, " WHERE %s > %s AND %s <= %s", key, param, key, param);
+    sa_bind(&q, &(struct dr_value){.type = DR_V_INT, .i = x->at});
+    x->at += width;
+    sa_bind(&q, &(struct dr_value){.type = DR_V_INT, .i = x->at});
+    sa_add_selection(&q, &c->walk, &is_first);
+    sa_add_delete_order(&q, c->table, x->rows_max);
+    if (c->has_values || x->rows == 0) {
+        dr_str_add(&q.text, " RETURNING ");
+        sa_add_looked_columns(c, &q);
+        rc = sa_query_rows(c->store, &q, keep_row, x, err);
+    } else {
+        rc = sa_query_exec(c->store, &q, &affected, err);
+    }
+    x->rows += affected;
+    sa_query_fini(&q);
+    return rc;
+}
+
+/* DR_STOPPED when this way does not pay. */
+static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
+{
+    dr_mono_ms started = dr_mono_now();
+    uint64_t width = FIRST_WINDOW;
+    enum dr_code rc = sa_limit_lock_waits(x->change.store, err);
+    while (rc == DR_OK && x->at <= INT64_MAX - (int64_t)width) {
+        uint64_t before = x->rows;
+        rc = delete_window(x, (int64_t)width, err);
+        bool is_dense = (x->rows - before) * DENSE_ONE_IN >= width;
+        width = x->rows_max - x->rows;
+        if (width <= x->rows_max / FULL_BUT_ONE_IN) {
+            x->take->batch->looked = x->rows_max;
+            break;
+        }
+        if (!is_dense || (uint64_t)(dr_mono_now() - started) >= x->take->budget->ms_max) {
+            break;
+        }
+    }
+    if (rc == DR_OK && x->rows * DENSE_ONE_IN < FIRST_WINDOW) {
+        return DR_STOPPED;
+    }
+    return rc == DR_OK ? sa_check_epoch(&x->change, err) : rc;
+}
+
+static enum dr_code hand_over(struct taking *x, struct dr_err *err)
+{
+    struct sa_change *c = &x->change;
+    struct dr_batch *batch = x->take->batch;
+    dr_str_clear(&c->key_text);
+    dr_values_encode(&(struct dr_value){.type = DR_V_INT, .i = x->at}, 1, &c->key_text);
+    if (c->key_text.is_short) {
+        return dr_fail_nomem(err);
+    }
+    batch->after.len = (uint32_t)c->key_text.len;
+    memcpy(batch->after.data, c->key_text.data, c->key_text.len);
+    if (c->has_values) {
+        c->table->row_bytes = batch->bytes / batch->count + 1;
+    }
+    x->take->count = x->rows;
+    enum dr_code rc = dr_fault_pass("store.sql.take.deleted", err);
+    return rc == DR_OK ? x->take->before_commit(x->take->arg, err) : rc;
+}
+
+static enum dr_code take_batch(struct taking *x, struct dr_err *err)
+{
+    struct sa_change *c = &x->change;
+    c->room = dr_arena_alloc(c->arena, sa_row_room(c->table) * sizeof *c->room);
+    enum dr_code rc = c->room == NULL ? dr_fail_nomem(err) : dr_sqldb_begin(c->store->db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    sa_remember_table(c->store, c->range->collection);
+    rc = delete_windows(x, err);
+    if (rc == DR_OK) {
+        return sa_end_change(c, hand_over(x, err), "store.sql.erase.committed", err);
+    }
+    dr_sqldb_rollback(c->store->db);
+    c->store->takes_skipped = BACK_OFF_BATCHES;
+    if (rc == DR_UNREACHABLE || rc == DR_NOMEM) {
+        return rc;
+    }
+    dr_err_clear(err); /* scan and erase get round it, or explain it */
+    return DR_OK;
+}
+
+enum dr_code sa_take(void *impl, const struct dr_range *r, struct dr_take *take, struct dr_err *err)
+{
+    struct sa_store *s = impl;
+    struct taking x = {.change = {.store = s, .range = r, .has_values = take->budget->with_values},
+                       .take = take};
+    struct sa_change *c = &x.change;
+    if (s->takes_skipped > 0) {
+        s->takes_skipped--;
+        return DR_OK;
+    }
+    if (take->from->len == 0 || r->access != DR_BY_SCAN) {
+        return DR_OK;
+    }
+    dr_str_init(&c->text);
+    dr_str_init(&c->key_text);
+    c->arena = dr_arena_create(BLOCK_BYTES);
+    enum dr_code rc =
+        c->arena == NULL ? dr_fail_nomem(err) : sa_walk_plan(s, r, c->arena, &c->walk, err);
+    c->table = c->walk.table;
+    if (rc == DR_OK && plan_windows(&x)) {
+        rc = take_batch(&x, err);
+    }
+    sa_change_fini(c);
+    return rc;
+}

@@ -1,0 +1,332 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`sql purge` on schemas and servers as people run them: foreign keys, unusual keys, locks, settings, standbys.
+sql_servers.py BUILD [--long] [NAME...]; a NAME is a part of "dialect case". --long adds the cases with replicas."""
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import traceback
+
+SUPPORT = pathlib.Path(__file__).resolve().parent.parent / "support"
+sys.path.insert(0, str(SUPPORT))
+from sql_database import Database  # noqa: E402
+
+DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
+SERVERS = ("mariadb", "postgres")
+ALL = ("sqlite", *SERVERS)
+OPTIONS = {"mariadb": ("--log-bin=binlog", "--server-id=1"), "postgres": ()}
+REFUSED, NOT_FOUND, KILLED = 3, 11, -9
+CASES = []
+
+
+def case(*dialects, long=False):
+    return lambda function: CASES.append((function, dialects, long))
+
+
+def until(condition):
+    deadline = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < deadline, "waited in vain"
+        time.sleep(0.1)
+
+
+class Site(Database):
+    """A database of any dialect, and drover on it."""
+
+    def __init__(self, kind, folder, options=()):
+        if kind == "sqlite":
+            self.kind, self.folder, self.url = kind, folder, f"sqlite:{folder}"
+            self.shell, self.env = ["sqlite3", "-bail", folder], None
+        else:
+            super().__init__(kind, folder, OPTIONS[kind] + options)
+        self.data = folder + "-data"
+
+    def admin(self, text):
+        user = "-uroot" if self.kind == "mariadb" else "-Upostgres"
+        return subprocess.run([*self.shell, user], input=text, env=self.env, stdout=subprocess.PIPE, text=True,
+                              check=True).stdout
+
+    def fill(self, table, columns, values, rows=600):
+        self.sql(f"CREATE TABLE {table} ({columns}); INSERT INTO {table} WITH RECURSIVE s(n) AS"
+                 f" (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < {rows}) SELECT {values} FROM s;")
+
+    def rows(self, table, where="1 = 1", columns="*"):
+        return sorted(self.sql(f"SELECT {columns} FROM {table} WHERE {where};").splitlines())
+
+    def drover(self, *args, code=0, fault=""):
+        run = subprocess.run([DROVER, "--data", self.data, *args], env=dict(os.environ, DROVER_FAULT=fault),
+                             capture_output=True, text=True, timeout=300, check=False)
+        assert run.returncode == code, f"{args}: exit {run.returncode}\n{run.stdout}{run.stderr}"
+        return run.stdout + run.stderr
+
+    def job(self, table, where, url=None):
+        shutil.rmtree(self.data, ignore_errors=True)
+        return "sql", "purge", "--url", url or self.url, "--table", table, "--where", where, "--allow-scan", "--yes"
+
+    def purge(self, table, where, *options, url=None, batch=100, **expected):
+        return self.drover(*self.job(table, where, url), "--batch-max", str(batch), *options, **expected)
+
+    def items(self):
+        return json.loads(self.drover("--json", "status", "1"))["items"]
+
+    def there_and_back(self, table, where, *options, stays=None, columns="*", batch=100):
+        quoted = f"`{table}`" if self.kind == "mariadb" else f'"{table}"'
+        whole, kept = self.rows(quoted, columns=columns), self.rows(quoted, stays or f"({where}) IS NOT TRUE", columns)
+        assert kept != whole
+        self.purge(table, where, *options, batch=batch)
+        assert self.rows(quoted, columns=columns) == kept
+        assert self.items()["done"] == len(whole) - len(kept)
+        self.drover("rollback", "1", "--yes")
+        assert self.rows(quoted, columns=columns) == whole
+
+    @contextlib.contextmanager
+    def transaction(self, query):
+        """An application that has run a query of one row; gives a function that sends further statements."""
+        with subprocess.Popen([*self.shell, "-n"], env=self.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              text=True, bufsize=1) as session:
+            session.stdin.write(f"BEGIN; {query};\n")
+            assert session.stdout.readline()
+            yield session.stdin.write
+            session.communicate("COMMIT;\n")
+        assert session.returncode == 0, "the application got an error"
+
+
+@contextlib.contextmanager
+def running(*command, env=None):
+    with subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@case(*ALL)
+def parents_go_unless_something_refers_to_them(db):
+    db.fill("users", "id int PRIMARY KEY, area int NOT NULL, UNIQUE (area, id)", "n, n % 3")
+    db.fill("orders", "u int, FOREIGN KEY (u) REFERENCES users (id) ON DELETE CASCADE", "n * 150", 4)
+    db.fill("notes", "u int, FOREIGN KEY (u) REFERENCES users (id) ON DELETE SET NULL", "NULLIF(n, 1)", 2)
+    db.fill("bills", "u int, a int, FOREIGN KEY (a, u) REFERENCES users (area, id)", "7, 1", 1)
+    db.sql("CREATE INDEX orders_u ON orders (u);")
+    children = [db.rows(table) for table in ("orders", "notes", "bills")]
+    assert "--with-children" in db.purge("users", "id = 150", code=REFUSED)
+    db.there_and_back("users", "id <= 400", stays="id > 400 OR id IN (2, 7, 150, 300)")
+    assert "4 of the selected rows will stay" in db.purge("users", "id <= 400", "--dry-run")
+    assert children == [db.rows(table) for table in ("orders", "notes", "bills")]
+
+
+@case(*ALL)
+def a_tree_goes_leaves_first_and_comes_back_root_first(db):
+    for table, rule in (("tree", ""), ("falling", "ON DELETE CASCADE")):
+        db.fill(table, f"id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES {table} (id) {rule}",
+                "n, NULLIF((n - n % 2) / 2, 0)", 300)
+    db.sql("CREATE INDEX tree_up ON tree (up);")
+    ancestors = "id IN (256, 128, 64, 32, 16, 8, 4, 2, 1)"
+    db.there_and_back("falling", "id <> 256", stays=ancestors)
+    whole, kept = db.rows("tree"), db.rows("tree", ancestors)
+    db.purge("tree", "id <> 256", fault="erase.after@5=kill", code=KILLED)
+    db.drover("run", "1", "--yes")
+    assert db.rows("tree") == kept
+    assert (db.items()["done"], db.items()["late"]) == (291, 8)
+    db.drover("rollback", "1", "--yes")
+    assert db.rows("tree") == whole
+
+
+@case("postgres")
+def a_cascade_into_hidden_rows_or_from_a_partition_never_runs(db):
+    db.sql("CREATE TABLE whole (id int PRIMARY KEY) PARTITION BY RANGE (id);"
+           "CREATE TABLE part PARTITION OF whole DEFAULT; INSERT INTO whole VALUES (1), (2), (3);")
+    db.fill("hidden", "w int REFERENCES whole ON DELETE CASCADE", "n", 1)
+    db.there_and_back("part", "id < 3", stays="id <> 2")
+    db.sql("ALTER TABLE hidden ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;")
+    db.purge("whole", "id < 3", code=REFUSED)
+
+
+@case(*SERVERS)
+def a_batch_that_is_deleted_first_survives_every_failure(db):
+    db.fill("dense", "id smallint PRIMARY KEY, v int", "32167 + n, n % 3")
+    whole, kept = db.rows("dense"), db.rows("dense", "v = 0")
+    db.purge("dense", "v > 0", fault="store.sql.take.deleted=kill", code=KILLED)
+    assert len(db.rows("dense")) == 500
+    db.drover("run", "1", "--yes", fault="erase.before@3=kill", code=KILLED)
+    db.drover("run", "1", "--yes")
+    assert (db.rows("dense"), db.items()["done"]) == (kept, 400)
+    db.drover("rollback", "1", "--yes")
+    assert db.rows("dense") == whole
+    db.purge("dense", "v > 0", "--irreversible", fault="store.sql.erase.committed@2=error")
+    assert (db.rows("dense"), db.items()["done"]) == (kept, 400)
+
+
+@case("mariadb")
+def a_table_without_transactions_is_archived_first(db):
+    db.fill("old", "id int PRIMARY KEY", "n")
+    db.sql("ALTER TABLE old ENGINE=MyISAM;")
+    db.purge("old", "id < 500", fault="erase.archived@2=kill", code=KILLED)
+    assert len(db.rows("old")) == 500
+
+
+@case("mariadb")
+def the_application_wins_a_row_that_it_reached_by_another_index(db):
+    db.fill("live", "id int PRIMARY KEY, name int UNIQUE, old int", "n, n, n <= 300")
+    with contextlib.ExitStack() as stack:
+        with db.transaction("SELECT id FROM live WHERE name = 150 LOCK IN SHARE MODE") as send:
+            purge = stack.enter_context(running(DROVER, "--data", db.data, *db.job("live", "old")))
+            until(lambda: db.rows("live", "old", "id") == ["150"])
+            send("UPDATE live SET old = 0 WHERE name = 150;")
+        assert purge.wait(120) == 0
+    assert db.rows("live", "id <= 300", "id") == ["150"]
+
+
+@case(*SERVERS)
+def a_subquery_selects_by_a_composite_key(db):
+    db.fill("runs", "id int PRIMARY KEY", "n * 2", 10)
+    db.fill("tasks", "run int, name varchar(20), PRIMARY KEY (run, name)", "n % 5, CONCAT('t', n)")
+    db.there_and_back("tasks", "run IN (SELECT id FROM runs)")
+
+
+@case("mariadb")
+def set_and_bit_columns_serve_as_keys(db):
+    db.fill("odd", "s set('z', 'it''s', 'a'), b bit(64), e enum('y', 'x'), v int, PRIMARY KEY (s, b, e)",
+            "n % 8, IF(n % 3, n, ~n), 1 + n % 2, n", 90)
+    db.there_and_back("odd", "v % 5 > 0", columns="s, HEX(b), e, v", batch=7)
+    db.fill("bits", "b bit(12) PRIMARY KEY, v int", "n - 1, n")
+    db.there_and_back("bits", "v % 5 > 0", columns="HEX(b), v")
+
+
+@case(*ALL)
+def a_dot_in_a_name_and_a_backslash_in_a_pattern_work(db):
+    db.fill("`log.2024`" if db.kind == "mariadb" else '"log.2024"', "id int PRIMARY KEY, name text",
+            "n, CASE n WHEN 1 THEN '_x1' WHEN 2 THEN 'ax2' ELSE '\\ax' END", 3)
+    db.there_and_back("log.2024", r"name LIKE '\_x%'")
+    if db.kind in SERVERS:
+        assert "single quotes" in db.purge("log.2024", 'name = "ax2"', code=NOT_FOUND)
+        assert "database" in db.purge("drover.log", "id = 1", code=NOT_FOUND)
+
+
+@case("postgres")
+def the_advice_for_jsonb_operators_works(db):
+    db.fill("docs", "id int PRIMARY KEY, doc jsonb", """n, jsonb_build_object(chr(96 + n), '{"b": 1}'::jsonb)""", 3)
+    assert "jsonb_exists(doc, 'a')" in db.purge("docs", "doc ? 'a'", code=4)
+    assert "doc -> 'a' ->> 'b'" in db.purge("docs", "doc #>> '{a,b}' = '1'", code=4)
+    db.there_and_back("docs", "jsonb_exists(doc, 'a') AND doc -> 'a' ->> 'b' = '1'", stays="id > 1")
+
+
+@case(*SERVERS)
+def the_users_time_limit_does_not_apply(db):
+    limit, lifted = {"mariadb": ("ALTER USER drover WITH MAX_STATEMENT_TIME 500", "@@max_statement_time = 0"),
+                     "postgres": ("ALTER ROLE drover SET statement_timeout = '500s'",
+                                  "current_setting('statement_timeout') = '0'")}[db.kind]
+    db.admin(limit)
+    db.fill("limited", "id int PRIMARY KEY", "n", 2)
+    assert db.rows("limited", lifted) == []
+    db.purge("limited", f"id = 1 AND {lifted}")
+    assert db.rows("limited") == ["2"]
+
+
+@case("mariadb")
+def statement_logging_is_refused_or_switched_and_ignored_indexes_are_left_out(db):
+    db.fill("logged", "id int PRIMARY KEY, v int, KEY a (v) IGNORED, KEY b (v, id)", "n, n")
+    db.admin("SET GLOBAL binlog_format = 'STATEMENT'")
+    assert "BINLOG ADMIN" in db.purge("logged", "v < 5", code=REFUSED)
+    db.admin("GRANT BINLOG ADMIN ON *.* TO drover")
+    db.there_and_back("logged", "v < 5", "--key", "v")
+
+
+@case("postgres")
+def a_published_table_needs_a_replica_identity(db):
+    db.fill("sent", "id int NOT NULL UNIQUE", "n", 5)
+    db.sql("CREATE PUBLICATION feed FOR TABLE sent;")
+    assert "ALTER TABLE sent REPLICA IDENTITY" in db.purge("sent", "id < 3", code=REFUSED)
+    db.sql("ALTER TABLE sent REPLICA IDENTITY USING INDEX sent_id_key;")
+    db.there_and_back("sent", "id < 3")
+
+
+def must_wait(db, table, *options, query=""):
+    return "will have to wait" in db.purge(table, "id = 1", "--dry-run", *options,
+                                           url=f"{db.url}?drover.maxLag=1{query}")
+
+
+@case("postgres", long=True)
+def only_standbys_that_are_really_behind_are_waited_for(db):
+    def seem_behind():
+        db.sql("UPDATE wal SET id = id;")
+        return db.number("SELECT count(*) FROM pg_stat_replication WHERE replay_lag > '3 s'") == 2
+
+    db.fill("wal", "id int PRIMARY KEY", "n", 5)
+    source = ("-h127.0.0.1", f"-p{db.port}", "-Upostgres")
+    standby = Site("postgres", db.folder + "2", ("-c", "cluster_name=late", "-c", "recovery_min_apply_delay=1h"))
+    data = pathlib.Path(standby.folder, "data")
+    subprocess.run([SUPPORT / "sql_server.sh", "halt", standby.folder], check=True)
+    owner = data.owner()
+    shutil.rmtree(data)
+    subprocess.run(["pg_basebackup", *source, "-RN", "-cfast", "-D", data], env=db.env, check=True)
+    subprocess.run(["chown", "-R", owner, data], check=True)
+    subprocess.run([SUPPORT / "sql_server.sh", "again", standby.folder], check=True, stdout=subprocess.DEVNULL)
+    os.mkdir(db.folder + "-wal")
+    with running("pg_receivewal", *source, "--synchronous", "-D", db.folder + "-wal", env=db.env):
+        until(seem_behind)
+        assert must_wait(db, "wal")
+        assert not must_wait(db, "wal", query="&drover.ignoreStandby=late")
+        assert not must_wait(db, "wal", "--replica", standby.url)
+    # Without a stream it has every finished segment, as if fed from an archive, until the primary finishes another.
+    subprocess.run([SUPPORT / "sql_server.sh", "halt", standby.folder], check=True)
+    (data / "postgresql.auto.conf").write_text("restore_command = 'false'\n")
+    command = pathlib.Path(standby.folder, "command")
+    command.write_text(command.read_text().replace("delay=1h", "delay=0"))
+    subprocess.run([SUPPORT / "sql_server.sh", "again", standby.folder], check=True, stdout=subprocess.DEVNULL)
+    until(lambda: standby.sql("SELECT now() - pg_last_xact_replay_timestamp() > '3 s';") == "t\n")
+    assert not must_wait(db, "wal", "--replica", standby.url)
+    db.admin("SELECT pg_switch_wal();")
+    assert must_wait(db, "wal", "--replica", standby.url)
+    standby.stop()
+
+
+@case("mariadb", long=True)
+def a_delayed_replica_is_not_waited_for(db):
+    replica = Site("mariadb", db.folder + "2", ("--server-id=2",))
+    replica.admin(f"CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT={db.port}, MASTER_USER='root',"
+                  f" MASTER_PASSWORD='{db.password}', MASTER_DELAY=3600; START SLAVE;")
+    db.fill("copied", "id int PRIMARY KEY", "n", 5)
+    until(lambda: replica.admin("SHOW SLAVE STATUS").split("\t")[32] not in ("NULL", "0", "1", "2"))
+    assert not must_wait(db, "copied", "--replica", replica.url)
+    replica.stop()
+
+
+@case("mariadb", long=True)
+def lock_waits_are_noticed_east_of_utc(db):
+    db.fill("wanted", "id int PRIMARY KEY", "n", 5)
+    with contextlib.ExitStack() as stack, db.transaction("SELECT id FROM wanted WHERE id = 5 FOR UPDATE"):
+        for _ in range(21):
+            stack.enter_context(running(*db.shell, "-e", "DELETE FROM wanted WHERE id = 5", env=db.env))
+        until(lambda: must_wait(db, "wanted"))
+
+
+def main():
+    names = [word for word in sys.argv[2:] if word != "--long"] or [""]
+    passed = failed = 0
+    os.environ["TZ"] = "JST-9"
+    with tempfile.TemporaryDirectory() as top:
+        os.chmod(top, 0o755)
+        for kind in ALL:
+            chosen = [test for test, dialects, long in CASES if kind in dialects and (not long or "--long" in sys.argv)
+                      if any(name in f"{kind} {test.__name__}" for name in names)]
+            db = Site(kind, os.path.join(top, kind)) if chosen else None
+            for test in chosen:
+                try:
+                    test(db)
+                    passed += 1
+                except Exception:
+                    failed += 1
+                    print(f"FAIL {kind} {test.__name__}\n{traceback.format_exc()}", flush=True)
+            if chosen and kind in SERVERS:
+                db.stop()
+    print(f"{passed} passed, {failed} failed")
+    return 1 if failed or not passed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
