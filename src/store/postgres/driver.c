@@ -101,7 +101,7 @@ static enum dr_code connect_server(struct pg_conn *c, const struct dr_sqldb_url 
                            tls_name(u),
                            "disable",
                            "UTF8",
-                           "drover",
+                           u->application_name != NULL ? u->application_name : "drover",
                            "30",
                            silence_ms,
                            u->user,
