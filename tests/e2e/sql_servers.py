@@ -134,6 +134,10 @@ def a_tree_goes_leaves_first_and_comes_back_root_first(db):
     assert (db.items()["done"], db.items()["late"]) == (291, 8)
     db.drover("rollback", "1", "--yes")
     assert db.rows("tree") == whole
+    if db.kind in SERVERS:
+        db.drover("purge", "--store", db.url, "--database", "drover" if db.kind == "mariadb" else "public",
+                  "--collection", "tree", "--filter", '{"id": {"ne": 256}}', "--whole-collection", "--allow-scan", "--yes")
+        assert db.rows("tree") == kept
 
 
 @case("postgres")

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps a purge by expression away from rows that a foreign key still refers to. Such rows are not
+/* Keeps a purge away from rows that a foreign key still refers to. Such rows are not
  * read, and are looked for again once a batch is locked, so no cascade ever runs and no constraint
  * fails. In a tree each pass takes the leaves; undoing the passes backwards puts parents first. */
 #include <string.h>
@@ -31,8 +31,13 @@ enum dr_code sa_add_child_column(struct sa_table *t, struct sa_child *child,
  * must not be repeated level by level. */
 static bool can_check(const struct sa_walk *w, const struct sa_child *child)
 {
-    return w->spec.where != NULL && w->table->key_count > 0 && child->is_readable &&
-           !(child->is_self && dr_sql_reads_table(w->spec.where, w->table->name));
+    if (w->table->key_count == 0 || !child->is_readable) {
+        return false;
+    }
+    if (w->spec.where == NULL) {
+        return w->filter != NULL && child->rule == NULL;
+    }
+    return !child->is_self || !dr_sql_reads_table(w->spec.where, w->table->name);
 }
 
 void sa_plan_references(struct sa_walk *w)

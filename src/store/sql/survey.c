@@ -284,7 +284,7 @@ static enum dr_code list_tables(struct sa_store *s, const char *schema, struct l
     return rc;
 }
 
-/* Only a purge by expression checks for children row by row. */
+/* Only a purge by expression may delete from a table with cascades. */
 static void refuse_cascades(const struct sa_table *t, struct dr_arena *a, struct dr_collection *c,
                             struct dr_str *warning)
 {
