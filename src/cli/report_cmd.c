@@ -8,6 +8,7 @@
 #include "care/report.h"
 #include "cli/cli_private.h"
 #include "engine/operation/certificate.h"
+#include "engine/operation/job.h"
 
 enum { ROWS_SHOWN = 60, HMS_BYTES = 40 };
 
@@ -125,7 +126,12 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
         dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
         dr_account_print(a, ROWS_SHOWN, &out);
     }
+    json_t *summary = NULL;
+    if (dr_job_read_summary(c->queue, op_id, &summary, &err) == DR_OK) {
+        dr_plan_print_scope(json_object_get(summary, "scope"), "note", &out);
+    }
     (void)fputs(dr_str_text(&out), stderr);
+    json_decref(summary);
     dr_account_destroy(a);
     dr_str_fini(&out);
 }
