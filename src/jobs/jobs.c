@@ -7,6 +7,7 @@
     X(dr_purge_kind)                                                                               \
     X(dr_redis_stats_kind)                                                                         \
     X(dr_sql_purge_kind)                                                                           \
+    X(dr_sql_family_kind)                                                                          \
     X(dr_mongodb_drop_kind)
 
 #define DECLARE(kind) extern const struct dr_kind kind;

@@ -70,6 +70,16 @@ static void sum_up(struct dr_plan *p)
     }
 }
 
+static bool is_erasing(const struct dr_plan *p)
+{
+    for (size_t i = 0; i < p->source_count; i++) {
+        if (p->source[i].step.kind == DR_STEP_ERASE) {
+            return true;
+        }
+    }
+    return p->part_count > 0;
+}
+
 static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
 {
     const char *extra = p->survey->extra;
@@ -87,7 +97,7 @@ static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
     if (rc == DR_OK) {
         sum_up(p);
         dr_plan_finish_scope(p, p->step_count > 0);
-        rc = p->part_count > 0 ? dr_plan_guard_items(p, err) : DR_OK;
+        rc = is_erasing(p) ? dr_plan_guard_items(p, err) : DR_OK;
     }
     if (p->is_short) {
         return dr_fail_nomem(err);

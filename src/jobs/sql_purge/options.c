@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "engine/option_shared.h"
+#include "jobs/sql_family/kind.h"
 
 static const struct dr_option options[] = {
     {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT,
@@ -29,6 +30,9 @@ static const struct dr_option options[] = {
      .key = "allow_no_key"},
     {"whole-table", NULL, "consent to an expression that selects every row", DR_OPT_FLAG,
      .key = "whole_collection"},
+    {"with-children", NULL, "also delete all rows that depend on the chosen ones",
+     .type = DR_OPT_FLAG},
+    DR_OPTIONS_FAMILY,
     DR_OPTIONS_ERASE,
     {0},
 };
@@ -61,11 +65,12 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     }
     const char *option = json_object_get(d->given, "key") != NULL ? "key" : "order-by";
     const json_t *values = json_object_get(d->given, option);
-    if (values == NULL) {
-        return DR_OK;
+    enum dr_code rc = dr_sql_family_adopt(d, "with-children", err);
+    if (rc != DR_OK || values == NULL) {
+        return rc;
     }
     json_t *columns = json_array();
-    enum dr_code rc = json_object_set_new(d->job, "key", columns) == 0 ? DR_OK : dr_fail_nomem(err);
+    rc = json_object_set_new(d->job, "key", columns) == 0 ? DR_OK : dr_fail_nomem(err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(values); i++) {
         rc = add_columns(option, json_string_value(json_array_get(values, i)), columns, err);
     }
@@ -78,7 +83,8 @@ const struct dr_form dr_sql_purge_form = {
     .help = "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL "
             "and SQLite. Needs --url, --table and --where. Rows go in batches along a key, each "
             "archived first; the server must show that it uses an index. With --mode truncate or "
-            "drop, which need --irreversible, the whole table goes (docs/sql-purge.md).",
+            "drop, which need --irreversible, the whole table goes (docs/sql-purge.md). "
+            "--with-children follows foreign keys (docs/purge-with-children.md).",
     .options = options,
     .finish = finish,
 };

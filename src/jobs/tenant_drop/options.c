@@ -1,20 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the command `drover tenant drop`. */
 #include "engine/option_shared.h"
+#include "jobs/sql_family/kind.h"
 
 static const struct dr_option options[] = {
     {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,
      .key = "collections", .is_many = true},
     {"drop-when-empty", NULL, "remove the empty collections as well", DR_OPT_FLAG,
      .key = "drop_when_empty"},
+    {"tenant-column", "COL=VALUE", "SQL: only the rows with this value, and their children",
+     .type = DR_OPT_TEXT},
+    DR_OPTIONS_FAMILY,
     DR_OPTIONS_STORE,
     DR_OPTIONS_ERASE,
     {0},
 };
 
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    return dr_sql_family_adopt(d, "tenant-column", err);
+}
+
 const struct dr_form dr_tenant_drop_form = {
     .command = "tenant drop",
     .summary = "erase all of one database (short form of run)",
-    .help = "Builds a tenant.drop job from its options and runs it. Needs --store and --database.",
+    .help =
+        "Builds a tenant.drop job from its options and runs it. Needs --store and --database. With "
+        "--tenant-column the tenant is a set of rows instead (docs/purge-with-children.md).",
     .options = options,
+    .finish = finish,
 };

@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Works out inside the database which rows go and which must stay. Sets of rows are temporary
+ * tables of handles, so a row that is reached in two ways counts once and no row reaches drover. */
+#include "jobs/sql_family/model_private.h"
+
+enum set { CHOSEN, REACHED, HELD };
+
+static const char *set_name(const struct fam_model *m, const struct fam_table *t, enum set set)
+{
+    const char *schema = m->db->sql->temp_schema;
+    return fam_text(m->db, "%s.drover_set_%d_%zu",
+                    schema != NULL ? schema : fam_quote(m->db, m->database), (int)set, t->number);
+}
+
+const char *fam_census_chosen(const struct fam_model *m, const struct fam_table *t)
+{
+    return set_name(m, t, CHOSEN);
+}
+
+static void create_set(const struct fam_model *m, const struct fam_table *t, enum set set)
+{
+    struct fam_db *db = m->db;
+    struct dr_str columns = {0};
+    if (!fam_ok(db)) {
+        return;
+    }
+    for (size_t i = 0; i < t->handle.count; i++) {
+        const char *name = t->handle.at[i]->quoted;
+        dr_str_addf(&columns, "%s%s AS %s", i > 0 ? ", " : "", name, name);
+    }
+    fam_exec(db, "DROP %sTABLE IF EXISTS %s", db->sql->engine == FAM_MARIADB ? "TEMPORARY " : "",
+             set_name(m, t, set));
+    fam_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT %s FROM %s LIMIT 0", set_name(m, t, set),
+             fam_take(db, &columns), t->quoted);
+    if (db->rc == DR_DENIED) {
+        dr_wrap(&db->err, "the user must be allowed to read %s and to create temporary tables",
+                t->shown);
+    }
+}
+
+static const char *is_in(struct fam_db *db, const struct fam_columns *own,
+                         const struct fam_columns *theirs, const char *source)
+{
+    return fam_text(db, "(%s) IN (SELECT %s FROM %s)", own->text, theirs->text, source);
+}
+
+/* The opposite of is_in and `when`. PostgreSQL makes an anti-join only of NOT EXISTS. */
+static const char *is_not_in(struct fam_db *db, const struct fam_columns *own,
+                             const struct fam_columns *theirs, const char *source, const char *when)
+{
+    struct dr_str list = {0};
+    if (db->sql->engine != FAM_POSTGRES) {
+        return fam_text(db, "CASE WHEN %s%s THEN 0 ELSE 1 END = 1", is_in(db, own, theirs, source),
+                        when);
+    }
+    for (size_t i = 0; i < own->count; i++) {
+        dr_str_addf(&list, "%sdrover_%zu", i > 0 ? ", " : "", i);
+    }
+    const char *names = fam_take(db, &list);
+    return fam_text(db, "NOT EXISTS (SELECT FROM (SELECT %s FROM %s) s(%s) WHERE (%s) = (%s)%s)",
+                    theirs->text, source, names, names, own->text, when);
+}
+
+/* Adds the rows of `source` that meet the condition to a set of `*size` rows. Returns how many
+ * were new. */
+static uint64_t extend(const struct fam_model *m, const struct fam_table *t, enum set set,
+                       const char *source, const char *condition, uint64_t *size)
+{
+    struct fam_db *db = m->db;
+    const char *name = set_name(m, t, set);
+    uint64_t added = fam_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s", name,
+                              t->handle.text, source, condition,
+                              *size == 0 ? "1 = 1" : is_not_in(db, &t->key, &t->key, name, ""));
+    if (added > *size && db->sql->engine == FAM_POSTGRES) {
+        fam_exec(db, "ANALYZE %s", name);
+    }
+    *size += added;
+    return added;
+}
+
+static const char *is_reached(const struct fam_model *m, const struct fam_link *l)
+{
+    return fam_text(m->db, "%s%s", is_in(m->db, &l->from, &l->to, set_name(m, l->parent, REACHED)),
+                    l->when);
+}
+
+/* Calls `grow` for each table that has children, parents first if `is_down`. The tables of a
+ * cycle are repeated until none of them grows. */
+static void settle(struct fam_model *m, bool is_down,
+                   uint64_t (*grow)(struct fam_model *m, struct fam_table *t))
+{
+    size_t from = 0;
+    uint64_t added = 0;
+    for (size_t i = 0; fam_ok(m->db) && i < m->order_count;) {
+        size_t at = is_down ? m->order_count - 1 - i : i;
+        struct fam_table *t = m->order[at];
+        added += t->links == NULL ? 0 : grow(m, t);
+        if (++i == m->order_count ||
+            m->order[is_down ? at - 1 : at + 1]->component != t->component) {
+            i = from = t->is_cyclic && added > 0 ? from : i;
+            added = 0;
+        }
+    }
+}
+
+static uint64_t grow_reached(struct fam_model *m, struct fam_table *t)
+{
+    uint64_t before = t->rows;
+    for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
+        if (l->action == FAM_DELETE && l->parent->rows > 0) {
+            l->rows += extend(m, t, REACHED, t->quoted, is_reached(m, l), &t->rows);
+        }
+    }
+    return t->rows - before;
+}
+
+static void find_reached(struct fam_model *m)
+{
+    for (size_t i = 0; i < m->order_count; i++) {
+        struct fam_table *t = m->order[i];
+        t->rows = 0;
+        if (t->links == NULL) {
+            continue;
+        }
+        for (struct fam_link *l = t->links; l != NULL; l = l->next) {
+            l->rows = l->action == FAM_KEEP ? l->rows : 0;
+        }
+        create_set(m, t, REACHED);
+        if (t->seed != NULL) {
+            extend(m, t, REACHED, set_name(m, t, CHOSEN), "1 = 1", &t->rows);
+        }
+    }
+    settle(m, true, grow_reached);
+}
+
+/* A row is held if a row that is kept, or held, refers to it. */
+static uint64_t grow_held(struct fam_model *m, struct fam_table *t)
+{
+    struct fam_db *db = m->db;
+    uint64_t before = t->held;
+    for (struct fam_link *l = t->links; l != NULL && t->rows > 0; l = l->next) {
+        const struct fam_table *c = l->child;
+        if (l->action != FAM_KEEP && (l->action != FAM_DELETE || c->held == 0)) {
+            continue;
+        }
+        const char *staying = fam_text(
+            db, "%s WHERE %s AND %s", c->quoted, is_reached(m, l),
+            l->action == FAM_KEEP ? "1 = 1" : is_in(db, &c->key, &c->key, set_name(m, c, HELD)));
+        l->rows += extend(m, t, HELD, set_name(m, t, REACHED), is_in(db, &l->to, &l->from, staying),
+                          &t->held);
+    }
+    return t->held - before;
+}
+
+static void leave_out_held(struct fam_model *m)
+{
+    find_reached(m);
+    for (size_t i = 0; i < m->order_count; i++) {
+        if (m->order[i]->links != NULL) {
+            create_set(m, m->order[i], HELD);
+        }
+    }
+    settle(m, false, grow_held);
+    for (size_t i = 0; i < m->order_count; i++) {
+        struct fam_table *t = m->order[i];
+        uint64_t free_rows = 0;
+        uint64_t copied = 0;
+        if (t->seed == NULL || t->held == 0) {
+            continue;
+        }
+        /* By way of a spare set: MariaDB would run the subquery of a DELETE once for each row. */
+        create_set(m, t, REACHED);
+        extend(m, t, REACHED, set_name(m, t, CHOSEN),
+               is_not_in(m->db, &t->key, &t->key, set_name(m, t, HELD), ""), &free_rows);
+        create_set(m, t, CHOSEN);
+        extend(m, t, CHOSEN, set_name(m, t, REACHED), "1 = 1", &copied);
+        t->kept = t->chosen - free_rows;
+    }
+}
+
+void fam_census_choose(struct fam_model *m)
+{
+    bool has_keep = false;
+    fam_enter_zone(m->db, m->zone);
+    for (size_t i = 0; i < m->order_count; i++) {
+        struct fam_table *t = m->order[i];
+        if (t->seed != NULL && t->key.count == 0) {
+            t->chosen = fam_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
+        } else if (t->seed != NULL) {
+            create_set(m, t, CHOSEN);
+            extend(m, t, CHOSEN, t->quoted, t->seed, &t->chosen);
+        }
+        for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
+            has_keep = has_keep || l->action == FAM_KEEP;
+        }
+    }
+    fam_leave_zone(m->db, m->zone);
+    if (has_keep) {
+        leave_out_held(m);
+    }
+}
+
+/* A table without children needs no set. Returns the condition for its rows that stay. */
+static const char *count_leaf(const struct fam_model *m, struct fam_table *t)
+{
+    struct fam_db *db = m->db;
+    const char *stays = t->seed == NULL ? "1 = 1" : fam_text(db, "(%s) IS NOT TRUE", t->seed);
+    t->rows = t->chosen;
+    for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
+        if (l->action == FAM_DELETE && l->parent->rows > 0) {
+            l->rows = fam_number(db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
+                                 is_reached(m, l), stays);
+            t->rows += l->rows;
+            stays =
+                fam_text(db, "%s AND %s", stays,
+                         is_not_in(db, &l->from, &l->to, set_name(m, l->parent, REACHED), l->when));
+        }
+    }
+    return stays;
+}
+
+void fam_census_count(struct fam_model *m)
+{
+    find_reached(m);
+    for (size_t i = 0; i < m->table_count; i++) {
+        struct fam_table *t = m->table[i];
+        const char *stays = t->links == NULL
+                                ? count_leaf(m, t)
+                                : is_not_in(m->db, &t->key, &t->key, set_name(m, t, REACHED), "");
+        for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
+            if (l->action >= FAM_SET_NULL && l->parent->rows > 0) {
+                l->rows = fam_number(m->db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
+                                     is_reached(m, l), stays);
+            }
+        }
+    }
+}

@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Deletes and changes rows inside the batch's transaction, and puts them into its frame. */
+#include "jobs/sql_family/run_private.h"
+
+#include <inttypes.h>
+
+#include "base/array.h"
+#include "base/json_build.h"
+
+struct recording {
+    struct fam_run *run;
+    const struct fam_table *table;
+    const struct fam_columns *columns;
+};
+
+static void record(void *arg, const struct dr_value *value, uint32_t count)
+{
+    const struct recording *what = arg;
+    struct fam_run *r = what->run;
+    struct fam_frame *f = &r->frame;
+    if (f->bytes > r->bytes_max && r->rows_max > 1) {
+        r->stop = FAM_HEAVY; /* the transaction will be rolled back */
+        return;
+    }
+    fam_journal_note(r, what->table, what->columns, value);
+    if (!r->with_archive) {
+        return;
+    }
+    dr_str_clear(&r->encoded);
+    dr_values_encode(value, count, &r->encoded);
+    const void *copy =
+        r->encoded.is_short ? NULL : dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
+    if (fam_have(&r->db, copy != NULL &&
+                             DR_ARRAY_GROW_IN(r->db.arena, f->item, f->item_count, f->item_room))) {
+        f->item[f->item_count++] = (struct dr_archive_item){"", copy, 0, (uint32_t)r->encoded.len};
+        f->bytes += r->encoded.len;
+    }
+}
+
+/* Describes the last `count` rows of the frame. `is_joined`: they were deleted together with the
+ * section before. The rows are locked by now, so the table's definition cannot change any more. */
+static void add_section(const struct recording *what, uint64_t count, bool is_joined, json_t *reset)
+{
+    struct fam_run *r = what->run;
+    const struct fam_table *t = what->table;
+    if (count == 0) {
+        return;
+    }
+    if (fam_table_stamp(&r->db, t) != t->stamp) {
+        fam_fail(&r->db, DR_STALE, "the definition of %s has changed; it is read again", t->shown);
+    }
+    json_t *names = json_array();
+    for (size_t i = 0; i < what->columns->count; i++) {
+        dr_json_push(&names, json_string(what->columns->at[i]->name));
+    }
+    dr_json_push(&r->frame.sections,
+                 json_pack("{s:s, s:s, s:s, s:o, s:I, s:b, s:O*}", "schema", t->schema, "table",
+                           t->name, "shown", t->shown, "columns", names, "rows", (json_int_t)count,
+                           "joined", is_joined, "reset", reset));
+}
+
+static struct recording recording_of(struct fam_run *r, const struct fam_table *t)
+{
+    return (struct recording){r, t, r->with_archive || t->key.count == 0 ? &t->all : &t->key};
+}
+
+static uint64_t record_where(struct recording *what, const char *condition)
+{
+    struct fam_db *db = &what->run->db;
+    return fam_query(db, record, what, "SELECT %s FROM %s WHERE %s%s", what->columns->text,
+                     what->table->quoted, condition, db->sql->lock);
+}
+
+uint64_t fam_delete_where(struct fam_run *r, const struct fam_table *t, const char *condition)
+{
+    struct fam_db *db = &r->db;
+    struct recording what = recording_of(r, t);
+    uint64_t count = 0;
+    if (db->has_returning) {
+        count = fam_query(db, record, &what, "DELETE FROM %s WHERE %s RETURNING %s", t->quoted,
+                          condition, what.columns->text);
+    } else {
+        count = record_where(&what, condition);
+        if (fam_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition) != count) {
+            fam_fail(db, DR_BUSY, "rows of %s changed while they were being archived", t->shown);
+        }
+    }
+    add_section(&what, count, false, NULL);
+    return count;
+}
+
+/* PostgreSQL checks foreign keys at the end of a statement, so it gets one statement. MariaDB
+ * checks row by row, so its checks are switched off: all that refers to these rows is among them.
+ */
+void fam_delete_together(struct fam_run *r, const struct fam_rows *groups)
+{
+    struct fam_db *db = &r->db;
+    struct dr_str deletes = {0};
+    struct dr_str sum = {0};
+    uint64_t recorded = 0;
+    uint64_t deleted = 0;
+    fam_set(db, db->sql->checks_off);
+    for (const struct fam_rows *g = groups; g != NULL; g = g->next) {
+        const struct fam_table *t = g->table;
+        const char *condition = fam_by_key(db, g);
+        struct recording what = recording_of(r, t);
+        uint64_t count = record_where(&what, condition);
+        add_section(&what, count, recorded > 0, NULL);
+        recorded += count;
+        if (db->sql->engine == FAM_POSTGRES) {
+            dr_str_addf(&deletes, "%s d%zu AS (DELETE FROM %s WHERE %s RETURNING 1)",
+                        g == groups ? "WITH" : ",", t->number, t->quoted, condition);
+            dr_str_addf(&sum, " + (SELECT count(*) FROM d%zu)", t->number);
+        } else {
+            deleted += fam_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition);
+        }
+    }
+    if (db->sql->engine == FAM_POSTGRES) {
+        deleted = fam_number(db, "%s SELECT 0%s", fam_take(db, &deletes), fam_take(db, &sum));
+    }
+    fam_set(db, db->sql->checks_on);
+    if (deleted != recorded || deleted == 0) {
+        fam_fail(db, DR_CONFLICT,
+                 "locked rows were not deleted; check for triggers that prevent it");
+    }
+}
+
+/* The default must name a parent that stays. SQLite would not check that. */
+static void check_default(struct fam_db *db, const struct fam_link *l, const char *changed,
+                          const char *condition)
+{
+    if (fam_number(db,
+                   "SELECT count(*) FROM %s WHERE %s AND (%s OR (%s) NOT IN (SELECT %s FROM %s))",
+                   l->child->quoted, changed, condition, l->from.text, l->to.text,
+                   l->parent->quoted) > 0) {
+        fam_fail(db, DR_CONFLICT,
+                 "the default of %s (%s) refers to a row of %s that is missing or is to be deleted",
+                 l->child->shown, l->reset.text, l->parent->shown);
+    }
+}
+
+static void update(struct recording *what, const struct fam_link *l, const char *condition,
+                   uint64_t count)
+{
+    struct fam_db *db = &what->run->db;
+    struct dr_str set = {0};
+    json_t *reset = json_object();
+    for (size_t i = 0; i < l->reset.count; i++) {
+        const struct fam_column *c = l->reset.at[i];
+        const char *value = l->action == FAM_SET_NULL ? "NULL" : c->fallback;
+        dr_str_addf(&set, "%s%s = (%s)", i > 0 ? ", " : "", c->quoted, value);
+        dr_json_put(&reset, c->name, json_string(value));
+    }
+    fam_add_unstamped(l->child, &set);
+    fam_have(db, reset != NULL);
+    if (fam_exec(db, "UPDATE %s SET %s WHERE %s", l->child->quoted, fam_take(db, &set),
+                 condition) != count) {
+        fam_fail(db, DR_CONFLICT,
+                 "locked rows of %s were not updated; check for triggers that prevent it, and for "
+                 "NULL in its key",
+                 l->child->shown);
+    }
+    add_section(what, count, false, reset);
+    json_decref(reset);
+}
+
+bool fam_reset(struct fam_run *r, const struct fam_link *l, const char *condition,
+               uint64_t rows_max)
+{
+    struct fam_db *db = &r->db;
+    const struct fam_table *t = l->child;
+    struct fam_columns columns = {0};
+    struct recording what = {r, t, &columns};
+    struct fam_rows rows = {.table = l->child};
+    for (size_t i = 0; i < t->key.count; i++) { /* the key comes first, as in a handle */
+        t->key.at[i]->slot = i;
+        fam_columns_add(db, &columns, t->key.at[i]);
+    }
+    for (size_t i = 0; i < t->all.count; i++) {
+        struct fam_column *c = t->all.at[i];
+        if (!fam_columns_have(&t->key, c) &&
+            (fam_columns_have(&l->from, c) || json_object_get(l->when_values, c->name) != NULL)) {
+            fam_columns_add(db, &columns, c);
+        }
+    }
+    fam_rows_read(db, &rows,
+                  fam_text(db, "SELECT %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", columns.text,
+                           t->quoted, condition, rows_max + 1, db->sql->lock));
+    bool is_all = rows.count <= rows_max;
+    rows = fam_rows_slice(&rows, 0, rows_max);
+    if (rows.count == 0 || !fam_ok(db)) {
+        return is_all;
+    }
+    for (size_t i = 0; i < rows.count; i++) {
+        record(&what, rows.at[i], (uint32_t)columns.count);
+    }
+    const char *changed = fam_by_key(db, &rows);
+    update(&what, l, changed, rows.count);
+    if (l->action == FAM_SET_DEFAULT) {
+        check_default(db, l, changed, condition);
+    }
+    return is_all;
+}

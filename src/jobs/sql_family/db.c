@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs statements on a server or an SQLite file. One thread per connection. */
+#include "jobs/sql_family/db_private.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/array.h"
+
+enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL = 80001 };
+
+static void open_server(struct fam_db *db, const char *url)
+{
+    db->rc = dr_sqldb_open(url, &db->server, &db->err);
+    if (!fam_ok(db)) {
+        return;
+    }
+    const struct dr_sqldb_info *info = dr_sqldb_info(db->server);
+    bool is_postgres = info->dialect == DR_SQL_POSTGRES;
+    db->sql = fam_dialect_of(is_postgres ? FAM_POSTGRES : FAM_MARIADB);
+    db->has_returning = !info->is_mysql;
+    db->has_skip_locked =
+        is_postgres || info->version >= (info->is_mysql ? SKIP_LOCKED_MYSQL : SKIP_LOCKED_MARIADB);
+    /* Long lists of keys should be neither compiled nor turned into subqueries. */
+    fam_set(db, is_postgres ? "SET jit = off"
+                            : "SET eq_range_index_dive_limit = 10 /*M!100318 , "
+                              "in_predicate_conversion_threshold = 0 */");
+}
+
+void fam_db_open(struct fam_db *db, const char *url)
+{
+    static const char file[] = "sqlite:";
+    *db = (struct fam_db){.sql = fam_dialect_of(FAM_SQLITE), .arena = dr_arena_create(BLOCK_BYTES)};
+    if (!fam_have(db, db->arena != NULL)) {
+        return;
+    }
+    if (strncmp(url, file, strlen(file)) != 0) {
+        open_server(db, url);
+        return;
+    }
+    db->rc = dr_sqlfile_open(url + strlen(file), &db->file, &db->err);
+    fam_set(db, "PRAGMA cache_size = -32000");
+}
+
+void fam_db_close(struct fam_db *db)
+{
+    dr_sqldb_close(db->server);
+    dr_sqlfile_close(db->file);
+    dr_arena_destroy(db->arena);
+    dr_free(db->param);
+    *db = (struct fam_db){0};
+}
+
+void fam_fail(struct fam_db *db, enum dr_code code, const char *fmt, ...)
+{
+    char message[DR_ERR_BYTES];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(message, sizeof message, fmt, args);
+    va_end(args);
+    if (fam_ok(db)) {
+        db->rc = dr_fail(&db->err, code, "%s", message);
+    }
+}
+
+enum dr_code fam_result(struct fam_db *db, struct dr_err *err)
+{
+    enum dr_code rc = db->rc;
+    if (rc != DR_OK && err != NULL) {
+        *err = db->err;
+    }
+    db->rc = DR_OK;
+    return rc;
+}
+
+void *fam_alloc(struct fam_db *db, size_t count, size_t bytes_each)
+{
+    void *memory = dr_arena_alloc(db->arena, count * bytes_each);
+    return fam_have(db, memory != NULL) ? memset(memory, 0, count * bytes_each) : NULL;
+}
+
+static char *format(struct fam_db *db, const char *fmt, va_list args)
+{
+    va_list again;
+    va_copy(again, args);
+    int length = vsnprintf(NULL, 0, fmt, again);
+    va_end(again);
+    char *text = length < 0 ? NULL : dr_malloc((size_t)length + 1);
+    if (fam_have(db, text != NULL)) {
+        (void)vsnprintf(text, (size_t)length + 1, fmt, args);
+    }
+    return text;
+}
+
+const char *fam_text(struct fam_db *db, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    char *text = format(db, fmt, args);
+    va_end(args);
+    const char *copy = text == NULL ? NULL : dr_arena_strdup(db->arena, text);
+    dr_free(text);
+    return fam_have(db, copy != NULL) ? copy : "";
+}
+
+const char *fam_view(struct fam_db *db, const struct dr_str *text)
+{
+    return fam_have(db, !text->is_short) ? dr_str_text(text) : "";
+}
+
+const char *fam_take(struct fam_db *db, struct dr_str *text)
+{
+    const char *copy = dr_arena_strdup(db->arena, fam_view(db, text));
+    dr_str_fini(text);
+    return fam_have(db, copy != NULL) ? copy : "";
+}
+
+const char *fam_quote(struct fam_db *db, const char *name)
+{
+    struct dr_str text = {0};
+    dr_sql_quote_name(&text, name);
+    return fam_take(db, &text);
+}
+
+void fam_bind(struct fam_db *db, const struct dr_value *value)
+{
+    if (fam_have(db, DR_ARRAY_GROW(db->param, db->param_count, db->param_room))) {
+        db->param[db->param_count++] = *value;
+    }
+}
+
+struct reading {
+    struct fam_db *db;
+    fam_row_fn *row;
+    void *arg;
+    uint64_t count;
+};
+
+static enum dr_code pass_row(void *arg, const struct dr_value *value, uint32_t count,
+                             struct dr_err *err)
+{
+    struct reading *r = arg;
+    r->count++;
+    if (r->row != NULL) {
+        r->row(r->arg, value, count);
+    }
+    return fam_ok(r->db) ? DR_OK : dr_fail(err, r->db->rc, "%s", r->db->err.msg);
+}
+
+/* `reading` is NULL for a statement without rows. */
+static uint64_t run(struct fam_db *db, struct reading *reading, const char *fmt, va_list args)
+{
+    struct dr_err err = {0};
+    enum dr_code rc;
+    uint64_t affected = 0;
+    uint32_t count = (uint32_t)db->param_count;
+    char *sql = fam_ok(db) ? format(db, fmt, args) : NULL;
+    db->param_count = 0;
+    if (sql == NULL) {
+        return 0;
+    }
+    if (db->file != NULL) {
+        rc = dr_sqlfile_run(db->file, sql, db->param, count, reading == NULL ? NULL : pass_row,
+                            reading, &affected, &err);
+    } else if (!dr_sqldb_in_transaction(db->server) && !dr_sqldb_is_alive(db->server)) {
+        /* A new connection would lack the zone and the temporary tables. */
+        rc = dr_fail(&err, DR_UNREACHABLE, "the connection to the database was lost");
+    } else if (reading != NULL) {
+        rc = dr_sqldb_query(db->server, sql, db->param, count, pass_row, reading, &err);
+    } else {
+        rc = dr_sqldb_exec(db->server, sql, db->param, count, &affected, &err);
+    }
+    dr_free(sql);
+    if (rc != DR_OK) {
+        fam_fail(db, rc, "%s", err.msg);
+        return 0;
+    }
+    return reading == NULL ? affected : reading->count;
+}
+
+uint64_t fam_exec(struct fam_db *db, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    uint64_t count = run(db, NULL, fmt, args);
+    va_end(args);
+    return count;
+}
+
+uint64_t fam_query(struct fam_db *db, fam_row_fn *row, void *arg, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    uint64_t count = run(db, &(struct reading){.db = db, .row = row, .arg = arg}, fmt, args);
+    va_end(args);
+    return count;
+}
+
+static void take_number(void *arg, const struct dr_value *value, uint32_t count)
+{
+    *(uint64_t *)arg = count > 0 && value->type == DR_V_INT ? (uint64_t)value->i : 0;
+}
+
+uint64_t fam_number(struct fam_db *db, const char *fmt, ...)
+{
+    uint64_t number = 0;
+    va_list args;
+    va_start(args, fmt);
+    (void)run(db, &(struct reading){.db = db, .row = take_number, .arg = &number}, fmt, args);
+    va_end(args);
+    return number;
+}
+
+void fam_set(struct fam_db *db, const char *statement)
+{
+    if (statement != NULL) {
+        fam_exec(db, "%s", statement);
+    }
+}
+
+void fam_enter_zone(struct fam_db *db, const char *zone)
+{
+    if (zone != NULL && db->sql->set_zone != NULL) {
+        fam_exec(db, "%s = '%s'", db->sql->set_zone, zone);
+    }
+}
+
+void fam_leave_zone(struct fam_db *db, const char *zone)
+{
+    fam_enter_zone(db, zone == NULL ? NULL : db->sql->utc);
+}
+
+void fam_begin(struct fam_db *db)
+{
+    if (db->file != NULL) {
+        fam_exec(db, "BEGIN IMMEDIATE");
+    } else if (fam_ok(db)) {
+        db->rc = dr_sqldb_begin(db->server, &db->err);
+    }
+}
+
+void fam_commit(struct fam_db *db)
+{
+    if (db->file != NULL) {
+        fam_exec(db, "COMMIT");
+    } else if (fam_ok(db)) {
+        db->rc = dr_sqldb_commit(db->server, &db->err);
+    }
+}
+
+void fam_rollback(struct fam_db *db)
+{
+    if (db->file != NULL) {
+        dr_sqlfile_rollback(db->file);
+    } else {
+        dr_sqldb_rollback(db->server);
+    }
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One connection to MariaDB, MySQL, PostgreSQL or SQLite.
+ *
+ * The first failure sticks in the connection, be it of a statement, a file or an allocation. Later
+ * statements do nothing and return 0, so a caller checks only before it relies on a result. */
+#ifndef DR_JOBS_SQL_FAMILY_DB_PRIVATE_H
+#define DR_JOBS_SQL_FAMILY_DB_PRIVATE_H
+
+#include "store/sqlfile.h"
+
+enum fam_engine { FAM_MARIADB, FAM_POSTGRES, FAM_SQLITE };
+
+struct fam_dialect {
+    enum fam_engine engine;
+    /* Queries of the catalog; catalog.c and model.c name their columns. */
+    const char *links, *table, *columns, *indexes, *tenants;
+    const char *stamp;       /* a number that changes when a table gets a column */
+    const char *temp_schema; /* NULL: the job's database */
+    const char *lock;
+    const char *same; /* equality that holds for two NULLs */
+    const char *insert, *values;
+    const char *tuples_open, *tuples_close;
+    const char *set_zone, *utc;
+    const char *brief_wait, *long_wait; /* statements that set how long a lock is waited for */
+    const char *checks_off, *checks_on; /* of foreign keys */
+};
+
+struct fam_db {
+    const struct fam_dialect *sql;
+    struct dr_sqldb *server;
+    struct dr_sqlfile *file;
+    bool has_returning, has_skip_locked;
+    struct dr_arena *arena; /* of fam_alloc and fam_text; reset for each batch */
+    struct dr_value *param; /* of the next statement */
+    size_t param_count, param_room;
+    enum dr_code rc;
+    struct dr_err err;
+};
+
+const struct fam_dialect *fam_dialect_of(enum fam_engine engine);
+void fam_db_open(struct fam_db *db, const char *url);
+void fam_db_close(struct fam_db *db); /* accepts a zeroed one */
+
+static inline bool fam_ok(const struct fam_db *db)
+{
+    return db->rc == DR_OK;
+}
+
+/* Notes a failed allocation unless `is_there`, which it returns. */
+static inline bool fam_have(struct fam_db *db, bool is_there)
+{
+    if (!is_there && fam_ok(db)) {
+        db->rc = dr_fail_nomem(&db->err);
+    }
+    return is_there;
+}
+
+void fam_fail(struct fam_db *db, enum dr_code code, const char *fmt, ...) DR_PRINTF(3, 4);
+/* Returns the failure, or DR_OK, and forgets it. `err` may be NULL. */
+enum dr_code fam_result(struct fam_db *db, struct dr_err *err);
+
+void *fam_alloc(struct fam_db *db, size_t count, size_t bytes_each); /* zeroed, or NULL */
+/* Texts are never NULL: "" when memory is short. */
+const char *fam_text(struct fam_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
+const char *fam_take(struct fam_db *db, struct dr_str *text);       /* releases `text` */
+const char *fam_view(struct fam_db *db, const struct dr_str *text); /* borrows it */
+const char *fam_quote(struct fam_db *db, const char *name);
+
+void fam_bind(struct fam_db *db, const struct dr_value *value);
+/* Returns the number of rows affected. */
+uint64_t fam_exec(struct fam_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
+/* Returns the number of rows read. `row` may be NULL; it reports failures through `db`. */
+typedef void fam_row_fn(void *arg, const struct dr_value *value, uint32_t count);
+uint64_t fam_query(struct fam_db *db, fam_row_fn *row, void *arg, const char *fmt, ...)
+    DR_PRINTF(4, 5);
+uint64_t fam_number(struct fam_db *db, const char *fmt, ...) DR_PRINTF(2, 3);
+/* Runs a statement of the dialect; NULL where the database needs none. */
+void fam_set(struct fam_db *db, const char *statement);
+/* Statements between these two run in `zone` (NULL: UTC, like all others). */
+void fam_enter_zone(struct fam_db *db, const char *zone);
+void fam_leave_zone(struct fam_db *db, const char *zone);
+void fam_begin(struct fam_db *db);
+void fam_commit(struct fam_db *db);
+void fam_rollback(struct fam_db *db); /* also after a failure */
+
+#endif

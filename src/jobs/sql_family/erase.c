@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One batch of the erase step: takes the next keys and erases their families in one transaction.
+ *
+ * A batch that does not fit, or meets a lock or a kept row, is rolled back and tried with fewer
+ * keys. So only a family that is larger than a batch is ever committed in parts. Locked families
+ * are left to a later pass over the keys. */
+#include "jobs/sql_family/run_private.h"
+
+#include "base/json_build.h"
+#include "store/sqltext.h"
+
+enum {
+    ROOTS_FIRST = 16,
+    ROWS_MAX = 100000,
+    SHRINK_FACTOR = 4,
+    FILL_PERCENT = 85, /* of the budget, since families differ in size */
+    PATIENT_PASS = 2,  /* from this pass on, locks are waited for */
+};
+
+static uint64_t clamp(uint64_t n, uint64_t max)
+{
+    return n > max ? max : n > 0 || max == 0 ? n : 1;
+}
+
+static uint64_t size_batch(struct fam_run *r, const struct dr_budget *budget)
+{
+    r->bytes_max = budget->bytes_max;
+    r->rows_max =
+        clamp(clamp(budget->bytes_max / (r->bytes_per_row + 1), ROWS_MAX), budget->items_max);
+    r->roots_max = r->roots_max == 0 ? ROOTS_FIRST : r->roots_max;
+    if (r->state.is_begun) {
+        return 1;
+    }
+    return r->rows_per_root == 0
+               ? r->roots_max
+               : clamp(r->rows_max * FILL_PERCENT / 100 / r->rows_per_root, r->roots_max);
+}
+
+static bool is_patient(const struct fam_run *r)
+{
+    return r->state.pass >= PATIENT_PASS || r->state.is_begun;
+}
+
+/* Locks the rows that the job still selects. A subquery may look at children that are already
+ * gone, so it is not asked again about a family that is partly erased. IS TRUE keeps the
+ * optimizer to the key's index. */
+static struct fam_rows lock_roots(struct fam_run *r, const struct fam_rows *keys)
+{
+    struct fam_db *db = &r->db;
+    struct fam_table *t = keys->table;
+    bool is_skipping = db->has_skip_locked && !is_patient(r);
+    const char *seed = r->state.is_begun && dr_sql_has_name(t->seed, "select") ? "1 = 1" : t->seed;
+    fam_enter_zone(db, r->model->zone);
+    struct fam_rows locked =
+        fam_handles(db, t, fam_text(db, "%s AND (%s) IS TRUE", fam_by_key(db, keys), seed),
+                    is_skipping ? " FOR UPDATE SKIP LOCKED" : db->sql->lock);
+    fam_leave_zone(db, r->model->zone);
+    if (is_skipping && locked.count < keys->count && fam_keys_matching(r, keys) > locked.count) {
+        r->state.needs_pass = true;
+    }
+    return locked;
+}
+
+/* Later passes take the children that were written after their parent had gone. */
+static void sweep_orphans(struct fam_run *r, const struct fam_rows *keys)
+{
+    struct fam_rows gone = {0};
+    for (const struct fam_link *l = keys->table->links; l != NULL; l = l->next) {
+        if (!fam_allows_orphans(r, l)) {
+            continue;
+        }
+        if (r->state.pass == 0) {
+            r->state.needs_pass = true;
+            return;
+        }
+        if (gone.table == NULL) {
+            gone = fam_keys_gone(r, keys);
+        }
+        fam_follow(r, l, fam_orphans_of(r, l, &gone));
+    }
+}
+
+static void erase_families(struct fam_run *r, const struct fam_rows *keys)
+{
+    r->stop = FAM_GOING;
+    r->is_alone = keys->count == 1;
+    if (keys->table->key.count == 0) {
+        fam_purge_where(r, keys->table, keys->table->seed);
+        return;
+    }
+    fam_purge_rows(r, lock_roots(r, keys));
+    sweep_orphans(r, keys);
+}
+
+/* Adds the frame's rows to the state, and returns how many were deleted. */
+static uint64_t count_frame(struct fam_run *r)
+{
+    uint64_t deleted = 0;
+    for (size_t i = 0; i < json_array_size(r->frame.sections); i++) {
+        const json_t *section = json_array_get(r->frame.sections, i);
+        const char *table = fam_string(section, "shown");
+        bool is_deleted = json_object_get(section, "reset") == NULL;
+        json_t **counts = is_deleted ? &r->state.deleted : &r->state.changed;
+        uint64_t rows = fam_count(section, "rows");
+        dr_json_put(counts, table, json_integer((json_int_t)(fam_count(*counts, table) + rows)));
+        deleted += is_deleted ? rows : 0;
+    }
+    r->state.done += (json_int_t)deleted;
+    return deleted;
+}
+
+static void commit(struct fam_run *r, size_t roots, struct dr_step_report *report)
+{
+    const struct fam_frame *f = &r->frame;
+    r->state.is_begun = r->stop == FAM_FULL;
+    if (!r->state.is_begun) {
+        fam_keys_advance(r, roots);
+    }
+    report->items = count_frame(r);
+    report->read = f->rows;
+    report->bytes = f->bytes;
+    report->is_full = 2 * f->rows >= r->rows_max;
+    fam_journal_commit(r);
+    r->roots_max = clamp(2 * r->roots_max, FAM_KEYS_PER_FRAME);
+    r->rows_per_root = (f->rows + roots - 1) / roots;
+    uint64_t bytes_per_row = f->rows == 0 ? 0 : f->bytes / f->rows;
+    r->bytes_per_row = bytes_per_row > r->bytes_per_row / 2 ? bytes_per_row : r->bytes_per_row / 2;
+}
+
+static void give_way(struct fam_run *r, size_t roots)
+{
+    struct fam_db *db = &r->db;
+    bool is_locked = fam_result(db, NULL) == DR_BUSY;
+    fam_rollback(db);
+    fam_leave_zone(db, r->model->zone); /* a failure may have left either setting behind */
+    fam_set(db, db->sql->checks_on);
+    if (r->stop == FAM_HEAVY) {
+        r->bytes_per_row = r->bytes_max / clamp(clamp(r->frame.rows, r->rows_max) / 2, ROWS_MAX);
+    } else if (roots > 1) {
+        r->roots_max = clamp(roots / SHRINK_FACTOR, roots);
+    } else if (r->stop == FAM_FULL && !is_locked) {
+        fam_fail(db, DR_BRAKED, "no more rows may be erased");
+    } else {
+        r->state.needs_pass = r->state.needs_pass || is_locked;
+        r->state.is_begun = false;
+        fam_keys_advance(r, 1);
+    }
+}
+
+static bool end_pass(struct fam_run *r)
+{
+    struct fam_state *s = &r->state;
+    if (!s->needs_pass) {
+        return true;
+    }
+    s->needs_pass = false;
+    s->frame = 0;
+    r->rows_per_root = 0;
+    if (++s->pass > PATIENT_PASS) {
+        fam_journal_begin(r);
+        fam_journal_commit(r);
+        fam_fail(&r->db, DR_BUSY, "the remaining rows are locked by other transactions");
+    }
+    return false;
+}
+
+bool fam_erase_batch(struct fam_run *r, const struct dr_budget *budget,
+                     struct dr_step_report *report)
+{
+    struct fam_db *db = &r->db;
+    if (fam_keys_at_end(r)) {
+        return end_pass(r);
+    }
+    struct fam_rows keys = fam_keys_next(r, size_batch(r, budget));
+    fam_set(db, is_patient(r) ? db->sql->long_wait : db->sql->brief_wait);
+    fam_journal_begin(r);
+    if (keys.count == 0 || !fam_ok(db)) {
+        fam_fail(db, DR_CORRUPT, "the archive does not match the collected keys");
+        return false;
+    }
+    erase_families(r, &keys);
+    bool is_part = r->stop == FAM_FULL && r->is_alone && r->rows_max > 0;
+    if (fam_ok(db) && (r->stop == FAM_GOING || is_part)) {
+        commit(r, keys.count, report);
+    } else if (fam_ok(db) || (db->rc == DR_BUSY && !r->state.is_begun)) {
+        give_way(r, keys.count);
+    }
+    return false;
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the kind "sql.purge-family" to the rest of drover. */
+#include "jobs/sql_family/kind.h"
+
+#include "jobs/sql_purge/kind.h"
+
+static const struct dr_kind_key selecting[] = {
+    {.name = "database", .holds_names = true, .is_in_target = true},
+    {.name = "table", .holds_names = true, .is_in_target = true},
+    {.name = "where"},
+    {.name = "where_timezone"},
+    {.name = "tenant", .holds_names = true},
+    {.name = "with_children"},
+    {.name = "keep", .holds_names = true},
+    {.name = "relations"},
+    {.name = "skip_referenced"},
+    {0},
+};
+
+const struct dr_kind dr_sql_family_kind = {
+    .name = "sql.purge-family",
+    .summary = "Erase chosen rows of an SQL database with everything that belongs to them",
+    .say = {"erase", "erases", "erased", "rows"},
+    .runner = &dr_sql_family_runner,
+    .selecting = selecting,
+    .has_own_database = true,
+    .details_bytes = sizeof(struct dr_sql_purge),
+    .parse = dr_sql_family_parse,
+    .survey = dr_sql_family_survey,
+    .resolve = dr_sql_family_resolve,
+    .plan = dr_sql_family_plan,
+};

@@ -1,0 +1,354 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Follows foreign keys and the job's relations from the chosen tables, and decides what each link
+ * means: delete the children, change them, or keep the parent. */
+#include "jobs/sql_family/model_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "store/purge_spec.h"
+
+enum { BLOCK_BYTES = 64 * 1024 };
+/* The columns of the dialect's `links`, which has a row for each column of a foreign key. */
+enum { PARENT_SCHEMA, PARENT, CHILD_SCHEMA, CHILD, POSITION, TO, FROM, RULE, IS_RESET };
+
+/* "name" or "schema.name". A table with a dot in its name wins. */
+static struct fam_table *need_table(struct fam_model *m, const char *name)
+{
+    const char *dot = strchr(name, '.');
+    struct fam_table *t = fam_table_find(m, m->database, name);
+    if (t == NULL && dot != NULL) {
+        t = fam_table_find(m, fam_text(m->db, "%.*s", (int)(dot - name), name), dot + 1);
+    }
+    if (t == NULL) {
+        fam_fail(m->db, DR_NOT_FOUND, "there is no table %s in %s", name, m->database);
+    }
+    return t;
+}
+
+/* The condition that a column has a value given by the job. */
+static const char *has_value(struct fam_db *db, const struct fam_table *t, const char *name,
+                             const char *value)
+{
+    struct dr_str text = {0};
+    int64_t number = 0;
+    uint64_t large = 0;
+    const struct fam_column *c = fam_column_need(db, t, name);
+    if (c == NULL) {
+        return "";
+    }
+    bool is_integer =
+        dr_parse_i64(value, &number) && strcmp(value, fam_text(db, "%" PRId64, number)) == 0;
+    if (c->is_number && !is_integer && !dr_parse_u64(value, &large)) { /* MariaDB would read 0 */
+        fam_fail(db, DR_INPUT, "%s.%s holds numbers, and \"%.80s\" is not a whole number", t->shown,
+                 name, value);
+    }
+    dr_str_addf(&text, "%s IN (", c->quoted);
+    fam_add_literal(
+        db, c, &(struct dr_value){.type = DR_V_TEXT, .data = value, .len = strlen(value)}, &text);
+    if (is_integer &&
+        db->sql->engine == FAM_SQLITE) { /* a column without a type converts nothing */
+        dr_str_addf(&text, ", %s", value);
+    }
+    dr_str_addc(&text, ')');
+    return fam_take(db, &text);
+}
+
+static void seed_tenant(struct fam_model *m, const char *column, const char *value)
+{
+    struct fam_rows rows = fam_catalog(m->db, m->db->sql->tenants, m->database, column);
+    if (rows.count == 0) {
+        fam_fail(m->db, DR_NOT_FOUND, "no table of %s has a column %s", m->database, column);
+    }
+    for (size_t i = 0; i < rows.count; i++) {
+        struct fam_table *t = need_table(m, fam_cell(rows.at[i]));
+        if (t != NULL && !t->is_kept) {
+            t->seed = has_value(m->db, t, column, value);
+        }
+    }
+}
+
+static void seed(struct fam_model *m, const json_t *job)
+{
+    const json_t *keep = json_object_get(job, "keep");
+    const json_t *tenant = json_object_get(job, "tenant");
+    const json_t *moment = json_object_get(job, "moment");
+    for (size_t i = 0; i < json_array_size(keep); i++) {
+        struct fam_table *t = need_table(m, json_string_value(json_array_get(keep, i)));
+        if (t != NULL) {
+            t->is_kept = true;
+        }
+    }
+    if (tenant != NULL) {
+        seed_tenant(m, fam_string(tenant, "column"), fam_string(tenant, "value"));
+        return;
+    }
+    struct fam_table *t = need_table(m, fam_string(job, "table"));
+    if (t != NULL && t->is_kept) {
+        fam_fail(m->db, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
+    } else if (t != NULL) {
+        t->seed = fam_text(m->db, "(%s\n)", fam_string(moment, "where"));
+        m->zone = dr_purge_zone(fam_string(moment, "timezone"));
+    }
+}
+
+/* SQLite compares a foreign key in the parent's collation. */
+static void collate(struct fam_db *db, struct fam_link *l)
+{
+    struct dr_str text = {0};
+    for (size_t i = 0; i < l->from.count; i++) {
+        const char *wanted = l->to.at[i]->collation;
+        const char *own = l->from.at[i]->collation;
+        dr_str_addf(&text, "%s%s", i > 0 ? ", " : "", l->from.at[i]->quoted);
+        if (wanted != NULL && (own == NULL || strcmp(own, wanted) != 0)) {
+            dr_str_addf(&text, " COLLATE %s", fam_quote(db, wanted));
+        }
+    }
+    l->from.text = fam_take(db, &text);
+}
+
+/* A link over the same columns as an earlier one replaces that one's action. */
+static void add_link(struct fam_db *db, struct fam_link link)
+{
+    if (!fam_ok(db)) {
+        return;
+    }
+    collate(db, &link);
+    link.action = link.child->is_kept ? FAM_KEEP : link.action;
+    struct fam_link **end = &link.parent->links;
+    for (; *end != NULL; end = &(*end)->next) {
+        struct fam_link *l = *end;
+        if (l->child == link.child && strcmp(l->from.text, link.from.text) == 0 &&
+            strcmp(l->to.text, link.to.text) == 0 && strcmp(l->when, link.when) == 0) {
+            l->action = link.action;
+            return;
+        }
+    }
+    *end = fam_alloc(db, 1, sizeof link);
+    if (*end == NULL) {
+        return;
+    }
+    link.next = link.next_up = NULL;
+    **end = link;
+    struct fam_link **up = &link.child->links_up;
+    while (*up != NULL) {
+        up = &(*up)->next_up;
+    }
+    *up = *end;
+}
+
+static enum fam_action action_of(const json_t *job, const char *rule)
+{
+    if (strcmp(rule, "SET NULL") == 0) {
+        return FAM_SET_NULL;
+    }
+    if (strcmp(rule, "SET DEFAULT") == 0) {
+        return FAM_SET_DEFAULT;
+    }
+    return strcmp(rule, "CASCADE") != 0 && fam_flag(job, "skip_referenced") ? FAM_KEEP : FAM_DELETE;
+}
+
+static void read_key_columns(struct fam_db *db, const struct fam_rows *keys, size_t i,
+                             struct fam_link *l)
+{
+    do {
+        const struct dr_value *v = keys->at[i++];
+        struct fam_column *from = fam_column_need(db, l->child, fam_cell(&v[FROM]));
+        fam_columns_add(db, &l->to, fam_column_need(db, l->parent, fam_cell(&v[TO])));
+        fam_columns_add(db, &l->from, from);
+        fam_columns_add(db, &l->reset, v[IS_RESET].i != 0 ? from : NULL);
+    } while (i < keys->count && keys->at[i][POSITION].i > 1);
+}
+
+const struct fam_link *fam_model_parents(struct fam_model *m, struct fam_table *t)
+{
+    struct fam_link *first = NULL;
+    for (size_t i = 0; i < m->foreign_keys.count; i++) {
+        const struct dr_value *v = m->foreign_keys.at[i];
+        if (v[POSITION].i != 1 || strcmp(fam_cell(&v[CHILD]), t->name) != 0 ||
+            strcmp(fam_cell(&v[CHILD_SCHEMA]), t->schema) != 0) {
+            continue;
+        }
+        struct fam_table *parent =
+            fam_table_find(m, fam_cell(&v[PARENT_SCHEMA]), fam_cell(&v[PARENT]));
+        struct fam_link *l = parent == NULL ? NULL : fam_alloc(m->db, 1, sizeof *l);
+        if (l != NULL) {
+            *l = (struct fam_link){.parent = parent, .child = t, .next = first};
+            read_key_columns(m->db, &m->foreign_keys, i, l);
+            first = l;
+        }
+    }
+    return fam_ok(m->db) ? first : NULL;
+}
+
+static void add_foreign_key(struct fam_model *m, const json_t *job, struct fam_table *parent,
+                            const struct fam_rows *keys, size_t i)
+{
+    struct fam_db *db = m->db;
+    const struct dr_value *v = keys->at[i];
+    struct fam_link l = {.parent = parent,
+                         .child =
+                             fam_table_find(m, fam_cell(&v[CHILD_SCHEMA]), fam_cell(&v[CHILD])),
+                         .action = action_of(job, fam_cell(&v[RULE])),
+                         .when = "",
+                         .is_declared = true};
+    if (l.child == NULL || (v[RULE].data == NULL && !l.child->is_kept)) {
+        fam_fail(db, DR_DENIED, "%s.%s refers to %s, but this user may not read its definition",
+                 fam_cell(&v[CHILD_SCHEMA]), fam_cell(&v[CHILD]), parent->shown);
+        return;
+    }
+    read_key_columns(db, keys, i, &l);
+    add_link(db, l);
+}
+
+/* `names` is one name or a list. */
+static struct fam_columns columns_of(struct fam_db *db, const struct fam_table *t,
+                                     const json_t *names)
+{
+    struct fam_columns list = {0};
+    if (json_is_string(names)) {
+        fam_columns_add(db, &list, fam_column_need(db, t, json_string_value(names)));
+    }
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        fam_columns_add(db, &list,
+                        fam_column_need(db, t, json_string_value(json_array_get(names, i))));
+    }
+    return list;
+}
+
+static void add_relation(struct fam_model *m, struct fam_table *parent, const json_t *relation)
+{
+    struct fam_db *db = m->db;
+    const json_t *references = json_object_get(relation, "references");
+    const char *rule = fam_string(relation, "on_delete");
+    const char *name;
+    json_t *value;
+    struct fam_link l = {.parent = parent,
+                         .child = need_table(m, fam_string(relation, "table")),
+                         .action = FAM_DELETE,
+                         .when = "",
+                         .when_values = json_object_get(relation, "when")};
+    if (l.child == NULL) {
+        return;
+    }
+    if (rule != NULL && strcmp(rule, "delete") != 0) {
+        l.action = strcmp(rule, "keep") == 0 ? FAM_KEEP : FAM_SET_NULL;
+    }
+    l.reset = l.from = columns_of(db, l.child, json_object_get(relation, "column"));
+    l.to = references == NULL ? parent->key : columns_of(db, parent, references);
+    if (l.from.count != l.to.count || l.to.count == 0 ||
+        (references == NULL && l.to.at[0]->is_rowid)) {
+        fam_fail(db, DR_INPUT,
+                 "the relation from %s does not fit the key of %s; name the columns it refers to "
+                 "with \"references\"",
+                 l.child->shown, parent->shown);
+        return;
+    }
+    json_object_foreach((json_t *)l.when_values, name, value)
+    {
+        l.when = fam_text(db, "%s AND %s", l.when,
+                          has_value(db, l.child, name, json_string_value(value)));
+    }
+    add_link(db, l);
+}
+
+static void add_to_handle(struct fam_db *db, struct fam_table *t, const struct fam_columns *list)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (!fam_columns_have(&t->handle, list->at[i])) {
+            list->at[i]->slot = t->handle.count;
+            fam_columns_add(db, &t->handle, list->at[i]);
+        }
+    }
+}
+
+static void add_links(struct fam_model *m, const json_t *job, struct fam_table *t,
+                      const struct fam_rows *keys)
+{
+    const json_t *relations = json_object_get(job, "relations");
+    for (size_t i = 0; i < keys->count; i++) {
+        const struct dr_value *v = keys->at[i];
+        if (v[POSITION].i == 1 && strcmp(fam_cell(&v[PARENT]), t->name) == 0 &&
+            strcmp(fam_cell(&v[PARENT_SCHEMA]), t->schema) == 0) {
+            add_foreign_key(m, job, t, keys, i);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(relations); i++) {
+        if (need_table(m, fam_string(json_array_get(relations, i), "of")) == t) {
+            add_relation(m, t, json_array_get(relations, i));
+        }
+    }
+    add_to_handle(m->db, t, &t->key);
+    for (struct fam_link *l = t->links; l != NULL; l = l->next) {
+        add_to_handle(m->db, t, &l->to);
+        if (json_is_false(json_object_get(job, "with_children"))) {
+            l->action = FAM_KEEP;
+        }
+        if (l->action == FAM_DELETE && l->child->seed != NULL &&
+            json_object_get(job, "tenant") != NULL) {
+            struct fam_link boundary = *l;
+            boundary.action = FAM_KEEP;
+            boundary.is_boundary = true;
+            boundary.when = fam_text(m->db, "%s AND NOT (%s)", l->when, l->child->seed);
+            add_link(m->db, boundary);
+        }
+    }
+}
+
+static void reach(struct fam_model *m, struct fam_table *t)
+{
+    if (!t->is_purged) {
+        t->is_purged = true;
+        m->order[m->order_count++] = t;
+    }
+}
+
+static void follow(struct fam_model *m, const json_t *job)
+{
+    m->foreign_keys = fam_catalog(m->db, m->db->sql->links, "", "");
+    for (size_t i = 0; i < m->table_count; i++) {
+        if (m->table[i]->seed != NULL) {
+            reach(m, m->table[i]);
+        }
+    }
+    for (size_t i = 0; fam_ok(m->db) && i < m->order_count; i++) {
+        add_links(m, job, m->order[i], &m->foreign_keys);
+        for (const struct fam_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (l->action == FAM_DELETE) {
+                reach(m, l->child);
+            }
+        }
+    }
+}
+
+struct fam_model *fam_model_create(struct fam_db *db, const json_t *job)
+{
+    struct dr_arena *scratch = db->arena;
+    struct fam_model *m = fam_ok(db) ? dr_calloc(1, sizeof *m) : NULL;
+    if (!fam_have(db, m != NULL)) {
+        return NULL;
+    }
+    m->db = db;
+    m->database = fam_string(job, "database");
+    m->arena = dr_arena_create(BLOCK_BYTES);
+    if (fam_have(db, m->arena != NULL)) {
+        db->arena = m->arena;
+        seed(m, job);
+        follow(m, job);
+        db->arena = scratch;
+    }
+    if (!fam_ok(db)) {
+        fam_model_destroy(m);
+        return NULL;
+    }
+    fam_model_order(m);
+    return m;
+}
+
+void fam_model_destroy(struct fam_model *m)
+{
+    if (m != NULL) {
+        dr_arena_destroy(m->arena);
+        dr_free(m);
+    }
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sorts the purged tables children first and finds their cycles, by Tarjan's algorithm. Pure. */
+#include "jobs/sql_family/model_private.h"
+
+struct search {
+    struct fam_model *model;
+    struct fam_table *top;
+    size_t visits;
+};
+
+/* At most FAM_TABLES_MAX calls deep. */
+static void visit(struct search *s, struct fam_table *t)
+{
+    t->visit = t->low = ++s->visits;
+    t->below = s->top;
+    s->top = t;
+    for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
+        if (l->action != FAM_DELETE) {
+            continue;
+        }
+        if (l->child->visit == 0) {
+            visit(s, l->child);
+        }
+        if (l->child->component == 0) { /* still on the stack */
+            t->is_cyclic = true;
+            t->low = l->child->low < t->low ? l->child->low : t->low;
+        }
+    }
+    while (t->low == t->visit && t->component == 0 && s->top != NULL) {
+        s->top->component = t->visit;
+        s->model->order[s->model->order_count++] = s->top;
+        s->top = s->top->below;
+    }
+}
+
+void fam_model_order(struct fam_model *m)
+{
+    struct search s = {.model = m};
+    m->order_count = 0;
+    for (size_t i = 0; i < m->table_count; i++) {
+        if (m->table[i]->is_purged && m->table[i]->visit == 0) {
+            visit(&s, m->table[i]);
+        }
+    }
+}

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans the three steps and shows the tree. Pure. */
+#include "jobs/sql_family/kind.h"
+
+#include <string.h>
+
+#include "engine/plan/builder.h"
+#include "engine/plan/columns.h"
+#include "jobs/sql_family/model_private.h"
+
+enum { INDENT_MAX = 16, TABLES_NAMED_MAX = 30 };
+
+static bool has_action(const json_t *line, const char *action)
+{
+    return strcmp(fam_string(line, "action"), action) == 0;
+}
+
+static bool fill_line(void *tree, uint64_t row, struct dr_str *cell)
+{
+    const json_t *line = json_array_get(tree, row);
+    const char *index = fam_string(line, "index");
+    int depth = (int)fam_count(line, "depth");
+    dr_str_addf(&cell[0], "%*s%s", 2 * (depth < INDENT_MAX ? depth : INDENT_MAX), "",
+                fam_string(line, "table"));
+    dr_str_add(&cell[1], fam_string(line, "via"));
+    dr_str_add(&cell[2], has_action(line, "keep") ? "parents stay" : fam_string(line, "action"));
+    dr_print_count(&cell[3], fam_count(line, "rows"));
+    dr_str_add(&cell[4], depth == 0 ? "-" : index != NULL ? index : "MISSING");
+    return true;
+}
+
+static void add_tree(struct dr_plan *p, json_t *tree)
+{
+    static const struct dr_column columns[] = {{"TABLE", false, 0},
+                                               {"REACHED BY", false, 0},
+                                               {"ACTION", false, 0},
+                                               {"ROWS", true, 0},
+                                               {"INDEX", false, 0}};
+    struct dr_str text = {0};
+    dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(tree), fill_line,
+                     tree, &text);
+    p->about = dr_plan_take_text(p, &text);
+    for (size_t i = 0; i < json_array_size(tree); i++) {
+        const json_t *line = json_array_get(tree, i);
+        if (fam_string(line, "advice") != NULL) {
+            dr_plan_add_scope(p, "warning",
+                              "each batch may read all of %s; this index would help: %s",
+                              fam_string(line, "table"), fam_string(line, "advice"));
+        }
+    }
+}
+
+/* A confirmation shows the scope without the tree, so the scope names the tables too. */
+static void add_tables(struct dr_plan *p, const json_t *tree)
+{
+    struct dr_str text = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(tree); i++) {
+        const json_t *line = json_array_get(tree, i);
+        if (has_action(line, "delete") && fam_count(line, "rows") > 0 &&
+            ++count <= TABLES_NAMED_MAX) {
+            dr_str_addf(&text, "%s%s of %s", count > 1 ? ", " : "",
+                        dr_plan_count_text(p, fam_count(line, "rows")), fam_string(line, "table"));
+        }
+    }
+    if (count > 0) {
+        dr_plan_add_scope(p, "rows", "%s%s", dr_plan_take_text(p, &text),
+                          count > TABLES_NAMED_MAX ? ", and more" : "");
+    }
+}
+
+static void add_selection(struct dr_plan *p)
+{
+    const json_t *job = p->request->json;
+    const json_t *tenant = json_object_get(job, "tenant");
+    const json_t *moment = json_object_get(job, "moment");
+    const char *zone = fam_string(job, "where_timezone");
+    if (tenant != NULL) {
+        dr_plan_add_scope(p, "tenant", "%s = %s, in every table that has the column",
+                          fam_string(tenant, "column"), fam_string(tenant, "value"));
+        return;
+    }
+    dr_plan_add_scope(p, "where", "%s", fam_string(job, "where"));
+    dr_plan_add_scope(p, "time zone", "%s", zone != NULL ? zone : fam_string(moment, "timezone"));
+    dr_plan_add_scope(p, "selected at", "%s; rows that fall due later belong to the next run",
+                      fam_string(moment, "local"));
+    if (strcmp(fam_string(moment, "where"), fam_string(job, "where")) != 0) {
+        dr_plan_add_scope(p, "evaluated as", "%s", fam_string(moment, "where"));
+    }
+}
+
+static void add_warnings(struct dr_plan *p)
+{
+    if (fam_count(p->facts, "kept") > 0) {
+        dr_plan_add_scope(
+            p, "warning",
+            "%s of the %s chosen rows stay, because rows that are kept depend on them",
+            dr_plan_count_text(p, fam_count(p->facts, "kept")),
+            dr_plan_count_text(p, fam_count(p->facts, "chosen")));
+    }
+    if (fam_count(p->extra, "unchosen") > 0) {
+        dr_plan_add_scope(
+            p, "warning",
+            "%s rows of %s that were not chosen go too, because they depend on chosen rows",
+            dr_plan_count_text(p, fam_count(p->extra, "unchosen")), p->target);
+    }
+}
+
+static const char *command(struct dr_plan *p, const char *what)
+{
+    return dr_plan_json_text(p, json_pack("{s:s, s:s, s:{s:s}}", "family", what, "shape",
+                                          fam_string(p->extra, "shape"), "range", "collection",
+                                          p->target));
+}
+
+/* The runner finds the files of earlier steps by these positions. */
+static void add_steps(struct dr_plan *p)
+{
+    const struct dr_plan_step steps[] = {
+        {.kind = DR_STEP_COPY,
+         .query = command(p, "collect"),
+         .rollback_query = DR_PLAN_UNDO_NOTHING,
+         .title = "collect the keys of the chosen rows"},
+        {.kind = DR_STEP_ERASE,
+         .query = command(p, "erase"),
+         .rollback_query = p->request->irreversible ? NULL : command(p, "restore"),
+         .estimated = fam_count(p->extra, "rows"),
+         .title = "erase, children before parents"},
+        {.kind = DR_STEP_VERIFY,
+         .query = command(p, "verify"),
+         .rollback_query = DR_PLAN_UNDO_NOTHING,
+         .title = "verify and write the certificate"},
+    };
+    for (uint32_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        struct dr_plan_step step = steps[i];
+        step.node = "main";
+        step.stage = i;
+        step.is_estimate_known = true;
+        (void)dr_plan_add_step(p, &step);
+    }
+}
+
+enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
+{
+    static const char *const selecting[] = {"where", "where_timezone", "tenant", "relations", NULL};
+    p->facts = json_incref(json_object_get(p->extra, "layout"));
+    json_t *tree = json_object_get(p->facts, "tree");
+    dr_plan_select_by(p, selecting);
+    add_selection(p);
+    add_tables(p, tree);
+    add_warnings(p);
+    add_tree(p, tree);
+    if (fam_count(p->extra, "rows") > 0) {
+        add_steps(p);
+    }
+    return p->survey->collection_count == 0
+               ? DR_OK
+               : dr_plan_guard_filter(p, p->survey->collection, "row", err);
+}

@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rows in memory, and their values as SQL. No state. */
+#include "jobs/sql_family/model_private.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "base/hash.h"
+
+enum { NUMBER_BYTES = 32, HASHES_FIRST = 64 };
+
+/* Hashes are stored with the lowest bit set, so that 0 marks a free slot. */
+static uint64_t *find_slot(const struct fam_hashes *set, uint64_t hash)
+{
+    size_t i = (size_t)((hash >> 1) ^ (hash >> 32)) & (set->room - 1);
+    while (set->slot[i] != 0 && set->slot[i] != (hash | 1)) {
+        i = (i + 1) & (set->room - 1);
+    }
+    return &set->slot[i];
+}
+
+bool fam_hashes_have(const struct fam_hashes *set, uint64_t hash)
+{
+    return set->count > 0 && *find_slot(set, hash) != 0;
+}
+
+bool fam_hashes_add(struct fam_db *db, struct fam_hashes *set, uint64_t hash)
+{
+    if (fam_hashes_have(set, hash)) {
+        return false;
+    }
+    if (set->count * 2 >= set->room) {
+        struct fam_hashes larger = {.count = set->count,
+                                    .room = set->room == 0 ? HASHES_FIRST : set->room * 2};
+        larger.slot = dr_calloc(larger.room, sizeof *larger.slot);
+        if (!fam_have(db, larger.slot != NULL)) {
+            return false;
+        }
+        for (size_t i = 0; i < set->room; i++) {
+            if (set->slot[i] != 0) {
+                *find_slot(&larger, set->slot[i]) = set->slot[i];
+            }
+        }
+        dr_free(set->slot);
+        *set = larger;
+    }
+    *find_slot(set, hash) = hash | 1;
+    set->count++;
+    return true;
+}
+
+void fam_rows_add(struct fam_db *db, struct fam_rows *rows, struct dr_value *row)
+{
+    if (fam_ok(db) &&
+        fam_have(db, DR_ARRAY_GROW_IN(db->arena, rows->at, rows->count, rows->room))) {
+        rows->at[rows->count++] = row;
+    }
+}
+
+static bool has_bytes(const struct dr_value *v)
+{
+    return v->type == DR_V_TEXT || v->type == DR_V_BLOB;
+}
+
+void fam_rows_copy(struct fam_db *db, struct fam_rows *rows, const struct dr_value *value,
+                   uint32_t count)
+{
+    struct dr_value *row = fam_alloc(db, count, sizeof *row);
+    for (uint32_t i = 0; row != NULL && i < count; i++) {
+        char *bytes = has_bytes(&value[i]) ? fam_alloc(db, value[i].len + 1, 1) : NULL;
+        if (bytes != NULL && value[i].len > 0) {
+            memcpy(bytes, value[i].data, value[i].len);
+        }
+        row[i] = value[i];
+        row[i].data = bytes;
+    }
+    fam_rows_add(db, rows, row);
+}
+
+struct filling {
+    struct fam_db *db;
+    struct fam_rows *rows;
+};
+
+static void take_row(void *arg, const struct dr_value *value, uint32_t count)
+{
+    struct filling *f = arg;
+    fam_rows_copy(f->db, f->rows, value, count);
+}
+
+void fam_rows_read(struct fam_db *db, struct fam_rows *rows, const char *sql)
+{
+    fam_query(db, take_row, &(struct filling){db, rows}, "%s", sql);
+}
+
+struct fam_rows fam_handles(struct fam_db *db, struct fam_table *t, const char *condition,
+                            const char *tail)
+{
+    struct fam_rows rows = {.table = t};
+    fam_query(db, take_row, &(struct filling){db, &rows}, "SELECT %s FROM %s WHERE %s%s",
+              t->handle.text, t->quoted, condition, tail);
+    return rows;
+}
+
+struct fam_rows fam_rows_slice(const struct fam_rows *rows, size_t from, size_t count_max)
+{
+    size_t count = rows->count - from < count_max ? rows->count - from : count_max;
+    return (struct fam_rows){.table = rows->table,
+                             .at = count == 0 ? NULL : rows->at + from,
+                             .count = count,
+                             .room = count,
+                             .is_whole = rows->is_whole};
+}
+
+static const struct dr_value *value_of(const struct fam_rows *rows, size_t i,
+                                       const struct fam_column *c)
+{
+    return &rows->at[i][rows->is_whole ? c->number : c->slot];
+}
+
+static size_t print_number(const struct dr_value *v, char text[NUMBER_BYTES])
+{
+    return (size_t)(v->type == DR_V_INT ? snprintf(text, NUMBER_BYTES, "%" PRId64, v->i)
+                                        : snprintf(text, NUMBER_BYTES, "%.17e", v->r));
+}
+
+uint64_t fam_rows_hash(const struct fam_rows *rows, size_t i, const struct fam_columns *columns)
+{
+    char number[NUMBER_BYTES];
+    uint64_t hash = DR_FNV_START;
+    for (size_t k = 0; k < columns->count; k++) {
+        const struct dr_value *v = value_of(rows, i, columns->at[k]);
+        uint64_t length = UINT64_MAX;
+        if (has_bytes(v)) {
+            length = v->len;
+            hash = dr_fnv1a(hash, v->data, v->len);
+        } else if (v->type == DR_V_INT || v->type == DR_V_REAL) {
+            length = print_number(v, number);
+            hash = dr_fnv1a(hash, number, length);
+        }
+        hash = dr_fnv1a(hash, &length, sizeof length);
+    }
+    return hash;
+}
+
+static void add_hex(const char *open, const struct dr_value *v, const char *close,
+                    struct dr_str *out)
+{
+    static const char digits[] = "0123456789abcdef";
+    const uint8_t *byte = v->data;
+    dr_str_add(out, open);
+    for (size_t i = 0; i < v->len; i++) {
+        dr_str_addc(out, digits[byte[i] >> 4]);
+        dr_str_addc(out, digits[byte[i] & 15]);
+    }
+    dr_str_add(out, close);
+}
+
+static bool is_decimal(const struct dr_value *v)
+{
+    const char *text = v->data;
+    for (size_t i = 0; i < v->len; i++) {
+        if ((text[i] < '0' || text[i] > '9') && text[i] != '.' && (text[i] != '-' || i > 0)) {
+            return false;
+        }
+    }
+    return v->len > 0;
+}
+
+static void add_text(enum fam_engine engine, const struct dr_value *v, struct dr_str *out)
+{
+    const char *text = v->data;
+    if (v->len > 0 && memchr(text, '\0', v->len) != NULL) {
+        bool is_sqlite = engine == FAM_SQLITE;
+        add_hex(is_sqlite ? "CAST(x'" : "_utf8mb4 x'", v, is_sqlite ? "' AS TEXT)" : "'", out);
+        return;
+    }
+    dr_str_addc(out, '\'');
+    for (size_t i = 0; i < v->len; i++) {
+        if (text[i] == '\'' || (text[i] == '\\' && engine == FAM_MARIADB)) {
+            dr_str_addc(out, text[i]);
+        }
+        dr_str_addc(out, text[i]);
+    }
+    dr_str_addc(out, '\'');
+}
+
+/* MariaDB compares a text with a number as floats, so the column decides about the quotes. */
+void fam_add_literal(const struct fam_db *db, const struct fam_column *c, const struct dr_value *v,
+                     struct dr_str *out)
+{
+    char number[NUMBER_BYTES];
+    enum fam_engine engine = db->sql->engine;
+    if (v->type == DR_V_INT || v->type == DR_V_REAL) {
+        const char *quote =
+            c->is_number || engine == FAM_SQLITE || strcmp(c->type, "year") == 0 ? "" : "'";
+        dr_str_add(out, quote);
+        dr_str_addn(out, number, print_number(v, number));
+        dr_str_add(out, quote);
+    } else if (v->type == DR_V_BLOB && c->is_number) { /* BIT */
+        add_hex("CAST(0x", v, " AS UNSIGNED)", out);
+    } else if (v->type == DR_V_BLOB) {
+        add_hex(engine == FAM_POSTGRES ? "'\\x" : "x'", v, "'", out);
+    } else if (v->type != DR_V_TEXT) {
+        dr_str_add(out, "NULL");
+    } else if (c->is_number && is_decimal(v)) {
+        dr_str_addn(out, v->data, v->len);
+    } else {
+        add_text(engine, v, out);
+    }
+}
+
+void fam_add_in(const struct fam_db *db, const struct fam_columns *target,
+                const struct fam_rows *rows, const struct fam_columns *source, struct dr_str *out)
+{
+    bool is_tuple = target->count > 1;
+    if (rows->count == 0) {
+        dr_str_add(out, "1 = 0");
+        return;
+    }
+    dr_str_addf(out, "(%s) IN %s", target->text, is_tuple ? db->sql->tuples_open : "(");
+    for (size_t i = 0; i < rows->count; i++) {
+        dr_str_add(out, i > 0 ? "," : "");
+        for (size_t k = 0; k < target->count; k++) {
+            const struct fam_column *c = target->at[k];
+            const struct dr_value *v = value_of(rows, i, source->at[k]);
+            dr_str_add(out, k > 0 ? "," : is_tuple ? "(" : "");
+            fam_add_literal(db, c, v, out);
+            if (is_tuple && db->sql->engine == FAM_POSTGRES &&
+                (!c->is_number || v->type != DR_V_INT)) {
+                dr_str_addf(out, "::%s", source->at[k]->is_number ? c->type : source->at[k]->type);
+            }
+        }
+        dr_str_add(out, is_tuple ? ")" : "");
+    }
+    dr_str_add(out, is_tuple ? db->sql->tuples_close : ")");
+}
+
+const char *fam_by_key(struct fam_db *db, const struct fam_rows *rows)
+{
+    struct dr_str text = {0};
+    fam_add_in(db, &rows->table->key, rows, &rows->table->key, &text);
+    return fam_take(db, &text);
+}
+
+void fam_add_unstamped(const struct fam_table *t, struct dr_str *out)
+{
+    for (size_t i = 0; i < t->all.count; i++) {
+        if (t->all.at[i]->is_stamped) {
+            dr_str_addf(out, ", %s = %s", t->all.at[i]->quoted, t->all.at[i]->quoted);
+        }
+    }
+}

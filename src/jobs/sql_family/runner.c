@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind's runner: opens what a step needs and hands each batch to its file. Worker threads. */
+#include "jobs/sql_family/kind.h"
+
+#include <string.h>
+
+#include "jobs/sql_family/run_private.h"
+
+/* The catalog is read again after 5 s, or after 50 times as long as reading it took. */
+enum { MODEL_VALID_MS = 5000, MODEL_VALID_FACTOR = 50 };
+
+static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
+                                void **impl_out, struct dr_err *err)
+{
+    (void)context;
+    if (store == NULL) {
+        return dr_fail(err, DR_INPUT, "this kind of operation needs an SQL database");
+    }
+    *impl_out = dr_calloc(1, sizeof(struct fam_run));
+    return *impl_out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static void end_step(void *impl)
+{
+    struct fam_run *r = impl;
+    fam_db_close(&r->db); /* rolls back a transaction that failed */
+    fam_journal_close(r);
+    if (r->keys != NULL) {
+        dr_archive_read_close(r->keys);
+    }
+    fam_model_destroy(r->model);
+    json_decref(r->job);
+    json_decref(r->command);
+    dr_str_fini(&r->encoded);
+    dr_free(r->lost.slot);
+    memset(r, 0, sizeof *r);
+}
+
+static void close_runner(void *impl)
+{
+    end_step(impl);
+    dr_free(impl);
+}
+
+static void begin_step(struct fam_run *r, const struct dr_step_env *env, struct dr_lease *l)
+{
+    struct fam_db *db = &r->db;
+    const char *request = NULL;
+    r->env = env;
+    r->lease = l;
+    r->step = l->kind == DR_STEP_ERASE    ? FAM_ERASE
+              : l->kind == DR_STEP_VERIFY ? FAM_VERIFY
+                                          : FAM_COLLECT;
+    fam_db_open(db, l->store_url);
+    if (fam_ok(db)) {
+        db->rc = env->request(env->arg, &request, &db->err);
+    }
+    if (request != NULL && fam_ok(db)) {
+        db->rc = dr_json_parse("job", request, strlen(request), &r->job, &db->err);
+    }
+    if (fam_ok(db)) {
+        db->rc = dr_json_parse("step", l->query, strlen(l->query), &r->command, &db->err);
+    }
+    r->with_archive = !fam_flag(r->job, "irreversible");
+    if (fam_ok(db) && r->step == FAM_ERASE) {
+        fam_journal_open(r);
+    }
+    if (fam_ok(db) && l->is_undo) {
+        fam_undo_open(r);
+    }
+}
+
+static void read_model(struct fam_run *r)
+{
+    const char *planned = fam_string(r->command, "shape");
+    dr_mono_ms start = dr_mono_now();
+    fam_model_destroy(r->model);
+    r->model = fam_model_create(&r->db, r->job);
+    dr_mono_ms valid_ms = (dr_mono_now() - start) * MODEL_VALID_FACTOR;
+    r->model_until = start + (valid_ms > MODEL_VALID_MS ? valid_ms : MODEL_VALID_MS);
+    if (r->model == NULL || r->lease->is_undo) {
+        return;
+    }
+    fam_model_guard(r->model, r->job);
+    if (planned == NULL || strcmp(planned, fam_model_shape(r->model)) != 0) {
+        fam_fail(&r->db, DR_CONFLICT,
+                 "the tables or their foreign keys have changed since the plan was made; stop this "
+                 "operation and run the job again");
+    }
+}
+
+static bool run_step(struct fam_run *r, const struct dr_budget *budget,
+                     struct dr_step_report *report)
+{
+    switch (r->step) {
+    case FAM_COLLECT:
+        fam_collect(r);
+        return true;
+    case FAM_ERASE:
+        return r->lease->is_undo ? fam_undo_batch(r, report) : fam_erase_batch(r, budget, report);
+    case FAM_VERIFY:
+        return fam_verify_batch(r, report);
+    }
+    return false;
+}
+
+static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                              const struct dr_budget *budget, struct dr_cursor *cursor,
+                              struct dr_step_report *report, struct dr_err *err)
+{
+    struct fam_run *r = impl;
+    uint64_t done = lease->mark.done;
+    (void)cursor; /* the position is in the journal, which is never behind the database */
+    if (r->lease == NULL) {
+        begin_step(r, env, lease);
+    }
+    if (fam_ok(&r->db) && (r->model == NULL || dr_mono_now() >= r->model_until)) {
+        read_model(r);
+    }
+    /* If the journal knew of more erased rows than the queue, the budget must be made anew. */
+    if (fam_ok(&r->db) && lease->mark.done == done) {
+        dr_arena_reset(r->db.arena);
+        report->is_done = run_step(r, budget, report);
+    }
+    return fam_result(&r->db, err);
+}
+
+const struct dr_runner dr_sql_family_runner = {
+    .name = "family",
+    .open = open_runner,
+    .close = close_runner,
+    .batch = run_batch,
+    .end = end_step,
+};

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Surveys a job: fixes its moment, follows the links, counts, and describes the tree as JSON. */
+#include "jobs/sql_family/kind.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "jobs/sql_family/model_private.h"
+
+enum { BLOCK_BYTES = 4096 };
+
+struct tree {
+    struct fam_db *db;
+    json_t *lines;
+    json_t *names; /* of the tables that may be changed, in each form that can be protected */
+    bool is_shown[FAM_TABLES_MAX];
+};
+
+static const char *names_of(struct fam_db *db, const struct fam_columns *list, const char *between)
+{
+    struct dr_str text = {0};
+    for (size_t i = 0; i < list->count; i++) {
+        dr_str_addf(&text, "%s%s", i > 0 ? between : "", list->at[i]->name);
+    }
+    return fam_take(db, &text);
+}
+
+/* An index that starts with all the columns, or consists of some of them and is the key. */
+static const char *index_of(const struct fam_link *l)
+{
+    for (const struct fam_index *index = l->child->indexes; index != NULL; index = index->next) {
+        size_t used = 0;
+        for (size_t i = 0; i < index->columns.count; i++) {
+            const struct fam_column *c = index->columns.at[i];
+            if (fam_columns_have(&l->from, c)) {
+                used++;
+            } else if (json_object_get(l->when_values, c->name) == NULL) {
+                break;
+            }
+        }
+        if (used == l->from.count ||
+            (used > 0 && used == l->child->key.count && index->columns.at == l->child->key.at)) {
+            return index->name;
+        }
+    }
+    return NULL;
+}
+
+static const char *advice_of(struct fam_db *db, const struct fam_link *l)
+{
+    const struct fam_table *t = l->child;
+    const char *name = fam_quote(db, fam_text(db, "%s_%s", t->name, names_of(db, &l->from, "_")));
+    return fam_text(
+        db, "CREATE INDEX %s%s ON %s (%s)", db->sql->engine == FAM_POSTGRES ? "CONCURRENTLY " : "",
+        name, db->sql->engine == FAM_SQLITE ? fam_quote(db, t->name) : t->quoted, l->from.text);
+}
+
+static void add_names(struct tree *tree, const struct fam_table *t)
+{
+    dr_json_push(&tree->names, json_string(t->schema));
+    dr_json_push(&tree->names, json_string(t->name));
+    dr_json_push(&tree->names, json_sprintf("%s.%s", t->schema, t->name));
+}
+
+/* The children of a table are listed once, so this is at most FAM_TABLES_MAX calls deep. */
+static void add_children(struct tree *tree, const struct fam_table *t, int depth)
+{
+    static const char *const actions[] = {"keep", "delete", "set null", "set default"};
+    struct fam_db *db = tree->db;
+    tree->is_shown[t->number] = true;
+    for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
+        const char *index = index_of(l);
+        if (l->is_boundary && l->rows == 0) {
+            continue;
+        }
+        const char *via =
+            fam_text(db, "%s -> %s(%s)%s", names_of(db, &l->from, ", "), t->shown,
+                     names_of(db, &l->to, ", "), l->is_boundary ? ", other tenants" : l->when);
+        dr_json_push(&tree->lines,
+                     json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:I, s:s?, s:s*}", "depth", depth,
+                               "table", l->child->shown, "parent", t->shown, "via", via, "declared",
+                               l->is_declared, "action", actions[l->action], "rows",
+                               (json_int_t)l->rows, "index", index, "advice",
+                               index == NULL ? advice_of(db, l) : NULL));
+        if (l->action != FAM_KEEP) {
+            add_names(tree, l->child);
+        }
+        if (l->action == FAM_DELETE && l->child->seed == NULL &&
+            !tree->is_shown[l->child->number]) {
+            add_children(tree, l->child, depth + 1);
+        }
+    }
+}
+
+static json_t *describe(const struct fam_model *m, const json_t *job)
+{
+    struct tree tree = {.db = m->db, .lines = json_array(), .names = json_array()};
+    json_int_t chosen = 0;
+    json_int_t kept = 0;
+    json_int_t rows = 0;
+    json_int_t unchosen = 0;
+    for (size_t i = m->order_count; i-- > 0;) {
+        const struct fam_table *t = m->order[i];
+        json_int_t going = (json_int_t)(t->chosen - t->kept);
+        rows += (json_int_t)t->rows;
+        if (t->seed == NULL) {
+            continue;
+        }
+        chosen += (json_int_t)t->chosen;
+        kept += (json_int_t)t->kept;
+        unchosen += (json_int_t)t->rows - going;
+        dr_json_push(&tree.lines,
+                     json_pack("{s:i, s:s, s:s, s:s, s:I}", "depth", 0, "table", t->shown, "via",
+                               "chosen", "action", "delete", "rows", going));
+        add_names(&tree, t);
+        add_children(&tree, t, 1);
+    }
+    return json_pack("{s:{s:I, s:I, s:o}, s:I, s:I, s:o, s:s, s:O*}", "layout", "chosen", chosen,
+                     "kept", kept, "tree", tree.lines, "rows", rows, "unchosen", unchosen, "names",
+                     tree.names, "shape", fam_model_shape(m), "moment",
+                     json_object_get(job, "moment"));
+}
+
+/* The store's survey of the one table fixes the expression at the database's clock and zone. */
+static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_survey **out,
+                                 struct dr_err *err)
+{
+    json_t *extra = NULL;
+    char *spec = dr_json_text(job);
+    enum dr_code rc =
+        spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
+    if (rc == DR_OK && (*out)->extra != NULL) {
+        rc = dr_json_parse("survey", (*out)->extra, strlen((*out)->extra), &extra, err);
+    }
+    json_t *moment = json_object_get(extra, "moment");
+    if (rc == DR_OK && fam_string(moment, "where") == NULL) {
+        rc = dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
+                     fam_string(job, "table"));
+    }
+    if (rc == DR_OK && json_object_set(job, "moment", moment) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(extra);
+    dr_free(spec);
+    return rc;
+}
+
+static enum dr_code create_survey(struct dr_survey **out, struct dr_err *err)
+{
+    *out = dr_calloc(1, sizeof **out);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    (*out)->arena = dr_arena_create(BLOCK_BYTES);
+    return (*out)->arena == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code survey_family(const char *url, const json_t *job, struct dr_survey *s,
+                                  struct dr_err *err)
+{
+    struct fam_db db;
+    fam_db_open(&db, url);
+    struct fam_model *m = fam_model_create(&db, job);
+    if (m != NULL) {
+        fam_model_guard(m, job);
+    }
+    if (m != NULL && fam_ok(&db)) {
+        fam_census_choose(m);
+        fam_census_count(m);
+        json_t *extra = describe(m, job);
+        char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
+        s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
+        fam_have(&db, s->extra != NULL);
+        dr_free(text);
+        json_decref(extra);
+    }
+    enum dr_code rc = fam_result(&db, err);
+    fam_model_destroy(m);
+    fam_db_close(&db);
+    return rc;
+}
+
+enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *store,
+                                  struct dr_survey **out, struct dr_err *err)
+{
+    json_t *job = json_copy(r->json);
+    *out = NULL;
+    if (job == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = json_object_get(job, "tenant") != NULL ? create_survey(out, err)
+                                                             : survey_table(store, job, out, err);
+    if (rc == DR_OK) {
+        rc = survey_family(r->store_url, job, *out, err);
+    }
+    if (rc != DR_OK) {
+        dr_survey_destroy(*out);
+        *out = NULL;
+    }
+    json_decref(job);
+    return rc;
+}

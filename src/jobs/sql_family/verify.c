@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The last step: looks for every collected key again, and writes the certificate. It changes
+ * nothing in the database, so an interrupted try starts over. */
+#include "jobs/sql_family/run_private.h"
+
+#include "base/fault.h"
+#include "base/json_build.h"
+#include "engine/operation/certificate.h"
+
+enum { WHEN_BYTES = 40, KEYS_PER_BATCH = 2500 };
+
+static void check_keys(struct fam_run *r, const struct fam_rows *keys)
+{
+    struct fam_rows gone = fam_keys_gone(r, keys);
+    r->present += keys->count - gone.count;
+    r->matching += gone.count < keys->count ? fam_keys_matching(r, keys) : 0;
+    for (const struct fam_link *l = keys->table->links; l != NULL; l = l->next) {
+        if (fam_allows_orphans(r, l)) {
+            r->orphans += fam_number(&r->db, "SELECT count(*) FROM %s WHERE %s", l->child->quoted,
+                                     fam_orphans_of(r, l, &gone));
+        }
+    }
+}
+
+static uint64_t count_selected(const struct fam_model *m)
+{
+    uint64_t count = 0;
+    fam_enter_zone(m->db, m->zone);
+    for (size_t i = 0; i < m->order_count; i++) {
+        const struct fam_table *t = m->order[i];
+        if (t->seed != NULL) {
+            count += fam_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
+        }
+    }
+    fam_leave_zone(m->db, m->zone);
+    return count;
+}
+
+static json_t *tables_json(const struct fam_run *r)
+{
+    json_t *tables = json_array();
+    for (size_t i = 0; i < r->model->table_count; i++) {
+        const struct fam_table *t = r->model->table[i];
+        json_int_t changed = (json_int_t)fam_count(r->state.changed, t->shown);
+        if (t->is_purged || changed > 0) {
+            dr_json_push(&tables, json_pack("{s:s, s:I, s:I}", "table", t->shown, "deleted",
+                                            (json_int_t)fam_count(r->state.deleted, t->shown),
+                                            "changed", changed));
+        }
+    }
+    return tables;
+}
+
+static json_t *head_json(const struct fam_run *r)
+{
+    char when[WHEN_BYTES];
+    const json_t *tenant = json_object_get(r->job, "tenant");
+    json_t *facts = json_pack("{s:I, s:s*, s:s}", "operation", (json_int_t)r->lease->op_id, "note",
+                              fam_string(r->job, "note"), "database", r->model->database);
+    dr_json_put(
+        &facts, "selection",
+        tenant != NULL
+            ? json_sprintf("%s = %s", fam_string(tenant, "column"), fam_string(tenant, "value"))
+            : json_sprintf("%s where %s", fam_string(r->job, "table"),
+                           fam_string(json_object_get(r->job, "moment"), "where")));
+    dr_json_put(&facts, "started",
+                json_string(dr_wall_text(r->state.started_at, when, sizeof when)));
+    dr_json_put(&facts, "ended", json_string(dr_wall_text(dr_wall_now(), when, sizeof when)));
+    dr_json_put(&facts, "archived_for_rollback", json_boolean(r->with_archive));
+    return facts;
+}
+
+static void certify(struct fam_run *r, struct dr_step_report *report)
+{
+    uint64_t chosen = 0;
+    uint64_t kept = 0;
+    fam_keys_totals(r, &chosen, &kept);
+    fam_journal_inspect(r);
+    uint64_t selected = count_selected(r->model);
+    report->late = selected > kept + r->matching ? selected - kept - r->matching : 0;
+    const struct {
+        const char *name;
+        uint64_t count;
+    } counts[] = {
+        {"chosen", chosen},
+        {"kept", kept},
+        {"no_longer_selected", r->present > r->matching ? r->present - r->matching : 0},
+        {"remaining", r->matching},
+        {"orphans", r->orphans},
+        {"selected_later", report->late},
+        {"deleted", (uint64_t)r->state.done},
+    };
+    json_t *facts = head_json(r);
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        dr_json_put(&facts, counts[i].name, json_integer((json_int_t)counts[i].count));
+    }
+    dr_json_put(&facts, "verified", json_boolean(r->matching == 0 && r->orphans == 0));
+    dr_json_put(&facts, "tables", tables_json(r));
+    if (fam_have(&r->db, facts != NULL) && fam_ok(&r->db)) {
+        r->db.rc = dr_certificate_write(r->env->data_dir, r->lease->op_id, facts, &r->db.err);
+    }
+    json_decref(facts);
+    dr_fault_mark("family.certified");
+}
+
+static bool is_certified(struct fam_run *r)
+{
+    json_t *facts = NULL;
+    r->db.rc = dr_certificate_read(r->env->data_dir, r->lease->op_id, &facts, &r->db.err);
+    bool is_there = facts != NULL;
+    json_decref(facts);
+    return is_there;
+}
+
+bool fam_verify_batch(struct fam_run *r, struct dr_step_report *report)
+{
+    /* Without an archive the keys are removed at the end, so the check cannot be repeated. */
+    bool is_checked = !r->with_archive && is_certified(r);
+    if (!is_checked && !fam_keys_at_end(r)) {
+        struct fam_rows keys = fam_keys_next(r, KEYS_PER_BATCH);
+        if (keys.count > 0 && keys.table->key.count > 0) {
+            check_keys(r, &keys);
+        }
+        fam_keys_advance(r, keys.count);
+        return false;
+    }
+    if (!is_checked) {
+        certify(r, report);
+    }
+    if (!r->with_archive && fam_ok(&r->db)) {
+        r->db.rc = dr_archive_remove(r->env->data_dir, r->lease->op_id, NULL, &r->db.err);
+    }
+    return true;
+}

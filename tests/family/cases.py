@@ -1,0 +1,336 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The purge with children on one database: cases.py PROGRAM mariadb|postgres|sqlite [--long] [PART_OF_NAME...]
+
+--long prints the trees, and kills at the queue's fault points too."""
+import json
+import os
+import pathlib
+import socket
+import sys
+import tempfile
+import time
+import traceback
+import urllib.request
+
+from schema import Schema
+from shop import CHILDREN, Application, Site, create_shop
+from tcp_proxy import Rule, TcpProxy
+
+IS_LONG = "--long" in sys.argv
+LEFT = ["--table", "users", "--where", "has_left = 1", "--with-children"]
+GO_ON = ["run", "1", "--yes"]
+ROLLBACK = ["rollback", "1", "--yes"]
+KILLED, USAGE, REFUSED, INPUT, EARLY, BLOCKED, NOT_FOUND = -9, 2, 3, 4, 8, 9, 11
+
+
+def same(found, wanted):
+    assert found == wanted, f"found {str(found)[:700]}\nwanted {str(wanted)[:700]}"
+
+
+def wait_for(condition):
+    limit = time.monotonic() + 200
+    while not condition():
+        assert time.monotonic() < limit
+        time.sleep(0.05)
+
+
+def check_purged(site, schema):
+    same(site.content(), schema.after)
+    report = site.report()
+    same({t["table"]: t["deleted"] for t in report["certificate"]["tables"] if t["deleted"]}, schema.deleted)
+    same((report["erased"], report["certificate"]["verified"]), (sum(schema.deleted.values()), True))
+
+
+def roll_back(site, before):
+    site.drover(*ROLLBACK)
+    check_restored(site, before)
+
+
+def check_restored(site, before):
+    same(site.content(), before)
+    report = site.report()
+    same((report["put_back"], report["conflicts"], report.get("certificate")), (report["erased"], 0, None))
+
+
+def interrupt(site, *options):
+    """Leaves an operation that has collected its keys and erased nothing."""
+    site.purge(*options, code=KILLED, DROVER_FAULT="family.changed=kill")
+
+
+def test_schemas_end_as_after_plain_sql_and_come_back(site):
+    for name, batch in dict(zabbix=50, woocommerce=9, magento=500, airflow=7, odoo=12, cycle=3).items():
+        site.reset()
+        schema = Schema(name).load(site)
+        if IS_LONG:
+            print(site.purge(*schema.options, "--dry-run"))
+        planned = dict.fromkeys(schema.deleted, 0)
+        for line in json.loads(site.purge(*schema.options, "--dry-run", "--json"))["layout"]["tree"]:
+            if line["action"] == "delete" and line["rows"]:
+                planned[line["table"]] += line["rows"]
+        same(planned, schema.deleted)
+        site.purge(*schema.options, "--batch-max", str(batch))
+        check_purged(site, schema)
+        roll_back(site, schema.before)
+
+
+def test_kills_at_fault_points_change_nothing(site):
+    schema = Schema("cycle").load(site)
+    options = [*schema.options, "--batch-max", "40"]
+    logs = [pathlib.Path(site.folder, name) for name in ("forward", "back")]
+    site.purge(*options, DROVER_FAULT_LOG=str(logs[0]))
+    site.drover(*ROLLBACK, DROVER_FAULT_LOG=str(logs[1]))
+    forward, back = (set(log.read_text().split()) for log in logs)
+    assert {"family.committed", "archive.put.synced"} <= forward & back
+    wanted = "" if IS_LONG else ("family.committed", "archive.put.synced") if site.server else ("family", "archive")
+    for point in sorted(p for p in forward | back if p.startswith(wanted)):
+        site.forget()
+        is_put = point.startswith("archive.put")  # its first two passings write the keys
+        if point in forward:
+            site.purge(*options, "--idempotency-key", "k", code=KILLED, DROVER_FAULT=f"{point}@{1 + 3 * is_put}=kill")
+        site.purge(*options, "--idempotency-key", "k")
+        check_purged(site, schema)
+        if point in back:
+            nth = 3 if is_put or point.startswith("family") else 1
+            site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT=f"{point}@{nth}=kill")
+        roll_back(site, schema.before)
+    site.forget()
+    site.purge(*options, code=KILLED, DROVER_FAULT="archive.put.synced@4=kill")
+    roll_back(site, schema.before)
+
+
+def server_test_a_lost_commit_is_counted_once(site):
+    schema = Schema("cycle").load(site)
+    proxy = TcpProxy(site.server.port)
+    url = site.url.replace(f":{site.server.port}/", f":{proxy.port}/")
+    rules = [Rule("cut_after", rb"(?<!AUTO)COMMIT(?!T)") for _ in range(2)]
+    proxy.set(rules[0])
+    site.drover("sql", "purge", "--url", url, "--yes", *schema.options)
+    check_purged(site, schema)
+    proxy.set(rules[1])
+    roll_back(site, schema.before)
+    proxy.close()
+    assert all(rule.done for rule in rules)
+
+
+def test_odd_values_rings_and_large_families_come_back(site):
+    columns, values = {
+        "mariadb": ("a float, b bit(9), c bigint unsigned, d text CHARSET latin1, e timestamp(6) DEFAULT now(6) "
+                    "ON UPDATE now(6)", "0.1, 65, 18446744073709551615, concat('é', char(0 USING utf8mb4)), DEFAULT"),
+        "postgres": ("a float4, b json, c int GENERATED ALWAYS AS IDENTITY, d bytea, e bool[]",
+                     "'NaN', '{\"a\":  1}', DEFAULT, '\\x00ff', '{t,NULL}'"),
+        "sqlite": ("a, b, c, d, e", "0.1 + 0.2, x'00ff', -9223372036854775808, 'a' || char(0) || 'b', 2.0"),
+    }[site.kind]
+    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int, friend int REFERENCES users (id));"
+             f"CREATE TABLE log (u int REFERENCES users (id), {columns}, big text, g int GENERATED ALWAYS AS (u) "
+             f"STORED); CREATE TABLE notes (id int PRIMARY KEY, u int REFERENCES users (id) ON DELETE SET NULL, "
+             f"{columns}); INSERT INTO users VALUES (9, 0, NULL), (1, 1, 1), (2, 0, 1), (3, 0, 2), (4, 0, 3);"
+             f"UPDATE users SET friend = 4 WHERE id = 1; INSERT INTO notes VALUES (1, 2, {values});"
+             "INSERT INTO log (u, a, b, c, d, e, big) VALUES " + ",".join([f"(3, {values}, '{'x' * 9000}')"] * 7))
+    before = site.content()
+    site.purge(*LEFT, "--batch-max", "3", "--batch-bytes", "16KB", code=KILLED,
+               DROVER_FAULT="archive.put.synced@4=kill")
+    site.drover(*GO_ON)
+    same((site.numbers("SELECT id FROM users"), site.report()["erased"]), ([9], 11))
+    roll_back(site, before)
+
+
+def test_kept_and_referenced_rows_stay_whole(site):
+    create_shop(site, 8)
+    site.sql("CREATE TABLE invoices (o int REFERENCES orders (id)); INSERT INTO invoices VALUES (3)")
+    same(json.loads(site.purge(*LEFT, "--skip-referenced", "--dry-run", "--json"))["layout"]["kept"], 1)
+    interrupt(site, *LEFT, "--keep", "invoices")
+    site.sql("INSERT INTO invoices VALUES (5); UPDATE users SET has_left = 0 WHERE id = 7;"
+             "INSERT INTO users VALUES (9, 1, 'later')")
+    site.drover(*GO_ON)
+    same(site.numbers("SELECT parent FROM addresses"), [2, 3, 4, 5, 6, 7, 8])
+    wanted = dict(chosen=4, kept=1, remaining=1, no_longer_selected=1, selected_later=1, deleted=20, verified=False)
+    assert wanted.items() <= site.report()["certificate"].items()
+    site.purge(*LEFT[:-1], "--skip-referenced")
+    same(site.numbers("SELECT id FROM users"), [2, 3, 4, 5, 6, 7, 8])
+
+
+def test_a_new_user_does_not_inherit_in_a_rollback(site):
+    create_shop(site, 6)
+    site.sql("CREATE UNIQUE INDEX one_note ON users (note)")
+    note = site.sql("SELECT note FROM users WHERE id = 3")[0][0]
+    site.purge(*LEFT, "--batch-max", "8")
+    site.insert("users", [(1, 0, "somebody else"), (50, 0, note)])
+    site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT="family.committed@8=kill")
+    site.drover(*ROLLBACK)
+    same(site.numbers("SELECT DISTINCT parent FROM orders"), [2, 4, 5, 6])
+    report = site.report()
+    same((report["put_back"], report["conflicts"]), (20, 40))
+
+
+def server_test_a_ring_with_a_conflict_does_not_cost_the_others(site):
+    site.sql("CREATE TABLE teams (id int PRIMARY KEY); INSERT INTO teams VALUES (1), (2);"
+             "CREATE TABLE users (id int PRIMARY KEY, has_left int, mail int UNIQUE, team int REFERENCES teams (id), "
+             "friend int REFERENCES users (id))")
+    site.insert("users", [(n, int(n < 7), n, 1 + (n == 1), None) for n in range(1, 8)])
+    site.sql("UPDATE users SET friend = 7 - id WHERE id < 7")
+    site.purge(*LEFT)
+    site.sql("DELETE FROM teams WHERE id = 2; UPDATE users SET mail = 2")
+    site.drover(*ROLLBACK)
+    same((site.numbers("SELECT id FROM users"), site.report()["conflicts"]), ([3, 4, 7], 4))
+
+
+def test_a_tenant_goes_and_others_stay(site):
+    site.sql("CREATE TABLE projects (id int PRIMARY KEY, account int); CREATE TABLE audit (account int);"
+             "CREATE TABLE tasks (id int PRIMARY KEY, account int, p int REFERENCES projects (id));"
+             "CREATE TABLE files (id int PRIMARY KEY, t int REFERENCES tasks (id));"
+             "INSERT INTO projects VALUES (1, 42), (2, 42), (3, 0); INSERT INTO audit VALUES (42), (42), (0);"
+             "INSERT INTO tasks VALUES (1, 42, 1), (2, 0, 2), (3, 42, 3); INSERT INTO files VALUES (1, 1), (2, 2)")
+    before = site.content()
+    drop = ["tenant", "drop", "--store", site.url, "--database", site.database, "--yes", "--tenant-column"]
+    site.drover(*drop, "", code=USAGE)
+    site.drover(*drop, "account=", code=INPUT)
+    site.drover(*drop, "account=x' OR ''='", code=INPUT if site.server else 0)
+    site.drover(*drop, "account=42")
+    same([site.numbers(f"SELECT * FROM {t}") for t in site.tables], [[2, 3], [0], [2], [2]])
+    roll_back(site, before)
+
+
+def test_a_live_application_loses_nothing(site):
+    create_shop(site, 200)
+    with Application(site, 200) as application:
+        site.purge(*LEFT, "--batch-max", "200", "--drift", "100")
+    print(f"{site.kind}: the application had {application}")
+    assert set(application.errors) <= {"foreign key"}
+    same(site.numbers("SELECT id FROM users WHERE has_left = 1"), [])
+    for table, parent, _ in CHILDREN:
+        same(site.numbers(f"SELECT id FROM {table} WHERE parent NOT IN (SELECT id FROM {parent})"), [])
+    site.drover(*ROLLBACK)
+    same(site.numbers("SELECT id FROM items WHERE note = 'new'"), application.orders)
+
+
+def server_test_a_locked_family_does_not_hold_up_the_others(site):
+    create_shop(site, 200)
+    other = site.connect()
+    other.query("BEGIN; INSERT INTO orders VALUES (9999, 1, 'late'); UPDATE items SET note = 'x' WHERE id = 3")
+    purge = site.start("sql", "purge", "--url", site.url, "--yes", *LEFT)
+    try:
+        wait_for(lambda: purge.poll() is not None or site.numbers("SELECT id FROM users WHERE has_left = 1") == [1, 3])
+    finally:
+        other.query("COMMIT")
+        site.finish(purge)
+    same(site.report()["erased"], 2001)
+
+
+def test_changed_definitions_are_noticed(site):
+    create_shop(site, 4)
+    interrupt(site, *LEFT)
+    site.sql("ALTER TABLE items ADD size int; UPDATE items SET size = id")
+    before = site.content()
+    site.db.query("CREATE TABLE extra (u int REFERENCES users (id) ON DELETE CASCADE)")
+    site.drover(*GO_ON, code=BLOCKED)
+    site.sql("DROP TABLE extra")
+    site.drover("retry", "1")
+    site.drover(*GO_ON)
+    same(site.report()["erased"], 40)
+    roll_back(site, before)
+
+
+def test_the_expression_has_its_zone_and_late_orphans_go(site):
+    now = "datetime('now', 'localtime')" if site.kind == "sqlite" else "now()"
+    hours = [time.strftime("%F %T", time.gmtime(time.time() + 3600 * h)) for h in (4, 6)]
+    site.sql(f"CREATE TABLE users (id int PRIMARY KEY, due {'datetime' if site.kind == 'mariadb' else 'timestamp'});"
+             "CREATE TABLE events (u int); INSERT INTO events VALUES (1), (2), (3)")
+    site.insert("users", enumerate(hours, 1))
+    site.purge("--table", "users", "--where", f"due < {now}", "--where-timezone", "+05:00", "--with-children",
+               "--relation", "events.u=users", "--irreversible", code=KILLED, DROVER_FAULT="family.committed=kill")
+    site.insert("events", [[1]])
+    site.drover(*GO_ON)
+    same((site.numbers("SELECT u FROM events"), site.report()["certificate"]["deleted"]), ([2, 3], 3))
+    same(os.listdir(f"{site.data}/archive"), [])
+
+
+def postgres_test_schemas_partitions_and_defaults(site):
+    create_shop(site, 4)
+    site.sql("CREATE SCHEMA other; CREATE TABLE other.log (u int REFERENCES users) PARTITION BY LIST (u);"
+             "CREATE TABLE other.a PARTITION OF other.log FOR VALUES IN (1);"
+             "CREATE TABLE other.b PARTITION OF other.log DEFAULT;"
+             "INSERT INTO other.log SELECT n % 2 + 1 FROM generate_series(1, 40) n")
+    check_set_default(site)
+    same(site.numbers("SELECT u FROM other.log"), [1] * 20 + [2] * 20)
+
+
+def sqlite_test_defaults(site):
+    create_shop(site, 4)
+    check_set_default(site)
+
+
+def check_set_default(site):
+    site.sql("CREATE TABLE posts (id int PRIMARY KEY, u int DEFAULT 2 REFERENCES users ON DELETE SET DEFAULT);"
+             "INSERT INTO posts VALUES (1, 1), (2, 4)")
+    before = site.content()
+    site.purge(*LEFT, "--batch-max", "15")
+    same(site.numbers("SELECT u FROM posts"), [2, 4])
+    roll_back(site, before)
+
+
+def sqlite_test_guards(site):
+    create_shop(site, 4)
+    site.sql("DROP INDEX items_parent")
+    assert 'CREATE INDEX "items_parent" ON "items" ("parent")' in site.purge(*LEFT, "--dry-run")
+    site.purge(*LEFT, "--max-items", "39", code=REFUSED)
+    site.purge(*LEFT, "--keep", "invoces", code=NOT_FOUND)
+    site.purge(*LEFT, "--relation", "items.nothing=users", code=NOT_FOUND)
+    site.purge(*LEFT[:-1], "--keep", "orders", code=USAGE)
+    site.purge("--table", "users", "--where", "id > 0", "--with-children", code=REFUSED)
+    pathlib.Path(site.data, "config.json").write_text('{"protect": ["items"]}')
+    site.purge(*LEFT, code=REFUSED)
+    site.forget()
+    site.db.query("CREATE TRIGGER t AFTER DELETE ON items BEGIN SELECT 1; END")
+    site.purge(*LEFT, code=REFUSED)
+    interrupt(site, *LEFT, "--allow-triggers", "--max-items", "40")
+    site.insert("sessions", [(99, 1, "one too many")])
+    site.drover(*GO_ON, code=EARLY)
+    same(site.report()["erased"], 40)
+
+
+def sqlite_test_over_http_with_certificate(site):
+    create_shop(site, 4)
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        address = probe.getsockname()
+
+    def is_listening():
+        with socket.socket() as client:
+            return client.connect_ex(address) == 0
+    url = "http://%s:%d" % address
+    daemon = site.start("serve", "--listen", "%s:%d" % address, "--no-catalog")
+    try:
+        wait_for(is_listening)
+        site.purge(*LEFT, "--server", url, "--note", "<script>")
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        same(json.load(opener.open(f"{url}/operations/1/certificate"))["deleted"], 40)
+        page = opener.open(f"{url}/operations/1/certificate?format=html").read().decode()
+    finally:
+        daemon.terminate()
+        daemon.communicate()
+    assert "<td>items</td><td>18</td>" in page and "<script>" not in page
+    same(pathlib.Path(site.data, "certificates", "op-1.html").read_text(), page)
+
+
+def main():
+    program, kind, *parts = (word for word in sys.argv[1:] if word != "--long")
+    prefixes = ("test_", f"{kind}_test_", *(["server_test_"] if kind != "sqlite" else []))
+    tests = [f for name, f in globals().items() if name.startswith(prefixes) and any(p in name for p in parts or [""])]
+    failed = 0
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o755)
+        site = Site(program, kind, folder)
+        for test in tests:
+            try:
+                site.reset()
+                test(site)
+            except Exception:
+                failed += 1
+                print(f"FAIL {kind} {test.__name__}\n{traceback.format_exc()}", flush=True)
+        site.close()
+    print(f"{kind}: {len(tests) - failed} passed, {failed} failed")
+    return int(failed > 0)
+
+
+sys.exit(main())

@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A database of any of the three kinds, a shop of six tables in it, and an application that uses the shop."""
+import collections
+import json
+import os
+import pathlib
+import random
+import re
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+from sql_database import Database  # noqa: E402
+from sql_wire import MariaDb, Postgres, SqlError, Sqlite  # noqa: E402
+
+# Table, parent, and rows for each user: 20 with the user's own.
+CHILDREN = [("orders", "users", 3), ("items", "orders", 9), ("payments", "orders", 3), ("sessions", "users", 3),
+            ("addresses", "users", 1)]
+
+
+class Site:
+    def __init__(self, program, kind, folder, options=()):
+        self.program, self.kind, self.folder = program, kind, folder
+        self.database = {"mariadb": "drover", "postgres": "public", "sqlite": "main"}[kind]
+        self.server = None if kind == "sqlite" else Database(kind, f"{folder}/server", options)
+        self.url = self.server.url if self.server else f"sqlite:{folder}/app.db"
+        pathlib.Path(folder, "app.db").touch()
+        self.db = self.connect()
+        self.tables = []
+        self.reset()
+
+    def connect(self):
+        if self.server is None:
+            return Sqlite(f"{self.folder}/app.db", 300)
+        client = MariaDb if self.kind == "mariadb" else Postgres
+        return client(self.server.port, "drover", "drover", self.server.password, 900)
+
+    def close(self):
+        self.db.close()
+        if self.server:
+            self.server.stop()
+
+    def forget(self):
+        """A new data folder, so that the next operation is number 1."""
+        self.data = tempfile.mkdtemp(dir=self.folder)
+
+    def reset(self):
+        self.sql({"mariadb": "DROP DATABASE drover; CREATE DATABASE drover CHARSET utf8mb4; USE drover",
+                  "postgres": "DROP SCHEMA public CASCADE; CREATE SCHEMA public",
+                  "sqlite": "".join(f"DROP TABLE IF EXISTS {t};" for t in self.tables)
+                  + "PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF"}[self.kind])
+        self.tables = []
+        self.forget()
+
+    def sql(self, text):
+        self.tables += re.findall(r"CREATE TABLE (\S+)", text)
+        return [self.db.query(statement) for statement in text.split(";")][-1]
+
+    def numbers(self, text):
+        return sorted(int(row[0]) for row in self.sql(text))
+
+    def insert(self, table, rows):
+        def literal(value):
+            text = str(value).replace("'", "''").replace("\\", "\\\\" if self.kind == "mariadb" else "\\")
+            return "NULL" if value is None else f"'{text}'"
+        self.db.query(f"INSERT INTO {table} VALUES " + ",".join(f"({','.join(map(literal, row))})" for row in rows))
+
+    def content(self):
+        return {t: sorted(map(tuple, self.sql(f"SELECT * FROM {t}")), key=repr) for t in self.tables}
+
+    def start(self, *words, **env):
+        return subprocess.Popen([self.program, "--data", self.data, *words], env={**os.environ, **env}, text=True,
+                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    @staticmethod
+    def finish(process, code=0):
+        try:
+            out, errors = process.communicate(timeout=600)
+        finally:
+            process.kill()
+        assert process.returncode == code, f"{process.args[3:]}: exit {process.returncode}\n{errors[-1500:]}"
+        return out if code == 0 else errors
+
+    def drover(self, *words, code=0, **env):
+        return self.finish(self.start(*words, **env), code)
+
+    def purge(self, *words, **more):
+        return self.drover("sql", "purge", "--url", self.url, "--yes", *words, **more)
+
+    def report(self):
+        return json.loads(self.drover("report", "1", "--json"))
+
+
+def create_shop(site, users, rule="CASCADE"):
+    """The users with odd numbers have left."""
+    def series(count):
+        return {"mariadb": f"seq_1_to_{count}", "postgres": f"generate_series(1, {count}) seq",
+                "sqlite": f"(WITH s(seq) AS (SELECT 1 UNION ALL SELECT seq + 1 FROM s LIMIT {count}) SELECT * FROM s)"
+                }[site.kind]
+    note = "printf('%032d', seq)" if site.kind == "sqlite" else "md5(concat(seq))"
+    site.sql("CREATE TABLE users (id integer PRIMARY KEY, has_left int, note varchar(40));"
+             f"INSERT INTO users SELECT seq, seq % 2, {note} FROM {series(users)}")
+    for table, parent, each in CHILDREN:
+        key = f"FOREIGN KEY (parent) REFERENCES {parent} (id) ON DELETE {rule}"
+        inline = "" if site.kind == "postgres" else ", " + key
+        site.sql(f"CREATE TABLE {table} (id integer PRIMARY KEY, parent int NOT NULL, note varchar(40){inline});"
+                 f"INSERT INTO {table} SELECT seq, (seq - 1) % {users * (3 if parent == 'orders' else 1)} + 1, {note} "
+                 f"FROM {series(users * each)}")
+        if site.kind != "mariadb":
+            site.sql(f"CREATE INDEX {table}_parent ON {table} (parent)")
+        if not inline:
+            site.sql(f"ALTER TABLE {table} ADD {key}")
+
+
+class Application(threading.Thread):
+    """Signs up, orders and deletes while its `with` block lasts. It orders for users who have left, too."""
+
+    def __init__(self, site, users, first_id=10 ** 8):
+        super().__init__()
+        self.db, self.users, self.number = site.connect(), users, first_id
+        if site.kind == "sqlite":
+            self.db.query("PRAGMA foreign_keys = ON")
+        self.ending = threading.Event()
+        self.ms, self.orders, self.errors = [], [], collections.Counter()
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.ending.set()
+        self.join()
+        self.db.close()
+
+    def attempt(self, *statements):
+        start = time.monotonic()
+        try:
+            for statement in ("BEGIN", *statements, "COMMIT"):
+                self.db.query(statement)
+            return True
+        except SqlError as error:
+            self.db.query("ROLLBACK")
+            self.errors["foreign key" if "foreign key" in str(error).lower() else str(error)] += 1
+            return False
+        finally:
+            self.ms.append((time.monotonic() - start) * 1000)
+
+    def run(self):
+        while not self.ending.wait(0.005) or not self.orders:
+            n = self.number = self.number + 1
+            user = random.randint(1, self.users)
+            self.attempt(f"INSERT INTO users VALUES ({n}, 0, 'new')")
+            if self.attempt(f"INSERT INTO orders VALUES ({n}, {user}, 'new')",
+                            f"INSERT INTO items VALUES ({n}, {n}, 'new')"):
+                self.orders.append(n)
+            self.attempt(f"DELETE FROM sessions WHERE id = {user}")
+
+    def __str__(self):
+        ms = sorted(self.ms)
+        return (f"{len(ms)} transactions, p50 {ms[len(ms) // 2]:.1f} ms, p99 {ms[len(ms) * 99 // 100]:.1f} ms, "
+                f"max {ms[-1]:.0f} ms, errors {dict(self.errors)}")
