@@ -99,6 +99,15 @@ def test_kills_at_fault_points_change_nothing(site):
     roll_back(site, schema.before)
 
 
+def test_a_row_written_again_after_a_crash_costs_no_others(site):
+    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); CREATE TABLE log (u int REFERENCES users (id));"
+             "INSERT INTO users VALUES (1, 1), (2, 0), (3, 1); INSERT INTO log VALUES (1), (1), (2), (3)")
+    before = site.content()
+    site.purge(*LEFT, code=KILLED, DROVER_FAULT="family.committed=kill")
+    site.insert("users", [(1, 1)])
+    roll_back(site, before)
+
+
 def server_test_a_lost_commit_is_counted_once(site):
     schema = Schema("cycle").load(site)
     proxy = TcpProxy(site.server.port)
@@ -225,7 +234,7 @@ def test_changed_definitions_are_noticed(site):
     site.db.query("CREATE TABLE extra (u int REFERENCES users (id) ON DELETE CASCADE)")
     site.drover(*GO_ON, code=BLOCKED)
     site.sql("DROP TABLE extra")
-    site.drover("retry", "1")
+    site.drover("quarantine", "retry", "1")
     site.drover(*GO_ON)
     same(site.report()["erased"], 40)
     roll_back(site, before)
@@ -278,7 +287,7 @@ def sqlite_test_guards(site):
     site.purge(*LEFT, "--relation", "items.nothing=users", code=NOT_FOUND)
     site.purge(*LEFT[:-1], "--keep", "orders", code=USAGE)
     site.purge("--table", "users", "--where", "id > 0", "--with-children", code=REFUSED)
-    pathlib.Path(site.data, "config.json").write_text('{"protect": ["items"]}')
+    pathlib.Path(site.data, "drover.json").write_text('{"protect": ["items"]}')
     site.purge(*LEFT, code=REFUSED)
     site.forget()
     site.db.query("CREATE TRIGGER t AFTER DELETE ON items BEGIN SELECT 1; END")

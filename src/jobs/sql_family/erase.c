@@ -58,6 +58,7 @@ static struct fam_rows lock_roots(struct fam_run *r, const struct fam_rows *keys
     if (is_skipping && locked.count < keys->count && fam_keys_matching(r, keys) > locked.count) {
         r->state.needs_pass = true;
     }
+    fam_set(db, is_patient(r) ? NULL : db->sql->brief_wait);
     return locked;
 }
 
@@ -172,7 +173,7 @@ bool fam_erase_batch(struct fam_run *r, const struct dr_budget *budget,
         return end_pass(r);
     }
     struct fam_rows keys = fam_keys_next(r, size_batch(r, budget));
-    fam_set(db, is_patient(r) ? db->sql->long_wait : db->sql->brief_wait);
+    fam_set(db, db->sql->long_wait); /* MariaDB's SKIP LOCKED fails when the timeout is 0 */
     fam_journal_begin(r);
     if (keys.count == 0 || !fam_ok(db)) {
         fam_fail(db, DR_CORRUPT, "the archive does not match the collected keys");

@@ -144,23 +144,10 @@ static void add_equal(const struct fam_db *db, const struct fam_column *c, const
     }
 }
 
-/* Rows 1, 8, 64 and so on of a frame are its witnesses. Without a key a row is costly to find, so
- * it serves only as the first. */
-static bool is_witness(uint64_t n, const struct fam_table *t)
-{
-    while (t->key.count > 0 && n % WITNESS_SPACING == 0) {
-        n /= WITNESS_SPACING;
-    }
-    return n == 1;
-}
-
-void fam_journal_note(struct fam_run *r, const struct fam_table *t,
-                      const struct fam_columns *columns, const struct dr_value *value)
+const char *fam_journal_lookup(struct fam_run *r, const struct fam_table *t,
+                               const struct fam_columns *columns, const struct dr_value *value)
 {
     struct dr_str sql = {0};
-    if (!is_witness(++r->frame.rows, t)) {
-        return;
-    }
     dr_str_addf(&sql, "SELECT 1 FROM %s WHERE 1 = 1", t->quoted);
     for (size_t i = 0; i < columns->count; i++) {
         const struct fam_column *c = columns->at[i];
@@ -173,12 +160,38 @@ void fam_journal_note(struct fam_run *r, const struct fam_table *t,
             add_equal(&r->db, c, v, &sql);
         }
     }
+    return fam_take(&r->db, &sql);
+}
+
+/* The witnesses are rows 1, 8, 64 and so on of those with a key. A row without one is costly to
+ * find and easily mistaken, so it serves only until a better one comes. */
+static bool is_witness(struct fam_frame *f, const struct fam_table *t)
+{
+    if (!fam_has_own_key(t)) {
+        return f->rows == 1;
+    }
+    uint64_t n = ++f->keyed_rows;
+    if (n == 1) {
+        (void)json_array_clear(f->witnesses);
+    }
+    while (n % WITNESS_SPACING == 0) {
+        n /= WITNESS_SPACING;
+    }
+    return n == 1;
+}
+
+void fam_journal_note(struct fam_run *r, const struct fam_table *t,
+                      const struct fam_columns *columns, const struct dr_value *value)
+{
+    r->frame.rows++;
+    if (!is_witness(&r->frame, t)) {
+        return;
+    }
     /* As a value, because SQLite's texts need not be UTF-8. A count of -1 is still to be made. */
-    const struct dr_value query = {
-        .type = DR_V_TEXT, .data = fam_view(&r->db, &sql), .len = sql.is_short ? 0 : sql.len};
+    const char *sql = fam_journal_lookup(r, t, columns, value);
+    const struct dr_value query = {.type = DR_V_TEXT, .data = sql, .len = strlen(sql)};
     dr_json_push(&r->frame.witnesses, json_pack("[o, i]", dr_value_to_json(&query),
                                                 r->lease->is_undo || t->key.count == 0 ? -1 : 0));
-    dr_str_fini(&sql);
 }
 
 static json_int_t ask(struct fam_db *db, const json_t *witness, const char *lock)

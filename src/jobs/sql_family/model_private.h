@@ -86,6 +86,11 @@ struct fam_model {
     struct fam_rows foreign_keys; /* all of them, as the catalog lists them */
 };
 
+static inline bool fam_has_own_key(const struct fam_table *t)
+{
+    return t->key.count > 0 && !t->key.at[0]->is_rowid;
+}
+
 static inline const char *fam_string(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(object, key));

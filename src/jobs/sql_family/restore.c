@@ -104,6 +104,15 @@ static bool lose_if_orphan(struct fam_run *r, const struct fam_section *one)
     return has_lost_parent(r, &one->rows, 0) && lose_row(r, one);
 }
 
+/* For a row without a key in a void frame. Looking for it is costly, so that is done only if other
+ * rows of the frame were missing after all. */
+static bool was_never_deleted(struct fam_run *r, const struct fam_section *one)
+{
+    return r->frame.rows == 0 ||
+           fam_number(&r->db, "%s LIMIT 1",
+                      fam_journal_lookup(r, one->rows.table, &one->columns, one->rows.at[0])) > 0;
+}
+
 /* Removes the rows whose key exists. They are conflicts unless the row there is the same. */
 static void sift_existing(struct fam_run *r, struct fam_section *s)
 {
@@ -113,8 +122,8 @@ static void sift_existing(struct fam_run *r, struct fam_section *s)
     struct fam_columns compared = {0};
     struct fam_hashes known = {0};
     size_t left = 0;
-    if (t->key.count == 0 || t->key.at[0]->is_rowid) { /* only the journal can tell */
-        s->rows.count = r->state.is_void ? 0 : s->rows.count;
+    if (!fam_has_own_key(t)) {
+        sift(r, r->state.is_void ? s : NULL, was_never_deleted);
         return;
     }
     fam_rows_read(db, &there,

@@ -28,7 +28,7 @@ struct fam_state {
 struct fam_frame {
     struct dr_archive_item *item;
     size_t item_count, item_room;
-    uint64_t rows, bytes;
+    uint64_t rows, keyed_rows, bytes;
     json_t *sections;  /* which items belong to which table */
     json_t *witnesses; /* [query, count after the commit] */
     json_t *lost;      /* rollback: new members of fam_run.lost */
@@ -81,6 +81,9 @@ void fam_journal_open(struct fam_run *r);
 void fam_journal_inspect(struct fam_run *r);
 /* Starts a transaction and its frame. */
 void fam_journal_begin(struct fam_run *r);
+/* A query for the rows that look like this one. In a rollback, `value` is a whole row. */
+const char *fam_journal_lookup(struct fam_run *r, const struct fam_table *t,
+                               const struct fam_columns *columns, const struct dr_value *value);
 /* Offers a row that is being deleted, changed or put back as a witness, and counts it. */
 void fam_journal_note(struct fam_run *r, const struct fam_table *t,
                       const struct fam_columns *columns, const struct dr_value *value);
