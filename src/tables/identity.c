@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "store/shard_admin/admin.h"
+#include "store/shard_admin.h"
 #include "tables/record.h"
 
 static bool is_peer(const char *data_dir)

@@ -6,7 +6,7 @@
 
 #include "base/json.h"
 #include "care/health.h"
-#include "store/shard_admin/admin.h"
+#include "store/shard_admin.h"
 #include "tables/identity.h"
 #include "tables/port.h"
 #include "unit/queue_help.h"

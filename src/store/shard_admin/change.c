@@ -3,7 +3,7 @@
  * node's table drover_changes notes, for each table, the operation whose statement ran last. */
 #include <string.h>
 
-#include "store/shard_admin/admin_private.h"
+#include "store/shard_script.h"
 
 /* A comment that the statement has set goes behind drover's stamp. */
 static void restore_stamp(struct adm_script *x)

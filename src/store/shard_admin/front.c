@@ -3,7 +3,7 @@
  * hashes of the front and of the node's URL. */
 #include <string.h>
 
-#include "store/shard_admin/admin_private.h"
+#include "store/shard_admin/front_private.h"
 
 #include <xxhash.h>
 

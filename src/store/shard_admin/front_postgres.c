@@ -2,7 +2,7 @@
 /* A front on PostgreSQL: a table with hash partitions that are foreign tables (postgres_fdw). */
 #include <string.h>
 
-#include "store/shard_admin/admin_private.h"
+#include "store/shard_admin/front_private.h"
 
 #include <text/store/shard_admin/postgres_front.sql.h>
 

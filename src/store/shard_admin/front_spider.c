@@ -3,7 +3,7 @@
  * change only its definition and never reach the nodes. */
 #include <string.h>
 
-#include "store/shard_admin/admin_private.h"
+#include "store/shard_admin/front_private.h"
 
 static void prepare(struct adm_script *x)
 {

@@ -3,7 +3,7 @@
  * that writers may use. */
 #include <string.h>
 
-#include "store/shard_admin/admin_private.h"
+#include "store/shard_script.h"
 
 enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *err)
 {

@@ -2,7 +2,7 @@
 /* Reads what a shard consists of, so that a move can bring all of it. */
 #include <string.h>
 
-#include "store/shard_admin/admin_private.h"
+#include "store/shard_script.h"
 
 #include <text/store/shard_admin/mariadb_attachments.sql.h>
 #include <text/store/shard_admin/mariadb_grants.sql.h>

@@ -281,7 +281,10 @@ static enum dr_code capture_off(struct sa_store *s, const struct dr_shard_id *id
     if (!log.is_ours) {
         return dr_fail(err, DR_REFUSED, "%s is not ours; it is left alone", log.quoted);
     }
-    if (shard.exists && shard.is_ours) {
+    if (s->is_pg && log.exists) { /* sends autovacuum away before writers are held */
+        rc = sh_exec(s->db, NULL, err, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", log.quoted);
+    }
+    if (rc == DR_OK && shard.exists && shard.is_ours) {
         rc = sh_trigger_look(s, id->name, SH_CAPTURE, &is_all, &is_some, err);
         if (rc == DR_OK && is_some) {
             rc = sh_trigger_set(s, id, id->name, SH_CAPTURE, false, NULL, DR_SHARD_FENCE_WAIT_MS,

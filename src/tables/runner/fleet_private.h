@@ -5,7 +5,7 @@
 
 #include "base/json.h"
 #include "engine/step/step.h"
-#include "store/shard_admin/admin.h"
+#include "store/shard_admin.h"
 #include "tables/command.h"
 #include "tables/identity.h"
 #include "tables/port.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/shard_admin/admin_private.h"
+#include "store/shard_script.h"
 #include "store/store_private.h"
 
 struct adm_script adm_begin(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)

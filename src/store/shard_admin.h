@@ -2,8 +2,8 @@
 /* Administers shards in plain SQL: whose they are, their definition, changes to it, and the fronts
  * that present them as one table. For stores that have shards (store/shard.h). Every call blocks
  * and may be repeated. Lists are JSON arrays of texts, which the caller releases. */
-#ifndef DR_STORE_SHARD_ADMIN_ADMIN_H
-#define DR_STORE_SHARD_ADMIN_ADMIN_H
+#ifndef DR_STORE_SHARD_ADMIN_H
+#define DR_STORE_SHARD_ADMIN_H
 
 #include "store/shard.h"
 

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A script is a series of statements on one store. After its first failure it does nothing, and
  * its queries return "" or an empty list. Results live until the script ends. */
-#ifndef DR_STORE_SHARD_ADMIN_ADMIN_PRIVATE_H
-#define DR_STORE_SHARD_ADMIN_ADMIN_PRIVATE_H
+#ifndef DR_STORE_SHARD_SCRIPT_H
+#define DR_STORE_SHARD_SCRIPT_H
 
 #include "base/str.h"
-#include "store/shard_admin/admin.h"
-#include "store/sqldb_url.h"
+#include "store/shard_admin.h"
 
 enum adm_dialect { ADM_SQLITE, ADM_MARIADB, ADM_POSTGRES, ADM_DIALECTS };
 
@@ -45,19 +44,5 @@ const char *adm_stamp(struct adm_script *x);
 bool adm_is_stamped(struct adm_script *x);
 /* Makes a table for drover's own notes unless it exists. */
 void adm_ensure_table(struct adm_script *x, const char *table, const char *columns);
-
-/* What differs between the fronts of two engines. `servers` names the server of each shard. */
-struct adm_front {
-    const char *has_numbering; /* a query on {shard} that gives a row if it numbers its rows */
-    const char *list_servers;  /* a query for the names of all servers */
-    const char *drop_server;   /* what follows DROP SERVER name */
-    const char *unlock;
-    void (*prepare)(struct adm_script *x);
-    void (*add_server)(struct adm_script *x, const char *name, const struct dr_sqldb_url *url);
-    void (*make)(struct adm_script *x, struct adm_script *model, const json_t *servers);
-    void (*lock)(struct adm_script *x, uint32_t wait_ms);
-    void (*point)(struct adm_script *x, const json_t *servers);
-};
-extern const struct adm_front adm_front_postgres, adm_front_spider;
 
 #endif

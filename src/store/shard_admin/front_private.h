@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The two kinds of front. */
+#ifndef DR_STORE_SHARD_ADMIN_FRONT_PRIVATE_H
+#define DR_STORE_SHARD_ADMIN_FRONT_PRIVATE_H
+
+#include "store/shard_script.h"
+#include "store/sqldb_url.h"
+
+/* What differs between the fronts of two engines. `servers` names the server of each shard. */
+struct adm_front {
+    const char *has_numbering; /* a query on {shard} that gives a row if it numbers its rows */
+    const char *list_servers;  /* a query for the names of all servers */
+    const char *drop_server;   /* what follows DROP SERVER name */
+    const char *unlock;
+    void (*prepare)(struct adm_script *x);
+    void (*add_server)(struct adm_script *x, const char *name, const struct dr_sqldb_url *url);
+    void (*make)(struct adm_script *x, struct adm_script *model, const json_t *servers);
+    void (*lock)(struct adm_script *x, uint32_t wait_ms);
+    void (*point)(struct adm_script *x, const json_t *servers);
+};
+extern const struct adm_front adm_front_postgres, adm_front_spider;
+
+#endif
