@@ -175,9 +175,8 @@ static void move_to(enum conform_collection of, const struct conform_chunk *chun
 static void shard(enum conform_collection of, const char *pattern)
 {
     const struct conform_shape *shape = conform_shape(of);
-    standin_do(standin.router, "admin",
-               "{\"shardCollection\": \"shop.%s\", \"key\": %s, \"numInitialChunks\": 1}",
-               shape->name, pattern);
+    standin_do(standin.router, "admin", "{\"shardCollection\": \"shop.%s\", \"key\": %s%s}",
+               shape->name, pattern, of == C_EVENTS ? ", \"numInitialChunks\": 1" : "");
     for (uint32_t i = 1; i < shape->chunk_count; i++) {
         split_at(of, &shape->chunk[i].from);
     }

@@ -83,8 +83,8 @@ sample
 standin '"orphan": {"ns": "'"$T"'.ranged", "shard": "'"$B"'", "documents": [{"_id": 1, "k": 1}, {"_id": 2, "k": 2}]}'
 one_fault '"command": "dataSize", "code": 1, "times": 0'
 expect 0 "orphans" -- drop ranged
-same "are neither erased nor counted" "$(done_of 1) $(left ranged)" "603 0"
-same "they are still there" "$(say '{"standin": 1, "digest": "'"$T"'.ranged"}' | grep -o '"orphans": [0-9]*')" '"orphans": 2'
+same "are not counted as erased" "$(done_of 1) $(left ranged)" "603 0"
+same "their shard has removed them" "$(say '{"standin": 1, "digest": "'"$T"'.ranged"}' | grep -o '"orphans": [0-9]*')" '"orphans": 0'
 clear_faults
 
 # --- moves ----------------------------------------------------------------------------------------------------
@@ -122,10 +122,11 @@ brake() { # brake "what" SET PATTERN: to the end with "goes on", otherwise only 
     start_drop ranged
     truth "explain names $1" until_true 20 explains 1 "$3"
     same "nothing is erased under it" "$(left ranged)" 603
-    standin '"set": {"lag_s": 0, "dirty": 0.05, "flow_lagged": false, "tickets": 0}'
+    standin '"set": {"lag_s": 0, "dirty": 0.05, "flow_lagged": false, "tickets": 0, "unreplicated": false}'
     if [ "${4:-}" = "goes on" ]; then ends "without it it goes on" 0; else die; fi
 }
 brake "the replication lag" '"lag_s": 60' 'lags by' 'goes on'
+brake "the write concern" '"unreplicated": true' 'write concern is met' 'goes on'
 brake "dirty cache" '"dirty": 0.5' 'dirty'
 brake "tickets" '"tickets": 126' 'tickets'
 

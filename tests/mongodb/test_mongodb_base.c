@@ -342,7 +342,7 @@ static void options_of_drover_are_taken_out_of_the_url(void **state)
     must(mg_url_parse("mongodb+srv://h/?drover.configDb=c", &u, &err));
     assert_string_equal(u.uri, "mongodb+srv://h/");
     assert_null(u.config_uri);
-    assert_true(u.rebalance_ms == 300000);
+    assert_true(u.rebalance_ms == 2000);
     mg_url_fini(&u);
     must(mg_url_parse("mongodb://h", &u, &err));
     assert_string_equal(u.uri, "mongodb://h");

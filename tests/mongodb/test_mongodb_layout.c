@@ -200,10 +200,10 @@ static void a_range_says_on_how_many_shards_it_lies(void **state)
 
 /* ---- moving ---- */
 
-static bool is_moving(const char *ns, const char *shard, char *what, size_t what_bytes)
+static bool is_moving(const char *ns, char *what, size_t what_bytes)
 {
     bool is = false;
-    must(mg_is_moving(impl, ns, shard, &is, what, what_bytes, &err));
+    must(mg_is_moving(impl, ns, &is, what, what_bytes, &err));
     return is;
 }
 
@@ -213,24 +213,24 @@ static void check_moving(const char *version)
     start(version);
     make_ranged();
     shard_collection("t", "other", "{'k': 1}");
-    assert_false(is_moving(NULL, NULL, what, sizeof what));
+    assert_false(is_moving(NULL, what, sizeof what));
     tell("admin", "{'standin': 1, 'set': {'balancer': {'mode': 'full', 'round': true}}}");
-    assert_false(is_moving(NULL, NULL, what, sizeof what)); /* a round is no move */
+    assert_false(is_moving(NULL, what, sizeof what)); /* a round is no move */
     look("{'database': 't'}");
     assert_true(json_is_true(json_object_get(json_object_get(extra, "balancer"), "is_running")));
     assert_int_equal(json_array_size(json_object_get(json_object_get(extra, "balancer"), "moving")),
                      0);
     tell("admin", "{'standin': 1, 'set': {'migrating': 't.other'}}");
-    assert_true(is_moving("t.other", NULL, what, sizeof what));
+    assert_true(is_moving("t.other", what, sizeof what));
     assert_has(what, "t.other");
-    assert_true(is_moving(NULL, NULL, what, sizeof what));
-    assert_false(is_moving("t.nothing", NULL, what, sizeof what));
+    assert_true(is_moving(NULL, what, sizeof what));
+    assert_false(is_moving("t.nothing", what, sizeof what));
     look("{'database': 't'}");
     const json_t *moving = json_object_get(json_object_get(extra, "balancer"), "moving");
     assert_true(json_array_size(moving) > 0);
     assert_has(json_string_value(json_array_get(moving, 0)), "t.other: chunk moves");
     tell("admin", "{'standin': 1, 'set': {'migrating': null}}");
-    assert_false(is_moving("t.other", NULL, what, sizeof what));
+    assert_false(is_moving("t.other", what, sizeof what));
 }
 
 static void a_running_move_is_seen_and_a_running_round_is_none(void **state)
@@ -251,18 +251,16 @@ static void a_move_is_seen_by_each_means_alone(void **state)
                    "chunk(s) in collection t.l'}, {'_id': 't.d', 'state': 2, 'why': "
                    "'dropCollection'}, {'_id': 't.free', 'state': 0, 'why': 'Migrating chunk(s) in "
                    "collection t.free'}]}");
-    assert_true(is_moving("t.l", NULL, what, sizeof what));
+    assert_true(is_moving("t.l", what, sizeof what));
     assert_has(what, "config.locks");
-    assert_false(is_moving("t.d", NULL, what, sizeof what));
-    assert_false(is_moving("t.free", NULL, what, sizeof what));
+    assert_false(is_moving("t.d", what, sizeof what));
+    assert_false(is_moving("t.free", what, sizeof what));
     tell("config", "{'delete': 'locks', 'deletes': [{'q': {'_id': 't.l'}, 'limit': 1}]}");
     tell("config", "{'insert': 'migrations', 'documents': [{'_id': 'm', 'ns': 't.m', 'fromShard': "
                    "'a', 'toShard': 'x'}]}");
-    assert_true(is_moving("t.m", NULL, what, sizeof what));
+    assert_true(is_moving("t.m", what, sizeof what));
     assert_has(what, "config.migrations");
-    assert_true(is_moving(NULL, "a", what, sizeof what));
-    assert_true(is_moving("t.none", "a", what, sizeof what));
-    assert_false(is_moving(NULL, "b", what, sizeof what));
+    assert_false(is_moving("t.none", what, sizeof what));
 }
 
 static void missing_rights_are_told_and_are_no_no(void **state)
@@ -272,16 +270,16 @@ static void missing_rights_are_told_and_are_no_no(void **state)
     (void)state;
     start("4.0.3");
     tell("admin", "{'standin': 1, 'deny': ['find config.migrations']}");
-    assert_int_equal(mg_is_moving(impl, NULL, NULL, &is, what, sizeof what, &err), DR_DENIED);
+    assert_int_equal(mg_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
     assert_has(err.msg, "migrations");
     assert_has(err.msg, "roles");
     struct dr_health health;
     assert_int_equal(dr_store_health(store, "a", &health, &err), DR_DENIED);
     assert_false(health.is_ok);
     tell("admin", "{'standin': 1, 'deny': ['find config.locks']}");
-    assert_int_equal(mg_is_moving(impl, NULL, NULL, &is, what, sizeof what, &err), DR_DENIED);
+    assert_int_equal(mg_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
     tell("admin", "{'standin': 1, 'deny': ['currentOp', 'balancerStatus']}");
-    must(mg_is_moving(impl, NULL, NULL, &is, what, sizeof what, &err));
+    must(mg_is_moving(impl, NULL, &is, what, sizeof what, &err));
     assert_false(is);
     assert_has(what, "currentOp is not permitted");
     tell("t", "{'insert': 'u', 'documents': [{'_id': 1}]}");
@@ -338,7 +336,7 @@ static void a_replica_set_is_one_node_with_its_own_name(void **state)
     assert_false(impl->is_router);
     assert_int_equal(impl->shard_count, 1);
     assert_string_equal(impl->shard[0].name, "a");
-    must(mg_is_moving(impl, NULL, NULL, &is, what, sizeof what, &err));
+    must(mg_is_moving(impl, NULL, &is, what, sizeof what, &err));
     assert_false(is);
     struct dr_health health;
     must(mg_health(impl, "a", &health, &err));

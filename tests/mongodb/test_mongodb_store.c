@@ -181,7 +181,7 @@ static void a_hashed_part_behind_a_plain_one_is_walked(void **state)
 static void a_document_whose_key_is_maxkey_is_in_the_last_chunk(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin("8.0.0"); /* routers up to 4.2 refuse this key */
     admin(w, "{\"shardCollection\": \"shop.ends\", \"key\": {\"k\": 1}}");
     shop(w, "{\"insert\": \"ends\", \"documents\": [{\"_id\": 1, \"k\": {\"$maxKey\": 1}}, "
             "{\"_id\": 2, \"k\": {\"$minKey\": 1}}, {\"_id\": 3, \"k\": 7}]}");
@@ -660,8 +660,8 @@ static void a_batch_costs_a_handful_of_commands(void **state)
     erase_batch(w, &r);
     assert_tally(w, 500, 0, 0);
     assert_int_equal(counter(w, "commands.router.delete"), 1);
-    assert_int_equal(counter(w, "statements.delete"), 1);
-    assert_int_equal(counter(w, "deletes.targeted"), 1);
+    assert_int_equal(counter(w, "statements.delete"), 5); /* 100 documents each */
+    assert_int_equal(counter(w, "deletes.targeted"), 5);
     /* Metadata twice for the read and twice for the erase, its chunks, and the read itself. */
     assert_true(counter(w, "commands.router.find") <= 7);
     finish(w);

@@ -286,6 +286,7 @@ static void a_collation_keeps_texts_from_pruning(void **state)
 static void expect_health(const char *node, bool is_ok, const char *reason, uint64_t wait_ms)
 {
     struct dr_health health;
+    (void)epoch_of("t.r"); /* as a step does when it begins */
     must(dr_store_health(store, node, &health, &err));
     if (health.is_ok != is_ok) {
         fail_msg("%s is %s: %s", node, health.is_ok ? "ok" : "not ok", health.reason);
@@ -295,6 +296,43 @@ static void expect_health(const char *node, bool is_ok, const char *reason, uint
         assert_has(health.reason, reason);
         assert_true(health.wait_hint_ms == wait_ms);
     }
+}
+
+static void what_hurts_nobody_is_not_a_brake(void **state)
+{
+    static const char *const versions[] = {"4.2.0", "7.0.0", "8.0.0"};
+    for (size_t i = 0; i < sizeof versions / sizeof versions[0]; i++) {
+        (void)stop(state);
+        start(versions[i]);
+        make_ranged();
+        shard_collection("other", "r", "{'k': 1}");
+        tell("admin", "{'standin': 1, 'set': {'migrating': 'other.r'}}");
+        expect_health("a", true, "", 0);
+        expect_health("b", true, "", 0);
+        tell("admin", "{'standin': 1, 'set': {'lag_s': 3600, 'delay_s': 3600}}");
+        expect_health("a", true, "", 0);
+        tell("admin", "{'standin': 1, 'set': {'hidden': true, 'delay_s': 0}}");
+        expect_health("a", true, "", 0);
+        tell("admin", "{'standin': 1, 'set': {'tickets': 128}}");
+        expect_health("a", i > 0, "tickets", 5000); /* from 7.0 only their queue counts */
+        tell("admin", "{'standin': 1, 'set': {'queued': 100}}");
+        expect_health("a", false, "tickets", 5000);
+    }
+}
+
+static void orphans_are_waited_for_from_4_4_on(void **state)
+{
+    static const char cleanup[] = "{'db': 'admin', 'command': {'cleanupOrphaned': 't.r'}}";
+    (void)state;
+    start("8.0.0");
+    make_ranged();
+    tell("admin",
+         "{'standin': 1, 'moveChunk': 't.r', 'find': {'k': 99}, 'to': 'a', 'keep_orphans': true}");
+    look("{'database': 't'}");
+    assert_int_equal(json_integer_value(json_object_get(extra_of("t.r"), "orphans")), 40);
+    command(cleanup, DR_BRAKED);
+    tell("admin", "{'standin': 1, 'clear_orphans': 't.r'}");
+    command(cleanup, DR_OK);
 }
 
 static void each_brake_stops_its_shard_and_lets_go(void **state)
@@ -496,6 +534,8 @@ int main(void)
         T(an_index_serves_where_the_server_would_use_it),
         T(a_sharded_collection_is_asked_everywhere_only_for_few_matches),
         T(a_collation_keeps_texts_from_pruning),
+        T(what_hurts_nobody_is_not_a_brake),
+        T(orphans_are_waited_for_from_4_4_on),
         T(each_brake_stops_its_shard_and_lets_go),
         T(what_is_so_already_is_done),
         T(a_filled_collection_is_not_dropped),

@@ -384,6 +384,37 @@ static void a_write_concern_that_timed_out_is_unknown(void **state)
     finish(w);
 }
 
+static void nothing_counts_until_the_write_concern_is_met(void **state)
+{
+    static const char *const keys[] = {"k", "_id"};
+    static const char set[] = "{\"standin\": 1, \"set\": {\"shard\": \"b\", \"unreplicated\": %s}}";
+    struct dr_budget budget = budget_of(10, false);
+    (void)state;
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        struct world *w = begin("4.0.3");
+        admin(w, "{\"shardCollection\": \"shop.c\", \"key\": {\"%s\": 1}}", keys[i]);
+        fill(w, "shop.c", 0, 20, "{\"k\": \"$n\"}");
+        admin(w, "{\"split\": \"shop.c\", \"middle\": {\"%s\": 10}}", keys[i]);
+        admin(w, "{\"moveChunk\": \"shop.c\", \"find\": {\"%s\": 0}, \"to\": \"b\"}", keys[i]);
+        struct dr_range r =
+            key_range(w, "shop.c", DR_BY_SHARD_RANGE, keys[i], lowest(1), at_number(10));
+        read_first(w, &r, 10, true);
+        admin(w, set, "true");
+        assert_int_equal(try_erase(w, &r), DR_UNKNOWN);
+        assert_int_equal(dr_store_probe(w->s, &r, w->batch, &w->tally, &w->err), DR_BUSY);
+        admin(w, set, "false");
+        assert_probe(w, &r, 0, 10, 0);
+
+        admin(w, set, "true");
+        assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_UNKNOWN);
+        assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_BUSY);
+        reopen(w);
+        assert_int_equal(dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err), DR_BUSY);
+        assert_int_equal(owned(w, "shop.c"), 20);
+        finish(w);
+    }
+}
+
 static void a_part_that_failed_is_unknown_and_the_probe_counts(void **state)
 {
     (void)state;
@@ -628,6 +659,7 @@ int main(void)
         cmocka_unit_test(a_lying_hash_is_said_and_never_erased),
         cmocka_unit_test(a_reply_lost_before_or_after_applying_is_unknown),
         cmocka_unit_test(a_write_concern_that_timed_out_is_unknown),
+        cmocka_unit_test(nothing_counts_until_the_write_concern_is_met),
         cmocka_unit_test(a_part_that_failed_is_unknown_and_the_probe_counts),
         cmocka_unit_test(errors_that_cannot_heal_are_never_repeated),
         cmocka_unit_test(a_forgotten_cursor_is_opened_again),

@@ -313,13 +313,15 @@ def cmd_explain(node, db, body):
 
 def cmd_enable_sharding(node, db, body):
     name = body["enableSharding"]
-    made = node.cluster.database(name, True, body.get("primaryShard"))
+    made = node.cluster.database(name, True, body.get("primaryShard") if node.cluster.version >= (4, 2) else None)
     made["partitioned"] = True
     return {"ok": 1.0}
 
 
 def cmd_shard_collection(node, db, body):
     ns = body["shardCollection"]
+    if node.cluster.version < (4, 4) and "numInitialChunks" in body and "hashed" not in body["key"].values():
+        raise Failure(72, "InvalidOptions", "numInitialChunks is not supported when the collection is not hashed")
     node.cluster.shard_coll(ns, dict(body["key"]), is_true(body.get("unique", False)),
                             int(body.get("numInitialChunks") or 0) or None)
     return {"collectionsharded": ns, "collectionUUID": node.coll(ns).uuid, "ok": 1.0}
@@ -356,6 +358,25 @@ def cmd_split(node, db, body):
 
 def cmd_merge_chunks(node, db, body):
     node.cluster.merge(body["mergeChunks"], body["bounds"])
+    return {"ok": 1.0}
+
+
+def cmd_add_to_zone(node, db, body):
+    node.cluster.zones.add((body["zone"], body["addShardToZone"]))
+    return {"ok": 1.0}
+
+
+def cmd_remove_from_zone(node, db, body):
+    node.cluster.zones.discard((body["zone"], body["removeShardFromZone"]))
+    return {"ok": 1.0}
+
+
+def cmd_zone_range(node, db, body):
+    if all(zone != body["zone"] for zone, _ in node.cluster.zones):
+        raise Failure(177, "ZoneNotFound", "zone %s does not exist" % body["zone"])
+    coll = node.cluster.need_sharded(body["updateZoneKeyRange"])
+    coll.zones = [z for z in coll.zones if z["min"] != body["min"]]
+    coll.zones.append({"ns": coll.ns, "min": body["min"], "max": body["max"], "tag": body["zone"]})
     return {"ok": 1.0}
 
 
@@ -413,11 +434,12 @@ def running_ops(node):
     ops = [{"shard": node.cluster.shards[0], "type": "op", "desc": "conn1", "active": True,
             "op": "command", "ns": "admin.$cmd", "command": {"currentOp": 1}}]
     for ns, move in node.cluster.moves.items():
-        command = {"moveChunk": ns, "fromShard": move["from"], "toShard": move["to"]}
-        ops.append({"shard": move["from"], "type": "op", "desc": "MoveChunk", "active": True,
-                    "op": "command", "ns": ns, "command": command, "msg": "step 4 of 6"})
+        name = "moveChunk" if node.cluster.version < (6, 0) else "_shardsvrMoveRange"
+        command = {name: ns, "fromShard": move["from"], "toShard": move["to"]}
+        ops.append({"shard": move["from"], "type": "op", "desc": "conn2", "active": True,
+                    "op": "command", "ns": "admin.$cmd", "command": command, "msg": "step 4 of 6"})
         ops.append({"shard": move["to"], "type": "op", "desc": "migrateThread", "active": True,
-                    "op": "none", "ns": ns, "command": {}})
+                    "op": "none", "ns": "", "command": {}})
     if not node.is_router:
         ops = [o for o in ops if o["shard"] == node.name]
     return ops
@@ -447,6 +469,11 @@ def cmd_server_status(node, db, body):
                       "bytes currently in the cache": Long(CACHE_BYTES // 2),
                       "tracked dirty bytes in the cache": Long(int(CACHE_BYTES * state["dirty"]))},
             "concurrentTransactions": {"write": tickets, "read": tickets}}
+        if node.cluster.version >= (8, 0):
+            del out["wiredTiger"]["concurrentTransactions"]
+            out["queues"] = {"execution": {"write": {**tickets, "normalPriority": {"queueLength": state["queued"]}}}}
+        elif node.cluster.version >= (7, 0):
+            tickets["queueLength"] = state["queued"]
     return {**out, "ok": 1.0}
 
 
@@ -463,6 +490,16 @@ def cmd_repl_set_status(node, db, body):
     return {"set": node.name, "date": stamp(), "myState": 1, "term": Long(1),
             "members": [{**member(0, "127.0.0.1:%d" % node.port, 1, 0), "self": True},
                         member(1, "127.0.0.1:1", 2, lag)], "ok": 1.0}
+
+
+def cmd_repl_set_config(node, db, body):
+    if node.is_router:
+        raise Failure(59, "CommandNotFound", "no such cmd: replSetGetConfig")
+    state = node.world.state(node.name)
+    delay = "slaveDelay" if node.cluster.version < (5, 0) else "secondaryDelaySecs"
+    members = [{"_id": 0, "host": "127.0.0.1:%d" % node.port, "hidden": False, delay: Long(0)},
+               {"_id": 1, "host": "127.0.0.1:1", "hidden": state["hidden"], delay: Long(state["delay_s"])}]
+    return {"config": {"_id": node.name, "members": members, "settings": {"getLastErrorModes": {}}}, "ok": 1.0}
 
 
 def cmd_get_parameter(node, db, body):
@@ -492,10 +529,20 @@ def cmd_coll_mod(node, db, body):
 
 
 def cmd_cleanup_orphaned(node, db, body):
-    coll = need_coll(node, body["cleanupOrphaned"])
-    part = coll.part(node.name)
-    for rec in [r for r in part.recs.values() if r.gone]:
-        part.take_out(rec, rec.gone)
+    """Up to 4.2 it deletes one range. Later it only waits, here for the control command clear_orphans."""
+    if node.is_router:
+        raise Failure(59, "CommandNotFound", "no such cmd: cleanupOrphaned")
+    coll = node.coll(body["cleanupOrphaned"])
+    if coll is None or not coll.part(node.name).orphans:
+        return {"ok": 1.0}
+    if node.cluster.version >= (4, 4):
+        raise Failure(50, "MaxTimeMSExpired", "operation exceeded time limit")
+    start = bound_key(body.get("startingFromKey", {}), coll.pattern)
+    for chunk in coll.chunks:
+        if chunk.shard != node.name and chunk.low >= start:
+            for rec in node.cluster.records_of(coll, chunk, node.name):
+                coll.part(node.name).take_out(rec, rec.gone)
+            return {"stoppedAtKey": chunk.max, "ok": 1.0}
     return {"ok": 1.0}
 
 
@@ -526,6 +573,8 @@ ADMIN_COMMANDS = {
     "replSetGetStatus": cmd_repl_set_status, "getParameter": cmd_get_parameter,
     "listShards": cmd_list_shards, "whatsmyuri": cmd_whatsmyuri,
     "isdbgrid": cmd_isdbgrid, "collMod": cmd_coll_mod, "cleanupOrphaned": cmd_cleanup_orphaned,
+    "replSetGetConfig": cmd_repl_set_config, "addShardToZone": cmd_add_to_zone,
+    "removeShardFromZone": cmd_remove_from_zone, "updateZoneKeyRange": cmd_zone_range,
     "flushRouterConfig": cmd_ok, "setFeatureCompatibilityVersion": cmd_ok,
 }
 ROUTER_ONLY = {"enableSharding", "shardCollection", "split", "mergeChunks", "movePrimary",

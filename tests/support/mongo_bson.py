@@ -332,6 +332,8 @@ def clamp64(value):
                 value = float("-inf") if value < 0 else float("inf")
             else:
                 value = int(value.to_integral_value(decimal.ROUND_HALF_EVEN, EXACT))
+    if isinstance(value, float) and value == 2 ** 63:
+        return -2 ** 63
     if value != value:
         return 0
     if value >= 2 ** 63:

@@ -47,6 +47,7 @@ class Coll:
         self.pattern, self.unique = None, False
         self.epoch, self.chunks, self.mins = None, [], []
         self.extra = {}
+        self.zones = []  # documents of config.tags; they go with the collection
         self.made = now()
 
     def part(self, shard):
@@ -137,6 +138,7 @@ class Cluster:
         self.shards = list(shards)
         self.hosts = {}
         self.draining = set()
+        self.zones = set()    # (zone, shard)
         self.databases = {}   # name -> {"primary", "partitioned", "version"}
         self.colls = {}       # ns -> Coll
         self.dropped = {}     # ns -> config.collections document of a dropped one (to 4.x)
@@ -472,6 +474,8 @@ class Cluster:
             docs = [{"_id": n, "primary": d["primary"], "partitioned": d["partitioned"],
                      "version": {"uuid": d["uuid"], "lastMod": 1}}
                     for n, d in self.databases.items() if n not in ("admin", "config", "local")]
+        elif name == "tags":
+            docs = [zone for c in self.colls.values() for zone in c.zones]
         elif name == "migrations":
             docs = self.migration_docs()
         elif name == "locks":

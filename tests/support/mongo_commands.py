@@ -3,14 +3,14 @@
 is a Node (the router or one shard), body the decoded command. They run under the cluster's lock."""
 import itertools
 
-from mongo_bson import MISSING, Long, Raw, decode, encode, encode_value, key_of
+from mongo_bson import MAXKEY, MISSING, Long, Raw, decode, encode, encode_value, key_of
 from mongo_cluster import new_oid
 from mongo_data import shard_key_of
 from mongo_find import read, read_list
 from mongo_query import (Failure, apply_update, compile_filter, conjuncts, evaluate, is_true, leafs,
                          plain_path, project, seed_of, sort_key)
 
-STORED_CONFIG = ("settings", "tags", "changelog", "actionlog", "mongos", "lockpings")
+STORED_CONFIG = ("settings", "changelog", "actionlog", "mongos", "lockpings")
 BATCH_MAX = 100000
 STATEMENT_MAX = 16 * 1024 * 1024 + 16 * 1024
 MANAGED_CONFIG = ("collections", "chunks", "shards", "databases", "migrations", "locks", "version")
@@ -288,6 +288,9 @@ def with_id(raw):
 
 
 def check_shard_key(cluster, coll, doc):
+    if cluster.version < (4, 4) and all(kind != "hashed" and plain_path(doc, path) is MAXKEY
+                                        for path, kind in coll.pattern.items()):
+        raise Failure(61, "ShardKeyNotFound", "Cannot target single shard using key MaxKey")
     for path in coll.pattern:
         value = plain_path(doc, path)
         if value is MISSING and cluster.version < (4, 4):
@@ -361,7 +364,7 @@ def delete_one_statement(node, coll, q, limit, options):
         wild = bool(coll.pattern) and len(shards) > 1
     else:
         shards, wild = [node.name], True
-    if coll.pattern and node.is_router:
+    if coll.pattern and node.is_router and "$comment" not in q:
         world.count_kind("deletes", "targeted" if len(shards) == 1 else "broadcast")
     world.count_shards("delete", shards)
     n, is_id_only = 0, limit == 1 and wild
@@ -389,6 +392,9 @@ def cmd_delete(node, db, body):
         if "hint" in s and node.cluster.version < (4, 4):
             raise Failure(9, "FailedToParse", "BSON field 'delete.deletes.hint' is "
                           "an unknown field")
+        expression = s["q"].get("$expr")
+        if node.cluster.version < (4, 4) and isinstance(expression, dict) and "$$ROOT" in expression.get("$eq", []):
+            raise Failure(16409, "Location16409", "FieldPath::tail() called on single element path")
         if len(encode(s)) > STATEMENT_MAX:
             raise Failure(10334, "BSONObjectTooLarge", "BSONObj size is invalid: %d"
                           % len(encode(s)))

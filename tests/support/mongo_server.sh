@@ -33,6 +33,7 @@ mongod_up() { # mongod_up NAME ROLE: a replica set of one; its port in $port
     port=$($tool port)
     mkdir -p "$dir/$1"
     mongod "--$2" --replSet "$1" --port "$port" --bind_ip 127.0.0.1 --dbpath "$dir/$1" \
+        --nounixsocket --setParameter orphanCleanupDelaySecs=10 \
         --wiredTigerCacheSizeGB 0.25 --logpath "$dir/$1.log" >/dev/null 2>&1 &
     keep $!
     until_true 60 $tool "127.0.0.1:$port" run admin '{"ping": 1}' ||
@@ -51,7 +52,7 @@ start_real() {
     shard_b=$port
     port=$($tool port)
     mongos --configdb "cfg/127.0.0.1:$config" --port "$port" --bind_ip 127.0.0.1 \
-        --logpath "$dir/mongos.log" >/dev/null 2>&1 &
+        --nounixsocket --logpath "$dir/mongos.log" >/dev/null 2>&1 &
     keep $!
     until_true 60 $tool "127.0.0.1:$port" run admin '{"ping": 1}' || fail "mongos did not start"
     # The tests move chunks themselves; nothing else may.

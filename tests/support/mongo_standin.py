@@ -28,6 +28,7 @@ Control: commands on any database of any port, for example with mongo_client.py.
         write_errors: [{index, code}]     these statements fail, the others are applied
       The first fault that fits a command is used. "*" on the router leaves hello alone; "*" on a
       shard does not, so {command: "*", on: "a", close: "before", times: 0} makes it unreachable.
+      Faults, events and counters call drover's delete that matches nothing "confirm".
       ns of a command: database.collection; of dataSize, moveChunk, split: what they name; of
       commands without a collection (aggregate: 1, balancerStatus): the database.
   {standin: 1, on: {command: NAME, ns?: "db.coll", nth?: N (1 is the next one), times?: N (default
@@ -42,6 +43,8 @@ Control: commands on any database of any port, for example with mongo_client.py.
   {standin: 1, set: {shard?: NAME (default all), lag_s?, dirty? (0..1), flow_lagged?,
       tickets? (of 128 in use), migrating?: ns or null, draining?: [SHARD], version?: "5.0.9",
       balancer?: {mode?, round?: bool}}}
+      Also queued (writes that wait for a ticket, from 7.0), hidden and delay_s (of the secondary), and
+      unreplicated (writes that reach the shard are applied, but time out unless w is 1).
       migrating shows a move in config.migrations, config.locks and currentOp, until null.
   {standin: 1, moveChunk: ns, find | min | bounds, to, keep_orphans?: true}    -> {moved: N}
   {standin: 1, begin_move: {ns, min | find, to}}       shows as a running move until
@@ -86,7 +89,8 @@ from mongo_query import Failure, bad_value  # noqa: E402
 
 COMMANDS = {**ADMIN_COMMANDS, **DATA_COMMANDS}
 WRITES = {"insert": "documents", "update": "updates", "delete": "deletes"}
-FRESH = {"lag_s": 0, "dirty": 0.05, "flow_lagged": False, "tickets": 0}
+FRESH = {"lag_s": 0, "dirty": 0.05, "flow_lagged": False, "tickets": 0, "queued": 0, "hidden": False,
+         "delay_s": 0, "unreplicated": False}
 FULL_NS = {"dataSize", "datasize", "moveChunk", "split", "shardCollection", "mergeChunks"}
 MESSAGE_MAX = 48000000
 
@@ -104,6 +108,7 @@ class World:
         self.states = {s: dict(FRESH) for s in shards}
         self.sessions = {}
         self.last = {}
+        self.reached = set()
         self.errors_now = {}
         self.nodes = {"router": Node(self, "router"), **{s: Node(self, s) for s in shards}}
         self.connections = 0
@@ -126,6 +131,7 @@ class World:
         return self.errors_now
 
     def count_shards(self, name, shards):
+        self.reached.update(shards)
         for shard in shards:
             per = self.count["shards"].setdefault(shard, {})
             per[name] = per.get(name, 0) + 1
@@ -198,7 +204,20 @@ class World:
         if name in ADMIN_ONLY and db != "admin":
             raise Failure(13, "Unauthorized", "%s may only be run against the admin database."
                           % name)
-        return handler(node, db, body)
+        self.reached = set()
+        reply = handler(node, db, body)
+        error = self.concern_error(body.get("writeConcern", {}).get("w", 1)) if name in WRITES else None
+        return {**reply, "writeConcernError": error} if error else reply
+
+    def concern_error(self, w):
+        """Each shard has two members. A write that changes nothing waits like any other."""
+        if isinstance(w, str) and w != "majority":
+            return {"code": 79, "errmsg": "No write concern mode named '%s' found in replica set configuration" % w}
+        if w != "majority" and w > 2:
+            return {"code": 100, "errmsg": "Not enough data-bearing nodes"}
+        if w != 1 and any(self.states[s]["unreplicated"] for s in self.reached or self.states):
+            return {"code": 64, "errmsg": "waiting for replication timed out"}
+        return None
 
     def answer(self, node, db, body):
         """The reply to one command; raises Cut."""
@@ -207,6 +226,8 @@ class World:
         if name == "getMore":
             first = body.get("collection")
         ns = "%s.%s" % (db, first) if isinstance(first, str) else db
+        if name == "delete" and is_confirmation(body):
+            name = "confirm"
         if name in FULL_NS:
             ns = first
         if name == "standin":
@@ -278,6 +299,11 @@ class World:
             traceback.print_exc()
             return Failure(8, "UnknownError", "stand-in: %s: %s"
                            % (type(error).__name__, error)).reply()
+
+
+def is_confirmation(body):
+    first = (body.get("deletes") or [None])[0]
+    return isinstance(first, dict) and first.get("q", {}).get("$comment", "").startswith("drover: confirm")
 
 
 def error_of(fault):

@@ -14,6 +14,9 @@
     count DB COLL [FILTER]  documents that a find gives
     left DB [COLL...]       the sum for these collections, or for all but views and the system's own
     layout DB COLL          "SHARD N" for each shard: documents in its chunks, by the bounds of the index
+    places DB COLL...       chunks with their shards, and zones
+    stored DB COLL          documents on the shards themselves, orphans included
+    largest DB COLL         inserts a document of exactly 16 MiB
     status DB TENANT        status documents: COLLECTION SHARD STATUS DELETED/TOTAL CHUNKS/TOTAL ERROR
     drop DB...              drop databases
 """
@@ -117,7 +120,8 @@ def make_world(c, db, n):
     c.insert(db, "ranged", [{"_id": -1, "k": None}, {"_id": -2, "k": "zz"}, {"_id": -3, "k": -5}])
     fill(c, db, "hashed", 0, n + 3, {"k": "$n", "v": 1.5})
     c.insert(db, "compound", [{"_id": i, "a": 1, "b": i, "pad": "y"} for i in range(n // 2)])
-    c.insert(db, "mixed", [{"_id": f"{i}.{j}", "k": k} for i, k in enumerate(MIXED) for j in (0, 1)])
+    keys = MIXED if c.admin(isMaster=1)["maxWireVersion"] > 8 else MIXED[:-1] + [Ts(7, 8)]  # 4.2 refuses MaxKey
+    c.insert(db, "mixed", [{"_id": f"{i}.{j}", "k": k} for i, k in enumerate(keys) for j in (0, 1)])
     c.run(db, {"create": "plain", "validator": {"g": {"$lt": 1000}}, "validationAction": "warn"})
     c.run(db, {"createIndexes": "plain", "indexes": [{"key": {"g": 1}, "name": "by_g"}]})
     c.insert(db, "plain", [{"_id": odd, "g": i} for i, odd in enumerate(
@@ -165,6 +169,21 @@ def layout(c, db, coll):
     return out
 
 
+def places(c, ns):
+    for d in chunks(c, ns) + c.find("config", "tags", {"ns": ns}):
+        print(ns, json.dumps(ejson([d["min"], d["max"]])), d.get("shard") or "zone " + d["tag"])
+
+
+def stored(c, db, coll):
+    hosts = [d["host"].split("/")[-1].split(",")[0] for d in c.find("config", "shards")]
+    return sum(len(connect(host).find(db, coll)) for host in hosts)
+
+
+def largest(c, db, coll):
+    doc = {"_id": 1, "k": 1, "pad": ""}
+    c.insert(db, coll, [{**doc, "pad": "x" * (2 ** 24 - len(encode(doc)))}])
+
+
 def status(c, db, tenant):
     docs = c.find(db, tenant + "_decomm_status_tracking")
     for d in sorted(docs, key=lambda d: (d["collection_name"], d["shard"])):
@@ -208,6 +227,13 @@ def main():
     elif what == "layout":
         for name, count in layout(c, rest[0], rest[1]).items():
             print(name, count)
+    elif what == "places":
+        for coll in rest[1:]:
+            places(c, f"{rest[0]}.{coll}")
+    elif what == "stored":
+        print(stored(c, *rest))
+    elif what == "largest":
+        largest(c, *rest)
     elif what == "status":
         for line in status(c, rest[0], rest[1]):
             print(line)

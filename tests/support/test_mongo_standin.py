@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The MongoDB stand-in against what was measured on a real 4.0 cluster (facts/mongodb-sharding.md).
+"""The MongoDB stand-in against what was measured on real 4.0, 4.2 and 8.0 clusters.
 
   test_mongo_standin.py [FILE]     FILE: other pairs of value and hash, [{"k": .., "hash": ".."}]
 """
@@ -187,8 +187,8 @@ def test_root_guard(c):
          "a delete guarded by $$ROOT leaves what was changed")
     doc = c.find("t", "guard")[0]
     n = c.run("t", {"delete": "guard", "deletes": [
-        {"q": {"_id": 3, "$expr": {"$eq": ["$$ROOT", {"$literal": doc}]}}, "limit": 1}]})["n"]
-    same(n, 1, "and $eq takes the one it names")
+        {"q": {"_id": 3, "$expr": {"$in": ["$$ROOT", {"$literal": [doc]}]}}, "limit": 1}]})["n"]
+    same(n, 1, "and a list of one takes the one it names")
 
 
 def test_moves(c, shard_a, shard_b):
@@ -568,6 +568,35 @@ def test_legacy_hello(port):
     same((answer, opcode, doc["msg"]), (5, 1, "isdbgrid"), "a driver's legacy hello is answered")
 
 
+def test_refusals(version, is_old):
+    """Each expectation is the answer of a real cluster of that version."""
+    with Standin("--version", version) as s:
+        c, donor = s.router, s.shard("a")
+        c.admin(enableSharding="t")
+        c.admin(shardCollection="t.d", key={"k": 1})
+        c.insert("t", "d", [{"_id": i, "k": i} for i in range(10)])
+        c.standin(moveChunk="t.d", find={"k": 1}, to="b", keep_orphans=True)
+        equal = {"q": {"$expr": {"$eq": ["$$ROOT", {"$literal": {"_id": 1}}]}}, "limit": 0}
+        zone = {"updateZoneKeyRange": "t.d", "min": {"k": 1}, "max": {"k": 2}, "zone": "z"}
+        for node, db, command, old, new in (
+                (c, "t", {"delete": "d", "deletes": [equal]}, 16409, None),
+                (c, "t", {"insert": "d", "documents": [{"k": MAXKEY}]}, 61, None),
+                (c, "admin", {"shardCollection": "t.n", "key": {"k": 1}, "numInitialChunks": 1}, 72, None),
+                (c, "admin", zone, 177, 177),
+                (c, "admin", {"cleanupOrphaned": "t.d"}, 59, 59),
+                (donor, "admin", {"cleanupOrphaned": "t.d", "maxTimeMS": 100}, None, 50)):
+            same(code_of(node, db, command), old if is_old else new, "%s: %s" % (version, command))
+        same(len(donor.find("t", "d")), 0 if is_old else 10, version + ": orphans after cleanupOrphaned")
+        for w, code in ((3, 100), ("nosuch", 79)):
+            reply = c.run("t", {"delete": "d", "deletes": [{"q": {"_id": -1}, "limit": 0}], "writeConcern": {"w": w}})
+            same(reply["writeConcernError"]["code"], code, "a delete of nothing has a write concern too")
+        c.admin(addShardToZone="b", zone="z")
+        c.admin(**zone)
+        same(len(c.find("config", "tags")), 1, "a zone's range is listed")
+        c.run("t", {"drop": "d"})
+        same(c.find("config", "tags"), [], "and dropped with its collection")
+
+
 def main():
     test_vectors()
     with Standin() as s:
@@ -589,6 +618,8 @@ def main():
         test_speed(c)
         same(list(c.standin(counters=1)["event_errors"]), [], "no event failed")
     test_newer()
+    test_refusals("4.2.0", True)
+    test_refusals("8.0.0", False)
     test_random_layouts()
     print("%d passed, %d failed" % (len(PASSED), len(FAILED)))
     return 1 if FAILED or not PASSED else 0

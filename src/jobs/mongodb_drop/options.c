@@ -25,7 +25,7 @@ static const struct dr_option options[] = {
      .key = "status_store", .is_url = true},
     {"status-database", "NAME", "database of the status documents (default: none are kept)",
      DR_OPT_TEXT, .key = "status_database"},
-    {"rebalance-check", "DURATION", "how often to look whether moving chunks rest (default 5m)",
+    {"rebalance-check", "DURATION", "how often to look whether moving chunks rest (default 2s)",
      .type = DR_OPT_DURATION},
     {"write-concern", "JSON", "default {\"w\": \"majority\", \"j\": true}", .type = DR_OPT_JSON},
     {"stop-balancer", NULL, "stop balancing of the collections meanwhile; always put back",

@@ -11,6 +11,7 @@
 #include "engine/plan/walk.h"
 #include "jobs/mongodb_drop/chunk_table.h"
 #include "jobs/mongodb_drop/kind.h"
+#include "jobs/mongodb_drop/remains.h"
 
 enum { NAMES_SHOWN = 6 };
 
@@ -363,7 +364,8 @@ static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collectio
     dr_walk_init(p, c, w);
     w->is_routed = true;
     if (obstacle != NULL && p->request->collections.count == 0) {
-        dr_walk_skip(p, w, obstacle);
+        bool is_said = c->warning != NULL && strstr(c->warning, obstacle) != NULL;
+        dr_walk_skip(p, w, is_said ? "left alone" : obstacle);
         return DR_OK;
     }
     enum dr_code rc = dr_plan_guard_collection(p, c, err);
@@ -444,6 +446,7 @@ enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
                        p->request->database);
     }
     dr_walk_add_steps(p, walks, count);
+    dr_mongodb_plan_remains(p, walks, count);
     if (wants(p)->drop_when_empty && p->request->collections.count == 0) {
         drop_database(p, walks, count);
     }

@@ -47,3 +47,22 @@ bool mg_document(const bson_t *doc, const char *path, bson_t *out)
     }
     return data != NULL && bson_init_static(out, data, bytes);
 }
+
+bool mg_list(const bson_t *doc, const char *path, bson_iter_t *out)
+{
+    bson_iter_t it;
+    return find(doc, path, &it) && bson_iter_recurse(&it, out);
+}
+
+bool mg_next_document(bson_iter_t *it, bson_t *out)
+{
+    while (bson_iter_next(it)) {
+        uint32_t bytes = 0;
+        const uint8_t *data = NULL;
+        if (BSON_ITER_HOLDS_DOCUMENT(it)) {
+            bson_iter_document(it, &bytes, &data);
+            return bson_init_static(out, data, bytes);
+        }
+    }
+    return false;
+}

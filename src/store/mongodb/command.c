@@ -7,7 +7,7 @@
 
 #include "store/mongodb/survey_private.h"
 
-enum { WHAT_BYTES = 256 };
+enum { WHAT_BYTES = 256, UNAUTHORIZED = 13, SHARD_NOT_FOUND = 70, ZONE_NOT_FOUND = 177 };
 
 static bool is_one_of(const char *name, const char *const *list)
 {
@@ -28,12 +28,23 @@ static bool is_done_already(const char *name, const bson_t *reply)
                                           NULL};
     int32_t code = mg_reply_code(reply);
     const char *said = mg_text(reply, "errmsg");
+    if (bson_has_field(reply, "writeConcernError")) {
+        return false;
+    }
     if (is_one_of(name, makes)) {
         return code == 48 || code == 68 || code == 23 || strstr(said, "already exists") != NULL ||
                strstr(said, "already enabled") != NULL;
     }
     return is_one_of(name, removes) &&
            (code == 26 || code == 27 || strstr(said, "ns not found") != NULL);
+}
+
+/* A zone or primary shard that is no longer available must not keep documents from coming back. */
+static bool is_place_gone(const bson_t *command, const bson_t *reply)
+{
+    int32_t code = mg_reply_code(reply);
+    return code == ZONE_NOT_FOUND || (bson_has_field(command, "primaryShard") &&
+                                      (code == SHARD_NOT_FOUND || code == UNAUTHORIZED));
 }
 
 static bool takes_write_concern(const char *name)
@@ -65,11 +76,30 @@ static enum dr_code run_command(struct mg_store *s, const char *database, const 
     enum dr_code rc = mg_run(s, database, command, true, true, &reply, what, err);
     if (rc == DR_OK && (!mg_is_true(&reply, "ok") || bson_has_field(&reply, "writeErrors") ||
                         bson_has_field(&reply, "writeConcernError"))) {
-        rc = is_done_already(name, &reply) ? DR_OK : mg_fail(s, NULL, &reply, true, what, err);
+        rc = is_done_already(name, &reply) || is_place_gone(given, &reply)
+                 ? DR_OK
+                 : mg_fail(s, NULL, &reply, true, what, err);
     }
     bson_destroy(&reply);
     bson_destroy(command);
     return rc;
+}
+
+static enum dr_code dispatch(struct mg_store *s, const char *database, const bson_t *command,
+                             struct dr_err *err)
+{
+    const char *name = name_of(command);
+    bool is_move = strcmp(name, "moveRange") == 0;
+    if (strcmp(name, "cleanupOrphaned") == 0) {
+        return mg_remove_orphans(s, mg_text(command, name), err);
+    }
+    if (is_move || strcmp(name, "updateZoneKeyRange") == 0) {
+        enum dr_code rc = mg_coll_use(s, mg_text(command, name), err);
+        if (rc != DR_OK || !mg_is_bound_of(&s->coll, command)) {
+            return rc; /* somebody has created the collection again, with another shard key */
+        }
+    }
+    return is_move ? mg_place_range(s, command, err) : run_command(s, database, command, err);
 }
 
 static enum dr_code run_document(struct mg_store *s, const char *database, const char *text,
@@ -78,9 +108,9 @@ static enum dr_code run_document(struct mg_store *s, const char *database, const
     bson_error_t e;
     bson_t *command = bson_new_from_json((const uint8_t *)text, -1, &e);
     if (command == NULL) {
-        return dr_fail(err, DR_INPUT, "mongodb: a command is no extended JSON: %.300s", e.message);
+        return dr_fail(err, DR_INPUT, "mongodb: a command is not extended JSON: %.300s", e.message);
     }
-    enum dr_code rc = run_command(s, database, command, err);
+    enum dr_code rc = dispatch(s, database, command, err);
     bson_destroy(command);
     return rc;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Connections: the router (or replica set), the cluster's metadata, and the shards themselves for
- * health only. Reads go to primaries whatever the URL says: a secondary may show what is gone. */
+ * health and orphans. Reads go to primaries whatever the URL says: a secondary may show what is
+ * gone. */
 #include <netdb.h>
 
 #include <assert.h>
@@ -145,19 +146,6 @@ enum dr_code mg_find_one(struct mg_store *s, const char *database, const char *c
     mongoc_collection_destroy(c);
     bson_destroy(&limited);
     return rc;
-}
-
-void mg_append_write_concern(const struct mg_store *s, bson_t *command)
-{
-    const mongoc_write_concern_t *wc =
-        mongoc_uri_get_write_concern(mongoc_client_get_uri(s->client));
-    mongoc_write_concern_t *own =
-        wc == NULL ? mongoc_write_concern_new() : mongoc_write_concern_copy(wc);
-    if (mongoc_write_concern_get_w(own) == MONGOC_WRITE_CONCERN_W_DEFAULT) {
-        mongoc_write_concern_set_w(own, MONGOC_WRITE_CONCERN_W_MAJORITY);
-    }
-    (void)mongoc_write_concern_append(own, command);
-    mongoc_write_concern_destroy(own);
 }
 
 static void fini_shards(struct mg_store *s)
@@ -325,6 +313,22 @@ mongoc_client_t *mg_shard_direct(struct mg_store *s, struct mg_shard *shard)
     }
     mongoc_uri_destroy(uri);
     return shard->direct;
+}
+
+enum dr_code mg_run_on_shard(struct mg_store *s, struct mg_shard *shard, const char *database,
+                             const bson_t *command, bson_t *reply, struct dr_err *err)
+{
+    bson_error_t e = {0};
+    char what[MG_NAME_BYTES + 16];
+    if (mg_shard_direct(s, shard) == NULL) {
+        bson_init(reply);
+        return dr_fail(err, DR_UNREACHABLE, "mongodb: %s", shard->why_unreadable);
+    }
+    if (mongoc_client_command_simple(shard->direct, database, command, NULL, reply, &e)) {
+        return DR_OK;
+    }
+    (void)snprintf(what, sizeof what, "shard %s", shard->name);
+    return mg_fail(s, &e, reply, false, what, err);
 }
 
 /* ---- opening ---- */

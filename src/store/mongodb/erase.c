@@ -15,6 +15,7 @@
 enum {
     POINTS_MAX = 4096, /* combinations of shard key values that a router has to look up at once */
     ROUNDS_MAX = 3,
+    COMPARED_MAX = 100, /* the server compares each document with all in its statement */
 };
 
 struct eraser {
@@ -138,8 +139,8 @@ static bool is_alone(const bson_t *key)
     return false;
 }
 
-/* Only what is still as it was read, or, read without values, what is still selected. $in and $eq
- * of expressions compare whole documents in their order of fields. */
+/* Only what is still as it was read, or, read without values, what is still selected. $in compares
+ * whole documents in their order of fields. Up to 4.2 at least, $eq on $$ROOT is an error. */
 static void append_condition(const struct eraser *e, const uint32_t *pick, uint32_t count,
                              bson_t *query)
 {
@@ -153,23 +154,18 @@ static void append_condition(const struct eraser *e, const uint32_t *pick, uint3
         return;
     }
     (void)bson_append_document_begin(query, "$expr", -1, &expr);
-    (void)bson_append_array_begin(&expr, count == 1 ? "$eq" : "$in", -1, &args);
+    (void)bson_append_array_begin(&expr, "$in", -1, &args);
     (void)bson_append_utf8(&args, "0", 1, "$$ROOT", -1);
     (void)bson_append_document_begin(&args, "1", 1, &literal);
-    if (count == 1) {
-        item_docs(e, pick[0], &key, &value);
-        (void)bson_append_document(&literal, "$literal", -1, &value);
-    } else {
-        (void)bson_append_array_begin(&literal, "$literal", -1, &list);
-        for (uint32_t i = 0; i < count; i++) {
-            char digits[16];
-            const char *name = NULL;
-            item_docs(e, pick[i], &key, &value);
-            (void)bson_uint32_to_string(i, &name, digits, sizeof digits);
-            (void)bson_append_document(&list, name, -1, &value);
-        }
-        (void)bson_append_array_end(&literal, &list);
+    (void)bson_append_array_begin(&literal, "$literal", -1, &list);
+    for (uint32_t i = 0; i < count; i++) {
+        char digits[16];
+        const char *name = NULL;
+        item_docs(e, pick[i], &key, &value);
+        (void)bson_uint32_to_string(i, &name, digits, sizeof digits);
+        (void)bson_append_document(&list, name, -1, &value);
     }
+    (void)bson_append_array_end(&literal, &list);
     (void)bson_append_document_end(&args, &literal);
     (void)bson_append_array_end(&expr, &args);
     (void)bson_append_document_end(query, &expr);
@@ -231,6 +227,26 @@ static void append_one(const struct eraser *e, uint32_t at, bson_t *query)
     }
 }
 
+/* Without a hint the server tries both indexes. That of the shard key has just been walked, and is
+ * the right one unless keys repeat. */
+static bool wants_hint(const struct eraser *e, const uint32_t *pick, uint32_t count)
+{
+    const struct mg_coll *c = &e->s->coll;
+    bson_t key, before, value;
+    bson_iter_t it, last;
+    bool is_wanted =
+        mg_dialect(e->s)->has_delete_hint && count >= COMPARED_MAX &&
+        (e->range->access == DR_BY_SHARD_RANGE || e->range->access == DR_BY_SHARD_HASHED);
+    for (uint32_t i = 1; is_wanted && i < count; i++) {
+        item_docs(e, pick[i], &key, &value);
+        item_docs(e, pick[i - 1], &before, &value);
+        is_wanted = bson_iter_init_find(&it, &key, c->key[c->key_count - 1]) &&
+                    bson_iter_init_find(&last, &before, c->key[c->key_count - 1]) &&
+                    mg_compare(&it, &last) != 0;
+    }
+    return is_wanted;
+}
+
 static void append_statement(const struct eraser *e, const uint32_t *pick, uint32_t count,
                              bool is_single, uint32_t n, bson_t *statements)
 {
@@ -248,6 +264,9 @@ static void append_statement(const struct eraser *e, const uint32_t *pick, uint3
     append_condition(e, pick, count, &query);
     (void)bson_append_document_end(&statement, &query);
     (void)bson_append_int32(&statement, "limit", -1, is_single ? 1 : 0);
+    if (wants_hint(e, pick, count)) {
+        (void)bson_append_document(&statement, "hint", -1, e->s->coll.pattern);
+    }
     mg_append_collation(&e->s->coll, &statement);
     (void)bson_append_document_end(statements, &statement);
 }
@@ -261,7 +280,7 @@ static uint32_t statement_count(const struct eraser *e, const uint32_t *pick, ui
     bson_t key, before, value;
     bson_iter_t it, last;
     uint32_t n = 0;
-    for (; n < count; n++) {
+    for (; n < count && (!e->with_values || n < COMPARED_MAX); n++) {
         uint64_t points = 1;
         item_docs(e, pick[n], &key, &value);
         if (c->kind == MG_SHARDED && is_alone(&key)) {
@@ -320,6 +339,9 @@ static enum dr_code send_delete(struct eraser *e, const uint32_t *pick, uint32_t
         mg_run(e->s, e->s->coll.database, command, true, false, &reply, "delete", err);
     *n_out = reply_count(&reply);
     e->erased += *n_out;
+    if (rc != DR_OK) {
+        mg_doubt_writes();
+    }
     if (rc == DR_OK && *n_out > count) {
         rc = dr_fail(err, DR_CORRUPT,
                      "%s: a delete that named %u documents says it has erased %llu; stop and look",

@@ -258,6 +258,9 @@ enum dr_code mg_fail(const struct mg_store *s, const bson_error_t *e, const bson
     copy_message(text, sizeof text, said == NULL ? "no reason given" : said);
     int32_t number = mg_reply_code(reply);
     (void)s;
+    if (number == 0 && reply != NULL && bson_has_field(reply, "writeConcernError")) {
+        return dr_fail(err, rc, "mongodb: %s: the write concern is not met yet: %s", what, text);
+    }
     return number == 0 ? dr_fail(err, rc, "mongodb: %s: %s%s", what, text, remedy_of(rc))
                        : dr_fail(err, rc, "mongodb: %s: %s (error %d)%s", what, text, number,
                                  remedy_of(rc));

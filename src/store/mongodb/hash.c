@@ -45,7 +45,10 @@ static int64_t integer_of_double(double r)
     if (isnan(r)) {
         return 0;
     }
-    return r >= 9223372036854775808.0    ? INT64_MAX
+    if (r == 9223372036854775808.0) {
+        return INT64_MIN; /* an overflow that servers keep, because indexes depend on it */
+    }
+    return r > 9223372036854775808.0     ? INT64_MAX
            : r <= -9223372036854775808.0 ? INT64_MIN
                                          : (int64_t)r;
 }

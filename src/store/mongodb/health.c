@@ -18,6 +18,7 @@ enum {
     LAG_MS_MAX = 10000,
     DIRTY_PERCENT_MAX = 20,   /* the server's eviction trigger: behind it clients must evict */
     TICKETS_PERCENT_MAX = 90, /* of the write tickets in use */
+    QUEUED_WRITES_MAX = 32,
     STATE_PRIMARY = 1,
     STATE_SECONDARY = 2,
 };
@@ -36,10 +37,9 @@ static void say(struct dr_health *out, const struct mg_shard *shard, const char 
     out->wait_hint_ms = HEALTH_WAIT_MS;
 }
 
-static void check_server(const struct mg_shard *shard, const bson_t *status, struct dr_health *out)
+static void check_server(const struct mg_dialect *d, const struct mg_shard *shard,
+                         const bson_t *status, struct dr_health *out)
 {
-    static const char *const pools[] = {"wiredTiger.concurrentTransactions.write",
-                                        "queues.execution.write"};
     double dirty = 0;
     double room = 0;
     if (mg_is_true(status, "flowControl.isLagged")) {
@@ -53,17 +53,17 @@ static void check_server(const struct mg_shard *shard, const bson_t *status, str
             DIRTY_PERCENT_MAX);
         return;
     }
-    for (size_t i = 0; i < sizeof pools / sizeof pools[0]; i++) {
-        bson_t pool;
-        double used = 0;
-        double total = 0;
-        if (mg_document(status, pools[i], &pool) && mg_number(&pool, "out", &used) &&
-            mg_number(&pool, "totalTickets", &total) && total > 0 &&
-            used * 100 > total * TICKETS_PERCENT_MAX) {
-            say(out, shard, "%.0f of %.0f write tickets are in use, limit %d%%", used, total,
-                TICKETS_PERCENT_MAX);
-            return;
-        }
+    bson_t pool;
+    double used = 0, total = 0, queued = 0;
+    if (d->write_tickets != NULL && mg_document(status, d->write_tickets, &pool) &&
+        mg_number(&pool, "out", &used) && mg_number(&pool, "totalTickets", &total) && total > 0 &&
+        used * 100 > total * TICKETS_PERCENT_MAX) {
+        say(out, shard, "%.0f of %.0f write tickets are in use, limit %d%%", used, total,
+            TICKETS_PERCENT_MAX);
+    }
+    if (d->write_queue != NULL && mg_number(status, d->write_queue, &queued) &&
+        queued > QUEUED_WRITES_MAX) {
+        say(out, shard, "%.0f writes wait for tickets, limit %d", queued, QUEUED_WRITES_MAX);
     }
 }
 
@@ -77,44 +77,42 @@ static bool date_of(const bson_t *doc, const char *field, int64_t *out)
     return true;
 }
 
-/* Secondaries only: one that is down is the replica set's own business (majority writes tell). */
-static void check_members(const struct mg_shard *shard, const bson_t *status, struct dr_health *out)
+/* Hidden and delayed members serve no application, and may be behind on purpose. */
+static bool is_exempt(const struct mg_dialect *d, const bson_t *config, const char *host)
 {
-    bson_t members;
     bson_iter_t it;
-    int64_t newest = 0;
-    int64_t oldest = 0;
-    bool has_primary = false;
-    bool has_secondary = false;
-    if (!mg_document(status, "members", &members) || !bson_iter_init(&it, &members)) {
-        return;
+    bson_t member;
+    bool has_members = config != NULL && mg_list(config, "config.members", &it);
+    while (has_members && mg_next_document(&it, &member)) {
+        if (strcmp(mg_text(&member, "host"), host) == 0) {
+            return mg_is_true(&member, "hidden") || mg_is_true(&member, d->member_delay);
+        }
     }
-    while (bson_iter_next(&it)) {
-        bson_t member;
-        uint32_t bytes = 0;
-        const uint8_t *data = NULL;
+    return false;
+}
+
+/* Of the slowest secondary. A member that is down shows in the write concern instead. */
+static int64_t lag_ms(const struct mg_dialect *d, const bson_t *status, const bson_t *config)
+{
+    bson_iter_t it;
+    bson_t member;
+    int64_t newest = 0;
+    int64_t oldest = INT64_MAX;
+    bool has_members = mg_list(status, "members", &it);
+    while (has_members && mg_next_document(&it, &member)) {
         double state = 0;
         int64_t at = 0;
-        if (!BSON_ITER_HOLDS_DOCUMENT(&it)) {
-            continue;
-        }
-        bson_iter_document(&it, &bytes, &data);
-        if (!bson_init_static(&member, data, bytes) || !mg_number(&member, "state", &state) ||
-            !date_of(&member, "optimeDate", &at)) {
+        if (!mg_number(&member, "state", &state) || !date_of(&member, "optimeDate", &at)) {
             continue;
         }
         if ((int)state == STATE_PRIMARY) {
-            has_primary = true;
             newest = at;
-        } else if ((int)state == STATE_SECONDARY && (!has_secondary || at < oldest)) {
-            has_secondary = true;
+        } else if ((int)state == STATE_SECONDARY && at < oldest &&
+                   !is_exempt(d, config, mg_text(&member, "name"))) {
             oldest = at;
         }
     }
-    if (has_primary && has_secondary && newest - oldest > LAG_MS_MAX) {
-        say(out, shard, "a secondary lags by %.1f s, limit %d s", (double)(newest - oldest) / 1000,
-            LAG_MS_MAX / 1000);
-    }
+    return newest > oldest ? newest - oldest : 0;
 }
 
 /* One status command to the shard itself. False, with the reason kept, when it cannot be read. */
@@ -132,6 +130,22 @@ static bool ask_shard(struct mg_shard *shard, const char *name, bson_t *reply)
     return is_ok;
 }
 
+static void check_members(const struct mg_dialect *d, struct mg_shard *shard, const bson_t *status,
+                          struct dr_health *out)
+{
+    bson_t config;
+    if (lag_ms(d, status, NULL) <= LAG_MS_MAX) {
+        return;
+    }
+    bool has_config = ask_shard(shard, "replSetGetConfig", &config);
+    int64_t lag = lag_ms(d, status, has_config ? &config : NULL);
+    if (lag > LAG_MS_MAX) {
+        say(out, shard, "a secondary lags by %.1f s, limit %d s", (double)lag / 1000,
+            LAG_MS_MAX / 1000);
+    }
+    bson_destroy(&config);
+}
+
 void mg_shard_health(struct mg_store *s, struct mg_shard *shard, struct dr_health *out)
 {
     bson_t reply;
@@ -141,7 +155,7 @@ void mg_shard_health(struct mg_store *s, struct mg_shard *shard, struct dr_healt
     shard->why_unreadable[0] = '\0';
     bool is_read = ask_shard(shard, "serverStatus", &reply);
     if (is_read) {
-        check_server(shard, &reply, out);
+        check_server(mg_dialect(s), shard, &reply, out);
     }
     bson_destroy(&reply);
     bool is_set = strcmp(shard->name, "standalone") != 0 || s->is_router;
@@ -149,7 +163,7 @@ void mg_shard_health(struct mg_store *s, struct mg_shard *shard, struct dr_healt
         return;
     }
     if (ask_shard(shard, "replSetGetStatus", &reply)) {
-        check_members(shard, &reply, out);
+        check_members(mg_dialect(s), shard, &reply, out);
     }
     bson_destroy(&reply);
 }
@@ -160,7 +174,10 @@ enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, stru
     bool is_moving = false;
     char what[200];
     enum dr_code rc = DR_OK;
-    *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
+    /* Only moves of the collection at hand matter. Until a step has named one, the reading expires
+     * at once, so that the worker asks again before its first batch. */
+    bool is_complete = !s->is_router || s->coll.ns[0] != '\0';
+    *out = (struct dr_health){.is_ok = true, .valid_ms = is_complete ? HEALTH_VALID_MS : 0};
     struct mg_shard *shard = mg_shard_find(s, node);
     if (shard == NULL) {
         rc = mg_learn_shards(s, err);
@@ -170,8 +187,7 @@ enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, stru
         rc = dr_fail(err, DR_NOT_FOUND, "mongodb: there is no shard %.64s", node);
     }
     if (rc == DR_OK) {
-        rc = mg_is_moving(s, s->coll.ns[0] == '\0' ? NULL : s->coll.ns, node, &is_moving, what,
-                          sizeof what, err);
+        rc = mg_is_moving(s, s->coll.ns, &is_moving, what, sizeof what, err);
     }
     if (rc != DR_OK) {
         *out = (struct dr_health){0}; /* no reading means wait */
@@ -182,6 +198,7 @@ enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, stru
         out->is_ok = false;
         out->wait_hint_ms = s->rebalance_ms;
         (void)snprintf(out->reason, sizeof out->reason, "rebalancing: %s", what);
+        mg_coll_fini(&s->coll); /* the next step may be about another collection */
         return DR_OK;
     }
     mg_shard_health(s, shard, out);

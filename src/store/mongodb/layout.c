@@ -188,8 +188,7 @@ static enum mg_kind kind_of_listed(const bson_t *listed, const char *name)
                                                                                       : MG_PLAIN;
 }
 
-/* The database's primary shard; "" when the cluster does not know the database. */
-static enum dr_code read_primary(struct mg_store *s, char *to, size_t to_bytes, struct dr_err *err)
+enum dr_code mg_read_primary(struct mg_store *s, char *to, size_t to_bytes, struct dr_err *err)
 {
     if (!s->is_router) {
         dr_copy_text(to, to_bytes, s->shard[0].name);
@@ -230,7 +229,7 @@ static enum dr_code use_listed(struct mg_store *s, struct dr_err *err)
         c->kind = kind_of_listed(&listed, c->name);
         h = dr_fnv1a(h, &c->kind, sizeof c->kind);
         h = mg_document(&listed, "info", &info) ? mix_field(h, &info, "uuid") : h;
-        rc = read_primary(s, c->primary, sizeof c->primary, err);
+        rc = mg_read_primary(s, c->primary, sizeof c->primary, err);
         h = mix_text(h, c->primary);
     }
     c->epoch = h >> 1;

@@ -17,7 +17,7 @@ enum {
     MG_NS_BYTES = 384,
     MG_NAME_BYTES = 128,
     MG_VERSION_BYTES = 32,
-    MG_REBALANCE_S = 300,
+    MG_REBALANCE_S = 2,
     MG_STATEMENT_BYTES = 8 * 1024 * 1024, /* of one delete statement: servers take 16 MiB */
     MG_STATEMENT_ITEMS = 1000,
 };
@@ -25,7 +25,7 @@ enum {
 struct mg_shard {
     char name[MG_NAME_BYTES];
     char *host;              /* "rs/host:port,host:port" as in config.shards */
-    mongoc_client_t *direct; /* for health only; NULL: not tried, or not reachable */
+    mongoc_client_t *direct; /* for health and orphans; NULL: not tried, or not reachable */
     bool is_direct_tried;
     char why_unreadable[256]; /* why its health cannot be read, "" when it can */
 };
@@ -82,7 +82,36 @@ struct mg_store {
     struct mg_filter filter;
     struct mg_live live;
     struct dr_arena *scratch;
+    char confirmed_ns[MG_NS_BYTES]; /* see mg_confirm_writes */
+    uint64_t confirmed_failures;
 };
+
+/* ---- versions.c ---- */
+struct mg_dialect {
+    int wire;
+    bool has_migration_locks; /* config.locks shows moves */
+    bool cleanup_deletes;     /* cleanupOrphaned deletes; otherwise it only waits */
+    bool has_delete_hint;
+    bool has_primary_shard; /* an option of enableSharding */
+    bool deletes_from_capped;
+    bool deletes_from_time_series;
+    const char *member_delay;  /* a field of replSetGetConfig */
+    const char *write_tickets; /* a path in serverStatus; NULL: their number adapts */
+    const char *write_queue;   /* the path of the queue's length in that case */
+};
+const struct mg_dialect *mg_dialect(const struct mg_store *s);
+
+/* ---- concern.c ---- */
+/* Appends the URI's write concern to a command; majority when the URI names none. */
+void mg_append_write_concern(const struct mg_store *s, bson_t *command);
+/* DR_REFUSED if the shard can never meet the concern; DR_OK also if it cannot be asked. */
+DR_MUST enum dr_code mg_check_concern(struct mg_store *s, struct mg_shard *shard,
+                                      struct dr_err *err);
+/* Notes, for all handles, that a write may have been applied without meeting the concern. */
+void mg_doubt_writes(void);
+/* Waits until earlier writes to s->coll have met the concern, unless that is known. DR_BUSY if they
+ * have not yet, DR_REFUSED if they never can. */
+DR_MUST enum dr_code mg_confirm_writes(struct mg_store *s, struct dr_err *err);
 
 /* ---- url.c ---- */
 /* Take drover's options out of the URL. Free uri, config_uri and config_db with dr_free. */
@@ -117,9 +146,10 @@ DR_MUST enum dr_code mg_run(struct mg_store *s, const char *database, const bson
 DR_MUST enum dr_code mg_find_one(struct mg_store *s, const char *database, const char *collection,
                                  const bson_t *query, const bson_t *opts, bson_t **out,
                                  struct dr_err *err);
-/* The write concern of the URI, appended to a command; nothing when it names none (then majority).
- */
-void mg_append_write_concern(const struct mg_store *s, bson_t *command);
+/* Like mg_run, but on the shard's own primary. */
+DR_MUST enum dr_code mg_run_on_shard(struct mg_store *s, struct mg_shard *shard,
+                                     const char *database, const bson_t *command, bson_t *reply,
+                                     struct dr_err *err);
 /* Shards as of now, again. */
 DR_MUST enum dr_code mg_learn_shards(struct mg_store *s, struct dr_err *err);
 struct mg_shard *mg_shard_find(struct mg_store *s, const char *name); /* NULL: unknown */
@@ -171,11 +201,13 @@ DR_MUST enum dr_code mg_shards_of_range(struct mg_store *s, const struct dr_rang
 /* Is the shard key still what the range was planned for? DR_CONFLICT with the remedy otherwise. */
 DR_MUST enum dr_code mg_check_key(const struct mg_coll *c, const struct dr_range *r,
                                   struct dr_err *err);
-/* Is a chunk moving that concerns this collection or shard (either may be NULL)? All means of the
- * facts; a right that is missing is DR_DENIED, never "no". `what` says which and by what. */
-DR_MUST enum dr_code mg_is_moving(struct mg_store *s, const char *ns, const char *shard,
-                                  bool *is_moving_out, char *what, size_t what_bytes,
-                                  struct dr_err *err);
+/* The primary shard of s->coll's database; "" when the cluster does not know the database. */
+DR_MUST enum dr_code mg_read_primary(struct mg_store *s, char *to, size_t to_bytes,
+                                     struct dr_err *err);
+/* Is a chunk of this collection (NULL: of any) moving? A missing right is DR_DENIED, never "no".
+ * `what` describes the move. */
+DR_MUST enum dr_code mg_is_moving(struct mg_store *s, const char *ns, bool *is_moving_out,
+                                  char *what, size_t what_bytes, struct dr_err *err);
 
 /* ---- the operations ---- */
 DR_MUST enum dr_code mg_survey(void *impl, const char *database, const struct dr_filter *filter,

@@ -9,7 +9,7 @@
 
 #include "store/mongodb/survey_private.h"
 
-enum { WIRE_LAST_LOCKS = 9, LOCK_TAKEN = 2 };
+enum { LOCK_TAKEN = 2 };
 
 typedef enum dr_code (*take_move)(void *arg, const struct mg_move *move, struct dr_err *err);
 
@@ -55,7 +55,7 @@ static void read_lock(const bson_t *doc, struct mg_move *out)
 /* Other work takes these locks too: only those whose reason is a migration count. */
 static enum dr_code each_lock(struct mg_store *s, take_move take, void *arg, struct dr_err *err)
 {
-    if (s->wire > WIRE_LAST_LOCKS) {
+    if (!mg_dialect(s)->has_migration_locks) {
         return DR_OK;
     }
     bson_t *query = BCON_NEW("state", BCON_INT32(LOCK_TAKEN), "why", BCON_REGEX("^Migrating", ""));
@@ -170,23 +170,15 @@ void mg_move_print(const struct mg_move *move, char *to, size_t to_bytes)
 
 struct search {
     const char *ns;
-    const char *shard;
     bool is_found;
     char *what;
     size_t what_bytes;
 };
 
-/* A move that does not say of what, or between whom, may be the one that is asked about. */
+/* The threads of a move name no collection, but the donor's command does while the move lasts. */
 static bool concerns(const struct search *f, const struct mg_move *move)
 {
-    if (f->ns == NULL && f->shard == NULL) {
-        return true;
-    }
-    bool is_place_told = move->from[0] != '\0' || move->to[0] != '\0';
-    bool is_ns = f->ns != NULL && (move->ns[0] == '\0' || strcmp(move->ns, f->ns) == 0);
-    bool is_shard = f->shard != NULL && is_place_told &&
-                    (strcmp(move->from, f->shard) == 0 || strcmp(move->to, f->shard) == 0);
-    return is_ns || is_shard || (f->ns == NULL && !is_place_told);
+    return f->ns == NULL || (move->ns[0] != '\0' && strcmp(move->ns, f->ns) == 0);
 }
 
 static enum dr_code match_move(void *arg, const struct mg_move *move, struct dr_err *err)
@@ -200,11 +192,11 @@ static enum dr_code match_move(void *arg, const struct mg_move *move, struct dr_
     return DR_OK;
 }
 
-enum dr_code mg_is_moving(struct mg_store *s, const char *ns, const char *shard,
-                          bool *is_moving_out, char *what, size_t what_bytes, struct dr_err *err)
+enum dr_code mg_is_moving(struct mg_store *s, const char *ns, bool *is_moving_out, char *what,
+                          size_t what_bytes, struct dr_err *err)
 {
     char note[256];
-    struct search f = {.ns = ns, .shard = shard, .what = what, .what_bytes = what_bytes};
+    struct search f = {.ns = ns, .what = what, .what_bytes = what_bytes};
     *is_moving_out = false;
     what[0] = '\0';
     enum dr_code rc = mg_each_move(s, match_move, &f, note, sizeof note, err);

@@ -24,7 +24,6 @@ enum dr_code mg_node_use(struct mg_store *s, const char *node, struct dr_err *er
 
 enum dr_code mg_check_kind(const struct mg_store *s, const struct mg_coll *c, struct dr_err *err)
 {
-    enum { WIRE_5_0 = 13, WIRE_7_0 = 21 };
     switch (c->kind) {
     case MG_PLAIN:
     case MG_SHARDED:
@@ -34,14 +33,14 @@ enum dr_code mg_check_kind(const struct mg_store *s, const struct mg_coll *c, st
     case MG_SYSTEM:
         return dr_fail(err, DR_REFUSED, "%s belongs to the server and is left alone", c->ns);
     case MG_TIMESERIES:
-        return s->wire >= WIRE_7_0
+        return mg_dialect(s)->deletes_from_time_series
                    ? DR_OK
                    : dr_fail(err, DR_UNSUPPORTED,
                              "%s is a time series, and server %s cannot delete single documents "
                              "of one; drop it as a whole",
                              c->ns, s->version);
     case MG_CAPPED:
-        return s->wire >= WIRE_5_0
+        return mg_dialect(s)->deletes_from_capped
                    ? DR_OK
                    : dr_fail(err, DR_UNSUPPORTED,
                              "%s is capped, and server %s cannot delete from one; drop it as a "
@@ -306,6 +305,10 @@ enum dr_code mg_probe(void *impl, const struct dr_range *range, const struct dr_
     }
     if (rc == DR_OK) {
         rc = mg_filter_use(s, range, &query, err);
+    }
+    /* A batch without an archive can be counted only now. The next scan waits for it. */
+    if (rc == DR_OK && batch->count > 0 && batch->item[0].value != NULL) {
+        rc = mg_confirm_writes(s, err);
     }
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
         upto = mg_slice_end(batch, from, batch->item[from].value != NULL);

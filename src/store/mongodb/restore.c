@@ -98,6 +98,9 @@ static enum dr_code insert(struct restorer *r, uint64_t from, uint32_t count, st
     if (rc == DR_OK && !note_taken(r, &reply, count)) {
         rc = mg_fail(r->s, NULL, &reply, true, "insert", err);
     }
+    if (rc != DR_OK) {
+        mg_doubt_writes();
+    }
     bson_destroy(&reply);
     bson_destroy(command);
     return rc;
@@ -172,6 +175,9 @@ enum dr_code mg_restore(void *impl, const struct dr_range *range, const struct d
     }
     if (rc == DR_OK) {
         rc = check_items(&s->coll, batch, err);
+    }
+    if (rc == DR_OK) {
+        rc = mg_confirm_writes(s, err);
     }
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
         upto = mg_slice_end(batch, from, true);

@@ -10,7 +10,7 @@
 #include "base/array.h"
 #include "store/mongodb/survey_private.h"
 
-enum { COLLECTIONS_MAX = 20000, WIRE_CAPPED_DELETES = 13 };
+enum { COLLECTIONS_MAX = 20000 };
 
 /* One entry of listCollections. */
 struct listed {
@@ -26,6 +26,8 @@ struct work {
     bson_t *fitted;     /* owns `query` once it is fitted to a collection */
     const json_t *only; /* names, NULL: all */
     bool wants_sizes;
+    bool may_drop;
+    uint64_t storage_bytes;   /* of the collection at hand, with its indexes */
     json_t *completed;        /* {collection: {SHARD: time}} */
     json_t *collections;      /* of extra */
     struct dr_str unreadable; /* shards whose health cannot be read, until it is told */
@@ -127,19 +129,6 @@ static enum dr_code read_indexes(struct mg_store *s, bson_t *out, struct dr_err 
     return rc;
 }
 
-static bool next_index(bson_iter_t *it, bson_t *out)
-{
-    while (bson_iter_next(it)) {
-        uint32_t bytes = 0;
-        const uint8_t *data = NULL;
-        if (BSON_ITER_HOLDS_DOCUMENT(it)) {
-            bson_iter_document(it, &bytes, &data);
-            return bson_init_static(out, data, bytes);
-        }
-    }
-    return false;
-}
-
 static enum dr_code fill_index(const bson_t *index, struct dr_arena *a, struct dr_index *to,
                                struct dr_err *err)
 {
@@ -180,7 +169,7 @@ static enum dr_code fill_indexes(const bson_t *indexes, struct dr_arena *a,
         return dr_fail_nomem(err);
     }
     (void)bson_iter_init(&it, indexes);
-    while (rc == DR_OK && next_index(&it, &index)) {
+    while (rc == DR_OK && mg_next_document(&it, &index)) {
         rc = fill_index(&index, a, &list[to->index_count++], err);
     }
     to->index = list;
@@ -195,7 +184,7 @@ static bool has_key_index(const struct mg_coll *c, const bson_t *indexes)
     bson_t index;
     bson_t key;
     (void)bson_iter_init(&it, indexes);
-    while (next_index(&it, &index)) {
+    while (mg_next_document(&it, &index)) {
         bson_iter_t a;
         bson_iter_t b;
         if (!mg_document(&index, "key", &key) || bson_count_keys(&key) != c->key_count) {
@@ -223,7 +212,7 @@ static const char *why_not(const struct mg_store *s, const bson_t *indexes)
         return "a time series has no index on _id and erases no single documents; drop it, or let "
                "it expire (collMod expireAfterSeconds)";
     case MG_CAPPED:
-        return s->wire < WIRE_CAPPED_DELETES
+        return !mg_dialect(s)->deletes_from_capped
                    ? "a capped collection erases no documents before MongoDB 5.0; drop it"
                    : NULL;
     case MG_SHARDED:
@@ -247,15 +236,17 @@ static const char *kind_name(enum mg_kind kind)
 
 /* ---- how much there is ---- */
 
-static enum dr_code read_stats(struct mg_store *s, uint64_t *rows, uint64_t *bytes,
-                               struct dr_err *err)
+static enum dr_code read_stats(struct work *w, uint64_t *rows, uint64_t *bytes, struct dr_err *err)
 {
+    struct mg_store *s = w->s;
     bson_t reply;
     double n = 0;
     bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
     enum dr_code rc = mg_run(s, s->coll.database, command, false, false, &reply, "collStats", err);
     *rows = rc == DR_OK && mg_number(&reply, "count", &n) && n > 0 ? (uint64_t)n : 0;
     *bytes = rc == DR_OK && mg_number(&reply, "size", &n) && n > 0 ? (uint64_t)n : 0;
+    w->storage_bytes = mg_number(&reply, "storageSize", &n) && n > 0 ? (uint64_t)n : 0;
+    w->storage_bytes += mg_number(&reply, "totalIndexSize", &n) && n > 0 ? (uint64_t)n : 0;
     bson_destroy(command);
     bson_destroy(&reply);
     return rc;
@@ -331,6 +322,9 @@ static enum dr_code fill_sharded(struct work *w, const struct mg_use *use, bool 
     if (rc != DR_OK) {
         return rc;
     }
+    if (w->may_drop && to->chunk_count > MG_PLACED_CHUNKS_MAX) {
+        add_warning(warning, "it has too many chunks for a rollback to restore chunks and zones");
+    }
     if (use == NULL) {
         sum_chunks(to);
     }
@@ -394,7 +388,7 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     struct dr_err own = {0};
     bool has_collation =
         mg_document(listed, "options", &options) && bson_has_field(&options, "collation");
-    enum dr_code rc = read_stats(w->s, &to->rows_total, &to->bytes_total, &own);
+    enum dr_code rc = read_stats(w, &to->rows_total, &to->bytes_total, &own);
     if (rc != DR_OK) { /* a total that is missing stops no work */
         add_warning(warning, own.msg);
         rc = DR_OK;
@@ -417,19 +411,35 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     return rc;
 }
 
-static bool is_shard_key_unique(const bson_t *indexes, const struct mg_coll *c)
+static const char *find_ttl_index(const bson_t *indexes)
 {
     bson_iter_t it;
     bson_t index;
-    bson_t key;
     (void)bson_iter_init(&it, indexes);
-    while (c->pattern != NULL && next_index(&it, &index)) {
-        if (mg_is_true(&index, "unique") && mg_document(&index, "key", &key) &&
-            bson_equal(&key, c->pattern)) {
-            return true;
+    while (mg_next_document(&it, &index)) {
+        if (bson_has_field(&index, "expireAfterSeconds")) {
+            return mg_text(&index, "name");
         }
     }
-    return false;
+    return NULL;
+}
+
+/* Adds what deleting leaves behind to the collection's entry in `extra`. */
+static enum dr_code add_remains(struct work *w, const bson_t *indexes, struct dr_err *err)
+{
+    json_t *entry = json_object_get(w->collections, w->s->coll.ns);
+    int bad = json_object_update_new(entry, json_pack("{s:I, s:s*}", "storage_bytes",
+                                                      (json_int_t)w->storage_bytes, "ttl_index",
+                                                      find_ttl_index(indexes)));
+    if (w->s->coll.kind == MG_SHARDED && w->query == NULL && !w->may_drop) {
+        struct dr_err why = {0};
+        uint64_t orphans = 0;
+        bool is_counted = mg_count_orphans(w->s, &orphans, &why) == DR_OK;
+        bad |= json_object_set_new(entry, "orphans",
+                                   is_counted ? json_integer((json_int_t)orphans)
+                                              : json_string(why.msg));
+    }
+    return bad == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
 static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_t *indexes,
@@ -437,8 +447,8 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
 {
     const struct mg_coll *c = &w->s->coll;
     struct dr_arena *a = w->survey->arena;
-    enum dr_code rc = mg_create_text(c, listed, indexes, is_shard_key_unique(indexes, c), a,
-                                     &to->create_text, err);
+    bool with_layout = w->may_drop && to->chunk_count <= MG_PLACED_CHUNKS_MAX;
+    enum dr_code rc = mg_create_text(w->s, listed, indexes, with_layout, a, &to->create_text, err);
     const struct dr_store_command drop = {
         .action = DR_DO_DROP_TABLE, .schema = c->database, .table = c->name};
     to->drop_text = dr_store_command_text(&drop, a);
@@ -476,6 +486,9 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     if (rc == DR_OK) {
         rc = add_extra(w, s->coll.name, not_why, has_documents && w->query != NULL ? &use : NULL,
                        err);
+    }
+    if (rc == DR_OK && has_documents) {
+        rc = add_remains(w, &indexes, err);
     }
     if (s->coll.kind != MG_VIEW && s->coll.kind != MG_SYSTEM) {
         add_warning(&warning, not_why);
@@ -542,6 +555,30 @@ static enum dr_code fill_nodes(struct work *w, struct dr_err *err)
         }
     }
     return w->survey->node == NULL || w->unreadable.is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+static bool holds_data(const struct dr_survey *survey, const char *shard)
+{
+    for (uint32_t i = 0; i < survey->collection_count; i++) {
+        const struct dr_collection *c = &survey->collection[i];
+        for (uint64_t k = 0; k < c->chunk_count; k++) {
+            if (strcmp(c->chunk[k].node, shard) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static enum dr_code check_concerns(struct work *w, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < w->s->shard_count; i++) {
+        if (holds_data(w->survey, w->s->shard[i].name)) {
+            rc = mg_check_concern(w->s, &w->s->shard[i], err);
+        }
+    }
+    return rc;
 }
 
 static enum dr_code note_move(void *arg, const struct mg_move *move, struct dr_err *err)
@@ -618,14 +655,19 @@ static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err
 
 static enum dr_code run_survey(struct work *w, struct dr_err *err)
 {
+    static enum dr_code (*const stages[])(struct work *, struct dr_err *) = {
+        fill_nodes, list_collections, survey_all, check_concerns};
     json_t *balancer = NULL;
     dr_str_init(&w->unreadable);
     w->collections = json_object();
-    enum dr_code rc = w->collections == NULL ? dr_fail_nomem(err) : fill_nodes(w, err);
-    rc = rc == DR_OK ? read_balancer(w, &balancer, err) : rc;
-    rc = rc == DR_OK ? list_collections(w, err) : rc;
-    rc = rc == DR_OK ? survey_all(w, err) : rc;
-    rc = rc == DR_OK ? finish_extra(w, balancer, err) : rc;
+    enum dr_code rc =
+        w->collections == NULL ? dr_fail_nomem(err) : read_balancer(w, &balancer, err);
+    for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
+        rc = stages[i](w, err);
+    }
+    if (rc == DR_OK) {
+        rc = finish_extra(w, balancer, err);
+    }
     for (uint32_t i = 0; i < w->listed_count; i++) {
         bson_destroy(w->listed[i].doc);
     }
@@ -641,7 +683,11 @@ enum dr_code mg_survey(void *impl, const char *database, const struct dr_filter 
                        struct dr_survey *survey, struct dr_err *err)
 {
     bson_t *query = NULL;
-    struct work w = {.s = impl, .survey = survey, .neutral = filter, .wants_sizes = true};
+    struct work w = {.s = impl,
+                     .survey = survey,
+                     .neutral = filter,
+                     .wants_sizes = true,
+                     .may_drop = filter == NULL};
     enum dr_code rc = DR_OK;
     if (survey->database == NULL) {
         survey->database = dr_arena_strdup(survey->arena, database);
@@ -671,6 +717,7 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
         w.native = json_object_get(job, "filter");
         w.only = json_object_get(job, "collections");
         w.wants_sizes = !json_is_false(json_object_get(job, "chunk_sizes"));
+        w.may_drop = json_is_true(json_object_get(job, "drop_when_empty"));
         w.completed = completed;
         rc = database == NULL           ? dr_fail(err, DR_INPUT, "job: no database is named")
              : survey->database == NULL ? dr_fail_nomem(err)

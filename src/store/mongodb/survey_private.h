@@ -10,6 +10,21 @@ const char *mg_text(const bson_t *doc, const char *path);           /* "" when i
 bool mg_is_true(const bson_t *doc, const char *path);               /* dotted path, true or not 0 */
 bool mg_number(const bson_t *doc, const char *path, double *out);   /* dotted path */
 bool mg_document(const bson_t *doc, const char *path, bson_t *out); /* borrowed, arrays as well */
+/* Starts iterating over the array or document at `path`; false when there is none. */
+bool mg_list(const bson_t *doc, const char *path, bson_iter_t *out);
+bool mg_next_document(bson_iter_t *it, bson_t *out); /* borrowed; skips other values */
+
+/* ---- orphans.c ---- */
+/* Counts the orphans of s->coll, which is sharded, on all shards. */
+DR_MUST enum dr_code mg_count_orphans(struct mg_store *s, uint64_t *count_out, struct dr_err *err);
+/* DR_OK when no shard has any; DR_BRAKED while a shard has yet to delete them. */
+DR_MUST enum dr_code mg_remove_orphans(struct mg_store *s, const char *ns, struct dr_err *err);
+
+/* ---- place.c ---- */
+/* Does the command's "min" have exactly the fields of the collection's shard key? */
+bool mg_is_bound_of(const struct mg_coll *c, const bson_t *command);
+/* Carries out {moveRange, min, max, toShard} on s->coll. */
+DR_MUST enum dr_code mg_place_range(struct mg_store *s, const bson_t *command, struct dr_err *err);
 
 /* ---- moving.c ---- */
 struct mg_move {
@@ -58,11 +73,12 @@ DR_MUST enum dr_code mg_fit_native(struct mg_store *s, const json_t *filter, str
                                    struct dr_collection *c, bson_t **query_out, struct dr_err *err);
 
 /* ---- survey_text.c ---- */
-/* Commands that make the collection again, a line each: create, createIndexes, and for a sharded
- * one enableSharding and shardCollection. `listed` as listCollections gives it. Arena-owned. */
-DR_MUST enum dr_code mg_create_text(const struct mg_coll *c, const bson_t *listed,
-                                    const bson_t *indexes, bool is_unique, struct dr_arena *a,
-                                    const char **out, struct dr_err *err);
+enum { MG_PLACED_CHUNKS_MAX = 50000 };
+/* Commands that create s->coll again, a line each: options, indexes, shard key, and `with_layout`
+ * also primary shard, chunks and zones. `listed` as listCollections gives it. Arena-owned. */
+DR_MUST enum dr_code mg_create_text(struct mg_store *s, const bson_t *listed, const bson_t *indexes,
+                                    bool with_layout, struct dr_arena *a, const char **out,
+                                    struct dr_err *err);
 
 /* ---- survey_chunks.c ---- */
 /* What a survey wants to know of one collection's chunks. */

@@ -9,7 +9,9 @@
 static enum dr_code add_line(struct dr_str *to, const char *database, const bson_t *command,
                              struct dr_err *err)
 {
-    char *text = bson_as_relaxed_extended_json(command, NULL);
+    /* Bounds must keep their exact types: a hash is a 64-bit integer, however small. */
+    char *text = bson_has_field(command, "min") ? bson_as_canonical_extended_json(command, NULL)
+                                                : bson_as_relaxed_extended_json(command, NULL);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
@@ -101,18 +103,105 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mg_coll *c, con
     return rc;
 }
 
-enum dr_code mg_create_text(const struct mg_coll *c, const bson_t *listed, const bson_t *indexes,
-                            bool is_unique, struct dr_arena *a, const char **out,
+static bool is_shard_key_unique(const bson_t *indexes, const struct mg_coll *c)
+{
+    bson_iter_t it;
+    bson_t index;
+    bson_t key;
+    (void)bson_iter_init(&it, indexes);
+    while (c->pattern != NULL && mg_next_document(&it, &index)) {
+        if (mg_is_true(&index, "unique") && mg_document(&index, "key", &key) &&
+            bson_equal(&key, c->pattern)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct layout_text {
+    const char *ns;
+    struct dr_str *to;
+};
+
+/* Adds {name: ns, min, max, key: value}, with the bounds of a chunk or zone. */
+static enum dr_code add_range(const struct layout_text *t, const char *name, const bson_t *range,
+                              const char *key, const char *value, struct dr_err *err)
+{
+    bson_t min, max;
+    if (!mg_document(range, "min", &min) || !mg_document(range, "max", &max)) {
+        return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk or zone has no bounds", t->ns);
+    }
+    bson_t *command = BCON_NEW(name, BCON_UTF8(t->ns), "min", BCON_DOCUMENT(&min), "max",
+                               BCON_DOCUMENT(&max), key, BCON_UTF8(value));
+    enum dr_code rc = add_line(t->to, "admin", command, err);
+    bson_destroy(command);
+    return rc;
+}
+
+static enum dr_code add_chunk(void *arg, const bson_t *chunk, struct dr_err *err)
+{
+    return add_range(arg, "moveRange", chunk, "toShard", mg_text(chunk, "shard"), err);
+}
+
+/* Zones come last, or the balancer would start moving the same chunks. */
+static enum dr_code add_layout(struct dr_str *to, struct mg_store *s, struct dr_err *err)
+{
+    static const struct dr_bound open = {0};
+    struct layout_text t = {.ns = s->coll.ns, .to = to};
+    const bson_t *zone = NULL, *reply = NULL;
+    bson_error_t e;
+    enum dr_code rc = mg_chunks(s, &open, &open, add_chunk, &t, err);
+    bson_t *query = BCON_NEW("ns", BCON_UTF8(t.ns));
+    mongoc_collection_t *tags = mongoc_client_get_collection(s->config, s->config_db, "tags");
+    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(tags, query, NULL, NULL);
+    while (rc == DR_OK && mongoc_cursor_next(cursor, &zone)) {
+        rc = add_range(&t, "updateZoneKeyRange", zone, "zone", mg_text(zone, "tag"), err);
+    }
+    if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
+        rc = mg_fail(s, &e, reply, false, "read the zones (config.tags)", err);
+    }
+    mongoc_cursor_destroy(cursor);
+    mongoc_collection_destroy(tags);
+    bson_destroy(query);
+    return rc;
+}
+
+static enum dr_code add_database(struct dr_str *to, struct mg_store *s, struct dr_err *err)
+{
+    char primary[MG_NAME_BYTES];
+    enum dr_code rc = mg_read_primary(s, primary, sizeof primary, err);
+    if (rc != DR_OK || primary[0] == '\0') {
+        return rc;
+    }
+    bson_t *command =
+        BCON_NEW("enableSharding", BCON_UTF8(s->coll.database), "primaryShard", BCON_UTF8(primary));
+    rc = add_line(to, "admin", command, err);
+    bson_destroy(command);
+    return rc;
+}
+
+enum dr_code mg_create_text(struct mg_store *s, const bson_t *listed, const bson_t *indexes,
+                            bool with_layout, struct dr_arena *a, const char **out,
                             struct dr_err *err)
 {
+    const struct mg_coll *c = &s->coll;
     struct dr_str text;
+    enum dr_code rc = DR_OK;
     dr_str_init(&text);
-    enum dr_code rc = add_create(&text, c, listed, err);
+    if (with_layout && s->is_router && mg_dialect(s)->has_primary_shard) {
+        rc = add_database(&text, s, err);
+    }
+    if (rc == DR_OK) {
+        rc = add_create(&text, c, listed, err);
+    }
     if (rc == DR_OK) {
         rc = add_indexes(&text, c, indexes, err);
     }
     if (rc == DR_OK && c->kind == MG_SHARDED) {
-        rc = add_sharding(&text, c, listed, is_unique, err);
+        rc = add_sharding(&text, c, listed, is_shard_key_unique(indexes, c), err);
+    }
+    if (rc == DR_OK && c->kind == MG_SHARDED && with_layout) {
+        rc = add_layout(&text, s, err);
     }
     if (rc == DR_OK) {
         *out = dr_arena_strdup(a, dr_str_text(&text));

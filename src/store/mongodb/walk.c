@@ -397,6 +397,9 @@ static enum dr_code scan_once(struct mg_store *s, const struct dr_range *range,
         rc = check_position(w, err);
     }
     if (rc == DR_OK) {
+        rc = mg_confirm_writes(s, err);
+    }
+    if (rc == DR_OK) {
         w->reply_items += w->at.id_count; /* these come first, and are passed over */
         take_live(w, from);
         *was_live_out = w->cursor != NULL;

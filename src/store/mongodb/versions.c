@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What differs between versions of MongoDB. 4.2 and 8.0 were checked on real clusters; the other
+ * rows follow the manual. Pure. */
+#include "store/mongodb/mongodb_private.h"
+
+#define TICKETS "wiredTiger.concurrentTransactions.write"
+
+/* A row holds until the next one. */
+static const struct mg_dialect dialects[] = {
+    {.wire = 7, /* 4.0, 4.2 */
+     .has_migration_locks = true,
+     .cleanup_deletes = true,
+     .member_delay = "slaveDelay",
+     .write_tickets = TICKETS},
+    {.wire = 9, /* 4.4 */
+     .has_migration_locks = true,
+     .has_delete_hint = true,
+     .has_primary_shard = true,
+     .member_delay = "slaveDelay",
+     .write_tickets = TICKETS},
+    {.wire = 13, /* 5.0, 6.0 */
+     .has_delete_hint = true,
+     .has_primary_shard = true,
+     .deletes_from_capped = true,
+     .member_delay = "secondaryDelaySecs",
+     .write_tickets = TICKETS},
+    {.wire = 21, /* 7.0 */
+     .has_delete_hint = true,
+     .has_primary_shard = true,
+     .deletes_from_capped = true,
+     .deletes_from_time_series = true,
+     .member_delay = "secondaryDelaySecs",
+     .write_queue = TICKETS ".queueLength"},
+    {.wire = 25, /* 8.0 */
+     .has_delete_hint = true,
+     .has_primary_shard = true,
+     .deletes_from_capped = true,
+     .deletes_from_time_series = true,
+     .member_delay = "secondaryDelaySecs",
+     .write_queue = "queues.execution.write.normalPriority.queueLength"},
+};
+
+const struct mg_dialect *mg_dialect(const struct mg_store *s)
+{
+    size_t row = sizeof dialects / sizeof dialects[0] - 1;
+    while (row > 0 && dialects[row].wire > s->wire) {
+        row--;
+    }
+    return &dialects[row];
+}
