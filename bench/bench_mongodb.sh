@@ -3,6 +3,7 @@
 # Emptying a sharded collection: drover against the loop that a person would write (mongo_loop.c), and the
 # ways to say which documents a delete means, in one run, as ratios. Runs on the server that
 # tests/support/mongo_server.sh finds and says which. Usage: bench_mongodb.sh BUILD DIR [DOCUMENTS] [ROUNDS] [BATCH]
+# BATCH is that of the loops, and BENCH_MONGODB_LOOPS may name fewer of them. Another tenant writes meanwhile.
 set -eu
 build=$(cd "$1" && pwd)
 mkdir -p "$2"
@@ -11,7 +12,7 @@ documents=${3:-20000}
 rounds=${4:-3}
 batch=${5:-1000}
 support=$(cd "$(dirname "$0")/../tests/support" && pwd)
-trap '"$support/mongo_server.sh" stop "$dir/server"; rm -rf "$dir/data"' EXIT
+trap '"$support/mongo_server.sh" stop "$dir/server"; rm -rf "$dir/data" "$dir/running"' EXIT
 eval "$("$support/mongo_server.sh" start "$dir/server")"
 export DROVER_DATA="$dir/data"
 tool="python3 -S $support/mongo_tool.py $ROUTER"
@@ -39,30 +40,37 @@ run() { # run NAME COMMAND...: seconds into $dir/NAME
     name=$1
     shift
     refill
+    : >"$dir/running"
+    $tool neighbour "${db}_other" "$dir/running" >>"$dir/$name.p99" &
+    neighbour=$!
     begin=$(now)
     "$@" >"$dir/said" 2>&1 || { cat "$dir/said" >&2; exit 1; }
     end=$(now)
+    rm "$dir/running"
+    wait "$neighbour"
     left=$($tool left "$db" docs)
     [ "$left" = 0 ] || { echo "bench_mongodb: $name left $left documents" >&2; exit 1; }
     echo "$begin $end" | awk '{ printf "%.3f\n", $2 - $1 }' >>"$dir/$name"
 }
-drover() { "$build/drover" mongodb drop --uri "$URI" --database "$db" --batch-max "$batch" --yes --quiet "$@"; }
+drover() { "$build/drover" mongodb drop --uri "$URI" --database "$db" --yes --quiet "$@"; }
 loop() { "$build/mongo_loop" "$URI" "$db" docs k "$batch" "$1"; }
-names="unbounded ids ids-key one drover drover-archive"
-for name in $names; do rm -f "$dir/$name"; done
+loops="unbounded ${BENCH_MONGODB_LOOPS-ids ids-key one}"
+names="$loops drover drover-archive"
+$tool drop "${db}_other"
+$tool fill "${db}_other" docs 0 1
+for name in $names; do rm -f "$dir/$name" "$dir/$name.p99"; done
 for _ in $(seq "$rounds"); do
-    for way in unbounded ids ids-key one; do run $way loop $way; done
+    for way in $loops; do run "$way" loop "$way"; done
     run drover drover --irreversible
     run drover-archive drover
 done
-$tool drop "$db"
+$tool drop "$db" "${db}_other"
 median() { sort -n "$dir/$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 u=$(median unbounded)
-i=$(median ids)
 echo "server: $KIND"
-printf '%-34s %9s %12s %14s %16s\n' "$documents documents, batches of $batch" seconds documents/s "of unbounded" "of the id loop"
+printf '%-34s %9s %12s %14s %16s\n' "$documents documents, batches of $batch" seconds documents/s "time/unbounded" "others' p99, ms"
 for name in $names; do
-    m=$(median $name)
-    awk -v n="$name" -v m="$m" -v u="$u" -v i="$i" -v k="$documents" \
-        'BEGIN { printf "%-34s %9.2f %12.0f %14.2f %16.2f\n", n, m, k / m, u / m, i / m }'
+    m=$(median "$name")
+    awk -v n="$name" -v m="$m" -v u="$u" -v p="$(median "$name.p99")" -v k="$documents" \
+        'BEGIN { printf "%-34s %9.2f %12.0f %14.2f %16.2f\n", n, m, k / m, m / u, p }'
 done

@@ -101,6 +101,7 @@ extern const struct conform_fixture conform_postgres;
 extern const struct conform_fixture conform_mongodb_plain;
 extern const struct conform_fixture conform_mongodb_sharded;     /* 4.0: chunks by ns */
 extern const struct conform_fixture conform_mongodb_sharded_new; /* 7.0: chunks by uuid */
+const struct conform_fixture *conform_mongodb_real(void);        /* NULL without mongod on PATH */
 
 /* ---- conform_data.c ---- */
 const struct conform_shape *conform_shape(enum conform_collection of);

@@ -33,8 +33,8 @@ static void use_standin(const char *version, const char *shards)
         dr_copy_text(started, sizeof started, wanted);
         running = started;
     }
-    standin_do(standin.router, "admin", "{\"standin\": 1, \"clear\": \"all\"}");
-    standin_do(standin.router, "admin", "{\"standin\": 1, \"set\": {\"lag_s\": 0}}");
+    standin_do(standin.control, "admin", "{\"standin\": 1, \"clear\": \"all\"}");
+    standin_do(standin.control, "admin", "{\"standin\": 1, \"set\": {\"lag_s\": 0}}");
     standin_do(standin.router, "shop", "{\"dropDatabase\": 1}");
 }
 
@@ -153,7 +153,7 @@ static void split_at(enum conform_collection of, const struct dr_bound *bound)
     (void)snprintf(name, sizeof name, "shop.%s", conform_shape(of)->name);
     assert_true(bson_append_utf8(&command, "split", -1, name, -1));
     append_bound(&command, "middle", of, bound);
-    bson_destroy(standin_reply(standin.router, "admin", &command));
+    bson_destroy(standin_reply(standin.control, "admin", &command));
     bson_destroy(&command);
 }
 
@@ -168,14 +168,14 @@ static void move_to(enum conform_collection of, const struct conform_chunk *chun
     append_bound(&bounds, "1", of, &chunk->upto);
     assert_true(bson_append_array_end(&command, &bounds));
     assert_true(bson_append_utf8(&command, "to", -1, chunk->node, -1));
-    bson_destroy(standin_reply(standin.router, "admin", &command));
+    bson_destroy(standin_reply(standin.control, "admin", &command));
     bson_destroy(&command);
 }
 
 static void shard(enum conform_collection of, const char *pattern)
 {
     const struct conform_shape *shape = conform_shape(of);
-    standin_do(standin.router, "admin", "{\"shardCollection\": \"shop.%s\", \"key\": %s%s}",
+    standin_do(standin.control, "admin", "{\"shardCollection\": \"shop.%s\", \"key\": %s%s}",
                shape->name, pattern, of == C_EVENTS ? ", \"numInitialChunks\": 1" : "");
     for (uint32_t i = 1; i < shape->chunk_count; i++) {
         split_at(of, &shape->chunk[i].from);
@@ -201,10 +201,9 @@ static void make_plain(void)
     make_rows();
 }
 
-static void make_sharded(const char *version)
+static void make_sharded(void)
 {
-    use_standin(version, NODE_A "," NODE_B);
-    standin_do(standin.router, "admin",
+    standin_do(standin.control, "admin",
                "{\"enableSharding\": \"shop\", \"primaryShard\": \"" NODE_A "\"}");
     make_index(C_ORDERS, "{\"customer\": 1}");
     make_index(C_PAIRS, "{\"tenant\": 1, \"seq\": 1}");
@@ -217,12 +216,21 @@ static void make_sharded(const char *version)
 
 static void make_old(void)
 {
-    make_sharded("4.0.3");
+    use_standin("4.0.3", NODE_A "," NODE_B);
+    make_sharded();
 }
 
 static void make_new(void)
 {
-    make_sharded("7.0.5");
+    use_standin("7.0.5", NODE_A "," NODE_B);
+    make_sharded();
+}
+
+static void make_real(void)
+{
+    standin_stop(&standin);
+    assert_true(standin_use_real(&standin, NODE_A "," NODE_B));
+    make_sharded();
 }
 
 /* The stand-in stays: the next promise empties it. */
@@ -289,7 +297,7 @@ static void bump_epoch(enum conform_collection of)
 static void lie_about(const char *node, int64_t id, int64_t hash)
 {
     standin_do(
-        standin.router, "admin",
+        standin.control, "admin",
         "{\"standin\": 1, \"lie\": {\"ns\": \"shop.events\", \"shard\": \"%s\", \"id\": %lld,"
         " \"hash\": %lld}}",
         node, (long long)id, (long long)hash);
@@ -297,7 +305,7 @@ static void lie_about(const char *node, int64_t id, int64_t hash)
 
 static void set_health(const char *node, bool is_ok)
 {
-    standin_do(standin.router, "admin",
+    standin_do(standin.control, "admin",
                "{\"standin\": 1, \"set\": {\"shard\": \"%s\", \"lag_s\": %d}}", node,
                is_ok ? 0 : 120);
     (void)dr_wait_ms(1100, NULL, NULL); /* the reading before this one is good for a second */
@@ -340,5 +348,14 @@ const struct conform_fixture conform_mongodb_sharded_new = {.name = "mongodb 7.0
                                                             .lie = lie_about,
                                                             .set_health = set_health,
                                                             MONGODB_FIXTURE};
+
+const struct conform_fixture *conform_mongodb_real(void)
+{
+    static const struct conform_fixture real = {.name = "mongodb, a real cluster",
+                                                .make = make_real,
+                                                .bump_epoch = bump_epoch,
+                                                MONGODB_FIXTURE};
+    return real_cluster(NODE_A "," NODE_B) != NULL ? &real : NULL;
+}
 
 #endif

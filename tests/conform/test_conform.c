@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs the one list of promises on every store adapter this build has. */
+/* Runs the one list of promises on every store adapter this build has.
+ * Usage: test_conform [PART OF A FIXTURE'S NAME] */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,12 +8,17 @@
 
 enum { TESTS_MAX = 128 };
 
+static const char *wanted = "";
+
 /* Copies the tests, because each run gives them another fixture as their first state. */
 static int run_list(const char *what, const struct CMUnitTest *list, size_t count,
                     const struct conform_fixture *f)
 {
     struct CMUnitTest test[TESTS_MAX];
     char name[96];
+    if (strstr(f->name, wanted) == NULL) {
+        return 0;
+    }
     assert_true(count <= TESTS_MAX);
     for (size_t i = 0; i < count; i++) {
         test[i] = list[i];
@@ -48,8 +54,9 @@ static int run_typed_promises(const struct conform_fixture *f)
 }
 #endif
 
-int main(void)
+int main(int argc, char **argv)
 {
+    wanted = argc > 1 ? argv[1] : "";
     int failed = run_promises(&conform_memory);
     failed += run_list("own functions", conform_memory_alone, conform_memory_alone_count,
                        &conform_memory);
@@ -65,6 +72,10 @@ int main(void)
     failed += run_promises(&conform_mongodb_plain);
     failed += run_promises(&conform_mongodb_sharded);
     failed += run_promises(&conform_mongodb_sharded_new);
+    const struct conform_fixture *real = conform_mongodb_real();
+    if (real != NULL) {
+        failed += run_promises(real);
+    }
     conform_hash_by(NULL);
 #endif
 #ifdef DROVER_FAULTS

@@ -158,7 +158,7 @@ same "one operation for the rest only" "$("$drover" status 1 --json | sed -n 's/
 
 # --- chunks that move and split while it runs ----------------------------------------------------------------
 sample
-# A chunk with nothing but MaxKey, which no upper bound includes: measured as empty, and erased all the same.
+# MaxKey, which no upper bound includes, is erased too (where the router accepts it: not up to 4.2).
 $tool run "$T" '{"delete": "mixed", "deletes": [{"q": {"_id": {"$in": ["19.0", "19.1", "20.0", "20.1"]}}, "limit": 0}]}' >/dev/null
 conf mixed '"collections": ["mixed"]'
 expect 0 "a chunk with MaxKey only" -- drop mixed

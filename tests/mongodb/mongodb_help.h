@@ -25,6 +25,7 @@
 
 #include "base/json.h"
 #include "base/str.h"
+#include "mongodb/real_help.h"
 #include "store/mongodb/mongodb_store.h"
 #include "support/asserts.h"
 
@@ -86,7 +87,7 @@ static DR_UNUSED void read_line(int fd, char *line, size_t line_bytes)
     line[used] = '\0';
 }
 
-static DR_UNUSED void take_addresses(const char *line)
+static DR_UNUSED void connect_cluster(const char *line)
 {
     json_t *told = json_loads(line, 0, NULL);
     const char *name = NULL;
@@ -105,7 +106,16 @@ static DR_UNUSED void take_addresses(const char *line)
             i++;
         }
     }
+    char uri[128];
+    port = json_object_get(told, "control_port");
+    (void)snprintf(uri, sizeof uri, "mongodb://127.0.0.1:%d/",
+                   port != NULL ? (int)json_integer_value(port) : cluster.port);
     json_decref(told);
+    mongoc_init();
+    mongoc_log_set_handler(NULL, NULL);
+    cluster.raw = mongoc_client_new(uri);
+    assert_non_null(cluster.raw);
+    (void)mongoc_client_set_error_api(cluster.raw, MONGOC_ERROR_API_VERSION_2);
 }
 
 static DR_UNUSED void start_cluster(const char *version)
@@ -130,12 +140,7 @@ static DR_UNUSED void start_cluster(const char *version)
     (void)close(pipes[1]);
     read_line(pipes[0], line, sizeof line);
     (void)close(pipes[0]);
-    take_addresses(line);
-    mongoc_init();
-    mongoc_log_set_handler(NULL, NULL);
-    cluster.raw = mongoc_client_new(cluster.uri);
-    assert_non_null(cluster.raw);
-    (void)mongoc_client_set_error_api(cluster.raw, MONGOC_ERROR_API_VERSION_2);
+    connect_cluster(line);
 }
 
 /* A command of the raw client, as extended JSON; ' stands for ". False when it failed. */

@@ -22,6 +22,7 @@
 
 #include "base/err.h"
 #include "base/str.h"
+#include "mongodb/real_help.h"
 
 enum { STANDIN_SHARDS_MAX = 4, STANDIN_TEXT_BYTES = 64 * 1024 };
 
@@ -30,6 +31,7 @@ struct standin {
     int port;
     char url[96];
     mongoc_client_t *router;
+    mongoc_client_t *control; /* takes {standin: 1, ...} */
     uint32_t shard_count;
     char shard_name[STANDIN_SHARDS_MAX][16];
     mongoc_client_t *shard[STANDIN_SHARDS_MAX]; /* directly: orphans show */
@@ -63,6 +65,11 @@ static DR_UNUSED void standin_read_ports(struct standin *s, const char *line)
     assert_non_null(ready);
     assert_true(bson_iter_init_find(&it, ready, "port"));
     s->port = (int)bson_iter_as_int64(&it);
+    (void)snprintf(s->url, sizeof s->url, "mongodb://127.0.0.1:%d/", s->port);
+    s->router = standin_client(s->port, "");
+    s->control = standin_client(
+        bson_iter_init_find(&it, ready, "control_port") ? (int)bson_iter_as_int64(&it) : s->port,
+        "");
     assert_true(bson_iter_init_find(&it, ready, "shard_ports") && bson_iter_recurse(&it, &port));
     while (bson_iter_next(&port)) {
         assert_true(s->shard_count < STANDIN_SHARDS_MAX);
@@ -100,13 +107,24 @@ static DR_UNUSED void standin_start(struct standin *s, const char *file, const c
     assert_non_null(fgets(line, sizeof line, out));
     (void)fclose(out);
     standin_read_ports(s, line);
-    (void)snprintf(s->url, sizeof s->url, "mongodb://127.0.0.1:%d/", s->port);
-    s->router = standin_client(s->port, "");
+}
+
+/* Takes the real cluster, emptied, in place of a stand-in. False when there is none. */
+static DR_UNUSED bool standin_use_real(struct standin *s, const char *shards)
+{
+    const char *line = real_cluster(shards);
+    *s = (struct standin){0};
+    if (line != NULL) {
+        mongoc_init();
+        standin_read_ports(s, line);
+    }
+    return line != NULL;
 }
 
 static DR_UNUSED void standin_stop(struct standin *s)
 {
     mongoc_client_destroy(s->router);
+    mongoc_client_destroy(s->control);
     for (uint32_t i = 0; i < s->shard_count; i++) {
         mongoc_client_destroy(s->shard[i]);
     }

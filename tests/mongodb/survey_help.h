@@ -30,6 +30,18 @@ static DR_UNUSED void start(const char *version)
     open_store("?drover.rebalanceCheck=7");
 }
 
+/* For tests without faults: a real cluster if there is one, whatever its version. */
+static DR_UNUSED void start_any(const char *version)
+{
+    const char *line = real_cluster("a,b");
+    if (line == NULL) {
+        start(version);
+        return;
+    }
+    connect_cluster(line);
+    open_store("?drover.rebalanceCheck=7");
+}
+
 static DR_UNUSED void forget_survey(void)
 {
     dr_survey_destroy(survey);

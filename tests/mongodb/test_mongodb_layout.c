@@ -57,7 +57,7 @@ static void chunks_are_found_by_uuid_from_5_on(void **state)
 static void a_hashed_and_a_compound_key_are_told_apart(void **state)
 {
     (void)state;
-    start("4.4.1");
+    start_any("4.4.1");
     shard_collection("t", "h", "{'k': 'hashed'}");
     shard_collection("t", "c", "{'a.x': 1, 'b': 1}");
     tell("admin", "{'split': 't.c', 'middle': {'a.x': 5, 'b': 'm'}}");
@@ -79,7 +79,7 @@ static void a_hashed_and_a_compound_key_are_told_apart(void **state)
 static void an_unsharded_collection_is_one_chunk_on_its_primary(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     tell("u", "{'insert': 'one', 'documents': [{'_id': 1}, {'_id': 2}]}");
     json_t *db = ask("config", "{'find': 'databases', 'filter': {'_id': 'u'}}");
     const char *primary = json_string_value(json_object_get(
@@ -115,7 +115,7 @@ static void what_a_dropped_collection_left_behind_is_ignored(void **state)
 static void a_database_that_is_not_there_is_not_found(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     struct dr_survey *none = NULL;
     assert_int_equal(dr_store_survey_spec(store, "{\"database\": \"nil\"}", &none, &err),
                      DR_NOT_FOUND);
@@ -125,7 +125,7 @@ static void a_database_that_is_not_there_is_not_found(void **state)
 
 static void check_epochs(const char *version)
 {
-    start(version);
+    start_any(version);
     make_ranged();
     uint64_t first = epoch_of("t.r");
     assert_true(epoch_of("t.r") == first); /* nothing happened */
@@ -156,7 +156,7 @@ static void the_epoch_changes_with_every_split_move_and_drop(void **state)
 static void the_epoch_of_an_unsharded_collection_changes_when_it_is_made_anew(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     tell("t", "{'insert': 'u', 'documents': [{'_id': 1}]}");
     uint64_t first = epoch_of("t.u");
     assert_true(epoch_of("t.u") == first);
@@ -171,7 +171,7 @@ static void the_epoch_of_an_unsharded_collection_changes_when_it_is_made_anew(vo
 static void a_range_says_on_how_many_shards_it_lies(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     make_ranged();
     must(mg_coll_use(impl, "t.r", &err));
     struct dr_range r = {.collection = "t.r",
@@ -368,7 +368,7 @@ static void memory_that_runs_short_ends_a_survey_cleanly(void **state)
     static const char job[] = "{\"database\": \"t\", \"filter\": {\"k\": {\"$gt\": 5}}, "
                               "\"status_database\": \"alcatraz\", \"collections\": [\"r\"]}";
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     make_ranged();
     enum dr_code rc = DR_NOMEM;
     uint64_t n = 1;

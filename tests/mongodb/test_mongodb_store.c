@@ -18,7 +18,7 @@ static void make_ranged(struct world *w)
 
 static void check_ranged(const char *version)
 {
-    struct world *w = begin(version);
+    struct world *w = begin_any(version);
     make_ranged(w);
     const struct {
         struct dr_bound from, upto;
@@ -69,7 +69,7 @@ static void list_chunks(struct world *w, const char *ns, struct chunk_list *out)
 {
     bson_iter_t it, chunk, shard;
     *out = (struct chunk_list){0};
-    bson_t *reply = standin_ask(w->d.router, "admin", "{\"standin\": 1, \"layout\": \"%s\"}", ns);
+    bson_t *reply = standin_ask(w->d.control, "admin", "{\"standin\": 1, \"layout\": \"%s\"}", ns);
     assert_true(bson_iter_init_find(&it, reply, "chunks") && bson_iter_recurse(&it, &chunk));
     while (bson_iter_next(&chunk)) {
         assert_true(out->count < CHUNKS_MAX);
@@ -155,7 +155,7 @@ static void compound_chunks_go_by_every_field(void **state)
 static void a_hashed_part_behind_a_plain_one_is_walked(void **state)
 {
     (void)state;
-    struct world *w = begin("4.4.0");
+    struct world *w = begin_any("4.4.0");
     admin(w, "{\"shardCollection\": \"shop.mixed\", \"key\": {\"a\": 1, \"b\": \"hashed\"}}");
     fill(w, "shop.mixed", 0, 400, "{\"a\": {\"$mod\": 4}, \"b\": \"$n\"}");
     admin(w,
@@ -187,7 +187,11 @@ static void a_document_whose_key_is_maxkey_is_in_the_last_chunk(void **state)
             "{\"_id\": 2, \"k\": {\"$minKey\": 1}}, {\"_id\": 3, \"k\": 7}]}");
     struct dr_range r = key_range(w, "shop.ends", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     assert_int_equal(walk_all(w, &r, 1), 3);
-    assert_int_equal(erase_all(w, &r, 1, true), 3);
+    struct dr_range upper = r;
+    upper.from = at_number(5);
+    assert_int_equal(count_of(w, &upper), 2);
+    assert_int_equal(erase_all(w, &upper, 1, true), 2);
+    assert_int_equal(erase_all(w, &r, 1, true), 1);
     finish(w);
 }
 
@@ -230,7 +234,7 @@ static void insert_every_id(struct world *w, const char *name, const char *more)
 static void ids_of_every_type_are_walked_erased_and_put_back(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     insert_every_id(w, "ids", "");
     struct dr_range r = scan_range(w, "shop.ids");
     for (uint64_t items = 1; items < 4; items++) {
@@ -254,7 +258,7 @@ static void ids_of_every_type_are_walked_erased_and_put_back(void **state)
 static void ids_of_every_type_are_hashed_as_the_server_does(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     admin(w, "{\"shardCollection\": \"shop.idhash\", \"key\": {\"_id\": \"hashed\"}, "
              "\"numInitialChunks\": 2}");
     insert_every_id(w, "idhash", "");
@@ -276,7 +280,7 @@ static void ids_of_every_type_are_hashed_as_the_server_does(void **state)
 static void missing_and_null_shard_keys_are_one_place(void **state)
 {
     (void)state;
-    struct world *w = begin("4.4.0");
+    struct world *w = begin_any("4.4.0");
     admin(w, "{\"shardCollection\": \"shop.holes\", \"key\": {\"k\": 1}}");
     shop(w, "{\"insert\": \"holes\", \"documents\": [{\"_id\": 1}, {\"_id\": 2, \"k\": null}, "
             "{\"_id\": 3, \"k\": 1}, {\"_id\": 4}, {\"_id\": 5, \"k\": \"x\"}]}");
@@ -299,7 +303,7 @@ static void missing_and_null_shard_keys_are_one_place(void **state)
 static void a_null_key_does_not_take_others_along(void **state)
 {
     (void)state;
-    struct world *w = begin("4.4.0");
+    struct world *w = begin_any("4.4.0");
     admin(w, "{\"shardCollection\": \"shop.holes\", \"key\": {\"k\": 1}}");
     shop(w, "{\"insert\": \"holes\", \"documents\": [{\"_id\": 1, \"k\": null}]}");
     struct dr_range r = key_range(w, "shop.holes", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
@@ -314,7 +318,7 @@ static void a_null_key_does_not_take_others_along(void **state)
 static void a_regular_expression_as_key_is_a_value(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     admin(w, "{\"shardCollection\": \"shop.regex\", \"key\": {\"k\": 1}}");
     shop(w, "{\"insert\": \"regex\", \"documents\": ["
             "{\"_id\": 1, \"k\": {\"$regularExpression\": {\"pattern\": \"a.*\", \"options\": "
@@ -391,7 +395,7 @@ static void equal_keys_are_given_once_within_a_process(void **state)
 static void equal_keys_go_on_after_a_restart(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_equal(w, "same", "\"hashed\"");
     struct dr_range r = key_range(w, "shop.same", DR_BY_SHARD_HASHED, "k", lowest(1), highest(1));
     char *seen = calloc(4020, 1);
@@ -428,7 +432,7 @@ static void equal_keys_go_on_after_a_restart(void **state)
 static void a_long_list_of_equal_keys_skips_nothing(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_equal(w, "same", "1");
     struct dr_range r = key_range(w, "shop.same", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     char *seen = calloc(4020, 1);
@@ -456,7 +460,7 @@ static void a_long_list_of_equal_keys_skips_nothing(void **state)
 static void an_index_is_walked_whatever_its_direction(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     shop(w,
          "{\"createIndexes\": \"plain\", \"indexes\": ["
          "{\"key\": {\"at\": -1}, \"name\": \"down\"}, {\"key\": {\"at\": 1}, \"name\": \"up\"}, "
@@ -497,7 +501,7 @@ static void an_index_is_walked_whatever_its_direction(void **state)
 static void a_filter_of_the_request_selects(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     struct dr_range r = key_range(w, "shop.ranged", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     r.spec = "{\"kind\": \"mongodb.drop\", \"filter\": {\"k\": {\"$gte\": 100, \"$lt\": 150}}}";
@@ -513,7 +517,7 @@ static void a_filter_of_the_request_selects(void **state)
 static void rare_matches_are_looked_for_in_windows(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     admin(w, "{\"shardCollection\": \"shop.rare\", \"key\": {\"k\": 1}}");
     fill(w, "shop.plain", 0, 23000, "{\"k\": 1}");
     fill(w, "shop.rare", 0, 23000, "{\"k\": \"$n\"}");
@@ -671,7 +675,7 @@ static void a_batch_costs_a_handful_of_commands(void **state)
 
 static char *digest_of(struct world *w, const char *ns)
 {
-    bson_t *reply = standin_ask(w->d.router, "admin", "{\"standin\": 1, \"digest\": \"%s\"}", ns);
+    bson_t *reply = standin_ask(w->d.control, "admin", "{\"standin\": 1, \"digest\": \"%s\"}", ns);
     char *text = bson_as_canonical_extended_json(reply, NULL);
     bson_destroy(reply);
     return text;
@@ -680,7 +684,7 @@ static char *digest_of(struct world *w, const char *ns)
 static void neighbours_stay_byte_for_byte(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     fill(w, "shop.ranged2", 0, 1000, "{\"k\": \"$n\", \"body\": \"text\"}");
     fill(w, "shop.range", 0, 100, "{\"k\": \"$n\"}");

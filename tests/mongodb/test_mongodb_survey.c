@@ -91,7 +91,7 @@ static void completed_shards_are_read_back(void **state)
 {
     static const char job[] = "{\"database\": \"t\", \"status_database\": \"alcatraz\"}";
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     make_ranged();
     must(
         dr_store_publish(store, job,
@@ -112,7 +112,7 @@ static void completed_shards_are_read_back(void **state)
 static void creating_commands_make_the_collection_again(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     shard_collection("t", "c", "{'b': 1, 'a': 1}");
     tell("t", "{'createIndexes': 'c', 'indexes': [{'key': {'z': -1, 'y': 1}, 'name': 'zy', "
               "'sparse': true}]}");
@@ -170,7 +170,7 @@ static uint64_t matched(const char *ns)
 static void a_filter_on_the_shard_key_picks_the_chunks_that_can_match(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     make_ranged();
     expect_use("r", "{'k': 35}", "shard-range", "shard key", 1);
     assert_int_equal(matched("t.r"), 1);
@@ -199,7 +199,7 @@ static void a_filter_on_the_shard_key_picks_the_chunks_that_can_match(void **sta
 static void a_compound_key_prunes_by_its_first_field(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     shard_collection("t", "c", "{'a': 1, 'b': 1}");
     tell("admin", "{'split': 't.c', 'middle': {'a': 1, 'b': 100}}");
     tell("admin", "{'split': 't.c', 'middle': {'a': 2, 'b': 0}}");
@@ -216,7 +216,7 @@ static void a_compound_key_prunes_by_its_first_field(void **state)
 static void a_hashed_key_prunes_by_the_hash_of_equalities_only(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     shard_collection("t", "h", "{'k': 'hashed'}");
     tell("admin", "{'split': 't.h', 'middle': {'k': {'$numberLong': '4854801880128277513'}}}");
     tell("admin", "{'split': 't.h', 'middle': {'k': {'$numberLong': '4854801880128277514'}}}");
@@ -235,7 +235,7 @@ static void a_hashed_key_prunes_by_the_hash_of_equalities_only(void **state)
 static void an_index_serves_where_the_server_would_use_it(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     tell("admin", "{'standin': 1, 'fill': {'ns': 't.u', 'count': 50, 'fields': {'s': {'$mod': 10}, "
                   "'p': '$n', 'q': '$n', 'm': '$n'}}}");
     tell("t", "{'createIndexes': 'u', 'indexes': [{'key': {'s': 1}, 'name': 's_1'}, {'key': {'p': "
@@ -258,7 +258,7 @@ static void an_index_serves_where_the_server_would_use_it(void **state)
 static void a_sharded_collection_is_asked_everywhere_only_for_few_matches(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     make_ranged();
     tell("t", "{'createIndexes': 'r', 'indexes': [{'key': {'rare': 1}, 'name': 'rare_1'}]}");
     expect_use("r", "{'rare': 7}", "broadcast", "rare_1", 3);
@@ -270,7 +270,7 @@ static void a_sharded_collection_is_asked_everywhere_only_for_few_matches(void *
 static void a_collation_keeps_texts_from_pruning(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     tell("t", "{'create': 'l', 'collation': {'locale': 'en', 'strength': 2}}");
     tell("admin", "{'enableSharding': 't'}");
     tell("t", "{'createIndexes': 'l', 'indexes': [{'key': {'k': 1}, 'name': 'k', 'collation': "
@@ -368,7 +368,7 @@ static void each_brake_stops_its_shard_and_lets_go(void **state)
 static void what_is_so_already_is_done(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     for (int i = 0; i < 2; i++) {
         command("{'db': 't', 'command': {'create': 'c'}}\n\n"
                 "{'db': 't', 'command': {'createIndexes': 'c', 'indexes': [{'key': {'x': 1}, "
@@ -418,7 +418,7 @@ static void no_balance_is_set_and_unset(void **state)
     static const char unset[] = "{'db': 'config', 'command': {'update': 'collections', 'updates': "
                                 "[{'q': {'_id': 't.r'}, 'u': {'$unset': {'noBalance': ''}}}]}}";
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     make_ranged();
     uint64_t epoch = epoch_of("t.r");
     command(set, DR_OK);
@@ -468,7 +468,7 @@ static void there_is_one_status_document_for_each_collection_and_shard(void **st
         "\"done\": 31, \"steps\": 2, \"steps_done\": 1, \"last\": \"[0, 30)\", \"error\": "
         "\"why\"}]";
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     must(dr_store_publish(store, job, first, &err));
     must(dr_store_publish(store, job, first, &err));
     must(dr_store_publish(store, job, then, &err));
@@ -497,7 +497,7 @@ static void status_documents_go_where_the_request_says(void **state)
 {
     char job[512];
     (void)state;
-    start("4.0.3");
+    start_any("4.0.3");
     (void)snprintf(job, sizeof job,
                    "{\"database\": \"t\", \"status_database\": \"alcatraz\", \"status_store\": "
                    "\"%s?appname=elsewhere\"}",

@@ -50,7 +50,7 @@ static void assert_restore(struct world *w, const struct dr_range *r, uint64_t r
 static void a_chunk_that_moved_after_the_read_is_stale_and_whole(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     struct dr_range r = ranged(w, 500, -1);
     read_first(w, &r, 100, true);
@@ -114,7 +114,7 @@ static void a_chunk_that_moves_all_the_time_is_erased_exactly_once(void **state)
 {
     (void)state;
     for (int with_values = 0; with_values < 2; with_values++) {
-        struct world *w = begin(with_values == 0 ? "4.0.3" : "5.0.9");
+        struct world *w = begin_any(with_values == 0 ? "4.0.3" : "5.0.9");
         make_ranged(w);
         struct dr_range r = ranged(w, 500, -1);
         assert_int_equal(erase_while_moving(w, &r, with_values == 1, move_sometimes), 500);
@@ -230,7 +230,7 @@ static void orphans_are_never_read_counted_or_erased(void **state)
     assert_int_equal(walk_all(w, &scan, 90), 500);
     assert_int_equal(owned(w, "shop.ranged"), 500);
     int64_t left = standin_number(
-        standin_ask(w->d.router, "admin", "{\"standin\": 1, \"layout\": \"shop.ranged\"}"),
+        standin_ask(w->d.control, "admin", "{\"standin\": 1, \"layout\": \"shop.ranged\"}"),
         "a.orphans");
     assert_true(left >= 2); /* theirs to clean up, not ours */
     finish(w);
@@ -244,7 +244,7 @@ static void a_document_changed_after_the_read_is_left(void **state)
     static const char *const changes[] = {
         "{\"$set\": {\"body\": \"texu\"}}", "{\"$set\": {\"more\": null}}",
         "{\"$unset\": {\"body\": 1}}", "{\"$set\": {\"body\": [\"text\"]}}"};
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     fill(w, "shop.plain", 0, 1000, "{\"k\": \"$n\", \"body\": \"text\"}");
     for (int sharded = 0; sharded < 2; sharded++) {
@@ -288,7 +288,7 @@ static void a_document_whose_shard_key_changed_is_left(void **state)
 static void what_is_not_selected_any_more_is_left(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     struct dr_range r = ranged(w, -1, 500);
     r.spec = "{\"filter\": {\"body\": \"text\"}}";
@@ -497,7 +497,7 @@ static void a_forgotten_cursor_is_opened_again(void **state)
 static void an_older_position_is_read_again_from_there(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     struct dr_range r = ranged(w, -1, -1);
     read_first(w, &r, 100, false);
@@ -515,7 +515,7 @@ static void an_older_position_is_read_again_from_there(void **state)
 static void restore_tells_same_conflict_missing_and_repeated(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     move_chunk(w, 600, "b");
     struct dr_range r = ranged(w, 490, 510);
@@ -553,7 +553,7 @@ static void restore_races_are_looked_at_again(void **state)
 static void restore_does_not_break_unique_indexes(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     shop(w, "{\"createIndexes\": \"plain\", \"indexes\": [{\"key\": {\"mail\": 1}, \"name\": "
             "\"mail\", \"unique\": true}]}");
     fill(w, "shop.plain", 0, 10, "{\"mail\": \"$n\"}");
@@ -588,7 +588,7 @@ static void restore_of_a_lost_reply_is_repeated(void **state)
 static void one_id_on_two_shards_is_two_documents(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     move_chunk(w, 600, "b");
     shop(
@@ -608,7 +608,7 @@ static void one_id_on_two_shards_is_two_documents(void **state)
 static void a_dropped_collection_is_stale_and_not_found(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     struct dr_range r = ranged(w, 500, -1);
     struct dr_budget budget = budget_of(100, true);

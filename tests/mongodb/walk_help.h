@@ -26,7 +26,7 @@ struct world {
         assert_int_equal(rc_, DR_OK);                                                              \
     } while (0)
 
-#define admin(w, ...) standin_do((w)->d.router, "admin", __VA_ARGS__)
+#define admin(w, ...) standin_do((w)->d.control, "admin", __VA_ARGS__)
 #define shop(w, ...) standin_do((w)->d.router, "shop", __VA_ARGS__)
 
 static DR_UNUSED void reopen(struct world *w)
@@ -40,7 +40,9 @@ static DR_UNUSED struct world *begin_with(const char *file, const char *version,
 {
     struct world *w = calloc(1, sizeof *w);
     assert_non_null(w);
-    standin_start(&w->d, file, version, shards);
+    if (file != NULL || !standin_use_real(&w->d, shards)) {
+        standin_start(&w->d, file != NULL ? file : "../support/mongo_standin.py", version, shards);
+    }
     must(w, dr_store_open(w->d.url, &w->s, &w->err));
     must(w, dr_batch_create(&w->batch, &w->err));
     admin(w, "{\"enableSharding\": \"shop\", \"primaryShard\": \"a\"}");
@@ -50,6 +52,12 @@ static DR_UNUSED struct world *begin_with(const char *file, const char *version,
 static DR_UNUSED struct world *begin(const char *version)
 {
     return begin_with("../support/mongo_standin.py", version, "a,b");
+}
+
+/* For tests without faults or counters: a real cluster if there is one, whatever its version. */
+static DR_UNUSED struct world *begin_any(const char *version)
+{
+    return begin_with(NULL, version, "a,b");
 }
 
 static DR_UNUSED void finish(struct world *w)
@@ -204,7 +212,7 @@ static DR_UNUSED int64_t owned(struct world *w, const char *ns)
 {
     char *name = dr_asprintf("digest.%s.count", ns);
     bson_iter_t it, digest, one, count;
-    bson_t *reply = standin_ask(w->d.router, "admin", "{\"standin\": 1, \"digest\": \"%s\"}", ns);
+    bson_t *reply = standin_ask(w->d.control, "admin", "{\"standin\": 1, \"digest\": \"%s\"}", ns);
     dr_free(name);
     assert_true(bson_iter_init_find(&it, reply, "digest") && bson_iter_recurse(&it, &digest));
     int64_t n = 0;
@@ -221,7 +229,7 @@ static DR_UNUSED int64_t owned(struct world *w, const char *ns)
 static DR_UNUSED int64_t counter(struct world *w, const char *path)
 {
     bson_iter_t it, found;
-    bson_t *reply = standin_ask(w->d.router, "admin", "{\"standin\": 1, \"counters\": 1}");
+    bson_t *reply = standin_ask(w->d.control, "admin", "{\"standin\": 1, \"counters\": 1}");
     assert_true(bson_iter_init(&it, reply));
     int64_t n = bson_iter_find_descendant(&it, path, &found) ? bson_iter_as_int64(&found) : 0;
     bson_destroy(reply);

@@ -3,7 +3,7 @@
 import heapq
 import itertools
 
-from mongo_bson import Raw, decode
+from mongo_bson import MAXKEY, Raw, decode
 from mongo_cluster import hash_points
 from mongo_data import ERASED, between, bound_key
 from mongo_query import (EVERYTHING, Backwards, Failure, Points, bad_value, compile_filter,
@@ -75,8 +75,8 @@ class Plan:
             code = (51174, "Location51174") if cluster.version >= (4, 2) else (2, "BadValue")
             raise Failure(code[0], code[1], "The index chosen is not compatible with min/max")
         low = bound_key(low, hint.pattern) if low else None
-        high = bound_key(high, hint.pattern) if high else None
-        if low is not None and high is not None and not low < high:
+        high = bound_key(high or dict.fromkeys(hint.pattern, MAXKEY), hint.pattern)  # never included
+        if low is not None and not low < high:
             raise Failure(51175, "Location51175", "The value provided for min() does not come "
                           "before the value provided for max()")
         self.index, self.ranges = hint, [(low, high)]

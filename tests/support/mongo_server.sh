@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# The MongoDB of a test or benchmark: mongo_server.sh start DIR | stop DIR
+# The MongoDB of a test or benchmark: mongo_server.sh start DIR [SHARD SHARD] | stop DIR
 #
 # start prints lines for eval: KIND, URI, ROUTER (host:port). KIND is
 #   given    DROVER_TEST_MONGODB_URI names a sharded cluster (without a login: the tests' own client has none)
@@ -13,6 +13,8 @@ here=$(cd "$(dirname "$0")" && pwd)
 tool="python3 -S $here/mongo_tool.py"
 what=${1:-}
 dir=${2:-}
+a=${3:-a}
+b=${4:-b}
 [ -n "$dir" ] || { sed -n '3,9s/^# //p' "$0" >&2; exit 2; }
 
 say() { printf 'KIND=%s\nURI=%s\nROUTER=%s\n' "$1" "$2" "$3"; }
@@ -46,9 +48,9 @@ mongod_up() { # mongod_up NAME ROLE: a replica set of one; its port in $port
 start_real() {
     mongod_up cfg configsvr
     config=$port
-    mongod_up a shardsvr
+    mongod_up "$a" shardsvr
     shard_a=$port
-    mongod_up b shardsvr
+    mongod_up "$b" shardsvr
     shard_b=$port
     port=$($tool port)
     mongos --configdb "cfg/127.0.0.1:$config" --port "$port" --bind_ip 127.0.0.1 \
@@ -56,8 +58,8 @@ start_real() {
     keep $!
     until_true 60 $tool "127.0.0.1:$port" run admin '{"ping": 1}' || fail "mongos did not start"
     # The tests move chunks themselves; nothing else may.
-    $tool "127.0.0.1:$port" run admin '{"addShard": "a/127.0.0.1:'"$shard_a"'", "name": "a"}' \
-        '{"addShard": "b/127.0.0.1:'"$shard_b"'", "name": "b"}' '{"balancerStop": 1}' >/dev/null
+    $tool "127.0.0.1:$port" run admin '{"addShard": "'"$a"'/127.0.0.1:'"$shard_a"'", "name": "'"$a"'"}' \
+        '{"addShard": "'"$b"'/127.0.0.1:'"$shard_b"'", "name": "'"$b"'"}' '{"balancerStop": 1}' >/dev/null
     say real "mongodb://127.0.0.1:$port" "127.0.0.1:$port"
 }
 start_given() {

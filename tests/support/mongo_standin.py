@@ -312,6 +312,20 @@ def error_of(fault):
         "errmsg", "planned error %d of the stand-in" % code), fault.get("labels", [])).reply()
 
 
+def filled(f):
+    """The documents of the control command fill."""
+    begin = int(f.get("from", 0))
+    for n in range(begin, begin + int(f["count"])):
+        doc = {"_id": n}
+        for name, value in f.get("fields", {}).items():
+            if value == "$n":
+                value = n
+            elif isinstance(value, dict) and list(value) == ["$mod"]:
+                value = n % int(value["$mod"])
+            doc[name] = value
+        yield doc
+
+
 class Control:
     """The {standin: 1, ...} commands: one method for each second key."""
 
@@ -420,17 +434,9 @@ class Control:
 
     def do_fill(self, world, f, body):
         coll = world.cluster.colls.get(f["ns"]) or world.cluster.make_coll(f["ns"])
-        begin, count = int(f.get("from", 0)), int(f["count"])
-        for n in range(begin, begin + count):
-            doc = {"_id": n}
-            for name, value in f.get("fields", {}).items():
-                if value == "$n":
-                    value = n
-                elif isinstance(value, dict) and list(value) == ["$mod"]:
-                    value = n % int(value["$mod"])
-                doc[name] = value
+        for doc in filled(f):
             insert_one(world.nodes["router"], coll, encode(doc))
-        return {"n": count}
+        return {"n": int(f["count"])}
 
     def do_digest(self, world, name, body):
         out = {}

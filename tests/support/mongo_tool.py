@@ -17,6 +17,7 @@
     places DB COLL...       chunks with their shards, and zones
     stored DB COLL          documents on the shards themselves, orphans included
     largest DB COLL         inserts a document of exactly 16 MiB
+    neighbour DB FILE       writes a document every 5 ms while FILE exists; prints the 99th percentile in ms
     status DB TENANT        status documents: COLLECTION SHARD STATUS DELETED/TOTAL CHUNKS/TOTAL ERROR
     drop DB...              drop databases
 """
@@ -25,6 +26,7 @@ import json
 import os
 import socket
 import sys
+import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -184,6 +186,16 @@ def largest(c, db, coll):
     c.insert(db, coll, [{**doc, "pad": "x" * (2 ** 24 - len(encode(doc)))}])
 
 
+def neighbour(c, db, flag):
+    took = []
+    while not took or os.path.exists(flag):
+        begin = time.monotonic()
+        c.run(db, {"insert": "docs", "documents": [{"at": begin}], "writeConcern": {"w": "majority"}})
+        took.append(time.monotonic() - begin)
+        time.sleep(0.005)
+    return sorted(took)[len(took) * 99 // 100] * 1000
+
+
 def status(c, db, tenant):
     docs = c.find(db, tenant + "_decomm_status_tracking")
     for d in sorted(docs, key=lambda d: (d["collection_name"], d["shard"])):
@@ -234,6 +246,8 @@ def main():
         print(stored(c, *rest))
     elif what == "largest":
         largest(c, *rest)
+    elif what == "neighbour":
+        print("%.1f" % neighbour(c, *rest))
     elif what == "status":
         for line in status(c, rest[0], rest[1]):
             print(line)

@@ -587,6 +587,7 @@ def test_refusals(version, is_old):
                 (donor, "admin", {"cleanupOrphaned": "t.d", "maxTimeMS": 100}, None, 50)):
             same(code_of(node, db, command), old if is_old else new, "%s: %s" % (version, command))
         same(len(donor.find("t", "d")), 0 if is_old else 10, version + ": orphans after cleanupOrphaned")
+        same(len(c.find("t", "d", min={"k": 5}, hint={"k": 1})), 5, "min without max leaves MaxKey out")
         for w, code in ((3, 100), ("nosuch", 79)):
             reply = c.run("t", {"delete": "d", "deletes": [{"q": {"_id": -1}, "limit": 0}], "writeConcern": {"w": w}})
             same(reply["writeConcernError"]["code"], code, "a delete of nothing has a write concern too")

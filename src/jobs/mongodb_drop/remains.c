@@ -109,7 +109,7 @@ static const struct topic {
     const char *note;
 } topics[] = {
     {plan_kept, "not emptied, because documents cannot be deleted one by one"},
-    {plan_orphans, "orphans may stay, because the shards cannot be asked"},
+    {plan_orphans, "orphans may stay, because they could not be counted"},
     {plan_storage, "disk space comes back only with compact"},
     {plan_ttl, "a TTL index deletes expired documents again after a rollback"},
 };

@@ -432,9 +432,9 @@ static enum dr_code add_remains(struct work *w, const bson_t *indexes, struct dr
                                                       (json_int_t)w->storage_bytes, "ttl_index",
                                                       find_ttl_index(indexes)));
     if (w->s->coll.kind == MG_SHARDED && w->query == NULL && !w->may_drop) {
-        struct dr_err why = {0};
+        struct dr_err why = {.msg = "chunks are not measured"};
         uint64_t orphans = 0;
-        bool is_counted = mg_count_orphans(w->s, &orphans, &why) == DR_OK;
+        bool is_counted = w->wants_sizes && mg_count_orphans(w->s, &orphans, &why) == DR_OK;
         bad |= json_object_set_new(entry, "orphans",
                                    is_counted ? json_integer((json_int_t)orphans)
                                               : json_string(why.msg));

@@ -60,11 +60,13 @@ void mg_live_close(struct mg_store *s)
 static enum dr_code end_leg(struct mg_walk *w, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    w->is_end = (!w->has_legs && !w->is_window) || w->leg_upto == NULL;
+    bson_t *missed = mg_walk_missed_key(w);
+    w->is_end = missed == NULL && ((!w->has_legs && !w->is_window) || w->leg_upto == NULL);
     w->looked += w->is_window ? MG_WINDOW_ITEMS : 0;
     if (!w->is_end) {
-        rc = mg_position_jump(&w->at, w->leg_upto, err);
+        rc = mg_position_jump(&w->at, missed != NULL ? missed : w->leg_upto, err);
     }
+    bson_destroy(missed);
     close_cursor(w);
     return rc;
 }

@@ -210,6 +210,32 @@ static bool is_all_of(const bson_t *bound, bson_type_t type)
     return true;
 }
 
+/* A find with min never gives the key that is MaxKey in every field, even without max. That key
+ * has a last leg of its own, which is read by equality. */
+static bool is_top_leg(const struct mg_walk *w)
+{
+    return w->leg_from != NULL && is_all_of(w->leg_from, BSON_TYPE_MAXKEY);
+}
+
+static bool has_min(const struct mg_walk *w)
+{
+    return w->leg_from != NULL && !is_all_of(w->leg_from, BSON_TYPE_MINKEY) && !is_top_leg(w);
+}
+
+bson_t *mg_walk_missed_key(const struct mg_walk *w)
+{
+    bson_iter_t it;
+    if (w->leg_upto != NULL || !has_min(w) || !w->has_positions || has_hashed_part(w->pattern)) {
+        return NULL;
+    }
+    bson_t *key = bson_new();
+    (void)bson_iter_init(&it, w->pattern);
+    while (bson_iter_next(&it)) {
+        (void)bson_append_maxkey(key, bson_iter_key(&it), -1);
+    }
+    return key;
+}
+
 /* The later of two lower bounds; takes both over. NULL is open. */
 static bson_t *later_of(bson_t *a, bson_t *b)
 {
@@ -285,7 +311,7 @@ static enum dr_code set_leg(struct mg_walk *w, struct dr_err *err)
     }
     bson_t *reached = w->at.kind == MG_AT_KEY ? bson_copy(w->at.key) : NULL;
     w->leg_from = later_of(reached, lowest);
-    if (rc == DR_OK && w->has_legs) {
+    if (rc == DR_OK && w->has_legs && !is_top_leg(w)) {
         rc = cut_leg(w, err);
     }
     /* MaxKey itself belongs to the last chunk: no end is better than one that leaves it out. */
@@ -380,7 +406,7 @@ static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
             (void)bson_append_document(&opts, "sort", -1, w->pattern);
         }
     }
-    if (w->leg_from != NULL && !is_all_of(w->leg_from, BSON_TYPE_MINKEY)) {
+    if (has_min(w)) {
         (void)bson_append_document(&opts, "min", -1, w->leg_from);
     }
     if (w->leg_upto != NULL) {
@@ -390,8 +416,13 @@ static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
         append_projection(w, &opts);
     }
     mg_append_collation(c, &opts);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(
-        collection, is_all ? &everything : w->query, &opts, primary);
+    const bson_t *query = is_all ? &everything : w->query;
+    bson_t *top = is_top_leg(w)
+                      ? BCON_NEW("$and", "[", BCON_DOCUMENT(w->leg_from), BCON_DOCUMENT(query), "]")
+                      : NULL;
+    mongoc_cursor_t *cursor =
+        mongoc_collection_find_with_opts(collection, top != NULL ? top : query, &opts, primary);
+    bson_destroy(top);
     mongoc_read_prefs_destroy(primary);
     mongoc_collection_destroy(collection);
     bson_destroy(&opts);
@@ -425,7 +456,7 @@ static enum dr_code cut_window(struct mg_walk *w, struct dr_err *err)
 enum dr_code mg_walk_open(struct mg_walk *w, struct dr_err *err)
 {
     enum dr_code rc = set_leg(w, err);
-    if (rc == DR_OK && !w->is_end && w->query != NULL && w->has_positions) {
+    if (rc == DR_OK && !w->is_end && w->query != NULL && w->has_positions && !is_top_leg(w)) {
         rc = cut_window(w, err);
     }
     if (rc == DR_OK && !w->is_end) {
@@ -433,5 +464,3 @@ enum dr_code mg_walk_open(struct mg_walk *w, struct dr_err *err)
     }
     return rc;
 }
-
-/* Behind the last document of a leg: on to the next one, or the end. */

@@ -37,5 +37,7 @@ bson_t *mg_copy_part(const bson_t *doc, const char *name);
 DR_MUST enum dr_code mg_walk_choose(struct mg_walk *w, struct dr_err *err);
 /* Set the leg that begins at the position and open a cursor on it; is_end when nothing is left. */
 DR_MUST enum dr_code mg_walk_open(struct mg_walk *w, struct dr_err *err);
+/* The highest possible key, if the leg was meant to include it but cannot; otherwise NULL. */
+bson_t *mg_walk_missed_key(const struct mg_walk *w);
 
 #endif
