@@ -245,7 +245,7 @@ def test_move_in_between(c):
     lock = c.find("config", "locks", {"_id": "t.mid"})[0]
     same((len(moving), moving[0]["fromShard"], lock["state"], lock["why"]),
          (1, "a", 2, "Migrating chunk(s) in collection t.mid"), "a running move shows")
-    ops = c.admin(currentOp=1, desc="MoveChunk")["inprog"]
+    ops = c.run("admin", {"currentOp": 1, "command.moveChunk": "t.mid"})["inprog"]
     same(len(ops), 1, "and in currentOp")
     same(c.admin(standin=1, end_move="t.mid")["moved"] > 0, True, "and ends by moving")
     same((c.find("config", "migrations"), c.find("config", "locks", {"_id": "t.mid"})[0]["state"]),
@@ -347,7 +347,7 @@ def test_reading(c):
          [("a", 30, 30), ("b", 30, 30)], "$collStats is told by shard")
     c.standin(set={"migrating": "t.read"})
     ops = c.all("admin", {"aggregate": 1, "cursor": {}, "pipeline": [
-        {"$currentOp": {"allUsers": True}}, {"$match": {"desc": {"$in": ["MoveChunk"]}}}]})
+        {"$currentOp": {"allUsers": True}}, {"$match": {"command.moveChunk": {"$exists": True}}}]})
     same([o["command"]["moveChunk"] for o in ops], ["t.read"], "$currentOp shows a move")
     c.standin(set={"migrating": None})
     same(list(c.run("t", {"distinct": "read", "key": "g"})["values"]), [0, 1, 2], "distinct")
