@@ -81,7 +81,7 @@ clear_faults
 # defect: counts by estimate and stops when the estimate is reached
 sample
 standin '"orphan": {"ns": "'"$T"'.ranged", "shard": "'"$B"'", "documents": [{"_id": 1, "k": 1}, {"_id": 2, "k": 2}]}'
-one_fault '"command": "dataSize", "code": 1, "times": 0'
+one_fault '"command": "dataSize", "on": "router", "code": 1, "times": 0'
 expect 0 "orphans" -- drop ranged
 same "are not counted as erased" "$(done_of 1) $(left ranged)" "603 0"
 same "their shard has removed them" "$(say '{"standin": 1, "digest": "'"$T"'.ranged"}' | grep -o '"orphans": [0-9]*')" '"orphans": 0'
