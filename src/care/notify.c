@@ -107,13 +107,18 @@ static void save(struct dr_notifier *n)
     json_decref(state);
 }
 
+static bool is_blocked(const struct dr_op *op)
+{
+    return op->status == DR_O_BLOCKED || op->status == DR_O_ROLLBACK_BLOCKED;
+}
+
 /* NULL: nothing to tell. */
 static const char *event_of(const struct dr_op *op)
 {
     if (dr_op_status_is_final(op->status)) {
         return "ended";
     }
-    if (op->status == DR_O_BLOCKED || op->status == DR_O_ROLLBACK_BLOCKED) {
+    if (is_blocked(op)) {
         return "blocked";
     }
     const bool is_at_limit = op->status == DR_O_PAUSED && !dr_op_is_paused_by_person(op);
@@ -122,8 +127,32 @@ static const char *event_of(const struct dr_op *op)
     return is_at_limit || is_unapproved ? "needs_person" : NULL;
 }
 
+struct cause {
+    dr_wall_ms at; /* tells this event from an earlier one of the same operation */
+    char text[DR_REASON_BYTES];
+};
+
+static enum dr_code find_cause(struct dr_notifier *n, const struct dr_op *op, struct cause *out,
+                               struct dr_err *err)
+{
+    struct dr_step step;
+    uint32_t count = 0;
+    out->at = op->ended_at != 0 ? op->ended_at : op->progress_at;
+    dr_copy_text(out->text, sizeof out->text, op->wish != DR_WISH_RUN ? op->wish_reason : "");
+    if (!is_blocked(op)) {
+        return DR_OK;
+    }
+    const enum dr_step_status failed = op->status == DR_O_BLOCKED ? DR_S_FAILED : DR_S_UNDO_FAILED;
+    enum dr_code rc = dr_queue_steps(n->queue, op->id, failed, 0, &step, 1, &count, err);
+    if (rc == DR_OK && count > 0) {
+        out->at = step.updated_at;
+        dr_copy_text(out->text, sizeof out->text, step.last_error);
+    }
+    return rc;
+}
+
 static json_t *payload_json(struct dr_notifier *n, const struct dr_op *op, const char *event,
-                            const char *id)
+                            const char *id, const char *reason)
 {
     char at[32];
     char host[DR_NAME_BYTES] = "";
@@ -133,7 +162,7 @@ static json_t *payload_json(struct dr_notifier *n, const struct dr_op *op, const
                    op->kind, op->target,
                    op->status == DR_O_PLANNED ? "waiting for approval"
                                               : dr_op_status_name(op->status),
-                   op->wish_reason[0] != '\0' ? ": " : "", op->wish_reason);
+                   reason[0] != '\0' ? ": " : "", reason);
     return json_pack("{s:s, s:s, s:o, s:s, s:o, s:o, s:o?}", "event", event, "id", id, "text",
                      dr_show_text_json(text), "at", dr_wall_text(dr_wall_now(), at, sizeof at),
                      "host", dr_show_text_json(host), "data",
@@ -165,13 +194,18 @@ static enum dr_code look_at(struct dr_notifier *n, int64_t op_id, json_t *seen, 
     if (event == NULL) {
         return rc == DR_NOT_FOUND ? DR_OK : rc;
     }
-    (void)snprintf(id, sizeof id, "%lld-%s-%lld", (long long)op.id, event,
-                   (long long)(op.ended_at != 0 ? op.ended_at : op.progress_at));
+    struct cause cause;
+    rc = find_cause(n, &op, &cause, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    (void)snprintf(id, sizeof id, "%lld-%s-%lld", (long long)op.id, event, (long long)cause.at);
     if (json_object_set_new(seen, id, json_true()) != 0) {
         return dr_fail_nomem(err);
     }
-    return json_object_get(n->seen, id) != NULL ? DR_OK
-                                                : enqueue(n, payload_json(n, &op, event, id), err);
+    return json_object_get(n->seen, id) != NULL
+               ? DR_OK
+               : enqueue(n, payload_json(n, &op, event, id, cause.text), err);
 }
 
 static void look(struct dr_notifier *n)

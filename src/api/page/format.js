@@ -54,5 +54,6 @@ export function waitingReason(op) {
   if (quarantined(op)) return `Steps in quarantine: ${count(quarantined(op))}`;
   if (!op.approved) return 'Waiting for approval';
   if (op.wish === 'pause') return `Paused by ${op.wish_by}${op.reason && `: ${op.reason}`}`;
-  return op.waiting && `Waiting: ${op.waiting}`;
+  if (op.waiting) return `Waiting: ${op.waiting}`;
+  return op.status === 'queued' ? 'Waiting for a free worker or node' : '';
 }

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// Drops a tenant of one-row chunks at a fixed rate, first unwatched and then with its page open.
+import fs from 'node:fs';
+import {setTimeout as sleep} from 'node:timers/promises';
+import {bigTenant, run, startBrowser, startDaemon} from '../tests/e2e/page/harness.js';
+
+const [chunks, seconds] = process.argv.slice(3).map(Number);
+const ticksPerSecond = Number(run('getconf', 'CLK_TCK'));
+const daemon = await startDaemon(0, '--no-catalog');
+const {id, steps} = await daemon.json('/operations', {...bigTenant(chunks), tuning: {rate: 100}});
+const proc = name => fs.readFileSync(`/proc/${daemon.pid}/${name}`, 'utf8');
+
+async function sample() {
+  const [user, system] = proc('stat').split(' ').slice(13, 15).map(Number);
+  return {cpu: (user + system) / ticksPerSecond, steps: (await daemon.json(`/operations/${id}`)).steps.processed};
+}
+
+async function measure(label) {
+  const first = await sample();
+  await sleep(seconds * 1000);
+  const last = await sample();
+  const rate = key => (last[key] - first[key]) / seconds;
+  const mebibytes = proc('status').match(/VmRSS:\s*(\d+)/)[1] / 1024;
+  console.log(`${label}: ${rate('steps').toFixed()} steps/s, daemon ${(100 * rate('cpu')).toFixed(1)}% of a core, ${mebibytes.toFixed()} MiB`);
+}
+
+console.log(`${steps.total} steps`);
+await measure('unwatched');
+
+const browser = await startBrowser();
+const page = await browser.newPage();
+const devtools = await page.context().newCDPSession(page);
+async function pageMemory() {
+  await devtools.send('HeapProfiler.collectGarbage');
+  const {usedSize} = await devtools.send('Runtime.getHeapUsage');
+  const {nodes} = await devtools.send('Memory.getDOMCounters');
+  return `${(usedSize / 2 ** 20).toFixed(1)} MiB of JavaScript heap, ${nodes} DOM nodes`;
+}
+const begin = Date.now();
+await page.goto(`${daemon.url}/#/operations/${id}`);
+await page.getByText('Steps by node').waitFor();
+console.log(`page with its map after ${Date.now() - begin} ms: ${await pageMemory()}`);
+await measure('watched');
+console.log(`page after ${seconds} s: ${await pageMemory()}`);
+await browser.close();
+process.exit(0);

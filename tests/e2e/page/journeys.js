@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: Apache-2.0
+// An operator's day with the page. Each journey goes on from where the one before ended.
+import assert from 'node:assert/strict';
+import {once} from 'node:events';
+import fs from 'node:fs';
+import http from 'node:http';
+import {PATIENCE_MS, bigTenant, build, run, sql, startBrowser, startDaemon, tokenOf, top, until} from './harness.js';
+
+const screenshots = process.argv[3] === '--screenshots' && process.argv[4];
+const SCREENS = {phone: {width: 390, height: 844}, desk: {width: 1200, height: 900}};
+const MARKUP = '<img src=x onerror=alert(1)>';
+const PEOPLE = {read: 'wall', operate: 'sam', admin: 'kim'};
+const ROWS = 4000;
+const store = `sqlite:${top}/cluster.db`;
+const drop = (database, more) => ({kind: 'tenant.drop', store, database, ...more});
+const checksums = () => [1, 2, 3, 4].map(n => sql(`s${n}.db`, '.sha3sum acme.%')).join();
+
+const webhook = {status: 200, refused: [], received: []};
+const receiver = http.createServer(async (request, response) => {
+  const payload = JSON.parse(Buffer.concat(await request.toArray()));
+  webhook[webhook.status === 200 ? 'received' : 'refused'].push(payload);
+  response.writeHead(webhook.status).end();
+}).listen(0, '127.0.0.1');
+await once(receiver, 'listening');
+const notified = (id, event, status) => until(() => webhook.received.find(
+  payload => payload.operation.id === id && payload.event === event && payload.operation.status === status));
+
+run(`${build}/drover-sample`, top, String(ROWS), 'acme', 'globex', 'initech', 'umbrella');
+fs.mkdirSync(`${top}/data`, {mode: 0o700});
+fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({
+  notify: {webhook: `http://127.0.0.1:${receiver.address().port}/`, command: `tee -a ${top}/hook`},
+  threads: 8, // the slow drop keeps four busy
+  tend: {recover: false, health_every: '2s', daily_at: 'off', weekly_at: 'off'},
+}));
+fs.writeFileSync(`${top}/tokens`,
+  Object.entries(PEOPLE).map(([role, name]) => `${role}:${name}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
+const before = checksums();
+let daemon = await startDaemon(0, '--tokens', `${top}/tokens`);
+
+const browser = await startBrowser();
+const page = await browser.newPage({viewport: SCREENS.desk});
+const problems = [];
+const requested = [];
+page.setDefaultTimeout(PATIENCE_MS);
+page.on('pageerror', error => problems.push(error.stack));
+page.on('console', message => /Content.Security.Policy|Trusted|attribute/i.test(message.text()) && problems.push(message.text()));
+page.on('request', request => requested.push(request.url()));
+
+const visit = place => page.goto(`${daemon.url}/#/${place}`);
+const see = (text, within = 'body') => page.locator(within).getByText(text).first().waitFor();
+const press = (name, within = 'main') => page.locator(within).getByRole('button', {name, exact: true}).first().click();
+const stateIs = state => see(new RegExp(`^${state}$`), 'h1');
+const statusOf = async id => (await daemon.json(`/operations/${id}`)).status;
+
+async function enter(label, text) {
+  await page.getByLabel(label).fill(text);
+  await page.keyboard.press('Enter');
+}
+
+async function signInAs(role) {
+  await press('Sign out', 'header');
+  await enter('Token', tokenOf(role));
+  await see(`${PEOPLE[role]} · ${role}`);
+}
+
+async function checkLayout(view) {
+  for (const [screen, size] of Object.entries(SCREENS)) {
+    await page.setViewportSize(size);
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth) <= size.width, `${view} fits a ${screen}`);
+    for (const colorScheme of screenshots ? ['dark', 'light'] : []) {
+      await page.emulateMedia({colorScheme});
+      await page.screenshot({path: `${screenshots}/${view}-${screen}-${colorScheme}.png`, fullPage: Boolean(process.env.FULL_PAGE)});
+    }
+  }
+}
+
+/** fetch() would not send these headers as given. */
+async function statusWith(headers, method = 'GET') {
+  const [response] = await once(http.request(`${daemon.url}/session`, {method, headers, agent: false}).end(), 'response');
+  return response.resume().statusCode;
+}
+
+const journeys = {
+  async 'browsers get the page, other clients JSON'() {
+    assert.ok((await daemon.json('/')).version);
+    const policy = (await visit('')).headers()['content-security-policy'];
+    assert.match(policy, /default-src 'none'/);
+    assert.doesNotMatch(policy, /unsafe/);
+    await enter('Token', 'wrong');
+    await see('not valid');
+    await checkLayout('sign-in');
+    await enter('Token', tokenOf('operate'));
+    await see('No operations yet');
+  },
+
+  async 'every kind has a form'() {
+    for (const {name, command} of (await daemon.json('/kinds')).kinds.filter(kind => kind.command)) {
+      await visit(`new/${name}`);
+      await see(`New job: ${command.name}`);
+      const shown = await page.locator('main [name]').evaluateAll(inputs => inputs.map(input => input.name));
+      assert.deepEqual(command.options.filter(option => option.key && !shown.includes(option.name)), []);
+    }
+  },
+
+  async 'wrong options are refused, and irreversible plans need an admin'() {
+    const plan = async (options, role) => (await daemon.ask('/plans',
+      {kind: 'tenant.drop', keep: true, options: {store, database: 'acme', ...options}}, role)).status;
+    for (const wrong of [{collection: []}, {collection: ['']}, {colection: 'x'}, {rate: 'fast'}, {drift: '1x'},
+      {'dry-run': true}, {irreversible: 'no'}, {database: undefined}]) {
+      assert.equal(await plan(wrong), 400, JSON.stringify(wrong));
+    }
+    assert.equal(await plan({irreversible: true}, 'operate'), 403);
+    assert.equal(await plan({}, 'read'), 403);
+  },
+
+  async 'a job shows its plan and starts only after its name is typed'() {
+    await visit('new');
+    await page.getByRole('link', {name: /^tenant drop/}).click();
+    await page.fill('[name=store]', store);
+    await page.fill('[name=database]', 'acme');
+    await page.click('summary');
+    await page.fill('[name=rate]', '5');
+    await press('Show the plan');
+    await see('about 4,000');
+    assert.deepEqual((await daemon.json('/operations')).operations, []);
+    await checkLayout('new-job');
+    await press('Continue');
+    await enter('to go on', 'yes');
+    await see('not the name');
+    assert.equal(await statusOf(1), 'planned');
+    assert.equal(checksums(), before);
+    await enter('to go on', 'acme');
+    await stateIs('Running');
+    await see('mean, ms');
+    await see(/^\d+ (min|h|d)/, '.figures');
+  },
+
+  async 'the keyboard pauses and resumes, and focus survives updates'() {
+    await page.locator('dialog').waitFor({state: 'detached'});
+    await page.locator('main').focus();
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('Enter');
+    await see('Paused by api:sam');
+    await page.keyboard.press('Enter');
+    await stateIs('Running');
+  },
+
+  async 'tables and collections show their nodes'() {
+    const node = ['a', 'b', 'c'].map(name => `db-${name}=sqlite:${top}/${name}.db`);
+    ['a', 'b', 'c'].forEach(name => sql(`${name}.db`, 'VACUUM'));
+    const options = {columns: 'id INTEGER PRIMARY KEY', shards: '3', rf: '2', node};
+    const {id} = await daemon.json('/plans', {kind: 'table.create', name: 'users', options, keep: true});
+    await daemon.json(`/operations/${id}/resume`, {});
+    await until(async () => await statusOf(id) === 'done');
+    await visit('tables');
+    await see('db-c');
+    assert.equal(await page.locator('.chips .badge').count(), 6);
+    await checkLayout('tables');
+    await fetch(`${daemon.url}/collections/products`, {
+      method: 'PUT',
+      headers: {'api-key': tokenOf('admin'), 'Content-Type': 'application/json'},
+      body: JSON.stringify({vectors: {size: 2, distance: 'Dot'}, shard_number: 4}),
+    });
+    await visit('collections');
+    await see('products');
+    assert.equal(await page.locator('.chips .badge').count(), 4);
+    await checkLayout('collections');
+  },
+
+  async 'health leads to the quarantine, whose steps can be tried again'() {
+    const job = drop('globex', {collections: ['settings'], tuning: {per_node: 2}}); // beside the slow drop
+    const {id} = await daemon.json('/plans', {job, keep: true});
+    sql('s1.db', `CREATE TRIGGER hold BEFORE DELETE ON "globex.settings" BEGIN SELECT raise(ABORT, 'legal hold'); END`);
+    await daemon.json(`/operations/${id}/resume`, {});
+    assert.match((await notified(id, 'blocked', 'blocked')).text, /has triggers/);
+    await visit('');
+    await see('Steps in quarantine: 1');
+    await checkLayout('operations');
+    await visit('health');
+    await see('What to do');
+    await checkLayout('health');
+    await page.getByRole('link', {name: `#${id}`}).first().click();
+    await see('Remove the cause');
+    await see('has triggers', 'table');
+    await checkLayout('quarantine');
+    sql('s1.db', 'DROP TRIGGER hold');
+    await press('Try again');
+    await stateIs('Done');
+    await visit('health');
+    await press('Recover');
+    await press('Recover', 'dialog');
+    await see('Result of the recovery');
+  },
+
+  async 'tuning lets it finish, and the map fills'() {
+    await visit('operations/1');
+    if (screenshots) {
+      await daemon.json('/operations/1/tune', {rate: 120});
+      await see(/^[5-9]\d%$/);
+    }
+    await see('Steps by node');
+    await checkLayout('operation');
+    await press('Tune');
+    await enter(/^Rate/, 'fast');
+    await see('body.rate', 'dialog');
+    await checkLayout('tune');
+    await enter(/^Rate/, '1M');
+    await stateIs('Done');
+    await until(() => page.locator('.map svg').evaluateAll(rows => rows.every(row => /^Done: \d+$/.test(row.ariaLabel))));
+    assert.equal((await notified(1, 'ended', 'done')).operation.items.done, ROWS);
+  },
+
+  async 'a rollback asks for the name and puts every row back'() {
+    assert.notEqual(checksums(), before);
+    webhook.status = 500;
+    await press('Roll back');
+    await see('puts back 4,000', 'dialog');
+    await checkLayout('rollback');
+    await page.getByLabel('Reason').fill(MARKUP);
+    await enter('to go on', 'acme');
+    await stateIs('Rolled back');
+    await see(MARKUP);
+    assert.equal(checksums(), before);
+  },
+
+  async 'page and notifications survive a killed daemon'() {
+    await until(() => webhook.refused.some(payload => payload.operation.status === 'rolled back'));
+    await daemon.stop('SIGKILL');
+    await see('Not live');
+    webhook.status = 200;
+    daemon = await startDaemon(daemon.port, '--tokens', `${top}/tokens`);
+    await page.getByText('Not live').waitFor({state: 'detached'});
+    await notified(1, 'ended', 'rolled back');
+    assert.equal(webhook.received.filter(({operation}) => operation.id === 1 && operation.status === 'done').length, 1);
+  },
+
+  async 'a limit calls for a person; a reader cannot steer, an admin can'() {
+    const {id} = await daemon.json('/plans', {job: drop('initech'), keep: true});
+    await daemon.json(`/operations/${id}/tune`, {max_items: 10});
+    await daemon.json(`/operations/${id}/resume`, {});
+    await notified(id, 'needs_person', 'paused');
+    await visit(`operations/${id}`);
+    await signInAs('read');
+    await stateIs('Paused');
+    assert.equal(await page.getByRole('button', {name: /Resume|Tune|Stop|Roll back/}).count(), 0);
+    await signInAs('admin');
+    await press('Stop');
+    await press('Stop', 'dialog');
+    await stateIs('Stopped');
+    await visit('health');
+    await press('Clean up');
+    await enter('to go on', 'leftovers');
+    await see('Result of the cleanup');
+  },
+
+  async 'the map of a large plan is small and counts every step'() {
+    await visit('new/job file');
+    await page.fill('[name=job]', JSON.stringify(bigTenant(1500)));
+    await press('Show the plan');
+    await press('Continue');
+    await press('Cancel', 'dialog');
+    const [{id, steps}] = (await daemon.json('/operations')).operations;
+    assert.ok(steps.total >= 1500);
+    for (const rows of Object.values(await daemon.json(`/operations/${id}/map`))) {
+      assert.ok(rows.every(row => row.cells.length <= 128));
+      assert.equal(rows.flatMap(row => row.cells).reduce((sum, cell) => sum + cell[1], 0), steps.total);
+    }
+  },
+
+  async 'the dashboard asks only for metrics that exist'() {
+    const {panels} = JSON.parse(fs.readFileSync(new URL('../../../docs/grafana.json', import.meta.url)));
+    const names = panels.flatMap(panel => panel.targets).flatMap(target => target.expr.match(/drover_\w+/g));
+    const metrics = await until(async () => (await (await daemon.ask('/metrics')).text()).match(/drover_alert_firing/)?.input);
+    assert.deepEqual(names.filter(name => !new RegExp(`^${name}[ {]`, 'm').test(metrics)), []);
+  },
+
+  async 'an open page does not hold up the end, and a run without a daemon notifies too'() {
+    assert.equal(await daemon.stop('SIGTERM'), 0);
+    fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({notify: {command: `tee ${top}/hook`}}));
+    run(`${build}/drover`, 'tenant', 'drop', '--data', `${top}/data`, '--store', store, '--database', 'umbrella',
+      '--collection', 'settings', '--yes', '--quiet');
+    const {event, operation} = JSON.parse(fs.readFileSync(`${top}/hook`));
+    assert.deepEqual([event, operation.target.includes('umbrella'), operation.status], ['ended', true, 'done']);
+  },
+
+  async '10,000 operations are paged and searched, and names stay text'() {
+    sql('data/queue.db', `INSERT INTO operations(operation_group, kind, target, store_url, priority, wish, wish_by,
+        irreversible, plan_hash, archive_days, created_at, started_at, ended_at)
+      SELECT 'old-' || value, 'purge', '${MARKUP} é ' || value, '${store}', 0, 1, 'cron', 1, 0, 0, 1, 1, unixepoch() * 1000 - 864e5
+      FROM generate_series(1, 10000)`);
+    fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({tend: {enabled: false}}));
+    daemon = await startDaemon(daemon.port, '--no-catalog');
+    await visit('');
+    await page.reload();
+    await page.getByRole('link', {name: 'Next'}).click();
+    await see('Previous');
+    assert.equal(await page.locator('.operation').count(), 50);
+    await enter('Search', '> é 4711');
+    await see(`${MARKUP} é 4711`);
+    assert.equal(await page.locator('.operation, main img').count(), 1);
+  },
+
+  async 'other pages are refused, also under a name that points here'() {
+    assert.equal(await statusWith({'Drover-Page': 1, Host: 'localhost:1'}), 200);
+    assert.equal(await statusWith({'Drover-Page': 1, Host: '127.0.0.1.example.test'}), 403);
+    assert.equal(await statusWith({'Drover-Page': 1, 'Sec-Fetch-Site': 'same-site'}), 403);
+    assert.equal(await statusWith({Origin: 'http://example.test', 'Access-Control-Request-Headers': 'drover-page'}, 'OPTIONS'), 403);
+  },
+
+  async 'no script error, no policy violation, no other host, no token in a URL'() {
+    assert.deepEqual(problems, []);
+    assert.deepEqual(requested.filter(url => !url.startsWith(daemon.url) || url.includes(tokenOf(''))), []);
+  },
+};
+
+let passed = 0;
+for (const [name, journey] of Object.entries(journeys)) {
+  try {
+    await journey();
+    passed++;
+  } catch (error) {
+    console.log(`FAIL ${name}\n`, error, problems, await page.innerText('body'));
+    break;
+  }
+}
+const failed = Object.keys(journeys).length - passed;
+console.log(`${passed} passed, ${failed} failed`);
+await browser.close();
+process.exit(failed === 0 ? 0 : 1);
