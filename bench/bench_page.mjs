@@ -1,13 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
-// Drops a tenant of one-row chunks at a fixed rate, first unwatched and then with its page open.
+// Drops the statistics of a service from Redis, one key to a step and at a fixed rate:
+// first unwatched and then with its page open.
+import {once} from 'node:events';
 import fs from 'node:fs';
+import net from 'node:net';
 import {setTimeout as sleep} from 'node:timers/promises';
-import {bigTenant, run, startBrowser, startDaemon} from '../tests/e2e/page/harness.js';
+import {run, start, startBrowser, startDaemon, top, until} from '../tests/e2e/page/harness.js';
 
-const [chunks, seconds] = process.argv.slice(3).map(Number);
+const [stepCount, seconds] = process.argv.slice(3).map(Number);
 const ticksPerSecond = Number(run('getconf', 'CLK_TCK'));
 const daemon = await startDaemon(0, '--no-catalog');
-const {id, steps} = await daemon.json('/operations', {...bigTenant(chunks), tuning: {rate: 100}});
+
+async function startRedis() {
+  const probe = net.createServer().listen(0, '127.0.0.1');
+  await once(probe, 'listening');
+  const port = String(probe.address().port);
+  await once(probe.close(), 'close');
+  const log = `${top}/redis.log`;
+  start('redis-server', '--port', port, '--bind', '127.0.0.1', '--save', '', '--dir', top, '--logfile', log);
+  await until(() => fs.existsSync(log) && fs.readFileSync(log, 'utf8').includes('Ready to accept'));
+  return port;
+}
+
+const port = await startRedis();
+const names = Array.from({length: Math.round(Math.sqrt(stepCount / 2))}, (_, i) => `n${i + 1}`); // erase and verify
+run('redis-cli', '-p', port, 'EVAL', `for a = 1, ${names.length} do for m = 1, ${names.length} do
+  redis.call('SET', 'stats/{service:1}/cinstance:n' .. a .. '/metric:n' .. m .. '/day:20150101', 7) end end`, '0');
+const {id, steps} = await daemon.json('/operations', {
+  kind: 'redis.purge-stats', store: `redis://127.0.0.1:${port}`, services: ['1'], applications: names, metrics: names,
+  from: '2015-01-01', to: '2015-01-01', strategy: 'keys', partition_keys: 1, tuning: {rate: 100},
+  layout: {prefix: 'stats/', sections: [{path: 'stats/{service:$service}/cinstance:$application/metric:$metric', periods: ['day']}]},
+});
 const proc = name => fs.readFileSync(`/proc/${daemon.pid}/${name}`, 'utf8');
 
 async function sample() {

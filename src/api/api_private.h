@@ -114,7 +114,6 @@ struct dr_call {
     struct MHD_Response *stream;
     const char *policy; /* Content-Security-Policy, or NULL */
     char location[64];
-    bool is_text;
     bool is_answered;
 };
 

@@ -8,7 +8,6 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/watch.h"
@@ -78,20 +77,14 @@ static enum dr_code read_list(const struct stream *s, json_t **out, struct dr_er
 static enum dr_code read_one(const struct stream *s, json_t **out, struct dr_err *err)
 {
     struct dr_op op;
-    json_t *explained = NULL;
     enum dr_code rc = dr_queue_op(s->api->serve->queue, s->op_id, &op, err);
-    if (rc == DR_OK) {
-        rc = dr_explain_op_json(s->api->serve->queue, &op, &explained, err);
-    }
     if (rc == DR_OK) {
         /* The charts of an ended operation stop where it ended. */
         const dr_mono_ms until =
             dr_mono_now() - (op.ended_at != 0 ? dr_wall_now() - op.ended_at : 0);
-        *out = json_pack("{s:o, s:O, s:o}", "operation", live_json(s->api, &op), "explanation",
-                         json_object_get(explained, "explanation"), "timeline",
+        *out = json_pack("{s:o, s:o}", "operation", live_json(s->api, &op), "timeline",
                          dr_timeline_json(s->api->timeline, until, op.id));
     }
-    json_decref(explained);
     return rc;
 }
 

@@ -6,6 +6,7 @@ import {button, card, dialog, facts, h, table} from './dom.js';
 import {badge, count, duration, title, when} from './format.js';
 
 const REFRESH_MS = 30000; // each check asks all nodes
+const LEADING_KEYS = ['operation', 'target', 'table', 'node'];
 const RETRIED = ['failed_operations', 'rollback_failures', 'quarantine'];
 
 /** Findings and results differ by type, so they are shown by their shape. */
@@ -19,7 +20,8 @@ function show(value, key = '') {
 }
 
 function detailTable({type, details}, refresh) {
-  const keys = [...new Set(details.flatMap(Object.keys))];
+  const keys = [...new Set([...LEADING_KEYS, ...details.flatMap(Object.keys)])]
+    .filter(key => key !== 'group' && details.some(detail => (detail[key] ?? '') !== ''));
   const action = ({operation: id}) => RETRIED.includes(type) && id && retryButton({id}, refresh);
   return table([...keys.map(key => title(key.replace(/_ms$/, ''))), ''],
     details.map(detail => [...keys.map(key => show(detail[key], key)), action(detail)]));
@@ -49,6 +51,13 @@ async function cleanUp(refresh) {
     dialog('Result of the cleanup', show(await post('cleanup', {what})));
     refresh();
   });
+}
+
+export function healthLink(signal) {
+  const link = h('a', {href: '#/health'});
+  poll(link, 2 * REFRESH_MS, signal,
+    () => get('health').then(report => badge(report.overall_status), () => badge('unknown', 'Health unknown')));
+  return link;
 }
 
 export function healthView({signal}) {

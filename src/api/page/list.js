@@ -4,6 +4,7 @@ import {mainButton} from './actions.js';
 import {may, watch} from './api.js';
 import {VERBATIM, h, render} from './dom.js';
 import {amount, badge, duration, percent, progressBar, rough, toneOf, waitingReason, when, wordsOf} from './format.js';
+import {healthLink} from './health.js';
 
 function pace(op) {
   const {rate, eta_s: eta} = op.progress;
@@ -41,7 +42,7 @@ export function listView({query, signal}) {
     location.hash = `/?${new URLSearchParams({search: input.value})}`;
   }
   return [
-    h('div.heading', h('h1', 'Operations'),
+    h('div.heading', h('h1', 'Operations ', healthLink(signal)),
       h('form.search', {onsubmit}, input, may('operate') && h('a.button.primary', {href: '#/new'}, 'New job'))),
     list,
   ];

@@ -3,7 +3,7 @@
 import {allButtons} from './actions.js';
 import {get, request, watch} from './api.js';
 import {lineChart} from './charts.js';
-import {button, card, facts, h, render} from './dom.js';
+import {button, card, dialog, facts, h, render} from './dom.js';
 import {amount, badge, count, duration, percent, progressBar, rough, toneOf, waitingReason, when, wordsOf} from './format.js';
 import {planView} from './plan.js';
 import {quarantinePanel, stepPanels} from './steps.js';
@@ -17,12 +17,18 @@ function timeFigure({started_at: started, ended_at: ended, progress: {eta_s: eta
   return figure('Time left', eta && duration(eta), eta && eta < 1e9 && when(Date.now() + eta * 1000));
 }
 
+// Only on request: finding the next steps may read most of a large plan.
+async function explain(op) {
+  const {explanation} = await get(`operations/${op.id}/explain`);
+  dialog('What it is doing', explanation.map(line => h('p', line)));
+}
+
 function summary({operation: op}) {
   const reason = waitingReason(op);
   return [
     h('div.heading',
       h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind} · ${op.store}`)),
-      h('div.buttons', allButtons(op))),
+      h('div.buttons', allButtons(op), button('Explain', () => explain(op), {'data-key': 'explain'}))),
     h('section.card',
       h('div.figures',
         figure('Progress', `${percent(op)}%`, amount(op)),
@@ -92,10 +98,10 @@ export async function operationView({name, signal}) {
     document.title = `${percent(op)}% ${op.target} (${op.status}) · drover`;
     render(top, summary(state));
     showCharts(range);
-    render(bottom, state.explanation.map(line => h('div', line)), history(op));
+    render(bottom, history(op));
   });
 
-  const {map, list} = stepPanels(id, signal);
+  const {map, list} = stepPanels(operation, signal);
   const quarantine = quarantinePanel(() => state?.operation ?? operation, signal);
-  return [top, certificate, quarantine, middle, map, card('Details', bottom), card('Plan', planView(plan)), list];
+  return [top, certificate, quarantine, middle, map, list, card('Plan', planView(plan)), card('History', bottom)];
 }

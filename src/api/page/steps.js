@@ -10,6 +10,7 @@ const PAGE_STEPS = 10;
 const REFRESH_MS = 2000;
 // Only states that the queue has an index for; asking for others would read the whole plan each time.
 const FILTERS = {'': 'All', leased: 'Active', waiting: 'Waiting', failed: 'Quarantined', undo_failed: 'Undo failed'};
+const STATE_NAMES = {...FILTERS, created: 'To do', processed: 'Done'};
 
 const readSteps = (id, status, after = 0) =>
   get(`operations/${id}/steps?limit=${PAGE_STEPS}&after=${after}${status && `&status=${status}`}`);
@@ -20,7 +21,7 @@ const stepTable = steps => table(['Step', 'What', 'Node', 'Stage', 'Items', 'Sta
   step.node,
   step.stage,
   step.estimated ? `${count(step.done)} / ${count(step.estimated)}` : count(step.done),
-  badge(step.status),
+  badge(step.status, STATE_NAMES[step.status]),
 ]));
 
 export function quarantinePanel(currentOp, signal) {
@@ -36,10 +37,10 @@ export function quarantinePanel(currentOp, signal) {
   return panel;
 }
 
-export function stepPanels(id, signal) {
+export function stepPanels({id, status: opStatus}, signal) {
   const map = h('section.card');
   const list = h('section.card');
-  let status = '';
+  let status = opStatus === 'running' ? 'leased' : '';
   let trail = [0]; // the `after` of each page on the way here
 
   function show(newStatus, newTrail) {
@@ -52,7 +53,7 @@ export function stepPanels(id, signal) {
       ([value, name]) => button(name, () => show(value, [0]), {'aria-pressed': String(value === status)}));
     return [
       h('div.heading', h('h2', 'Steps'), h('div.tabs', filters)),
-      steps.length > 0 ? stepTable(steps) : h('p.empty', 'No such steps.'),
+      steps.length > 0 ? stepTable(steps) : h('p.empty', 'None at the moment.'),
       h('div.buttons',
         button('Previous', () => show(status, trail.slice(0, -1)), {disabled: trail.length === 1}),
         button('Next', () => show(status, [...trail, next]), {disabled: !next})),

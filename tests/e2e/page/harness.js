@@ -30,10 +30,14 @@ export async function until(condition) {
   throw new Error(`never true: ${condition}`);
 }
 
+/** The process is killed when this one exits. */
+export function start(program, ...words) {
+  children.push(spawn(program, words, {stdio: ['ignore', 'ignore', 'pipe']}));
+  return children.at(-1);
+}
+
 export async function startDaemon(port, ...options) {
-  const child = spawn(`${build}/drover`, ['serve', '--data', `${top}/data`, '--listen', `127.0.0.1:${port}`, ...options],
-    {stdio: ['ignore', 'ignore', 'pipe']});
-  children.push(child);
+  const child = start(`${build}/drover`, 'serve', '--data', `${top}/data`, '--listen', `127.0.0.1:${port}`, ...options);
   let log = '';
   child.stderr.on('data', text => (log += log.length < 1e5 ? text : ''));
   [, port] = await until(() => {

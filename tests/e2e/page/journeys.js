@@ -175,6 +175,7 @@ const journeys = {
     assert.match((await notified(id, 'blocked', 'blocked')).text, /has triggers/);
     await visit('');
     await see('Steps in quarantine: 1');
+    await see('Unhealthy');
     await checkLayout('operations');
     await visit('health');
     await see('What to do');
@@ -195,11 +196,14 @@ const journeys = {
   async 'tuning lets it finish, and the map fills'() {
     await visit('operations/1');
     if (screenshots) {
-      await daemon.json('/operations/1/tune', {rate: 120});
+      await daemon.json('/operations/1/tune', {rate: 90});
       await see(/^[5-9]\d%$/);
     }
     await see('Steps by node');
     await checkLayout('operation');
+    await press('Explain');
+    await see('Operation 1', 'dialog');
+    await press('Close', 'dialog');
     await press('Tune');
     await enter(/^Rate/, 'fast');
     await see('body.rate', 'dialog');
