@@ -8,15 +8,17 @@
 #include "base/str.h"
 #include "engine/queue/sqlite/queue_private.h"
 
+/* iif, because in a result column SQLite evaluates both sides of an AND and would read all steps.
+ */
 #define OP_COLUMNS                                                                                 \
     "id, operation_group, kind, target, store_url, wish, wish_by, wish_reason, priority,"          \
     " irreversible, created_at, started_at, ended_at, progress_at, archive_until,"                 \
     " archive_expired, plan_hash, steps, items_estimated, items_done, items_undone,"               \
     " items_conflict, waiting, tuning_version, archive_days, (SELECT min(stage) FROM stages WHERE" \
     " op_id=operations.id AND open>0), " QUEUE_COUNTS                                              \
-    ", atomic, rollback_to, no_return_from>0 AND EXISTS(SELECT 1 FROM steps WHERE"                 \
+    ", atomic, rollback_to, iif(no_return_from=0, 0, EXISTS(SELECT 1 FROM steps WHERE"             \
     " id>=no_return_from AND id<first_step+operations.steps AND rollback_query IS NULL AND"        \
-    " (status NOT IN (0,6) OR touched))"
+    " (status NOT IN (0,6) OR touched)))"
 
 enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT };
 
