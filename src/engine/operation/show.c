@@ -27,9 +27,21 @@ char *dr_show_when(dr_wall_ms at, char *buf, size_t buf_bytes)
 json_t *dr_show_text_json(const char *text)
 {
     char plain[PLAIN_BYTES];
-    json_t *j = text == NULL ? json_null() : json_string(text);
+    if (text == NULL) {
+        return json_null();
+    }
+    json_t *j = json_string(text);
     if (j != NULL) {
         return j;
+    }
+    /* A text that was cut to fit may end in up to three bytes of a character. */
+    for (size_t bytes = strlen(text), cut = 1; cut <= 3 && cut < bytes; cut++) {
+        if ((text[bytes - cut] & 0x80) == 0) {
+            break;
+        }
+        if ((j = json_stringn(text, bytes - cut)) != NULL) {
+            return j;
+        }
     }
     dr_copy_text(plain, sizeof plain, text);
     for (char *c = plain; *c != '\0'; c++) {
@@ -130,12 +142,14 @@ json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
 {
     char url[URL_BYTES];
     json_t *j =
-        json_pack("{s:I, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:b, s:I}", "id",
-                  (json_int_t)op->id, "group", op->group, "kind", op->kind, "target", op->target,
-                  "store", dr_url_redact(op->store_url, url, sizeof url), "status",
+        json_pack("{s:I, s:o, s:s, s:o, s:o, s:s, s:s, s:o, s:o, s:i, s:b, s:I}", "id",
+                  (json_int_t)op->id, "group", dr_show_text_json(op->group), "kind", op->kind,
+                  "target", dr_show_text_json(op->target), "store",
+                  dr_show_text_json(dr_url_redact(op->store_url, url, sizeof url)), "status",
                   dr_op_status_name(op->status), "wish", dr_wish_name(op->wish), "wish_by",
-                  op->wish_by, "reason", op->wish_reason, "priority", (int)op->priority,
-                  "irreversible", op->is_irreversible ? 1 : 0, "stage", (json_int_t)op->stage);
+                  dr_show_text_json(op->wish_by), "reason", dr_show_text_json(op->wish_reason),
+                  "priority", (int)op->priority, "irreversible", op->is_irreversible ? 1 : 0,
+                  "stage", (json_int_t)op->stage);
     if (j == NULL) {
         return NULL;
     }
@@ -144,7 +158,7 @@ json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
     bad |= add_when(j, "ended_at", op->ended_at);
     bad |= add_when(j, "archive_until", op->archive_until);
     bad |= json_object_set_new(j, "archive_expired", json_boolean(op->is_archive_expired));
-    bad |= json_object_set_new(j, "waiting", json_string(op->waiting));
+    bad |= json_object_set_new(j, "waiting", dr_show_text_json(op->waiting));
     bad |= json_object_set_new(j, "atomic", json_boolean(op->is_atomic));
     bad |= json_object_set_new(j, "past_no_return", json_boolean(op->is_past_no_return));
     bad |= json_object_set_new(j, "rollback_to", json_integer(op->rollback_to));
@@ -248,19 +262,19 @@ void dr_show_op_line(const struct dr_op *op, dr_wall_ms now, struct dr_str *out)
 
 json_t *dr_show_step_json(const struct dr_step *s)
 {
-    json_t *j = json_pack("{s:I, s:I, s:s, s:s, s:I, s:s, s:s, s:I, s:I, s:I, s:I, s:I}", "id",
-                          (json_int_t)s->id, "operation", (json_int_t)s->op_id, "kind",
-                          dr_step_kind_name(s->kind), "status", dr_step_status_name(s->status),
-                          "stage", (json_int_t)s->stage, "node", s->node, "title", s->title,
-                          "tries", (json_int_t)s->tries, "estimated", (json_int_t)s->estimated,
-                          "done", (json_int_t)s->done, "undone", (json_int_t)s->undone,
-                          "duration_ms", (json_int_t)s->duration_ms);
+    json_t *j = json_pack(
+        "{s:I, s:I, s:s, s:s, s:I, s:o, s:o, s:I, s:I, s:I, s:I, s:I}", "id", (json_int_t)s->id,
+        "operation", (json_int_t)s->op_id, "kind", dr_step_kind_name(s->kind), "status",
+        dr_step_status_name(s->status), "stage", (json_int_t)s->stage, "node",
+        dr_show_text_json(s->node), "title", dr_show_text_json(s->title), "tries",
+        (json_int_t)s->tries, "estimated", (json_int_t)s->estimated, "done", (json_int_t)s->done,
+        "undone", (json_int_t)s->undone, "duration_ms", (json_int_t)s->duration_ms);
     if (j == NULL) {
         return NULL;
     }
     int bad = add_when(j, "next_attempt_at", s->next_attempt_at);
     bad |= json_object_set_new(j, "lease_owner", json_string(s->lease_owner));
-    bad |= json_object_set_new(j, "last_error", json_string(s->last_error));
+    bad |= json_object_set_new(j, "last_error", dr_show_text_json(s->last_error));
     bad |= json_object_set_new(j, "waits_because", json_string(s->waits_because));
     if (bad != 0) {
         json_decref(j);
