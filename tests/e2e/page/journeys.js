@@ -271,6 +271,15 @@ const journeys = {
     }
   },
 
+  async 'reading an operation does not read its steps'() {
+    const [{id}] = (await daemon.json('/operations')).operations;
+    sql('data/queue.db', `UPDATE steps SET query = query || printf('%3000s', '') WHERE op_id = ${id}`); // 12 MB
+    const bytesRead = () => Number(fs.readFileSync(`/proc/${daemon.pid}/io`, 'utf8').match(/rchar: (\d+)/)[1]);
+    const first = bytesRead();
+    for (let i = 0; i < 40; i++) await daemon.json(`/operations/${id}`);
+    assert.ok(bytesRead() - first < 150e6);
+  },
+
   async 'the dashboard asks only for metrics that exist'() {
     const {panels} = JSON.parse(fs.readFileSync(new URL('../../../docs/grafana.json', import.meta.url)));
     const names = panels.flatMap(panel => panel.targets).flatMap(target => target.expr.match(/drover_\w+/g));
@@ -292,10 +301,12 @@ const journeys = {
         irreversible, plan_hash, archive_days, created_at, started_at, ended_at)
       SELECT 'old-' || value, 'purge', '${MARKUP} é ' || value, '${store}', 0, 1, 'cron', 1, 0, 0, 1, 1, unixepoch() * 1000 - 864e5
       FROM generate_series(1, 10000)`);
+    sql('data/queue.db', `UPDATE operations SET target = '${'ü'.repeat(100)}' WHERE id = 1`); // cut within a character
     fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({tend: {enabled: false}}));
     daemon = await startDaemon(daemon.port, '--no-catalog');
     await visit('');
     await page.reload();
+    await see('üüü');
     await page.getByRole('link', {name: 'Next'}).click();
     await see('Previous');
     assert.equal(await page.locator('.operation').count(), 50);
