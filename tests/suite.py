@@ -100,7 +100,8 @@ def choose_tasks(is_soak, is_wanted):
     npm = Task("fetch npm clients",
                ["sh", "-c", "mkdir -p build/npm && cd build/npm && for lock in ../../tests/e2e/*/package-lock.json; do "
                 "cp ${lock%/*}/package*.json . && "
-                "timeout 300 npm ci --ignore-scripts --no-audit --no-fund --prefer-offline || exit; done"], is_test=False)
+                "timeout 300 npm ci --ignore-scripts --no-audit --no-fund --prefer-offline || exit; done"],
+               is_test=False)
     builds = [npm, program]
     tests = [Task(name, one + command.split(), needs)
              for name, command, needs in scripts(is_soak, program, npm) if is_wanted(name)]

@@ -166,7 +166,7 @@ enum dr_code dr_hook_run(const char *command, const char *text, struct dr_err *e
         return dr_fail_nomem(err);
     }
     split_words(copy, word, WORDS_MAX);
-    int failed = start_program(word, input, &pid);
+    int failed = word[0] == NULL ? ENOENT : start_program(word, input, &pid);
     (void)close(input);
     enum dr_code rc = failed != 0
                           ? dr_fail(err, DR_NOT_FOUND, "%s: %s", word[0], strerrordesc_np(failed))
