@@ -91,7 +91,7 @@ def test_kills_at_fault_points_change_nothing(site):
         site.purge(*options, "--idempotency-key", "k")
         check_purged(site, schema)
         if point in back:
-            nth = 3 if is_put or point.startswith("family") else 1
+            nth = 2 if is_put or point.startswith("family") else 1  # the rows need at least two batches
             site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT=f"{point}@{nth}=kill")
         roll_back(site, schema.before)
     site.forget()
@@ -276,6 +276,17 @@ def check_set_default(site):
     site.purge(*LEFT, "--batch-max", "15")
     same(site.numbers("SELECT u FROM posts"), [2, 4])
     roll_back(site, before)
+
+
+def sqlite_test_it_runs_again_after_a_partial_rollback(site):
+    schema = Schema("cycle").load(site)
+    site.purge(*schema.options)
+    site.drover(*ROLLBACK, "--to", "1")
+    same(site.content(), schema.before)
+    site.drover(*GO_ON)
+    same(site.content(), schema.after)
+    site.drover("archive", "verify", "1")
+    roll_back(site, schema.before)
 
 
 def sqlite_test_guards(site):

@@ -14,7 +14,8 @@ enum {
     ROWS_MAX = 100000,
     SHRINK_FACTOR = 4,
     FILL_PERCENT = 85, /* of the budget, since families differ in size */
-    PATIENT_PASS = 2,  /* from this pass on, locks are waited for */
+    PATIENT_PASS = 2,  /* from this pass on, locked chosen rows are waited for */
+    TRIES_BEFORE_INSISTING = 3,
 };
 
 static uint64_t clamp(uint64_t n, uint64_t max)
@@ -41,6 +42,14 @@ static bool is_patient(const struct fam_run *r)
     return r->state.pass >= PATIENT_PASS || r->state.is_begun;
 }
 
+/* Waiting for a child while holding its parent can deadlock the application, so it is the last
+ * resort. */
+static bool is_insisting(const struct fam_run *r)
+{
+    return r->state.pass >= PATIENT_PASS + TRIES_BEFORE_INSISTING ||
+           r->lease->tries >= TRIES_BEFORE_INSISTING;
+}
+
 /* Locks the rows that the job still selects. A subquery may look at children that are already
  * gone, so it is not asked again about a family that is partly erased. IS TRUE keeps the
  * optimizer to the key's index. */
@@ -58,7 +67,7 @@ static struct fam_rows lock_roots(struct fam_run *r, const struct fam_rows *keys
     if (is_skipping && locked.count < keys->count && fam_keys_matching(r, keys) > locked.count) {
         r->state.needs_pass = true;
     }
-    fam_set(db, is_patient(r) ? NULL : db->sql->brief_wait);
+    fam_set(db, is_insisting(r) ? NULL : db->sql->brief_wait);
     return locked;
 }
 
@@ -103,7 +112,8 @@ static uint64_t count_frame(struct fam_run *r)
         bool is_deleted = json_object_get(section, "reset") == NULL;
         json_t **counts = is_deleted ? &r->state.deleted : &r->state.changed;
         uint64_t rows = fam_count(section, "rows");
-        dr_json_put(counts, table, json_integer((json_int_t)(fam_count(*counts, table) + rows)));
+        uint64_t total = fam_count(*counts, table) + rows;
+        dr_json_put(counts, table, json_integer((json_int_t)total));
         deleted += is_deleted ? rows : 0;
     }
     r->state.done += (json_int_t)deleted;
