@@ -118,10 +118,11 @@ done
 
 # What a foreground client feels: GETs a millisecond apart, before and while drover purges.
 refill
-$tool latency "$port" 3 "$dir/lat-before"
-by_scan_slow() { by_scan --rate 100000; }
-by_scan_slow &
-purge=$!
-$tool latency "$port" 3 "$dir/lat-during"
-wait $purge
-printf 'foreground GET, ms (p50 p99 max): before %s, during a scan purge at 100,000 keys/s %s\n' "$(cat "$dir/lat-before")" "$(cat "$dir/lat-during")"
+rm -f "$dir/lat-during.stop"
+$tool latency "$port" 2 "$dir/lat-before"
+$tool latency "$port" 3600 "$dir/lat-during" &
+client=$!
+by_scan --note latency
+touch "$dir/lat-during.stop"
+wait $client
+printf 'foreground GET, ms (p50 p99 max): before %s, during a scan purge at default settings %s\n' "$(cat "$dir/lat-before")" "$(cat "$dir/lat-during")"

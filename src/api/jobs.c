@@ -212,7 +212,7 @@ enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
                        route->config_key);
     }
     json_t *asked = NULL;
-    json_t *job = json_pack("{s:b}", "allow_scan", route->allows_scan);
+    json_t *job = json_pack("{s:b, s:b}", "allow_scan", route->allows_scan, "must_exist", true);
     enum dr_code rc = read_form(c, kind, &asked, err);
     if (rc == DR_OK &&
         (json_object_update(job, section) != 0 || json_object_update(job, asked) != 0)) {
@@ -221,6 +221,9 @@ enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
     if (rc == DR_OK) {
         bool is_configured = json_is_true(json_object_get(section, "irreversible"));
         rc = submit(c, json_incref(job), asked, is_configured, err);
+    }
+    if (rc == DR_NOT_FOUND) {
+        c->place = DR_AT_DATA; /* the path names what is missing: 404 */
     }
     json_decref(job);
     json_decref(asked);

@@ -26,6 +26,7 @@ static const struct {
 #endif
 #ifdef DROVER_STORE_REDIS
     {"redis", dr_store_redis_ops},
+    {"rediss", dr_store_redis_ops},
 #endif
 #ifdef DROVER_STORE_MONGODB
     {"mongodb", dr_store_mongodb_ops},

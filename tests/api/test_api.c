@@ -152,7 +152,8 @@ static void a_purge_of_statistics_names_every_bad_field_and_stores_nothing(void 
         const char *field;
     } bad[] = {
         {"{\"applications\":\"a\",\"metrics\":[\"m\"],\"from\":10,\"to\":20}", "applications"},
-        {"{\"applications\":[\"a\",7],\"metrics\":[\"m\"],\"from\":10,\"to\":20}", "applications"},
+        {"{\"applications\":[\"a\",7.5],\"metrics\":[\"m\"],\"from\":10,\"to\":20}",
+         "applications"},
         {"{\"applications\":[],\"metrics\":{},\"from\":10,\"to\":20}", "metrics"},
         {"{\"applications\":[],\"metrics\":[null],\"from\":10,\"to\":20}", "metrics"},
         {"{\"metrics\":[\"m\"],\"users\":3,\"from\":10,\"to\":20}", "users"},

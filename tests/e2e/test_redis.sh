@@ -35,7 +35,7 @@ expect 4 "from zero" 'from' -- "$drover" redis purge-stats $url --service 1006 -
 expect 4 "to is no time" 'to' -- "$drover" redis purge-stats $url --service 1006 --metric m0 --from 10 --to soon --yes
 job list '{"kind":"redis.purge-stats","store":"redis://127.0.0.1:'"$a"'","services":["1006"],"applications":"app0","metrics":["m0"],"from":10,"to":20}'
 expect 4 "applications that are no list" 'applications' -- "$drover" run "$top/list" --yes
-job lists '{"kind":"redis.purge-stats","store":"redis://127.0.0.1:'"$a"'","services":["1006"],"metrics":[7],"from":10,"to":20}'
+job lists '{"kind":"redis.purge-stats","store":"redis://127.0.0.1:'"$a"'","services":["1006"],"metrics":[7.5],"from":10,"to":20}'
 expect 4 "metrics that are no texts" 'metrics' -- "$drover" run "$top/lists" --yes
 expect 4 "no service and no mark" 'service' -- "$drover" redis purge-stats $url --metric m0 $period --yes
 expect 5 "a server that is not there" -- "$drover" redis purge-stats --url redis://127.0.0.1:1 --service 1006 --metric m0 $period --yes
@@ -197,4 +197,21 @@ same "both are gone again" "$($tool count "$n1" "$n2" "$n3" 'stats/{service:[13]
 same "the third stays" "$($tool count "$n1" "$n2" "$n3" 'stats/{service:2007}*')" 2360
 expect 0 "rollback in the cluster" -- "$drover" rollback 2 --yes --quiet
 same "all is back again" "$($tool digest "$n1" "$n2" "$n3")" "$whole"
+
+# A cluster that prefers host names and has none, and a service that keeps writing into the period.
+for n in "$n1" "$n2" "$n3"; do redis-cli -p "$n" config set cluster-preferred-endpoint-type hostname >/dev/null; done
+expect 0 "nodes without a host name are reached" -- purge --url "redis://127.0.0.1:$n1" --service 3008 --allow-scan --yes --quiet
+same "and purged" "$($tool count "$n1" "$n2" "$n3" 'stats/{service:3008}*')" 0
+for n in "$n1" "$n2" "$n3"; do redis-cli -p "$n" config set cluster-preferred-endpoint-type ip >/dev/null; done
+touch "$top/live"
+$tool traffic 2007 "$top/live" | redis-cli -c -p "$n1" >/dev/null &
+writer=$!
+redis-cli -c -p "$n1" sadd set_with_services_marked_for_deletion 1006 >/dev/null
+expect 0 "marked services beside traffic" -- purge --url "redis://127.0.0.1:$n1" --marked --yes --quiet
+expect 0 "a period that is being written" -- \
+    purge --url "redis://127.0.0.1:$n1" --service 2007 --from 2019-01-01 --to 2999-01-01 --allow-scan --yes --quiet
+rm "$top/live"
+wait "$writer"
+same "both are gone" "$($tool count "$n1" "$n2" "$n3" 'stats/*:2019*')" 0
+same "no hit is lost" "$(redis-cli -c -p "$n1" get 'stats/{service:2007}/metric:hits/eternity')" "$(cat "$top/live.hits")"
 finish

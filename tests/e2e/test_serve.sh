@@ -165,6 +165,8 @@ if "$drover" version | grep -qw redis && command -v redis-server >/dev/null; the
     truth "no marked service is a success" http 200 POST /operations \
         "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://127.0.0.1:$redis\",\"marked\":true}"
     truth "with nothing due" has '"nothing_due":true'
+    truth "an unknown service, without a body" http 404 DELETE /services/nobody/stats
+    truth "is called so" has 'service not found'
     truth "nothing was stored" http 404 GET /operations/5
     truth "one application" http 202 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}" "Idempotency-Key: s-1"
     truth "the next ones" http 202 DELETE /services/1006/stats "{\"applications\":[\"a2\",\"a3\"],$span}" "Idempotency-Key: s-2"

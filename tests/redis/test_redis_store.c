@@ -14,10 +14,21 @@ static void open_refuses_a_broken_url_and_hides_the_password(void **state)
 {
     (void)state;
     static const char *const bad[] = {
-        "redis://u:geheim@",          "redis://u:geheim@host:port", "redis://u:ge%zzheim@h:1",
-        "redis://u:geheim@h:1/x",     "redis://u:geheim@h:1,,h:2",  "redis://u:geheim@h:70000",
-        "redis://u:geheim@[::1:6379", "redis://u:geheim@h:1,h:1",   "redis://u:geheim@a:b:c",
+        "redis://u:geheim@",
+        "redis://u:geheim@host:port",
+        "redis://u:ge%zzheim@h:1",
+        "redis://u:geheim@h:1/x",
+        "redis://u:geheim@h:1,,h:2",
+        "redis://u:geheim@h:70000",
+        "redis://u:geheim@[::1:6379",
+        "redis://u:geheim@h:1,h:1",
+        "redis://u:geheim@a:b:c",
         "redis://u:geheim%00@h:1",
+        "redis://u:geheim@h:1?nonsense=1",
+        "redis://u:geheim@h:1?cacert=/ca.pem",
+        "rediss://u:geheim@h:1?cacert=ca.pem",
+        "redis://u:geheim@h:1?hold_us=x",
+        "redis://h:1?socket=/s&sentinel_password=geheim",
     };
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct dr_store *s = NULL;
@@ -371,13 +382,90 @@ static void restore_overwrites_only_when_asked(void **state)
     close_store();
 }
 
+static const char job_dumped[] = JOB("[\"s1\"]", ",\"types\":[\"string\",\"hash\"]");
+
+static void equal_contents_are_no_conflict_whatever_their_dump(void **state)
+{
+    (void)state;
+    struct server *v = start_server(NULL);
+    tell(v, "HSET %s a 1 b 2", nth_key(job_s1, 1));
+    tell(v, "HSET %s a 1 b 2", nth_key(job_s1, 2));
+    open_on(v);
+    struct dr_range r = by_keys(v, job_dumped);
+    scan_one(&r, 1000, true);
+    must(dr_store_erase(store, &r, batch, &tally, &err));
+    tell(v, "HSET %s b 2 a 1", nth_key(job_s1, 1));
+    tell(v, "HSET %s b 1 a 2", nth_key(job_s1, 2));
+    must(dr_store_restore(store, &r, batch, &tally, &err));
+    assert_int_equal(tally.same, 1);
+    assert_int_equal(tally.conflicts, 1);
+    assert_int_equal(number(v, "DBSIZE"), 2);
+    close_store();
+}
+
+static void strings_are_compared_with_and_without_scripts(void **state)
+{
+    (void)state;
+    struct server *v = start_server(NULL);
+    open_on(v);
+    struct dr_range r = by_keys(v, job_s1);
+    for (int round = 0; round < 2; round++) {
+        tell(v, "MSET %s %s %s 1 %s 1", nth_key(job_s1, 0), "", nth_key(job_s1, 1),
+             nth_key(job_s1, 2));
+        at.len = 0;
+        scan_one(&r, 1000, true);
+        tell(v, "INCR %s", nth_key(job_s1, 1));
+        tell(v, "DEL %s", nth_key(job_s1, 2));
+        tell(v, "RPUSH %s 1", nth_key(job_s1, 2));
+        must(dr_store_erase(store, &r, batch, &tally, &err));
+        assert_int_equal(tally.erased, 1);
+        assert_int_equal(tally.changed, 2);
+        must(dr_store_restore(store, &r, batch, &tally, &err));
+        assert_int_equal(tally.restored, 1);
+        assert_int_equal(tally.conflicts, 2);
+        tell(v, "ACL SETUSER default -eval");
+    }
+    close_store();
+}
+
+static void a_spot_check_is_enough_until_the_server_is_replaced(void **state)
+{
+    (void)state;
+    char spec[1024];
+    struct dr_survey *survey = NULL;
+    const struct dr_budget check = {.items_max = 100000, .bytes_max = 1 << 20, .is_check = true};
+    struct server *v = start_server(NULL);
+    tell(v, "DEBUG POPULATE 100001");
+    open_on(v);
+    json_t *extra = json_loads(extra_of(job_s1, &survey), 0, NULL);
+    (void)snprintf(
+        spec, sizeof spec, JOB("[\"s1\"]", ",\"planned_on\":{\"servers\":\"%s\"}"),
+        json_string_value(json_object_get(json_object_get(extra, "planned_on"), "servers")));
+    json_decref(extra);
+    dr_survey_destroy(survey);
+    struct dr_range r = by_keys(v, spec);
+    at.len = 0;
+    must(dr_store_scan(store, &r, &check, &at, batch, &err));
+    assert_int_equal(batch->looked, r.length); /* a mark depends on it */
+    r.is_live = true;
+    must(dr_store_scan(store, &r, &check, &at, batch, &err));
+    assert_true(batch->is_end && batch->looked < r.length);
+    tell(v, "SET %s 1", nth_key(spec, 0));
+    must(dr_store_scan(store, &r, &check, &at, batch, &err));
+    assert_false(batch->is_end);
+    tell(v, "DEBUG CHANGE-REPL-ID");
+    must(dr_store_scan(store, &r, &check, &at, batch, &err));
+    assert_int_equal(batch->looked, r.length);
+    close_store();
+}
+
 static void a_payload_the_server_cannot_read_is_unsupported(void **state)
 {
     (void)state;
     struct server *v = start_server(NULL);
     tell(v, "SET %s 1", nth_key(job_s1, 5));
     open_on(v);
-    struct dr_range r = by_keys(v, job_s1);
+    struct dr_range r = by_keys(v, job_dumped);
     scan_one(&r, 1000, true);
     must(dr_store_erase(store, &r, batch, &tally, &err));
     /* The payload's checksum is its last eight bytes, in front of the encoded null of the expiry.
@@ -546,6 +634,9 @@ int main(void)
         T(a_restarted_server_is_scanned_from_the_start),
         T(values_and_absolute_expiry_survive_undo),
         T(restore_overwrites_only_when_asked),
+        T(equal_contents_are_no_conflict_whatever_their_dump),
+        T(strings_are_compared_with_and_without_scripts),
+        T(a_spot_check_is_enough_until_the_server_is_replaced),
         T(a_payload_the_server_cannot_read_is_unsupported),
         T(what_changes_between_read_and_erase_is_left_alone),
         T(a_batch_longer_than_the_watched_part_is_erased_whole),

@@ -149,7 +149,7 @@ static void commands_are_only_those_of_the_marked_set(void **state)
     close_store();
 }
 
-static void health_sees_forks_memory_and_replicas(void **state)
+static void health_minds_forks_unless_told_but_not_full_memory(void **state)
 {
     (void)state;
     struct dr_health h;
@@ -158,15 +158,9 @@ static void health_sees_forks_memory_and_replicas(void **state)
     must(dr_store_health(store, v->name, &h, &err));
     assert_true(h.is_ok);
     assert_int_equal(h.valid_ms, 1000);
-    tell(v, "CONFIG SET maxmemory 1200000");
+    tell(v, "CONFIG SET maxmemory 1");
     must(dr_store_health(store, v->name, &h, &err));
-    if (h.is_ok) {
-        tell(v, "CONFIG SET maxmemory 900000");
-        must(dr_store_health(store, v->name, &h, &err));
-    }
-    assert_false(h.is_ok);
-    assert_has(h.reason, "memory");
-    assert_true(h.wait_hint_ms > 0);
+    assert_true(h.is_ok);
     tell(v, "CONFIG SET maxmemory 0");
     tell(v, "DEBUG POPULATE 200 key 100000");
     tell(v, "CONFIG SET rdb-key-save-delay 20000");
@@ -174,6 +168,13 @@ static void health_sees_forks_memory_and_replicas(void **state)
     must(dr_store_health(store, v->name, &h, &err));
     assert_false(h.is_ok);
     assert_has(h.reason, "fork");
+    assert_true(h.wait_hint_ms > 0);
+    close_store();
+    char url[128];
+    (void)snprintf(url, sizeof url, "redis://%s?wait_for_fork=0&max_ping_ms=0", v->name);
+    open_store(url);
+    must(dr_store_health(store, v->name, &h, &err));
+    assert_true(h.is_ok);
     kill_server(v);
     enum dr_code rc = dr_store_health(store, v->name, &h, &err);
     assert_int_equal(rc, DR_UNREACHABLE);
@@ -189,6 +190,8 @@ static void health_sees_a_replica_that_lags(void **state)
     open_on(v);
     must(dr_store_health(store, v->name, &h, &err));
     assert_true(h.is_ok);
+    tell(v, "SET acknowledged 1");
+    assert_int_equal(number(v, "WAIT 1 %d", WAIT_MS_MAX), 1);
     (void)kill(replica->pid, SIGSTOP);
     tell(v, "CONFIG SET client-output-buffer-limit %s", "replica 0 0 0");
     tell(v, "DEBUG POPULATE 1 filler 10");
@@ -201,6 +204,41 @@ static void health_sees_a_replica_that_lags(void **state)
     assert_false(h.is_ok);
     assert_has(h.reason, "replica");
     (void)kill(replica->pid, SIGCONT);
+    close_store();
+}
+
+static void a_replica_that_never_acknowledges_is_ignored(void **state)
+{
+    (void)state;
+    char url[128];
+    struct dr_health h;
+    struct server *v = start_server("--repl-diskless-sync", "no", NULL);
+    redisContext *tap = redisConnect("127.0.0.1", v->port);
+    assert_int_equal(write(tap->fd, "SYNC\r\n", 6), 6);
+    dr_mono_ms start = dr_mono_now();
+    while (strstr(text_of(v, "INFO replication"), "state=online") == NULL) {
+        assert_true(dr_mono_now() - start < WAIT_MS_MAX);
+        (void)dr_wait_ms(20, NULL, NULL);
+    }
+    tell(v, "SET ahead 1");
+    (void)snprintf(url, sizeof url, "redis://%s?max_lag_bytes=1&max_ping_ms=0", v->name);
+    open_store(url);
+    must(dr_store_health(store, v->name, &h, &err));
+    assert_true(h.is_ok);
+    redisFree(tap);
+    close_store();
+}
+
+static void too_many_clients_is_worth_another_try(void **state)
+{
+    (void)state;
+    struct dr_health h;
+    struct server *v = start_server(NULL);
+    tell(v, "CONFIG SET maxclients 1");
+    open_on(v);
+    assert_int_equal(dr_code_retry(dr_store_health(store, v->name, &h, &err)), DR_RETRY_LATER);
+    tell(v, "CONFIG SET maxclients 10");
+    must(dr_store_health(store, v->name, &h, &err));
     close_store();
 }
 
@@ -294,8 +332,10 @@ int main(void)
         T(a_demoted_primary_is_unreachable_and_not_written),
         T(a_loading_server_is_busy),
         T(commands_are_only_those_of_the_marked_set),
-        T(health_sees_forks_memory_and_replicas),
+        T(health_minds_forks_unless_told_but_not_full_memory),
         T(health_sees_a_replica_that_lags),
+        T(a_replica_that_never_acknowledges_is_ignored),
+        T(too_many_clients_is_worth_another_try),
         T(memory_that_runs_short_anywhere_is_said_and_nothing_leaks),
         T(a_hundred_thousand_keys_are_erased_at_speed),
     };

@@ -5,14 +5,17 @@
   redis_tool.py port                          a free loopback port
   redis_tool.py fill PORT SERVICE [APPS [METRICS [DAYS]]]   statistics as a gateway writes them, from 2019-12-10
   redis_tool.py odd PORT SERVICE              keys that look alike and must survive
+  redis_tool.py traffic SERVICE FILE          prints the commands of hits until FILE is removed; count to FILE.hits
   redis_tool.py digest PORT... [--but PATTERN]   SHA-256 of every key, type, value and expiry, sorted
   redis_tool.py count PORT... PATTERN         keys that match
   redis_tool.py proxy LISTEN PORT MODE        pass bytes on; MODE: noscan | cut:N | delay:MS
   redis_tool.py latency PORT SECONDS FILE     GETs once a millisecond; writes p50, p99 and max in ms to FILE
+                                              (ends early when FILE.stop exists)
 """
 import datetime
 import fnmatch
 import hashlib
+import os
 import socket
 import sys
 import threading
@@ -131,6 +134,26 @@ def odd(port, service):
     print(12)
 
 
+def traffic(service, file):
+    """As 3scale's backend counts a hit: every granularity of service and application; minutes expire."""
+    hits = 0
+    while hits == 0 or os.path.exists(file):
+        now = datetime.datetime.now(datetime.timezone.utc).replace(second=0)
+        for owner in ("", "/cinstance:live"):
+            buckets = [p for p in periods(now, bool(owner)) if not p.startswith("hour")]
+            for what in ("metric:hits", "response_code:200", "response_code:2XX"):
+                stem = "stats/{service:%s}%s/%s/" % (service, owner, what)
+                for bucket in buckets + ["hour:" + period_text(now.replace(minute=0), True)]:
+                    print("INCRBY %s%s 1" % (stem, bucket))
+                if owner:
+                    minute = stem + "minute:" + period_text(now, True)
+                    print("INCRBY %s 1\nEXPIRE %s 180" % (minute, minute), flush=True)
+        hits += 1
+        time.sleep(0.02)
+    with open(file + ".hits", "w", encoding="utf-8") as f:
+        print(hits, file=f)
+
+
 def digest(ports, but):
     lines = []
     for port in ports:
@@ -208,7 +231,7 @@ def latency(port, seconds, file):
     r.call("SET", "foreground", "1")
     took = []
     end = time.monotonic() + seconds
-    while time.monotonic() < end:
+    while time.monotonic() < end and not (took and os.path.exists(file + ".stop")):
         begin = time.monotonic()
         r.call("GET", "foreground")
         took.append((time.monotonic() - begin) * 1000)
@@ -231,6 +254,8 @@ def main():
         fill(int(args[0]), args[1], *map(int, args[2:]))
     elif what == "odd":
         odd(int(args[0]), args[1])
+    elif what == "traffic":
+        traffic(args[0], args[1])
     elif what == "digest":
         but = args[args.index("--but") + 1] if "--but" in args else None
         digest([int(a) for a in args if a.isdigit()], but)

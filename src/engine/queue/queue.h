@@ -250,9 +250,10 @@ struct dr_lease_rules {
 DR_MUST enum dr_code dr_queue_lease(struct dr_queue *q, const struct dr_lease_rules *rules,
                                     struct dr_lease *lease, uint32_t max, uint32_t *count_out,
                                     struct dr_err *err);
-/* Whether an operation of higher priority has a step that could run on the lease's node now. */
+/* Whether an operation of higher priority has a step that could run on the lease's node now, or
+ * with `is_any_node` on any node that has room. */
 DR_MUST enum dr_code dr_queue_is_outranked(struct dr_queue *q, const struct dr_lease_rules *rules,
-                                           const struct dr_lease *l, bool *is_out,
+                                           const struct dr_lease *l, bool is_any_node, bool *is_out,
                                            struct dr_err *err);
 /* Prolong; DR_LOST when it is somebody else's by now. Durable. */
 DR_MUST enum dr_code dr_queue_renew(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/str.h"
 #include "base/unicode.h"
@@ -39,7 +40,8 @@ static enum dr_code guard_configured(const char *name, const struct dr_protect *
     const uint32_t count = protect == NULL ? 0 : protect->count;
     assert(count <= DR_PROTECT_MAX);
     for (uint32_t i = 0; i < count; i++) {
-        if (is_protected_by(protect->pattern[i], name)) {
+        /* A job that names "*" means every name, so any pattern applies. */
+        if (strcmp(name, "*") == 0 || is_protected_by(protect->pattern[i], name)) {
             return refuse_name(name, protect->pattern[i], "\"protect\" of the configuration", err);
         }
     }

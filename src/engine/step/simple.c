@@ -1,8 +1,50 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Steps of one batch: verify a range, run a text command. */
+/* Verifies a range; runs a command. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "engine/step/step_private.h"
+
+enum { CHECK_ITEMS = 10000 };
+
+static enum dr_code begin_verify(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_progress_mark *m = &run->lease->mark;
+    if (m->cursor_len > 0 && m->cursor_len <= DR_CURSOR_BYTES_MAX) {
+        memcpy(run->cursor.data, m->cursor, m->cursor_len);
+        run->cursor.len = (uint32_t)m->cursor_len;
+    }
+    return dr_step_parse(run, err);
+}
+
+/* A key store can only count by reading, so it does that in batches, between which brakes and more
+ * urgent work get their turn. The count is not saved, so the saved cursor stops at the first find.
+ */
+static enum dr_code count_some(struct dr_step_run *run, const struct dr_budget *budget,
+                               uint64_t *rows_out, bool *is_end_out, struct dr_err *err)
+{
+    struct dr_store *store = run->env->session.store;
+    struct dr_batch *b = run->env->batch;
+    if ((dr_store_can(store) & (DR_CAN_KEY_LIST | DR_CAN_INDEX)) != DR_CAN_KEY_LIST) {
+        return dr_store_count(store, &run->spec.range, rows_out, err);
+    }
+    const struct dr_budget own = {.items_max = CHECK_ITEMS,
+                                  .bytes_max = budget->bytes_max,
+                                  .ms_max = budget->ms_max,
+                                  .is_check = true};
+    enum dr_code rc = dr_store_scan(store, &run->spec.range, &own, &run->cursor, b, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    run->cursor = b->after;
+    run->passes.skipped += b->count;
+    *rows_out = run->passes.skipped;
+    *is_end_out = b->is_end;
+    if (*rows_out == 0 || b->is_end) {
+        dr_step_note_cursor(run, b->is_end);
+    }
+    return DR_OK;
+}
 
 /* The erase step has cleared the range (pass.c), so what is counted here came later. In a live
  * range that is the next run's work. Any other range must be empty: a later step relies on it. */
@@ -10,14 +52,14 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
                                  struct dr_step_report *report, struct dr_err *err)
 {
     uint64_t rows = 0;
-    (void)budget;
-    enum dr_code rc = dr_step_parse(run, err);
+    bool is_end = true;
+    enum dr_code rc =
+        dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false, err);
     if (rc == DR_OK) {
-        rc = dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false,
-                             err);
+        rc = count_some(run, budget, &rows, &is_end, err);
     }
-    if (rc == DR_OK) {
-        rc = dr_store_count(run->env->session.store, &run->spec.range, &rows, err);
+    if (!is_end) {
+        return rc;
     }
     if (rc == DR_OK && run->spec.range.is_live) {
         report->late = rows;
@@ -70,7 +112,8 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
 
 const struct step_way *dr_step_way_verify(void)
 {
-    static const struct step_way way = {.name = "verify", .batch = batch_verify};
+    static const struct step_way way = {
+        .name = "verify", .begin = begin_verify, .batch = batch_verify};
     return &way;
 }
 

@@ -164,16 +164,19 @@ static bool is_disturbed(void *arg)
 /* Erasing and verifying can stop after any batch, so they make way for a more urgent operation. */
 static bool is_outranked(struct worker *w, const struct dr_lease *l)
 {
-    const struct dr_lease_rules rules = {.may_start = dr_control_may_start,
+    const struct dr_lease_rules rules = {.per_node_default = 1,
+                                         .may_start = dr_control_may_start,
                                          .may_start_arg = w->pool->control};
     struct dr_err err = {0};
+    const bool is_pool_full = atomic_load(&w->pool->busy) == w->pool->threads;
     bool is_so = false;
     if ((l->kind != DR_STEP_ERASE && l->kind != DR_STEP_VERIFY) || w->pool->control->only_op != 0 ||
         dr_mono_now() < w->rank_until) {
         return false;
     }
-    dr_pool_note(w->pool, dr_queue_is_outranked(w->pool->config->queue, &rules, l, &is_so, &err),
-                 &err);
+    dr_pool_note(
+        w->pool,
+        dr_queue_is_outranked(w->pool->config->queue, &rules, l, is_pool_full, &is_so, &err), &err);
     w->rank_until = dr_mono_now() + RANK_EVERY_MS;
     return is_so;
 }
@@ -534,7 +537,9 @@ void *dr_worker_main(void *arg)
         enum dr_code rc = dr_queue_lease(w->pool->config->queue, &rules, &lease, 1, &count, &err);
         dr_pool_note(w->pool, rc, &err);
         if (count > 0) {
+            (void)atomic_fetch_add(&w->pool->busy, 1);
             do_one_step(w, &lease);
+            (void)atomic_fetch_sub(&w->pool->busy, 1);
         } else {
             (void)dr_wait_ms(rc == DR_OK ? IDLE_WAIT_MS : 4 * IDLE_WAIT_MS, dr_pool_is_over,
                              w->pool);

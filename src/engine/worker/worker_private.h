@@ -200,6 +200,7 @@ struct pool {
     struct dr_retry_rules retry;
     uint32_t lease_ms;
     uint32_t threads;
+    atomic_uint busy; /* threads that hold a step */
     atomic_bool is_stopping;
     atomic_bool are_workers_gone;      /* until then leases are prolonged */
     atomic_int_fast64_t failing_since; /* the queue fails since then (mono ms); 0: it works */

@@ -76,7 +76,9 @@ static enum dr_code read_lists(const json_t *job, const char *path, struct dr_ke
     s->list_count = LIST_OF_LAYOUT;
     bool is_marked = false;
     (void)dr_jr_bool(&r, "marked", false, &is_marked);
-    if (r.rc == DR_OK && s->list[LIST_SERVICE].count == 0 && !is_marked) {
+    s->takes_all_services = !is_marked && json_object_get(job, "services") == NULL &&
+                            json_is_true(json_object_get(job, "zero_values"));
+    if (r.rc == DR_OK && s->list[LIST_SERVICE].count == 0 && !is_marked && !s->takes_all_services) {
         r.rc = dr_fail(err, DR_INPUT,
                        "%s.services: no service is named; name one, or say \"marked\": true", path);
     }
@@ -300,6 +302,11 @@ static bool has_key(const void *seq, const char *key, size_t bytes)
     return dr_keyseq_classify(seq, key, bytes) == DR_KEY_SELECTED;
 }
 
+static bool is_unclear(const void *seq, const char *key, size_t bytes)
+{
+    return dr_keyseq_is_unclear(seq, key, bytes);
+}
+
 static bool generate_keys(const void *seq, uint64_t offset, struct dr_arena *a,
                           struct dr_item *items, size_t *count)
 {
@@ -332,8 +339,11 @@ static enum dr_code select_keys(const json_t *job, struct dr_key_selection *out,
         *out = (struct dr_key_selection){
             .state = seq,
             .pattern = dr_keyseq_pattern(seq, dr_keyseq_service_count(seq) == 1 ? 0 : UINT32_MAX),
+            .first_pattern =
+                dr_keyseq_pattern(seq, dr_keyseq_service_count(seq) > 0 ? 0 : UINT32_MAX),
             .takes_any_type = dr_keyseq_version(seq) == 1,
             .has = has_key,
+            .is_unclear = is_unclear,
             .generate = generate_keys,
             .destroy = destroy_selection,
         };

@@ -91,6 +91,9 @@ bool dr_keyseq_next(struct dr_keyseq_at *at, const char **key_out, size_t *bytes
  */
 enum dr_key_kind { DR_KEY_ALIEN, DR_KEY_OTHER, DR_KEY_SELECTED };
 enum dr_key_kind dr_keyseq_classify(const struct dr_keyseq *s, const char *key, size_t bytes);
+/* True for an alien key that begins with a selected service and ends in a selected period: perhaps
+ * a statistic whose id contains "/" or an excluded word. */
+bool dr_keyseq_is_unclear(const struct dr_keyseq *s, const char *key, size_t bytes);
 /* The services, for patterns and the marked set. */
 uint32_t dr_keyseq_service_count(const struct dr_keyseq *s);
 const char *dr_keyseq_service(const struct dr_keyseq *s, uint32_t i);

@@ -108,6 +108,15 @@ static bool match_period(const struct keyseq_section *sec, const char *text, siz
     return colon != NULL && dr_keyseq_period_read(*p_out, colon + 1, bytes - name - 1, start_out);
 }
 
+static bool is_in_period(const struct dr_keyseq *s, enum dr_period p, int64_t start)
+{
+    if (!s->has_period) {
+        return true;
+    }
+    int64_t number = dr_keyseq_period_number(p, start);
+    return number >= s->first[p] && (uint64_t)(number - s->first[p]) < s->periods[p];
+}
+
 static bool is_selected(const struct dr_keyseq *s, const struct keyseq_section *sec,
                         const struct piece *value, enum dr_period p, int64_t start)
 {
@@ -118,11 +127,7 @@ static bool is_selected(const struct dr_keyseq *s, const struct keyseq_section *
             return false;
         }
     }
-    if (!s->has_period) {
-        return true;
-    }
-    int64_t number = dr_keyseq_period_number(p, start);
-    return number >= s->first[p] && (uint64_t)(number - s->first[p]) < s->periods[p];
+    return is_in_period(s, p, start);
 }
 
 enum dr_key_kind dr_keyseq_classify(const struct dr_keyseq *s, const char *key, size_t bytes)
@@ -151,4 +156,40 @@ enum dr_key_kind dr_keyseq_classify(const struct dr_keyseq *s, const char *key, 
         }
     }
     return DR_KEY_ALIEN;
+}
+
+/* All sections are alike up to the service. */
+static bool has_selected_service(const struct dr_keyseq *s, const char *at, const char *end)
+{
+    const struct keyseq_list *services = &s->list[LIST_SERVICE];
+    for (const struct keyseq_segment *g = s->section[0].segment; at < end; g++) {
+        size_t bytes = measure_field(g, at, end);
+        size_t fixed = g->head_bytes + g->tail_bytes;
+        if (bytes < fixed || memcmp(at, g->head, g->head_bytes) != 0) {
+            return false;
+        }
+        if (g->list == LIST_SERVICE) {
+            return services->is_open ||
+                   dr_keyseq_has_value(services, at + g->head_bytes, bytes - fixed);
+        }
+        at += bytes + 1;
+    }
+    return false;
+}
+
+bool dr_keyseq_is_unclear(const struct dr_keyseq *s, const char *key, size_t bytes)
+{
+    const char *slash = memrchr(key, '/', bytes);
+    if (slash == NULL || !has_selected_service(s, key, slash)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < s->section_count; i++) {
+        enum dr_period p;
+        int64_t start = 0;
+        if (match_period(&s->section[i], slash + 1, (size_t)(key + bytes - slash - 1), &p,
+                         &start)) {
+            return is_in_period(s, p, start) && dr_keyseq_classify(s, key, bytes) == DR_KEY_ALIEN;
+        }
+    }
+    return false;
 }

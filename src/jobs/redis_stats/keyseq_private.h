@@ -55,6 +55,7 @@ struct keyseq_section {
 struct dr_keyseq {
     struct dr_arena *arena; /* owns all but itself */
     uint32_t version;       /* of the selection rules; see keyseq.h */
+    bool takes_all_services;
     bool takes_overlapping; /* eternity and buckets partly outside the period are selected */
     uint32_t list_count;
     struct keyseq_list list[KEYSEQ_LISTS_MAX];

@@ -27,8 +27,11 @@ static bool is_used(const struct dr_keyseq *s, uint32_t list)
 
 static bool is_open(const struct dr_keyseq *s, uint32_t list)
 {
+    if (list == LIST_SERVICE) {
+        return s->takes_all_services;
+    }
     if (s->version == 1) {
-        return list >= LIST_OF_LAYOUT || (list != LIST_SERVICE && s->list[list].count == 0);
+        return list >= LIST_OF_LAYOUT || s->list[list].count == 0;
     }
     if (list == LIST_APPLICATION || list == LIST_USER) {
         return s->list[LIST_APPLICATION].count == 0 && s->list[LIST_USER].count == 0;

@@ -11,7 +11,9 @@ enum dr_redis_strategy { DR_REDIS_AUTO, DR_REDIS_KEYS, DR_REDIS_SCAN };
 struct dr_redis_stats {
     uint32_t service_count; /* 0 until dr_request_resolve when `marked` */
     const char **service;
-    bool marked;             /* the services are those of the marked set, and leave it at the end */
+    bool marked;         /* the services are those of the marked set, and leave it at the end */
+    const char *skipped; /* the first marked name that cannot be a service's id, or NULL */
+    uint32_t skipped_count;
     bool zero_values;        /* of the selected keys only those whose value is 0 */
     bool overwrite;          /* undo puts back what was there over what is there now */
     const char *log_deleted; /* file for each deleted key and value, or NULL */
@@ -23,6 +25,9 @@ static inline struct dr_redis_stats *dr_redis_stats_of(const struct dr_request *
 {
     return r->details;
 }
+
+/* Whether the job takes all statistics of marked services, so that their marks may go. */
+bool dr_redis_stats_unmarks(const struct dr_request *r);
 
 enum dr_code dr_redis_stats_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code dr_redis_stats_guard(const struct dr_request *r, struct dr_err *err);

@@ -7,8 +7,8 @@
 #include "engine/option_shared.h"
 
 static const struct dr_option options[] = {
-    {"url", "URL", "redis://host:port[/db]; may be repeated for several servers", DR_OPT_TEXT,
-     .key = "store", .is_many = true, .is_required = true, .is_url = true},
+    {"url", "URL", "redis[s]://host:port[/db][?options]; may be repeated for several servers",
+     DR_OPT_TEXT, .key = "store", .is_many = true, .is_required = true, .is_url = true},
     {"service", "ID", "whose statistics; repeat it, or - for standard input", DR_OPT_NAME,
      .key = "services", .is_many = true},
     {"application", "A", "only of this application; repeat it, or - for standard input",
@@ -24,8 +24,8 @@ static const struct dr_option options[] = {
      DR_OPT_FLAG, .key = "overlapping"},
     {"marked", NULL, "the services of the marked set, found by a scan", DR_OPT_FLAG,
      .key = "marked"},
-    {"zero-values", NULL, "only keys whose value is 0, found by a scan", DR_OPT_FLAG,
-     .key = "zero_values"},
+    {"zero-values", NULL, "only keys whose value is 0; without --service, of all services",
+     DR_OPT_FLAG, .key = "zero_values"},
     {"log-deleted", "FILE", "append \"key value\" for every key that is deleted", DR_OPT_TEXT,
      .key = "log_deleted"},
     {"strategy", "auto|keys|scan", "how keys are found (default auto)", DR_OPT_TEXT,
@@ -48,14 +48,15 @@ static enum dr_code join_urls(const json_t *urls, struct dr_str *out, struct dr_
     }
     const char *at = strchr(hosts + 3, '@');
     size_t head = (size_t)((at != NULL ? at + 1 : hosts + 3) - first);
-    size_t body = strcspn(first + head, "/");
+    size_t body = strcspn(first + head, "/?");
     dr_str_addn(out, first, head + body);
     for (uint32_t n = 1; (text = json_string_value(json_array_get(urls, n))) != NULL; n++) {
-        size_t own = strlen(text) > head ? strcspn(text + head, "/") : 0;
+        size_t own = strlen(text) > head ? strcspn(text + head, "/?") : 0;
         if (own == 0 || strncmp(text, first, head) != 0 ||
             strcmp(text + head + own, first + head + body) != 0) {
-            return dr_fail(err, DR_USAGE,
-                           "--url: several servers must agree in user, password and database");
+            return dr_fail(
+                err, DR_USAGE,
+                "--url: several servers must agree in user, password, database and options");
         }
         dr_str_addc(out, ',');
         dr_str_addn(out, text + head, own);
@@ -106,8 +107,9 @@ static const struct dr_form_route route = {
 const struct dr_form dr_redis_stats_form = {
     .command = "redis purge-stats",
     .summary = "delete the statistics of services from Redis (short form of run)",
-    .help = "Builds a redis.purge-stats job from its options and runs it. Needs --url and either "
-            "--service or --marked. With applications, metrics and a period the keys are "
+    .help = "Builds a redis.purge-stats job from its options and runs it. Needs --url and one of "
+            "--service, --marked and --zero-values. With applications, metrics and a period the "
+            "keys are "
             "generated, otherwise found by a scan.",
     .options = options,
     .finish = finish,

@@ -180,9 +180,10 @@ static enum dr_code guard_scan(const struct dr_plan *p, const struct dr_collecti
                                const struct facts *f, const char *why, struct dr_err *err)
 {
     if (!can_scan(p, f)) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "the server (a proxy?) does not know SCAN: refused, nothing deleted. Name "
-                       "the servers behind it, or what keys can be generated from");
+        return dr_fail(
+            err, DR_UNSUPPORTED,
+            "the server (a proxy?) does not know SCAN: refused, nothing deleted. Name the servers "
+            "behind it, or what keys can be generated from; an ACL user needs +scan");
     }
     if (is_scan_allowed(p)) {
         return DR_OK;
@@ -292,15 +293,18 @@ static enum dr_code plan_keys(struct dr_plan *p, const struct dr_collection *c,
         rc = s->is_by_keys ? cut_slices(p, c, &f, seq, s, err)
                            : guard_scan(p, c, &f, s->part.why, err);
     }
-    if (rc == DR_OK && s->want->marked) {
+    if (rc == DR_OK && dr_redis_stats_unmarks(p->request)) {
         rc = plan_unmarking(p, c, &f, seq, s, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    /* A mark may only go when no key is left. A moving slot can hide from the scan of a cluster, so
-     * keys left there may not be new. */
-    s->is_live = !s->want->marked && (s->is_by_keys || !f.is_cluster);
+    s->is_live = s->marked_nodes == 0; /* a mark may only go when no key is left */
+    if (json_is_false(json_object_get(p->extra, "info"))) {
+        dr_plan_warn(p, &s->part,
+                     "INFO is not available: forks and lagging replicas go unnoticed, and an "
+                     "interrupted scan starts over");
+    }
     bound_estimate(c, s);
     warn_of_servers_down(p, &s->part);
     dr_stats_add_steps(p, s);
@@ -317,7 +321,8 @@ enum dr_code dr_redis_stats_plan(struct dr_plan *p, struct dr_err *err)
         return dr_fail(err, DR_CORRUPT, "%s: the survey names no server", p->target);
     }
     const struct dr_collection *c = &p->survey->collection[0];
-    if (dr_redis_stats_of(p->request)->service_count == 0) {
+    if (dr_redis_stats_of(p->request)->marked &&
+        dr_redis_stats_of(p->request)->service_count == 0) {
         dr_plan_add_scope(p, "services", "no service is marked for deletion");
         return DR_OK;
     }

@@ -25,6 +25,8 @@ enum {
     DATE_NUMBER_MAX = 20999999,
 };
 
+static const char *const lists[] = {"services", "applications", "metrics", "users"};
+
 /* --- times ----------------------------------------------------------------------------------- */
 
 /* Replaces "from" or "to" in `json` with seconds since 1970; a day as the end means its last
@@ -72,10 +74,18 @@ static enum dr_code read_database(struct dr_jr *jr, struct dr_request *r, struct
 {
     uint64_t number = 0;
     const struct dr_url url = dr_url_split(r->store_url, false);
-    if (!dr_url_part_is(url.scheme, "redis") || url.hosts.at == NULL) {
-        return dr_fail(err, DR_INPUT, "%s.store: this kind needs a redis:// URL", jr->path);
+    if ((!dr_url_part_is(url.scheme, "redis") && !dr_url_part_is(url.scheme, "rediss")) ||
+        url.hosts.at == NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.store: this kind needs a redis:// URL (rediss:// for TLS)", jr->path);
     }
-    if (url.path.len > 0 && (!dr_parse_u64(url.path.at, &number) || number > DATABASE_MAX)) {
+    struct dr_url_part path = {url.hosts.at, strcspn(url.hosts.at, "?")};
+    char digits[24] = "";
+    (void)dr_url_next(&path, '/');
+    if (path.len > 0 && path.len < sizeof digits) {
+        memcpy(digits, path.at, path.len);
+    }
+    if (path.len > 0 && (!dr_parse_u64(digits, &number) || number > DATABASE_MAX)) {
         return dr_fail(err, DR_INPUT,
                        "%s.store: behind the hosts only \"/\" and the number of a "
                        "database may stand",
@@ -139,15 +149,18 @@ static enum dr_code copy_services(struct dr_request *r, const struct dr_keyseq *
         }
         p->service[p->service_count] = name;
     }
-    r->guarded = (struct dr_names){.count = count, .name = p->service};
+    p->service[count] = "*"; /* a job for all services is checked under this name */
+    r->guarded =
+        (struct dr_names){.count = count == 0 && !p->marked ? 1 : count, .name = p->service};
     return DR_OK;
 }
 
 /* The keys that the sequence reads are only noted as known here. */
 static void note_keys(struct dr_jr *jr, struct dr_redis_stats *p)
 {
-    static const char *const keys[] = {"services", "applications", "metrics",
-                                       "users",    "layout",       "overlapping"};
+    static const char *const keys[] = {"services", "applications", "metrics",   "users",
+                                       "layout",   "overlapping",  "planned_on"};
+    bool must_exist = false;
     uint64_t version = 0;
     const json_t *value = NULL;
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
@@ -155,6 +168,7 @@ static void note_keys(struct dr_jr *jr, struct dr_redis_stats *p)
     }
     (void)dr_jr_u64(jr, DR_KEYSEQ_VERSION_KEY, false, DR_KEYSEQ_VERSION, DR_KEYSEQ_VERSION,
                     &version);
+    (void)dr_jr_bool(jr, "must_exist", false, &must_exist);
     (void)dr_jr_bool(jr, "marked", false, &p->marked);
     (void)dr_jr_bool(jr, "zero_values", false, &p->zero_values);
     (void)dr_jr_bool(jr, "overwrite", false, &p->overwrite);
@@ -162,11 +176,28 @@ static void note_keys(struct dr_jr *jr, struct dr_redis_stats *p)
     (void)dr_jr_count(jr, "partition_keys", false, 1, PARTITION_KEYS_MAX, &p->partition_keys);
 }
 
+/* 3scale's ids are numbers, and clients send them as such. False when memory is short. */
+static bool spell_out_ids(json_t *job)
+{
+    for (size_t l = 0; l < sizeof lists / sizeof lists[0]; l++) {
+        json_t *list = json_object_get(job, lists[l]);
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            const json_t *id = json_array_get(list, i);
+            if (json_is_integer(id) &&
+                json_array_set_new(list, i,
+                                   json_sprintf("%lld", (long long)json_integer_value(id))) != 0) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_keyseq *seq = NULL;
     r->json = json_deep_copy(jr->object);
-    if (r->json == NULL ||
+    if (r->json == NULL || !spell_out_ids(r->json) ||
         json_object_set_new(r->json, DR_KEYSEQ_VERSION_KEY, json_integer(DR_KEYSEQ_VERSION)) != 0) {
         return dr_fail_nomem(err);
     }
@@ -189,6 +220,9 @@ static const char *make_stats_target(const struct dr_request *r)
     const struct dr_redis_stats *p = r->details;
     if (p->marked) {
         return dr_arena_strdup(r->arena, "marked services");
+    }
+    if (p->service_count == 0) {
+        return dr_arena_strdup(r->arena, "all services");
     }
     if (p->service_count > TARGET_NAMES_MAX) {
         return dr_arena_printf(r->arena, "%u services", p->service_count);
@@ -289,7 +323,7 @@ static enum dr_code take_marked(struct dr_request *r, const char **name, size_t 
         rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = dr_keyseq_create(json, "marked set", &seq, err); /* a set may hold anything */
+        rc = dr_keyseq_create(json, "marked set", &seq, err);
     }
     if (rc == DR_OK) {
         rc = copy_services(r, seq, err);
@@ -302,6 +336,40 @@ static enum dr_code take_marked(struct dr_request *r, const char **name, size_t 
     json_decref(list);
     json_decref(json);
     return rc;
+}
+
+/* As JSON, so that control characters do not reach a terminal. NULL when memory is short. */
+static const char *quote(struct dr_request *r, const char *name)
+{
+    char text[256] = "";
+    json_t *j = json_string(name);
+    (void)json_dumpb(j, text, sizeof text - 1, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+    json_decref(j);
+    return dr_arena_strdup(r->arena, text);
+}
+
+/* A set may hold anything. Names that cannot be ids are left out and stay marked; only if no other
+ * name is left does the job fail. */
+static enum dr_code take_usable(struct dr_request *r, const char **name, size_t count,
+                                struct dr_err *err)
+{
+    struct dr_redis_stats *p = r->details;
+    size_t kept = 0;
+    enum dr_code rc = take_marked(r, name, count, err);
+    if (rc != DR_INPUT) {
+        return rc;
+    }
+    for (size_t i = 0; i < count; i++) {
+        rc = take_marked(r, &name[i], 1, err);
+        if (rc == DR_OK) {
+            name[kept++] = name[i];
+        } else if (rc != DR_INPUT) {
+            return rc;
+        } else if (p->skipped_count++ == 0) {
+            p->skipped = quote(r, name[i]);
+        }
+    }
+    return kept == 0 ? rc : take_marked(r, name, kept, err);
 }
 
 /* No service is marked, so nothing is due, unless the set may be on a server that is down. */
@@ -318,36 +386,62 @@ static enum dr_code take_none(struct dr_request *r, const json_t *extra, struct 
     return DR_OK;
 }
 
+static enum dr_code resolve_marked(struct dr_request *r, const json_t *extra, struct dr_err *err)
+{
+    struct dr_redis_stats *p = r->details;
+    const json_t *unreadable = json_object_get(extra, "unreadable");
+    const char **name = NULL;
+    size_t count = 0;
+    enum dr_code rc = list_marked(json_object_get(extra, "marked"), r->arena, &name, &count, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    p->skipped_count = (uint32_t)json_array_size(unreadable);
+    if (p->skipped_count > 0 && count == 0) {
+        return dr_fail(err, DR_INPUT, "marked set: it holds only names that are not valid text");
+    }
+    if (p->skipped_count > 0) {
+        p->skipped = quote(r, json_string_value(json_array_get(unreadable, 0)));
+    }
+    if (count == 0) {
+        return take_none(r, extra, err);
+    }
+    return p->service_count > 0 ? check_marked(p, name, count, err)
+                                : take_usable(r, name, count, err);
+}
+
 enum dr_code dr_redis_stats_resolve(struct dr_request *r, const struct dr_survey *s,
                                     struct dr_err *err)
 {
     const char *text = s->extra == NULL ? "{}" : s->extra;
-    const char **name = NULL;
-    size_t count = 0;
     json_t *extra = NULL;
-    if (!dr_redis_stats_of(r)->marked) {
-        return DR_OK;
-    }
     enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
-    if (rc == DR_OK) {
-        rc = list_marked(json_object_get(extra, "marked"), r->arena, &name, &count, err);
+    json_t *servers = json_object_get(extra, "planned_on"); /* see store/redis/proof.c */
+    if (servers != NULL && json_object_set(r->json, "planned_on", servers) != 0) {
+        rc = dr_fail_nomem(err);
     }
-    if (rc == DR_OK && count == 0) {
-        rc = take_none(r, extra, err);
-    } else if (rc == DR_OK && dr_redis_stats_of(r)->service_count > 0) {
-        rc = check_marked(r->details, name, count, err);
-    } else if (rc == DR_OK) {
-        rc = take_marked(r, name, count, err);
+    if (rc == DR_OK && dr_redis_stats_of(r)->marked) {
+        rc = resolve_marked(r, extra, err);
     }
     json_decref(extra);
     return rc;
+}
+
+bool dr_redis_stats_unmarks(const struct dr_request *r)
+{
+    static const char *const narrowing[] = {"applications", "metrics", "users", "from"};
+    for (size_t i = 0; i < sizeof narrowing / sizeof narrowing[0]; i++) {
+        if (json_object_get(r->json, narrowing[i]) != NULL) {
+            return false;
+        }
+    }
+    return dr_redis_stats_of(r)->marked && !dr_redis_stats_of(r)->zero_values;
 }
 
 /* --- the kind -------------------------------------------------------------------------------- */
 
 enum dr_code dr_redis_stats_guard(const struct dr_request *r, struct dr_err *err)
 {
-    static const char *const lists[] = {"services", "applications", "metrics", "users"};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         const json_t *list = json_object_get(r->json, lists[i]);
         if (list != NULL && json_array_size(list) == 0) {

@@ -90,12 +90,21 @@ void dr_stats_add_scope(struct dr_plan *p, const struct dr_keyseq *seq)
     dr_str_init(&services);
     dr_str_init(&selection);
     add_names(&services, json_object_get(job, "services"));
+    dr_str_add(&services, want->service_count == 0 ? "all services" : "");
     add_selection(&selection, job, seq);
     dr_plan_add_scope(p, "services", "%s", dr_plan_take_text(p, &services));
     dr_plan_add_scope(p, "selects", "%s%s", dr_plan_take_text(p, &selection),
                       want->zero_values ? "; only keys whose value is 0" : "");
     add_period(p, job);
-    if (want->marked) {
+    if (want->skipped_count > 0) {
+        dr_plan_add_scope(
+            p, "warning",
+            "marked names that cannot be ids keep their marks and keys: %s (%u in all)",
+            want->skipped == NULL ? "" : want->skipped, want->skipped_count);
+    }
+    if (want->marked && !dr_redis_stats_unmarks(p->request)) {
+        dr_plan_add_scope(p, "marks", "kept, because only a part of the statistics is selected");
+    } else if (want->marked) {
         dr_plan_add_scope(p, "marks", "removed from %s when the selected keys are gone",
                           dr_keyseq_marked_set(seq));
     }

@@ -57,7 +57,7 @@ enum dr_code rd_probe(void *impl, const struct dr_range *range, const struct dr_
                       struct dr_tally *tally, struct dr_err *err)
 {
     struct rd_store *s = impl;
-    enum dr_code rc = DR_OK;
+    enum dr_code rc = rd_prepare(s, range->node, err);
     uint64_t step = batch->item[0].value != NULL ? LOOK_KEYS : RD_PIPE_CALLS;
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i += step) {
         size_t some = (size_t)(batch->count - i < step ? batch->count - i : step);
@@ -71,11 +71,35 @@ enum dr_code rd_probe(void *impl, const struct dr_range *range, const struct dr_
 
 /* ---- restore ---- */
 
+static enum dr_code make_set(struct rd_store *s, struct rd_call *call, const struct dr_item *item,
+                             const struct rd_value *v, bool overwrite, struct dr_err *err)
+{
+    enum dr_code rc = rd_call_make(s, call, "SET", item, 1, err);
+    if (rc == DR_OK) {
+        rc = rd_call_add(s, call, v->payload, v->payload_bytes, err);
+    }
+    if (rc == DR_OK && !overwrite) {
+        rc = rd_call_add(s, call, "NX", 2, err);
+    }
+    if (rc != DR_OK || v->expires_ms < 0) {
+        return rc;
+    }
+    char text[24];
+    const char *unit = s->lacks_pexpiretime ? "PX" : "PXAT";
+    const int64_t ms = v->expires_ms - (s->lacks_pexpiretime ? dr_wall_now() : 0);
+    (void)snprintf(text, sizeof text, "%" PRId64, ms > 0 ? ms : 1);
+    rc = rd_call_add(s, call, unit, strlen(unit), err);
+    return rc == DR_OK ? rd_call_add(s, call, text, strlen(text), err) : rc;
+}
+
 static enum dr_code make_restore(struct rd_store *s, struct rd_call *call,
                                  const struct dr_item *item, const struct rd_value *v,
                                  bool overwrite, struct dr_err *err)
 {
     char ttl[24];
+    if (v->is_plain) {
+        return make_set(s, call, item, v, overwrite, err);
+    }
     (void)snprintf(ttl, sizeof ttl, "%" PRId64, v->expires_ms < 0 ? 0 : v->expires_ms);
     enum dr_code rc = rd_call_make(s, call, "RESTORE", item, 1, err);
     if (rc == DR_OK) {
@@ -101,7 +125,7 @@ static enum dr_code fail_restore(struct rd_call *call, struct dr_err *err)
                        "written by a newer server: restore on one of that version",
                        call->to->name, call->to->version, r->str);
     }
-    return rd_fail_reply(call->to, r, "RESTORE", err);
+    return rd_fail_reply(call->to, r, call->argv[0], err);
 }
 
 /* Compares keys that already exist with what was archived. After a lost reply that is the whole
@@ -117,6 +141,9 @@ static enum dr_code judge_busy_keys(struct rd_store *s, const char *node,
             rc = dr_fail(err, DR_BUSY, "redis: a key came and went while it was restored");
         } else {
             bool is_same = rd_value_same(s, &was[i], &look.value[i]);
+            if (!is_same && rd_expiry_same(s, &was[i], &look.value[i])) {
+                rc = rd_same_contents(s, node, &item[i], &was[i], &is_same, err);
+            }
             tally->same += is_same;
             tally->conflicts += !is_same;
         }
@@ -157,7 +184,8 @@ static enum dr_code restore_some(struct rd_store *s, const char *node, const str
     for (size_t c = 0; rc == DR_OK && c < calls; c++) {
         if (call[c].reply->type == REDIS_REPLY_STATUS) {
             tally->restored++;
-        } else if (rd_is_error(call[c].reply, "BUSYKEY")) {
+        } else if (call[c].reply->type == REDIS_REPLY_NIL ||
+                   rd_is_error(call[c].reply, "BUSYKEY")) {
             busy[busy_count] = item[of[c]];
             value[busy_count++] = value[of[c]];
         } else {
@@ -178,10 +206,13 @@ enum dr_code rd_restore(void *impl, const struct dr_range *range, const struct d
     struct rd_spec *p = NULL;
     enum dr_code rc = range->spec == NULL ? DR_OK : rd_spec_use(s, range->spec, &p, err);
     bool overwrite = p != NULL && p->overwrite;
+    if (rc == DR_OK) {
+        rc = rd_prepare(s, range->node, err);
+    }
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i += LOOK_KEYS) {
         size_t some = (size_t)(batch->count - i < LOOK_KEYS ? batch->count - i : LOOK_KEYS);
         dr_arena_reset(s->scratch);
         rc = restore_some(s, range->node, &batch->item[i], some, overwrite, tally, err);
     }
-    return rc;
+    return rc == DR_OK ? rd_sentinel_confirm(s, err) : rc;
 }

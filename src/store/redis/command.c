@@ -18,6 +18,9 @@ static enum dr_code change_set(struct rd_store *s, const char *node,
         call.slot = rd_slot_of(s, call.argv[1], call.bytes[1]);
         rc = rd_exchange(s, node, &call, 1, point_sent, err);
     }
+    if (rc == DR_OK) {
+        rc = rd_sentinel_confirm(s, err);
+    }
     if (rc == DR_UNKNOWN) {
         rc = dr_fail(err, DR_UNREACHABLE, "redis: the reply to %s was lost; it may be repeated",
                      call.argv[0]);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One connection: opening with its handshake, sending, receiving, and what error replies mean. A
+/* One connection: sending, receiving, and what error replies mean. A
  * connection on which anything was lost is closed, because its replies no longer fit its commands.
  */
-#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 void rd_node_drop(struct rd_node *n)
 {
     if (n->c != NULL) {
+        rd_tls_close(n);
         redisFree(n->c);
         n->c = NULL;
     }
@@ -41,6 +41,11 @@ bool rd_is_unknown_command(const redisReply *r)
            rd_is_error(r, "ERR unsupported command");
 }
 
+bool rd_is_unavailable(const redisReply *r)
+{
+    return rd_is_unknown_command(r) || rd_is_error(r, "NOPERM");
+}
+
 enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *what,
                            struct dr_err *err)
 {
@@ -55,6 +60,9 @@ enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *w
         {"ERR AUTH", DR_DENIED, "; the server has no password: leave it out of the URL"},
         {"ERR Client sent AUTH", DR_DENIED, "; leave the password out of the URL"},
         {"NOPERM", DR_DENIED, "; the user's ACL does not permit it"},
+        {"ERR max number of clients", DR_BUSY, ""},
+        {"ERR Connection ", DR_UNREACHABLE, "; the proxy cannot reach a server"},
+        {"ERR Broken pipe", DR_UNREACHABLE, "; the proxy cannot reach a server"},
         {"LOADING", DR_BUSY, ""},
         {"BUSY ", DR_BUSY, ""},
         {"MASTERDOWN", DR_BUSY, ""},
@@ -90,6 +98,8 @@ static enum dr_code fail_lost(struct rd_node *n, bool is_write, struct dr_err *e
     } else {
         (void)snprintf(why, sizeof why, "%s", n->c->errstr);
     }
+    n->has_hung_up =
+        n->c->err == REDIS_ERR_EOF || (n->c->err == REDIS_ERR_IO && errno == ECONNRESET);
     bool is_nomem = n->c->err == REDIS_ERR_OOM;
     rd_node_drop(n);
     if (is_write) {
@@ -111,6 +121,10 @@ enum dr_code rd_append(struct rd_node *n, int argc, const char **argv, const siz
 
 void rd_flush(struct rd_node *n)
 {
+    if (n->tls != NULL) {
+        (void)rd_tls_flush(n); /* the next rd_receive reports a failure */
+        return;
+    }
     int is_done = n->c == NULL;
     while (!is_done && redisBufferWrite(n->c, &is_done) == REDIS_OK) {
     }
@@ -124,7 +138,8 @@ enum dr_code rd_receive(struct rd_node *n, bool is_write, redisReply **out, stru
         return dr_fail(err, is_write ? DR_UNKNOWN : DR_UNREACHABLE,
                        "redis %s: the connection was lost", n->name);
     }
-    if (redisGetReply(n->c, &reply) != REDIS_OK || reply == NULL) {
+    const int status = n->tls != NULL ? rd_tls_get_reply(n, &reply) : redisGetReply(n->c, &reply);
+    if (status != REDIS_OK || reply == NULL) {
         return fail_lost(n, is_write, err);
     }
     *out = reply;
@@ -158,111 +173,24 @@ const char *rd_info_field(const char *info, const char *field, char *buf, size_t
     return buf;
 }
 
-static void note_info(struct rd_node *n, const redisReply *info)
+const char *rd_reply_field(const redisReply *r, const char *field)
 {
-    char text[32];
-    n->is_proxy = info->type != REDIS_REPLY_STRING;
-    n->run_id[0] = '\0';
-    n->is_replica = n->is_cluster = n->is_loading = false;
-    if (n->is_proxy) {
-        return;
-    }
-    (void)rd_info_field(info->str, "run_id", n->run_id, sizeof n->run_id);
-    (void)rd_info_field(info->str, "redis_version", n->version, sizeof n->version);
-    n->is_replica = strcmp(rd_info_field(info->str, "role", text, sizeof text), "slave") == 0;
-    n->is_cluster =
-        strcmp(rd_info_field(info->str, "redis_mode", text, sizeof text), "cluster") == 0;
-    n->is_loading = strcmp(rd_info_field(info->str, "loading", text, sizeof text), "1") == 0;
-}
-
-/* A proxy may not know INFO; everything else that is refused ends the connection. */
-static enum dr_code shake_hands(struct rd_store *s, struct rd_node *n, struct dr_err *err)
-{
-    char db[16];
-    redisReply *reply = NULL;
-    const char *auth[] = {"AUTH", s->user, s->password};
-    const char *plain[] = {"AUTH", s->password};
-    const char *select[] = {"SELECT", db};
-    const char *info[] = {"INFO"};
-    enum dr_code rc = DR_OK;
-    (void)snprintf(db, sizeof db, "%u", s->db);
-    if (s->password != NULL) {
-        rc = s->user != NULL ? rd_ask(n, &reply, err, 3, auth) : rd_ask(n, &reply, err, 2, plain);
-        assert(rc != DR_OK || reply != NULL);
-        if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR) {
-            rc = rd_is_error(reply, "ERR AUTH") || !rd_is_error(reply, "ERR")
-                     ? rd_fail_reply(n, reply, "AUTH", err)
-                     : dr_fail(err, DR_DENIED, "redis %s: AUTH: %.200s", n->name, reply->str);
-        }
-        freeReplyObject(reply);
-        reply = NULL;
-    }
-    if (rc == DR_OK) {
-        rc = rd_ask(n, &reply, err, 1, info);
-        assert(rc != DR_OK || reply != NULL);
-        if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR && !rd_is_unknown_command(reply)) {
-            rc = rd_fail_reply(n, reply, "INFO", err);
+    for (size_t i = 0; r != NULL && r->type == REDIS_REPLY_ARRAY && i + 1 < r->elements; i += 2) {
+        if (r->element[i]->type == REDIS_REPLY_STRING && strcmp(r->element[i]->str, field) == 0 &&
+            r->element[i + 1]->type == REDIS_REPLY_STRING) {
+            return r->element[i + 1]->str;
         }
     }
-    if (rc == DR_OK) {
-        note_info(n, reply);
-    }
-    freeReplyObject(reply);
-    reply = NULL;
-    if (rc == DR_OK && s->db > 0 && !n->is_loading) {
-        rc = rd_ask(n, &reply, err, 2, select);
-        assert(rc != DR_OK || reply != NULL);
-        if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR) {
-            rc =
-                dr_fail(err, DR_INPUT, "redis %s: database %u: %.200s", n->name, s->db, reply->str);
+    return "";
+}
+
+const char *rd_printable(struct dr_arena *a, const redisReply *r)
+{
+    char *text = dr_arena_memdup(a, r->str, r->len + 1);
+    for (size_t i = 0; text != NULL && i < r->len; i++) {
+        if (text[i] < ' ' || text[i] > '~') {
+            text[i] = '?';
         }
-        freeReplyObject(reply);
     }
-    return rc;
-}
-
-enum dr_code rd_node_connect(struct rd_store *s, struct rd_node *n, struct dr_err *err)
-{
-    static const struct timeval connect_limit = {.tv_sec = RD_CONNECT_MS / 1000};
-    static const struct timeval command_limit = {.tv_sec = RD_COMMAND_MS / 1000};
-    if (n->c != NULL) {
-        return DR_OK;
-    }
-    n->c = redisConnectWithTimeout(n->host, n->port, connect_limit);
-    if (n->c == NULL) {
-        return dr_fail_nomem(err);
-    }
-    if (n->c->err != 0) {
-        enum dr_code rc =
-            dr_fail(err, DR_UNREACHABLE, "redis %s: cannot connect: %s", n->name, n->c->errstr);
-        rd_node_drop(n);
-        return rc;
-    }
-    (void)redisEnableKeepAlive(n->c);
-    enum dr_code rc = redisSetTimeout(n->c, command_limit) == REDIS_OK
-                          ? shake_hands(s, n, err)
-                          : dr_fail(err, DR_IO, "redis %s: cannot set a time limit", n->name);
-    if (rc != DR_OK) {
-        rd_node_drop(n);
-    }
-    return rc;
-}
-
-enum dr_code rd_node_use(struct rd_store *s, struct rd_node *n, struct dr_err *err)
-{
-    enum dr_code rc = rd_node_connect(s, n, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    if (n->is_loading || n->is_replica) { /* look again the next time */
-        bool is_loading = n->is_loading;
-        rd_node_drop(n);
-        return is_loading
-                   ? dr_fail(err, DR_BUSY, "redis %s: is loading its data set", n->name)
-                   : dr_fail(err, DR_REFUSED,
-                             "redis %s: is a replica; what is erased there comes back; name its "
-                             "primary in the URL",
-                             n->name);
-    }
-    return DR_OK;
+    return text;
 }

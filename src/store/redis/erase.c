@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Erasing a batch.
  *
- * With values an item goes only if it still is what was read: WATCH, compare, MULTI, UNLINK...,
- * EXEC. The first WATCH was sent when the batch was read, so mostly one EXEC settles a batch; when
+ * With values an item goes only if it still is what was read. Strings are compared by a script
+ * (erase_script.c). For other types, or without scripts: WATCH, compare, MULTI, UNLINK..., EXEC.
+ * The first WATCH was sent when the batch was read, so mostly one EXEC settles a batch; when
  * anything of it was touched the rest is tried in halves, down to single keys, and what changed is
  * left alone. Without values the names say it all and many keys travel in one UNLINK. */
 #include <assert.h>
@@ -231,7 +232,8 @@ static enum dr_code append_look(struct er_run *run, const struct rd_target *to,
                                 const struct dr_item *item, size_t *sent, struct dr_err *err)
 {
     static const char *asking[] = {"ASKING"};
-    const char *names[3] = {"WATCH", "DUMP", run->s->lacks_pexpiretime ? "PTTL" : "PEXPIRETIME"};
+    const char *names[3] = {"WATCH", rd_item_is_plain(item) ? "GET" : "DUMP",
+                            run->s->lacks_pexpiretime ? "PTTL" : "PEXPIRETIME"};
     size_t count = 3;
     enum dr_code rc = DR_OK;
     if (item->value == NULL) {
@@ -241,10 +243,10 @@ static enum dr_code append_look(struct er_run *run, const struct rd_target *to,
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         struct rd_call call;
         rc = rd_call_make(run->s, &call, names[i], item, 1, err);
-        if (rc == DR_OK && names[i][0] == 'G') {
+        if (rc == DR_OK && i == 1 && item->value == NULL) {
             rc = rd_call_add(run->s, &call, "0", 1, err);
         }
-        if (rc == DR_OK && names[i][0] == 'G') {
+        if (rc == DR_OK && i == 1 && item->value == NULL) {
             rc = rd_call_add(run->s, &call, "1", 1, err);
         }
         if (rc == DR_OK && to->is_asking) {
@@ -458,7 +460,9 @@ static enum dr_code erase_values(struct er_run *run, struct dr_err *err)
     const struct er_group *all = &run->all;
     bool is_read_here = run->batch->read_mark != 0 && run->batch->read_mark == run->s->mark;
     uint64_t watched = is_read_here ? run->s->watched : 0;
-    enum dr_code rc = DR_OK;
+    bool are_strings = all->item[0].value == NULL || rd_item_is_plain(&all->item[0]);
+    enum dr_code rc =
+        are_strings && !run->s->lacks_eval ? er_erase_by_script(run, point_sent, err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < all->count;) {
         size_t upto = i < watched ? (size_t)watched : all->count;
         upto = upto > all->count ? all->count : upto;
@@ -534,6 +538,9 @@ enum dr_code rd_erase(void *impl, const struct dr_range *range, const struct dr_
     dr_str_init(&run.log_text);
     enum dr_code rc = rd_spec_use(s, range->spec, &run.spec, err);
     if (rc == DR_OK) {
+        rc = rd_prepare(s, range->node, err);
+    }
+    if (rc == DR_OK) {
         run.keys_per_command = run.spec->log_path != NULL ? 1 : RD_KEYS_PER_COMMAND;
         rc = er_prepare(&run, err);
     }
@@ -541,6 +548,9 @@ enum dr_code rd_erase(void *impl, const struct dr_range *range, const struct dr_
         rc = erase_values(&run, err);
     } else if (rc == DR_OK) {
         rc = unlink_some(&run, run.all.item, run.all.count, run.keys_per_command, err);
+    }
+    if (rc == DR_OK) {
+        rc = rd_sentinel_confirm(s, err);
     }
     if (rc == DR_OK && dr_fault_pass("store.redis.erase.acked", err) != DR_OK) {
         rc = dr_fail(err, DR_UNKNOWN, "redis: a change was made, its reply lost");

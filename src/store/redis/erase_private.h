@@ -38,6 +38,9 @@ static inline const char *er_command(const struct rd_store *s)
 
 /* Copy the batch into run->all, find the big ones, open the log and read what it shall say. */
 DR_MUST enum dr_code er_prepare(struct er_run *run, struct dr_err *err);
+/* Erases unchanged strings. What the server would not do by script stays in run->all. */
+DR_MUST enum dr_code er_erase_by_script(struct er_run *run, const char *point_sent,
+                                        struct dr_err *err);
 /* The key was really erased: note its line. */
 void er_log_line(struct er_run *run, const struct dr_item *item, const struct dr_item *logged);
 /* Write and close the log, whatever happened before; what was erased is on record. */

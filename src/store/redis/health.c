@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whether a server may be worked on now: it answers quickly, is not loading, no fork is copying
- * pages for each write, its replicas keep up, and there is memory left. */
+ * pages for each write, and its replicas keep up. Full memory is not a brake: only deleting helps.
+ * Each limit is an option of the URL, and 0 turns it off. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,12 +12,8 @@
 enum {
     HEALTH_VALID_MS = 1000,
     HEALTH_WAIT_MS = 2000,
-    LATENCY_MS_MAX = 100,
     REPLICAS_MAX = 64,
-    MEMORY_PERCENT_MAX = 95,
 };
-
-static const uint64_t replica_lag_bytes_max = UINT64_C(16) << 20;
 
 static void say(struct dr_health *out, const struct rd_node *n, const char *fmt, ...)
     DR_PRINTF(3, 4);
@@ -39,7 +36,8 @@ static uint64_t number_of(const char *info, const char *field)
     return dr_parse_u64(rd_info_field(info, field, text, sizeof text), &number) ? number : 0;
 }
 
-static void check_replicas(const struct rd_node *n, const char *info, struct dr_health *out)
+static void check_replicas(const struct rd_node *n, const char *info, uint64_t lag_bytes_max,
+                           struct dr_health *out)
 {
     uint64_t own = number_of(info, "master_repl_offset");
     uint64_t count = number_of(info, "connected_slaves");
@@ -50,37 +48,33 @@ static void check_replicas(const struct rd_node *n, const char *info, struct dr_
         (void)rd_info_field(info, field, line, sizeof line);
         const char *at = strstr(line, "offset=");
         uint64_t offset = at == NULL ? own : strtoull(at + 7, NULL, 10);
+        /* Offset 0: it never acknowledges anything, like redis-cli --replica. */
         if (line[0] != '\0' && strstr(line, "state=online") == NULL) {
             say(out, n, "a replica is not in step (%.100s)", line);
-        } else if (own > offset && own - offset > replica_lag_bytes_max) {
-            say(out, n, "a replica lags by %" PRIu64 " bytes, limit %" PRIu64, own - offset,
-                replica_lag_bytes_max);
+        } else if (offset > 0 && own > offset && own - offset > lag_bytes_max) {
+            say(out, n, "a replica lags by %" PRIu64 " bytes, max_lag_bytes is %" PRIu64,
+                own - offset, lag_bytes_max);
         }
     }
 }
 
-static void check_info(const struct rd_node *n, const char *info, struct dr_health *out)
+static void check_info(const struct rd_store *s, const struct rd_node *n, const char *info,
+                       struct dr_health *out)
 {
-    char policy[32];
-    uint64_t used = number_of(info, "used_memory");
-    uint64_t most = number_of(info, "maxmemory");
+    const bool minds_forks = s->number[RD_WAIT_FOR_FORK] != 0;
     if (number_of(info, "loading") != 0) {
         say(out, n, "is loading its data set");
-    } else if (number_of(info, "rdb_bgsave_in_progress") != 0) {
+    } else if (minds_forks && number_of(info, "rdb_bgsave_in_progress") != 0) {
         say(out, n, "a fork is writing a snapshot (BGSAVE)");
-    } else if (number_of(info, "aof_rewrite_in_progress") != 0) {
+    } else if (minds_forks && number_of(info, "aof_rewrite_in_progress") != 0) {
         say(out, n, "a fork is rewriting the append-only file");
-    } else if (most > 0 && used / 100 * 100 > most / 100 * MEMORY_PERCENT_MAX &&
-               strcmp(rd_info_field(info, "maxmemory_policy", policy, sizeof policy),
-                      "noeviction") == 0) {
-        say(out, n, "%" PRIu64 " of %" PRIu64 " bytes of memory are used, limit %d%%", used, most,
-            MEMORY_PERCENT_MAX);
-    } else {
-        check_replicas(n, info, out);
+    } else if (s->number[RD_MAX_LAG_BYTES] > 0) {
+        check_replicas(n, info, s->number[RD_MAX_LAG_BYTES], out);
     }
 }
 
-static enum dr_code ask_info(struct rd_node *n, struct dr_health *out, struct dr_err *err)
+static enum dr_code ask_info(const struct rd_store *s, struct rd_node *n, struct dr_health *out,
+                             struct dr_err *err)
 {
     static const char *words[] = {"INFO"};
     redisReply *reply = NULL;
@@ -88,7 +82,7 @@ static enum dr_code ask_info(struct rd_node *n, struct dr_health *out, struct dr
     if (rc == DR_OK && reply->type != REDIS_REPLY_STRING) {
         rc = rd_fail_reply(n, reply, "INFO", err);
     } else if (rc == DR_OK) {
-        check_info(n, reply->str, out);
+        check_info(s, n, reply->str, out);
     }
     freeReplyObject(reply);
     return rc;
@@ -100,19 +94,20 @@ static enum dr_code check_node(struct rd_store *s, struct rd_node *n, struct dr_
     static const char *words[] = {"PING"};
     redisReply *reply = NULL;
     enum dr_code rc = rd_node_connect(s, n, err);
-    if (rc == DR_OK && !n->is_proxy) {
-        rc = ask_info(n, out, err);
+    if (rc == DR_OK && !n->lacks_info) {
+        rc = ask_info(s, n, out, err);
     }
     if (rc != DR_OK || !out->is_ok) {
         return rc;
     }
+    const int64_t limit_ms = (int64_t)s->number[RD_MAX_PING_MS];
     int64_t start = dr_mono_us();
     rc = rd_ask(n, &reply, err, 1, words);
     int64_t spent_ms = (dr_mono_us() - start) / 1000;
-    if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR) {
+    if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR && !rd_is_unavailable(reply)) {
         rc = rd_fail_reply(n, reply, "PING", err);
-    } else if (rc == DR_OK && spent_ms > LATENCY_MS_MAX) {
-        say(out, n, "PING took %" PRId64 " ms, limit %d", spent_ms, LATENCY_MS_MAX);
+    } else if (rc == DR_OK && limit_ms > 0 && spent_ms > limit_ms) {
+        say(out, n, "PING took %" PRId64 " ms, max_ping_ms is %" PRId64, spent_ms, limit_ms);
     }
     freeReplyObject(reply);
     return rc;

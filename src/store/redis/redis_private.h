@@ -16,28 +16,59 @@ enum {
     RD_DB_MAX = 1000000,
     RD_CONNECT_MS = 2000,
     RD_COMMAND_MS = 5000,
-    RD_HOPS_MAX = 8,           /* redirections of one command before it is called busy */
-    RD_PIPE_CALLS = 512,       /* commands sent before their replies are read */
-    RD_KEYS_PER_COMMAND = 128, /* of one UNLINK, WATCH or EXISTS: none holds the server for long */
-    RD_WATCHED_MAX = 256,      /* a server compares each new WATCH with all earlier ones */
+    RD_HOPS_MAX = 8,          /* redirections of one command before it is called busy */
+    RD_PIPE_CALLS = 512,      /* commands sent before their replies are read */
+    RD_KEYS_PER_COMMAND = 64, /* of one UNLINK, WATCH or EXISTS: none holds the server for long */
+    RD_WATCHED_MAX = 256,     /* a server compares each new WATCH with all earlier ones */
     RD_RUN_ID_BYTES = 41,
     RD_TYPES_MAX = 8,
+    RD_SENTINELS_MAX = 16,
+    RD_PACES_MAX = 16,
+    RD_HASH_BYTES = 17,
+    RD_EXPIRY_SLACK_MS = 1500,
 };
 
 #define RD_SLOT_NONE UINT32_MAX
 #define RD_WATCH_STRAY UINT64_MAX /* something is WATCHed, but no whole read */
 #define RD_MARKED_SET "set_with_services_marked_for_deletion"
 
+/* The options of the URL: texts, then numbers. */
+enum rd_option {
+    RD_CACERT,
+    RD_CERT,
+    RD_KEY,
+    RD_SOCKET,
+    RD_SNI,
+    RD_SENTINEL,
+    RD_SENTINEL_USER,
+    RD_SENTINEL_PASSWORD,
+    RD_MAX_PING_MS,
+    RD_MAX_LAG_BYTES,
+    RD_WAIT_FOR_FORK,
+    RD_HOLD_US,
+    RD_OPTION_COUNT,
+};
+
+/* How many keys one round trip of a command may carry. */
+struct rd_pace {
+    const char *command;
+    size_t keys;
+};
+
 struct rd_node {
-    char *name; /* "host:port", an IPv6 host in brackets */
+    char *name; /* "host:port", an IPv6 host in brackets; a socket's path; a Sentinel set's name */
     char *host;
     int port;
     redisContext *c;
+    struct ssl_st *tls; /* NULL: plain */
+    int64_t idle_us;    /* the shortest round trip seen */
+    bool has_hung_up;   /* the server closed the last connection */
+    bool lacks_info;
     uint64_t watch_mark; /* the read whose keys are WATCHed on this very connection; 0: none */
     bool is_replica;
     bool is_cluster;
     bool is_loading;
-    bool is_proxy; /* does not know INFO */
+    bool is_proxy; /* twemproxy: hangs up on unknown commands; gets one key per command */
     char run_id[RD_RUN_ID_BYTES];
     char version[24];
 };
@@ -48,6 +79,8 @@ struct rd_spec {
     struct dr_key_selection keys;
     bool zero_values;
     bool overwrite;
+    char planned_slots[RD_HASH_BYTES];   /* the slot table of the plan, or "" */
+    char planned_servers[RD_HASH_BYTES]; /* rd_servers_hash of the plan, or "" */
     bool are_types_given; /* then types are looked at even where only names would do */
     char *log_path;       /* NULL: erased keys are not logged */
     uint32_t type_count;
@@ -58,6 +91,15 @@ struct rd_store {
     char *user; /* NULL: none */
     char *password;
     uint32_t db;
+    char *option[RD_OPTION_COUNT];    /* NULL: not given */
+    uint64_t number[RD_OPTION_COUNT]; /* of the numeric options, or their default */
+    struct ssl_ctx_st *tls;           /* NULL: plain */
+    uint32_t sentinel_count;
+    struct rd_node *sentinel[RD_SENTINELS_MAX];
+    struct rd_pace pace[RD_PACES_MAX];
+    bool has_proxy;
+    bool has_slot_cursors;
+    bool lacks_eval;
     uint32_t node_count;
     uint32_t seed_count; /* the first nodes, those of the URL */
     struct rd_node *node[RD_NODES_MAX];
@@ -84,6 +126,7 @@ struct rd_call {
     const char **argv;
     size_t *bytes;
     uint32_t slot;
+    size_t keys;       /* what it costs the server, for the pace */
     redisReply *reply; /* owned; rd_calls_free */
     struct rd_node *to;
 };
@@ -99,9 +142,12 @@ DR_MUST enum dr_code rd_url_parse(struct rd_store *s, const char *url, struct dr
 DR_MUST enum dr_code rd_node_find(struct rd_store *s, const char *name, bool may_add,
                                   struct rd_node **out, struct dr_err *err);
 
-/* ---- conn.c: one connection, one exchange ---- */
+/* ---- conn.c, handshake.c: one connection, one exchange ---- */
 void rd_node_drop(struct rd_node *n); /* close the connection; the next use opens a new one */
 void rd_node_destroy(struct rd_node *n);
+/* Only the socket, with TLS if the URL asks for it, and AUTH unless `password` is NULL. */
+DR_MUST enum dr_code rd_node_open(struct rd_store *s, struct rd_node *n, const char *user,
+                                  const char *password, struct dr_err *err);
 /* Connected, permitted and answering. A replica is fine here. */
 DR_MUST enum dr_code rd_node_connect(struct rd_store *s, struct rd_node *n, struct dr_err *err);
 /* The same, and refuses a replica and a server that is still loading. */
@@ -116,11 +162,51 @@ DR_MUST enum dr_code rd_ask(struct rd_node *n, redisReply **out, struct dr_err *
                             const char **argv);
 bool rd_is_error(const redisReply *r, const char *prefix); /* prefix "" : any */
 bool rd_is_unknown_command(const redisReply *r);
+bool rd_is_unavailable(const redisReply *r); /* unknown, or not permitted to this user */
 /* Translate an error reply into a code and a message that names the node. */
 enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *what,
                            struct dr_err *err);
 /* A field of INFO's text ("role" -> "master"); "" when it is missing. */
 const char *rd_info_field(const char *info, const char *field, char *buf, size_t buf_bytes);
+/* The same for a reply that lists names and values in turn. Accepts NULL. */
+const char *rd_reply_field(const redisReply *r, const char *field);
+/* A string reply for messages: "?" for each byte that is not printable ASCII. NULL: no memory. */
+const char *rd_printable(struct dr_arena *a, const redisReply *r);
+
+/* ---- tls.c ---- */
+DR_MUST enum dr_code rd_tls_create(struct rd_store *s, struct dr_err *err);
+void rd_tls_destroy(struct rd_store *s);
+DR_MUST enum dr_code rd_tls_connect(struct rd_store *s, struct rd_node *n, struct dr_err *err);
+void rd_tls_close(struct rd_node *n);
+/* Like redisBufferWrite until done, and redisGetReply: a failure is described in n->c. */
+int rd_tls_flush(struct rd_node *n);
+int rd_tls_get_reply(struct rd_node *n, void **reply_out);
+
+/* ---- sentinel.c ---- */
+/* Points the store's node at the current primary. */
+DR_MUST enum dr_code rd_sentinel_locate(struct rd_store *s, struct dr_err *err);
+/* Call after a change. DR_UNKNOWN if a failover may discard it; DR_OK without Sentinel. */
+DR_MUST enum dr_code rd_sentinel_confirm(struct rd_store *s, struct dr_err *err);
+
+/* ---- pace.c ---- */
+struct rd_pace *rd_pace_of(struct rd_store *s, const char *command); /* keeps `command` */
+void rd_pace_note(const struct rd_store *s, struct rd_pace *p, struct rd_node *n, size_t keys,
+                  int64_t spent_us);
+
+/* ---- proof.c ---- */
+void rd_slots_hash(const struct rd_store *s, char out[RD_HASH_BYTES]);
+/* Changes when a primary restarts or is replaced, or a slot moves; "" if that cannot be told. */
+void rd_servers_hash(struct rd_store *s, char out[RD_HASH_BYTES]);
+/* Whether the replies to this range's deletions still hold, so that a spot check is enough. */
+bool rd_is_proven(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p);
+
+/* ---- preflight.c ---- */
+/* DR_DENIED, naming them, if the user lacks commands that the job or its undo needs. */
+DR_MUST enum dr_code rd_check_rights(struct rd_store *s, struct rd_node *n, const char *spec,
+                                     const json_t *job, const char *marked_set, struct dr_err *err);
+/* DR_NOT_FOUND if the servers know nothing of the job's first service. */
+DR_MUST enum dr_code rd_check_service(struct rd_store *s, const char *spec, const json_t *job,
+                                      struct dr_err *err);
 
 /* ---- route.c: which server, and moved slots ---- */
 /* Find out whether the URL's servers are a cluster and, in one, who owns which slot now. */
@@ -130,6 +216,8 @@ uint32_t rd_slot_of(const struct rd_store *s, const char *key, size_t bytes);
 /* The server for a slot, connected; stand-alone: the named node. */
 DR_MUST enum dr_code rd_route(struct rd_store *s, const char *node, uint32_t slot,
                               struct rd_node **out, struct dr_err *err);
+/* Connects, so that slots and the server's abilities are known before commands are built. */
+DR_MUST enum dr_code rd_prepare(struct rd_store *s, const char *node, struct dr_err *err);
 /* Where a MOVED or ASK reply points. *is_out false: it is another reply. */
 DR_MUST enum dr_code rd_redirect(struct rd_store *s, const redisReply *r, struct rd_target *to,
                                  bool *is_out, struct dr_err *err);
@@ -164,12 +252,16 @@ bool rd_spec_has_collections(const struct rd_spec *p);
 
 /* ---- value.c: what of a key is archived ---- */
 struct rd_value {
-    const void *payload; /* DUMP's */
+    const void *payload; /* DUMP's, or the string itself */
+    bool is_plain;       /* the string itself */
+    bool is_other_type;  /* a string was looked for and something else is there */
     size_t payload_bytes;
     const char *type; /* not terminated */
     size_t type_bytes;
     int64_t expires_ms; /* absolute; -1: never */
 };
+/* Whether an item's value is archived as a plain string. */
+bool rd_item_is_plain(const struct dr_item *item);
 DR_MUST enum dr_code rd_value_encode(const struct rd_value *v, struct dr_str *out,
                                      struct dr_err *err);
 DR_MUST enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out,
@@ -185,6 +277,15 @@ struct rd_look {
 DR_MUST enum dr_code rd_look(struct rd_store *s, const char *node, const struct dr_item *item,
                              size_t count, bool watch, struct rd_look *out, struct dr_err *err);
 void rd_look_free(struct rd_look *l);
+/* strings.c: the same for keys that count only if they are strings, with far fewer commands. */
+DR_MUST enum dr_code rd_look_strings(struct rd_store *s, const char *node,
+                                     const struct dr_item *item, size_t count, struct rd_look *out,
+                                     struct dr_err *err);
+/* contents.c: whether a key holds what `was` holds, although their dumps differ. */
+DR_MUST enum dr_code rd_same_contents(struct rd_store *s, const char *node,
+                                      const struct dr_item *item, const struct rd_value *was,
+                                      bool *is_out, struct dr_err *err);
+bool rd_expiry_same(const struct rd_store *s, const struct rd_value *a, const struct rd_value *b);
 bool rd_value_same(const struct rd_store *s, const struct rd_value *a, const struct rd_value *b);
 /* The type of each key, borrowed from static text: "none", one of the spec's, or "other". */
 DR_MUST enum dr_code rd_types(struct rd_store *s, const char *node, const struct rd_spec *p,

@@ -17,6 +17,13 @@ static void close_store(void *impl)
     for (uint32_t i = 0; i < s->node_count; i++) {
         rd_node_destroy(s->node[i]);
     }
+    for (uint32_t i = 0; i < s->sentinel_count; i++) {
+        rd_node_destroy(s->sentinel[i]);
+    }
+    for (int i = 0; i < RD_OPTION_COUNT; i++) {
+        dr_free(s->option[i]);
+    }
+    rd_tls_destroy(s);
     rd_spec_destroy(s->spec);
     dr_batch_destroy(s->rest);
     dr_arena_destroy(s->scratch);

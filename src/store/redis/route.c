@@ -40,6 +40,18 @@ static uint16_t index_of(const struct rd_store *s, const struct rd_node *n)
     return 0;
 }
 
+/* A cluster that prefers host names says "?" for a node without one; its metadata has the address.
+ */
+static const char *host_of(const redisReply *endpoint, const struct rd_node *from)
+{
+    const redisReply *host = endpoint->element[0];
+    const char *text = host->type == REDIS_REPLY_STRING ? host->str : "";
+    if (strcmp(text, "?") == 0) {
+        text = rd_reply_field(endpoint->elements > 3 ? endpoint->element[3] : NULL, "ip");
+    }
+    return text[0] != '\0' ? text : from->host;
+}
+
 static enum dr_code note_slots(struct rd_store *s, const struct rd_node *from, const redisReply *r,
                                uint16_t *owner, struct dr_err *err)
 {
@@ -53,9 +65,7 @@ static enum dr_code note_slots(struct rd_store *s, const struct rd_node *from, c
     }
     long long first = r->element[0]->integer;
     long long last = r->element[1]->integer;
-    const redisReply *host = r->element[2]->element[0];
-    bool has_host = host->type == REDIS_REPLY_STRING && host->len > 0;
-    const char *text = has_host ? host->str : from->host;
+    const char *text = host_of(r->element[2], from);
     (void)snprintf(name, sizeof name, strchr(text, ':') != NULL ? "[%s]:%lld" : "%s:%lld", text,
                    r->element[2]->element[1]->integer);
     enum dr_code rc = rd_node_find(s, name, true, &n, err);
@@ -209,6 +219,13 @@ enum dr_code rd_route(struct rd_store *s, const char *node, uint32_t slot, struc
     return rc == DR_OK ? rd_node_use(s, *out, err) : rc;
 }
 
+enum dr_code rd_prepare(struct rd_store *s, const char *node, struct dr_err *err)
+{
+    struct rd_node *n = NULL;
+    enum dr_code rc = rd_learn(s, err);
+    return rc != DR_OK || s->is_cluster ? rc : rd_route(s, node, 0, &n, err);
+}
+
 /* ---- calls ---- */
 
 enum dr_code rd_call_add(struct rd_store *s, struct rd_call *call, const void *word, size_t bytes,
@@ -227,7 +244,7 @@ enum dr_code rd_call_make(struct rd_store *s, struct rd_call *call, const char *
                           const struct dr_item *item, size_t key_count, struct dr_err *err)
 {
     enum { SPARE = 6 };
-    *call = (struct rd_call){0};
+    *call = (struct rd_call){.keys = key_count};
     call->argv = dr_arena_alloc(s->scratch, (key_count + SPARE) * sizeof *call->argv);
     call->bytes = dr_arena_alloc(s->scratch, (key_count + SPARE) * sizeof *call->bytes);
     if (call->argv == NULL || call->bytes == NULL) {
@@ -256,6 +273,9 @@ size_t rd_run_length(const struct rd_store *s, const struct dr_item *item, size_
                      size_t most)
 {
     size_t n = 1;
+    if (s->has_proxy) {
+        return 1; /* only the proxy knows which keys share a server */
+    }
     if (!s->is_cluster) {
         return count - i < most ? count - i : most;
     }
@@ -279,6 +299,10 @@ enum dr_code rd_redirect(struct rd_store *s, const redisReply *r, struct rd_targ
         return DR_OK;
     }
     const char *address = strrchr(r->str, ' ') + 1;
+    if (address[0] == '?') { /* only the slot table can tell where that is */
+        s->is_table_fresh = false;
+        return dr_fail(err, DR_BUSY, "redis: a slot is moving to a node without a host name");
+    }
     (void)snprintf(name, sizeof name, "%s%s", address[0] == ':' ? s->node[0]->host : "", address);
     s->redirects++;
     to->is_asking = !is_moved;
@@ -402,9 +426,19 @@ enum dr_code rd_exchange(struct rd_store *s, const char *node, struct rd_call *c
                          const char *write_point, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count; i += RD_PIPE_CALLS) {
-        size_t some = count - i < RD_PIPE_CALLS ? count - i : RD_PIPE_CALLS;
+    for (size_t i = 0, some = 0; rc == DR_OK && i < count; i += some) {
+        struct rd_pace *pace = rd_pace_of(s, call[i].argv[0]);
+        size_t keys = call[i].keys;
+        for (some = 1;
+             i + some < count && some < RD_PIPE_CALLS && keys + call[i + some].keys <= pace->keys;
+             some++) {
+            keys += call[i + some].keys;
+        }
+        const int64_t start = dr_mono_us();
         rc = exchange_some(s, node, call + i, some, write_point, err);
+        if (rc == DR_OK) {
+            rd_pace_note(s, pace, call[i].to, keys, dr_mono_us() - start);
+        }
         if (rc != DR_OK && write_point != NULL && i > 0 && rc != DR_UNKNOWN) {
             rc = dr_fail(err, DR_UNKNOWN, "redis: some of several changes were made");
         }

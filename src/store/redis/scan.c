@@ -12,6 +12,9 @@ enum {
     ROOM_MIN = 64,   /* a page for fewer is not worth a round trip once half a batch is there */
     LOOK_FIRST = 16, /* values read at once before their size is known */
     LOOK_MOST = 128,
+    LOOK_COUNTERS = 512,
+    SPOT_KEYS = 256,      /* of a spot check: generated keys, */
+    SPOT_SCANNED = 20000, /* and scanned ones */
     CURSOR_VERSION = 1,
     CURSOR_BYTES = 9,
 };
@@ -147,20 +150,25 @@ static enum dr_code keep_zeroes(struct rd_store *s, const char *node, struct pic
 }
 
 static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *range,
-                                  const struct rd_spec *p, bool with_values,
+                                  const struct rd_spec *p, const struct dr_budget *budget,
                                   const struct dr_item *item, size_t count, struct picked *out,
                                   struct dr_err *err)
 {
     bool is_scan = range->access == DR_BY_SCAN;
-    bool needs_types = is_scan ? p->type_count > 1 || s->lacks_scan_type
-                               : with_values || p->are_types_given || p->zero_values;
+    bool needs_types =
+        is_scan ? p->type_count > 1 || s->lacks_scan_type
+                : budget->with_values || budget->is_check || p->are_types_given || p->zero_values;
     enum dr_code rc = make_picked(s, count, out, err);
     if (rc != DR_OK) {
         return rc;
     }
+    /* Reading the values of strings shows which keys exist and are strings. */
+    const bool is_seen_later =
+        budget->with_values && !rd_spec_has_collections(p) && !p->zero_values;
+    needs_types = needs_types && !is_seen_later;
     if (needs_types && !is_scan) {
         rc = pick_existing(s, range->node, "EXISTS", item, count, out, err);
-    } else if (!is_scan && !p->keys.takes_any_type) {
+    } else if (!is_scan && !is_seen_later && !p->keys.takes_any_type) {
         /* Only strings, as in a scan. MGET is much cheaper than one TYPE per counter. */
         rc = pick_existing(s, range->node, "MGET", item, count, out, err);
     } else {
@@ -175,6 +183,13 @@ static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *ran
     return rc == DR_OK && p->zero_values ? keep_zeroes(s, range->node, out, err) : rc;
 }
 
+/* The counter was incremented between being picked and being read. */
+static bool is_no_longer_zero(const struct rd_spec *p, const struct rd_value *v)
+{
+    return p->zero_values && v->is_plain &&
+           (v->payload_bytes != 1 || *(const char *)v->payload != '0');
+}
+
 /* Read values in pipelines whose length follows the size of what came last, so that big values do
  * not pile up in memory. */
 static enum dr_code add_values(struct rd_store *s, const char *node, const struct picked *p,
@@ -182,24 +197,26 @@ static enum dr_code add_values(struct rd_store *s, const char *node, const struc
                                struct dr_str *text, size_t *done_out, struct dr_err *err)
 {
     size_t some = LOOK_FIRST;
+    const bool are_strings = !rd_spec_has_collections(s->spec);
     bool is_full = false;
     enum dr_code rc = DR_OK;
     size_t i = 0;
     while (rc == DR_OK && i < p->count && !is_full) {
         struct rd_look look = {0};
         size_t n = p->count - i < some ? p->count - i : some;
-        bool watch = batch->read_mark != 0 && s->watched == batch->count &&
+        bool watch = !are_strings && batch->read_mark != 0 && s->watched == batch->count &&
                      batch->count + n <= RD_WATCHED_MAX;
         uint64_t redirects = s->redirects;
         uint64_t bytes = batch->bytes;
-        rc = rd_look(s, node, &p->item[i], n, watch, &look, err);
+        rc = are_strings ? rd_look_strings(s, node, &p->item[i], n, &look, err)
+                         : rd_look(s, node, &p->item[i], n, watch, &look, err);
         for (size_t c = 0; watch && rc == DR_OK && c < look.call_count; c++) {
             look.call[c].to->watch_mark = s->mark;
         }
         for (size_t k = 0; rc == DR_OK && k < n && !is_full; k++, i++) {
             look.value[k].type = p->type[i];
             look.value[k].type_bytes = strlen(p->type[i]);
-            if (look.value[k].payload == NULL) {
+            if (look.value[k].payload == NULL || is_no_longer_zero(s->spec, &look.value[k])) {
                 continue;
             }
             rc = rd_value_encode(&look.value[k], text, err);
@@ -215,6 +232,7 @@ static enum dr_code add_values(struct rd_store *s, const char *node, const struc
         rd_look_free(&look);
         uint64_t each = (batch->bytes - bytes) / n + 1;
         some = each > 65536 ? 1 : each > 4096 ? LOOK_FIRST : LOOK_MOST;
+        some = are_strings && each < 256 ? LOOK_COUNTERS : some;
     }
     *done_out = i;
     return rc;
@@ -231,7 +249,7 @@ enum dr_code rd_take(struct rd_store *s, const struct dr_range *range, const str
     if (count == 0) {
         return DR_OK;
     }
-    enum dr_code rc = pick_selected(s, range, p, budget->with_values, item, count, &picked, err);
+    enum dr_code rc = pick_selected(s, range, p, budget, item, count, &picked, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -292,7 +310,8 @@ static bool is_spent(const struct dr_budget *budget, const struct dr_batch *b, d
 {
     uint64_t room = budget->items_max - b->count;
     uint64_t spent_ms = (uint64_t)(dr_mono_now() - start);
-    return room == 0 || (room < ROOM_MIN && b->count * 2 >= budget->items_max) ||
+    return room == 0 || (budget->looked_max > 0 && b->looked >= budget->looked_max) ||
+           (room < ROOM_MIN && b->count * 2 >= budget->items_max) ||
            b->bytes >= budget->bytes_max || (budget->ms_max > 0 && spent_ms >= budget->ms_max);
 }
 
@@ -324,8 +343,9 @@ enum dr_code rd_scan_keys(struct rd_store *s, const struct dr_range *range, cons
         if (rc != DR_OK) {
             return rc;
         }
-        done =
-            count < most ? range->length : done + taken; /* a slice may end behind the last key */
+        done = count < most && taken == count
+                   ? range->length
+                   : done + taken; /* a slice may end behind the last key */
         batch->looked += taken;
         if (taken < count) {
             break;
@@ -347,8 +367,7 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
     dr_arena_reset(s->scratch);
     enum dr_code rc = rd_spec_use(s, range->spec, &p, err);
     if (rc == DR_OK) {
-        rc = rd_learn(s, err);
-        rc = s->is_kind_known && !s->is_cluster ? DR_OK : rc; /* the other servers go on */
+        rc = rd_prepare(s, range->node, err);
     }
     if (rc == DR_OK && budget->with_values) {
         rc = rd_unwatch_all(s, err);
@@ -357,8 +376,18 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
     if (rc != DR_OK) {
         return rc;
     }
-    return range->access == DR_BY_KEYS ? rd_scan_keys(s, range, p, budget, from, batch, err)
-                                       : rd_scan_all(s, range, p, budget, from, batch, err);
+    /* A spot check reads the start of the range, which has had the most time to collect late
+     * writes. If it finds any, the walk goes on and counts them all. */
+    struct dr_budget own = *budget;
+    const bool is_spot_check = budget->is_check && from->len == 0 && rd_is_proven(s, range, p);
+    if (is_spot_check) {
+        own.looked_max = range->access == DR_BY_KEYS ? SPOT_KEYS : SPOT_SCANNED;
+        own.items_max = own.items_max < SPOT_KEYS ? own.items_max : SPOT_KEYS;
+    }
+    rc = range->access == DR_BY_KEYS ? rd_scan_keys(s, range, p, &own, from, batch, err)
+                                     : rd_scan_all(s, range, p, &own, from, batch, err);
+    batch->is_end = batch->is_end || (is_spot_check && batch->count == 0);
+    return rc;
 }
 
 /* ---- counting ---- */
@@ -379,7 +408,8 @@ static enum dr_code count_keys(struct rd_store *s, const struct dr_range *range,
             break;
         }
         if (rc == DR_OK) {
-            rc = pick_selected(s, range, p, true, item, count, &picked, err);
+            rc = pick_selected(s, range, p, &(struct dr_budget){.is_check = true}, item, count,
+                               &picked, err);
         }
         *rows += picked.count;
         done += count;
@@ -420,8 +450,7 @@ enum dr_code rd_count(void *impl, const struct dr_range *range, uint64_t *rows_o
     dr_arena_reset(s->scratch);
     enum dr_code rc = rd_spec_use(s, range->spec, &p, err);
     if (rc == DR_OK) {
-        rc = rd_learn(s, err);
-        rc = s->is_kind_known && !s->is_cluster ? DR_OK : rc;
+        rc = rd_prepare(s, range->node, err);
     }
     if (rc != DR_OK) {
         return rc;

@@ -69,11 +69,19 @@ static enum dr_code read_types(struct rd_spec *p, const json_t *types, struct dr
     return rc;
 }
 
+static void read_planned(const json_t *job, const char *key, char out[RD_HASH_BYTES])
+{
+    const char *hash = json_string_value(json_object_get(json_object_get(job, "planned_on"), key));
+    dr_copy_text(out, RD_HASH_BYTES, hash == NULL ? "" : hash);
+}
+
 static enum dr_code read_spec(struct rd_spec *p, const json_t *job, struct dr_err *err)
 {
     const char *log_path = json_string_value(json_object_get(job, "log_deleted"));
     p->zero_values = json_is_true(json_object_get(job, "zero_values"));
     p->overwrite = json_is_true(json_object_get(job, "overwrite"));
+    read_planned(job, "slots", p->planned_slots);
+    read_planned(job, "servers", p->planned_servers);
     if (log_path != NULL) {
         p->log_path = dr_strdup(log_path);
         if (p->log_path == NULL) {

@@ -10,7 +10,14 @@
 
 enum { MARKED_MAX = 100000, MARKED_PAGES_MAX = 100000 };
 
+/* Up to so many keys, reading everything again costs too little to be worth saving. */
+enum { ALWAYS_REREAD_KEYS = 100000 };
+
 struct facts {
+    const char *spec;
+    json_t *job;
+    json_t *unreadable; /* marked names that are not text */
+    bool lacks_info;
     json_t *marked; /* an object used as a set */
     json_t *down;
     json_t *slots;
@@ -35,19 +42,23 @@ static enum dr_code read_wishes(const char *spec, struct facts *f, struct dr_err
     f->marked = json_object();
     f->down = json_array();
     f->slots = json_object();
-    json_decref(job);
-    return f->marked_set == NULL || f->marked == NULL || f->down == NULL || f->slots == NULL
+    f->unreadable = json_array();
+    f->spec = spec;
+    f->job = job;
+    return f->marked_set == NULL || f->unreadable == NULL || f->marked == NULL || f->down == NULL ||
+                   f->slots == NULL
                ? dr_fail_nomem(err)
                : DR_OK;
 }
 
-static enum dr_code read_size(struct rd_node *n, uint64_t *rows, struct dr_err *err)
+static enum dr_code read_size(struct rd_node *n, struct dr_chunk *chunk, struct dr_err *err)
 {
     static const char *words[] = {"DBSIZE"};
     redisReply *reply = NULL;
     enum dr_code rc = rd_ask(n, &reply, err, 1, words);
     if (rc == DR_OK && reply->type == REDIS_REPLY_INTEGER) {
-        *rows = (uint64_t)reply->integer;
+        chunk->rows = (uint64_t)reply->integer;
+        chunk->is_rows_known = true;
     } else if (rc == DR_OK && !rd_is_unknown_command(reply)) {
         rc = rd_fail_reply(n, reply, "DBSIZE", err);
     }
@@ -60,11 +71,11 @@ static enum dr_code try_scan(struct rd_node *n, bool *has_scan, struct dr_err *e
     static const char *words[] = {"SCAN", "0", "COUNT", "1"};
     redisReply *reply = NULL;
     enum dr_code rc = rd_ask(n, &reply, err, 4, words);
-    if (rc == DR_OK && rd_is_unknown_command(reply)) {
+    if (rc == DR_OK && rd_is_unavailable(reply)) {
         *has_scan = false;
     } else if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR) {
         rc = rd_fail_reply(n, reply, "SCAN", err);
-    } else if (rc == DR_UNREACHABLE && n->is_proxy) {
+    } else if (rc == DR_UNREACHABLE && n->lacks_info) {
         *has_scan = false; /* some proxies hang up on what they do not know */
         rc = DR_OK;
     }
@@ -72,23 +83,21 @@ static enum dr_code try_scan(struct rd_node *n, bool *has_scan, struct dr_err *e
     return rc;
 }
 
-static enum dr_code add_marked(struct facts *f, const redisReply *member, struct dr_err *err)
+static enum dr_code add_marked(struct rd_store *s, struct facts *f, const redisReply *member,
+                               struct dr_err *err)
 {
-    json_t *name = json_stringn(member->str, member->len);
-    if (name == NULL) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "%s holds a service whose name is not valid UTF-8 (or memory is short)",
-                       f->marked_set);
+    if (member->type != REDIS_REPLY_STRING ||
+        json_object_size(f->marked) + json_array_size(f->unreadable) >= MARKED_MAX) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: expected at most %d names", f->marked_set,
+                       MARKED_MAX);
     }
-    if (strlen(json_string_value(name)) != member->len ||
-        json_object_size(f->marked) >= MARKED_MAX) {
-        json_decref(name);
-        return dr_fail(err, DR_UNSUPPORTED, "%s: more than %d services, or a NUL in a name",
-                       f->marked_set, MARKED_MAX);
+    if (strlen(member->str) == member->len &&
+        json_object_set_new(f->marked, member->str, json_true()) == 0) {
+        return DR_OK;
     }
-    int failed = json_object_set_new(f->marked, json_string_value(name), json_true());
-    json_decref(name);
-    return failed != 0 ? dr_fail_nomem(err) : DR_OK;
+    return json_array_append_new(f->unreadable, json_string(rd_printable(s->scratch, member))) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
 }
 
 static enum dr_code read_marked(struct rd_store *s, const char *node, struct facts *f,
@@ -114,7 +123,7 @@ static enum dr_code read_marked(struct rd_store *s, const char *node, struct fac
         bool is_page = r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
                        r->element[0]->type == REDIS_REPLY_STRING;
         for (size_t i = 0; rc == DR_OK && is_page && i < r->element[1]->elements; i++) {
-            rc = add_marked(f, r->element[1]->element[i], err);
+            rc = add_marked(s, f, r->element[1]->element[i], err);
         }
         if (!is_page) {
             rc = rd_fail_reply(call.to, r, "SSCAN of the marked services", err);
@@ -153,10 +162,14 @@ static enum dr_code survey_node(struct rd_store *s, uint16_t index, struct facts
     struct rd_node *n = s->node[index];
     enum dr_code rc = rd_node_use(s, n, err);
     if (rc == DR_OK) {
-        rc = read_size(n, &chunk->rows, err);
+        f->lacks_info = f->lacks_info || n->lacks_info;
+        f->has_scan = f->has_scan && !n->is_proxy;
+        rc = rd_check_rights(s, n, f->spec, f->job, f->marked_set, err);
     }
-    chunk->is_rows_known = rc == DR_OK;
-    if (rc == DR_OK) {
+    if (rc == DR_OK && !n->is_proxy) {
+        rc = read_size(n, chunk, err);
+    }
+    if (rc == DR_OK && !n->is_proxy) {
         rc = try_scan(n, &f->has_scan, err);
     }
     if (rc == DR_OK && f->wants_marked && !s->is_cluster) {
@@ -211,10 +224,16 @@ static enum dr_code add_extra(struct rd_store *s, struct facts *f, struct dr_sur
                               struct dr_err *err)
 {
     json_t *names = list_marked(f, survey->arena);
-    json_t *extra = names == NULL
-                        ? NULL
-                        : json_pack("{s:b, s:O, s:b, s:O, s:O}", "cluster", s->is_cluster, "marked",
-                                    names, "scan", f->has_scan, "down", f->down, "slots", f->slots);
+    char slots[RD_HASH_BYTES];
+    char servers[RD_HASH_BYTES] = "";
+    rd_slots_hash(s, slots);
+    if (survey->collection[0].rows_total > ALWAYS_REREAD_KEYS) {
+        rd_servers_hash(s, servers);
+    }
+    json_t *extra = json_pack("{s:b, s:O, s:b, s:O, s:O, s:O, s:b, s:{s:s, s:s}}", "cluster",
+                              s->is_cluster, "marked", names, "scan", f->has_scan, "down", f->down,
+                              "slots", f->slots, "unreadable", f->unreadable, "info",
+                              !f->lacks_info, "planned_on", "slots", slots, "servers", servers);
     char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
     dr_free(text);
@@ -271,7 +290,6 @@ enum dr_code rd_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     enum dr_code rc = read_wishes(spec, &f, err);
     if (rc == DR_OK) {
         rc = rd_learn(s, err);
-        rc = s->is_kind_known && !s->is_cluster ? DR_OK : rc;
     }
     if (rc == DR_OK) {
         rc = survey_nodes(s, &f, survey, err);
@@ -279,9 +297,15 @@ enum dr_code rd_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     if (rc == DR_OK && f.wants_marked && s->is_cluster) {
         rc = read_marked(s, "", &f, err);
     }
+    if (rc == DR_OK && json_is_true(json_object_get(f.job, "must_exist")) &&
+        json_array_size(f.down) == 0) {
+        rc = rd_check_service(s, spec, f.job, err);
+    }
     if (rc == DR_OK) {
         rc = add_extra(s, &f, survey, err);
     }
+    json_decref(f.job);
+    json_decref(f.unreadable);
     json_decref(f.marked);
     json_decref(f.down);
     json_decref(f.slots);

@@ -9,7 +9,7 @@
 #include "obs/log.h"
 #include "store/redis/redis_private.h"
 
-enum { SHOWN_BYTES = 512, DEFAULT_PORT = 6379 };
+enum { SHOWN_BYTES = 512, DEFAULT_PORT = 6379, SENTINEL_PORT = 26379, NAME_BYTES_MAX = 107 };
 
 static enum dr_code fail_url(struct dr_err *err, const char *url, const char *what)
 {
@@ -23,7 +23,7 @@ static enum dr_code add_node(struct rd_store *s, struct dr_url_part name, struct
                              struct dr_err *err)
 {
     struct dr_url_part host;
-    uint32_t port = DEFAULT_PORT;
+    uint32_t port = s->option[RD_SENTINEL] != NULL ? SENTINEL_PORT : DEFAULT_PORT;
     *out = NULL;
     if (dr_url_address(name, &host, &port) != NULL || host.len == 0) {
         return dr_fail(err, DR_INPUT, "\"%.128s\" is not a host:port", name.at);
@@ -88,12 +88,106 @@ static enum dr_code parse_hosts(struct rd_store *s, const char *url, struct dr_u
     return rc;
 }
 
-enum dr_code rd_url_parse(struct rd_store *s, const char *url, struct dr_err *err)
+static const struct {
+    const char *name;
+    uint64_t preset;
+} options[RD_OPTION_COUNT] = {
+    [RD_CACERT] = {"cacert", 0},
+    [RD_CERT] = {"cert", 0},
+    [RD_KEY] = {"key", 0},
+    [RD_SOCKET] = {"socket", 0},
+    [RD_SNI] = {"sni", 0},
+    [RD_SENTINEL] = {"sentinel", 0},
+    [RD_SENTINEL_USER] = {"sentinel_user", 0},
+    [RD_SENTINEL_PASSWORD] = {"sentinel_password", 0},
+    [RD_MAX_PING_MS] = {"max_ping_ms", 100},
+    [RD_MAX_LAG_BYTES] = {"max_lag_bytes", UINT64_C(16) << 20},
+    [RD_WAIT_FOR_FORK] = {"wait_for_fork", 1},
+    [RD_HOLD_US] = {"hold_us", 300},
+};
+
+static enum dr_code parse_option(struct rd_store *s, struct dr_url_part value, struct dr_err *err)
+{
+    const struct dr_url_part name = dr_url_next(&value, '=');
+    int i = 0;
+    while (i < RD_OPTION_COUNT && !dr_url_part_is(name, options[i].name)) {
+        i++;
+    }
+    if (i == RD_OPTION_COUNT || value.len == 0) {
+        return dr_fail(
+            err, DR_INPUT,
+            "redis URL: an option is unknown or empty; there are cacert, cert, key, sni, "
+            "socket, sentinel, sentinel_user, sentinel_password, max_ping_ms, "
+            "max_lag_bytes, wait_for_fork and hold_us");
+    }
+    enum dr_code rc = dr_url_decode(value, &s->option[i], err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (i <= RD_SOCKET && s->option[i][0] != '/') { /* another process may resume the operation */
+        return dr_fail(err, DR_INPUT, "redis URL: %s must be an absolute path", options[i].name);
+    }
+    if (i >= RD_MAX_PING_MS &&
+        (!dr_parse_u64(s->option[i], &s->number[i]) || s->number[i] > INT64_MAX)) {
+        return dr_fail(err, DR_INPUT, "redis URL: %s is not a number", options[i].name);
+    }
+    return DR_OK;
+}
+
+/* The only node of a store that is reached by a socket or through Sentinel. */
+static enum dr_code add_named_node(struct rd_store *s, const char *name, struct dr_err *err)
+{
+    if (strlen(name) > NAME_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT, "redis URL: socket and sentinel take at most %d bytes",
+                       NAME_BYTES_MAX);
+    }
+    struct rd_node *n = dr_calloc(1, sizeof *n);
+    if (n == NULL) {
+        return dr_fail_nomem(err);
+    }
+    s->node[0] = n;
+    s->node_count = s->seed_count = 1;
+    n->name = dr_strdup(name);
+    n->host = dr_strdup("localhost");
+    return n->name == NULL || n->host == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code parse_servers(struct rd_store *s, const char *url, struct dr_url_part hosts,
+                                  struct dr_err *err)
+{
+    if (s->option[RD_SOCKET] != NULL) {
+        return hosts.len > 0 || s->tls != NULL || s->option[RD_SENTINEL] != NULL
+                   ? dr_fail(err, DR_INPUT,
+                             "redis URL: a socket excludes hosts, TLS and Sentinel; "
+                             "write redis:///0?socket=/path")
+                   : add_named_node(s, s->option[RD_SOCKET], err);
+    }
+    enum dr_code rc = parse_hosts(s, url, hosts, err);
+    if (rc != DR_OK || s->option[RD_SENTINEL] == NULL) {
+        return rc;
+    }
+    if (s->node_count > RD_SENTINELS_MAX) {
+        return dr_fail(err, DR_INPUT, "redis URL: more than %d sentinels", RD_SENTINELS_MAX);
+    }
+    for (; s->sentinel_count < s->node_count; s->sentinel_count++) {
+        s->sentinel[s->sentinel_count] = s->node[s->sentinel_count];
+    }
+    s->node_count = 0;
+    return add_named_node(s, s->option[RD_SENTINEL], err);
+}
+
+/* `url` is without its options. */
+static enum dr_code parse_address(struct rd_store *s, const char *url, struct dr_err *err)
 {
     const struct dr_url parts = dr_url_split(url, false);
+    const bool is_tls = dr_url_part_is(parts.scheme, "rediss");
     uint64_t db = 0;
-    if (!dr_url_part_is(parts.scheme, "redis") || parts.hosts.at == NULL) {
+    if (parts.hosts.at == NULL) {
         return fail_url(err, url, "not a redis:// URL");
+    }
+    if (!is_tls && (s->option[RD_CACERT] != NULL || s->option[RD_CERT] != NULL ||
+                    s->option[RD_KEY] != NULL || s->option[RD_SNI] != NULL)) {
+        return dr_fail(err, DR_INPUT, "redis URL: cacert, cert, key and sni need rediss://");
     }
     if (parts.user.at != NULL && parts.password.at == NULL) {
         return fail_url(err, url, "a user without a password");
@@ -106,5 +200,29 @@ enum dr_code rd_url_parse(struct rd_store *s, const char *url, struct dr_err *er
     if (rc == DR_OK && parts.user.len > 0) {
         rc = dr_url_decode(parts.user, &s->user, err);
     }
-    return rc == DR_OK ? parse_hosts(s, url, parts.hosts, err) : rc;
+    if (rc == DR_OK && is_tls) {
+        rc = rd_tls_create(s, err);
+    }
+    return rc == DR_OK ? parse_servers(s, url, parts.hosts, err) : rc;
+}
+
+enum dr_code rd_url_parse(struct rd_store *s, const char *url, struct dr_err *err)
+{
+    const char *hosts = strrchr(url, '@'); /* a password may contain a plain "?" */
+    const char *end = strchrnul(hosts == NULL ? url : hosts, '?');
+    struct dr_url_part rest = {end, strlen(end)};
+    char *address = dr_strndup(url, (size_t)(end - url));
+    enum dr_code rc = address == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (int i = 0; i < RD_OPTION_COUNT; i++) {
+        s->number[i] = options[i].preset;
+    }
+    (void)dr_url_next(&rest, '?');
+    while (rc == DR_OK && rest.at != NULL) {
+        rc = parse_option(s, dr_url_next(&rest, '&'), err);
+    }
+    if (rc == DR_OK) {
+        rc = parse_address(s, address, err);
+    }
+    dr_free(address);
+    return rc;
 }

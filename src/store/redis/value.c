@@ -1,13 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What of a key is read, archived and compared: type, DUMP payload and absolute expiry. The codec
- * is dr_values_encode of [1, type, payload, expiry or null]; the 1 is its version. */
+/* What of a key is read, archived and compared. The codec is dr_values_encode of
+ *
+ *     [1, type, DUMP payload, absolute expiry or null]    any type
+ *     [2, the string, absolute expiry or null]            where a job takes only strings */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "store/redis/redis_private.h"
 
-enum { VALUE_VERSION = 1, VALUE_PARTS = 4, CALLS_PER_KEY = 3, EXPIRY_SLACK_MS = 1500 };
+enum {
+    VALUE_VERSION = 1,
+    VALUE_PARTS = 4,
+    CALLS_PER_KEY = 3,
+    PLAIN_VERSION = 2,
+    PLAIN_PARTS = 3,
+    FOOTER_BYTES = 10
+};
 
 enum dr_code rd_value_encode(const struct rd_value *v, struct dr_str *out, struct dr_err *err)
 {
@@ -18,7 +27,10 @@ enum dr_code rd_value_encode(const struct rd_value *v, struct dr_str *out, struc
         {.type = v->expires_ms < 0 ? DR_V_NULL : DR_V_INT, .i = v->expires_ms},
     };
     dr_str_clear(out);
-    dr_values_encode(part, VALUE_PARTS, out);
+    if (v->is_plain) {
+        part[1] = (struct dr_value){.type = DR_V_INT, .i = PLAIN_VERSION};
+    }
+    dr_values_encode(part + v->is_plain, v->is_plain ? PLAIN_PARTS : VALUE_PARTS, out);
     return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -31,6 +43,14 @@ enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out, s
         dr_values_decode(item->value, item->value_len, part, VALUE_PARTS, &count, err);
     if (rc != DR_OK) {
         return rc;
+    }
+    if (count == PLAIN_PARTS && part[0].type == DR_V_INT && part[0].i == PLAIN_VERSION &&
+        part[1].type == DR_V_BLOB && (part[2].type == DR_V_INT || part[2].type == DR_V_NULL)) {
+        *out = (struct rd_value){.is_plain = true,
+                                 .payload = part[1].len > 0 ? part[1].data : "",
+                                 .payload_bytes = part[1].len,
+                                 .expires_ms = part[2].type == DR_V_NULL ? -1 : part[2].i};
+        return DR_OK;
     }
     if (count != VALUE_PARTS || part[0].type != DR_V_INT || part[0].i != VALUE_VERSION ||
         part[1].type != DR_V_TEXT || part[2].type != DR_V_BLOB || part[2].len == 0 ||
@@ -47,17 +67,28 @@ enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out, s
     return DR_OK;
 }
 
-/* Servers before 7.0 tell only the remaining time, so the computed expiry differs a little. */
-bool rd_value_same(const struct rd_store *s, const struct rd_value *a, const struct rd_value *b)
+bool rd_item_is_plain(const struct dr_item *item)
 {
-    int64_t slack = s->lacks_pexpiretime ? EXPIRY_SLACK_MS : 0;
+    struct rd_value v;
+    return item->value != NULL && rd_value_decode(item, &v, NULL) == DR_OK && v.is_plain;
+}
+
+/* Servers before 7.0 tell only the remaining time, so the computed expiry differs a little. */
+bool rd_expiry_same(const struct rd_store *s, const struct rd_value *a, const struct rd_value *b)
+{
+    int64_t slack = s->lacks_pexpiretime ? RD_EXPIRY_SLACK_MS : 0;
     bool is_forever = a->expires_ms < 0 || b->expires_ms < 0;
-    if (a->payload_bytes != b->payload_bytes ||
-        memcmp(a->payload, b->payload, a->payload_bytes) != 0) {
-        return false;
-    }
     return is_forever ? a->expires_ms == b->expires_ms
                       : llabs(a->expires_ms - b->expires_ms) <= slack;
+}
+
+/* A dump ends in the server's format version and a checksum, which an upgrade changes. */
+bool rd_value_same(const struct rd_store *s, const struct rd_value *a, const struct rd_value *b)
+{
+    size_t footer = a->is_plain || a->payload_bytes < FOOTER_BYTES ? 0 : FOOTER_BYTES;
+    return !a->is_other_type && !b->is_other_type && a->payload_bytes == b->payload_bytes &&
+           memcmp(a->payload, b->payload, a->payload_bytes - footer) == 0 &&
+           rd_expiry_same(s, a, b);
 }
 
 /* ---- types ---- */
@@ -158,7 +189,8 @@ static enum dr_code make_look(struct rd_store *s, const struct dr_item *item, si
             run_end = i + run;
         }
         if (rc == DR_OK) {
-            rc = rd_call_make(s, &out->call[out->call_count++], "DUMP", &item[i], 1, err);
+            rc = rd_call_make(s, &out->call[out->call_count++],
+                              rd_item_is_plain(&item[i]) ? "GET" : "DUMP", &item[i], 1, err);
         }
         if (rc == DR_OK) {
             rc = rd_call_make(s, &out->call[out->call_count++], expiry, &item[i], 1, err);
@@ -177,8 +209,12 @@ static enum dr_code read_one(struct rd_store *s, const struct rd_call *dump,
     if (r->type == REDIS_REPLY_NIL) {
         return DR_OK;
     }
+    if (rd_is_error(r, "WRONGTYPE")) {
+        *out = (struct rd_value){.payload = "", .is_other_type = true};
+        return DR_OK;
+    }
     if (r->type != REDIS_REPLY_STRING) {
-        return rd_fail_reply(dump->to, r, "DUMP", err);
+        return rd_fail_reply(dump->to, r, dump->argv[0], err);
     }
     if (e->type != REDIS_REPLY_INTEGER) {
         return rd_fail_reply(expiry->to, e, expiry->argv[0], err);

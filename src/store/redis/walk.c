@@ -14,7 +14,7 @@
 #include "base/backoff.h"
 #include "store/redis/redis_private.h"
 
-enum { SCAN_COUNT = 500, POSITION_VERSION = 1, POSITION_PARTS = 7, NAME_BYTES = 300 };
+enum { POSITION_VERSION = 1, POSITION_PARTS = 7, NAME_BYTES = 300 };
 
 static const char at_start[] = "0";
 static const char at_end[] = "end";
@@ -129,7 +129,7 @@ static bool next_primary(const struct rd_store *s, struct position *p)
 }
 
 static enum dr_code check_layout(struct rd_store *s, const struct dr_range *range,
-                                 const struct dr_cursor *from, struct position *p,
+                                 const struct dr_cursor *from, bool is_check, struct position *p,
                                  struct dr_err *err)
 {
     enum dr_code rc = s->is_cluster ? rd_refresh(s, err) : DR_OK;
@@ -137,7 +137,12 @@ static enum dr_code check_layout(struct rd_store *s, const struct dr_range *rang
         return rc;
     }
     if (from->len == 0) {
-        bool is_whole = s->is_cluster && !rd_is_primary(s, range->node);
+        /* A slot that moved since the plan may now lie on a node whose lane has ended. */
+        char slots[RD_HASH_BYTES];
+        const char *planned = s->spec->planned_slots;
+        rd_slots_hash(s, slots);
+        bool may_have_moved = planned[0] == '\0' ? is_check : strcmp(planned, slots) != 0;
+        bool is_whole = s->is_cluster && (may_have_moved || !rd_is_primary(s, range->node));
         return begin_walk(s, range->node, is_whole, p, err);
     }
     rc = load_position(from, p, err);
@@ -208,8 +213,17 @@ static int compare_items(const void *a, const void *b)
     return c != 0 ? c : (x->key_len > y->key_len) - (x->key_len < y->key_len);
 }
 
+static enum dr_code note_unclear(const redisReply *key, struct dr_batch *batch, struct dr_err *err)
+{
+    if (batch->unclear++ > 0) {
+        return DR_OK;
+    }
+    batch->unclear_example = rd_printable(batch->arena, key);
+    return batch->unclear_example == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
 static enum dr_code keep_page(struct rd_store *s, struct rd_node *n, const struct rd_spec *p,
-                              const redisReply *r, struct dr_err *err)
+                              const redisReply *r, struct dr_batch *batch, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     dr_batch_reset(s->rest);
@@ -229,6 +243,9 @@ static enum dr_code keep_page(struct rd_store *s, struct rd_node *n, const struc
         if (key->type == REDIS_REPLY_STRING && key->len <= UINT32_MAX &&
             p->keys.has(p->keys.state, key->str, key->len)) {
             rc = dr_batch_add(s->rest, key->str, key->len, NULL, 0, err);
+        } else if (key->type == REDIS_REPLY_STRING &&
+                   p->keys.is_unclear(p->keys.state, key->str, key->len)) {
+            rc = note_unclear(key, batch, err);
         }
     }
     if (rc == DR_OK && s->rest->count > 1) {
@@ -245,13 +262,16 @@ static enum dr_code keep_page(struct rd_store *s, struct rd_node *n, const struc
 }
 
 static enum dr_code read_page(struct rd_store *s, struct rd_node *n, const struct rd_spec *p,
-                              const char *page, uint64_t *looked, struct dr_err *err)
+                              const char *page, struct dr_batch *batch, struct dr_err *err)
 {
+    struct rd_pace *pace = rd_pace_of(s, "SCAN");
+    char count[24];
     const char *words[] = {"SCAN",  page,  "MATCH", p->keys.pattern,
-                           "COUNT", "500", "TYPE",  p->type[0]};
+                           "COUNT", count, "TYPE",  p->type[0]};
     redisReply *reply = NULL;
-    _Static_assert(SCAN_COUNT == 500, "the command says so");
+    (void)snprintf(count, sizeof count, "%zu", pace->keys);
     bool has_type = p->type_count == 1 && !s->lacks_scan_type;
+    const int64_t start = dr_mono_us();
     enum dr_code rc = rd_ask(n, &reply, err, has_type ? 8 : 6, words);
     if (rc == DR_OK && has_type && rd_is_error(reply, "ERR syntax error")) {
         s->lacks_scan_type = true;
@@ -259,11 +279,9 @@ static enum dr_code read_page(struct rd_store *s, struct rd_node *n, const struc
         rc = rd_ask(n, &reply, err, 6, words);
     }
     if (rc == DR_OK) {
-        rc = keep_page(s, n, p, reply, err);
-    }
-    if (rc == DR_OK) {
-        size_t keys = reply->element[1]->elements;
-        *looked += keys > SCAN_COUNT ? keys : SCAN_COUNT;
+        batch->looked += pace->keys;
+        rd_pace_note(s, pace, n, pace->keys, dr_mono_us() - start);
+        rc = keep_page(s, n, p, reply, batch, err);
     }
     freeReplyObject(reply);
     return rc;
@@ -301,7 +319,9 @@ static enum dr_code take_rest(struct rd_store *s, const struct dr_range *range,
 
 static bool is_spent(const struct dr_budget *budget, const struct dr_batch *b, dr_mono_ms start)
 {
-    return b->count >= budget->items_max || b->bytes >= budget->bytes_max ||
+    return b->count >= budget->items_max ||
+           (budget->looked_max > 0 && b->looked >= budget->looked_max) ||
+           b->bytes >= budget->bytes_max ||
            (budget->ms_max > 0 && (uint64_t)(dr_mono_now() - start) >= budget->ms_max);
 }
 
@@ -310,7 +330,7 @@ static enum dr_code read_pages(struct rd_store *s, const struct dr_range *range,
                                const struct rd_spec *p, const struct dr_budget *budget,
                                struct position *at, struct dr_batch *batch, struct dr_err *err)
 {
-    enum { PAGES_MAX = 200 };
+    enum { PAGES_MAX = 500 };
     dr_mono_ms start = dr_mono_now();
     enum dr_code rc = DR_OK;
     for (int i = 0; rc == DR_OK && i < PAGES_MAX && strcmp(at->page, at_end) != 0 &&
@@ -320,7 +340,7 @@ static enum dr_code read_pages(struct rd_store *s, const struct dr_range *range,
         rc = use_server(s, at, &n, err);
         bool has_rest = at->rest_mark != 0 && at->rest_mark == s->rest_mark;
         if (rc == DR_OK && !has_rest) {
-            rc = read_page(s, n, p, at->page, &batch->looked, err);
+            rc = read_page(s, n, p, at->page, batch, err);
         }
         if (rc == DR_OK) {
             rc = take_rest(s, range, p, budget, at, batch, err);
@@ -332,18 +352,50 @@ static enum dr_code read_pages(struct rd_store *s, const struct dr_range *range,
     return rc;
 }
 
+/* SCAN counts through the hash table with its bits reversed, so the cursor read backwards is the
+ * share that is done, whatever the table's size. */
+static double share_before(const char *page)
+{
+    double share = 0;
+    double weight = 1;
+    for (uint64_t cursor = strtoull(page, NULL, 10); cursor != 0; cursor >>= 1) {
+        weight /= 2;
+        share += (double)(cursor & 1) * weight;
+    }
+    return share;
+}
+
+/* 0 where the cursor does not tell: over several servers, and in a cluster from 7.4 on, whose
+ * cursors hold the slot. */
+static double share_scanned(const struct rd_store *s, const struct position *at)
+{
+    if (strcmp(at->page, at_end) == 0) {
+        return 1;
+    }
+    if (at->is_whole || (s->is_cluster && s->has_slot_cursors)) {
+        return 0;
+    }
+    const double from = share_before(at->page);
+    if (at->rest_mark == 0) {
+        return from;
+    }
+    const double upto = strcmp(s->rest_next, at_start) == 0 ? 1 : share_before(s->rest_next);
+    return from + (upto - from) * (double)s->rest_from / (double)s->rest->count;
+}
+
 enum dr_code rd_scan_all(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p,
                          const struct dr_budget *budget, const struct dr_cursor *from,
                          struct dr_batch *batch, struct dr_err *err)
 {
     struct position at = {0};
-    enum dr_code rc = check_layout(s, range, from, &at, err);
+    enum dr_code rc = check_layout(s, range, from, budget->is_check, &at, err);
     if (rc == DR_OK) {
         rc = read_pages(s, range, p, budget, &at, batch, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
+    batch->scanned = share_scanned(s, &at);
     if (strcmp(at.page, at_end) == 0) {
         /* In a cluster the last items are handed over before the end is judged. */
         batch->is_end = !s->is_cluster || (batch->count == 0 && batch->looked == 0);

@@ -28,6 +28,7 @@ struct lease_work {
     uint32_t count;
     dr_wall_ms now;
     const struct dr_lease *rival; /* only count steps that should replace this one; lease none */
+    bool is_any_node;
 };
 
 void dr_lease_fini(struct dr_lease *l)
@@ -198,12 +199,15 @@ static enum dr_code next_of_lane(struct dr_queue *q, const struct lease_work *w,
 }
 
 static enum dr_code count_rival(struct dr_queue *q, struct lease_work *w,
-                                const struct active_op *op, const char *node, struct dr_err *err)
+                                const struct active_op *op, const char *node, bool has_room,
+                                struct dr_err *err)
 {
     static const char sql[] = "SELECT priority FROM operations WHERE id=?";
     int64_t priority = 0; /* as it is now: it may have been tuned since the lease began */
     int64_t step_id = 0;
-    if (strcmp(node, w->rival->node) != 0 || strcmp(op->store_url, w->rival->store_url) != 0) {
+    bool is_same =
+        strcmp(node, w->rival->node) == 0 && strcmp(op->store_url, w->rival->store_url) == 0;
+    if (!is_same && !(w->is_any_node && has_room)) {
         return DR_OK;
     }
     enum dr_code rc = dr_q_int(&q->w, &priority, 0, err, sql, "i", w->rival->op_id);
@@ -227,10 +231,10 @@ static enum dr_code lease_from_lane(struct dr_queue *q, struct lease_work *w, st
     if (r->may_start != NULL && !r->may_start(r->may_start_arg, op->id, op->store_url, node)) {
         return DR_OK;
     }
-    if (w->rival != NULL) {
-        return count_rival(q, w, op, node, err);
-    }
     enum dr_code rc = dr_q_int(&q->w, &held, 0, err, running, "ss", node, op->store_url);
+    if (rc == DR_OK && w->rival != NULL) {
+        return count_rival(q, w, op, node, held < limit, err);
+    }
     while (rc == DR_OK && held < limit && op->room > 0 && w->count < w->max) {
         int64_t step_id = 0;
         rc = next_of_lane(q, w, op, node, &step_id, err);
@@ -329,9 +333,10 @@ static enum dr_code run_lease(struct dr_queue *q, struct queue_job *job, struct 
 }
 
 enum dr_code dr_queue_is_outranked(struct dr_queue *q, const struct dr_lease_rules *rules,
-                                   const struct dr_lease *l, bool *is_out, struct dr_err *err)
+                                   const struct dr_lease *l, bool is_any_node, bool *is_out,
+                                   struct dr_err *err)
 {
-    struct lease_work w = {.rules = rules, .max = 1, .rival = l};
+    struct lease_work w = {.rules = rules, .max = 1, .rival = l, .is_any_node = is_any_node};
     enum dr_code rc = dr_q_commit(q, run_lease, &w, err);
     *is_out = rc == DR_OK && w.count > 0;
     return rc;

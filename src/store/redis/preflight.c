@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What is checked when a plan is made: the user's rights, and whether a service exists.
+ *
+ * A user with few rights may not ask for them (ACL DRYRUN is an admin command), so each command is
+ * tried in a form that changes nothing, on a random key that does not exist. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "store/redis/redis_private.h"
+
+enum { WORDS_MAX = 6, SEARCH_PAGES_MAX = 400 };
+
+struct trial {
+    bool is_needed;
+    const char *right;
+    const char *words[WORDS_MAX + 1];
+};
+
+static enum dr_code is_allowed(struct rd_node *n, const char **words, bool *is_out,
+                               struct dr_err *err)
+{
+    redisReply *reply = NULL;
+    int count = 0;
+    while (words[count] != NULL) {
+        count++;
+    }
+    enum dr_code rc = rd_ask(n, &reply, err, count, words);
+    *is_out = !rd_is_unavailable(reply);
+    freeReplyObject(reply);
+    return rc;
+}
+
+static const char *make_absent_key(struct rd_store *s, const char *pattern)
+{
+    char *key = dr_arena_printf(s->scratch, "%.*s/drover-probe-%016" PRIx64,
+                                (int)strlen(pattern) - 1, pattern, dr_random());
+    char *to = key;
+    for (const char *from = key; key != NULL; from++) {
+        from += *from == '\\';
+        *to++ = *from;
+        if (*from == '\0') {
+            break;
+        }
+    }
+    return key;
+}
+
+static enum dr_code list_missing(struct rd_store *s, struct rd_node *n, const json_t *job,
+                                 const char *set, const char *key, struct dr_str *out,
+                                 struct dr_err *err)
+{
+    /* SADD has no harmless form; from 7.0 on a script can ask about it. */
+    static const char may_add[] =
+        "return redis.acl_check_cmd('SADD', ARGV[1], 'x') or {err = 'NOPERM sadd'}";
+    const struct rd_spec *p = s->spec;
+    const bool has_undo = !json_is_true(json_object_get(job, "irreversible"));
+    const bool is_marked = json_is_true(json_object_get(job, "marked"));
+    const bool has_dumps = has_undo && rd_spec_has_collections(p);
+    const char *expiry = s->lacks_pexpiretime ? "pttl" : "pexpiretime";
+    bool has_eval = false;
+    enum dr_code rc =
+        is_allowed(n, (const char *[]){"EVAL", "return 1", "0", NULL}, &has_eval, err);
+    const bool needs_multi = has_dumps || (!has_eval && (has_undo || p->zero_values));
+    struct trial trials[] = {
+        {true, "unlink", {"UNLINK", key}},
+        {true, "mget", {"MGET", key}},
+        {true, "exists", {"EXISTS", key}},
+        {true, "dbsize", {"DBSIZE"}},
+        {true, "type", {"TYPE", key}},
+        {p->zero_values || p->log_path != NULL, "getrange", {"GETRANGE", key, "0", "1"}},
+        {has_undo, expiry, {expiry, key}},
+        {has_undo && !has_dumps, "get", {"GET", key}},
+        {has_undo && !has_dumps, "set (for the undo)", {"SET", key, "0", "XX"}},
+        {has_dumps, "dump", {"DUMP", key}},
+        {has_dumps, "restore (for the undo)", {"RESTORE", key, "-1", ""}},
+        {needs_multi, has_dumps ? "@transaction" : "eval", {"UNWATCH"}},
+        {is_marked, "srem", {"SREM", set, key}},
+        {is_marked && has_undo && has_eval, "sadd (for the undo)", {"EVAL", may_add, "0", set}},
+        {s->is_cluster, "cluster|nodes", {"CLUSTER", "NODES"}},
+        {s->is_cluster, "asking", {"ASKING"}},
+    };
+    for (size_t i = 0; rc == DR_OK && i < sizeof trials / sizeof trials[0]; i++) {
+        bool is_fine = true;
+        if (trials[i].is_needed) {
+            rc = is_allowed(n, trials[i].words, &is_fine, err);
+        }
+        if (!is_fine) {
+            dr_str_addf(out, " +%s", trials[i].right);
+        }
+    }
+    return rc == DR_OK && out->is_short ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code rd_check_rights(struct rd_store *s, struct rd_node *n, const char *spec,
+                             const json_t *job, const char *marked_set, struct dr_err *err)
+{
+    struct rd_spec *p = NULL;
+    struct dr_str missing;
+    enum dr_code rc = rd_spec_use(s, spec, &p, err);
+    if (rc == DR_OK && n->is_proxy && rd_spec_has_collections(p)) {
+        return dr_fail(err, DR_UNSUPPORTED, "redis %s: only strings can be deleted through a proxy",
+                       n->name);
+    }
+    if (rc != DR_OK || s->user == NULL || n->is_proxy) {
+        return rc;
+    }
+    const char *key = make_absent_key(s, p->keys.first_pattern);
+    if (key == NULL) {
+        return dr_fail_nomem(err);
+    }
+    dr_str_init(&missing);
+    rc = list_missing(s, n, job, marked_set, key, &missing, err);
+    if (rc == DR_OK && missing.len > 0) {
+        rc = dr_fail(
+            err, DR_DENIED,
+            "redis %s: the user lacks%s, or access to the keys ~%s; grant that with ACL SETUSER",
+            n->name, missing.data, p->keys.pattern);
+    }
+    dr_str_fini(&missing);
+    return rc;
+}
+
+/* ---- unknown services ---- */
+
+struct traces {
+    bool is_known;
+    bool is_search_cut; /* a server was not read to its end */
+    bool has_registry;  /* the servers hold 3scale's list of services */
+};
+
+/* Sets *is_there if the key exists, or if the user may not know. */
+static enum dr_code find_key(struct rd_store *s, const char *node, const char *key, bool *is_there,
+                             struct dr_err *err)
+{
+    const struct dr_item item = {.key = key, .key_len = (uint32_t)strlen(key)};
+    struct rd_call call;
+    enum dr_code rc = rd_call_make(s, &call, "EXISTS", &item, 1, err);
+    if (rc == DR_OK) {
+        rc = rd_exchange(s, node, &call, 1, NULL, err);
+    }
+    if (rc == DR_OK && (call.reply->type != REDIS_REPLY_INTEGER || call.reply->integer > 0)) {
+        *is_there = true;
+    }
+    rd_calls_free(&call, 1);
+    return rc;
+}
+
+static enum dr_code find_statistics(struct rd_node *n, const char *pattern, struct traces *t,
+                                    struct dr_err *err)
+{
+    char cursor[24] = "0";
+    const char *words[] = {"SCAN", cursor, "MATCH", pattern, "COUNT", "500"};
+    bool has_page = !n->is_proxy;
+    for (int i = 0; has_page && !t->is_known && i < SEARCH_PAGES_MAX; i++) {
+        redisReply *r = NULL;
+        enum dr_code rc = rd_ask(n, &r, err, 6, words);
+        has_page = rc == DR_OK && r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
+                   r->element[0]->type == REDIS_REPLY_STRING;
+        if (has_page) {
+            dr_copy_text(cursor, sizeof cursor, r->element[0]->str);
+            t->is_known = r->element[1]->elements > 0;
+        }
+        freeReplyObject(r);
+        if (rc != DR_OK || (has_page && strcmp(cursor, "0") == 0)) {
+            return rc;
+        }
+    }
+    t->is_search_cut = true;
+    return DR_OK;
+}
+
+enum dr_code rd_check_service(struct rd_store *s, const char *spec, const json_t *job,
+                              struct dr_err *err)
+{
+    const char *id = json_string_value(json_array_get(json_object_get(job, "services"), 0));
+    uint16_t primary[RD_NODES_MAX];
+    const uint32_t count = rd_primaries(s, primary);
+    struct traces t = {0};
+    struct rd_spec *p = NULL;
+    if (id == NULL) {
+        return DR_OK;
+    }
+    const char *key = dr_arena_printf(s->scratch, "service/id:%s/provider_key", id);
+    enum dr_code rc = key == NULL ? dr_fail_nomem(err) : rd_spec_use(s, spec, &p, err);
+    for (uint32_t i = 0; rc == DR_OK && !t.is_known && i < count; i++) {
+        struct rd_node *n = s->node[primary[i]];
+        rc = find_key(s, n->name, key, &t.is_known, err);
+        if (rc == DR_OK) {
+            rc = find_key(s, n->name, "services_set", &t.has_registry, err);
+        }
+        if (rc == DR_OK) {
+            rc = rd_node_use(s, n, err);
+        }
+        if (rc == DR_OK) {
+            rc = find_statistics(n, p->keys.first_pattern, &t, err);
+        }
+    }
+    if (rc != DR_OK || t.is_known || (t.is_search_cut && !t.has_registry)) {
+        return rc;
+    }
+    return dr_fail(err, DR_NOT_FOUND,
+                   "service not found: %s is not registered, and no statistics of it were found",
+                   id);
+}

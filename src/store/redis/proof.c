@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides whether an erased range must be read again.
+ *
+ * Every selected key was found (SCAN promises that, and generated keys are all asked for), and the
+ * server has acknowledged its deletion. Only a restart, a failover or a moved slot can void that
+ * proof, so the plan records the servers' identity and verification compares it. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "store/redis/redis_private.h"
+
+void rd_slots_hash(const struct rd_store *s, char out[RD_HASH_BYTES])
+{
+    (void)snprintf(out, RD_HASH_BYTES, "%016" PRIx64, s->table_hash);
+}
+
+/* The replication id also changes when a server was a replica for a while. */
+static bool add_server(struct rd_store *s, struct rd_node *n, uint64_t *hash)
+{
+    static const char *words[] = {"INFO", "replication"};
+    char id[RD_RUN_ID_BYTES] = "";
+    redisReply *reply = NULL;
+    struct dr_err ignored; /* the full read that follows reports it */
+    if (rd_node_use(s, n, &ignored) == DR_OK && !n->lacks_info &&
+        rd_ask(n, &reply, &ignored, 2, words) == DR_OK && reply->type == REDIS_REPLY_STRING) {
+        (void)rd_info_field(reply->str, "master_replid", id, sizeof id);
+    }
+    freeReplyObject(reply);
+    *hash = dr_fnv1a(dr_fnv1a(*hash, n->run_id, strlen(n->run_id)), id, strlen(id));
+    return id[0] != '\0';
+}
+
+void rd_servers_hash(struct rd_store *s, char out[RD_HASH_BYTES])
+{
+    uint16_t primary[RD_NODES_MAX];
+    const uint32_t count = rd_primaries(s, primary);
+    uint64_t hash = DR_FNV_START ^ s->table_hash;
+    out[0] = '\0';
+    for (uint32_t i = 0; i < count; i++) {
+        if (!add_server(s, s->node[primary[i]], &hash)) {
+            return;
+        }
+    }
+    (void)snprintf(out, RD_HASH_BYTES, "%016" PRIx64, hash);
+}
+
+bool rd_is_proven(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p)
+{
+    char now[RD_HASH_BYTES];
+    struct dr_err ignored;
+    if (rd_sentinel_confirm(s, &ignored) != DR_OK || !range->is_live ||
+        p->planned_servers[0] == '\0' || (s->is_cluster && rd_refresh(s, &ignored) != DR_OK)) {
+        return false;
+    }
+    rd_servers_hash(s, now);
+    return strcmp(now, p->planned_servers) == 0;
+}

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads strings in bulk: MGET says which keys are strings and what they hold, and only those are
+ * asked for their expiry. A key may change in between; erasing compares both again. */
+#include <string.h>
+
+#include "store/redis/redis_private.h"
+
+static enum dr_code note_values(const struct rd_call *c, struct rd_value *value, struct dr_err *err)
+{
+    if (c->reply->type != REDIS_REPLY_ARRAY || c->reply->elements != c->keys) {
+        return rd_fail_reply(c->to, c->reply, "MGET", err);
+    }
+    for (size_t i = 0; i < c->keys; i++) {
+        const redisReply *r = c->reply->element[i];
+        value[i] = (struct rd_value){.is_plain = true,
+                                     .payload = r->type == REDIS_REPLY_STRING ? r->str : NULL,
+                                     .payload_bytes = r->len};
+    }
+    return DR_OK;
+}
+
+static enum dr_code read_values(struct rd_store *s, const char *node, const struct dr_item *item,
+                                size_t per_command, struct rd_look *l, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    rd_calls_free(l->call, l->call_count);
+    l->call_count = 0;
+    for (size_t i = 0, run = 0; rc == DR_OK && i < l->count; i += run) {
+        run = rd_run_length(s, item, i, l->count, per_command);
+        rc = rd_call_make(s, &l->call[l->call_count++], "MGET", &item[i], run, err);
+    }
+    if (rc == DR_OK) {
+        rc = rd_exchange(s, node, l->call, l->call_count, NULL, err);
+    }
+    for (size_t c = 0, i = 0; rc == DR_OK && c < l->call_count; i += l->call[c++].keys) {
+        rc = note_values(&l->call[c], &l->value[i], err);
+    }
+    return rc;
+}
+
+static enum dr_code read_expiries(struct rd_store *s, const char *node, const struct dr_item *item,
+                                  struct rd_look *l, struct dr_err *err)
+{
+    const bool is_relative = s->lacks_pexpiretime;
+    const char *command = is_relative ? "PTTL" : "PEXPIRETIME";
+    size_t at = l->call_count;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
+        if (l->value[i].payload != NULL) {
+            rc = rd_call_make(s, &l->call[l->call_count++], command, &item[i], 1, err);
+        }
+    }
+    if (rc == DR_OK) {
+        rc = rd_exchange(s, node, l->call + at, l->call_count - at, NULL, err);
+    }
+    const int64_t origin = is_relative ? dr_wall_now() : 0;
+    for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
+        if (l->value[i].payload == NULL) {
+            continue;
+        }
+        const struct rd_call *c = &l->call[at++];
+        if (c->reply->type != REDIS_REPLY_INTEGER) {
+            rc = rd_fail_reply(c->to, c->reply, command, err);
+        } else if (c->reply->integer == -2) {
+            l->value[i].payload = NULL; /* gone in between */
+        } else {
+            l->value[i].expires_ms = c->reply->integer < 0 ? -1 : origin + c->reply->integer;
+        }
+    }
+    return rc;
+}
+
+enum dr_code rd_look_strings(struct rd_store *s, const char *node, const struct dr_item *item,
+                             size_t count, struct rd_look *out, struct dr_err *err)
+{
+    *out = (struct rd_look){.count = count};
+    out->call = dr_arena_alloc(s->scratch, 2 * count * sizeof *out->call);
+    out->value = dr_arena_alloc(s->scratch, count * sizeof *out->value);
+    if (out->call == NULL || out->value == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = read_values(s, node, item, RD_KEYS_PER_COMMAND, out, err);
+    if (rc == DR_BUSY && s->is_cluster) { /* a moving slot serves only single keys */
+        rc = read_values(s, node, item, 1, out, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_expiries(s, node, item, out, err);
+    }
+    if (rc != DR_OK) {
+        rd_look_free(out);
+    }
+    return rc;
+}
