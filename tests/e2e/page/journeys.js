@@ -289,11 +289,12 @@ const journeys = {
 
   async 'an open page does not hold up the end, and a run without a daemon notifies too'() {
     assert.equal(await daemon.stop('SIGTERM'), 0);
-    fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({notify: {command: `tee ${top}/hook`}}));
+    fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({notify: {command: `tee -a ${top}/hook`}}));
     run(`${build}/drover`, 'tenant', 'drop', '--data', `${top}/data`, '--store', store, '--database', 'umbrella',
       '--collection', 'settings', '--yes', '--quiet');
-    const {event, operation} = JSON.parse(fs.readFileSync(`${top}/hook`));
-    assert.deepEqual([event, operation.target.includes('umbrella'), operation.status], ['ended', true, 'done']);
+    const payloads = JSON.parse(`[${fs.readFileSync(`${top}/hook`, 'utf8').replaceAll('}{', '},{')}]`);
+    const told = payloads.filter(({operation}) => operation.target === 'umbrella');
+    assert.deepEqual(told.map(({event, operation}) => [event, operation.status]), [['ended', 'done']]);
   },
 
   async '10,000 operations are paged and searched, and names stay text'() {
