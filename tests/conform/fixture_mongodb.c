@@ -229,7 +229,7 @@ static void make_new(void)
 static void make_real(void)
 {
     standin_stop(&standin);
-    assert_true(standin_use_real(&standin, NODE_A "," NODE_B));
+    assert_true(standin_use_real(&standin, "4.2", NODE_A "," NODE_B));
     make_sharded();
 }
 
@@ -355,7 +355,7 @@ const struct conform_fixture *conform_mongodb_real(void)
                                                 .make = make_real,
                                                 .bump_epoch = bump_epoch,
                                                 MONGODB_FIXTURE};
-    return real_cluster(NODE_A "," NODE_B) != NULL ? &real : NULL;
+    return real_cluster("4.2", NODE_A "," NODE_B) != NULL ? &real : NULL;
 }
 
 #endif

@@ -32,16 +32,16 @@ static DR_UNUSED FILE *start_real_cluster(const char *shards)
     return from;
 }
 
-/* Empties the cluster and returns its ports as the stand-in prints them; NULL when there is none.
- */
-static DR_UNUSED const char *real_cluster(const char *shards)
+/* Empties the cluster and returns its ports as the stand-in prints them. NULL when there is none
+ * of `version` or newer. */
+static DR_UNUSED const char *real_cluster(const char *version, const char *shards)
 {
     static FILE *helper;
     static char line[512];
     if (helper == NULL) {
         helper = start_real_cluster(shards);
     }
-    assert_int_equal(send(fileno(helper), "\n", 1, MSG_NOSIGNAL), 1);
+    assert_true(dprintf(fileno(helper), "%s\n", version) > 0);
     assert_non_null(fgets(line, sizeof line, helper));
     return line[0] == '{' ? line : NULL;
 }

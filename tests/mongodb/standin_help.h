@@ -110,9 +110,9 @@ static DR_UNUSED void standin_start(struct standin *s, const char *file, const c
 }
 
 /* Takes the real cluster, emptied, in place of a stand-in. False when there is none. */
-static DR_UNUSED bool standin_use_real(struct standin *s, const char *shards)
+static DR_UNUSED bool standin_use_real(struct standin *s, const char *version, const char *shards)
 {
-    const char *line = real_cluster(shards);
+    const char *line = real_cluster(version, shards);
     *s = (struct standin){0};
     if (line != NULL) {
         mongoc_init();

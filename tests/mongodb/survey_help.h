@@ -30,10 +30,10 @@ static DR_UNUSED void start(const char *version)
     open_store("?drover.rebalanceCheck=7");
 }
 
-/* For tests without faults: a real cluster if there is one, whatever its version. */
+/* For tests without faults: a real cluster if there is one of this version or newer. */
 static DR_UNUSED void start_any(const char *version)
 {
-    const char *line = real_cluster("a,b");
+    const char *line = real_cluster(version, "a,b");
     if (line == NULL) {
         start(version);
         return;

@@ -40,7 +40,7 @@ static DR_UNUSED struct world *begin_with(const char *file, const char *version,
 {
     struct world *w = calloc(1, sizeof *w);
     assert_non_null(w);
-    if (file != NULL || !standin_use_real(&w->d, shards)) {
+    if (file != NULL || !standin_use_real(&w->d, version, shards)) {
         standin_start(&w->d, file != NULL ? file : "../support/mongo_standin.py", version, shards);
     }
     must(w, dr_store_open(w->d.url, &w->s, &w->err));
@@ -54,7 +54,7 @@ static DR_UNUSED struct world *begin(const char *version)
     return begin_with("../support/mongo_standin.py", version, "a,b");
 }
 
-/* For tests without faults or counters: a real cluster if there is one, whatever its version. */
+/* Without faults or counters: a real cluster if there is one of this version or newer. */
 static DR_UNUSED struct world *begin_any(const char *version)
 {
     return begin_with(NULL, version, "a,b");

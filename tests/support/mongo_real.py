@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A real MongoDB cluster for a C test program: mongo_real.py SHARD,SHARD
 
-For each line of standard input it empties the cluster and prints its ports, or "none" without mongod and mongos on
+Each line of standard input names the oldest version that a test can use.
+It then empties the cluster and prints its ports, or "none" without such a mongod and mongos on
 PATH. The cluster is always its own, and is stopped at the end of the input. The adapter talks to the router. Tests
 set the stage through "control_port", which adds the stand-in's fill, layout and digest to the router's commands.
 """
@@ -68,10 +69,12 @@ def serve(address):
     listen(stage, node, "127.0.0.1", 0)
     shards = {d["_id"]: int(d["host"].rsplit(":", 1)[1]) for d in stage.router.find("config", "shards")}
     ports = {"port": int(address.rsplit(":", 1)[1]), "control_port": node.port, "shard_ports": shards}
-    print("mongodb: real", stage.router.admin(buildInfo=1)["version"], file=sys.stderr)
-    for _ in sys.stdin:
+    info = stage.router.admin(buildInfo=1)
+    print("mongodb: real", info["version"], file=sys.stderr)
+    for oldest in sys.stdin:
         stage.empty()
-        print(json.dumps(ports), flush=True)
+        is_new_enough = info["versionArray"] >= [int(part) for part in oldest.split(".")[:2]]
+        print(json.dumps(ports) if is_new_enough else "none", flush=True)
 
 
 def main():
