@@ -3,7 +3,7 @@
  *
  * A window of n consecutive values of an integer key holds at most n rows, so windows as wide as
  * the rest of the budget fill a batch without ever exceeding it. That pays while the selected rows
- * lie close together. In every other case the transaction is rolled back, and the caller scans. */
+ * lie close together. Elsewhere, and where rows are locked, the caller scans. */
 #include <string.h>
 
 #include "base/fault.h"
@@ -11,7 +11,8 @@
 #include "store/sqltext.h"
 
 enum {
-    FIRST_WINDOW = 32,    /* small: it finds out whether the rows lie close together */
+    FIRST_WINDOW = 32, /* without an archive, so that few keys are returned */
+    WINDOWS_MAX = 32,
     DENSE_ONE_IN = 8,     /* fewer rows per key end the batch */
     FULL_BUT_ONE_IN = 16, /* so nearly full counts as full */
     BACK_OFF_BATCHES = 8,
@@ -88,7 +89,7 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, DR_UNUSED 
                         c->has_values ? c->text.data : NULL, c->text.len, err);
 }
 
-/* Without an archive only the first window returns its keys: after a lost COMMIT they tell what
+/* Without an archive only the first rows return their keys: after a lost COMMIT they tell what
  * became of all. */
 static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err *err)
 {
@@ -119,29 +120,38 @@ static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err
     return rc;
 }
 
-/* DR_STOPPED when this way does not pay. */
+/* DR_STOPPED when there was nothing to delete nearby. */
 static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
 {
     dr_mono_ms started = dr_mono_now();
-    uint64_t width = FIRST_WINDOW;
+    uint64_t keys = 0;
     enum dr_code rc = sa_limit_lock_waits(x->change.store, err);
-    while (rc == DR_OK && x->at <= INT64_MAX - (int64_t)width) {
-        uint64_t before = x->rows;
+    for (int i = 0; rc == DR_OK && i < WINDOWS_MAX; i++) {
+        uint64_t width = x->rows_max - x->rows;
+        if (!x->change.has_values && x->rows == 0 && keys + FIRST_WINDOW < width) {
+            width = keys + FIRST_WINDOW;
+        }
+        if (x->at > INT64_MAX - (int64_t)width) {
+            break;
+        }
         rc = delete_window(x, (int64_t)width, err);
-        bool is_dense = (x->rows - before) * DENSE_ONE_IN >= width;
-        width = x->rows_max - x->rows;
-        if (width <= x->rows_max / FULL_BUT_ONE_IN) {
+        keys += width;
+        if (x->rows_max - x->rows <= x->rows_max / FULL_BUT_ONE_IN) {
             x->take->batch->looked = x->rows_max;
             break;
         }
-        if (!is_dense || (uint64_t)(dr_mono_now() - started) >= x->take->budget->ms_max) {
+        if (keys >= x->rows_max && x->rows * DENSE_ONE_IN < keys) {
+            x->change.store->takes_skipped = BACK_OFF_BATCHES;
+            break;
+        }
+        if ((uint64_t)(dr_mono_now() - started) >= x->take->budget->ms_max) {
             break;
         }
     }
-    if (rc == DR_OK && x->rows * DENSE_ONE_IN < FIRST_WINDOW) {
-        return DR_STOPPED;
+    if (rc != DR_OK) {
+        return rc;
     }
-    return rc == DR_OK ? sa_check_epoch(&x->change, err) : rc;
+    return x->rows == 0 ? DR_STOPPED : sa_check_epoch(&x->change, err);
 }
 
 static enum dr_code hand_over(struct taking *x, struct dr_err *err)
