@@ -78,7 +78,8 @@ class Site(Database):
         quoted = f"`{table}`" if self.kind == "mariadb" else f'"{table}"'
         whole, kept = self.rows(quoted, columns=columns), self.rows(quoted, stays or f"({where}) IS NOT TRUE", columns)
         assert kept != whole
-        self.purge(table, where, *options, batch=batch)
+        said = self.purge(table, where, *options, batch=batch)
+        assert "will be retried" not in said, said
         assert self.rows(quoted, columns=columns) == kept
         assert self.items()["done"] == len(whole) - len(kept)
         self.drover("rollback", "1", "--yes")
@@ -136,7 +137,8 @@ def a_tree_goes_leaves_first_and_comes_back_root_first(db):
     assert db.rows("tree") == whole
     if db.kind in SERVERS:
         db.drover("purge", "--store", db.url, "--database", "drover" if db.kind == "mariadb" else "public",
-                  "--collection", "tree", "--filter", '{"id": {"ne": 256}}', "--whole-collection", "--allow-scan", "--yes")
+                  "--collection", "tree", "--filter", '{"id": {"ne": 256}}', "--whole-collection",
+                  "--allow-scan", "--yes")
         assert db.rows("tree") == kept
 
 
@@ -153,6 +155,7 @@ def a_cascade_into_hidden_rows_or_from_a_partition_never_runs(db):
 @case(*SERVERS)
 def a_batch_that_is_deleted_first_survives_every_failure(db):
     db.fill("dense", "id smallint PRIMARY KEY, v int", "32167 + n, n % 3")
+    db.there_and_back("dense", "id < 32500")
     whole, kept = db.rows("dense"), db.rows("dense", "v = 0")
     db.purge("dense", "v > 0", fault="store.sql.take.deleted=kill", code=KILLED)
     assert len(db.rows("dense")) == 500

@@ -164,7 +164,9 @@ static enum dr_code run_prepared(struct md_conn *c, MYSQL_STMT *stmt, const stru
     if (mysql_stmt_execute(stmt) != 0) {
         return md_fail_stmt(c, stmt, err);
     }
-    if (mysql_stmt_field_count(stmt) == 0) {
+    /* A DELETE ... RETURNING whose range is empty sends no result, while the statement keeps the
+     * columns of its last run. */
+    if (mysql_stmt_field_count(stmt) == 0 || mysql_field_count(c->mysql) == 0) {
         *affected = mysql_stmt_affected_rows(stmt);
     } else if (row != NULL) {
         rc = md_read_rows(c, stmt, row, arg, err);
