@@ -31,33 +31,18 @@ static bool take_timeout(struct dr_call *c, uint64_t *ms_out)
     return false;
 }
 
-static bool is_one_of(const char *text, const char *const *known)
+/* A write is always answered after it is done, so `wait` is only checked. */
+static bool take_points_query(struct dr_call *c, struct dr_cluster_caller *who)
 {
-    for (; *known != NULL; known++) {
-        if (strcmp(text, *known) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A write is answered when write_consistency_factor replicas have it, whatever `wait` and
- * `ordering` ask for, so their values are only checked. */
-static bool check_points_query(struct dr_call *c)
-{
-    static const char *const bools[] = {"true", "false", NULL};
-    static const char *const orders[] = {"weak", "medium", "strong", NULL};
-    static const char *const levels[] = {"majority", "quorum", "all", NULL};
-    uint64_t n = 0;
     const char *wait = dr_call_query(c, "wait");
     const char *ordering = dr_call_query(c, "ordering");
     const char *level = dr_call_query(c, "consistency");
     const char *wrong = NULL;
-    if (wait != NULL && !is_one_of(wait, bools)) {
+    if (wait != NULL && strcmp(wait, "true") != 0 && strcmp(wait, "false") != 0) {
         wrong = "wait: expected `true` or `false`";
-    } else if (ordering != NULL && !is_one_of(ordering, orders)) {
+    } else if (!dr_parse_ordering(ordering, who)) {
         wrong = "ordering: expected `weak`, `medium` or `strong`";
-    } else if (level != NULL && !is_one_of(level, levels) && (!dr_parse_u64(level, &n) || n == 0)) {
+    } else if (!dr_parse_consistency(level, who)) {
         wrong = "consistency: expected a number of replicas, `majority`, `quorum` or `all`";
     }
     if (wrong != NULL) {
@@ -78,33 +63,32 @@ static bool check_name(struct dr_call *c, bool is_new)
     return true;
 }
 
-static bool ask_verb(struct dr_call *c, const json_t *body, uint64_t timeout_ms,
+static bool ask_verb(struct dr_call *c, const json_t *body, const struct dr_cluster_caller *who,
                      struct dr_cluster_reply *reply)
 {
     const struct dr_rest_route *route = (const struct dr_rest_route *)c->route;
-    const struct dr_cluster_caller who = {.who = c->who, .timeout_ms = timeout_ms};
     struct dr_fault f = {0};
     if (route->check != NULL && !route->check(body, &f)) {
         dr_rest_fault(c, "JSON body", &f);
         return false;
     }
-    route->verb(c->api->serve->cluster, &who, c->param, body, reply);
+    route->verb(c->api->serve->cluster, who, c->param, body, reply);
     return true;
 }
 
 static bool ask_points(struct dr_call *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    uint64_t timeout_ms = 0;
-    return check_name(c, false) && check_points_query(c) && take_timeout(c, &timeout_ms) &&
-           ask_verb(c, body, timeout_ms, reply);
+    struct dr_cluster_caller who = {.who = c->who};
+    return check_name(c, false) && take_points_query(c, &who) && take_timeout(c, &who.timeout_ms) &&
+           ask_verb(c, body, &who, reply);
 }
 
 enum dr_code dr_rest_collection(struct dr_call *c, struct dr_err *err)
 {
     struct dr_cluster_reply reply = {0};
-    uint64_t timeout_ms = 0;
-    bool is_asked = check_name(c, false) && take_timeout(c, &timeout_ms) &&
-                    ask_verb(c, c->json, timeout_ms, &reply);
+    struct dr_cluster_caller who = {.who = c->who};
+    bool is_asked = check_name(c, false) && take_timeout(c, &who.timeout_ms) &&
+                    ask_verb(c, c->json, &who, &reply);
     return is_asked ? dr_rest_answer(c, &reply, err) : DR_OK;
 }
 
@@ -116,7 +100,8 @@ enum dr_code dr_rest_create(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_rest_table(struct dr_call *c, struct dr_err *err)
 {
     struct dr_cluster_reply reply = {0};
-    return ask_verb(c, c->json, 0, &reply) ? dr_rest_answer(c, &reply, err) : DR_OK;
+    const struct dr_cluster_caller who = {.who = c->who};
+    return ask_verb(c, c->json, &who, &reply) ? dr_rest_answer(c, &reply, err) : DR_OK;
 }
 
 enum dr_code dr_rest_points(struct dr_call *c, struct dr_err *err)
@@ -155,6 +140,15 @@ enum dr_code dr_rest_point(struct dr_call *c, struct dr_err *err)
         reply.result = first;
     }
     return dr_rest_answer(c, &reply, err);
+}
+
+enum dr_code dr_rest_index(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_cluster_reply reply = {0};
+    json_t *body = json_pack("{s:s}", "field_name", c->param2); /* the verb refuses NULL */
+    bool is_asked = ask_points(c, body, &reply);
+    json_decref(body);
+    return is_asked ? dr_rest_answer(c, &reply, err) : DR_OK;
 }
 
 enum dr_code dr_rest_root(struct dr_call *c, struct dr_err *err)

@@ -50,6 +50,10 @@ bool dr_check_scroll(const json_t *body, struct dr_fault *f);
 bool dr_check_name(const char *name, bool is_new, struct dr_fault *f);
 bool dr_check_timeout(uint64_t seconds, struct dr_fault *f);
 
+/* Read the values as REST writes them; NULL is the default. False: not a known value. */
+bool dr_parse_ordering(const char *text, struct dr_cluster_caller *who);
+bool dr_parse_consistency(const char *text, struct dr_cluster_caller *who);
+
 /* POST /collections/{c}/cluster: the promotion among its operations is the same call as the one
  * with a path of its own, and answers `true` like the others. */
 void dr_api_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller *who,

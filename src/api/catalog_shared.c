@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The HTTP and gRPC status of each failure of the catalog, and the one call that two paths share.
+/* The HTTP and gRPC status of each failure of the catalog, and what both interfaces share.
  */
 #include "api/catalog_private.h"
 
 #include <microhttpd.h>
+#include <string.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 
 /* The numbers of gRPC's statuses, so that a build without gRPC knows them too. */
 enum grpc_number {
@@ -44,6 +46,33 @@ unsigned dr_class_http(enum dr_cluster_class class)
 int dr_class_grpc(enum dr_cluster_class class)
 {
     return (int)statuses[class].grpc;
+}
+
+bool dr_parse_ordering(const char *text, struct dr_cluster_caller *who)
+{
+    static const char *const names[] = {[DR_ORDERING_WEAK] = "weak",
+                                        [DR_ORDERING_MEDIUM] = "medium",
+                                        [DR_ORDERING_STRONG] = "strong"};
+    for (unsigned i = 0; text != NULL && i <= DR_ORDERING_STRONG; i++) {
+        if (strcmp(text, names[i]) == 0) {
+            who->ordering = (enum dr_ordering)i;
+            return true;
+        }
+    }
+    return text == NULL;
+}
+
+bool dr_parse_consistency(const char *text, struct dr_cluster_caller *who)
+{
+    static const char *const names[] = {
+        [DR_READ_MAJORITY] = "majority", [DR_READ_QUORUM] = "quorum", [DR_READ_ALL] = "all"};
+    for (unsigned i = DR_READ_MAJORITY; text != NULL && i <= DR_READ_ALL; i++) {
+        if (strcmp(text, names[i]) == 0) {
+            who->consistency = (enum dr_consistency)i;
+            return true;
+        }
+    }
+    return text == NULL || (dr_parse_u64(text, &who->read_factor) && who->read_factor > 0);
 }
 
 #ifdef DROVER_RAFT

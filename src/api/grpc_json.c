@@ -6,6 +6,8 @@
 #include <math.h>
 #include <string.h>
 
+#include <api_proto/json_with_int.pb-c.h>
+
 #include "base/mem.h"
 
 /* --- limits --- */
@@ -133,7 +135,8 @@ static bool is_present(const ProtobufCMessage *m, const ProtobufCFieldDescriptor
     }
     protobuf_c_boolean has;
     memcpy(&has, member(m, f->quantifier_offset), sizeof has);
-    return has != 0;
+    /* Qdrant's files are proto3, whose clients leave a zero out. */
+    return has != 0 || strcmp(f->name, "shard_id") == 0;
 }
 
 /* Beyond what JSON holds as a whole number an id is written as digits, which mean the same. */
@@ -423,7 +426,8 @@ static bool put_repeated(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f,
 static bool put_field(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f, const json_t *j)
 {
     bool is_left_out = false;
-    if (j == NULL || json_is_null(j)) {
+    /* In a payload, null is a value. */
+    if (j == NULL || (json_is_null(j) && f->descriptor != &qdrant__value__descriptor)) {
         return true;
     }
     if (f->label == PROTOBUF_C_LABEL_REPEATED) {

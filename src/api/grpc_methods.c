@@ -14,6 +14,7 @@
 #include <api_proto/points.pb-c.h>
 #include <api_proto/qdrant.pb-c.h>
 
+#include "base/json_build.h"
 #include "base/mem.h"
 
 /* --- bodies --- */
@@ -54,6 +55,11 @@ static json_t *body_create(const json_t *request)
     if (json_object_size(json_object_get(body, "metadata")) == 0) {
         (void)json_object_del(body, "metadata");
     }
+    json_t *sparse = json_object_get(json_object_get(request, "sparse_vectors_config"), "map");
+    if (sparse != NULL) {
+        (void)json_object_del(body, "sparse_vectors_config");
+        dr_json_put(&body, "sparse_vectors", json_incref(sparse));
+    }
     return body;
 }
 
@@ -88,27 +94,49 @@ static json_t *body_points(const json_t *request)
     return copy_renamed(request, renames);
 }
 
-/* {"points": {"points": {"ids": [...]}}} or {"points": {"filter": ...}} */
-static json_t *body_delete(const json_t *request)
+/* Flattens the selectors: {"points": {"ids": [...]}} or {"filter": ...}, and {"names": [...]}. */
+static json_t *body_change(const json_t *request)
 {
     json_t *body = body_points(request);
-    json_t *selector = json_object_get(body, "points");
-    json_t *ids = json_object_get(json_object_get(selector, "points"), "ids");
-    json_t *filter = json_object_get(selector, "filter");
-    int rc = 0;
-    if (filter != NULL) {
-        rc = json_object_set(body, "filter", filter);
-    }
-    if (ids != NULL) {
-        rc = json_object_set(body, "points", ids);
-    } else {
-        (void)json_object_del(body, "points");
-    }
-    if (rc != 0) {
+    const char *key =
+        json_is_object(json_object_get(request, "points")) ? "points" : "points_selector";
+    const json_t *selector = json_object_get(request, key);
+    json_t *flat = json_pack("{s:O*, s:O*, s:O*}", "points",
+                             json_object_get(json_object_get(selector, "points"), "ids"), "filter",
+                             json_object_get(selector, "filter"), "vector",
+                             json_object_get(json_object_get(request, "vectors"), "names"));
+    (void)json_object_del(body, key);
+    if (json_object_update_new(body, flat) != 0) {
         json_decref(body);
         return NULL;
     }
     return body;
+}
+
+static json_t *body_batch(const json_t *request)
+{
+    const json_t *given = json_object_get(request, "operations");
+    json_t *operations = json_array();
+    for (size_t i = 0; i < json_array_size(given); i++) {
+        void *only = json_object_iter(json_array_get(given, i));
+        json_t *operation = json_object();
+        if (only != NULL) {
+            const char *name = json_object_iter_key(only);
+            dr_json_put(&operation, strcmp(name, "delete_points") == 0 ? "delete" : name,
+                        body_change(json_object_iter_value(only)));
+        }
+        dr_json_push(&operations, operation);
+    }
+    return json_pack("{s:o}", "operations", operations);
+}
+
+/* The type "field_type_keyword" is "keyword" in REST. */
+static json_t *body_index(const json_t *request)
+{
+    const char *type = json_string_value(json_object_get(request, "field_type"));
+    const char *last = type == NULL ? NULL : strrchr(type, '_');
+    return json_pack("{s:O*, s:s*}", "field_name", json_object_get(request, "field_name"),
+                     "field_schema", last == NULL ? NULL : last + 1);
 }
 
 /* --- checks that only messages need --- */
@@ -128,7 +156,7 @@ static bool is_unfiltered(const json_t *body, const char *key, struct dr_fault *
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         const json_t *part = json_object_get(filter, parts[i]);
         if (json_array_size(part) > 0 || json_is_integer(part)) {
-            return refuse(f, "filter: filters are not served over gRPC; use REST");
+            return refuse(f, "filter: filters are not supported; name points by their ids");
         }
     }
     return true;
@@ -143,7 +171,7 @@ static bool check_delete(const json_t *body, struct dr_fault *f)
 {
     /* An empty filter selects everything: no filter at all is taken. */
     if (json_object_get(body, "filter") != NULL) {
-        return refuse(f, "filter: filters are not served over gRPC; use REST");
+        return refuse(f, "filter: filters are not supported; name points by their ids");
     }
     return dr_check_points_delete(body, f);
 }
@@ -156,7 +184,7 @@ static bool check_count(const json_t *body, struct dr_fault *f)
 static bool check_scroll(const json_t *body, struct dr_fault *f)
 {
     if (json_object_get(body, "order_by") != NULL) {
-        return refuse(f, "order_by: is not served over gRPC");
+        return refuse(f, "order_by: not supported; points are ordered by their ids");
     }
     return is_unfiltered(body, "filter", f) && dr_check_scroll(body, f);
 }
@@ -246,10 +274,38 @@ static const struct dr_grpc_method methods[] = {
      IN(delete_shard_key_response), dr_cluster_drop_key, check_drop, body_key, shape_result},
     {COLLECTIONS "ListShardKeys", DR_ROLE_READ, false, IN(list_shard_keys_request),
      IN(list_shard_keys_response), dr_cluster_list_keys, NULL, body_plain, shape_same},
+    {COLLECTIONS "UpdateAliases", DR_ROLE_ADMIN, false, IN(change_aliases),
+     IN(collection_operation_response), dr_cluster_aliases, dr_check_aliases, body_plain,
+     shape_result},
+    {COLLECTIONS "ListAliases", DR_ROLE_READ, false, IN(list_aliases_request),
+     IN(list_aliases_response), dr_cluster_list_aliases, NULL, body_plain, shape_same},
+    {COLLECTIONS "ListCollectionAliases", DR_ROLE_READ, false, IN(list_collection_aliases_request),
+     IN(list_aliases_response), dr_cluster_list_aliases, NULL, body_plain, shape_same},
+    {COLLECTIONS "PromoteToCustomSharding", DR_ROLE_ADMIN, false, IN(promote_to_custom_sharding),
+     IN(collection_operation_response), dr_cluster_promote, dr_check_promote, body_plain,
+     shape_promote},
     {POINTS "Upsert", DR_ROLE_OPERATE, false, IN(upsert_points), IN(points_operation_response),
      dr_points_upsert, check_upsert, body_points, shape_result},
     {POINTS "Delete", DR_ROLE_OPERATE, false, IN(delete_points), IN(points_operation_response),
-     dr_points_delete, check_delete, body_delete, shape_result},
+     dr_points_delete, check_delete, body_change, shape_result},
+    {POINTS "SetPayload", DR_ROLE_OPERATE, false, IN(set_payload_points),
+     IN(points_operation_response), dr_points_set_payload, NULL, body_change, shape_result},
+    {POINTS "OverwritePayload", DR_ROLE_OPERATE, false, IN(set_payload_points),
+     IN(points_operation_response), dr_points_overwrite_payload, NULL, body_change, shape_result},
+    {POINTS "DeletePayload", DR_ROLE_OPERATE, false, IN(delete_payload_points),
+     IN(points_operation_response), dr_points_delete_payload, NULL, body_change, shape_result},
+    {POINTS "ClearPayload", DR_ROLE_OPERATE, false, IN(clear_payload_points),
+     IN(points_operation_response), dr_points_clear_payload, NULL, body_change, shape_result},
+    {POINTS "UpdateVectors", DR_ROLE_OPERATE, false, IN(update_point_vectors),
+     IN(points_operation_response), dr_points_update_vectors, NULL, body_change, shape_result},
+    {POINTS "DeleteVectors", DR_ROLE_OPERATE, false, IN(delete_point_vectors),
+     IN(points_operation_response), dr_points_delete_vectors, NULL, body_change, shape_result},
+    {POINTS "UpdateBatch", DR_ROLE_OPERATE, false, IN(update_batch_points),
+     IN(update_batch_response), dr_points_batch, NULL, body_batch, shape_result},
+    {POINTS "CreateFieldIndex", DR_ROLE_OPERATE, false, IN(create_field_index_collection),
+     IN(points_operation_response), dr_cluster_create_index, NULL, body_index, shape_result},
+    {POINTS "DeleteFieldIndex", DR_ROLE_OPERATE, false, IN(delete_field_index_collection),
+     IN(points_operation_response), dr_cluster_delete_index, NULL, body_plain, shape_result},
     {POINTS "Get", DR_ROLE_READ, false, IN(get_points), IN(get_response), dr_points_get,
      dr_check_points_get, body_points, shape_result},
     {POINTS "Count", DR_ROLE_READ, false, IN(count_points), IN(count_response), dr_points_count,
@@ -352,6 +408,24 @@ static bool take_timeout(const json_t *request, uint64_t deadline_ms, uint64_t *
     return true;
 }
 
+static bool take_guarantees(const json_t *request, struct dr_cluster_caller *who,
+                            struct dr_fault *f)
+{
+    const json_t *ordering = json_object_get(json_object_get(request, "ordering"), "type");
+    const json_t *consistency = json_object_get(request, "read_consistency");
+    const json_t *factor = json_object_get(consistency, "factor");
+    who->read_factor = (uint64_t)json_integer_value(factor);
+    if (!dr_parse_ordering(json_string_value(ordering), who)) {
+        return refuse(f, "ordering: expected Weak, Medium or Strong");
+    }
+    if ((factor != NULL && who->read_factor == 0) ||
+        !dr_parse_consistency(json_string_value(json_object_get(consistency, "type")), who)) {
+        return refuse(f,
+                      "read_consistency: expected a number of replicas, Majority, Quorum or All");
+    }
+    return true;
+}
+
 static void ask(struct dr_cluster *cluster, const struct dr_grpc_method *m,
                 struct dr_cluster_caller *who, uint64_t deadline_ms, const json_t *request,
                 struct dr_cluster_reply *reply, struct dr_grpc_outcome *out)
@@ -368,7 +442,7 @@ static void ask(struct dr_cluster *cluster, const struct dr_grpc_method *m,
     if (body == NULL) {
         fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "memory is short");
     } else if (!take_timeout(request, deadline_ms, &who->timeout_ms, &f) ||
-               (m->check != NULL && !m->check(body, &f))) {
+               !take_guarantees(request, who, &f) || (m->check != NULL && !m->check(body, &f))) {
         fail_fault(out, &f);
     } else {
         m->verb(cluster, who, has_name ? name : NULL, body, reply);

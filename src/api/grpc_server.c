@@ -122,7 +122,10 @@ static int admit(struct slot *s, struct dr_grpc_outcome *out)
     s->method = dr_grpc_method_find(s->name);
     if (s->method == NULL) {
         out->status = GRPC_STATUS_UNIMPLEMENTED;
-        (void)snprintf(out->text, sizeof out->text, "there is no call %s", s->name);
+        (void)snprintf(
+            out->text, sizeof out->text,
+            "there is no call %s: drover stores points and finds them by id (see docs/points.md)",
+            s->name);
     } else if (s->method->role != DR_ROLE_NONE && role == DR_ROLE_NONE) {
         out->status = GRPC_STATUS_UNAUTHENTICATED;
         dr_copy_text(out->text, sizeof out->text, "a valid token is needed: send api-key");

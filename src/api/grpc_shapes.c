@@ -236,6 +236,9 @@ bool dr_shape_to_json(const ProtobufCMessage *m, json_t **out)
         *out = payload_value_json(p);
     } else if (d == &qdrant__point_struct__descriptor) {
         *out = point_json(p);
+    } else if (d == &qdrant__point_vectors__descriptor) {
+        const Qdrant__PointVectors *v = p;
+        *out = point_json(&(Qdrant__PointStruct){.id = v->id, .vectors = v->vectors});
     } else if (d == &qdrant__vector__descriptor) {
         *out = vector_json(p);
     } else if (d == &qdrant__vectors__descriptor) {
@@ -369,6 +372,10 @@ json_t *dr_shape_from_json(const ProtobufCMessageDescriptor *d, const json_t *gi
 static bool is_snake(const ProtobufCEnumDescriptor *d)
 {
     return d == &qdrant__sharding_method__descriptor ||
+           d == &qdrant__write_ordering_type__descriptor ||
+           d == &qdrant__read_consistency_type__descriptor ||
+           d == &qdrant__update_mode__descriptor || d == &qdrant__field_type__descriptor ||
+           d == &qdrant__multi_vector_comparator__descriptor ||
            d == &qdrant__shard_transfer_method__descriptor ||
            d == &qdrant__resharding_direction__descriptor;
 }

@@ -27,4 +27,8 @@ dr_rest_handler dr_rest_collection, dr_rest_create, dr_rest_table, dr_rest_point
 dr_rest_handler dr_rest_root, dr_rest_info, dr_rest_remove_peer, dr_rest_recover,
     dr_rest_transfer_leader, dr_rest_internal;
 
+enum dr_code dr_rest_index(struct dr_call *c, struct dr_err *err); /* DELETE .../index/{field} */
+/* Answers a call without a route if it is one of Qdrant's. False: it is not. */
+bool dr_rest_refuse_missing(struct dr_call *c, const char *path);
+
 #endif

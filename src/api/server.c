@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/api_private.h"
+#include "api/rest_private.h"
 #include "base/mem.h"
 
 enum {
@@ -231,6 +231,8 @@ static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out
                      "a valid token is needed: send Authorization: Bearer TOKEN");
         header = MHD_HTTP_HEADER_WWW_AUTHENTICATE;
         value = "Bearer realm=\"drover\"";
+    } else if (c->route == NULL && dr_rest_refuse_missing(c, path)) {
+        c->is_catalog = true;
     } else if (c->route == NULL && allow[0] != '\0') {
         dr_call_fail(c, MHD_HTTP_METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED",
                      "the path is there, but not for this method");
@@ -385,10 +387,11 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **ca
     if (c->is_answered) {
         dr_api_count_request(c);
     }
-    dr_log(c->api->serve->log,
-           c->is_page_read && c->status == MHD_HTTP_OK ? DR_LOG_DEBUG : DR_LOG_INFO, "request",
-           "method=%s path=%s code=%u ms=%.1f who=%s end=%s", c->method, c->path, c->status,
-           (double)(dr_mono_us() - c->begin_us) / 1000.0, c->who[0] != '\0' ? c->who : "-",
+    bool is_routine = c->is_page_read || (c->route != NULL && c->route->is_peer);
+    dr_log(c->api->serve->log, is_routine && c->status == MHD_HTTP_OK ? DR_LOG_DEBUG : DR_LOG_INFO,
+           "request", "method=%s path=%s code=%u ms=%.1f who=%s end=%s", c->method, c->path,
+           c->status, (double)(dr_mono_us() - c->begin_us) / 1000.0,
+           c->who[0] != '\0' ? c->who : "-",
            how == MHD_REQUEST_TERMINATED_COMPLETED_OK ? "sent" : "cut");
     json_decref(c->json);
     json_decref(c->reply);

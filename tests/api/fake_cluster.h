@@ -134,6 +134,15 @@ FAKE_VERB(dr_points_get)
 FAKE_VERB(dr_points_delete)
 FAKE_VERB(dr_points_count)
 FAKE_VERB(dr_points_scroll)
+FAKE_VERB(dr_points_set_payload)
+FAKE_VERB(dr_points_overwrite_payload)
+FAKE_VERB(dr_points_delete_payload)
+FAKE_VERB(dr_points_clear_payload)
+FAKE_VERB(dr_points_update_vectors)
+FAKE_VERB(dr_points_delete_vectors)
+FAKE_VERB(dr_points_batch)
+FAKE_VERB(dr_cluster_create_index)
+FAKE_VERB(dr_cluster_delete_index)
 #undef FAKE_VERB
 
 /* The catalog's port: nobody here asks it. */

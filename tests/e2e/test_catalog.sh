@@ -43,6 +43,8 @@ start() { # start [OPTION...]: the peer, until it is ready
 start --bootstrap
 truth "the REST client of others" node "$top/rest.mjs" "$url" $admin
 truth "the gRPC client of others" node "$top/grpc.mjs" "127.0.0.1:$rpc" $admin "$here/../../api/proto"
+truth "an application's day over REST" node "$top/day_rest.mjs" "$url" $admin
+truth "an application's day over gRPC" node "$top/day_grpc.mjs" "http://127.0.0.1:$rpc" $admin
 
 # --- the command line, and a kill in between ------------------------------------------------------------
 # shellcheck disable=SC2086

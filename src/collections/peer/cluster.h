@@ -108,6 +108,8 @@ dr_cluster_verb dr_cluster_update_collection;
 dr_cluster_verb dr_cluster_delete_collection;
 dr_cluster_verb dr_cluster_collection_cluster; /* GET /collections/{c}/cluster */
 dr_cluster_verb dr_cluster_cluster_op;         /* POST /collections/{c}/cluster */
+dr_cluster_verb dr_cluster_create_index;       /* {"field_name", "field_schema"} */
+dr_cluster_verb dr_cluster_delete_index;       /* {"field_name"} */
 dr_cluster_verb dr_cluster_list_keys;
 dr_cluster_verb dr_cluster_create_key;
 dr_cluster_verb dr_cluster_drop_key; /* the last key: refused; the promoted one: needs
@@ -136,6 +138,13 @@ dr_cluster_verb dr_points_get;    /* {"ids", "shard_key"?, "with_payload"?, "wit
 dr_cluster_verb dr_points_delete; /* {"points": [ids], "shard_key"?} */
 dr_cluster_verb dr_points_count;
 dr_cluster_verb dr_points_scroll;
+dr_cluster_verb dr_points_set_payload;
+dr_cluster_verb dr_points_overwrite_payload;
+dr_cluster_verb dr_points_delete_payload;
+dr_cluster_verb dr_points_clear_payload;
+dr_cluster_verb dr_points_update_vectors;
+dr_cluster_verb dr_points_delete_vectors;
+dr_cluster_verb dr_points_batch; /* {"operations": [{NAME: BODY}]} */
 
 /* What peers ask each other: POST /internal/{name}, only with the peer token. `name`: "propose",
  * "join", "commit", "points/write", "points/read", ... DR_NOT_FOUND for another name. */

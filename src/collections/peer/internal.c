@@ -106,6 +106,7 @@ static const struct {
     {"shards/verify", dr_compare_verify_here},
     {"shards/empty", dr_transfer_empty_here},
     {"points/write", dr_points_write_here},
+    {"points/update", dr_points_update_here},
     {"points/read", dr_points_read_here},
 };
 

@@ -236,6 +236,7 @@ void dr_reply_fail(struct dr_cluster_reply *r, enum dr_cluster_class cls, const 
 void dr_reply_class_err(struct dr_cluster_reply *r, enum dr_cluster_class cls,
                         const struct dr_err *err);
 void dr_reply_true(struct dr_cluster_reply *r);
+void dr_reply_completed(struct dr_cluster *c, struct dr_cluster_reply *r); /* of an update */
 const char *dr_class_name(enum dr_cluster_class cls);
 bool dr_class_parse(const char *name, enum dr_cluster_class *out);
 bool dr_code_parse(const char *name, enum dr_code *out);
@@ -249,6 +250,7 @@ const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, con
 json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
                             const struct dr_collection_info *info);
 json_t *dr_shape_collection_cluster(struct dr_cluster *c, const struct dr_collection_info *info);
+json_t *dr_shape_payload_schema(const struct dr_collection_info *info); /* index.c */
 /* Set j[name], taking the reference; false when memory is short. */
 bool dr_shape_set(json_t *j, const char *name, json_t *value);
 

@@ -134,6 +134,13 @@ void dr_reply_true(struct dr_cluster_reply *r)
     dr_reply_give(r, json_true());
 }
 
+void dr_reply_completed(struct dr_cluster *c, struct dr_cluster_reply *r)
+{
+    uint64_t number = atomic_fetch_add(&c->operations, 1);
+    dr_reply_give(
+        r, json_pack("{s:I, s:s}", "operation_id", (json_int_t)number, "status", "completed"));
+}
+
 bool dr_reply_need_cluster(const struct dr_cluster *c, struct dr_cluster_reply *r)
 {
     if (!c->is_distributed) {

@@ -21,6 +21,10 @@ static json_t *shape_params(const struct dr_collection_info *info)
                   "on_disk_payload", on_disk == NULL || json_is_true(on_disk) ? 1 : 0);
     json_t *vectors = info->vectors == NULL ? json_object() : json_incref((json_t *)info->vectors);
     dr_json_put(&params, "vectors", vectors);
+    json_t *sparse = json_object_get(info->metadata, "sparse_vectors");
+    if (sparse != NULL) {
+        dr_json_put(&params, "sparse_vectors", json_incref(sparse));
+    }
     if (info->is_method_given) {
         dr_json_put(&params, "sharding_method",
                     json_string(info->method == DR_SHARDING_CUSTOM ? "custom" : "auto"));
@@ -86,8 +90,9 @@ json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
     if (!is_counted && strcmp(status, "green") == 0) {
         status = "yellow";
     }
-    json_t *j = json_pack("{s:s, s:s, s:I, s:{}}", "status", status, "optimizer_status", "ok",
-                          "segments_count", (json_int_t)info->shard_count, "payload_schema");
+    json_t *j = json_pack("{s:s, s:s, s:I, s:o}", "status", status, "optimizer_status", "ok",
+                          "segments_count", (json_int_t)info->shard_count, "payload_schema",
+                          dr_shape_payload_schema(info));
     dr_json_put(&j, "points_count", is_counted ? json_integer((json_int_t)points) : json_null());
     dr_json_put(&j, "indexed_vectors_count", is_counted ? json_integer(0) : json_null());
     dr_json_put(&j, "config", shape_config(info));

@@ -40,8 +40,52 @@ bool dr_points_is_readable_on(const struct dr_shard *s, uint64_t peer_id); /* ac
 uint32_t dr_points_readers(const struct dr_cluster *c, const struct dr_shard *s,
                            uint64_t *peer_out);
 
+/* --- vectors.c: pure --- */
+/* DR_INPUT unless the vectors of a point fit the collection. One that declares none takes any. */
+enum dr_code dr_vectors_check(const struct dr_collection_info *info, const json_t *vector,
+                              struct dr_err *err);
+enum dr_code dr_vectors_check_name(const struct dr_collection_info *info, const char *name,
+                                   struct dr_err *err);
+
+/* --- change.c, edit.c: what a request asks for; pure --- */
+struct point_edit {
+    const struct dr_collection_info *info;
+    const json_t *body, *point; /* the request, and its entry for this point */
+    json_t *doc;                /* {"payload"?, "vector"?}, changed in place */
+};
+typedef enum dr_code point_edit_fn(const struct point_edit *e, struct dr_err *err);
+point_edit_fn *dr_edit_find(const char *name); /* NULL: not a partial update */
+
+struct point_change {
+    const json_t *body;  /* borrowed */
+    point_edit_fn *edit; /* NULL: the ops are complete; otherwise they have only their ids */
+    struct point_op *op;
+    size_t count;
+};
+/* Reads and checks {NAME: BODY}. Call dr_change_fini also after a failure. */
+enum dr_code dr_change_read(const struct dr_collection_info *info, const json_t *operation,
+                            struct point_change *out, struct dr_err *err);
+void dr_change_fini(struct point_change *change);
+/* Gives the op its document. Nulls count as absent. */
+enum dr_code dr_change_make_doc(const json_t *vector, const json_t *payload, struct point_op *op,
+                                struct dr_err *err);
+
+/* --- partial.c, verbs.c --- */
+/* Reads, edits and writes back. The caller holds the collection's order_lock. */
+void dr_points_edit(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                    const struct dr_collection_info *info, const struct point_change *change,
+                    struct dr_cluster_reply *reply);
+/* "points/update" here: operations that another peer wants done in order. */
+void dr_points_update_here(struct dr_cluster *c, const json_t *body,
+                           struct dr_cluster_reply *reply);
+
+/* --- resolve.c: pure --- */
+/* One answer from those of several replicas to "get", "scroll" or "count": the points that are
+ * equal in at least `agree` of them. NULL when memory is short. */
+json_t *dr_points_resolve(const json_t *answers, uint32_t agree);
+
 /* --- write.c --- */
-/* Write ops (with versions) to the collection, retrying when the catalog changes below. */
+/* Writes ops, retrying when the catalog changes. Those with version 0 get a new one. */
 void dr_points_write(struct dr_cluster *c, const struct dr_cluster_caller *who,
                      const char *collection, const json_t *shard_key, struct point_op *op,
                      size_t count, struct dr_cluster_reply *reply);
@@ -53,9 +97,43 @@ json_t *dr_points_write_body(const struct dr_collection_info *info, uint64_t ind
 /* "points/write" here. result: {"stale": true, "index"} or {"stale": false}. */
 void dr_points_write_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
 
+/* --- gather.c --- */
+/* Called once for each target with its part of the answer. */
+typedef enum dr_code take_part_fn(void *arg, const struct point_target *t, const json_t *part,
+                                  struct dr_err *err);
+struct shard_read {
+    uint32_t tries;
+    json_t *answers; /* one for each replica that gave one; NULL when the shard is done */
+};
+struct read_plan {
+    struct dr_cluster *c;
+    struct point_route *r;
+    const char *op;
+    const json_t *offset;
+    uint64_t limit;
+    const json_t *ids;
+    take_part_fn *take;
+    void *arg;
+    uint64_t timeout_ms;
+    enum dr_consistency consistency;
+    uint64_t factor;
+    bool wants_newest;        /* of all replicas that answer, whether they agree or not */
+    struct shard_read *shard; /* by target */
+    bool is_stale;
+    bool has_starting; /* a peer was passed over that will answer soon */
+    uint64_t stale_index;
+    char why[256];
+};
+
+/* Until each target has been read, by one state of the catalog. DR_STALE: again by a newer one. */
+enum dr_code dr_points_gather(struct read_plan *p, struct dr_err *err);
+
 /* --- local.c, read.c --- */
 /* "points/read" here: {"collection","uuid","op","shards":[..],...}. */
 void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
+/* For each of body.ids, null or the newest {"doc", "version"} of all replicas that answer. A
+ * repeated id gets the same object. */
+dr_cluster_verb dr_points_newest;
 /* Live points of all shards, from one readable replica each. */
 bool dr_points_count_all(struct dr_cluster *c, const struct dr_catalog *cat,
                          const struct dr_collection_info *info, uint64_t *out, struct dr_err *err);

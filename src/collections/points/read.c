@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns reading points: each shard from one readable replica, this peer's own first, the next one
- * when that does not answer. A shard that nobody can read is an error: an answer is whole or none.
+/* The verbs that read points. A shard that nobody can read is an error: an answer is whole or none.
  *
  * An id counts for the shard that the ring gives it to; what a resharding left behind elsewhere is
  * not seen. */
@@ -16,201 +15,6 @@ enum {
     STALE_PAUSE_MS = 5,
     STARTING_PAUSE_MS = 50,
 };
-
-/* --- from all shards --- */
-
-/* Called once for each target with its part of the answer. */
-typedef enum dr_code take_part_fn(void *arg, const struct point_target *t, const json_t *part,
-                                  struct dr_err *err);
-struct read_plan {
-    struct dr_cluster *c;
-    struct point_route *r;
-    const char *op;
-    const json_t *offset;
-    uint64_t limit;
-    const json_t *ids;
-    take_part_fn *take;
-    void *arg;
-    uint64_t timeout_ms;
-    uint32_t *tries; /* of each target; UINT32_MAX: done */
-    bool is_stale;
-    bool has_starting; /* a peer was passed over that will answer soon */
-    uint64_t stale_index;
-    char why[256];
-};
-
-/* The peer to ask for this target now; 0: nobody is left. */
-static uint64_t choose_peer(const struct read_plan *p, uint32_t target)
-{
-    uint64_t peer[DR_REPLICAS_MAX];
-    const struct dr_shard *s = dr_collection_shard(p->r->info, p->r->target[target].shard_id);
-    uint32_t count = dr_points_readers(p->c, s, peer);
-    return p->tries[target] < count ? peer[p->tries[target]] : 0;
-}
-
-static json_t *make_ids(const struct read_plan *p, const struct point_target *t)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; list != NULL && i < t->count; i++) {
-        if (json_array_append(list, json_array_get(p->ids, t->at[i])) != 0) {
-            json_decref(list);
-            return NULL;
-        }
-    }
-    return list;
-}
-
-static json_t *make_body(const struct read_plan *p, uint64_t peer_id, const uint64_t *chosen)
-{
-    json_t *shards = json_array();
-    json_t *ids = json_array();
-    json_t *body =
-        json_pack("{s:s, s:s, s:I, s:s, s:I, s:O?}", "collection", p->r->info->name, "uuid",
-                  p->r->info->uuid, "index", (json_int_t)dr_catalog_index(p->r->cat), "op", p->op,
-                  "limit", (json_int_t)p->limit, "offset", p->offset);
-    for (uint32_t i = 0; i < p->r->target_count; i++) {
-        const struct point_target *t = &p->r->target[i];
-        if (chosen[i] != peer_id) {
-            continue;
-        }
-        dr_json_push(&shards, json_integer(t->shard_id));
-        if (p->ids != NULL) {
-            dr_json_push(&ids, make_ids(p, t));
-        }
-    }
-    dr_json_put(&body, "shards", shards);
-    dr_json_put(&body, "ids", ids);
-    return body;
-}
-
-static enum dr_code take_answer(struct read_plan *p, const struct peer_call *call,
-                                const uint64_t *chosen, struct dr_err *err)
-{
-    enum dr_code rc = DR_OK;
-    size_t at = 0;
-    struct dr_err why = {0};
-    if (call->failure == DR_HTTP_NONE &&
-        (call->reply.class == DR_CLASS_BAD_REQUEST || call->reply.class == DR_CLASS_BAD_INPUT)) {
-        return dr_fail(err, DR_REFUSED, "%s", call->reply.message); /* any peer would say so */
-    }
-    bool is_good = dr_peers_judge(call, &why) == DR_OK;
-    const json_t *parts = json_object_get(call->reply.result, "shards");
-    if (is_good && json_is_true(json_object_get(call->reply.result, "starting"))) {
-        p->has_starting = true;
-        is_good = false;
-        (void)dr_fail(&why, DR_BUSY, "peer %" PRIu64 " is catching up", call->peer_id);
-    }
-    if (is_good && json_is_true(json_object_get(call->reply.result, "stale"))) {
-        uint64_t index = (uint64_t)json_integer_value(json_object_get(call->reply.result, "index"));
-        p->is_stale = true;
-        p->stale_index = index > p->stale_index ? index : p->stale_index;
-        return DR_OK;
-    }
-    if (!is_good) {
-        dr_copy_text(p->why, sizeof p->why, why.msg);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < p->r->target_count; i++) {
-        if (chosen[i] != call->peer_id) {
-            continue;
-        }
-        if (!is_good) {
-            p->tries[i]++;
-            continue;
-        }
-        p->tries[i] = UINT32_MAX;
-        rc = p->take(p->arg, &p->r->target[i], json_array_get(parts, at++), err);
-    }
-    return rc;
-}
-
-static void ask_here(struct read_plan *p, struct peer_call *call)
-{
-    dr_points_read_here(p->c, call->body, &call->reply);
-    call->failure = DR_HTTP_NONE;
-}
-
-/* Ask each chosen peer once for all its targets. */
-static enum dr_code ask_chosen(struct read_plan *p, const uint64_t *chosen, struct dr_err *err)
-{
-    enum dr_code rc = DR_OK;
-    uint32_t count = 0;
-    uint32_t remote = 0; /* those come first; this peer's own part last */
-    struct peer_call *call = dr_calloc(p->r->target_count + 1, sizeof *call);
-    if (call == NULL) {
-        return dr_fail_nomem(err);
-    }
-    for (int is_own = 0; is_own < 2; is_own++) {
-        for (uint32_t i = 0; rc == DR_OK && i < p->r->target_count; i++) {
-            bool is_new = chosen[i] != 0 && (chosen[i] == p->c->id) == (is_own == 1);
-            for (uint32_t k = 0; is_new && k < count; k++) {
-                is_new = call[k].peer_id != chosen[i];
-            }
-            if (!is_new) {
-                continue;
-            }
-            dr_peers_address(p->r->cat, chosen[i], &call[count]);
-            call[count].name = "points/read";
-            call[count].body = make_body(p, chosen[i], chosen);
-            rc = call[count].body == NULL ? dr_fail_nomem(err) : DR_OK;
-            count++;
-        }
-        remote = is_own == 0 ? count : remote;
-    }
-    if (rc == DR_OK) {
-        dr_peers_ask(p->c, call, remote, p->timeout_ms);
-        for (uint32_t i = remote; i < count; i++) {
-            ask_here(p, &call[i]);
-        }
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = take_answer(p, &call[i], chosen, err);
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        json_decref(call[i].body);
-    }
-    dr_peers_free(call, count);
-    return rc;
-}
-
-/* Until each target has been read, by one state of the catalog. DR_STALE: again by a newer one. */
-static enum dr_code run_plan(struct read_plan *p, struct dr_err *err)
-{
-    enum dr_code rc = DR_OK;
-    uint64_t *chosen = dr_calloc(p->r->target_count + 1, sizeof *chosen);
-    p->tries = dr_calloc(p->r->target_count + 1, sizeof *p->tries);
-    bool is_over = false;
-    if (chosen == NULL || p->tries == NULL) {
-        rc = dr_fail_nomem(err);
-    }
-    while (rc == DR_OK && !is_over) {
-        is_over = true;
-        for (uint32_t i = 0; rc == DR_OK && i < p->r->target_count; i++) {
-            chosen[i] = 0;
-            if (p->tries[i] == UINT32_MAX) {
-                continue;
-            }
-            is_over = false;
-            chosen[i] = choose_peer(p, i);
-            if (chosen[i] == 0) {
-                rc = dr_fail(err, DR_UNREACHABLE, "shard %u has no active replica%s%s",
-                             p->r->target[i].shard_id,
-                             p->why[0] == '\0' ? "" : " that answers: ", p->why);
-            }
-        }
-        if (rc == DR_OK && !is_over) {
-            rc = ask_chosen(p, chosen, err);
-        }
-        if (rc == DR_OK && p->is_stale) {
-            rc = DR_STALE;
-        }
-    }
-    dr_free(chosen);
-    dr_free(p->tries);
-    p->tries = NULL;
-    return rc;
-}
-
-/* --- the verbs --- */
 
 struct wanted_fields {
     bool is_payload, is_vector;
@@ -337,7 +141,7 @@ static char *key_text(const json_t *id, struct point_key *key)
     return text;
 }
 
-/* [[id, doc], ...] of one shard into `found`; of an id under several keys the first stays. */
+/* [[id, doc, version], ...] into `found`; of an id under several keys the first stays. */
 static enum dr_code note_points(struct read_verb *v, const json_t *points, uint32_t shard_id,
                                 struct dr_err *err)
 {
@@ -348,12 +152,16 @@ static enum dr_code note_points(struct read_verb *v, const json_t *points, uint3
         if (name == NULL) {
             return dr_fail_nomem(err);
         }
-        bool is_new = json_object_get(v->found, name) == NULL;
+        const json_t *known = json_object_get(v->found, name);
+        json_int_t version = json_integer_value(json_array_get(one, 2));
+        bool is_new =
+            known == NULL || (json_integer_value(json_object_get(known, "shard_id")) == shard_id &&
+                              json_integer_value(json_object_get(known, "version")) < version);
         bool is_set =
-            !is_new ||
-            dr_shape_set(v->found, name,
-                         json_pack("{s:O, s:O, s:I}", "id", json_array_get(one, 0), "doc",
-                                   json_array_get(one, 1), "shard_id", (json_int_t)shard_id));
+            !is_new || dr_shape_set(v->found, name,
+                                    json_pack("{s:I, s:O, s:O, s:I}", "version", version, "id",
+                                              json_array_get(one, 0), "doc", json_array_get(one, 1),
+                                              "shard_id", (json_int_t)shard_id));
         dr_free(name);
         if (!is_set) {
             return dr_fail_nomem(err);
@@ -426,10 +234,18 @@ static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_calle
         v->r = r;
         dr_mono_ms left = until - dr_mono_now();
         p->c = c;
+        if (who != NULL && !p->wants_newest) {
+            p->consistency = who->consistency;
+            p->factor = who->read_factor;
+        }
         p->r = r;
         p->is_stale = false;
         p->has_starting = false;
         p->timeout_ms = left < 1 ? 1 : (uint64_t)left;
+        if (p->wants_newest && p->timeout_ms > PEER_WRITE_MS) {
+            p->timeout_ms =
+                PEER_WRITE_MS; /* the write that follows gives up on it after the same time */
+        }
         if (p->ids == NULL) {
             rc = dr_points_aim_all(r, &err);
         }
@@ -445,7 +261,7 @@ static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_calle
             return false;
         }
         if (rc == DR_OK) {
-            rc = run_plan(p, &err);
+            rc = dr_points_gather(p, &err);
         }
         if (rc == DR_UNREACHABLE && p->has_starting && dr_mono_now() + STARTING_PAUSE_MS < until &&
             !dr_wait_ms(STARTING_PAUSE_MS, dr_cluster_is_stopping, c)) {
@@ -512,6 +328,31 @@ void dr_points_get(struct dr_cluster *c, const struct dr_cluster_caller *who,
             } else if (item != NULL) {
                 (void)json_object_del(v.found, name); /* once, however often it was asked for */
             }
+            dr_free(name);
+        }
+        dr_reply_give(reply, list);
+    }
+    end_verb(&v, &r);
+}
+
+void dr_points_newest(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                      const char *collection, const json_t *body, struct dr_cluster_reply *reply)
+{
+    struct point_route r = {0};
+    struct read_verb v = {.c = c, .body = body};
+    struct read_plan p = {.op = "get",
+                          .ids = json_object_get(body, "ids"),
+                          .take = take_got,
+                          .arg = &v,
+                          .wants_newest = true};
+    memset(reply, 0, sizeof *reply);
+    if (read_until_fresh(c, who, collection, &p, &v, &r, reply)) {
+        json_t *list = json_array();
+        for (size_t i = 0; i < json_array_size(p.ids); i++) {
+            struct point_key key;
+            char *name = key_text(json_array_get(p.ids, i), &key);
+            dr_json_push(&list,
+                         name == NULL ? NULL : json_pack("O?", json_object_get(v.found, name)));
             dr_free(name);
         }
         dr_reply_give(reply, list);
@@ -651,7 +492,7 @@ bool dr_points_count_all(struct dr_cluster *c, const struct dr_catalog *cat,
         .c = c, .r = &r, .op = "count", .take = take_count, .arg = &v, .timeout_ms = PEER_LOOK_MS};
     enum dr_code rc = dr_points_aim_all(&r, err);
     if (rc == DR_OK) {
-        rc = run_plan(&p, err);
+        rc = dr_points_gather(&p, err);
     }
     *out = v.count;
     dr_points_end(&r);

@@ -1,202 +1,259 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The verbs that change points: reading the bodies that clients send. What cannot be done is
- * refused, never passed over: a filter that was ignored would delete everything. */
+/* The verbs that change points. Each is a batch of operations, checked whole and then run in order.
+ *
+ * Ordered writes and partial updates go through the collection's write leader, one at a time: the
+ * highest peer that holds a replica (strong), or the highest that answers (medium). Any thread. */
+#include <inttypes.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "collections/points/points.h"
 
-static void free_ops(struct point_op *op, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        json_decref(op[i].owned_id);
-        dr_free(op[i].owned_doc);
-    }
-    dr_free(op);
-}
+enum { OPERATIONS_MAX = 10000 };
 
-static enum dr_code read_id(const json_t *given, const char *where, struct point_op *op,
-                            struct dr_err *err)
+struct batch {
+    struct dr_cluster *c;
+    const struct dr_cluster_caller *who;
+    struct point_route route;
+    const json_t *operations;
+    struct point_change *change;
+    size_t count;
+    bool has_edit;
+};
+
+static enum dr_code read_changes(struct batch *b, struct dr_err *err)
 {
-    enum dr_code rc = dr_point_id_from_json(given, where, &op->id, err);
-    if (rc == DR_OK) {
-        op->owned_id = json_incref((json_t *)given);
+    size_t count = json_array_size(b->operations);
+    if (count == 0 || count > OPERATIONS_MAX) {
+        return dr_fail(err, DR_INPUT, "operations: expected a list of 1 to %d", OPERATIONS_MAX);
+    }
+    b->change = dr_calloc(count, sizeof *b->change);
+    enum dr_code rc = b->change == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (; rc == DR_OK && b->count < count; b->count++) {
+        struct point_change *change = &b->change[b->count];
+        rc = dr_change_read(b->route.info, json_array_get(b->operations, b->count), change, err);
+        b->has_edit = b->has_edit || change->edit != NULL;
     }
     return rc;
 }
 
-/* Vector and payload as they are kept. Nulls are as good as absent. */
-static enum dr_code make_doc(const json_t *vector, const json_t *payload, struct point_op *op,
-                             struct dr_err *err)
+static void run_changes(const struct batch *b, struct dr_cluster_reply *reply)
 {
-    json_t *doc = json_object();
-    enum dr_code rc = DR_OK;
-    if (payload != NULL && !json_is_null(payload) && !json_is_object(payload)) {
-        rc = dr_fail(err, DR_INPUT, "payload: expected an object");
-        goto out;
+    json_t *results = json_array();
+    for (size_t i = 0; i < b->count; i++) {
+        const struct point_change *change = &b->change[i];
+        if (change->edit != NULL) {
+            dr_points_edit(b->c, b->who, b->route.info, change, reply);
+        } else {
+            dr_points_write(b->c, b->who, b->route.info->name,
+                            json_object_get(change->body, "shard_key"), change->op, change->count,
+                            reply);
+        }
+        if (reply->class != DR_CLASS_OK) {
+            json_decref(results);
+            return;
+        }
+        dr_json_push(&results, json_incref(reply->result));
     }
-    if (doc == NULL ||
-        (vector != NULL && !json_is_null(vector) &&
-         json_object_set(doc, "vector", (json_t *)vector) != 0) ||
-        (payload != NULL && !json_is_null(payload) &&
-         json_object_set(doc, "payload", (json_t *)payload) != 0)) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
-    op->owned_doc = dr_json_text(doc);
-    op->doc = op->owned_doc;
-    if (op->doc == NULL) {
-        rc = dr_fail_nomem(err);
-    } else if (strlen(op->doc) > POINT_BYTES_MAX) {
-        rc = dr_fail(err, DR_INPUT, "a point of %zu bytes; at most %d are possible",
-                     strlen(op->doc), POINT_BYTES_MAX);
-    }
-out:
-    json_decref(doc);
-    return rc;
+    dr_reply_give(reply, results);
 }
 
-static enum dr_code read_points(const json_t *list, struct point_op *op, struct dr_err *err)
+static void run_as_leader(const struct batch *b, struct dr_cluster_reply *reply)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
-        const json_t *p = json_array_get(list, i);
-        if (!json_is_object(p) || json_object_get(p, "id") == NULL) {
-            return dr_fail(err, DR_INPUT, "points[%zu]: expected an object with an id", i);
-        }
-        rc = read_id(json_object_get(p, "id"), "points: id", &op[i], err);
-        if (rc == DR_OK) {
-            rc = make_doc(json_object_get(p, "vector"), json_object_get(p, "payload"), &op[i], err);
-        }
+    const char *uuid = b->route.info->uuid;
+    pthread_mutex_t *lock = &b->c->order_lock[dr_siphash(uuid, strlen(uuid)) % ORDER_LOCKS];
+    dr_mono_ms until = dr_mono_now() + (dr_mono_ms)dr_caller_timeout(b->who);
+    (void)pthread_mutex_lock(lock);
+    if (dr_mono_now() > until) {
+        dr_reply_fail(reply, DR_CLASS_TIMEOUT, "earlier ordered writes took too long");
+    } else {
+        run_changes(b, reply);
     }
-    return rc;
+    (void)pthread_mutex_unlock(lock);
 }
 
-/* Columns instead of rows. Named vectors come as an object of lists. */
-static enum dr_code batch_vector(const json_t *vectors, size_t i, json_t **out, struct dr_err *err)
+/* The highest member below `below` that can lead, or 0. */
+static uint64_t find_leader(const struct batch *b, uint64_t below)
 {
-    *out = NULL;
-    if (vectors == NULL || json_is_null(vectors)) {
-        return DR_OK;
-    }
-    if (json_is_array(vectors)) {
-        *out = json_incref(json_array_get(vectors, i));
-        return *out == NULL ? dr_fail(err, DR_INPUT, "batch.vectors: shorter than ids") : DR_OK;
-    }
-    json_t *named = json_object();
-    json_t *from = (json_t *)vectors; /* jansson's iterator only reads through it */
-    enum dr_code rc = named == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (void *at = json_object_iter(from); rc == DR_OK && at != NULL;
-         at = json_object_iter_next(from, at)) {
-        json_t *one = json_array_get(json_object_iter_value(at), i);
-        if (one == NULL) {
-            rc = dr_fail(err, DR_INPUT, "batch.vectors.%.64s: shorter than ids",
-                         json_object_iter_key(at));
-        } else if (json_object_set(named, json_object_iter_key(at), one) != 0) {
-            rc = dr_fail_nomem(err);
+    const struct dr_collection_info *info = b->route.info;
+    uint64_t leader = 0;
+    for (uint32_t i = 0; i < info->shard_count; i++) {
+        for (uint32_t k = 0; k < info->shard[i].replica_count; k++) {
+            uint64_t id = info->shard[i].replica[k].peer_id;
+            if (id > leader && id < below && dr_catalog_peer(b->route.cat, id) != NULL) {
+                leader = id;
+            }
         }
     }
-    if (rc != DR_OK) {
-        json_decref(named);
-        return rc;
-    }
-    *out = named;
-    return DR_OK;
+    return leader;
 }
 
-static enum dr_code read_batch(const json_t *batch, struct point_op *op, struct dr_err *err)
+/* A harmless question first: a write that got no answer cannot be given to the next leader. */
+static bool does_answer(const struct batch *b, uint64_t peer_id)
 {
-    const json_t *ids = json_object_get(batch, "ids");
-    const json_t *payloads = json_object_get(batch, "payloads");
-    enum dr_code rc = DR_OK;
-    if (payloads != NULL && !json_is_null(payloads) &&
-        json_array_size(payloads) != json_array_size(ids)) {
-        return dr_fail(err, DR_INPUT, "batch.payloads: expected as many as ids");
-    }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(ids); i++) {
-        json_t *vector = NULL;
-        rc = read_id(json_array_get(ids, i), "batch.ids", &op[i], err);
-        if (rc == DR_OK) {
-            rc = batch_vector(json_object_get(batch, "vectors"), i, &vector, err);
-        }
-        if (rc == DR_OK) {
-            rc = make_doc(vector, json_array_get(payloads, i), &op[i], err);
-        }
-        json_decref(vector);
-    }
-    return rc;
+    struct peer_call call = {.name = "hello", .body = json_object()};
+    dr_peers_address(b->route.cat, peer_id, &call);
+    dr_peers_ask(b->c, &call, 1, PEER_LOOK_MS);
+    bool is_well = json_is_true(json_object_get(call.reply.result, "is_well"));
+    dr_peers_call_fini(&call, 1);
+    json_decref(call.body);
+    return is_well;
 }
 
-/* The list of the body, checked for its size; NULL: see the reply. */
-static const json_t *need_list(const json_t *list, const char *where,
-                               struct dr_cluster_reply *reply)
+static void forward(const struct batch *b, uint64_t leader, struct dr_cluster_reply *reply)
 {
-    if (!json_is_array(list) || json_array_size(list) == 0 ||
-        json_array_size(list) > POINTS_IDS_MAX) {
-        dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "%s: expected a list of 1 to %d", where,
-                      POINTS_IDS_MAX);
-        return NULL;
+    uint64_t timeout_ms = dr_caller_timeout(b->who);
+    struct peer_call call = {.name = "points/update", .is_once = true};
+    call.body = json_pack("{s:s, s:O, s:I, s:I}", "collection", b->route.info->name, "operations",
+                          b->operations, "timeout_ms", (json_int_t)timeout_ms, "index",
+                          (json_int_t)dr_catalog_index(b->route.cat));
+    if (call.body == NULL) {
+        dr_reply_give(reply, NULL);
+        return;
     }
-    return list;
+    dr_peers_address(b->route.cat, leader, &call);
+    dr_peers_ask(b->c, &call, 1, timeout_ms + PEER_WRITE_MS);
+    json_decref(call.body);
+    *reply = call.reply;
+    if (call.failure != DR_HTTP_NONE) {
+        dr_reply_fail(
+            reply, call.failure == DR_HTTP_CONNECT ? DR_CLASS_UNAVAILABLE : DR_CLASS_TIMEOUT,
+            "the write leader, peer %" PRIu64 ", did not answer: %s", leader, call.detail);
+    } else if (reply->class != DR_CLASS_OK) {
+        dr_cluster_reply_fini(reply);
+    }
+}
+
+static void run_in_order(const struct batch *b, struct dr_cluster_reply *reply)
+{
+    enum dr_ordering ordering = b->who == NULL ? DR_ORDERING_WEAK : b->who->ordering;
+    if (ordering == DR_ORDERING_WEAK && !b->has_edit) {
+        run_changes(b, reply);
+        return;
+    }
+    if (!dr_catalog_all_understand(b->route.cat, DR_CATALOG_FORMAT_FOLDERS)) {
+        dr_reply_fail(reply, DR_CLASS_BAD_REQUEST,
+                      "a peer is too old for ordered writes and partial updates: update it first");
+        return;
+    }
+    uint64_t leader = find_leader(b, UINT64_MAX);
+    while (ordering != DR_ORDERING_STRONG && leader != 0 && leader != b->c->id &&
+           !does_answer(b, leader)) {
+        leader = find_leader(b, leader);
+    }
+    if (leader == 0 || leader == b->c->id) { /* without any replica, the write says what is wrong */
+        run_as_leader(b, reply);
+    } else {
+        forward(b, leader, reply);
+    }
+}
+
+static void run_batch(struct batch *b, const char *collection,
+                      void (*run)(const struct batch *, struct dr_cluster_reply *),
+                      struct dr_cluster_reply *reply)
+{
+    struct dr_err err = {0};
+    memset(reply, 0, sizeof *reply);
+    if (dr_points_begin(b->c, b->who, collection, NULL, &b->route, reply)) {
+        if (read_changes(b, &err) == DR_OK) {
+            run(b, reply);
+        } else {
+            dr_reply_err(reply, &err);
+        }
+    }
+    for (size_t i = 0; i < b->count; i++) {
+        dr_change_fini(&b->change[i]);
+    }
+    dr_free(b->change);
+    dr_points_end(&b->route);
+}
+
+void dr_points_update_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
+{
+    struct dr_err err = {0};
+    const char *collection = json_string_value(json_object_get(body, "collection"));
+    uint64_t index = (uint64_t)json_integer_value(json_object_get(body, "index"));
+    const struct dr_cluster_caller who = {
+        .timeout_ms = (uint32_t)json_integer_value(json_object_get(body, "timeout_ms"))};
+    struct batch b = {.c = c, .who = &who, .operations = json_object_get(body, "operations")};
+    if (dr_node_wait_applied(c->node, index, PEER_WRITE_MS, &err) != DR_OK) {
+        dr_reply_class_err(reply, DR_CLASS_UNAVAILABLE, &err);
+        return;
+    }
+    run_batch(&b, collection == NULL ? "" : collection, run_as_leader, reply);
+}
+
+void dr_points_batch(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                     const char *collection, const json_t *body, struct dr_cluster_reply *reply)
+{
+    struct batch b = {.c = c, .who = who, .operations = json_object_get(body, "operations")};
+    run_batch(&b, collection, run_in_order, reply);
+}
+
+static void run_one(const char *name, struct dr_cluster *c, const struct dr_cluster_caller *who,
+                    const char *collection, const json_t *body, struct dr_cluster_reply *reply)
+{
+    json_t *batch = json_pack("{s:[{s:O?}]}", "operations", name, body);
+    memset(reply, 0, sizeof *reply);
+    if (batch != NULL) {
+        dr_points_batch(c, who, collection, batch, reply);
+    }
+    if (reply->class == DR_CLASS_OK) {
+        dr_reply_give(reply, json_incref(json_array_get(reply->result, 0)));
+    }
+    json_decref(batch);
 }
 
 void dr_points_upsert(struct dr_cluster *c, const struct dr_cluster_caller *who,
                       const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    memset(reply, 0, sizeof *reply);
-    const json_t *batch = json_object_get(body, "batch");
-    const json_t *list = batch != NULL
-                             ? need_list(json_object_get(batch, "ids"), "batch.ids", reply)
-                             : need_list(json_object_get(body, "points"), "points", reply);
-    if (list == NULL) {
-        return;
-    }
-    if (json_object_get(body, "update_filter") != NULL &&
-        !json_is_null(json_object_get(body, "update_filter"))) {
-        dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "update_filter: filters are not possible here");
-        return;
-    }
-    size_t count = json_array_size(list);
-    struct point_op *op = dr_calloc(count, sizeof *op);
-    enum dr_code rc = op == NULL      ? dr_fail_nomem(&err)
-                      : batch != NULL ? read_batch(batch, op, &err)
-                                      : read_points(list, op, &err);
-    if (rc != DR_OK) {
-        dr_reply_err(reply, &err);
-    } else {
-        dr_points_write(c, who, collection, json_object_get(body, "shard_key"), op, count, reply);
-    }
-    if (op != NULL) {
-        free_ops(op, count);
-    }
+    run_one("upsert", c, who, collection, body, reply);
 }
 
 void dr_points_delete(struct dr_cluster *c, const struct dr_cluster_caller *who,
                       const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    memset(reply, 0, sizeof *reply);
-    if (json_object_get(body, "filter") != NULL) {
-        dr_reply_fail(reply, DR_CLASS_BAD_INPUT,
-                      "filter: points are deleted by their ids here, {\"points\": [ids]}");
-        return;
-    }
-    const json_t *list = need_list(json_object_get(body, "points"), "points", reply);
-    if (list == NULL) {
-        return;
-    }
-    size_t count = json_array_size(list);
-    struct point_op *op = dr_calloc(count, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(&err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = read_id(json_array_get(list, i), "points", &op[i], &err);
-    }
-    if (rc != DR_OK) {
-        dr_reply_err(reply, &err);
-    } else {
-        dr_points_write(c, who, collection, json_object_get(body, "shard_key"), op, count, reply);
-    }
-    if (op != NULL) {
-        free_ops(op, count);
-    }
+    run_one("delete", c, who, collection, body, reply);
+}
+
+void dr_points_set_payload(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                           const char *collection, const json_t *body,
+                           struct dr_cluster_reply *reply)
+{
+    run_one("set_payload", c, who, collection, body, reply);
+}
+
+void dr_points_overwrite_payload(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                                 const char *collection, const json_t *body,
+                                 struct dr_cluster_reply *reply)
+{
+    run_one("overwrite_payload", c, who, collection, body, reply);
+}
+
+void dr_points_delete_payload(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                              const char *collection, const json_t *body,
+                              struct dr_cluster_reply *reply)
+{
+    run_one("delete_payload", c, who, collection, body, reply);
+}
+
+void dr_points_clear_payload(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                             const char *collection, const json_t *body,
+                             struct dr_cluster_reply *reply)
+{
+    run_one("clear_payload", c, who, collection, body, reply);
+}
+
+void dr_points_update_vectors(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                              const char *collection, const json_t *body,
+                              struct dr_cluster_reply *reply)
+{
+    run_one("update_vectors", c, who, collection, body, reply);
+}
+
+void dr_points_delete_vectors(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                              const char *collection, const json_t *body,
+                              struct dr_cluster_reply *reply)
+{
+    run_one("delete_vectors", c, who, collection, body, reply);
 }

@@ -529,20 +529,15 @@ static enum dr_code write_round(struct dr_cluster *c, struct point_route *r,
     return rc;
 }
 
-static void give_done(struct dr_cluster *c, struct dr_cluster_reply *reply)
-{
-    uint64_t number = atomic_fetch_add(&c->operations, 1);
-    dr_reply_give(
-        reply, json_pack("{s:I, s:s}", "operation_id", (json_int_t)number, "status", "completed"));
-}
-
 void dr_points_write(struct dr_cluster *c, const struct dr_cluster_caller *who,
                      const char *collection, const json_t *shard_key, struct point_op *op,
                      size_t count, struct dr_cluster_reply *reply)
 {
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)dr_caller_timeout(who);
     for (size_t i = 0; i < count; i++) {
-        op[i].version = dr_cluster_next_version(c); /* once: repeating changes nothing */
+        if (op[i].version == 0) {
+            op[i].version = dr_cluster_next_version(c); /* once: repeating changes nothing */
+        }
     }
     for (;;) {
         struct dr_err err = {0};
@@ -563,7 +558,7 @@ void dr_points_write(struct dr_cluster *c, const struct dr_cluster_caller *who,
         dr_points_end(&r);
         left = until - dr_mono_now();
         if (rc == DR_OK) {
-            give_done(c, reply);
+            dr_reply_completed(c, reply);
             return;
         }
         if (rc != DR_STALE) {

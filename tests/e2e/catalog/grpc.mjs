@@ -45,6 +45,7 @@ const promoted = await sharding('PromoteToCustomSharding', { ...c, default_shard
 assert.equal(promoted.result, true);
 assert.equal(promoted.promoted, true);
 assert.equal((await sharding('PromoteToCustomSharding', c)).promoted, false);
+assert.equal((await collections('PromoteToCustomSharding', c)).result, true);
 assert.equal((await collections('ListShardKeys', c)).shard_keys[0].key.keyword, 'default');
 assert.equal((await points('Count', { ...c, exact: true })).result.count, many.length);
 const removed = await points('Delete', { ...c, wait: true, points: { points: { ids: [{ num: 42 }] } } });

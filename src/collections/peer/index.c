@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Payload indexes. Nothing is searched here, so an index is only a declaration, which applications
+ * make at their start and read back. Each is one key of the collection's metadata. Any thread. */
+#include <string.h>
+
+#include "base/json_build.h"
+#include "collections/peer/peer.h"
+
+static const char prefix[] = "payload_index:";
+
+/* A schema is the name of a type, or an object with "type" and parameters. NULL: neither. */
+static const char *type_of(const json_t *schema)
+{
+    static const char *const types[] = {"keyword", "integer", "float",    "geo",
+                                        "text",    "bool",    "datetime", "uuid"};
+    const char *type =
+        json_string_value(json_is_object(schema) ? json_object_get(schema, "type") : schema);
+    for (size_t i = 0; type != NULL && i < sizeof types / sizeof types[0]; i++) {
+        if (strcmp(type, types[i]) == 0) {
+            return type;
+        }
+    }
+    return NULL;
+}
+
+static void set_index(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                      const char *collection, const json_t *body, const json_t *schema,
+                      struct dr_cluster_reply *reply)
+{
+    const char *field = json_string_value(json_object_get(body, "field_name"));
+    if (field == NULL || field[0] == '\0') {
+        dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "field_name: expected the name of a field");
+        return;
+    }
+    json_t *update = json_pack("{s+:O}", prefix, field, schema);
+    if (update == NULL) {
+        dr_reply_give(reply, NULL);
+        return;
+    }
+    dr_cluster_update_collection(c, who, collection, update, reply);
+    json_decref(update);
+    if (reply->class == DR_CLASS_OK) {
+        dr_reply_completed(c, reply);
+    }
+}
+
+void dr_cluster_create_index(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                             const char *collection, const json_t *body,
+                             struct dr_cluster_reply *reply)
+{
+    const json_t *schema = json_object_get(body, "field_schema");
+    memset(reply, 0, sizeof *reply);
+    if (type_of(schema) == NULL) {
+        dr_reply_fail(
+            reply, DR_CLASS_BAD_INPUT,
+            "field_schema: expected keyword, integer, float, geo, text, bool, datetime or uuid");
+        return;
+    }
+    set_index(c, who, collection, body, schema, reply);
+}
+
+void dr_cluster_delete_index(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                             const char *collection, const json_t *body,
+                             struct dr_cluster_reply *reply)
+{
+    memset(reply, 0, sizeof *reply);
+    set_index(c, who, collection, body, json_null(), reply);
+}
+
+json_t *dr_shape_payload_schema(const struct dr_collection_info *info)
+{
+    json_t *all = json_object();
+    const char *key = NULL;
+    json_t *schema = NULL;
+    json_object_foreach((json_t *)info->metadata, key, schema)
+    {
+        if (strncmp(key, prefix, strlen(prefix)) == 0 && type_of(schema) != NULL) {
+            dr_json_put(&all, key + strlen(prefix),
+                        json_pack("{s:s, s:O*, s:i}", "data_type", type_of(schema), "params",
+                                  json_is_object(schema) ? schema : NULL, "points", 0));
+        }
+    }
+    return all;
+}

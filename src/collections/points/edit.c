@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The partial updates: what each does to the document of one point. Pure. */
+#include <string.h>
+
+#include "collections/points/points.h"
+
+enum { PATH_DEPTH_MAX = 16 };
+
+/* Takes the reference of `value`. */
+static enum dr_code put(json_t *object, const char *key, json_t *value, struct dr_err *err)
+{
+    return json_object_set_new(object, key, value) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+/* --- payloads --- */
+
+static enum dr_code check_path(const char *path, struct dr_err *err)
+{
+    unsigned depth = 1;
+    for (const char *at = path; at != NULL && *at != '\0'; at++) {
+        depth += *at == '.';
+    }
+    if (path == NULL || path[0] == '\0' || path[0] == '.' || path[strlen(path) - 1] == '.' ||
+        strstr(path, "..") != NULL || strpbrk(path, "[]\"") != NULL || depth > PATH_DEPTH_MAX) {
+        return dr_fail(err, DR_INPUT,
+                       "a payload key is up to %d names joined by dots; array indexes and quotes "
+                       "are not supported",
+                       PATH_DEPTH_MAX);
+    }
+    return DR_OK;
+}
+
+/* The object at a dotted path, which is made where it is missing. NULL: memory is short. */
+static json_t *make_path(json_t *object, const char *path)
+{
+    while (object != NULL && *path != '\0') {
+        size_t length = strcspn(path, ".");
+        if (!json_is_object(json_object_getn(object, path, length)) &&
+            json_object_setn_new(object, path, length, json_object()) != 0) {
+            return NULL;
+        }
+        object = json_object_getn(object, path, length);
+        path += length + (path[length] == '.');
+    }
+    return object;
+}
+
+static enum dr_code merge_payload(const struct point_edit *e, bool is_overwrite, struct dr_err *err)
+{
+    json_t *given = json_object_get(e->body, "payload");
+    const json_t *key = json_object_get(e->body, "key");
+    bool has_key = key != NULL && !json_is_null(key);
+    if (!json_is_object(given)) {
+        return dr_fail(err, DR_INPUT, "payload: expected an object");
+    }
+    if (has_key && check_path(json_string_value(key), err) != DR_OK) {
+        return DR_INPUT;
+    }
+    json_t *target = make_path(make_path(e->doc, "payload"), has_key ? json_string_value(key) : "");
+    if (is_overwrite) {
+        (void)json_object_clear(target);
+    }
+    return json_object_update(target, given) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+static enum dr_code set_payload(const struct point_edit *e, struct dr_err *err)
+{
+    return merge_payload(e, false, err);
+}
+
+static enum dr_code overwrite_payload(const struct point_edit *e, struct dr_err *err)
+{
+    return merge_payload(e, true, err);
+}
+
+static enum dr_code delete_payload(const struct point_edit *e, struct dr_err *err)
+{
+    const json_t *keys = json_object_get(e->body, "keys");
+    if (!json_is_array(keys)) {
+        return dr_fail(err, DR_INPUT, "keys: expected a list of payload keys");
+    }
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const char *path = json_string_value(json_array_get(keys, i));
+        json_t *object = json_object_get(e->doc, "payload");
+        if (check_path(path, err) != DR_OK) {
+            return DR_INPUT;
+        }
+        for (const char *dot = strchr(path, '.'); dot != NULL; dot = strchr(path, '.')) {
+            object = json_object_getn(object, path, (size_t)(dot - path));
+            path = dot + 1;
+        }
+        (void)json_object_del(object, path);
+    }
+    return DR_OK;
+}
+
+static enum dr_code clear_payload(const struct point_edit *e, struct dr_err *err)
+{
+    return put(e->doc, "payload", json_object(), err);
+}
+
+/* --- vectors --- */
+
+/* A new object of the vectors by name; the unnamed one is under "". */
+static json_t *by_name(json_t *vector)
+{
+    return json_is_object(vector) ? json_copy(vector) : json_pack("{s:O*}", "", vector);
+}
+
+static enum dr_code put_vectors(json_t *doc, json_t *named, struct dr_err *err)
+{
+    json_t *only = json_object_size(named) == 1 ? json_object_get(named, "") : NULL;
+    return put(doc, "vector", json_incref(only != NULL ? only : named), err);
+}
+
+static enum dr_code update_vectors(const struct point_edit *e, struct dr_err *err)
+{
+    json_t *given = json_object_get(e->point, "vector");
+    enum dr_code rc = dr_vectors_check(e->info, given, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *named = by_name(json_object_get(e->doc, "vector"));
+    rc = json_object_update_new(named, by_name(given)) == 0 ? put_vectors(e->doc, named, err)
+                                                            : dr_fail_nomem(err);
+    json_decref(named);
+    return rc;
+}
+
+static enum dr_code delete_vectors(const struct point_edit *e, struct dr_err *err)
+{
+    const json_t *names = json_object_get(e->body, "vector");
+    if (json_array_size(names) == 0) {
+        return dr_fail(err, DR_INPUT, "vector: expected a list of names");
+    }
+    json_t *named = by_name(json_object_get(e->doc, "vector"));
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        rc = name == NULL ? dr_fail(err, DR_INPUT, "vector: expected a list of names")
+                          : dr_vectors_check_name(e->info, name, err);
+        (void)json_object_del(named, name);
+    }
+    if (rc == DR_OK) {
+        rc = put_vectors(e->doc, named, err);
+    }
+    json_decref(named);
+    return rc;
+}
+
+point_edit_fn *dr_edit_find(const char *name)
+{
+    static const struct {
+        const char *name;
+        point_edit_fn *edit;
+    } edits[] = {
+        {"set_payload", set_payload},       {"overwrite_payload", overwrite_payload},
+        {"delete_payload", delete_payload}, {"clear_payload", clear_payload},
+        {"update_vectors", update_vectors}, {"delete_vectors", delete_vectors},
+    };
+    for (size_t i = 0; i < sizeof edits / sizeof edits[0]; i++) {
+        if (strcmp(edits[i].name, name) == 0) {
+            return edits[i].edit;
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Read consistency, write ordering and partial updates over three replicas. */
+#include "cluster/cluster_help.h"
+
+enum { EDITS = 15 };
+
+static struct world w;
+
+static void create(const char *name)
+{
+    want(w.peer[1], dr_cluster_create_collection, name, "{'shard_number':1,'replication_factor':3}",
+         "true");
+    assert_true(put_points(w.peer[1], name, 1, 2, NULL));
+}
+
+/* What a writer leaves behind when it dies after this one replica. */
+static void write_only_at(unsigned peer, const char *name, uint64_t id)
+{
+    struct dr_cluster_reply r = {0};
+    const struct point_op op = {.id.number = id, .doc = "{}", .version = 1};
+    struct dr_catalog *cat = dr_cluster_catalog(w.peer[1]);
+    json_t *body =
+        dr_points_write_body(dr_catalog_find(cat, name), dr_catalog_index(cat), 0, false, &op, 1);
+    dr_points_write_here(w.peer[peer], body, &r);
+    assert_true(json_is_false(json_object_get(r.result, "stale")));
+    dr_cluster_reply_fini(&r);
+    json_decref(body);
+    dr_catalog_unref(cat);
+}
+
+/* How many of the ids 1 to 3 peer 1 returns, by id and by scrolling alike; -1: unavailable. */
+static int count_visible(enum dr_consistency consistency, uint64_t factor)
+{
+    const struct dr_cluster_caller who = {.consistency = consistency, .read_factor = factor};
+    struct dr_cluster_reply got;
+    struct dr_cluster_reply page;
+    json_t *body = json_pack("{s:[i,i,i]}", "ids", 1, 2, 3);
+    dr_points_get(w.peer[1], &who, "read", body, &got);
+    dr_points_scroll(w.peer[1], &who, "read", NULL, &page);
+    assert_int_equal(got.class, page.class);
+    assert_true(got.result == NULL ||
+                json_equal(got.result, json_object_get(page.result, "points")));
+    int count = got.class == DR_CLASS_UNAVAILABLE ? -1 : (int)json_array_size(got.result);
+    dr_cluster_reply_fini(&got);
+    dr_cluster_reply_fini(&page);
+    json_decref(body);
+    return count;
+}
+
+static void a_read_returns_what_enough_replicas_agree_on(void **state)
+{
+    (void)state;
+    create("read");
+    write_only_at(1, "read", 2);
+    write_only_at(3, "read", 2);
+    write_only_at(1, "read", 3);
+    assert_int_equal(count_visible(DR_READ_FACTOR, 1), 3);
+    assert_int_equal(count_visible(DR_READ_MAJORITY, 0), 2);
+    assert_int_equal(count_visible(DR_READ_QUORUM, 0), 1);
+    assert_int_equal(count_visible(DR_READ_ALL, 0), 1);
+    assert_int_equal(count_visible(DR_READ_FACTOR, 99), 1);
+    atomic_store(&w.is_cut[2], true);
+    assert_int_equal(count_visible(DR_READ_QUORUM, 0), 2);
+    assert_int_equal(count_visible(DR_READ_ALL, 0), -1);
+    atomic_store(&w.is_cut[2], false);
+}
+
+static void *set_own_keys(void *arg)
+{
+    struct dr_cluster *c = arg;
+    for (unsigned i = 0; i < EDITS; i++) {
+        char body[64];
+        (void)snprintf(body, sizeof body, "{'points':[1],'payload':{'%u-%u':1}}", (unsigned)c->id,
+                       i);
+        want(c, dr_points_set_payload, "edit", body, NULL);
+    }
+    return NULL;
+}
+
+static void partial_updates_through_different_peers_lose_nothing(void **state)
+{
+    (void)state;
+    pthread_t thread[3];
+    create("edit");
+    for (unsigned i = 0; i < 3; i++) {
+        assert_int_equal(pthread_create(&thread[i], NULL, set_own_keys, w.peer[i + 1]), 0);
+    }
+    for (unsigned i = 0; i < 3; i++) {
+        (void)pthread_join(thread[i], NULL);
+    }
+    for (unsigned i = 1; i <= 3; i++) {
+        struct dr_cluster_reply r = ask(w.peer[i], dr_points_get, "edit", "{'ids':[1]}");
+        assert_int_equal(json_object_size(json_object_get(json_array_get(r.result, 0), "payload")),
+                         3 * EDITS + 1);
+        dr_cluster_reply_fini(&r);
+    }
+}
+
+static enum dr_cluster_class delete_with(enum dr_ordering ordering)
+{
+    const struct dr_cluster_caller who = {.ordering = ordering};
+    struct dr_cluster_reply r;
+    json_t *body = json_pack("{s:[i]}", "points", 1);
+    dr_points_delete(w.peer[1], &who, "order", body, &r);
+    json_decref(body);
+    dr_cluster_reply_fini(&r);
+    return r.class;
+}
+
+static void strong_ordering_needs_its_leader_and_medium_takes_the_next(void **state)
+{
+    (void)state;
+    create("order");
+    world_stop_peer(&w, 3);
+    assert_int_equal(delete_with(DR_ORDERING_STRONG), DR_CLASS_UNAVAILABLE);
+    assert_int_equal(count_points(w.peer[1], "order", "{}"), 1);
+    until(delete_with(DR_ORDERING_MEDIUM) == DR_CLASS_OK);
+    assert_int_equal(count_points(w.peer[1], "order", "{}"), 0);
+}
+
+static int start_peers(void **state)
+{
+    (void)state;
+    world_start(&w, 3);
+    return 0;
+}
+
+static int stop_peers(void **state)
+{
+    (void)state;
+    world_stop(&w);
+    return 0;
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_read_returns_what_enough_replicas_agree_on),
+        cmocka_unit_test(partial_updates_through_different_peers_lose_nothing),
+        cmocka_unit_test(strong_ordering_needs_its_leader_and_medium_takes_the_next),
+    };
+    return cmocka_run_group_tests(tests, start_peers, stop_peers);
+}
