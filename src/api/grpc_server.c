@@ -411,9 +411,12 @@ static enum dr_code listen_at(struct dr_grpc *g, const char *where, struct dr_er
     g->queue = grpc_completion_queue_create_for_next(NULL);
     g->server = make_server();
     grpc_server_register_completion_queue(g->server, g->queue, NULL);
-    grpc_server_credentials *plain = grpc_insecure_server_credentials_create();
-    int port = grpc_server_add_http2_port(g->server, where, plain);
-    grpc_server_credentials_release(plain);
+    grpc_ssl_pem_key_cert_pair pair = {g->api->serve->tls_key, g->api->serve->tls_cert};
+    grpc_server_credentials *credentials =
+        pair.cert_chain == NULL ? grpc_insecure_server_credentials_create()
+                                : grpc_ssl_server_credentials_create(NULL, &pair, 1, 0, NULL);
+    int port = grpc_server_add_http2_port(g->server, where, credentials);
+    grpc_server_credentials_release(credentials);
     if (port == 0) {
         return dr_fail(err, DR_IO, "--grpc-listen %s: cannot listen; is something else there?",
                        where);

@@ -59,7 +59,8 @@ static void announce(const struct dr_serve *s, unsigned port)
     char url[DR_NAME_BYTES];
     const char *colon = strrchr(s->listen, ':');
     int host_bytes = colon != NULL ? (int)(colon - s->listen) : 0;
-    (void)snprintf(url, sizeof url, "http://%.*s:%u", host_bytes, s->listen, port);
+    (void)snprintf(url, sizeof url, "%s://%.*s:%u", s->tls_cert != NULL ? "https" : "http",
+                   host_bytes, s->listen, port);
     dr_queue_announce_daemon(s->queue, url);
 }
 

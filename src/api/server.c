@@ -425,17 +425,27 @@ static size_t leave_escaped(void *arg, struct MHD_Connection *connection, char *
 
 static enum dr_code start_daemon(struct dr_api *api, int fd, struct dr_err *err)
 {
+    bool is_tls = api->serve->tls_cert != NULL;
+    struct MHD_OptionItem plain[] = {{MHD_OPTION_END, 0, NULL}};
+    struct MHD_OptionItem tls[] = {
+        {MHD_OPTION_HTTPS_MEM_CERT, 0, (void *)api->serve->tls_cert},
+        {MHD_OPTION_HTTPS_MEM_KEY, 0, (void *)api->serve->tls_key},
+        {MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)"NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"},
+        {MHD_OPTION_END, 0, NULL},
+    };
     api->daemon = MHD_start_daemon(
-        MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ERROR_LOG, 0, NULL,
-        NULL, on_request, api, MHD_OPTION_EXTERNAL_LOGGER, on_library_log, api,
+        MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ERROR_LOG |
+            (is_tls ? (unsigned)MHD_USE_TLS : 0U),
+        0, NULL, NULL, on_request, api, MHD_OPTION_EXTERNAL_LOGGER, on_library_log, api,
         MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_NOTIFY_COMPLETED, on_completed, NULL,
         MHD_OPTION_UNESCAPE_CALLBACK, leave_escaped, NULL, MHD_OPTION_CONNECTION_LIMIT,
         (unsigned)DR_API_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)DR_API_TIMEOUT_S,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES, MHD_OPTION_STRICT_FOR_CLIENT,
-        1, MHD_OPTION_END);
+        1, MHD_OPTION_ARRAY, is_tls ? tls : plain, MHD_OPTION_END);
     if (api->daemon == NULL) {
-        return dr_fail(err, DR_IO, "--listen %s: the HTTP server cannot be started",
-                       api->serve->listen);
+        return dr_fail(err, DR_IO, "--listen %s: the HTTP server cannot be started%s",
+                       api->serve->listen,
+                       is_tls ? "; are --tls-cert and --tls-key a matching pair in PEM?" : "");
     }
     return DR_OK;
 }

@@ -173,7 +173,8 @@ static enum dr_code send_one(const struct dr_http_request *r, json_t **result_ou
 {
     struct dr_http *h = NULL;
     struct dr_http_answer answer = {0};
-    const struct dr_http_config config = {.connections_max = 1};
+    const struct dr_http_config config = {.connections_max = 1,
+                                          .ca_file = getenv("DROVER_CA_FILE")};
     enum dr_code rc = dr_http_create(&config, &h, err);
     if (rc == DR_OK) {
         rc = dr_http_start(h, r, err);

@@ -4,19 +4,29 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/file.h"
 #include "care/catalog.h"
 #include "cli/remote_private.h"
 #ifdef DROVER_RAFT
 #include "collections/peer/cluster.h"
 #endif
 
-enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512 };
+enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512, PEM_BYTES_MAX = 1 << 20 };
 
 /* Options that only a catalog has a use for. */
 static const char *const catalog_options[] = {
     "raft-listen", "raft-secret-file", "raft-open",   "raft-id", "bootstrap",
     "join",        "peer-token-file",  "grpc-listen", "api-uri", "points-store"};
+
+static void forget(char *secret)
+{
+    if (secret != NULL) {
+        explicit_bzero(secret, strlen(secret));
+        dr_free(secret);
+    }
+}
 
 static const char *given_of(const struct dr_args *a, const char *const *names, size_t count)
 {
@@ -95,7 +105,11 @@ static enum dr_code read_raft_secret(const struct dr_args *a, char **out, struct
         return dr_cli_read_token("raft-secret-file", file, out, err);
     }
     if (text == NULL || text[0] == '\0') {
-        return DR_OK;
+        return dr_args_has(a, "tls-cert")
+                   ? dr_fail(err, DR_USAGE,
+                             "--tls-cert with --raft-listen needs --raft-secret-file: the key for "
+                             "Raft's TLS is derived from it")
+                   : DR_OK;
     }
     size_t length = strlen(text);
     if (length < DR_RAFT_SECRET_BYTES_MIN || length > DR_RAFT_SECRET_BYTES_MAX) {
@@ -110,14 +124,6 @@ static enum dr_code read_raft_secret(const struct dr_args *a, char **out, struct
     }
     *out = dr_strdup(text);
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
-static void forget(char *secret)
-{
-    if (secret != NULL) {
-        explicit_bzero(secret, strlen(secret));
-        dr_free(secret);
-    }
 }
 
 /* The URL of the points' store, which leaves the process list at once. NULL: not given. */
@@ -157,7 +163,8 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
         forget(secret);
         return rc;
     }
-    (void)snprintf(uri, sizeof uri, "http://%s", dr_args_text(a, "listen", DR_SERVE_LISTEN));
+    (void)snprintf(uri, sizeof uri, "%s://%s", dr_args_has(a, "tls-cert") ? "https" : "http",
+                   dr_args_text(a, "listen", DR_SERVE_LISTEN));
     const struct dr_cluster_config config = {
         .section = dr_tables_section(),
         .dir = dir,
@@ -165,6 +172,8 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
         .raft_listen = raft,
         .raft_secret = secret,
         .is_raft_open = dr_args_has(a, "raft-open"),
+        .is_raft_tls = dr_args_has(a, "tls-cert"),
+        .ca_file = dr_args_text(a, "tls-ca", NULL),
         .api_uri = dr_args_text(a, "api-uri", uri),
         .is_bootstrap = raft == NULL || dr_args_has(a, "bootstrap"), /* alone: a cluster of one */
         .join_uri = dr_args_text(a, "join", NULL),
@@ -245,9 +254,31 @@ static enum dr_code own_folder(struct dr_cli *c, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code read_tls(const struct dr_args *a, char **cert_out, char **key_out,
+                             struct dr_err *err)
+{
+    const char *cert = dr_args_text(a, "tls-cert", NULL);
+    const char *key = dr_args_text(a, "tls-key", NULL);
+    const char *ca = dr_args_text(a, "tls-ca", NULL);
+    size_t bytes = 0;
+    if ((cert == NULL) != (key == NULL)) {
+        return dr_fail(err, DR_USAGE, "--tls-cert and --tls-key must be given together");
+    }
+    if (ca != NULL && access(ca, R_OK) != 0) {
+        return dr_fail(err, DR_INPUT, "--tls-ca %s cannot be read", ca);
+    }
+    if (cert == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_file_load(cert, PEM_BYTES_MAX, cert_out, &bytes, err);
+    return rc == DR_OK ? dr_file_load(key, PEM_BYTES_MAX, key_out, &bytes, err) : rc;
+}
+
 enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     char *peer_token = NULL;
+    char *tls_cert = NULL;
+    char *tls_key = NULL;
     struct dr_metrics *metrics = NULL;
     struct dr_cluster *cluster = NULL;
     struct dr_catalog_port port = {0};
@@ -257,6 +288,9 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     enum dr_code rc = check_options(c, threads, err);
     if (rc == DR_OK && token_file != NULL) {
         rc = dr_cli_read_token("peer-token-file", token_file, &peer_token, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_tls(c->args, &tls_cert, &tls_key, err);
     }
     if (rc == DR_OK) {
         rc = own_folder(c, err);
@@ -294,15 +328,16 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .peer_token = peer_token,
         .grpc_listen = dr_args_text(c->args, "grpc-listen", NULL),
         .metrics = metrics,
+        .tls_cert = tls_cert,
+        .tls_key = tls_key,
     };
     rc = c->serve(&serve, err);
 out:
     c->context.catalog = NULL;
     stop_cluster(cluster);
     dr_metrics_destroy(metrics);
-    if (peer_token != NULL) {
-        explicit_bzero(peer_token, strlen(peer_token));
-        dr_free(peer_token);
-    }
+    forget(peer_token);
+    forget(tls_key);
+    dr_free(tls_cert);
     return rc;
 }

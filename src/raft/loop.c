@@ -169,7 +169,7 @@ static enum dr_code fail_raft(struct dr_err *err, int failure, const char *what,
 static enum dr_code open_transport(struct dr_node *n, struct dr_err *err)
 {
     const struct transport_config config = {
-        .secret = n->secret, .bind = n->bind, .log = n->config.log};
+        .secret = n->secret, .is_tls = n->config.is_tls, .bind = n->bind, .log = n->config.log};
     if (n->config.listen == NULL) {
         dr_quiet_transport(&n->transport);
         return DR_OK;

@@ -65,6 +65,7 @@ struct dr_node_config {
                            bytes; copied, never logged. NULL: whoever reaches the listener is
                            believed, so it has to be on loopback */
     bool is_open;       /* without a secret: allow an address other than loopback all the same */
+    bool is_tls;        /* with a secret: encrypt the connections. The same on all peers */
     const char *dir;    /* made when missing; holds raft/ and peer.json */
     bool is_bootstrap;  /* a no-op once there is a log */
     /* Before a bootstrap, wait this long for a cluster that already has this member. */

@@ -154,11 +154,20 @@ struct transport_config {
     const char *secret; /* the strings are copied */
     const char *bind;   /* NULL: the address the peer is known by */
     struct dr_log *log; /* borrowed; may be NULL */
+    bool is_tls;
 };
 enum dr_code dr_transport_open(struct raft_uv_transport *t, uv_loop_t *loop,
                                const struct transport_config *config, struct dr_err *err);
 /* After libraft has closed it, or when libraft never got it. */
 void dr_transport_fini(struct raft_uv_transport *t);
+
+/* --- tls.c --- */
+struct tls_relay;
+/* Runs TLS over a duplicate of the socket, keyed by `secret` and this connection's `transcript`.
+ * Returns the plain end for libraft (raft_malloc), or NULL. The relay is added to *list. */
+uv_stream_t *dr_tls_relay_start(struct tls_relay **list, const uv_tcp_t *tcp, bool is_incoming,
+                                const char *secret, const unsigned char *transcript, size_t bytes);
+void dr_tls_relay_end_all(struct tls_relay **list); /* waits for their threads */
 
 /* --- raft_quiet.c: a transport for a cluster of one: no socket at all --- */
 void dr_quiet_transport(struct raft_uv_transport *t);

@@ -59,7 +59,8 @@ struct transport {
     uv_tcp_t listener;
     uv_timer_t sweep;
     unsigned handles_open; /* of these two */
-    bool is_closing;
+    bool is_closing, is_tls;
+    struct tls_relay *relays;
     bool is_stalled; /* a connection could not be accepted for want of memory */
     struct link *first, *last;
     unsigned incoming_count, dropped_count;
@@ -141,6 +142,11 @@ static void refuse_link(struct link *l, const char *why)
     drop_link(l, RAFT_NOCONNECTION);
 }
 
+static void free_handle(uv_handle_t *handle)
+{
+    raft_free(handle);
+}
+
 /* Both ends are proved and everything is written: the stream is libraft's from here on. */
 static void hand_over_if_ready(struct link *l)
 {
@@ -151,6 +157,15 @@ static void hand_over_if_ready(struct link *l)
     uv_stream_t *stream = (uv_stream_t *)l->tcp;
     (void)uv_read_stop(stream);
     (void)uv_tcp_nodelay(l->tcp, 1);
+    if (t->is_tls) {
+        stream = dr_tls_relay_start(&t->relays, l->tcp, l->is_incoming, t->secret_text, l->answer,
+                                    sizeof l->answer);
+        if (stream == NULL) {
+            refuse_link(l, "TLS could not be started: out of memory, files or threads");
+            return;
+        }
+        uv_close((uv_handle_t *)l->tcp, free_handle);
+    }
     take_link(l);
     if (l->is_incoming) {
         t->on_accept(t->base, l->ends.from_id, l->ends.from_address, stream);
@@ -266,7 +281,8 @@ static const char *explain_end(const struct link *l, bool is_timeout)
                           : "it closed the connection without a challenge; is it a drover peer?";
     }
     return is_timeout ? "it did not welcome this peer in time"
-                      : "it refused this peer; is the --raft-secret-file the same there? its log "
+                      : "it refused this peer; are --raft-secret-file and the use of TLS the same "
+                        "there? its log "
                         "says why";
 }
 
@@ -537,7 +553,9 @@ enum dr_code dr_transport_open(struct raft_uv_transport *base, uv_loop_t *loop,
     t->base = base;
     t->loop = loop;
     t->log = config->log;
-    t->secret_text = dr_strdup(config->secret);
+    t->is_tls = config->is_tls;
+    /* With the prefix, peers that disagree about TLS refuse each other in the handshake. */
+    t->secret_text = dr_asprintf("%s%s", t->is_tls ? "tls\n" : "", config->secret);
     t->bind = config->bind == NULL ? NULL : dr_strdup(config->bind);
     if (t->secret_text == NULL || (config->bind != NULL && t->bind == NULL)) {
         dr_transport_fini(base);
@@ -555,6 +573,7 @@ void dr_transport_fini(struct raft_uv_transport *base)
         return;
     }
     assert(t->first == NULL && t->dropped_count == 0);
+    dr_tls_relay_end_all(&t->relays);
     if (t->secret_text != NULL) {
         OPENSSL_cleanse(t->secret_text, strlen(t->secret_text));
     }

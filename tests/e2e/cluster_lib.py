@@ -80,7 +80,8 @@ class Lost(Exception):
 class Asker:
     """One connection that is used again; not for several threads."""
 
-    def __init__(self, host, port, token=ADMIN):
+    def __init__(self, host, port, token=ADMIN, tls=None):
+        self.tls = tls
         self.host, self.port, self.token, self.connection = host, port, token, None
 
     def ask(self, method, path, body=None, seconds=15):
@@ -90,6 +91,8 @@ class Asker:
         try:
             if self.connection is not None and self.is_closed():
                 self.close()
+            if self.connection is None and self.tls:
+                self.connection = http.client.HTTPSConnection(self.host, self.port, timeout=seconds, context=self.tls)
             if self.connection is None:
                 self.connection = http.client.HTTPConnection(self.host, self.port, timeout=seconds)
             if self.connection.sock is not None:
@@ -131,7 +134,7 @@ class Peer:
 
     @property
     def url(self):
-        return f"http://{self.host}:{self.port}"
+        return f"{'https' if self.asker.tls else 'http'}://{self.host}:{self.port}"
 
     def start(self, join=None, fault=None, env=None, more=()):
         top = self.cluster.top

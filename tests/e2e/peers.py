@@ -3,6 +3,9 @@
 import os
 import random
 import signal
+import socket
+import ssl
+import subprocess
 import sys
 import time
 import traceback
@@ -10,6 +13,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster_lib import ADMIN, Cluster, Counted, close_all, count, promote, same, truth, upsert, values, wait_for
+from cluster_lib import DROVER, reserve_port
 from peers_lib import HEAL_SECONDS, back_up, has_logged, replace_folder, run_sql, stored, wait_healed
 from peers_random import Run
 
@@ -33,6 +37,15 @@ def metric(peer, name):
 
 def has_stopped(peer):
     return has_logged(peer, "belongs to another cluster") and not peer.is_ready()
+
+
+def finds_its_cluster(peer, options=()):
+    """An emptied first peer listens for a limited time, which a loaded machine may miss."""
+    replace_folder(peer)
+    os.unlink(peer.log)
+    peer.start(more=options)
+    wait_for("it starts", lambda: has_logged(peer, "catalog peer started"))
+    return has_logged(peer, "rejoining it")
 
 
 def case_empty_and_older_folders_are_filled_again():
@@ -82,13 +95,7 @@ def case_a_second_bootstrap_never_makes_a_second_catalog():
     replace_folder(first, back_up(first))
     truth("a foreign folder cannot join", first.start(second).process.wait(60) > 0)
 
-    def finds_its_cluster():  # it listens for a limited time, which a loaded machine may miss
-        replace_folder(first)
-        os.unlink(first.log)
-        first.start()
-        wait_for("it starts", lambda: has_logged(first, "catalog peer started"))
-        return has_logged(first, "rejoining it")
-    wait_for("--bootstrap finds the running cluster", finds_its_cluster)
+    wait_for("--bootstrap finds the running cluster", lambda: finds_its_cluster(first))
     wait_for("its only copy is lost", lambda: second.get("/collections/c")["status"] == "red")
     truth("no answer has holes", "no active replica" in count(second, "c"))
     shard = next(s for s in second.get("/collections/c/cluster")["remote_shards"] if s["peer_id"] == 1)
@@ -116,6 +123,38 @@ def case_replicas_that_differ_are_repaired():
     same("a write", upsert(first, "c", [1])[0], 200)
     wait_for("old points and a missed deletion are repaired", lambda: stored(third) == wanted, HEAL_SECONDS)
     wait_for("and counted", lambda: metric(third, "drover_replica_repaired_points_total") >= 5)
+    return c
+
+
+def case_everything_runs_over_tls():
+    c = Cluster(3)
+    first, second, third = c.peers
+    cert, key = f"{c.top}/cert.pem", f"{c.top}/key.pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+                    "-subj", "/CN=peer", "-addext", "subjectAltName=IP:127.0.0.1", "-out", cert, "-keyout", key],
+                   check=True, capture_output=True)
+    secret = ["--raft-secret-file", c.write("raft", "0123456789abcdef0123\n"), "--tls-ca", cert]
+    tls = [*secret, "--tls-cert", cert, "--tls-key", key]
+    for p in c.peers:
+        p.asker.tls = p.inner.tls = ssl.create_default_context(cafile=cert)
+        p.rpc = reserve_port()
+    c.start(lambda p: [*tls, "--grpc-listen", f"127.0.0.1:{p.rpc}"])
+    c.create("c", shards=2, replicas=3)
+    same("points", upsert(second, "c", IDS)[0], 200)
+    same("they reached the other peers", stored(third), dict.fromkeys(IDS, 0))
+    http2 = ssl.create_default_context(cafile=cert)
+    http2.set_alpn_protocols(["h2"])
+    with http2.wrap_socket(socket.create_connection(("127.0.0.1", first.rpc)), server_hostname="127.0.0.1") as s:
+        same("gRPC", s.selected_alpn_protocol(), "h2")
+    command = [DROVER, "collection", "list", "--server", first.url, "--token-file", f"{c.top}/token"]
+    same("the command line checks the certificate", [
+        subprocess.run(command, env={**os.environ, **env}, capture_output=True, check=False).returncode == 0
+        for env in ({}, {"DROVER_CA_FILE": cert})], [False, True])
+    wait_for("--bootstrap finds the running cluster", lambda: finds_its_cluster(first, tls))
+    wait_healed(c, "c")
+    same("a graceful end", third.stop(), 0)
+    third.start(more=secret)
+    wait_for("a peer without TLS is not heard", lambda: has_logged(third, "raft connection refused"))
     return c
 
 

@@ -60,7 +60,8 @@ static enum dr_code copy_config(struct dr_cluster *c, const struct dr_cluster_co
     if (config->peer_token != NULL) {
         c->authorization = dr_asprintf("Bearer %s", config->peer_token);
     }
-    if (!copy_if(&c->dir, config->dir) || !copy_if(&c->raft_listen, config->raft_listen) ||
+    if (!copy_if(&c->dir, config->dir) || !copy_if(&c->ca_file, config->ca_file) ||
+        !copy_if(&c->raft_listen, config->raft_listen) ||
         !copy_uri(&c->api_uri, config->api_uri == NULL ? "" : config->api_uri) ||
         !copy_uri(&c->join_uri, config->join_uri) ||
         (config->peer_token != NULL && c->authorization == NULL)) {
@@ -75,6 +76,7 @@ static enum dr_code start_node(struct dr_cluster *c, const struct dr_cluster_con
     struct dr_node_config config = {.id = c->id,
                                     .listen = c->raft_listen,
                                     .secret = given->raft_secret,
+                                    .is_tls = given->is_raft_tls,
                                     .is_open = given->is_raft_open,
                                     .dir = c->dir,
                                     .is_bootstrap = given->is_bootstrap || !c->is_distributed,
@@ -232,6 +234,7 @@ void dr_cluster_stop(struct dr_cluster *c)
     dr_free(c->api_uri);
     dr_free(c->join_uri);
     dr_free(c->authorization);
+    dr_free(c->ca_file);
     dr_free(c);
 }
 

@@ -28,7 +28,8 @@ struct dr_cluster_config {
     bool is_bootstrap;
     const char *join_uri;    /* the API of any member; NULL: none */
     const char *raft_secret; /* as struct dr_node_config has it; NULL: none */
-    bool is_raft_open;
+    bool is_raft_open, is_raft_tls;
+    const char *ca_file;    /* for the HTTPS of other peers; NULL: the system's authorities */
     const char *peer_token; /* bearer token that peers show each other; NULL: none */
     /* Where the points of this peer's shards are: NULL or "sqlite:" for files in dir, or the URL of
      * a database of this peer alone. */

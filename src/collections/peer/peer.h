@@ -98,7 +98,7 @@ struct shard_copy;
 
 struct dr_cluster {
     uint64_t id;
-    char *dir, *raft_listen, *api_uri, *join_uri, *authorization;
+    char *dir, *raft_listen, *api_uri, *join_uri, *authorization, *ca_file;
     struct dr_log *log;
     struct dr_metrics *metrics;
     struct cluster_tuning tuning;

@@ -29,8 +29,8 @@ static struct http_spare *borrow_http(struct dr_cluster *c, struct dr_err *err)
         dr_note_nomem(err);
         return NULL;
     }
-    const struct dr_http_config config = {.connections_max = DR_PEERS_MAX,
-                                          .connect_timeout_ms = PEER_LOOK_MS};
+    const struct dr_http_config config = {
+        .connections_max = DR_PEERS_MAX, .ca_file = c->ca_file, .connect_timeout_ms = PEER_LOOK_MS};
     enum dr_code rc = dr_http_create(&config, &spare->http, err);
     if (rc != DR_OK) {
         dr_free(spare);
