@@ -33,7 +33,9 @@ static bool world_heals; /* dead replicas by themselves */
 
 struct world {
     struct dr_cluster *peer[WORLD_PEERS + 1]; /* by id, from 1 */
-    pthread_rwlock_t lock[WORLD_PEERS + 1];
+    /* Not locks: questions nest in any order, which ThreadSanitizer would report. */
+    atomic_bool is_up[WORLD_PEERS + 1];
+    atomic_uint questions[WORLD_PEERS + 1]; /* being answered */
     atomic_bool is_cut[WORLD_PEERS + 1];
     _Atomic(const char *) lose_answer; /* to the next question of this name */
     atomic_bool are_writes_held;       /* on their way to another peer */
@@ -56,8 +58,8 @@ static inline void world_ask_one(struct world *w, uint64_t from, struct peer_cal
         atomic_load(&w->is_cut[to]) || atomic_load(&w->is_cut[from])) {
         return;
     }
-    (void)pthread_rwlock_rdlock(&w->lock[to]);
-    if (w->peer[to] != NULL) {
+    atomic_fetch_add(&w->questions[to], 1);
+    if (atomic_load(&w->is_up[to])) {
         struct dr_cluster_reply reply;
         struct dr_err err;
         json_t *sent = NULL;
@@ -84,7 +86,7 @@ static inline void world_ask_one(struct world *w, uint64_t from, struct peer_cal
         json_decref(sent);
         json_decref(got);
     }
-    (void)pthread_rwlock_unlock(&w->lock[to]);
+    atomic_fetch_sub(&w->questions[to], 1);
 }
 
 static inline void world_ask(void *arg, struct dr_cluster *from, struct peer_call *call,
@@ -133,19 +135,20 @@ static inline void world_start_peer(struct world *w, unsigned id)
         print_error("peer %u: %s\n", id, err.msg);
         fail();
     }
-    (void)pthread_rwlock_wrlock(&w->lock[id]);
     w->peer[id] = c;
     atomic_store(&w->is_cut[id], false);
-    (void)pthread_rwlock_unlock(&w->lock[id]);
+    atomic_store(&w->is_up[id], true);
 }
 
 static inline void world_stop_peer(struct world *w, unsigned id)
 {
     atomic_store(&w->is_cut[id], true);
-    (void)pthread_rwlock_wrlock(&w->lock[id]);
+    atomic_store(&w->is_up[id], false);
+    while (atomic_load(&w->questions[id]) > 0) {
+        (void)dr_wait_ms(1, NULL, NULL);
+    }
     struct dr_cluster *c = w->peer[id];
     w->peer[id] = NULL;
-    (void)pthread_rwlock_unlock(&w->lock[id]);
     dr_cluster_stop(c);
 }
 
@@ -213,7 +216,6 @@ static inline void world_start(struct world *w, unsigned peers)
         assert_int_equal(dr_log_create(&log, &w->log, &err), DR_OK);
     }
     for (unsigned i = 1; i <= WORLD_PEERS; i++) {
-        (void)pthread_rwlock_init(&w->lock[i], NULL);
         (void)snprintf(w->raft[i], sizeof w->raft[i], "127.0.0.1:%u", reserve_port());
         (void)snprintf(w->uri[i], sizeof w->uri[i], "test://%u", i);
         (void)snprintf(w->dir[i], sizeof w->dir[i], "%s/%u", w->folder, i);
@@ -239,7 +241,6 @@ static inline void world_stop(struct world *w)
         if (w->peer[i] != NULL) {
             world_stop_peer(w, i);
         }
-        (void)pthread_rwlock_destroy(&w->lock[i]);
     }
     dr_metrics_destroy(w->metrics);
     dr_log_destroy(w->log);

@@ -91,6 +91,7 @@ def case_a_second_bootstrap_never_makes_a_second_catalog():
     second.start()
     third.start()
     wait_for("it stops when its old cluster is back", lambda: has_stopped(first))
+    same("it does not show its empty catalog", first.ask("GET", "/collections")[0], 503)
     wait_for("the old cluster goes on", lambda: second.is_ready() and third.is_ready())
     replace_folder(first, back_up(first))
     truth("a foreign folder cannot join", first.start(second).process.wait(60) > 0)
@@ -104,6 +105,24 @@ def case_a_second_bootstrap_never_makes_a_second_catalog():
     same("only without an active replica", second.ask("POST", "/collections/c/cluster", accept)[0], 400)
     wait_healed(c, "c")
     same("the rest is there", count(first, "c"), len(IDS) - len(lost))
+    return c
+
+
+def case_a_peer_with_an_older_folder_does_not_vote():
+    c = Cluster(3).start()
+    first, second, third = c.peers
+    backup = back_up(second)
+    wait_for("it is back", second.start().is_ready)
+    c.agree("all know its new generation")
+    third.kill()
+    replace_folder(second, backup)
+    wait_for("no leader is left", lambda: "leader" not in first.info()["raft_info"])
+    second.start(first)
+    wait_for("it starts", lambda: has_logged(second, "catalog peer started"))
+    truth("it says why it abstains", has_logged(second, "older copy"))
+    same("the two elect nobody", first.ask("PUT", "/collections/c?timeout=4", {})[0], 500)
+    third.start()
+    wait_for("the intact majority takes it back", second.is_ready)
     return c
 
 

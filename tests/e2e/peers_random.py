@@ -31,7 +31,7 @@ class Client(threading.Thread):
         self.test, self.random = run, random.Random(seed)
         self.askers = [Asker(p.host, p.port) for p in run.cluster.peers]
         self.ids = [next(run.numbers) for _ in range(IDS_PER_CLIENT)]
-        self.writes = 0
+        self.writes = self.calls = 0
 
     def write(self, asker):
         run, slot = self.test, self.random.randrange(IDS_PER_CLIENT)
@@ -41,10 +41,10 @@ class Client(threading.Thread):
         if self.random.random() < 0.1:
             run.doomed.add(point)
             value = DELETED
-            status = asker.ask("POST", f"/collections/{NAME}/points/delete?timeout=1", {"points": [point]})[0]
+            status = asker.ask("POST", f"/collections/{NAME}/points/delete", {"points": [point]})[0]
         else:
             points = [{"id": point, "vector": [1, 1], "payload": {"v": value}}]
-            status = asker.ask("PUT", f"/collections/{NAME}/points?timeout=2", {"points": points})[0]
+            status = asker.ask("PUT", f"/collections/{NAME}/points", {"points": points})[0]
         if status == 200:
             run.acknowledged[point] = value
             self.writes += 1
@@ -63,6 +63,7 @@ class Client(threading.Thread):
                 act(self.random.choice(self.askers))
             except Lost:
                 pass
+            self.calls += 1
         for asker in self.askers:
             asker.close()
 
@@ -118,6 +119,9 @@ class Run:
             self.start(victim, others[0])
 
     def check(self):
+        # A call that began during the fault may still declare replicas dead.
+        begun = [(c, c.calls) for c in self.clients if c.is_alive()]
+        wait_for("the calls end", lambda: all(c.calls > calls for c, calls in begun), HEAL_SECONDS)
         acknowledged = self.acknowledged.copy()
         wait_healed(self.cluster, NAME)
         for p in self.cluster.peers:

@@ -15,14 +15,29 @@ static void start_reply(struct dr_cluster_reply *reply)
     memset(reply, 0, sizeof *reply);
 }
 
+/* A peer without a catalog yet must not say that collections do not exist. */
+static bool start_lookup(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                         struct dr_cluster_reply *reply)
+{
+    start_reply(reply);
+    struct dr_catalog *cat = dr_cluster_catalog(c);
+    bool has_catalog = dr_catalog_peer_count(cat) > 0 && !atomic_load(&c->is_foreign);
+    dr_catalog_unref(cat);
+    if (!has_catalog && !dr_cluster_catch_up(c, dr_caller_timeout(who))) {
+        dr_reply_fail(reply, DR_CLASS_UNAVAILABLE, "this peer does not have its cluster's catalog");
+    }
+    return reply->class == DR_CLASS_OK;
+}
+
 void dr_cluster_list_collections(struct dr_cluster *c, const struct dr_cluster_caller *who,
                                  const char *collection, const json_t *body,
                                  struct dr_cluster_reply *reply)
 {
-    (void)who;
     (void)collection;
     (void)body;
-    start_reply(reply);
+    if (!start_lookup(c, who, reply)) {
+        return;
+    }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < dr_catalog_collection_count(cat); i++) {
@@ -37,9 +52,10 @@ void dr_cluster_collection_exists(struct dr_cluster *c, const struct dr_cluster_
                                   const char *collection, const json_t *body,
                                   struct dr_cluster_reply *reply)
 {
-    (void)who;
     (void)body;
-    start_reply(reply);
+    if (!start_lookup(c, who, reply)) {
+        return;
+    }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     bool is_there = dr_catalog_find(cat, collection) != NULL;
     dr_catalog_unref(cat);
@@ -85,9 +101,10 @@ void dr_cluster_get_collection(struct dr_cluster *c, const struct dr_cluster_cal
                                const char *collection, const json_t *body,
                                struct dr_cluster_reply *reply)
 {
-    (void)who;
     (void)body;
-    start_reply(reply);
+    if (!start_lookup(c, who, reply)) {
+        return;
+    }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
     if (info != NULL) {
@@ -137,9 +154,10 @@ void dr_cluster_collection_cluster(struct dr_cluster *c, const struct dr_cluster
                                    const char *collection, const json_t *body,
                                    struct dr_cluster_reply *reply)
 {
-    (void)who;
     (void)body;
-    start_reply(reply);
+    if (!start_lookup(c, who, reply)) {
+        return;
+    }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
     if (info != NULL) {
@@ -154,10 +172,11 @@ void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *
                           const char *collection, const json_t *body,
                           struct dr_cluster_reply *reply)
 {
-    (void)who;
     (void)body;
     json_t *result = NULL;
-    start_reply(reply);
+    if (!start_lookup(c, who, reply)) {
+        return;
+    }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
     if (info == NULL) {
@@ -344,11 +363,12 @@ void dr_cluster_list_aliases(struct dr_cluster *c, const struct dr_cluster_calle
                              const char *collection, const json_t *body,
                              struct dr_cluster_reply *reply)
 {
-    (void)who;
     (void)body;
     json_t *list = NULL;
     const struct dr_collection_info *only = NULL;
-    start_reply(reply);
+    if (!start_lookup(c, who, reply)) {
+        return;
+    }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     if (collection != NULL) {
         only = dr_reply_find(cat, collection, reply);
