@@ -10,7 +10,7 @@
 enum {
     PAUSE_S = 5, /* between passes, at least */
     PAUSE_S_MAX = 24 * 3600,
-    PAUSE_FACTOR = 20, /* a pause is this many times as long as the comparing before it */
+    PAUSE_PER_RANGE_MS = 25, /* more data means longer pauses, not more load */
     FULL_PASS_MS = 3600 * 1000,
     FIRST_PASS_TRIES = 3,
 };
@@ -23,19 +23,18 @@ struct checkpoint {
 struct repairer {
     struct dr_cluster *c;
     struct checkpoint checkpoint[DR_PEERS_MAX];
-    uint64_t busy_ms; /* of this pass, without the waits for peers that did not answer */
+    uint64_t ranges; /* compared in this pass */
     bool has_failed;
 };
 
 static enum dr_code compare_shard(struct repairer *r, struct comparison *m, struct dr_err *err)
 {
     do {
-        dr_mono_ms begin = dr_mono_now();
         enum dr_code rc = dr_cluster_is_stopping(r->c) ? DR_STOPPED : dr_compare_step(r->c, m, err);
         if (rc != DR_OK) {
             return rc;
         }
-        r->busy_ms += (uint64_t)(dr_mono_now() - begin);
+        r->ranges++;
     } while (m->after.len != 0);
     return DR_OK;
 }
@@ -97,7 +96,7 @@ static void visit_peer(struct repairer *r, const struct dr_catalog *cat, uint64_
 static void run_pass(struct repairer *r)
 {
     struct dr_catalog *cat = dr_cluster_catalog(r->c);
-    r->busy_ms = 0;
+    r->ranges = 0;
     r->has_failed = false;
     for (uint32_t i = 0; i < dr_catalog_peer_count(cat); i++) {
         const struct dr_peer *p = dr_catalog_peer_at(cat, i);
@@ -135,7 +134,7 @@ void *dr_repair_main(void *cluster)
     }
     atomic_store(&c->is_compared, true);
     while (!c->tuning.is_not_healing &&
-           !dr_wait_ms(pause_ms + r.busy_ms * PAUSE_FACTOR, dr_cluster_is_stopping, c)) {
+           !dr_wait_ms(pause_ms + r.ranges * PAUSE_PER_RANGE_MS, dr_cluster_is_stopping, c)) {
         run_pass(&r);
     }
     return NULL;
