@@ -161,7 +161,7 @@ enum dr_code dr_transport_open(struct raft_uv_transport *t, uv_loop_t *loop,
 /* After libraft has closed it, or when libraft never got it. */
 void dr_transport_fini(struct raft_uv_transport *t);
 
-/* --- tls.c --- */
+/* --- transport_tls.c --- */
 struct tls_relay;
 /* Runs TLS over a duplicate of the socket, keyed by `secret` and this connection's `transcript`.
  * Returns the plain end for libraft (raft_malloc), or NULL. The relay is added to *list. */
