@@ -14,7 +14,7 @@ import time
 from table import Daemon, one_case
 from table_apps import Application, admin_url, client, drover_table, latencies, put, start_gateway
 from table_lib import BLOCKED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY, Drover, Failed
-from table_moves import holds, layout, must, until_held
+from table_moves import holds, layout, must
 from shard_nodes import KINDS, Nodes
 
 IS_LONG = "--long" in sys.argv
@@ -37,7 +37,7 @@ def leave_held(case, *args):
     op = case.drover.last_op() + 1
     run = case.drover.start(*args)
     try:
-        until_held(case, op)
+        case.until(lambda: "held until" in case.drover.run("explain", op)[1], 300)
     finally:
         run.terminate()
         case.drover.finish(run)
@@ -144,6 +144,17 @@ def a_move_ends_without(case, role, point, ending):
         case.base[1] = "after"
         case.drover.must(*case.rebalance_args(add=(3,)))
         case.check_all(skip=(4,))
+
+
+def the_last_rows_are_kept(case):
+    case.create(1, 1, (4,)).fill(20)
+    op = kill_at(case, "fleet.cutover.begin", *case.rebalance_args(add=(1,), remove=(4,)))
+    with dead(case.nodes.all[3]):
+        case.drover.must("table", "node", "down", case.nodes.all[3].name, *YES)
+        case.drover.must("run", op, *YES, wanted=ROLLED_BACK)
+        must(case.nodes.all[0].rows("users_s0") == case.base, "the only reachable copy was dropped")
+    case.drover.must("table", "node", "up", case.nodes.all[3].name, *YES)
+    case.check_all(skip=(1,))
 
 
 def a_stopped_move_is_reported_and_kept(case):
@@ -323,7 +334,7 @@ CASES = [(what.__name__, what, kinds) for what, kinds in (
     (a_dump_does_not_keep_the_fence_up, ("postgres",)), (a_node_dies_and_comes_back, (*ANY, "postgres")),
     (a_stopped_move_is_reported_and_kept, ANY), (a_hold_is_prolonged_and_ended, ANY),
     (two_writers_of_one_row_agree, KINDS), (a_move_brings_everything, KINDS), (a_change_is_all_or_nothing, KINDS),
-    (fronts_hide_every_change, ("mariadb", "postgres")))]
+    (the_last_rows_are_kept, ANY), (fronts_hide_every_change, ("mariadb", "postgres")))]
 CASES += [(f"a_move_ends_without a {role} node: {ending} at {point}",
            lambda case, args=(role, point, ending): a_move_ends_without(case, *args), ANY)
           for role in ("leaving", "staying", "coming")

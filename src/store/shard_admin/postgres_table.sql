@@ -9,7 +9,8 @@ s AS (
     JOIN pg_sequence q ON q.seqrelid = d.objid JOIN pg_class c ON c.oid = q.seqrelid),
 a AS (
     SELECT a.attnum, attname, concat_ws(' ', quote_ident(attname), format_type(atttypid, atttypmod),
-        CASE WHEN attcollation <> y.typcollation THEN 'COLLATE ' || attcollation::regcollation END,
+        (SELECT format('COLLATE %s.%I', collnamespace::regnamespace, collname) FROM pg_collation l
+         WHERE l.oid = attcollation AND attcollation <> y.typcollation),
         CASE WHEN attidentity <> '' THEN format('GENERATED %s AS IDENTITY (SEQUENCE NAME %I %s)',
                  CASE attidentity WHEN 'a' THEN 'ALWAYS' ELSE 'BY DEFAULT' END, s.relname, s.options)
              WHEN attgenerated <> '' THEN format('GENERATED ALWAYS AS (%s) %s', pg_get_expr(adbin, adrelid),

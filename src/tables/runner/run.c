@@ -112,12 +112,17 @@ static enum dr_code adopt(struct fl_fleet *f, const char *node, const struct dr_
     return rc == DR_OK ? fl_note(f, node, dr_shard_claim(s, &c->shard, self.text, err)) : rc;
 }
 
-/* A move's copy is a holder by now if its switch was not taken back (down.c). */
-static enum dr_code drop_unless_holder(struct fl_fleet *f, struct dr_store *s, const char *node,
+/* A move's copy is a holder by now if its switch was not taken back (down.c). If the only holder is
+ * down, it may be all that is left of the shard. */
+static enum dr_code drop_unless_needed(struct fl_fleet *f, struct dr_store *s, const char *node,
                                        const struct dr_table_command *c, struct dr_err *err)
 {
-    bool is_in_use = !c->is_only_empty && dr_record_is_holder(f->seen.record, c->shard.name, node);
-    return is_in_use ? DR_OK : drop_ours(s, c, err);
+    const json_t *record = f->seen.record;
+    const json_t *holders = json_object_get(dr_record_shard(record, c->shard.name), "holders");
+    const char *first = json_string_value(json_array_get(holders, 0));
+    bool is_needed = dr_record_is_holder(record, c->shard.name, node) ||
+                     (first != NULL && dr_record_is_down(record, first));
+    return is_needed && !c->is_only_empty ? DR_OK : drop_ours(s, c, err);
 }
 
 static enum dr_code run_on_node(struct fl_fleet *f, const char *node,
@@ -134,7 +139,7 @@ static enum dr_code run_on_node(struct fl_fleet *f, const char *node,
         rc = dr_shard_change(s, &c->shard, c->statement, c->verb == DR_TC_UNEXEC,
                              (uint32_t)c->fence_ms, err);
     } else if (c->verb == DR_TC_DROP) {
-        rc = drop_unless_holder(f, s, node, c, err);
+        rc = drop_unless_needed(f, s, node, c, err);
     } else if (c->verb == DR_TC_CAPTURE || c->verb == DR_TC_UNCAPTURE) {
         rc = dr_shard_capture(s, &c->shard, c->verb == DR_TC_CAPTURE, err);
     } else {
