@@ -69,7 +69,8 @@ class Site(Database):
         return "sql", "purge", "--url", url or self.url, "--table", table, "--where", where, "--allow-scan", "--yes"
 
     def purge(self, table, where, *options, url=None, batch=100, **expected):
-        return self.drover(*self.job(table, where, url), "--batch-max", str(batch), *options, **expected)
+        return self.drover(*self.job(table, where, url), "--batch-max", str(batch), "--target-ms", "30000", *options,
+                           **expected)
 
     def items(self):
         return json.loads(self.drover("--json", "status", "1"))["items"]

@@ -367,7 +367,7 @@ static void a_take_needs_its_archive_its_budget_and_its_epoch(void **state)
     assert_int_equal(s->batch->count, 100);
     assert_int_equal(rows_of(s, "w"), 200);
     from = s->batch->after;
-    run(s, "ALTER TABLE shop.w ADD COLUMN more int");
+    run_each(s, "ALTER TABLE shop.w ENGINE=MyISAM", "ALTER TABLE shop.w ADD COLUMN more int");
     assert_ok(s, dr_store_take(s->store, &r, &take, &s->err));
     assert_int_equal(take.count, 0);
     assert_int_equal(rows_of(s, "w"), 200);

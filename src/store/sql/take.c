@@ -120,12 +120,26 @@ static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err
     return rc;
 }
 
+/* Locks the definition and checks it first: after a change of engine a DELETE could not be undone.
+ */
+static enum dr_code hold_definition(struct sa_change *c, struct dr_err *err)
+{
+    struct sa_query q;
+    sa_query_init(&q, c->store);
+    dr_str_addf(&q.text, "SELECT 1 FROM %s LIMIT 0 FOR UPDATE", c->table->from);
+    enum dr_code rc = sa_query_exec(c->store, &q, NULL, err);
+    sa_query_fini(&q);
+    return rc == DR_OK ? sa_check_epoch(c, err) : rc;
+}
+
 /* DR_STOPPED when there was nothing to delete nearby. */
 static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
 {
     dr_mono_ms started = dr_mono_now();
     uint64_t keys = 0;
-    enum dr_code rc = sa_limit_lock_waits(x->change.store, err);
+    bool is_pg = x->change.store->is_pg;
+    enum dr_code rc =
+        is_pg ? sa_limit_lock_waits(x->change.store, err) : hold_definition(&x->change, err);
     for (int i = 0; rc == DR_OK && i < WINDOWS_MAX; i++) {
         uint64_t width = x->rows_max - x->rows;
         if (!x->change.has_values && x->rows == 0 && keys + FIRST_WINDOW < width) {
@@ -148,10 +162,10 @@ static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
             break;
         }
     }
-    if (rc != DR_OK) {
-        return rc;
+    if (rc == DR_OK && x->rows == 0) {
+        return DR_STOPPED;
     }
-    return x->rows == 0 ? DR_STOPPED : sa_check_epoch(&x->change, err);
+    return rc == DR_OK && is_pg ? sa_check_epoch(&x->change, err) : rc;
 }
 
 static enum dr_code hand_over(struct taking *x, struct dr_err *err)
