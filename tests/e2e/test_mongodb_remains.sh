@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The edges of a rolling drop: single and huge documents, write concerns, what is left behind, and the layout after a
 # rollback. Runs on a real cluster where there is one. Usage: test_mongodb_remains.sh [BUILD]
+# shellcheck disable=SC2016,SC2119 # dollars in quotes belong to MongoDB; digest needs no argument
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/lib.sh"
