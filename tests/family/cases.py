@@ -14,7 +14,7 @@ import traceback
 import urllib.request
 
 from schema import Schema
-from shop import CHILDREN, Application, Site, create_shop
+from shop import CHILDREN, Application, Site, SqlError, create_shop
 from tcp_proxy import Rule, TcpProxy
 
 IS_LONG = "--long" in sys.argv
@@ -224,6 +224,26 @@ def server_test_a_locked_family_does_not_hold_up_the_others(site):
         other.query("COMMIT")
         site.finish(purge)
     same(site.report()["erased"], 2001)
+
+
+def mariadb_test_no_child_slips_in_by_a_unique_index(site):
+    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int, name int UNIQUE);"
+             "CREATE TABLE posts (name int REFERENCES users (name) ON DELETE CASCADE);"
+             "INSERT INTO users VALUES (1, 1, 7), (2, 0, 8)")
+    proxy = TcpProxy(site.server.port)
+    rule = Rule("delay", rb'DELETE FROM "drover"."users"')
+    proxy.set(rule)
+    url = site.url.replace(f":{site.server.port}/", f":{proxy.port}/")
+    purge = site.start("sql", "purge", "--url", url, "--yes", *LEFT)
+    try:
+        wait_for(lambda: rule.seen or purge.poll() is not None)
+        site.insert("posts", [[7]])
+        raise AssertionError("a child arrived after the children were archived")
+    except SqlError as error:
+        assert "foreign key" in str(error)
+    finally:
+        site.finish(purge)
+        proxy.close()
 
 
 def test_changed_definitions_are_noticed(site):

@@ -7,6 +7,7 @@
 #include "jobs/sql_family/run_private.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 enum { CYCLE_ROWS_MAX = 1000000, TRIES_PER_LIMIT = 16 };
 
@@ -41,9 +42,41 @@ static struct fam_rows lock_rows(struct fam_run *r, struct fam_table *t, const c
                        fam_text(&r->db, " LIMIT %" PRIu64 "%s", limit, r->db.sql->lock));
 }
 
+static bool starts_with(const struct fam_columns *list, const struct fam_columns *start)
+{
+    size_t i = 0;
+    while (i < start->count && i < list->count && list->at[i] == start->at[i]) {
+        i++;
+    }
+    return i == start->count;
+}
+
+/* InnoDB checks a new child against the parent's index entry, not its row. So a lock on the row
+ * keeps children out only if they refer to the primary key. */
+static void lock_index_entries(struct fam_db *db, const struct fam_link *l,
+                               const struct fam_rows *parents, struct dr_str *buffer)
+{
+    for (const struct fam_index *index = l->parent->indexes; index != NULL; index = index->next) {
+        if (!starts_with(&index->columns, &l->to)) {
+            continue;
+        }
+        if (strcmp(index->name, "PRIMARY") == 0) { /* listed first */
+            return;
+        }
+        dr_str_clear(buffer);
+        fam_add_in(db, &l->to, parents, &l->to, buffer);
+        fam_number(db, "SELECT count(*) FROM %s FORCE INDEX (%s) WHERE %s FOR UPDATE",
+                   l->parent->quoted, fam_quote(db, index->name), fam_view(db, buffer));
+    }
+}
+
+/* The condition for the children of locked rows. No more of them can arrive after this call. */
 static const char *children_of(struct fam_run *r, const struct fam_link *l,
                                const struct fam_rows *parents, struct dr_str *buffer)
 {
+    if (r->db.sql->engine == FAM_MARIADB && l->is_declared) {
+        lock_index_entries(&r->db, l, parents, buffer);
+    }
     dr_str_clear(buffer);
     fam_add_in(&r->db, &l->from, parents, &l->to, buffer);
     dr_str_add(buffer, l->when);
