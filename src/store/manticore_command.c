@@ -19,8 +19,8 @@ static const struct {
 } verbs[] = {
     [DR_MC_CREATE_TABLE] = {"create-table", TABLE | COLUMNS,
                             "CREATE TABLE IF NOT EXISTS %t (%l)%o"},
-    [DR_MC_CREATE_WRAPPER] = {"create-wrapper", TABLE | COLUMNS, "CREATE TABLE `%t` (%l)%o"},
-    [DR_MC_PUBLISH] = {"publish", TABLE | COLUMNS, "CREATE TABLE `%t` (%l)%o"},
+    [DR_MC_CREATE_WRAPPER] = {"create-wrapper", TABLE | COLUMNS, "CREATE TABLE %t (%l)%o"},
+    [DR_MC_PUBLISH] = {"publish", TABLE | COLUMNS, "CREATE TABLE %t (%l)%o"},
     [DR_MC_DROP_TABLE] = {"drop-table", TABLE, "DROP TABLE IF EXISTS %t"},
     [DR_MC_DROP_WRAPPER] = {"drop-wrapper", TABLE, "DROP TABLE IF EXISTS %t OPTION force=1"},
     [DR_MC_CREATE_CLUSTER] = {"create-cluster", CLUSTER, "CREATE CLUSTER %c '%c' as path"},
@@ -137,6 +137,11 @@ const char *dr_manticore_form(enum dr_manticore_verb verb)
     return verbs[verb].form;
 }
 
+const char *dr_manticore_quote(const char *table)
+{
+    return strchr(table, '.') == NULL ? "`" : "";
+}
+
 const char *dr_manticore_statement(const struct dr_manticore_command *c, struct dr_arena *a)
 {
     static const char letters[] = "ctloa";
@@ -151,7 +156,8 @@ const char *dr_manticore_statement(const struct dr_manticore_command *c, struct 
         at++;
         const char *text = field[strchr(letters, *at) - letters];
         if (text != NULL && text[0] != '\0') {
-            dr_str_addf(&sql, "%s%s", *at == 'o' ? " " : "", text);
+            const char *quote = *at == 't' ? dr_manticore_quote(text) : "";
+            dr_str_addf(&sql, "%s%s%s", *at == 'o' ? " " : quote, text, quote);
         }
     }
     const char *text = sql.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&sql));

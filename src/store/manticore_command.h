@@ -52,6 +52,8 @@ DR_MUST enum dr_code dr_manticore_decode(const json_t *j, struct dr_arena *a,
 /* The verb's statement with %c for the cluster, %t the table, %l the columns, %o the options and %a
  * the address. "" where it has none. */
 const char *dr_manticore_form(enum dr_manticore_verb verb);
+/* What stands on both sides of a table's name in a statement: it may be a reserved word. */
+const char *dr_manticore_quote(const char *table);
 /* The form, filled in. NULL when memory is short. */
 const char *dr_manticore_statement(const struct dr_manticore_command *c, struct dr_arena *a);
 

@@ -83,6 +83,24 @@ def two_tables(case):
     case.check_all()
 
 
+def unusual_name(case, name, rf):
+    case.drover.must(*case.create_args(1, rf, (1, 2), table=name))
+    case.node(1).ask(f"INSERT INTO `{name}` (id, v) VALUES (7, 'seven')")
+    case.drover.must("table", "rebalance", name, "--add", case.node(3).option, "--remove", "n1", "--hold", "0s",
+                     "--yes", "--quiet")
+    must(case.node(3).rows(f"`{name}`") == {7: "seven"}, "the row did not move")
+    case.drover.must("health")
+    case.drover.must("table", "drop", name, "--hold", "0s", "--yes", "--quiet")
+    case.check_all()
+
+
+def unfit_nodes(case):
+    for settings, part in (({"version": "26.0.9"}, "26.1.0"), ({"replication_ports": 11}, "12 replication ports")):
+        case.node(2).configure(**settings)
+        code, out = case.drover.run(*case.create_args(6, 2, (1, 2)))
+        must(code != DONE and part in out and not case.met("CREATE"), f"{settings}: exit {code}: {out[-300:]}")
+
+
 def drop_and_undo(case, rf):
     case.create(SHARDS, rf).fill()
     run = case.drover.start(*case.drop_args(hold="1h"))
@@ -322,6 +340,26 @@ def roll_back_after_the_switch(case, rf):
     case.check_all()
 
 
+def long_join(case, is_undone):
+    """A JOIN that outlasts the read timeout is sent once and waited for, also by its undo."""
+    case.create(1, 2, (1, 2)).fill()
+    new = case.node(4)
+    new.hook("hold:1:^JOIN CLUSTER")
+    runs = [case.drover.start(*case.rebalance_args("--add", f"n4=manticore://{new.sql}?read_timeout=2", remove=(1,)))]
+    case.until(lambda: "still running JOIN" in case.drover.run("explain", 2)[1], 90)
+    if is_undone:
+        runs.append(case.drover.start("rollback", 2, "--yes", "--quiet"))
+        case.until(lambda: case.drover.status(2) == "rolling back")
+        reads = new.reads()
+        case.until(lambda: new.reads() > reads + 25, 90)  # more than one attempt asks
+    new.hook()
+    for run in runs:
+        case.drover.finish(run)
+    must(case.settle(2) == ("rolled back" if is_undone else "done"), "it ended the wrong way")
+    must(sum("JOIN" in sql for sql in new.changes()) == 1, "the JOIN was repeated")
+    case.check_all()
+
+
 def roll_back_too_late(case):
     ready(case, 2)
     case.drover.must(*case.rebalance_args(add=(4,)))
@@ -398,6 +436,11 @@ def cases(is_real):
     out["give up a dead node rf 2"] = lambda c: give_up_a_dead_node(c, 2)
     out["give up a dead node rf 3"] = lambda c: give_up_a_dead_node(c, 3)
     out["give up two dead nodes"] = give_up_two_dead_nodes
+    out["name: reserved, with a capital"] = lambda c: unusual_name(c, "Select", 1)
+    out["name: long"] = lambda c: unusual_name(c, "Long" * 10, 2)
+    out["unfit nodes"] = unfit_nodes
+    out["long join"] = lambda c: long_join(c, False)
+    out["long join undone"] = lambda c: long_join(c, True)
     out["what health sees"] = what_health_sees
     out["dead and alone"] = dead_and_alone
     out["most are dead"] = most_are_dead

@@ -10,6 +10,7 @@ from manticore_wire import Gone, Result, SqlError, ask_peer
 
 MONITOR_S = 0.05
 MISSES_MAX = 3
+NAME_MAX = 32
 TROUBLE = (OSError, Gone)
 
 
@@ -27,6 +28,7 @@ class Clusters:
         self.node = node
         self.all = {}
         self.turns = {}
+        self.ports_taken = 0
         self.is_down = False
 
     # --- disk and counters ------------------------------------------------------------------------
@@ -51,12 +53,15 @@ class Clusters:
         for c in self.all.values():
             if c["last"] == [self.node.id] and c["view"] == []:
                 self.set_view(c, [self.node.id])
+        self.ports_taken = 2 * len(self.all)
         threading.Thread(target=self.monitor, daemon=True).start()
 
     def counters(self):
         rows = []
         with self.node.lock:
             for name, c in sorted(self.all.items()):
+                if c["state"] == "joining":
+                    continue
                 values = [("name", name), ("state_uuid", c["uuid"]), ("conf_id", c["conf"]),
                           ("status", c["status"]), ("size", len(self.live(c))),
                           ("local_index", c["view"].index(self.node.id)
@@ -330,12 +335,21 @@ class Clusters:
                 raise SqlError("duplicate cluster path '%s' of cluster '%s'"
                                % (path or "", other["name"]))
 
+    def open(self, name, path):
+        """A new cluster takes two ports until the node restarts."""
+        self.check_path(path, name)
+        if len(name) > NAME_MAX:
+            raise SqlError("error in node state, must reinit")
+        if 0 < self.node.replication_ports < self.ports_taken + 2:
+            raise SqlError("cluster '%s': no replication ports available" % name)
+        self.ports_taken += 2
+        return new_cluster(name, path)
+
     def do_create(self, s):
         with self.node.lock:
             if s["name"] in self.all:
                 raise SqlError("cluster '%s' already exists" % s["name"])
-            self.check_path(s["path"], s["name"])
-            c = new_cluster(s["name"], s["path"])
+            c = self.open(s["name"], s["path"])
             self.all[s["name"]] = c
             self.set_view(c, [self.node.id])
 
@@ -344,8 +358,7 @@ class Clusters:
         with self.node.lock:
             if name in self.all:
                 raise SqlError("cluster '%s' already exists" % name)
-            self.check_path(s["path"], name)
-            c = new_cluster(name, s["path"])
+            c = self.open(name, s["path"])
             c["state"] = "joining"
             self.all[name] = c
         at = [a for a in (s.get("at") or s.get("nodes") or "").split(",") if a]
@@ -416,6 +429,8 @@ class Clusters:
         with self.node.lock:
             c = self.find(name)
             peers = sorted(set(c["view"] + c["nodes_set"]) - {self.node.id})
+        if any((self.try_ask(peer, {"op": "deleting"}) or {}).get("is_deleting") for peer in peers):
+            raise SqlError("DELETE CLUSTER runs on a peer too: real nodes deadlock here")
         if c["status"] == "primary":
             self.replicate(name, {"kind": "delete"})
         elif c["status"] != "recovery-required":
@@ -444,6 +459,11 @@ class Clusters:
         with self.node.lock:
             c = self.find(m["name"])
             return {"status": c["status"], "view": c["view"], "seqno": c["seqno"]}
+
+    def peer_deleting(self, m):
+        with self.node.lock:
+            return {"is_deleting": any(s["state"] == "query" and s["last"].startswith("DELETE CLUSTER")
+                                       for s in self.node.sessions.values())}
 
     def peer_sequence(self, m):
         return {"value": self.sequence(m["name"], m["body"])}

@@ -9,7 +9,7 @@ import time
 from manticore_cluster import Clusters
 from manticore_sql import (ids_of_where, like_match, parse, parse_agent, route, row_matches,
                            target_number)
-from manticore_wire import Gone, Result, SqlError, ask_peer, sync_file
+from manticore_wire import VERSION, Gone, Result, SqlError, ask_peer, sync_file
 
 JOURNAL_LINES_MAX = 5000
 NUMBERS = ("bigint", "int", "integer", "uint", "timestamp", "bool", "float")
@@ -81,6 +81,7 @@ class Node:
         self.freed = threading.Condition(self.lock)
         self.tables, self.busy = {}, set()
         self.sessions, self.turn, self.last_id = {}, 0, int(time.time() * 1e6)
+        self.version, self.replication_ports = VERSION, 0  # 0: no listener limits them
         self.disk = Disk(data_dir, is_synced)
         self.clusters = Clusters(self)
         self.load()
@@ -227,8 +228,9 @@ class Node:
                         rows.append([":".join(mirror), "remote_%d_mirror_%d" % (i + 1, k + 1)])
                 return Result(["Agent", "Type"], rows)
             properties = {"text": "indexed stored"}
+            shown = {"int": "uint", "integer": "uint", "multi": "mva", "multi64": "mva64"}
             return Result(["Field", "Type", "Properties"],
-                          [[n, k, properties.get(k, "")] for n, k, _ in table["columns"]])
+                          [[n, shown.get(k, k), properties.get(k, "")] for n, k, _ in table["columns"]])
 
     def do_show_create(self, s):
         with self.lock:
@@ -250,13 +252,14 @@ class Node:
             return Result(["Table", "Create Table"], [[s["table"], text]])
 
     def do_show_settings(self, s):
+        replication = [["searchd.listen", "127.0.0.1:9315-%d:replication" % (9314 + self.replication_ports)]]
         return Result(["Setting_name", "Value"], [
             ["configuration_file", os.path.join(self.data_dir, "manticore.conf")],
             ["searchd.listen", self.id], ["searchd.listen", self.sql_address + ":mysql"],
-            ["searchd.data_dir", self.data_dir]])
+            ["searchd.data_dir", self.data_dir]] + (replication if self.replication_ports else []))
 
     def do_show_status(self, s):
-        rows = [["uptime", "1"], ["connections", str(len(self.sessions))]]
+        rows = [["uptime", "1"], ["version", self.version], ["connections", str(len(self.sessions))]]
         rows += self.clusters.counters()
         return Result(["Counter", "Value"], [r for r in rows if like_match(s["like"], r[0])])
 
@@ -478,8 +481,8 @@ def select_rows(s, columns, rows):
     name, is_down = s["order"] or ["id", False]
     if name not in columns:
         raise SqlError("table: sort-by attribute '%s' not found" % name)
-    if s["limit"] + s["offset"] > 1000:
-        s = dict(s, limit=max(0, 1000 - s["offset"]))  # max_matches
+    if s["limit"] + s["offset"] > s["max_matches"]:
+        s = dict(s, limit=max(0, s["max_matches"] - s["offset"]))
     rows.sort(key=lambda r: r[name], reverse=is_down)
     rows = rows[s["offset"]:s["offset"] + s["limit"]]
     return Result(items, [[row.get(i) for i in items] for row in rows])

@@ -80,6 +80,9 @@ class Node:
         if not self.is_real:
             ask_peer(self.binary, {"op": "hook", "text": text}, 5.0)
 
+    def configure(self, **settings):
+        ask_peer(self.binary, {"op": "configure", **settings}, 5.0)
+
     def changes(self, clear=False):
         """Statements that changed tables or clusters, since the last clear."""
         return ask_peer(self.binary, {"op": "log", "clear": clear}, 5.0)["log"]
@@ -175,6 +178,7 @@ class Nodes:
             if not self.is_real:
                 node.start()
                 node.hook()
+                node.configure()
                 node.changes(clear=True)
 
     def stop(self):

@@ -14,6 +14,7 @@ TOKEN = re.compile(r"""\s*(?:
 )""", re.X)
 COLUMN_TYPES = {"bigint", "int", "integer", "uint", "string", "text", "float", "bool", "json",
                 "timestamp", "multi", "multi64", "float_vector"}
+RESERVED = {"and", "as", "by", "from", "in", "is", "limit", "not", "null", "or", "order", "select"}
 
 
 class Tokens:
@@ -72,6 +73,8 @@ class Tokens:
         return self.items[self.at - 1][1]
 
     def name(self):
+        if not self.is_end() and self.items[self.at][0] == "word" and self.items[self.at][1].lower() in RESERVED:
+            self.fail()
         return self.take("word", "name")
 
     def table(self):
@@ -128,7 +131,7 @@ def parse_create_table(t):
         if key == "type":
             out["type"] = value
         elif key == "local":
-            out["locals"].append(value.lower())
+            out["locals"].append(value)
         elif key == "agent":
             out["agents"].append(value)
         else:
@@ -162,7 +165,7 @@ def parse_where(t):
 
 
 def parse_select(t):
-    out = {"do": "select", "items": [], "order": None, "limit": 20, "offset": 0}
+    out = {"do": "select", "items": [], "order": None, "limit": 20, "offset": 0, "max_matches": 1000}
     while True:
         if t.accept("*"):
             out["items"].append("*")
@@ -198,6 +201,8 @@ def parse_select(t):
         if t.accept(","):
             out["offset"], out["limit"] = out["limit"], t.take("number")
     if t.accept("OPTION"):
+        if t.accept("MAX_MATCHES", "="):
+            out["max_matches"] = t.take("number")
         t.at = len(t.items)
     t.finish()
     return out
@@ -299,6 +304,8 @@ def parse_show(t):
         like = t.take("text") if t.accept("LIKE") else "%"
         return {"do": "show_tables", "system": is_system, "like": like}
     if t.accept("CREATE", "TABLE"):
+        if t.peek("SYSTEM", "."):
+            t.fail()
         out = {"do": "show_create", "table": t.table()[1], "force": False}
         if t.accept("OPTION", "FORCE", "="):
             out["force"] = t.take("number") == 1
@@ -409,6 +416,6 @@ def parse_agent(text):
         pieces = part.rsplit(":", 1)
         if len(pieces) != 2 or ":" not in pieces[0]:
             raise SqlError("agent '%s': wrong address" % part)
-        mirrors.append([pieces[0], pieces[1].lower()])
-        name = pieces[1].lower()
+        mirrors.append([pieces[0], pieces[1]])
+        name = pieces[1]
     return {"mirrors": mirrors, "name": name, "options": options, "text": text}

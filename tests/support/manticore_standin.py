@@ -6,8 +6,10 @@ on another ("binary") port, and keeps tables and clusters as src/store/manticore
     manticore_standin.py --sql 127.0.0.1:9306 --binary 127.0.0.1:9312 --data-dir DIR [--no-sync]
 
 Trouble on demand: environment MANTICORE_STANDIN_HOOKS or a message {"op":"hook",...} to the binary
-port: ACTION:N[:REGEX] with ACTION fail, fail_always, drop_before, drop_after, exit_before, exit_after or
-delay=MS; it acts once, on the N-th statement from now that matches, fail_always on all from there on.
+port: ACTION:N[:REGEX] with ACTION fail, fail_always, drop_before, drop_after, exit_before, exit_after, delay=MS or
+hold (until the hooks are cleared).
+It acts once, on the N-th statement from now that matches, fail_always on all from there on.
+{"op":"configure"} sets "version" and "replication_ports", or resets them.
 {"op":"log"} tells the statements that meant to change tables or clusters."""
 import argparse
 import os
@@ -22,12 +24,12 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 # pylint: disable=wrong-import-position
 from manticore_engine import Node
-from manticore_wire import (COM_INIT_DB, COM_PING, COM_QUERY, COM_QUIT, Client, Gone, Packets, SqlError,
+from manticore_wire import (COM_INIT_DB, COM_PING, COM_QUERY, COM_QUIT, VERSION, Client, Gone, Packets, SqlError,
                             ask_peer, err_packet, greet, ok_packet, read_message, result_packets,
                             write_message)
 
 CHANGE = re.compile(r"(CREATE|DROP|JOIN|ALTER|EXIT|DELETE CLUSTER|SET CLUSTER)\b", re.I)
-READ = re.compile(r"(SELECT|SHOW)\b", re.I)
+READ = re.compile(r"(SELECT|SHOW|DESC)\b", re.I)
 LOG_MAX = 20000
 
 
@@ -37,16 +39,19 @@ class Hooks:
         self.waiting = []
         self.counts = {"statements": 0, "reads": 0}
         self.log = []
+        self.cleared = threading.Event()
         for part in filter(None, text.split(";")):
             self.add(part)
 
     def add(self, text):
+        self.cleared.clear()
         pieces = text.split(":", 2)
         with self.lock:
             self.waiting.append({"action": pieces[0], "left": int(pieces[1]),
                                  "match": re.compile(pieces[2] if len(pieces) > 2 else ".", re.I)})
 
     def clear(self):
+        self.cleared.set()
         with self.lock:
             self.waiting = []
 
@@ -115,18 +120,24 @@ class Session(socketserver.BaseRequestHandler):
         sql = data[1:].decode()
         session.update(state="query", since=time.monotonic(), last=sql)
         try:
-            return self.answer(packets, node, hooks.meet(sql), sql)
+            reply = self.answer(node, hooks.meet(sql), sql)
         finally:
             session.update(state="net_idle", since=time.monotonic())
+        if reply:
+            packets.write(*reply)
+        return bool(reply)
 
-    def answer(self, packets, node, due, sql):
+    def answer(self, node, due, sql):
+        """The packets of the reply; none when the connection is to be dropped."""
+        if "hold" in due:
+            self.server.hooks.cleared.wait()
         for action in due:
             if action.startswith("delay="):
                 time.sleep(int(action[6:]) / 1000)
         if "exit_before" in due:
             os._exit(9)
         if "drop_before" in due:
-            return False
+            return []
         try:
             if "fail" in due:
                 raise SqlError("failure on demand")
@@ -139,10 +150,7 @@ class Session(socketserver.BaseRequestHandler):
             reply = [err_packet(1064, "42000", "network error: %s" % e)]
         if "exit_after" in due:
             os._exit(9)
-        if "drop_after" in due:
-            return False
-        packets.write(*reply)
-        return True
+        return [] if "drop_after" in due else reply
 
 
 class Peer(socketserver.BaseRequestHandler):
@@ -168,6 +176,9 @@ class Peer(socketserver.BaseRequestHandler):
             elif not m.get("is_look"):
                 hooks.clear()
             return dict(hooks.counts, waiting=hooks.count_waiting())
+        if m["op"] == "configure":
+            node.version, node.replication_ports = m.get("version", VERSION), m.get("replication_ports", 0)
+            return {}
         if m["op"] == "log":
             return {"log": hooks.take_log(m.get("clear", False))}
         if m["op"] == "statement":

@@ -14,7 +14,7 @@ FLAGS = 0x1 | 0x2 | PROTOCOL_41 | 0x2000 | SECURE | PLUGIN_AUTH | CONNECT_DB
 UTF8 = 33
 OK, EOF, ERR = 0x00, 0xFE, 0xFF
 COM_QUIT, COM_INIT_DB, COM_QUERY, COM_PING = 1, 2, 3, 14
-VERSION = "13.11.0 standin"
+VERSION = "28.3.1 standin"
 
 
 class Gone(Exception):

@@ -416,6 +416,53 @@ class Losses(Case):
         self.assertEqual(a.count("system.t_s0"), b.count("system.t_s0"))
 
 
+class Limits(Case):
+    def test_names(self):
+        n, = self.nodes(1)
+        n.q("CREATE TABLE system.T_s0 (id bigint, `order` int)")
+        self.fails(n, "SHOW CREATE TABLE system.t_s0", "syntax error")
+        self.assertEqual([r[:2] for r in n.rows("DESC system.t_s0")], [["id", "bigint"], ["order", "uint"]])
+        self.fails(n, "DROP TABLE order", "syntax error")
+        self.fails(n, 'DROP TABLE "order"', "syntax error")
+        n.q("CREATE TABLE t (id bigint) type='shard' local='system.T_s0'")
+        self.fails(n, "SELECT id FROM t", "unknown local table")
+        self.fails(n, "CREATE CLUSTER " + "c" * 33, "must reinit")
+        n.q("CREATE CLUSTER " + "c" * 32)
+
+    def test_deleted_clusters_keep_their_ports(self):
+        n, = self.nodes(1)
+        ask_peer(n.binary, {"op": "configure", "replication_ports": 11})
+        for _ in range(5):
+            n.q("CREATE CLUSTER c")
+            n.q("DELETE CLUSTER c")
+        self.fails(n, "CREATE CLUSTER c", "ports")
+
+    def abandon(self, machine, sql):
+        """Leaves the statement running without a client until the hooks are cleared."""
+        ask_peer(machine.binary, {"op": "hook", "text": "hold:1:CLUSTER c"})
+        client = Client(machine.sql)
+        client.conn.settimeout(0.05)
+        self.assertRaises((Gone, OSError), client.query, sql)
+        client.close()
+        self.until(lambda: any(r[7] == sql for r in machine.rows("SELECT * FROM @@system.sessions")), "listed")
+        self.until(lambda: not ask_peer(machine.binary, {"op": "hook", "is_look": True})["waiting"], "held")
+
+    def test_join_goes_on_unseen_without_its_client(self):
+        a, b = self.nodes(2)
+        a.q("CREATE CLUSTER c")
+        self.abandon(b, "JOIN CLUSTER c AT '%s'" % a.binary)
+        self.assertIsNone(b.status("c", "status"))
+        ask_peer(b.binary, {"op": "hook"})
+        self.until(lambda: b.status("c", "status") == "primary", "joined")
+
+    def test_deleting_on_two_nodes_at_once(self):
+        a, b = self.nodes(2)
+        self.pair([a, b])
+        self.pair([a, b], "d")
+        self.abandon(a, "DELETE CLUSTER c")
+        self.fails(b, "DELETE CLUSTER d", "deadlock")
+
+
 class Trouble(Case):
     def test_hooks(self):
         a, = self.nodes(1)

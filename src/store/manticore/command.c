@@ -22,8 +22,8 @@ static enum dr_code fail_state(const struct mt_store *s, const struct mt_cluster
 {
     if (strcmp(c->status, "recovery-required") == 0) {
         return dr_fail(err, DR_CONFLICT,
-                       "Manticore node %s: cluster %s was deleted by its other members while this "
-                       "node was away; run DELETE CLUSTER %s on it",
+                       "Manticore node %s: cluster %s needs recovery; if its other members deleted "
+                       "it while this node was away, run DELETE CLUSTER %s on this node",
                        s->shown, c->name, c->name);
     }
     return dr_fail(err, DR_BUSY, "Manticore node %s: cluster %s is not ready: %s, %s", s->shown,
@@ -263,6 +263,13 @@ static enum dr_code bootstrap(struct mt_store *s, const struct dr_manticore_comm
 static enum dr_code run_one(struct mt_store *s, const struct dr_manticore_command *c,
                             struct dr_arena *a, struct dr_err *err)
 {
+    /* A bootstrap does not wait: it may be what the running statement needs. */
+    if (c->cluster != NULL && c->verb != DR_MC_BOOTSTRAP && c->verb != DR_MC_WAIT_SYNCED) {
+        enum dr_code rc = mt_wait_turn(s, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
     switch (c->verb) {
     case DR_MC_CREATE_TABLE:
     case DR_MC_CREATE_WRAPPER:

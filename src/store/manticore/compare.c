@@ -15,7 +15,9 @@ enum {
     WAIT_MS = 4000,   /* rows that change all the time are waited for so long */
     STEP_MS = 20,
     DOUBTS_MAX = 20000, /* more rows than that are not on their way */
-    SQL_BYTES = 256,
+    SQL_BYTES = 320,
+    PAGES = 16, /* the node scans the whole table for each page, so their number is fixed */
+    PAGE_ROWS_MAX = 250000, /* the node holds a page in memory */
 };
 
 struct row {
@@ -24,8 +26,8 @@ struct row {
 };
 
 struct page {
-    struct row row[MT_PAGE_ROWS];
-    uint32_t count, at;
+    struct row *row;
+    uint32_t count, room, at;
 };
 
 /* A row that was not the same on both, as it was seen last. */
@@ -67,7 +69,7 @@ static enum dr_code note_row(void *arg, const char *const *cell, const char *con
         has_id = has_id || (strcasecmp(name[i], "id") == 0 && cell[i] != NULL &&
                             dr_parse_i64(cell[i], &row.id));
     }
-    if (!has_id || p->count == MT_PAGE_ROWS) {
+    if (!has_id || p->count == p->room) {
         return dr_fail(err, DR_UNSUPPORTED, "a row without an id that is a number");
     }
     row.hash += row.hash == 0;
@@ -83,8 +85,9 @@ static enum dr_code read_page(struct compare *c, int side, const int64_t *after,
     if (after != NULL) {
         (void)snprintf(where, sizeof where, " WHERE id > %" PRId64, *after);
     }
-    (void)snprintf(sql, sizeof sql, "SELECT * FROM %s%s ORDER BY id ASC LIMIT %d", c->table, where,
-                   MT_PAGE_ROWS);
+    (void)snprintf(sql, sizeof sql,
+                   "SELECT * FROM %s%s ORDER BY id ASC LIMIT %u OPTION max_matches=%u", c->table,
+                   where, c->page[side]->room, c->page[side]->room);
     c->page[side]->count = c->page[side]->at = 0;
     return mt_ask(c->store[side], sql, note_row, c->page[side], err);
 }
@@ -160,7 +163,7 @@ static enum dr_code read_both(struct compare *c, struct dr_err *err)
         is_end = true;
         for (int side = 0; side < 2; side++) {
             const struct page *p = c->page[side];
-            if (p->count == MT_PAGE_ROWS) {
+            if (p->count >= MT_PAGE_ROWS) { /* even if the node gave fewer than asked for */
                 is_end = false;
                 next = p->row[p->count - 1].id < next ? p->row[p->count - 1].id : next;
             }
@@ -241,13 +244,29 @@ static enum dr_code settle_doubts(struct compare *c, struct dr_err *err)
     return rc;
 }
 
+static struct page *make_page(struct dr_arena *a, uint64_t table_rows)
+{
+    uint64_t wanted = MT_PAGE_ROWS + table_rows / PAGES;
+    struct page *p = dr_arena_alloc(a, sizeof *p);
+    if (p == NULL) {
+        return NULL;
+    }
+    p->room = wanted < PAGE_ROWS_MAX ? (uint32_t)wanted : PAGE_ROWS_MAX;
+    p->row = dr_arena_alloc(a, p->room * sizeof *p->row);
+    return p->row == NULL ? NULL : p;
+}
+
 enum dr_code mt_same_count(struct mt_store *s, const struct dr_manticore_command *c,
                            struct dr_arena *a, struct dr_err *err)
 {
     struct compare work = {.store = {s, NULL}, .table = c->table, .arena = a};
     enum dr_code rc = mt_open_other(s, c->node, &work.store[1], err);
+    uint64_t rows = 0;
+    if (rc == DR_OK) {
+        rc = mt_count_rows(s, c->table, &rows, err);
+    }
     for (int side = 0; rc == DR_OK && side < 2; side++) {
-        work.page[side] = dr_arena_alloc(a, sizeof *work.page[side]);
+        work.page[side] = make_page(a, rows);
         rc = work.page[side] == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     rc = rc == DR_OK ? read_both(&work, err) : rc;

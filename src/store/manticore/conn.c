@@ -304,14 +304,15 @@ static enum dr_code run(struct mt_store *s, const char *sql, bool is_change, mt_
     if (mysql_real_query(s->mysql, sql, strlen(sql)) != 0) {
         return fail_statement(s, sql, is_change, err);
     }
-    MYSQL_RES *result = mysql_store_result(s->mysql);
+    MYSQL_RES *result = mysql_use_result(s->mysql); /* row by row: a page can be large */
     if (result == NULL) {
         return mysql_field_count(s->mysql) == 0 ? DR_OK : fail_statement(s, sql, is_change, err);
     }
-    s->warnings = mysql_warning_count(s->mysql);
     rc = read_rows(result, row, arg, err);
+    bool is_cut = mysql_errno(s->mysql) != 0;
     mysql_free_result(result);
-    return rc;
+    s->warnings = mysql_warning_count(s->mysql);
+    return is_cut ? fail_statement(s, sql, is_change, err) : rc;
 }
 
 enum dr_code mt_ask(struct mt_store *s, const char *sql, mt_row_fn row, void *arg,

@@ -104,6 +104,12 @@ DR_MUST enum dr_code mt_table_read(struct mt_store *s, const char *table, struct
 /* data_dir and the address for peers; "" when the node does not say. */
 DR_MUST enum dr_code mt_settings(struct mt_store *s, struct dr_arena *a, const char **data_dir,
                                  const char **binary, struct dr_err *err);
+/* How many ports the node's replication listeners have; 0: it chooses them itself. */
+DR_MUST enum dr_code mt_replication_ports(struct mt_store *s, uint32_t *out, struct dr_err *err);
+/* DR_UNSUPPORTED when the node is too old for sharded tables. */
+DR_MUST enum dr_code mt_check_version(struct mt_store *s, struct dr_err *err);
+DR_MUST enum dr_code mt_count_rows(struct mt_store *s, const char *table, uint64_t *out,
+                                   struct dr_err *err);
 DR_MUST enum dr_code mt_table_names(struct mt_store *s, bool is_system, json_t *into,
                                     struct dr_err *err);
 
@@ -133,6 +139,8 @@ DR_MUST enum dr_code mt_exit_cluster(struct mt_store *s, const char *cluster, st
                                      struct dr_err *err);
 DR_MUST enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err);
+/* DR_BRAKED while a statement that changes a cluster runs on the node. */
+DR_MUST enum dr_code mt_wait_turn(struct mt_store *s, struct dr_err *err);
 DR_MUST enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err);
 DR_MUST enum dr_code mt_same_count(struct mt_store *s, const struct dr_manticore_command *c,

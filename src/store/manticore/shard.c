@@ -23,12 +23,10 @@ static enum dr_code drop_wrapper(struct mt_store *s, const char *table, struct d
     return mt_send(s, &drop, a, err);
 }
 
-static enum dr_code need_empty(struct mt_store *s, const char *table, struct dr_arena *a,
-                               struct dr_err *err)
+static enum dr_code need_empty(struct mt_store *s, const char *table, struct dr_err *err)
 {
     uint64_t rows = 0;
-    char *sql = dr_arena_printf(a, "SELECT count(*) FROM %s", table);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_ask_number(s, sql, &rows, err);
+    enum dr_code rc = mt_count_rows(s, table, &rows, err);
     if (rc == DR_OK && rows > 0) {
         rc = dr_fail(err, DR_REFUSED,
                      "Manticore node %s: %s has %llu rows already: making it is not undone; use "
@@ -67,7 +65,7 @@ enum dr_code mt_withdraw(struct mt_store *s, const struct dr_manticore_command *
     }
     rc = need_wrapper(s, there, c->table, err);
     if (rc == DR_OK && c->is_only_empty) {
-        rc = need_empty(s, c->table, a, err);
+        rc = need_empty(s, c->table, err);
     }
     return rc == DR_OK ? drop_wrapper(s, c->table, a, err) : rc;
 }
@@ -79,9 +77,8 @@ static enum dr_code look_at_other(struct mt_store *s, struct mt_store *other, co
 {
     struct mt_cluster *there = NULL;
     uint64_t ours = 0, theirs = 0;
-    char *sql = dr_arena_printf(a, "SELECT count(*) FROM %s", table);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_ask_number(other, sql, &theirs, err);
-    rc = rc == DR_OK ? mt_ask_number(s, sql, &ours, err) : rc;
+    enum dr_code rc = mt_count_rows(other, table, &theirs, err);
+    rc = rc == DR_OK ? mt_count_rows(s, table, &ours, err) : rc;
     if (rc == DR_OK && ours > 0 && theirs == 0) {
         return dr_fail(err, DR_REFUSED,
                        "Manticore node %s keeps its copy of %s: it has %llu rows, the copy on %s "
@@ -134,7 +131,7 @@ static enum dr_code drop_copy(struct mt_store *s, const struct dr_manticore_comm
                        c->table, in->name);
     }
     if (rc == DR_OK && c->is_only_empty) {
-        rc = need_empty(s, c->table, a, err);
+        rc = need_empty(s, c->table, err);
     } else if (rc == DR_OK && c->node != NULL) {
         rc = need_other_copy(s, c->node, c->table, cluster, a, err);
     }

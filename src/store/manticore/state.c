@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a node has now: clusters by SHOW STATUS (there is no other list of them), tables by SHOW
- * CREATE TABLE, folders and addresses by SHOW SETTINGS. */
+ * CREATE TABLE or DESC, folders and addresses by SHOW SETTINGS. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "store/manticore/manticore_private.h"
 
 enum { PREFIX_BYTES = 8, SQL_BYTES = 512, COUNTERS = 6 };
+enum { MAJOR_MIN = 26, MINOR_MIN = 1 }; /* the first release with type='shard' */
 
 struct clusters {
     struct dr_arena *arena;
@@ -178,16 +180,63 @@ static enum dr_code note_shown(void *arg, const char *const *cell, const char *c
     return rc;
 }
 
+struct described {
+    struct dr_str columns;
+    bool has_agents;
+};
+
+static enum dr_code note_column(void *arg, const char *const *cell, const char *const *name,
+                                uint32_t count, struct dr_err *err)
+{
+    struct described *d = arg;
+    if (count < 2 || cell[0] == NULL || cell[1] == NULL) {
+        return dr_fail(err, DR_INTERNAL, "DESC returned a column without a name or type");
+    }
+    d->has_agents = strcasecmp(name[0], "Agent") == 0;
+    dr_str_addf(&d->columns, "%s %s,", cell[0], cell[1]);
+    return DR_OK;
+}
+
+/* SHOW CREATE TABLE is a syntax error for tables in "system". */
+static enum dr_code describe_shard(struct mt_store *s, const char *name, struct shown *shown,
+                                   struct dr_err *err)
+{
+    struct described d = {0};
+    struct mt_table *table = dr_arena_alloc(shown->arena, sizeof *table);
+    const char *sql = dr_arena_printf(shown->arena, "DESC %s", name);
+    if (table == NULL || sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    dr_str_init(&d.columns);
+    enum dr_code rc = mt_ask(s, sql, note_column, &d, err);
+    if (rc == DR_OK) {
+        *table =
+            (struct mt_table){.name = name,
+                              .columns = dr_arena_strdup(shown->arena, dr_str_text(&d.columns)),
+                              .options = "",
+                              .rest = "",
+                              .is_wrapper = d.has_agents};
+        shown->table = table;
+        rc = d.columns.is_short || table->columns == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_str_fini(&d.columns);
+    return rc;
+}
+
+static enum dr_code show_table(struct mt_store *s, const char *name, struct shown *shown,
+                               struct dr_err *err)
+{
+    const char *sql = dr_arena_printf(shown->arena, "SHOW CREATE TABLE `%s` OPTION force=1", name);
+    return sql == NULL ? dr_fail_nomem(err) : mt_ask(s, sql, note_shown, shown, err);
+}
+
 enum dr_code mt_table_read(struct mt_store *s, const char *table, struct dr_arena *a,
                            const struct mt_table **out, struct dr_err *err)
 {
     struct shown shown = {.arena = a};
-    bool is_system = strncmp(table, "system.", 7) == 0;
     *out = NULL;
-    /* Shards live in "system", what people use does not; only wrappers understand the option. */
-    char *sql =
-        dr_arena_printf(a, "SHOW CREATE TABLE %s%s", table, is_system ? "" : " OPTION force=1");
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_ask(s, sql, note_shown, &shown, err);
+    enum dr_code rc = strncmp(table, "system.", 7) == 0 ? describe_shard(s, table, &shown, err)
+                                                        : show_table(s, table, &shown, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         return DR_OK;
@@ -244,6 +293,64 @@ enum dr_code mt_settings(struct mt_store *s, struct dr_arena *a, const char **da
     }
     *binary = s->binary != NULL ? s->binary : t.binary;
     return rc == DR_OK && *binary == NULL ? dr_fail_nomem(err) : rc;
+}
+
+/* "host:9315-9325:replication" */
+static enum dr_code note_ports(void *arg, const char *const *cell, const char *const *name,
+                               uint32_t count, struct dr_err *err)
+{
+    uint32_t *ports = arg;
+    (void)name, (void)err;
+    if (count < 2 || cell[0] == NULL || strcmp(cell[0], "searchd.listen") != 0) {
+        return DR_OK;
+    }
+    for (const char *at = cell[1]; at != NULL; at = strchr(at, ':')) {
+        char *end = NULL;
+        at += *at == ':';
+        unsigned long first = strtoul(at, &end, 10);
+        unsigned long last = *end == '-' ? strtoul(end + 1, &end, 10) : 0;
+        if (first < last && last <= UINT16_MAX && strcmp(end, ":replication") == 0) {
+            *ports += (uint32_t)(last - first + 1);
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code mt_replication_ports(struct mt_store *s, uint32_t *out, struct dr_err *err)
+{
+    *out = 0;
+    return mt_ask(s, "SHOW SETTINGS", note_ports, out, err);
+}
+
+/* A build without a release number (0.0.0) is accepted. */
+static enum dr_code note_version(void *arg, const char *const *cell, const char *const *name,
+                                 uint32_t count, struct dr_err *err)
+{
+    const struct mt_store *s = arg;
+    const char *version = count < 2 || cell[1] == NULL ? "" : cell[1];
+    char *end = NULL;
+    (void)name;
+    unsigned long major = strtoul(version, &end, 10);
+    unsigned long minor = *end == '.' ? strtoul(end + 1, NULL, 10) : 0;
+    if (major == 0 || major > MAJOR_MIN || (major == MAJOR_MIN && minor >= MINOR_MIN)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_UNSUPPORTED,
+                   "Manticore node %s has version %.40s; upgrade it to %d.%d.0 or later", s->shown,
+                   version, MAJOR_MIN, MINOR_MIN);
+}
+
+enum dr_code mt_check_version(struct mt_store *s, struct dr_err *err)
+{
+    return mt_ask(s, "SHOW STATUS LIKE 'version'", note_version, s, err);
+}
+
+enum dr_code mt_count_rows(struct mt_store *s, const char *table, uint64_t *out, struct dr_err *err)
+{
+    char sql[SQL_BYTES];
+    const char *quote = dr_manticore_quote(table);
+    (void)snprintf(sql, sizeof sql, "SELECT count(*) FROM %s%s%s", quote, table, quote);
+    return mt_ask_number(s, sql, out, err);
 }
 
 static enum dr_code note_table(void *arg, const char *const *cell, const char *const *name,

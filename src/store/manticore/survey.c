@@ -89,7 +89,7 @@ static const char *shard_of(const char *name, const char *table)
 }
 
 static enum dr_code add_shards(struct mt_store *s, const char *table, const json_t *system_tables,
-                               struct dr_arena *a, json_t *into, struct dr_err *err)
+                               json_t *into, struct dr_err *err)
 {
     size_t i;
     json_t *name;
@@ -101,8 +101,7 @@ static enum dr_code add_shards(struct mt_store *s, const char *table, const json
         if (shard == NULL) {
             continue;
         }
-        char *sql = dr_arena_printf(a, "SELECT count(*) FROM %s", json_string_value(name));
-        rc = sql == NULL ? dr_fail_nomem(err) : mt_ask_number(s, sql, &rows, err);
+        rc = mt_count_rows(s, json_string_value(name), &rows, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -121,10 +120,14 @@ static enum dr_code gather(struct mt_store *s, const char *table, struct dr_aren
     struct mt_cluster *all = NULL;
     uint32_t count = 0;
     const char *data_dir, *binary;
-    enum dr_code rc = set(facts, "clusters", json_object(), err);
-    rc = rc == DR_OK ? set(facts, "tables", json_array(), err) : rc;
-    rc = rc == DR_OK ? set(facts, "system_tables", json_array(), err) : rc;
-    rc = rc == DR_OK ? set(facts, "shards", json_array(), err) : rc;
+    uint32_t ports = 0;
+    enum dr_code rc = mt_replication_ports(s, &ports, err);
+    if (rc == DR_OK &&
+        json_object_update_new(facts, json_pack("{s:{},s:[],s:[],s:[],s:I}", "clusters", "tables",
+                                                "system_tables", "shards", "replication_ports",
+                                                (json_int_t)ports)) != 0) {
+        return dr_fail_nomem(err);
+    }
     rc = rc == DR_OK ? mt_clusters_read(s, a, &all, &count, err) : rc;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         rc = add_cluster(json_object_get(facts, "clusters"), &all[i], err);
@@ -133,7 +136,7 @@ static enum dr_code gather(struct mt_store *s, const char *table, struct dr_aren
     rc = rc == DR_OK ? mt_table_names(s, false, json_object_get(facts, "tables"), err) : rc;
     rc = rc == DR_OK ? mt_table_names(s, true, system, err) : rc;
     if (rc == DR_OK && table != NULL) {
-        rc = add_shards(s, table, system, a, json_object_get(facts, "shards"), err);
+        rc = add_shards(s, table, system, json_object_get(facts, "shards"), err);
     }
     rc = rc == DR_OK ? mt_settings(s, a, &data_dir, &binary, err) : rc;
     rc = rc == DR_OK ? set(facts, "data_dir", json_string(data_dir), err) : rc;
@@ -149,6 +152,9 @@ enum dr_code mt_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     json_t *request = NULL, *facts = json_object();
     char *text = NULL;
     enum dr_code rc = dr_json_parse("request", spec, strlen(spec), &request, err);
+    if (rc == DR_OK) {
+        rc = mt_check_version(s, err);
+    }
     if (rc == DR_OK) {
         const char *table = json_string_value(json_object_get(request, "table"));
         rc = gather(s, table, survey->arena, facts, err);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads and compares table definitions. A node describes a table only by SHOW CREATE TABLE, and
+/* Reads and compares table definitions. A node describes a wrapper by SHOW CREATE TABLE, and
  * users write columns and options in the same language. */
 #include <stdlib.h>
 #include <string.h>
@@ -155,11 +155,12 @@ static bool next_column(const char **at, struct column *out)
     return true;
 }
 
-/* Names of types that say the same. */
+/* Names of types that say the same. DESC chooses "text" or "string" by the column's options. */
 static bool types_equal(const struct column *a, const struct column *b)
 {
-    static const char *const same[][2] = {
-        {"integer", "int"}, {"uint", "int"}, {"mva", "multi"}, {"mva64", "multi64"}};
+    static const char *const same[][2] = {{"integer", "int"}, {"uint", "int"},
+                                          {"bit", "int"},     {"text", "string"},
+                                          {"mva", "multi"},   {"mva64", "multi64"}};
     const char *name[2] = {a->type, b->type};
     size_t bytes[2] = {a->type_bytes, b->type_bytes};
     for (size_t side = 0; side < 2; side++) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Commands that wait until something is so. Each waits a little and then says DR_BUSY: the queue
- * asks again. */
+/* Commands that wait until something is so. Each waits a little and then says DR_BUSY or DR_BRAKED:
+ * the queue asks again. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,7 +8,9 @@
 #include "base/clock.h"
 #include "store/manticore/manticore_private.h"
 
-enum { WAIT_MS = 2000, STEP_MS = 20 };
+enum { WAIT_MS = 2000, STEP_MS = 20, TURN_STEP_MS = 100 };
+
+static const char list_sessions[] = "SELECT * FROM @@system.sessions LIMIT 100000";
 
 enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticore_command *c,
                             struct dr_arena *a, struct dr_err *err)
@@ -79,6 +81,15 @@ static const char *cell_of(const char *const *cell, const char *const *name, uin
     return "";
 }
 
+/* "" for a session that waits for its client: it has ended its statement. */
+static const char *running_statement(const char *const *cell, const char *const *name,
+                                     uint32_t count)
+{
+    const char *state = cell_of(cell, name, count, "state");
+    bool is_idle = strcasestr(state, "idle") != NULL || strcasestr(state, "net_") != NULL;
+    return is_idle ? "" : cell_of(cell, name, count, "last cmd");
+}
+
 /* "0.000123", "573us", "4ms" or "2s". */
 static double seconds_of(const char *text)
 {
@@ -95,11 +106,8 @@ static enum dr_code note_session(void *arg, const char *const *cell, const char 
                                  uint32_t count, struct dr_err *err)
 {
     struct sessions *all = arg;
-    const char *state = cell_of(cell, name, count, "state");
-    const char *text = cell_of(cell, name, count, "last cmd");
-    /* A session that waits for its client has ended its statement. */
-    bool is_idle = strcasestr(state, "idle") != NULL || strcasestr(state, "net_") != NULL;
-    if (is_idle || !names_table(text, all->table)) {
+    const char *text = running_statement(cell, name, count);
+    if (!names_table(text, all->table)) {
         return DR_OK;
     }
     if (all->count == all->room) {
@@ -128,7 +136,7 @@ static enum dr_code read_sessions(struct mt_store *s, const char *table, struct 
                                   struct sessions *out, struct dr_err *err)
 {
     *out = (struct sessions){.arena = a, .table = table};
-    return mt_ask(s, "SELECT * FROM @@system.sessions LIMIT 100000", note_session, out, err);
+    return mt_ask(s, list_sessions, note_session, out, err);
 }
 
 /* Is this very statement still running? The same text with less time behind it is a later one. */
@@ -169,4 +177,36 @@ enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_comman
         }
     }
     return rc;
+}
+
+/* --- statements that change a cluster --- */
+
+static enum dr_code note_cluster_change(void *arg, const char *const *cell, const char *const *name,
+                                        uint32_t count, struct dr_err *err)
+{
+    static const char *const changes[] = {"CREATE CLUSTER ", "JOIN CLUSTER ", "ALTER CLUSTER ",
+                                          "EXIT CLUSTER ", "DELETE CLUSTER "};
+    const struct mt_store *s = arg;
+    const char *text = running_statement(cell, name, count);
+    for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
+        if (strncasecmp(text, changes[i], strlen(changes[i])) == 0) {
+            return dr_fail(err, DR_BRAKED, "Manticore node %s is still running %.120s", s->shown,
+                           text);
+        }
+    }
+    return DR_OK;
+}
+
+/* Such a statement goes on after its client has left, and only the sessions show it. */
+enum dr_code mt_wait_turn(struct mt_store *s, struct dr_err *err)
+{
+    dr_mono_ms end = dr_mono_now() + WAIT_MS;
+    for (;;) {
+        enum dr_code rc = mt_ask(s, list_sessions, note_cluster_change, s, err);
+        if (rc != DR_BRAKED || dr_mono_now() >= end) {
+            return rc;
+        }
+        dr_err_clear(err);
+        (void)dr_wait_ms(TURN_STEP_MS, NULL, NULL);
+    }
 }

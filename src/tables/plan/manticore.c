@@ -13,6 +13,8 @@
 #include "tables/plan/manticore_private.h"
 #include "tables/record.h"
 
+enum { PORTS_PER_CLUSTER = 2 };
+
 /* The stages of a creation, and of a rebalance or drop. */
 enum { MAKE_CLUSTER = 1, MAKE_COPIES, MAKE_ATTACH, MAKE_WRAPPER, MAKE_READY };
 enum {
@@ -81,37 +83,45 @@ static const char *withdraw(struct tp_planner *p)
 
 /* --- steps of several plans --- */
 
-/* Members join one after another: two at once, or one while a table is added, confuse a cluster. */
+/* Steps that change clusters run, and are undone, one after another: at once they can deadlock the
+ * nodes, even if the clusters differ. `last` is the previous such step, or 0. */
 static void add_in_turn(struct tp_planner *p, int64_t *last, struct dr_plan_step step)
 {
-    int64_t joined = tp_add_after(p, *last, step);
-    dr_plan_undo_after(p->plan, *last, joined);
-    *last = joined;
+    int64_t added = tp_add_after(p, *last, step);
+    if (step.rollback_query != NULL) {
+        dr_plan_undo_after(p->plan, *last, added);
+    }
+    *last = added;
 }
 
-static int64_t add_cluster(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node)
+static void add_cluster(struct tp_planner *p, int64_t *last, uint32_t stage, uint32_t shard,
+                        uint32_t node)
 {
     const char *name = p->node[node].name;
-    return tp_add_command(p, stage, name, on_cluster(p, DR_MC_CREATE_CLUSTER, shard),
-                          on_cluster(p, DR_MC_DELETE_CLUSTER, shard),
-                          tp_text(p, "make cluster %s on %s", mc_cluster_of(p, shard), name));
+    add_in_turn(p, last,
+                tp_step(stage, name, on_cluster(p, DR_MC_CREATE_CLUSTER, shard),
+                        on_cluster(p, DR_MC_DELETE_CLUSTER, shard),
+                        tp_text(p, "make cluster %s on %s", mc_cluster_of(p, shard), name)));
 }
 
-static void add_cluster_removal(struct tp_planner *p, uint32_t stage, uint32_t shard)
+static void add_cluster_removal(struct tp_planner *p, int64_t *last, uint32_t stage, uint32_t shard)
 {
-    tp_add_command(p, stage, p->node[p->to.holder[shard][0]].name,
-                   on_cluster(p, DR_MC_DELETE_CLUSTER, shard), NULL,
-                   tp_text(p, "remove cluster %s", mc_cluster_of(p, shard)));
+    add_in_turn(p, last,
+                tp_step(stage, p->node[p->to.holder[shard][0]].name,
+                        on_cluster(p, DR_MC_DELETE_CLUSTER, shard), NULL,
+                        tp_text(p, "remove cluster %s", mc_cluster_of(p, shard))));
 }
 
-static void add_attach(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node)
+static void add_attach(struct tp_planner *p, int64_t *last, uint32_t stage, uint32_t shard,
+                       uint32_t node)
 {
     const char *cluster = mc_cluster_of(p, shard);
     const char *table = mc_table_of(p, shard);
-    tp_add_command(p, stage, p->node[node].name,
-                   COMMAND(p, .verb = DR_MC_ALTER_ADD, .cluster = cluster, .table = table),
-                   COMMAND(p, .verb = DR_MC_ALTER_DROP, .cluster = cluster, .table = table),
-                   tp_text(p, "replicate %s in cluster %s", table, cluster));
+    add_in_turn(p, last,
+                tp_step(stage, p->node[node].name,
+                        COMMAND(p, .verb = DR_MC_ALTER_ADD, .cluster = cluster, .table = table),
+                        COMMAND(p, .verb = DR_MC_ALTER_DROP, .cluster = cluster, .table = table),
+                        tp_text(p, "replicate %s in cluster %s", table, cluster)));
 }
 
 /* What would be made on these nodes must not exist: nothing on a node says whose it is. */
@@ -138,6 +148,36 @@ static enum dr_code check_free(struct tp_planner *p, uint32_t shard, const uint3
     return DR_OK;
 }
 
+/* How many clusters this plan makes the node create or join. */
+static size_t count_new_clusters(const struct tp_planner *p, uint32_t node)
+{
+    size_t count = 0;
+    bool is_create = p->job->what == DR_TABLE_CREATE;
+    for (uint32_t s = 0; s < p->to.shard_count; s++) {
+        bool held = !is_create && tp_holds(&p->from, s, node);
+        bool holds = tp_holds(&p->to, s, node);
+        count += mc_has_groups(p) ? holds && !held : !is_create && holds != held;
+    }
+    return count;
+}
+
+static enum dr_code check_ports(const struct tp_planner *p, struct dr_err *err)
+{
+    for (uint32_t n = 0; n < p->node_count; n++) {
+        const json_t *facts = p->node[n].manticore;
+        size_t ports = (size_t)json_integer_value(json_object_get(facts, "replication_ports"));
+        size_t added = count_new_clusters(p, n);
+        size_t clusters = added + json_object_size(json_object_get(facts, "clusters"));
+        if (ports > 0 && added > 0 && clusters * PORTS_PER_CLUSTER > ports) {
+            return dr_fail(err, DR_REFUSED,
+                           "node %s needs %zu replication ports for %zu clusters and has %zu; "
+                           "widen its \"listen = HOST:FIRST-LAST:replication\" and restart it",
+                           p->node[n].name, clusters * PORTS_PER_CLUSTER, clusters, ports);
+        }
+    }
+    return DR_OK;
+}
+
 /* --- create --- */
 
 static enum dr_code check_create(struct tp_planner *p, struct dr_err *err)
@@ -152,7 +192,7 @@ static enum dr_code check_create(struct tp_planner *p, struct dr_err *err)
     for (uint32_t s = 0; rc == DR_OK && s < p->to.shard_count; s++) {
         rc = check_free(p, s, p->to.holder[s], p->to.count[s], err);
     }
-    return rc;
+    return rc == DR_OK ? check_ports(p, err) : rc;
 }
 
 /* The lowest holder makes the cluster and the table; the others join it. */
@@ -165,8 +205,7 @@ static uint32_t founder_of(const struct tp_planner *p, uint32_t shard)
     return lowest;
 }
 
-/* `last` is the step that made the cluster. */
-static void add_copies(struct tp_planner *p, uint32_t shard, int64_t last)
+static void add_copies(struct tp_planner *p, int64_t *last, uint32_t shard)
 {
     uint32_t founder = founder_of(p, shard);
     const char *cluster = mc_cluster_of(p, shard);
@@ -176,7 +215,7 @@ static void add_copies(struct tp_planner *p, uint32_t shard, int64_t last)
     for (uint32_t n = founder + 1; n < p->node_count; n++) {
         const char *node = p->node[n].name;
         if (tp_holds(&p->to, shard, n)) {
-            add_in_turn(p, &last,
+            add_in_turn(p, last,
                         tp_step(MAKE_COPIES, node, join(p, shard, founder), undo,
                                 tp_text(p, "join cluster %s on %s", cluster, node)));
         }
@@ -190,20 +229,20 @@ static void add_copies(struct tp_planner *p, uint32_t shard, int64_t last)
 
 static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
 {
-    int64_t *made = dr_plan_alloc(p->plan, p->to.shard_count * sizeof *made);
-    enum dr_code rc = made == NULL ? dr_fail_nomem(err) : check_create(p, err);
+    int64_t last = 0;
+    enum dr_code rc = check_create(p, err);
     if (rc != DR_OK) {
         return rc;
     }
     tp_add_first(p);
     for (uint32_t s = 0; mc_has_groups(p) && s < p->to.shard_count; s++) {
-        made[s] = add_cluster(p, MAKE_CLUSTER, s, founder_of(p, s));
+        add_cluster(p, &last, MAKE_CLUSTER, s, founder_of(p, s));
     }
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        add_copies(p, s, made[s]);
+        add_copies(p, &last, s);
     }
     for (uint32_t s = 0; mc_has_groups(p) && s < p->to.shard_count; s++) {
-        add_attach(p, MAKE_ATTACH, s, founder_of(p, s));
+        add_attach(p, &last, MAKE_ATTACH, s, founder_of(p, s));
     }
     for (uint32_t n = 0; n < p->node_count; n++) {
         tp_add_command(p, MAKE_WRAPPER, p->node[n].name,
@@ -225,6 +264,7 @@ struct move {
     uint32_t source; /* a holder that stays, else the first that answers: it has every row */
     uint32_t keeper; /* the first holder afterwards */
     const char *table, *cluster;
+    int64_t *last; /* for add_in_turn, shared by the moves of a stage */
 };
 
 static uint32_t source_of(const struct tp_planner *p, uint32_t shard)
@@ -240,6 +280,7 @@ static uint32_t source_of(const struct tp_planner *p, uint32_t shard)
 static void for_each_move(struct tp_planner *p,
                           void (*add)(struct tp_planner *p, const struct move *m))
 {
+    int64_t last = 0;
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         if (tp_is_moved(p, s)) {
             const struct move m = {.shard = s,
@@ -247,7 +288,8 @@ static void for_each_move(struct tp_planner *p,
                                    .source = source_of(p, s),
                                    .keeper = p->to.holder[s][0],
                                    .table = mc_table_of(p, s),
-                                   .cluster = mc_cluster_of(p, s)};
+                                   .cluster = mc_cluster_of(p, s),
+                                   .last = &last};
             add(p, &m);
         }
     }
@@ -285,23 +327,22 @@ static void add_survivors(struct tp_planner *p, const struct move *m)
 static void add_temporary_cluster(struct tp_planner *p, const struct move *m)
 {
     if (m->change.fresh.count > 0) {
-        add_cluster(p, MOVE_PREPARE, m->shard, m->source);
+        add_cluster(p, m->last, MOVE_PREPARE, m->shard, m->source);
     }
 }
 
 static void add_temporary_attach(struct tp_planner *p, const struct move *m)
 {
     if (m->change.fresh.count > 0) {
-        add_attach(p, MOVE_ATTACH, m->shard, m->source);
+        add_attach(p, m->last, MOVE_ATTACH, m->shard, m->source);
     }
 }
 
 static void add_joins(struct tp_planner *p, const struct move *m)
 {
-    int64_t last = 0;
     for (uint32_t i = 0; i < m->change.fresh.count; i++) {
         const char *node = p->node[m->change.fresh.node[i]].name;
-        add_in_turn(p, &last,
+        add_in_turn(p, m->last,
                     tp_step(MOVE_JOIN, node, join(p, m->shard, m->source),
                             leave(p, m->shard, m->source),
                             tp_text(p, "copy %s from %s to %s by joining cluster %s", m->table,
@@ -366,23 +407,25 @@ static void add_leaves(struct tp_planner *p, const struct move *m)
 {
     for (uint32_t i = 0; i < m->change.leaving.count; i++) {
         const char *node = p->node[m->change.leaving.node[i]].name;
-        tp_add_command(
-            p, MOVE_LEAVE, node, leave(p, m->shard, m->keeper), NULL,
-            tp_text(p, "drop %s on %s, which %s has", m->table, node, p->node[m->keeper].name));
+        add_in_turn(p, m->last,
+                    tp_step(MOVE_LEAVE, node, leave(p, m->shard, m->keeper), NULL,
+                            tp_text(p, "drop %s on %s, which %s has", m->table, node,
+                                    p->node[m->keeper].name)));
     }
 }
 
 static void add_tidy(struct tp_planner *p, const struct move *m)
 {
     if (!mc_has_groups(p)) {
-        add_cluster_removal(p, MOVE_TIDY, m->shard);
+        add_cluster_removal(p, m->last, MOVE_TIDY, m->shard);
         return;
     }
     for (uint32_t i = 0; i < m->change.dead.count; i++) {
         uint32_t dead = m->change.dead.node[i];
-        tp_add_command(p, MOVE_TIDY, p->node[m->keeper].name,
-                       on_cluster(p, DR_MC_ALTER_UPDATE, m->shard), NULL,
-                       tp_text(p, "forget %s in cluster %s", p->node[dead].name, m->cluster));
+        add_in_turn(p, m->last,
+                    tp_step(MOVE_TIDY, p->node[m->keeper].name,
+                            on_cluster(p, DR_MC_ALTER_UPDATE, m->shard), NULL,
+                            tp_text(p, "forget %s in cluster %s", p->node[dead].name, m->cluster)));
         tp_add_give_up(p, MOVE_TIDY, m->shard, dead,
                        both(p, withdraw(p), leave(p, m->shard, m->keeper)));
     }
@@ -398,6 +441,10 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
             return rc;
         }
         has_replaced |= c.leaving.count > 0;
+    }
+    enum dr_code rc = check_ports(p, err);
+    if (rc != DR_OK) {
+        return rc;
     }
     tp_add_first(p);
     if (mc_has_groups(p)) {
@@ -430,6 +477,7 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
 
 static void plan_drop(struct tp_planner *p)
 {
+    int64_t last = 0;
     tp_add_first(p);
     for (uint32_t n = 0; n < p->node_count; n++) {
         tp_add_command(p, MOVE_WRAPPER, p->node[n].name, withdraw(p), publish(p, &p->from, n),
@@ -437,7 +485,7 @@ static void plan_drop(struct tp_planner *p)
     }
     tp_add_hold(p, MOVE_HOLD, "hold the tables");
     for (uint32_t s = 0; mc_has_groups(p) && s < p->from.shard_count; s++) {
-        add_cluster_removal(p, MOVE_LEAVE, s);
+        add_cluster_removal(p, &last, MOVE_LEAVE, s);
     }
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         const char *drop = COMMAND(p, .verb = DR_MC_DROP_SHARD, .table = mc_table_of(p, s));
@@ -446,8 +494,10 @@ static void plan_drop(struct tp_planner *p)
         }
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
             const char *node = p->node[p->from.holder[s][i]].name;
-            tp_add_command(p, MOVE_TIDY, node, drop, NULL,
-                           tp_text(p, "drop %s on %s with its rows", mc_table_of(p, s), node));
+            add_in_turn(
+                p, &last,
+                tp_step(MOVE_TIDY, node, drop, NULL,
+                        tp_text(p, "drop %s on %s with its rows", mc_table_of(p, s), node)));
         }
     }
     tp_add_last(p, MOVE_END);

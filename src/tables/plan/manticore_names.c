@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/url.h"
 #include "tables/plan/manticore_private.h"
 
-enum { BINARY_PORT = 9312, TEMP_HEX_OF_OPERATION = 5 };
+enum { BINARY_PORT = 9312, TEMP_HEX_OF_OPERATION = 5, CLUSTER_BYTES_MAX = 32 };
 
 bool mc_has_groups(const struct tp_planner *p)
 {
@@ -100,27 +101,57 @@ const char *mc_address(struct tp_planner *p, uint32_t node, bool is_binary)
     return tp_text(p, "%.*s:%d", (int)host.len, host.at, BINARY_PORT);
 }
 
+/* Nodes keep names in lower case, but do not convert those that a wrapper lists. */
+static const char *lower_case(struct tp_planner *p, const char *name)
+{
+    struct dr_str out;
+    dr_str_init(&out);
+    for (; *name != '\0'; name++) {
+        dr_str_addc(&out, (char)tolower((unsigned char)*name));
+    }
+    return dr_plan_take_text(p->plan, &out);
+}
+
+/* Named like the shard, shortened with a hash where needed. An existing cluster keeps its name. */
+static const char *lasting_cluster(struct tp_planner *p, uint32_t shard)
+{
+    const char *name = tp_shard_name(p, shard);
+    for (uint32_t n = 0; n < p->node_count; n++) {
+        if (json_object_get(json_object_get(p->node[n].manticore, "clusters"), name) != NULL) {
+            return name;
+        }
+    }
+    name = lower_case(p, name);
+    if (strlen(name) <= CLUSTER_BYTES_MAX) {
+        return name;
+    }
+    return tp_text(p, "%.17s_%08" PRIx32 "_s%" PRIu32, name,
+                   (uint32_t)dr_fnv1a(DR_FNV_START, name, strlen(name)), shard);
+}
+
 const char *mc_table_of(struct tp_planner *p, uint32_t shard)
 {
-    return tp_text(p, "system.%s_s%" PRIu32, p->table, shard);
+    return tp_text(p, "system.%s_s%" PRIu32, lower_case(p, p->table), shard);
 }
 
 /* The shard's own cluster, or, with rf 1, that of this move. The temporary name tells the second it
- * was made in. */
+ * was made in, and the table if there is room. */
 const char *mc_cluster_of(struct tp_planner *p, uint32_t shard)
 {
     char hex[TEMP_HEX_OF_OPERATION + 1] = "00000";
     size_t n = 0;
     if (mc_has_groups(p)) {
-        return tp_shard_name(p, shard);
+        return lasting_cluster(p, shard);
     }
     for (const char *c = p->operation; *c != '\0' && n < TEMP_HEX_OF_OPERATION; c++) {
         if (isxdigit((unsigned char)*c)) {
             hex[n++] = (char)tolower((unsigned char)*c);
         }
     }
-    return tp_text(p, "temp_move_%s_s%" PRIu32 "_%08" PRIx32 "%s", p->table, shard,
-                   (uint32_t)(p->now / 1000), hex);
+    const char *tail =
+        tp_text(p, "s%" PRIu32 "_%08" PRIx32 "%s", shard, (uint32_t)(p->now / 1000), hex);
+    const char *name = tp_text(p, "temp_move_%s_%s", lower_case(p, p->table), tail);
+    return strlen(name) <= CLUSTER_BYTES_MAX ? name : tp_text(p, "temp_move_%s", tail);
 }
 
 /* --- the wrapper --- */
@@ -146,7 +177,7 @@ static const char *clause(struct tp_planner *p, const struct dr_layout_plan *lay
                 dr_str_addf(&out, "%s%s:%s", seen++ > 0 ? "|" : "", at, table);
             }
         }
-        dr_str_addf(&out, "%s'", mc_has_groups(p) ? "[retry_count=2,ha_strategy=noerrors]" : "");
+        dr_str_addf(&out, "%s'", mc_has_groups(p) ? "[retry_count=2,ha_strategy=nodeads]" : "");
     }
     return dr_plan_take_text(p->plan, &out);
 }
