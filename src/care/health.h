@@ -36,7 +36,7 @@ struct dr_finding {
     char type[32]; /* "stuck_operations" "failed_operations" "rollback_failures" "quarantine"
                       "orphaned_resources" "high_queue_depth" "dead_workers" "owner_missing"
                       "unreachable_nodes" "under_replicated" "table_mismatch" "cleanup_failing"
-                      "locked_tables" */
+                      "locked_tables" "non_primary_clusters" */
     bool is_issue; /* else a warning */
     uint64_t count;
     json_t *details;  /* array: what exactly; owned */

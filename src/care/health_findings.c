@@ -75,6 +75,9 @@ enum dr_code dr_findings_of_tables(struct dr_queue *q, const struct dr_context *
          "finishes it, drover rollback OPERATION takes it back"},
         {"table_mismatch", true, json_array_size(h.missing), h.missing,
          "look at the node first; a table without a lost shard's other copies needs a restore"},
+        {"non_primary_clusters", true, json_array_size(h.clusters), h.clusters,
+         "drover health --recover revives the survivor of a crashed pair; otherwise bring the "
+         "members back, or restart the cluster from its newest copy"},
         {"under_replicated", false, json_array_size(h.few), h.few,
          "bring the missing nodes back, or rebalance the table without them"},
         {"orphaned_resources", false, r->orphans, h.orphans,
@@ -104,10 +107,10 @@ void dr_health_report_fini(struct dr_health_report *r)
  */
 
 static const char *const all_types[] = {
-    "stuck_operations",   "failed_operations", "rollback_failures", "quarantine",
-    "orphaned_resources", "high_queue_depth",  "dead_workers",      "owner_missing",
-    "unreachable_nodes",  "under_replicated",  "table_mismatch",    "cleanup_failing",
-    "locked_tables",
+    "stuck_operations",   "failed_operations",    "rollback_failures", "quarantine",
+    "orphaned_resources", "high_queue_depth",     "dead_workers",      "owner_missing",
+    "unreachable_nodes",  "under_replicated",     "table_mismatch",    "cleanup_failing",
+    "locked_tables",      "non_primary_clusters",
 };
 
 static const struct dr_finding *find_type(const struct dr_health_report *r, const char *type)

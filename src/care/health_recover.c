@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/operation/steer.h"
+#include "tables/health/health.h"
 
 enum { RETRIES_MAX = 3, STEPS_MAX = 256 };
 
@@ -205,15 +206,27 @@ static enum dr_code clean(struct recovery *v, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code revive(struct recovery *v, const struct dr_finding *f, struct dr_err *err)
+{
+    size_t before = json_array_size(v->recovered);
+    enum dr_code rc = dr_table_revive_clusters(v->queue, v->context, v->recovered, v->failed, err);
+    size_t count = json_array_size(v->recovered) - before;
+    if (rc == DR_OK && count > 0) {
+        rc = act(v, "clusters were made primary again", err);
+    }
+    return rc == DR_OK && count < f->count ? ask_person(v, f->type, f->advice, err) : rc;
+}
+
 /* What a finding of this type is answered with. */
 static const struct answer {
     const char *type;
-    enum { HEAL_OPS, CLEAN, SWEEP, TELL } how;
+    enum { HEAL_OPS, CLEAN, SWEEP, REVIVE, TELL } how;
 } answers[] = {
-    {"failed_operations", HEAL_OPS}, {"rollback_failures", HEAL_OPS}, {"quarantine", HEAL_OPS},
-    {"orphaned_resources", CLEAN},   {"cleanup_failing", CLEAN},      {"dead_workers", SWEEP},
-    {"stuck_operations", TELL},      {"owner_missing", TELL},         {"table_mismatch", TELL},
-    {"under_replicated", TELL},      {"unreachable_nodes", TELL},     {"high_queue_depth", TELL},
+    {"failed_operations", HEAL_OPS},  {"rollback_failures", HEAL_OPS}, {"quarantine", HEAL_OPS},
+    {"orphaned_resources", CLEAN},    {"cleanup_failing", CLEAN},      {"dead_workers", SWEEP},
+    {"stuck_operations", TELL},       {"owner_missing", TELL},         {"table_mismatch", TELL},
+    {"under_replicated", TELL},       {"unreachable_nodes", TELL},     {"high_queue_depth", TELL},
+    {"non_primary_clusters", REVIVE},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,
@@ -234,6 +247,9 @@ static enum dr_code answer_all(struct recovery *v, const struct dr_health_report
             case CLEAN:
                 rc = is_clean ? DR_OK : clean(v, err);
                 is_clean = true;
+                break;
+            case REVIVE:
+                rc = revive(v, f, err);
                 break;
             case SWEEP:
                 break;

@@ -26,7 +26,7 @@ LONG = {f"{name} rf {rf}" for name, rfs in {
     "drop and undo": (3,), "roll back after the switch": (3,), "add a node": (3,), "remove a node": (3,),
     "there and back again": (1,), "a creation that fails": (1,), "pause and resume": (1,), "stop": (2,),
     "stop --now": (1,), "roll back before the switch": (1,), "the new node killed": (2,), "an old node killed": (1,),
-    "a node killed in a rollback": (1,), "give up a dead node": (3,)}.items() for rf in rfs}
+    "a node killed in a rollback": (1,), "give up a dead node": (3,)}.items() for rf in rfs} | {"long join"}
 SLOW_JOIN = f"delay={DELAY_MS}:1:^JOIN CLUSTER"
 
 
@@ -84,7 +84,9 @@ def two_tables(case):
 
 
 def unusual_name(case, name, rf):
-    case.drover.must(*case.create_args(1, rf, (1, 2), table=name))
+    args = case.create_args(1, rf, (1, 2), table=name)
+    args[args.index("--columns") + 1] += ", `order` int"
+    case.drover.must(*args)
     case.node(1).ask(f"INSERT INTO `{name}` (id, v) VALUES (7, 'seven')")
     case.drover.must("table", "rebalance", name, "--add", case.node(3).option, "--remove", "n1", "--hold", "0s",
                      "--yes", "--quiet")
@@ -231,6 +233,23 @@ def what_health_sees(case):
     holder.ask(f"DELETE CLUSTER {left}")
     code, out = case.drover.run(*case.rebalance_args("--give-up", "1s", add=(4,), remove=(holder.number,)))
     must(code not in (DONE,), f"moved what is not there: exit {code}: {out[-300:]}")
+
+
+def recover_after_a_crash(case, rf):
+    """The survivor of two goes on. The survivor of three may have missed writes, and does not."""
+    case.create(1, rf, range(1, rf + 1)).fill()
+    for node in case.nodes.all[1:rf]:
+        node.die()
+    case.until(lambda: case.node(1).clusters()["users_s0"]["status"] == "non-primary")
+    code, out = case.drover.run("health")
+    must(code == UNHEALTHY and "non_primary_clusters" in out, f"exit {code}: {out[-400:]}")
+    _, out = case.drover.run("health", "--recover")
+    must(case.met("pc.bootstrap") == (rf == 2), f"recovery: {out[-600:]}")
+    if rf == 2:
+        case.node(1).ask("INSERT INTO users (id, v) VALUES (999, 'alone')")
+        case.base[999] = "alone"
+        case.node(2).start()
+        case.check_all()
 
 
 def most_are_dead(case):
@@ -438,6 +457,8 @@ def cases(is_real):
     out["give up two dead nodes"] = give_up_two_dead_nodes
     out["name: reserved, with a capital"] = lambda c: unusual_name(c, "Select", 1)
     out["name: long"] = lambda c: unusual_name(c, "Long" * 10, 2)
+    out["recover rf 2"] = lambda c: recover_after_a_crash(c, 2)
+    out["recover rf 3"] = lambda c: recover_after_a_crash(c, 3)
     out["unfit nodes"] = unfit_nodes
     out["long join"] = lambda c: long_join(c, False)
     out["long join undone"] = lambda c: long_join(c, True)

@@ -362,6 +362,9 @@ static void a_dead_node_is_replaced_and_cleaned_later(void **state)
     must_sql(n, 1, "INSERT INTO users (id, name) VALUES (1, 'a')");
     nodes_tell(n, "crash", 0, "");
     FAILS(DR_UNREACHABLE, "connect", n, 0, "DELETE CLUSTER users_s0");
+    wait_status(n, 1, "non-primary");
+    FAILS(DR_REFUSED, "may still be running", n, 1,
+          "{\"manticore\":\"bootstrap\",\"cluster\":\"users_s0\",\"node\":\"%s\"}", n->sql[2]);
     char heal[512];
     (void)snprintf(heal, sizeof heal,
                    "SET CLUSTER users_s0 GLOBAL 'pc.bootstrap' = 1\n{\"manticore\":\"wait-synced\","

@@ -256,6 +256,13 @@ static enum dr_code bootstrap(struct mt_store *s, const struct dr_manticore_comm
     if (rc != DR_OK || strcmp(there->status, "primary") == 0) {
         return rc;
     }
+    /* A peer that is only cut off could be made primary later, without the writes made here. */
+    if (c->node != NULL && !mt_is_stopped(s, c->node)) {
+        return dr_fail(err, DR_REFUSED,
+                       "Manticore node %s may still be running; bring it back, or give it up with "
+                       "drover table rebalance --remove",
+                       c->node);
+    }
     return strcmp(there->status, "recovery-required") == 0 ? fail_state(s, there, err)
                                                            : mt_send(s, c, a, err);
 }

@@ -3,10 +3,13 @@
  * sent: Manticore speaks MySQL's protocol but knows little of its session. */
 #include <errmsg.h>
 #include <errno.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
 
 #include "base/fault.h"
 #include "base/url.h"
@@ -196,6 +199,41 @@ enum dr_code mt_open_other(const struct mt_store *s, const char *address, struct
     }
     dr_str_fini(&url);
     return rc;
+}
+
+static bool refuses_connections(const struct addrinfo *at, unsigned wait_s)
+{
+    const struct timeval limit = {.tv_sec = wait_s};
+    int fd = socket(at->ai_family, at->ai_socktype | SOCK_CLOEXEC, at->ai_protocol);
+    if (fd < 0) {
+        return false;
+    }
+    bool is_refused = setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) == 0 &&
+                      connect(fd, at->ai_addr, at->ai_addrlen) != 0 && errno == ECONNREFUSED;
+    (void)close(fd);
+    return is_refused;
+}
+
+/* libmariadb has one error number for all failures to connect. */
+bool mt_is_stopped(const struct mt_store *s, const char *address)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    struct addrinfo *list = NULL;
+    struct mt_store other = {0};
+    char port[16];
+    if (parse_host(&other, (struct dr_url_part){address, strlen(address)}, NULL) != DR_OK) {
+        return false;
+    }
+    (void)snprintf(port, sizeof port, "%u", other.port);
+    bool is_stopped = getaddrinfo(other.host, port, &hints, &list) == 0;
+    for (const struct addrinfo *at = list; is_stopped && at != NULL; at = at->ai_next) {
+        is_stopped = refuses_connections(at, s->connect_s);
+    }
+    if (list != NULL) {
+        freeaddrinfo(list);
+    }
+    dr_free(other.host);
+    return is_stopped;
 }
 
 /* --- statements --------------------------------------------------------------------------------

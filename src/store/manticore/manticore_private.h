@@ -66,6 +66,9 @@ DR_MUST enum dr_code mt_open(const char *url, struct mt_store **out, struct dr_e
 /* Another node with this one's user and password. "host:port". */
 DR_MUST enum dr_code mt_open_other(const struct mt_store *s, const char *address,
                                    struct mt_store **out, struct dr_err *err);
+/* True when the host at "host:port" refuses connections: its daemon has stopped, and is not just
+ * slow or cut off. */
+bool mt_is_stopped(const struct mt_store *s, const char *address);
 void mt_close(struct mt_store *s); /* accepts NULL */
 
 /* Called per row. cell[i] is NULL for NULL. */

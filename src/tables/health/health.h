@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares the nodes of sharded tables with the catalog and the queue, and removes what belongs to
- * nobody. Both functions block for the nodes, and find nothing without a context or a catalog. */
+ * nobody. The functions block for the nodes, and find nothing without a context or a catalog. */
 #ifndef DR_TABLES_HEALTH_HEALTH_H
 #define DR_TABLES_HEALTH_HEALTH_H
 
@@ -10,10 +10,11 @@
 /* Arrays of details for a report, without secrets. They are the caller's; NULL: memory was short.
  */
 struct dr_table_health {
-    json_t *silent;  /* nodes that did not answer */
-    json_t *missing; /* the catalog says that it is there, the node or the queue that it is not */
-    json_t *few;     /* shards with fewer live copies than there should be */
-    json_t *locked;  /* tables that a stopped operation holds */
+    json_t *silent;   /* nodes that did not answer */
+    json_t *missing;  /* the catalog says that it is there, the node or the queue that it is not */
+    json_t *few;      /* shards with fewer live copies than there should be */
+    json_t *locked;   /* tables that a stopped operation holds */
+    json_t *clusters; /* copies on Manticore that are not in a primary cluster */
     json_t *orphans;
     bool is_catalog_silent; /* why the look failed; the only field set then */
 };
@@ -21,6 +22,11 @@ struct dr_table_health {
 DR_MUST enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *context,
                                           uint32_t wait_ms, struct dr_table_health *out,
                                           struct dr_err *err);
+
+/* Makes Manticore clusters primary where that cannot lose a write. Appends a text for each to
+ * `revived`, or {"what", "error"} to `failed`. */
+DR_MUST enum dr_code dr_table_revive_clusters(struct dr_queue *q, const struct dr_context *context,
+                                              json_t *revived, json_t *failed, struct dr_err *err);
 
 struct dr_table_sweep {
     struct dr_queue *queue;

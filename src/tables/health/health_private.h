@@ -15,7 +15,7 @@ struct dr_seen {
     json_t *tables; /* of the catalog; with URLs */
     /* {"name","url","engine","answered","why","records":[{"name","table","owner","operation",
      * "role","created_at","exists"}],"owners":{uuid: catalog},
-     * "clusters":[names],"system_tables":[names]} */
+     * "clusters":[names],"cluster_states":{name: as surveyed},"system_tables":[names]} */
     json_t *nodes;
     /* uuids of table operations in the queue that are not over: uuid -> number of the operation */
     json_t *busy;
@@ -36,5 +36,8 @@ DR_MUST enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t
 DR_MUST enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err);
 /* Is this shard there, in use, and of this table? */
 bool dr_node_has_shard(const json_t *node, const json_t *table, const char *shard);
+/* Appends the copies of a Manticore shard that are not in a primary cluster but should be. */
+void dr_shard_list_unreplicated(const struct dr_seen *seen, const json_t *table,
+                                const json_t *shard, json_t *list);
 
 #endif

@@ -101,6 +101,7 @@ static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err
         }
         json_t *tables = json_object_get(facts, "system_tables");
         if (json_object_set(said, "clusters", clusters) != 0 ||
+            json_object_set(said, "cluster_states", json_object_get(facts, "clusters")) != 0 ||
             (tables != NULL && json_object_set(said, "system_tables", tables) != 0)) {
             rc = dr_fail_nomem(err);
         }

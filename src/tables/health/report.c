@@ -28,6 +28,7 @@ static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
                                                               "the node has no such shard"));
         }
     }
+    dr_shard_list_unreplicated(seen, table, shard, h->clusters);
     if (live < wanted) {
         (void)json_array_append_new(h->few, json_pack("{s:s, s:s, s:I, s:I}", "table",
                                                       dr_record_text(table, "name"), "shard", name,
@@ -78,6 +79,7 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
     *out = (struct dr_table_health){.silent = json_array(),
                                     .missing = json_array(),
                                     .few = json_array(),
+                                    .clusters = json_array(),
                                     .locked = json_array(),
                                     .orphans = json_incref(seen.orphans)};
     json_array_foreach(seen.nodes, i, one)

@@ -184,6 +184,33 @@ static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct d
     return t->remove == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
+static bool is_for_manticore(struct dr_jr *jr)
+{
+    const json_t *nodes = NULL;
+    (void)dr_jr_array(jr, "nodes", false, DR_TABLE_NODES_PER_JOB_MAX, &nodes);
+    const json_t *first = json_array_get(nodes, 0);
+    const char *engine = dr_table_engine_of(json_is_string(first) ? json_string_value(first)
+                                                                  : dr_record_text(first, "url"));
+    return engine != NULL && strcmp(engine, "manticore") == 0;
+}
+
+/* Manticore quotes names only with backticks. What they enclose is checked as if it were bare. */
+static enum dr_code check_text(struct dr_jr *jr, struct dr_arena *a, const char *where,
+                               const char *text)
+{
+    if (strchr(text, '`') == NULL || !is_for_manticore(jr)) {
+        return dr_sql_check_expression(where, text, jr->err);
+    }
+    char *bare = dr_arena_strdup(a, text);
+    if (bare == NULL) {
+        return dr_fail_nomem(jr->err);
+    }
+    for (char *at = strchr(bare, '`'); at != NULL; at = strchr(at, '`')) {
+        *at = ' ';
+    }
+    return dr_sql_check_expression(where, bare, jr->err);
+}
+
 static void read_text(struct dr_jr *jr, struct dr_request *r, const char *key, size_t bytes_max,
                       bool is_required, const char **out)
 {
@@ -199,7 +226,7 @@ static void read_text(struct dr_jr *jr, struct dr_request *r, const char *key, s
         return;
     }
     if (text[strspn(text, " \t\r\n")] != '\0') {
-        jr->rc = dr_sql_check_expression(where, text, jr->err);
+        jr->rc = check_text(jr, r->arena, where, text);
     }
     *out = jr->rc == DR_OK ? dr_arena_strdup(r->arena, text) : "";
     if (*out == NULL) {
