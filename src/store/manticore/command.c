@@ -2,6 +2,7 @@
 /* Commands on one node. Each looks at the live state first: what is so already is done, and only
  * what is not is sent. An error of the node is never taken for "already so". */
 #include <errno.h>
+#include <pthread.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,11 +11,24 @@
 
 enum { BLOCK_BYTES = 16 * 1024 };
 
+/* DELETE CLUSTER on two nodes at once deadlocks them. A plan orders its own steps; this lock covers
+ * separate operations and the plans in older queues. */
+static pthread_mutex_t deleting = PTHREAD_MUTEX_INITIALIZER;
+
 enum dr_code mt_send(struct mt_store *s, const struct dr_manticore_command *c, struct dr_arena *a,
                      struct dr_err *err)
 {
     const char *sql = dr_manticore_statement(c, a);
-    return sql == NULL ? dr_fail_nomem(err) : mt_change(s, sql, err);
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (c->verb != DR_MC_DELETE_CLUSTER) {
+        return mt_change(s, sql, err);
+    }
+    (void)pthread_mutex_lock(&deleting);
+    enum dr_code rc = mt_change(s, sql, err);
+    (void)pthread_mutex_unlock(&deleting);
+    return rc;
 }
 
 static enum dr_code fail_state(const struct mt_store *s, const struct mt_cluster *c,
