@@ -633,7 +633,8 @@ static enum dr_code do_everything(const char *url)
     struct dr_tally t = {0};
     uint64_t n = 0;
     void *s = NULL;
-    struct dr_budget budget = {100, UINT64_MAX, 60000, true};
+    struct dr_budget budget = {
+        .items_max = 100, .bytes_max = UINT64_MAX, .ms_max = 60000, .with_values = true};
     r.filter = &f;
     enum dr_code rc = got.arena == NULL ? DR_NOMEM : ops->open(url, &s, &err);
     rc = rc == DR_OK ? ops->survey(s, "d", &f, &got, &err) : rc;
