@@ -36,3 +36,12 @@ echo "== obsolete token server records"
 bench/bench_tokenserver.sh build/bench "${BENCH_TOKENS:-20000}" "${BENCH_TOKENS_SEQUENTIAL:-5000}" "${BENCH_TOKENS_ROUNDS:-3}"
 echo "== MongoDB"
 bench/bench_mongodb.sh build/bench "$dir/mongodb" "${BENCH_DOCUMENTS:-20000}" "${BENCH_MONGODB_ROUNDS:-3}"
+echo "== users with their rows"
+python3 bench/bench_family.py build/bench "$dir/family" "${BENCH_USERS:-100000}"
+echo "== a table behind a front"
+python3 bench/bench_front.py build/bench
+echo "== points on three peers"
+python3 bench/bench_points.py build/bench/drover
+echo "== watching a large drop on the page"
+cmake --build build/bench --target drover-sample >/dev/null
+bench/bench_page.sh build/bench

@@ -37,7 +37,7 @@ SLOW = re.compile("crash|fuzz|e2e test_(table|sql|tokenserver|mongodb|points|pag
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
 WITH_LONG_FORM = {"test_cluster", "test_peers", "test_table", "test_table_life", "test_table_manticore",
-                  "test_sql_servers"}
+                  "test_sql_servers", "test_sql_family", "test_redis_production"}
 WITH_NPM = {"test_catalog", "test_cluster", "test_page"}
 
 
