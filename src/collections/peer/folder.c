@@ -63,7 +63,10 @@ void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluste
 {
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_peer *asker = dr_catalog_peer(cat, number_of(body, "from"));
-    struct dr_folder record = asker == NULL ? (struct dr_folder){0} : asker->folder;
+    struct dr_folder record = {0};
+    if (asker != NULL) {
+        record = asker->folder;
+    }
     bool is_alone = atomic_load(&c->is_caught_up) && dr_catalog_peer_count(cat) == 1;
     dr_catalog_unref(cat);
     record.cluster_id = atomic_load(&c->cluster_id);
