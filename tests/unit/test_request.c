@@ -168,7 +168,8 @@ static void the_list_of_kinds_is_true(void **state)
     (void)state;
     assert_string_equal(dr_kinds_names(),
                         "tenant.drop purge redis.purge-stats sql.purge sql.purge-family "
-                        "mongodb.drop table.create table.rebalance table.drop");
+                        "mongodb.drop table.create table.rebalance table.drop table.exec "
+                        "table.hold table.adopt table.node-down table.node-up");
     struct dr_err err = {0};
     struct dr_request *r = NULL;
     const char *at = dr_kinds_names();
@@ -178,7 +179,10 @@ static void the_list_of_kinds_is_true(void **state)
         (void)snprintf(text, sizeof text, "{\"kind\":\"%.*s\"}", length, at);
         assert_int_equal(parse(text, &r, &err), DR_INPUT);
         bool is_table = strncmp(at, "table.", 6) == 0; /* they have no store of their own */
-        assert_has(err.msg, is_table ? "\"table\" is missing" : "\"store\" is missing");
+        bool is_node = strncmp(at, "table.node-", 11) == 0;
+        assert_has(err.msg, is_node    ? "\"node\" is missing"
+                            : is_table ? "\"table\" is missing"
+                                       : "\"store\" is missing");
         at += length + (at[length] == ' ' ? 1 : 0);
     }
 }
