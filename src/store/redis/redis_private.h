@@ -123,9 +123,9 @@ struct rd_store {
 /* One command and its reply. Stand-alone servers ignore the slot. */
 struct rd_call {
     int argc;
+    uint32_t slot;
     const char **argv;
     size_t *bytes;
-    uint32_t slot;
     size_t keys;       /* what it costs the server, for the pace */
     redisReply *reply; /* owned; rd_calls_free */
     struct rd_node *to;
