@@ -197,11 +197,11 @@ static struct dr_catalog *read_question(struct dr_cluster *c, const json_t *body
     }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     m->cat = cat;
-    m->info = name == NULL || uuid == NULL ? NULL : dr_catalog_find(cat, name);
+    m->info = name == NULL ? NULL : dr_catalog_find(cat, name);
     m->shard_id = (uint32_t)json_integer_value(json_object_get(body, "shard_id"));
     m->peer_id = (uint64_t)json_integer_value(json_object_get(body, "from"));
     bound_from_json(json_object_get(body, "after"), &m->after);
-    if (m->info == NULL || strcmp(m->info->uuid, uuid) != 0 ||
+    if (m->info == NULL || uuid == NULL || strcmp(m->info->uuid, uuid) != 0 ||
         dr_collection_shard(m->info, m->shard_id) == NULL) {
         dr_reply_fail(reply, DR_CLASS_NOT_FOUND, "the shard to compare does not exist");
         dr_catalog_unref(cat);
