@@ -186,7 +186,7 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
     struct dr_jr jr;
     dr_jr_init(&jr, job, name, err);
     read_kind(&jr, r);
-    if (jr.rc != DR_OK) { /* without a kind nobody can say which keys are known */
+    if (r->kind == NULL) { /* without a kind nobody can say which keys are known */
         return jr.rc;
     }
     r->details = dr_arena_alloc(r->arena, r->kind->details_bytes);

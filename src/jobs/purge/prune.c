@@ -14,10 +14,10 @@
 /* Set of values one term can be true for: `point` when there are points, else lo..hi. */
 struct span {
     struct dr_value lo, hi;
-    bool is_lo_in, is_hi_in;
-    uint32_t point_count;
     struct dr_value *point; /* sorted */
-    bool is_null;           /* NULL keys: they belong to the chunk that starts at MIN */
+    uint32_t point_count;
+    bool is_lo_in, is_hi_in;
+    bool is_null; /* NULL keys: they belong to the chunk that starts at MIN */
 };
 
 static const struct dr_value lowest = {.type = DR_V_MIN};
