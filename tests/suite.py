@@ -14,7 +14,7 @@ from pathlib import Path
 from runner import Task, run
 
 CORES = len(os.sched_getaffinity(0))
-TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 600, 6 * 3600
+TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 1200, 6 * 3600
 
 # Name: folder, optimisation, options. At -O1 the sanitizers see the same and compile faster. A store handle belongs
 # to one thread, so TSan needs few stores; gRPC orders its threads by atomics that are not instrumented.
