@@ -44,7 +44,8 @@ def say(text):
 class Trial:
     """One change, disturbed once."""
 
-    def __init__(self, bench, change, seed):
+    def __init__(self, bench, change, seed, give_up):
+        self.give_up = ("--give-up", give_up)
         self.bench, self.change, self.is_dead = bench, CHANGES[change], False
         self.case = Case(bench.build, bench.nodes, bench.top)
         self.drover = self.case.drover
@@ -70,10 +71,10 @@ class Trial:
         c = self.change
         hold = "1h" if c.get("undo") else "0s"
         if c["what"] == "create":
-            return self.case.create_args(SHARDS, c["rf"], c["numbers"], "--give-up", "1s")
+            return self.case.create_args(SHARDS, c["rf"], c["numbers"], *self.give_up)
         if c["what"] == "drop":
-            return ["table", "drop", Case.TABLE, "--hold", hold, "--give-up", "1s", "--yes", "--quiet"]
-        return self.case.rebalance_args("--give-up", "1s", add=c.get("add", ()), remove=c.get("remove", ()), hold=hold)
+            return ["table", "drop", Case.TABLE, "--hold", hold, *self.give_up, "--yes", "--quiet"]
+        return self.case.rebalance_args(*self.give_up, add=c.get("add", ()), remove=c.get("remove", ()), hold=hold)
 
     def start_dead(self):
         """The node that is given up dies before the change, with its writers' connections."""
@@ -188,7 +189,7 @@ class Bench:
 
     def learn(self, change):
         """An undisturbed run: its steps, the points it passes, how many requests it makes."""
-        trial = Trial(self, change, 1)
+        trial = Trial(self, change, 1, "2m")  # a busy machine must not make it give up
         log = os.path.join(self.top, "points")
         if os.path.exists(log):
             os.unlink(log)
@@ -249,7 +250,7 @@ class Bench:
         return {}
 
     def one(self, change, sort, point, nth):
-        trial = Trial(self, change, self.random.randrange(1000))
+        trial = Trial(self, change, self.random.randrange(1000), "1s")
         try:
             trial.prepare()
             code, out = trial.disturbed(lambda: self.arm(trial, sort, point, nth))
