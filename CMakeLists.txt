@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The build of drover: one library, one program, the tests. The Makefile is the door people use.
 cmake_minimum_required(VERSION 3.25)
-project(drover VERSION 0.1.0 LANGUAGES C)
+project(drover VERSION 0.2.0 LANGUAGES C)
 
 option(DROVER_STORE_SQLITE "Store adapter for SQLite files" ON)
 option(DROVER_STORE_REDIS "Store adapter for Redis servers and clusters" ON)
@@ -256,7 +256,7 @@ if(DROVER_FUZZ)
     # The fuzzers need no optional part and none of the upper floors, so those are not compiled.
     set(FUZZED ${DROVER_SOURCES})
     list(FILTER FUZZED EXCLUDE REGEX
-        "^src/(api|cli|care|tokenserver|engine/(queue|worker)|store/[a-z]+)/")
+        "^src/(api|cli|care|tokenserver|engine/worker|store/[a-z]+)/")
     list(FILTER FUZZED EXCLUDE REGEX "^src/(${RAFT_SOURCES})")
     add_library(fuzzed STATIC EXCLUDE_FROM_ALL ${FUZZED} src/raft/transport_hello.c)
     add_dependencies(fuzzed generated_sources)

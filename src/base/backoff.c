@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the rule of waiting between retries and the only sleep in drover. Any thread. */
+/* Back-off delays, interruptible sleep and random numbers. Any thread. */
 #include "base/backoff.h"
 
 #include <assert.h>

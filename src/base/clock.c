@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the reading of the two clocks and the one text form of a date. No state; any thread. */
+/* Reads the two clocks and formats timestamps. No state; any thread. */
 #include "base/clock.h"
 
 #include <stdio.h>

@@ -15,7 +15,7 @@ dr_wall_ms dr_wall_now(void);
 dr_mono_ms dr_mono_now(void);
 int64_t dr_mono_us(void); /* microseconds, same origin: for short durations */
 
-/* A condition that waits by the monotonic clock: a date that jumps ends no wait early or late. */
+/* A condition variable on the monotonic clock, so that setting the date does not affect waits. */
 void dr_mono_cond_init(pthread_cond_t *cond);
 /* The moment `ms` from now, for pthread_cond_timedwait on such a condition. */
 struct timespec dr_mono_deadline(uint64_t ms);

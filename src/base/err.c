@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the texts of the result codes and the rule which errno becomes which code. No state. */
+/* The texts of result codes, and the mapping from errno. No state. */
 #include "base/err.h"
 
 #include <assert.h>
@@ -81,7 +81,7 @@ enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...
         return code;
     }
 
-    /* Formatted aside, because an argument may be the old message of the same `err`. */
+    /* Uses a temporary buffer, because an argument may be the old message of the same `err`. */
     char text[DR_ERR_BYTES];
     va_list args;
     va_start(args, fmt);

@@ -62,7 +62,7 @@ enum dr_retry dr_code_retry(enum dr_code code);
 /* Clear `err` (may be NULL). */
 void dr_err_clear(struct dr_err *err);
 
-/* Set code and message, return the code. `err` may be NULL: then only the code travels. */
+/* Sets code and message, and returns the code. `err` may be NULL. */
 enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...) DR_PRINTF(3, 4);
 
 /* Put "prefix: " in front of the message, so the text reads from general to particular. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the armed fault points of the process. Counters are atomic and the log of seen names has a
- * lock, so any thread may pass a point; arming is for a moment when no other thread passes one. */
+/* The armed fault points of the process. Any thread may pass a point, but not while another thread
+ * arms one. */
 #include "base/fault.h"
 
 #ifdef DROVER_FAULTS
@@ -164,7 +164,7 @@ static void note_first_passing(const char *name)
     (void)pthread_mutex_unlock(&seen_lock);
 }
 
-/* The point that acts at this passing, or NULL. Every armed point of this name counts it. */
+/* The point that triggers this time, or NULL. Every armed point of this name counts the call. */
 static const struct fault_point *count_passing(const char *name)
 {
     const struct fault_point *acting = NULL;
@@ -180,7 +180,7 @@ static const struct fault_point *count_passing(const char *name)
     return acting;
 }
 
-/* SIGKILL, so that no handler, no atexit and no flush softens the crash. */
+/* SIGKILL, so that no handler, atexit function or flush runs. */
 static void die_at_once(void)
 {
     (void)kill(getpid(), SIGKILL);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the order of write, sync and rename that makes a file survive a crash. Before each operation
- * a test build may inject a failure. No state; any thread. */
+/* Writes, syncs and renames in the order that survives a crash. A test build can inject a failure
+ * before each operation. No state; any thread. */
 #include "base/file.h"
 
 #include <assert.h>
@@ -428,7 +428,7 @@ enum dr_code dr_disk_free(const char *path, uint64_t *bytes_out, struct dr_err *
     if (failure != 0) {
         return dr_fail_errno(err, failure, "ask for free space", path);
     }
-    /* f_bavail, not f_bfree: the reserve of root is not ours to use. */
+    /* f_bavail, because f_bfree includes the blocks reserved for root. */
     *bytes_out = (uint64_t)info.f_bavail * (uint64_t)info.f_frsize;
     return DR_OK;
 }

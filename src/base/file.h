@@ -28,7 +28,7 @@ DR_MUST enum dr_code dr_file_load(const char *path, size_t bytes_max, char **dat
 /* The same from an open file or pipe. */
 DR_MUST enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char **data_out,
                                         size_t *bytes_out, struct dr_err *err);
-/* Write beside, fsync, rename over, fsync the folder. */
+/* Writes a temporary file, syncs it, renames it to `path` and syncs the folder. */
 DR_MUST enum dr_code dr_file_replace(const char *path, const void *data, size_t bytes,
                                      struct dr_err *err);
 /* Exclusive flock on `path`, made when missing, kept until the fd is closed. DR_BUSY when another

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the limits on JSON that comes from outside and the wording of its mistakes. Texts from the
- * document are cut and cleaned before they enter a message. No state; any thread. */
+/* Parses JSON from outside within limits and words its errors. Text from the document is shortened
+ * and sanitised before it enters a message. No state; any thread. */
 #include "base/json.h"
 
 #include <assert.h>
@@ -71,6 +71,8 @@ static const char *likely_cause(const json_error_t *error)
         {"near '/'", "; JSON has no comments"},
         {"near '#'", "; JSON has no comments"},
         {"string or '}' expected near '}'", "; remove the comma before it"},
+        {"near '`'", "; remove the Markdown fence around the JSON"},
+        {"near end of file", "; the text is empty or cut off"},
         {"invalid escape", "; a backslash is written \\\\"},
     };
     for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
@@ -227,7 +229,9 @@ static const char *describe(const json_t *j, char *buf, size_t buf_bytes)
     if (json_is_integer(j)) {
         (void)snprintf(buf, buf_bytes, "%" JSON_INTEGER_FORMAT, json_integer_value(j));
     } else if (json_is_real(j)) {
-        (void)snprintf(buf, buf_bytes, "%g", json_real_value(j));
+        char digits[32]; /* 2.0 keeps its point, which is why it is not a whole number */
+        (void)snprintf(digits, sizeof digits, "%.15g", json_real_value(j));
+        (void)snprintf(buf, buf_bytes, "%s%s", digits, strpbrk(digits, ".e") == NULL ? ".0" : "");
     } else {
         dr_copy_text(buf, buf_bytes, type_name(j));
     }
@@ -277,7 +281,7 @@ static size_t edit_distance(const char *a, const char *b)
     return row[b_len];
 }
 
-/* A key is missing: most likely it stands there misspelt, which helps more to know. */
+/* A missing key is often there but misspelt, which is more useful to report. */
 static void refuse_missing(struct dr_jr *r, const char *key)
 {
     json_t *object = (json_t *)r->object;

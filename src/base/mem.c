@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the allocation counter of the process and the arena. The counter is atomic: any thread. */
+/* Allocation wrappers and the arena. The allocation counter is atomic; any thread. */
 #include "base/mem.h"
 
 #include <assert.h>
@@ -64,7 +64,7 @@ void *dr_calloc(size_t count, size_t bytes_each)
     if (count == 0 || bytes_each == 0) {
         return calloc(1, 1);
     }
-    if (bytes_each > SIZE_MAX / count) { /* libc knows it too, but a sanitizer's one aborts */
+    if (bytes_each > SIZE_MAX / count) { /* a sanitizer would abort on this */
         return NULL;
     }
     return calloc(count, bytes_each);

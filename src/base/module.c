@@ -41,7 +41,7 @@ enum dr_code dr_module_load(struct dr_module *m, struct dr_err *err)
         return dr_fail(err, DR_UNSUPPORTED, "%.300s is missing; install the package %s", path,
                        m->package);
     }
-    void *handle = dlopen(path, RTLD_NOW);
+    void *handle = dlopen(path, RTLD_NOW | (m->is_shared ? RTLD_GLOBAL : RTLD_LOCAL));
     if (handle == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "%s; reinstall the package %s", dlerror(), m->package);
     }

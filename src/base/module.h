@@ -13,6 +13,7 @@
 struct dr_module {
     const char *name;
     const char *package; /* the Debian package that contains it */
+    bool is_shared;      /* modules that are loaded later call its functions */
     void *_Atomic handle;
 };
 

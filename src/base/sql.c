@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the use of SQLite's API and the wording of its failures. A connection belongs to one thread
- * at a time: it is opened without SQLite's own mutex. */
+/* Wraps SQLite's API and words its errors. A connection belongs to one thread at a time, because it
+ * is opened without SQLite's own mutex. */
 #include "base/sql.h"
 
 #include <assert.h>
@@ -42,7 +42,8 @@ static const struct sql_rule rules[] = {
      "something else is there now; look at it before repeating"},
     {SQLITE_PERM, DR_DENIED, "not permitted", "check the owner and mode of the file"},
     {SQLITE_AUTH, DR_DENIED, "not permitted", "check the owner and mode of the file"},
-    {SQLITE_MISUSE, DR_INTERNAL, "wrong use of SQLite", "this is a mistake in drover; report it"},
+    {SQLITE_MISUSE, DR_INTERNAL, "wrong use of SQLite",
+     "this is a bug in drover; please report it"},
 };
 
 static const struct sql_rule other_rule = {SQLITE_ERROR, DR_INPUT, "statement refused",
@@ -119,14 +120,15 @@ static void make_private_file(const char *path)
     (void)rc;
 }
 
-/* Reads the header now, so that a file which is no database is refused at opening. */
+/* Reads the header now, so that opening fails if the file is not a database. */
 static enum dr_code check_opened(struct dr_sql *s, unsigned flags, struct dr_err *err)
 {
     int rc = sqlite3_exec(s->db, "PRAGMA schema_version", NULL, NULL, NULL);
     if (rc != SQLITE_OK) {
         return dr_sql_fail(s, rc, "opening", err);
     }
-    /* SQLite silently falls back to reading only; a caller who wants to write must hear it now. */
+    /* SQLite silently falls back to read-only mode. Report that now if the caller wants to write.
+     */
     if ((flags & DR_SQL_READONLY) == 0 && sqlite3_db_readonly(s->db, "main") == 1) {
         return dr_sql_fail(s, SQLITE_READONLY, "opening", err);
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the growing string, and text helpers that do not depend on the locale. No shared state. */
+/* A growing string, and text helpers that do not depend on the locale. No shared state. */
 #include "base/str.h"
 
 #include <assert.h>
@@ -236,7 +236,7 @@ bool dr_parse_i64(const char *text, int64_t *out)
     if (!is_negative) {
         *out = (int64_t)size;
     } else {
-        *out = size == 0 ? 0 : -(int64_t)(size - 1) - 1; /* INT64_MIN has no positive twin */
+        *out = size == 0 ? 0 : -(int64_t)(size - 1) - 1; /* -INT64_MIN would overflow */
     }
     return true;
 }

@@ -11,17 +11,17 @@
      .key = "irreversible"}, \
     {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64, \
      .key = "max_items"}, \
-    {"allow-scan", NULL, "consent to reading whole collections", DR_OPT_FLAG, \
+    {"allow-scan", NULL, "allow full scans", DR_OPT_FLAG, \
      .key = "allow_scan"}
 
 #define DR_OPTIONS_SPEED \
     {"rate", "N", "items a second over all nodes, 0 for no limit", DR_OPT_U64, \
      .key = "tuning.rate"}, \
-    {"batch-min", "N", "items of the smallest batch", DR_OPT_U64, \
+    {"batch-min", "N", "minimum items per batch", DR_OPT_U64, \
      .key = "tuning.batch_items_min"}, \
-    {"batch-max", "N", "items of the largest batch", DR_OPT_U64, \
+    {"batch-max", "N", "maximum items per batch", DR_OPT_U64, \
      .key = "tuning.batch_items_max"}, \
-    {"batch-bytes", "SIZE", "bytes of the largest batch", DR_OPT_SIZE, \
+    {"batch-bytes", "SIZE", "maximum bytes per batch", DR_OPT_SIZE, \
      .key = "tuning.batch_bytes_max"}, \
     {"target-ms", "MS", "how long a batch should take", DR_OPT_MS, \
      .key = "tuning.batch_target_ms"}, \
@@ -48,11 +48,11 @@
      .type = DR_OPT_TEXT}
 
 #define DR_OPTIONS_IDEMPOTENCY \
-    {"idempotency-key", "TEXT", "the same key again gives the first operation", \
+    {"idempotency-key", "TEXT", "a repeat with the same key returns the first operation", \
      .type = DR_OPT_TEXT}
 
 #define DR_OPTIONS_DAEMON \
-    {"server", "URL", "have this daemon do it, instead of this data folder", \
+    {"server", "URL", "send the command to this daemon", \
      .type = DR_OPT_TEXT}, \
     {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", .type = DR_OPT_TEXT}
 

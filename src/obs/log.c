@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the form of a log line and the counting of repeats. All state is in struct dr_log, under its
- * mutex; a line is built in a fixed buffer there, and a field either fits whole or is left out, so
- * that a JSON line is always valid. */
+/* Formats log lines and counts repeats. All state is in struct dr_log, under its mutex. A field
+ * either fits whole in the line's buffer or is left out, so a JSON line is always valid. */
 #include "obs/log.h"
 
 #include <assert.h>
@@ -371,7 +370,7 @@ static void put_event(struct text_buf *b, const char *event, const struct dr_log
     }
 }
 
-/* A log that cannot be written has nobody to tell: the line is dropped. */
+/* A failed write cannot be reported anywhere, so the line is dropped. */
 static void write_line(int fd, const char *line, size_t bytes)
 {
     while (bytes > 0) {
@@ -477,7 +476,7 @@ static struct recent *find_recent(struct dr_log *l, enum dr_log_level level, con
     return NULL;
 }
 
-/* A free place, or the oldest one after saying its count. */
+/* A free slot, or the oldest one after its count is written. */
 static struct recent *make_room(struct dr_log *l)
 {
     struct recent *oldest = &l->recent[0];

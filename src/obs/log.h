@@ -39,7 +39,7 @@ struct dr_log;
 /* DR_NOMEM is the only failure; *log_out is NULL then. */
 DR_MUST enum dr_code dr_log_create(const struct dr_log_config *config, struct dr_log **log_out,
                                    struct dr_err *err);
-/* Says the counts of repeats still open. NULL is allowed and does nothing. */
+/* Writes the pending counts of repeats. Accepts NULL. */
 void dr_log_destroy(struct dr_log *l);
 
 /* Write one event. `pairs` is "key=%conversion" items separated by blanks, for example
@@ -57,7 +57,7 @@ void dr_log_event(struct dr_log *l, enum dr_log_level level, const char *event);
 void dr_log_err(struct dr_log *l, enum dr_log_level level, const char *event,
                 const struct dr_err *err);
 
-/* Say the counts of repeats whose window is over; loops call it now and then. NULL does nothing. */
+/* Writes the counts of repeats whose window has ended. Call it regularly. Accepts NULL. */
 void dr_log_tick(struct dr_log *l);
 
 /* Would this level be written? Saves the work of preparing fields. False for NULL. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the registry of metrics. One mutex guards the lists, which only grow; the numbers themselves
- * are atomic, so a worker that counts never waits for somebody who reads. */
+/* The registry of metrics. One mutex guards the lists, which only grow. The numbers are atomic, so
+ * counting never waits for a reader. */
 #include "obs/metrics.h"
 
 #include <assert.h>

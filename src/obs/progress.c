@@ -94,7 +94,10 @@ static bool measure_rate(const struct dr_progress *p, dr_mono_ms now, double *pe
 struct dr_progress_view dr_progress_view(const struct dr_progress *p, dr_mono_ms now)
 {
     struct dr_progress_view v = {0};
-    if (p->total > 0) {
+    if (p->share > 0) {
+        v.is_percent_known = true;
+        v.percent = p->share > 0.999 ? 99.9 : 100 * p->share;
+    } else if (p->total > 0) {
         v.is_percent_known = true;
         v.is_over = p->done > p->total;
         v.percent = v.is_over ? 100.0 : 100.0 * (double)p->done / (double)p->total;
@@ -106,7 +109,10 @@ struct dr_progress_view dr_progress_view(const struct dr_progress *p, dr_mono_ms
         return v;
     }
     v.is_rate_known = measure_rate(p, now, &v.per_s);
-    if (p->total > 0 && p->done == p->total) {
+    if (p->share > 0) {
+        v.is_eta_known = p->left_ms > 0;
+        v.eta_ms = p->left_ms;
+    } else if (p->total > 0 && p->done == p->total) {
         v.is_eta_known = true;
     } else if (v.is_percent_known && !v.is_over && v.is_rate_known && v.per_s > 0) {
         double ms = (double)(p->total - p->done) / v.per_s * 1000.0;

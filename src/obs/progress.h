@@ -26,7 +26,9 @@ struct dr_progress_sample {
 
 struct dr_progress {
     uint64_t done;
-    uint64_t total; /* 0: unknown */
+    uint64_t total;   /* 0: unknown */
+    double share;     /* set by a caller who knows better than done/total; 0: does not */
+    uint64_t left_ms; /* with `share`; 0: unknown */
     bool is_fed;
     bool is_finished;
     char reason[DR_PROGRESS_REASON_BYTES];                      /* why it waits; "" while it runs */

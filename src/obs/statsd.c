@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns one connected UDP socket and the text of a metric. Nothing is kept between calls apart from
- * the count of what was dropped, so any thread may send without a lock: one metric is one send(),
- * and the kernel keeps datagrams whole. */
+/* Sends metrics over one connected UDP socket. Each metric is one datagram, so any thread may send
+ * without a lock. */
 #include "obs/statsd.h"
 
 #include <assert.h>

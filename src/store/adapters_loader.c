@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The adapters and SQL drivers of the installed program, which are modules (base/module.h). In
- * place of a missing one stands a table whose `open` says what to install. Any thread. */
+/* The adapters and SQL drivers of the installed program, which are modules (base/module.h). A
+ * missing module is replaced by a table whose `open` says what to install. Any thread. */
 #include "base/module.h"
 #include "store/manticore/manticore_store.h"
 #include "store/mongodb/mongodb_store.h"

@@ -40,6 +40,8 @@ void dr_batch_reset(struct dr_batch *b)
     b->read_mark = 0;
     b->looked = 0;
     b->scanned = 0;
+    b->search_us = 0;
+    b->is_proven = false;
     b->unclear = 0;
     b->unclear_example = NULL;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Filters: parsing, printing, and matching on our side. Pure.
+/* Filters: parsing, printing, and matching in drover itself. Pure.
  *
  * Semantics, the same for every store: the order operators (lt le gt ge) compare only values of one
  * class (numbers, texts, blobs) - a text is never "less than 5"; eq and in need the same class by
@@ -45,8 +45,7 @@ static enum dr_code parse_values(const json_t *j, struct dr_arena *a, struct dr_
         }
         if (v[i].type == DR_V_NULL || v[i].type == DR_V_MIN || v[i].type == DR_V_MAX) {
             return dr_fail(err, DR_INPUT,
-                           "%s.%s: null, $min and $max compare with nothing; use {\"is_null\": "
-                           "true}",
+                           "%s.%s: null, $min and $max cannot be compared; use {\"is_null\": true}",
                            where, op_names[t->op]);
         }
     }
@@ -85,7 +84,7 @@ static enum dr_code add_term(struct dr_filter *f, const char *field, enum dr_fil
     return DR_OK;
 }
 
-/* {"$blob": ...} and its kind are values, everything else inside braces names operators. */
+/* {"$blob": ...} and the like are values; any other object holds operators. */
 static bool is_value_object(const json_t *j)
 {
     const char *key = json_object_iter_key(json_object_iter((json_t *)j));
@@ -135,7 +134,7 @@ enum dr_code dr_filter_parse(const json_t *j, struct dr_arena *a, const struct d
     }
     if (json_object_size(j) == 0) {
         return dr_fail(err, DR_REFUSED,
-                       "filter: an empty filter would match every row; name what shall go");
+                       "filter: an empty filter would match every row; add a condition");
     }
     struct dr_filter *f = dr_arena_alloc(a, sizeof *f);
     if (f == NULL) {
@@ -173,8 +172,7 @@ static json_t *term_value_json(const struct dr_term *t)
     return array;
 }
 
-/* Two terms of one field and operator cannot come from JSON (keys are unique), so neither can they
- * collide on the way back. */
+/* JSON keys are unique, so no two terms have the same field and operator. */
 json_t *dr_filter_to_json(const struct dr_filter *f)
 {
     json_t *o = json_object();

@@ -34,7 +34,7 @@ enum dr_field_class dr_filter_value_class(const struct dr_value *v)
     return DR_FIELD_ANY;
 }
 
-/* Exact are 64-bit integers, and plain decimals whose digits all survive in a double. */
+/* Only 64-bit integers, and plain decimals that fit a double, convert exactly. */
 static bool text_to_number(struct dr_value *v)
 {
     if (v->type != DR_V_TEXT || v->len == 0) {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Many HTTP requests at once over kept-alive connections: what deleting on storage nodes needs, and
- * what the peers of a cluster ask each other.
+/* Many HTTP requests at once over kept-alive connections, for deletions on storage nodes and calls
+ * between peers.
  *
  * One handle belongs to one thread; requests run inside dr_http_wait. The driver underneath is
- * libcurl's multi interface. TLS certificates are checked. Redirects are not followed: a request
- * that deletes goes where it was signed for, or nowhere. */
+ * libcurl's multi interface. TLS certificates are checked. Redirects are not followed: a DELETE
+ * must only reach the address it was signed for. */
 #ifndef DR_STORE_HTTP_H
 #define DR_STORE_HTTP_H
 
@@ -62,11 +62,11 @@ struct dr_http_config {
 DR_MUST enum dr_code dr_http_create(const struct dr_http_config *config, struct dr_http **out,
                                     struct dr_err *err);
 void dr_http_destroy(struct dr_http *h); /* open requests are cut; accepts NULL */
-/* Start a request. DR_INPUT for a URL that is none, or not http(s). */
+/* Starts a request. DR_INPUT unless the URL is a valid http or https URL. */
 DR_MUST enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r,
                                    struct dr_err *err);
-/* Work until an answer is there or `wait_ms` are over; *has_out says which. Answers come as they
- * end, in any order. */
+/* Runs until a response arrives or `wait_ms` have passed; *has_out says which. Responses arrive in
+ * any order. */
 DR_MUST enum dr_code dr_http_wait(struct dr_http *h, uint64_t wait_ms, struct dr_http_answer *out,
                                   bool *has_out, struct dr_err *err);
 uint32_t dr_http_open_count(const struct dr_http *h);

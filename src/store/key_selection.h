@@ -14,7 +14,7 @@ struct dr_key_selection {
     bool takes_any_type;       /* generated keys are erased unchecked unless the job names types */
     /* Whether a key that a scan found is selected. */
     bool (*has)(const void *state, const char *key, size_t bytes);
-    /* Whether a key that is not selected may be meant, so that a person should hear of it. */
+    /* Whether an unselected key may belong to the selection, and should be reported. */
     bool (*is_unclear)(const void *state, const char *key, size_t bytes);
     /* Generates up to *count keys, from number `offset` on, into the arena. Lowers *count at the
      * end of the sequence. False when memory is short. */

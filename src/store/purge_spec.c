@@ -41,7 +41,7 @@ static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct dr_purg
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(j); i++) {
         const char *name = json_string_value(json_array_get(j, i));
-        rc = name == NULL ? dr_fail(err, DR_INPUT, "key: a column's name is a text")
+        rc = name == NULL ? dr_fail(err, DR_INPUT, "key: a column's name must be a string")
                           : add_key(spec, name, strlen(name), a, err);
     }
     return rc;
@@ -66,15 +66,15 @@ static enum dr_code read_table(const char *schema, const json_t *job, struct dr_
     return out->table == NULL || out->collection == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code read_where(const json_t *object, struct dr_arena *a, const char **out,
-                               struct dr_err *err)
+static enum dr_code read_where(const json_t *object, bool is_postgres, struct dr_arena *a,
+                               const char **out, struct dr_err *err)
 {
     const char *where = json_string_value(json_object_get(object, "where"));
     if (where == NULL) {
         return DR_OK;
     }
     *out = dr_arena_strdup(a, where);
-    return *out == NULL ? dr_fail_nomem(err) : dr_sql_check_expression("where", where, err);
+    return *out == NULL ? dr_fail_nomem(err) : dr_sql_check_where("where", where, is_postgres, err);
 }
 
 static enum dr_code read_zone(const json_t *object, const char *key, struct dr_arena *a,
@@ -99,16 +99,16 @@ const char *dr_purge_zone(const char *zone)
 }
 
 /* A stored request without a moment was planned in UTC, and keeps that meaning. */
-static enum dr_code read_selection(const json_t *job, struct dr_arena *a, struct dr_purge_spec *out,
-                                   struct dr_err *err)
+static enum dr_code read_selection(const json_t *job, bool is_postgres, struct dr_arena *a,
+                                   struct dr_purge_spec *out, struct dr_err *err)
 {
     const json_t *moment = json_object_get(job, "moment");
     const json_t *last_row = json_object_get(moment, "last_row");
     const char *zone = "UTC";
-    enum dr_code rc = read_where(job, a, &out->written, err);
+    enum dr_code rc = read_where(job, is_postgres, a, &out->written, err);
     out->where = out->written;
     if (rc == DR_OK) {
-        rc = read_where(moment, a, &out->where, err);
+        rc = read_where(moment, is_postgres, a, &out->where, err);
     }
     if (rc == DR_OK) {
         rc = read_zone(job, "where_timezone", a, &out->named_zone, err);
@@ -125,8 +125,8 @@ static enum dr_code read_selection(const json_t *job, struct dr_arena *a, struct
                                           : dr_bound_from_json(last_row, a, &out->last_row, err);
 }
 
-static enum dr_code read_spec(const char *schema, const json_t *job, struct dr_arena *a,
-                              struct dr_purge_spec *out, struct dr_err *err)
+static enum dr_code read_spec(const char *schema, const json_t *job, bool is_postgres,
+                              struct dr_arena *a, struct dr_purge_spec *out, struct dr_err *err)
 {
     const json_t *last = json_object_get(job, "last_key");
     if (!json_is_object(job)) {
@@ -134,7 +134,7 @@ static enum dr_code read_spec(const char *schema, const json_t *job, struct dr_a
     }
     enum dr_code rc = read_table(schema, job, a, out, err);
     if (rc == DR_OK) {
-        rc = read_selection(job, a, out, err);
+        rc = read_selection(job, is_postgres, a, out, err);
     }
     if (rc == DR_OK) {
         rc = read_key(json_object_get(job, "key"), a, out, err);
@@ -150,8 +150,8 @@ static enum dr_code read_spec(const char *schema, const json_t *job, struct dr_a
     return rc;
 }
 
-enum dr_code dr_purge_spec_parse(const char *text, const char *schema, struct dr_arena *a,
-                                 struct dr_purge_spec *out, struct dr_err *err)
+enum dr_code dr_purge_spec_parse(const char *text, const char *schema, bool is_postgres,
+                                 struct dr_arena *a, struct dr_purge_spec *out, struct dr_err *err)
 {
     json_t *job = NULL;
     *out = (struct dr_purge_spec){0};
@@ -159,7 +159,9 @@ enum dr_code dr_purge_spec_parse(const char *text, const char *schema, struct dr
         return DR_OK;
     }
     enum dr_code rc = dr_json_parse("request", text, strlen(text), &job, err);
-    rc = rc == DR_OK ? read_spec(schema, job, a, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = read_spec(schema, job, is_postgres, a, out, err);
+    }
     json_decref(job);
     return rc;
 }

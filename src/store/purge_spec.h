@@ -22,8 +22,9 @@ struct dr_purge_spec {
 
 /* Reads the JSON text into the arena; NULL gives an empty spec. `schema` applies if the text names
  * none. Expressions and zones are checked here because they go into statements. */
-DR_MUST enum dr_code dr_purge_spec_parse(const char *text, const char *schema, struct dr_arena *a,
-                                         struct dr_purge_spec *out, struct dr_err *err);
+DR_MUST enum dr_code dr_purge_spec_parse(const char *text, const char *schema, bool is_postgres,
+                                         struct dr_arena *a, struct dr_purge_spec *out,
+                                         struct dr_err *err);
 /* The form of dr_purge_spec.zone: NULL for any name of UTC. */
 const char *dr_purge_zone(const char *zone);
 

@@ -382,7 +382,8 @@ enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *wher
     if (rc == DR_OK) {
         *out = r.out.is_short ? NULL : dr_arena_strdup(a, dr_str_text(&r.out));
         rc = *out == NULL ? dr_fail_nomem(err)
-                          : dr_sql_check_expression("where, with the time filled in", *out, err);
+                          : dr_sql_check_where("where, with the time filled in", *out,
+                                               clock->dialect == DR_CLOCK_POSTGRES, err);
     }
     dr_free(r.call);
     dr_str_fini(&r.out);

@@ -19,7 +19,7 @@ struct dr_sql_clock {
     void *arg;
 };
 
-/* `where` has passed dr_sql_check_expression; so does *out, which lives in the arena. */
+/* `where` has passed dr_sql_check_where; so does *out, which lives in the arena. */
 DR_MUST enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *where,
                                       struct dr_arena *a, const char **out, struct dr_err *err);
 /* The "moment" of a survey and of a stored request: {"at_us", "local", "timezone", "where"}. NULL

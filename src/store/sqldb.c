@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* SQL connections: which driver a URL means, the state of the transaction, when to connect again,
- * and what a lost connection means for the caller. The drivers know the wire. */
+/* SQL connections: chooses the driver, tracks the transaction, reconnects, and tells the caller
+ * what a lost connection means. */
 #include "store/sqldb.h"
 
 #include <assert.h>
@@ -17,7 +17,7 @@ struct dr_sqldb {
     const struct dr_sqldb_driver *driver;
     void *impl; /* NULL: not connected */
     char *url;
-    char *database; /* of the first connection: info's pointers stay good for ever */
+    char *database; /* copied once, so that info's pointers stay valid */
     char *schema;
     struct dr_sqldb_info info;
     enum tx_state tx;
@@ -144,8 +144,8 @@ static enum dr_code lose_transaction(struct dr_sqldb *db, enum dr_code code)
     return code;
 }
 
-/* Before every statement: is there a connection, and is it the one the transaction is on? A server
- * closes idle connections; noticing it here, before anything is sent, spares a DR_UNKNOWN. */
+/* Checks the connection before a statement. Noticing here that the server has closed an idle one
+ * avoids a DR_UNKNOWN. */
 static enum dr_code ensure_ready(struct dr_sqldb *db, struct dr_err *err)
 {
     if (db->tx == TX_GONE) {
@@ -325,7 +325,7 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
     if (rc == DR_OK) {
         db->tx = TX_OPEN;
     } else {
-        disconnect(db); /* whether it has begun is not known: start from nothing next time */
+        disconnect(db); /* its state is unknown */
     }
     return rc;
 }
@@ -352,8 +352,8 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
     if (!dr_sqldb_is_alive(db)) {
         disconnect(db);
         return dr_fail(err, DR_UNKNOWN,
-                       "the connection was lost at commit: whether it was done is not known; look "
-                       "before doing it again");
+                       "the connection was lost at commit, so the outcome is not known; check "
+                       "before repeating it");
     }
     db->tx = TX_OPEN; /* on a server that keeps it after a failed commit */
     dr_sqldb_rollback(db);
@@ -375,7 +375,7 @@ void dr_sqldb_rollback(struct dr_sqldb *db)
     }
 }
 
-/* What a failed pipe leaves of one connection. */
+/* Updates a connection's state after a failed pipe. */
 static void settle_pipe(struct dr_sqldb *db)
 {
     if (dr_sqldb_is_alive(db)) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One connection to an SQL server, MariaDB/MySQL or PostgreSQL: statements with parameters, rows as
- * typed values, transactions. What the SQL adapters and the token server's purge stand on.
+ * typed values, transactions. Used by the SQL adapters and the token server's purge.
  *
  * The session is set up so that what is read can be written back exactly: UTC, ISO dates, full
  * precision of floats, hex bytea, READ COMMITTED, double quotes around names in both dialects
@@ -43,8 +43,8 @@ const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db);
 /* Parameters are ? in both dialects (outside of quotes and comments). Values: NULL, INT, REAL,
  * TEXT, BLOB. A column type may decide how PostgreSQL reads a TEXT parameter: write ?::bigint
  * there. affected_out may be NULL. A lost connection is DR_UNKNOWN for exec (the statement may have
- * been done) unless a transaction was open: then DR_UNREACHABLE, for the server rolls it back; a
- * lost commit is DR_UNKNOWN. A deadlock or serialization failure is DR_BUSY with the transaction
+ * been done) unless a transaction was open: then DR_UNREACHABLE, because the server rolls it back;
+ * a lost commit is DR_UNKNOWN. A deadlock or serialization failure is DR_BUSY with the transaction
  * gone. Permission: DR_DENIED; missing table or column: DR_NOT_FOUND; duplicate key: DR_EXISTS;
  * foreign key or check: DR_CONFLICT; syntax: DR_INPUT; read-only server: DR_READONLY; full disk:
  * DR_FULL. */
@@ -88,14 +88,14 @@ bool dr_sqldb_is_alive(const struct dr_sqldb *db);
 /* Append "name" with quotes doubled. */
 void dr_sql_quote_name(struct dr_str *out, const char *name);
 
-/* Rows of one server into others of the same kind, byte for byte, without being understood on the
- * way: COPY to COPY, or the text protocol to LOAD DATA (to REPLACE where the server allows no
- * LOCAL). Memory holds some rows; with more than one target of MariaDB, all of them. */
+/* Copies rows from one server to others of the same kind, byte for byte, without parsing them: COPY
+ * to COPY, or the text protocol to LOAD DATA (to REPLACE where the server allows no LOCAL). Memory
+ * holds some rows; with more than one target of MariaDB, all of them. */
 struct dr_sqldb_pipe {
     const char *select;  /* read at the source; no parameters */
     const char *columns; /* of the targets, in that order: "a", "b" */
     bool is_binary;      /* PostgreSQL: every type's binary form means the same on both sides */
-    uint64_t bytes_max;  /* more than that: it stops, is_over, everything to be rolled back */
+    uint64_t bytes_max;  /* above this it sets is_over and stops; roll back then */
 };
 struct dr_sqldb_piped {
     uint64_t rows, bytes;

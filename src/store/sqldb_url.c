@@ -64,7 +64,7 @@ static enum dr_code set_limit(uint32_t *limit_s, const char *name, const char *v
 {
     uint64_t n = 0;
     if (!dr_parse_u64(value, &n) || n == 0 || n > LIMIT_S_MAX) {
-        return fail_url(err, "no number of seconds from 1 to 604800 in option ", name);
+        return fail_url(err, "expected a number of seconds from 1 to 604800 in option ", name);
     }
     *limit_s = (uint32_t)n;
     return DR_OK;

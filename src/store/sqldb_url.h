@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The address of an SQL server, taken apart: what both drivers read. See sqldb.h for its form. */
+/* The parsed URL of an SQL server, for both drivers. sqldb.h describes its form. */
 #ifndef DR_STORE_SQLDB_URL_H
 #define DR_STORE_SQLDB_URL_H
 
@@ -12,7 +12,7 @@
 enum dr_sql_tls {
     DR_SQL_TLS_OFF,
     DR_SQL_TLS_PREFER,  /* the default: encrypted where the server can */
-    DR_SQL_TLS_REQUIRE, /* encrypted, the certificate is not looked at */
+    DR_SQL_TLS_REQUIRE, /* encrypted, without verifying the certificate */
     DR_SQL_TLS_VERIFY_CA,
     DR_SQL_TLS_VERIFY_FULL,
 };

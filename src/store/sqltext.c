@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A small scanner over quotes and parentheses. It refuses what it is not sure about: a person can
- * write the same in a form that all dialects read alike. Pure. */
+/* Scans the quotes and parentheses of an expression, and refuses anything ambiguous. Pure. */
 #include "store/sqltext.h"
 
 #include <ctype.h>
@@ -22,7 +21,7 @@ static enum dr_code refuse(const struct scan *s, const char *at, const char *wha
                    s->where, what, (size_t)(at - s->text) + 1);
 }
 
-/* The byte behind the closing quote, or NULL with the reason said. Doubled quotes stand for one. */
+/* Skips a quoted text, in which a doubled quote stands for one. NULL on error. */
 static const char *skip_quotes(const struct scan *s, const char *at)
 {
     const char quote = *at;
@@ -44,9 +43,8 @@ static const char *skip_quotes(const struct scan *s, const char *at)
     return NULL;
 }
 
-/* The byte behind a closing bracket, or NULL with the reason said. [..] is a subscript to one
- * server and quotes a name for another: what both read alike holds neither quotes nor parentheses.
- */
+/* Skips [...]; NULL on error. Brackets are a subscript in one dialect and quote a name in another,
+ * so they must not contain quotes or parentheses. */
 static const char *skip_brackets(const struct scan *s, const char *at)
 {
     const char *end = at + strcspn(at, "]");
@@ -62,8 +60,8 @@ static const char *skip_brackets(const struct scan *s, const char *at)
     return end + 1;
 }
 
-/* What may not stand outside of quotes, or NULL. */
-static const char *find_forbidden(const char *at)
+/* Describes the text at `at` if it is forbidden outside of quotes; otherwise NULL. */
+static const char *find_forbidden(const char *at, bool is_postgres)
 {
     if (*at == ';') {
         return "a semicolon";
@@ -74,23 +72,23 @@ static const char *find_forbidden(const char *at)
     if (at[0] == ':' && at[1] == '=') {
         return "an assignment";
     }
-    if (at[0] == '#' && at[1] == '>') {
-        return "a comment sign (for doc #>> '{a,b}' write doc -> 'a' ->> 'b', and -> alone for #>)";
-    }
-    if ((at[0] == '-' && at[1] == '-') || *at == '#' || (at[0] == '/' && at[1] == '*')) {
+    /* A bare # is PostgreSQL's XOR: meant as a comment, it would select other rows. */
+    bool is_json_path = is_postgres && (at[1] == '>' || at[1] == '-');
+    if ((at[0] == '-' && at[1] == '-') || (*at == '#' && !is_json_path) ||
+        (at[0] == '/' && at[1] == '*')) {
         return "a comment";
     }
     if (*at == '$') {
         return "a dollar sign (write strings in single quotes)";
     }
-    if (*at == '?') {
-        return "a parameter sign (for doc ? 'a' write jsonb_exists(doc, 'a'); for ?|, ?& and @? "
-               "jsonb_exists_any, jsonb_exists_all and jsonb_path_exists)";
+    if (*at == '?' && !is_postgres) {
+        return "a parameter sign";
     }
     return *at == '\\' ? "a backslash" : NULL;
 }
 
-enum dr_code dr_sql_check_expression(const char *where, const char *text, struct dr_err *err)
+enum dr_code dr_sql_check_where(const char *where, const char *text, bool is_postgres,
+                                struct dr_err *err)
 {
     const struct scan s = {.where = where, .text = text, .err = err};
     size_t depth = 0;
@@ -100,12 +98,12 @@ enum dr_code dr_sql_check_expression(const char *where, const char *text, struct
                        DR_SQL_EXPRESSION_BYTES_MAX);
     }
     for (const char *at = text; *at != '\0';) {
-        const char *forbidden = find_forbidden(at);
+        const char *forbidden = find_forbidden(at, is_postgres);
         is_blank = is_blank && strchr(" \t\r\n", *at) != NULL;
         if (forbidden != NULL) {
             return refuse(&s, at, forbidden);
         }
-        if (*at == '\'' || *at == '"' || *at == '[') {
+        if (*at == '\'' || *at == '"' || (*at == '[' && !is_postgres)) {
             at = *at == '[' ? skip_brackets(&s, at) : skip_quotes(&s, at);
             if (at == NULL) {
                 return DR_INPUT;
@@ -123,6 +121,24 @@ enum dr_code dr_sql_check_expression(const char *where, const char *text, struct
         return dr_fail(err, DR_INPUT, "%s: %zu parentheses are not closed", where, depth);
     }
     return is_blank ? dr_fail(err, DR_INPUT, "%s: empty; it would match every row", where) : DR_OK;
+}
+
+enum dr_code dr_sql_check_expression(const char *where, const char *text, struct dr_err *err)
+{
+    return dr_sql_check_where(where, text, false, err);
+}
+
+void dr_sql_add_where(struct dr_str *sql, const char *text)
+{
+    dr_str_addc(sql, '(');
+    for (size_t len = 0; *text != '\0'; text += len) {
+        len = dr_sql_token_bytes(text);
+        dr_str_addn(sql, text, len);
+        if (*text == '?') {
+            dr_str_addc(sql, '?');
+        }
+    }
+    dr_str_add(sql, "\n)");
 }
 
 static bool is_name_byte(char c)

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/str.h"
 
 enum {
     DR_SQL_EXPRESSION_BYTES_MAX = 16 * 1024,
@@ -22,6 +23,14 @@ enum {
  * messages. */
 DR_MUST enum dr_code dr_sql_check_expression(const char *where, const char *text,
                                              struct dr_err *err);
+/* The same for a known database. In PostgreSQL, ?, #> and #- are operators and brackets are not
+ * quotes.
+ */
+DR_MUST enum dr_code dr_sql_check_where(const char *where, const char *text, bool is_postgres,
+                                        struct dr_err *err);
+/* Appends a checked expression in parentheses. The operator ? is doubled, so that sqldb does not
+ * take it for a parameter. */
+void dr_sql_add_where(struct dr_str *sql, const char *text);
 
 /* The length of the token at `at` in a checked expression: a word or number, something in quotes,
  * or one other byte. 0 at the end. */

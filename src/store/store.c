@@ -27,11 +27,11 @@ static enum dr_code need(const struct dr_store *s, uint32_t can, const char *wha
                : dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot %s", s->shown_url, what);
 }
 
-/* A range that drover itself has put together wrongly must not reach a store. */
+/* Keeps a malformed range, which would be a bug in drover, from reaching a store. */
 static enum dr_code check_range(const struct dr_store *s, const struct dr_range *r,
                                 struct dr_err *err)
 {
-    /* Behind a router the order of its own types counts, and it checks bounds itself. */
+    /* A store with a router orders its own types, and checks the bounds itself. */
     bool is_order_ours = (s->ops->can & DR_CAN_ROUTE) == 0;
     bool is_shard = r->access == DR_BY_SHARD_RANGE || r->access == DR_BY_SHARD_HASHED;
     if (r->node == NULL || r->collection == NULL || strchr(r->collection, '.') == NULL) {
@@ -120,7 +120,9 @@ enum dr_code dr_store_count(struct dr_store *s, const struct dr_range *range, ui
 {
     *rows_out = 0;
     enum dr_code rc = need(s, DR_CAN_COUNT, "count a range", err);
-    rc = rc == DR_OK ? check_range(s, range, err) : rc;
+    if (rc == DR_OK) {
+        rc = check_range(s, range, err);
+    }
     return rc == DR_OK ? s->ops->count(s->impl, range, rows_out, err) : rc;
 }
 
@@ -128,14 +130,14 @@ enum dr_code dr_store_scan(struct dr_store *s, const struct dr_range *range,
                            const struct dr_budget *budget, const struct dr_cursor *from,
                            struct dr_batch *batch, struct dr_err *err)
 {
-    assert(from != &batch->after); /* the reset would turn it into the beginning */
+    assert(from != &batch->after); /* resetting the batch would clear it */
     dr_batch_reset(batch);
     enum dr_code rc = check_range(s, range, err);
     if (rc == DR_OK) {
         rc = s->ops->scan(s->impl, range, budget, from, batch, err);
     }
     if (rc != DR_OK) {
-        dr_batch_reset(batch); /* half a batch is no batch */
+        dr_batch_reset(batch); /* discard a partial batch */
         return rc;
     }
     assert(batch->count <= budget->items_max);
@@ -167,6 +169,11 @@ enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *range, str
     dr_batch_reset(take->batch);
     enum dr_code rc = check_range(s, range, err);
     return rc == DR_OK ? s->ops->take(s->impl, range, take, err) : rc;
+}
+
+enum dr_code dr_store_confirm(struct dr_store *s, struct dr_err *err)
+{
+    return s->ops->confirm == NULL ? DR_OK : s->ops->confirm(s->impl, err);
 }
 
 enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,

@@ -130,6 +130,8 @@ struct dr_budget {
     uint64_t ms_max;
     bool with_values; /* false: keys only, nothing will be archived */
     bool is_check;    /* verifies an erased range; the store may end early if it has other proof */
+    bool is_in_doubt; /* with is_check: erasing has left something, so all must be read */
+    bool may_exceed;  /* no max_items is set: a take may also erase items written into its span */
     uint64_t looked_max; /* about as many candidates at most; 0: no limit */
 };
 
@@ -160,8 +162,10 @@ struct dr_batch {
     bool is_layered; /* erasing items uncovers others for the next pass, as in a tree */
     struct dr_cursor after; /* where the next scan goes on */
     uint64_t read_mark;     /* adapter's own: state of the node when this was read */
-    double scanned;   /* share of the range behind `after`, where only a scan can tell; or 0 */
-    uint64_t unclear; /* candidates that may be meant but could not be parsed; they stay */
+    double scanned;     /* share of the range behind `after`, where only a scan can tell; or 0 */
+    uint64_t search_us; /* with `scanned`: how much of the call's time went into finding items */
+    bool is_proven;     /* the store's acknowledgements spare the check a full read */
+    uint64_t unclear;   /* candidates that may be meant but could not be parsed; they stay */
     const char *unclear_example; /* the first of them, in the arena */
 };
 DR_MUST enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err);
@@ -186,6 +190,8 @@ struct dr_take {
     const struct dr_cursor *from;
     /* Called with the batch filled. Nothing is erased unless it returns DR_OK. */
     enum dr_code (*before_commit)(void *arg, struct dr_err *err);
+    /* Optional. A store without transactions calls it after a failure, before it counts. */
+    void (*await_outcome)(void *arg);
     void *arg;
     struct dr_batch *batch; /* out: every item; without values at least one, to probe */
     uint64_t count;         /* out: items of the transaction */
@@ -220,7 +226,8 @@ struct dr_store_ops {
     enum dr_code (*erase)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*take)(void *impl, const struct dr_range *range, struct dr_take *take,
-                         struct dr_err *err); /* optional */
+                         struct dr_err *err);                /* optional */
+    enum dr_code (*confirm)(void *impl, struct dr_err *err); /* optional */
     enum dr_code (*probe)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*restore)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
@@ -292,9 +299,13 @@ DR_MUST enum dr_code dr_store_erase(struct dr_store *s, const struct dr_range *r
                                     struct dr_err *err);
 /* Erases all items from the cursor up to batch->after, or none. DR_OK with take->count 0: the store
  * has no such shortcut here, or the epoch has changed; scan and erase instead. DR_UNKNOWN when the
- * outcome was not seen. */
+ * outcome was not seen. A store without transactions may erase a part before it fails: it then
+ * returns DR_UNKNOWN with that part in take->count. */
 DR_MUST enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *range,
                                    struct dr_take *take, struct dr_err *err);
+/* Call after an erase whose outcome is unknown. DR_OK once a failover can no longer undo it, or if
+ * the store cannot tell. DR_BUSY until then. May block for as long as a write. */
+DR_MUST enum dr_code dr_store_confirm(struct dr_store *s, struct dr_err *err);
 /* Look, touch nothing: tally.same = still there as read, .absent = gone, .changed = different. */
 DR_MUST enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                                     const struct dr_batch *batch, struct dr_tally *tally_out,

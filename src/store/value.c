@@ -3,6 +3,7 @@
 #include "store/value.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <inttypes.h>
 #include <math.h>
 #include <string.h>
@@ -154,7 +155,7 @@ json_t *dr_value_to_json(const struct dr_value *v)
         if (v->len == 0 || memchr(v->data, 0, v->len) == NULL) {
             json_t *j = json_stringn(v->len > 0 ? v->data : "", v->len);
             if (j != NULL) {
-                return j; /* NULL also says: no valid UTF-8 */
+                return j; /* also NULL for invalid UTF-8 */
             }
         }
         return hex_json("$text", v);
@@ -270,7 +271,7 @@ enum dr_code dr_value_from_json(const json_t *j, struct dr_arena *a, struct dr_v
     case JSON_ARRAY:
         break;
     }
-    return dr_fail(err, DR_INPUT, "an array is no value");
+    return dr_fail(err, DR_INPUT, "an array is not a value");
 }
 
 json_t *dr_bound_to_json(const struct dr_bound *b)
@@ -401,16 +402,14 @@ void dr_value_print(const struct dr_value *v, struct dr_str *out)
 
 static void put_u32(unsigned char *at, uint32_t n)
 {
-    for (int i = 0; i < 4; i++) {
-        at[i] = (unsigned char)(n >> (8 * i));
-    }
+    n = htole32(n);
+    memcpy(at, &n, sizeof n);
 }
 
 static void put_u64(unsigned char *at, uint64_t n)
 {
-    for (int i = 0; i < 8; i++) {
-        at[i] = (unsigned char)(n >> (8 * i));
-    }
+    n = htole64(n);
+    memcpy(at, &n, sizeof n);
 }
 
 static uint32_t get_u32(const unsigned char *at)
@@ -451,18 +450,28 @@ static size_t encode_head(const struct dr_value *v, unsigned char *buf)
     return 1;
 }
 
+/* Every archived row passes here, so short values are collected and appended together. */
 void dr_values_encode(const struct dr_value *v, uint32_t count, struct dr_str *out)
 {
-    unsigned char buf[9] = {CODEC_VERSION};
+    enum { CHUNK_BYTES = 1024, VALUE_HEAD_BYTES_MAX = 9 };
+    unsigned char chunk[CHUNK_BYTES + VALUE_HEAD_BYTES_MAX];
+    size_t used = HEAD_BYTES;
     assert(count <= VALUES_MAX);
-    put_u32(buf + 1, count);
-    dr_str_addn(out, buf, HEAD_BYTES);
+    chunk[0] = CODEC_VERSION;
+    put_u32(chunk + 1, count);
     for (uint32_t i = 0; i < count; i++) {
-        dr_str_addn(out, buf, encode_head(&v[i], buf));
-        if (has_bytes(&v[i]) && v[i].len > 0) {
-            dr_str_addn(out, v[i].data, v[i].len);
+        size_t len = has_bytes(&v[i]) ? v[i].len : 0;
+        used += encode_head(&v[i], chunk + used);
+        if (used + len > CHUNK_BYTES) {
+            dr_str_addn(out, chunk, used);
+            dr_str_addn(out, len == 0 ? "" : v[i].data, len);
+            used = 0;
+        } else if (len > 0) {
+            memcpy(chunk + used, v[i].data, len);
+            used += len;
         }
     }
+    dr_str_addn(out, chunk, used);
 }
 
 /* One value at `at`; returns the bytes it takes, 0 when malformed. */
@@ -503,7 +512,7 @@ enum dr_code dr_values_decode(const void *data, size_t bytes, struct dr_value *v
     size_t used = HEAD_BYTES;
     *count_out = 0;
     if (bytes < HEAD_BYTES || at[0] != CODEC_VERSION) {
-        return dr_fail(err, DR_CORRUPT, "encoded values: no valid beginning");
+        return dr_fail(err, DR_CORRUPT, "encoded values: invalid header");
     }
     uint32_t count = get_u32(at + 1);
     if (count > count_max) {

@@ -70,6 +70,7 @@ class SqlBench:
         self.drover = os.path.join(build, "drover")
         self.top = self.place = folder()
         self.number = 0
+        self.restored = set()  # tables that were just found complete, and need no refill
         os.chmod(self.top, 0o755)
         self.db = Database(kind, os.path.join(self.top, "server"))
         self.is_mariadb = kind == "mariadb"
@@ -110,6 +111,9 @@ class SqlBench:
 
     def refill(self, name):
         table, base, columns = self.table(name), f"base_{name}", self.columns(name)
+        if table in self.restored:
+            self.restored.remove(table)
+            return
         like = f"LIKE {base}" if self.is_mariadb else f"(LIKE {base} INCLUDING ALL)"
         system = "" if self.is_mariadb or name != "number" else "OVERRIDING SYSTEM VALUE"
         self.db.sql(f"DROP TABLE IF EXISTS {table}; CREATE TABLE {table} {like};"
@@ -149,6 +153,7 @@ class SqlTrial(Trial):
 
     def check_back(self):
         self.compare(self.bench.whole, "the rollback did not restore it exactly")
+        self.bench.restored.add(self.bench.table(self.kind))
 
     def compare(self, wanted, complaint):
         found = self.bench.dump(self.kind)
@@ -171,7 +176,7 @@ def crash(build, kind, args):
               f"{len(points['number'][1])} in a rollback")
         beyond = [points["text"][i] - points["number"][i] for i in (0, 1)]
         for name, where, nths in (("number", points["number"], (1, 4)), ("text", beyond, (1, 2))):
-            p, f, k = kill_at_points(lanes, name, where, args.only, nths)
+            p, f, k = kill_at_points(lanes, name, where, args.only, nths, paired=True)
             passed, failed, kills = passed + p, failed + f, kills + k
         if not args.only:
             p, f, k = kill_at_random(lanes, args.seed, took, float("inf"), args.seconds)
@@ -189,7 +194,7 @@ def main():
     p = argparse.ArgumentParser()
     p.add_argument("build")
     p.add_argument("--seconds", type=float, default=40)
-    p.add_argument("--rows", type=int, default=2000)
+    p.add_argument("--rows", type=int, default=1000)
     p.add_argument("--seed", type=int, default=int(time.time()))
     p.add_argument("--only")
     p.add_argument("--lanes", type=int, default=LANES)

@@ -216,11 +216,48 @@ def a_dot_in_a_name_and_a_backslash_in_a_pattern_work(db):
 
 
 @case("postgres")
-def the_advice_for_jsonb_operators_works(db):
-    db.fill("docs", "id int PRIMARY KEY, doc jsonb", """n, jsonb_build_object(chr(96 + n), '{"b": 1}'::jsonb)""", 3)
-    assert "jsonb_exists(doc, 'a')" in db.purge("docs", "doc ? 'a'", code=4)
-    assert "doc -> 'a' ->> 'b'" in db.purge("docs", "doc #>> '{a,b}' = '1'", code=4)
-    db.there_and_back("docs", "jsonb_exists(doc, 'a') AND doc -> 'a' ->> 'b' = '1'", stays="id > 1")
+def jsonb_operators_work(db):
+    db.fill("docs", "id int PRIMARY KEY, doc jsonb",
+            """n, jsonb_build_object(chr(97 + n % 5), '{"b": "?"}'::jsonb)""")
+    where = ("doc ? 'a' OR doc #>> '{b,b}' = '?' OR doc ?| array['c', 'today'] OR doc @? '$.d ? (@.b == \"?\")'"
+             " AND 'today' <= now() AND NOT doc #- '{d}' ?& array[lower('D')]")
+    db.there_and_back("docs", where, "--where-timezone", "UTC", stays="id % 5 = 4")
+
+
+@case("postgres")
+def a_delete_trigger_on_one_partition_is_refused(db):
+    db.sql("CREATE TABLE split (id int PRIMARY KEY) PARTITION BY RANGE (id);"
+           "CREATE TABLE piece PARTITION OF split DEFAULT; INSERT INTO split VALUES (1), (2);"
+           "CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END';"
+           "CREATE TRIGGER audit BEFORE DELETE ON piece FOR EACH ROW EXECUTE FUNCTION pass();")
+    assert "trigger" in db.purge("split", "id = 1", code=REFUSED)
+
+
+@case(*SERVERS)
+def identical_rows_without_a_key_all_come_back(db):
+    db.fill("twins", "v int, padded char(5)", "n % 3, 'a'", 60)
+    whole, kept = db.rows("twins"), db.rows("twins", "v = 0")
+    db.purge("twins", "v > 0", "--allow-no-key", batch=7, fault="erase.archived@2=kill", code=KILLED)
+    db.drover("run", "1", "--yes", fault="erase.after@2=kill", code=KILLED)
+    db.drover("run", "1", "--yes")
+    assert db.rows("twins") == kept
+    db.drover("rollback", "1", "--yes", fault="store.sql.restore.committed@2=kill", code=KILLED)
+    db.drover("rollback", "1", "--yes")
+    assert db.rows("twins") == whole
+
+
+@case("sqlite")
+def a_filter_on_the_integer_primary_key_needs_no_other_index(db):
+    db.fill("numbered", "id INTEGER PRIMARY KEY, v int", "n, n % 7")
+    db.sql("CREATE INDEX numbered_v ON numbered (v);")
+    shutil.rmtree(db.data, ignore_errors=True)
+    job = "purge", "--store", db.url, "--database", "main", "--collection", "numbered", "--yes", "--filter"
+    assert "numbered_v" in db.drover(*job, '{"id": {"gt": 5}, "v": 3}', "--dry-run")
+    whole, kept = db.rows("numbered"), db.rows("numbered", "id <= 5 OR id > 590")
+    db.drover(*job, '{"id": {"gt": 5, "le": 590}}')
+    assert db.rows("numbered") == kept
+    db.drover("rollback", "1", "--yes")
+    assert db.rows("numbered") == whole
 
 
 @case(*SERVERS)

@@ -26,7 +26,10 @@ static void check_tuning(const struct dr_tuning *t)
     expect(dr_tuning_parse(j, "again", &again, &err) == DR_OK);
     json_decref(j);
     expect(again.quiet_count == t->quiet_count && strcmp(again.zone.name, t->zone.name) == 0);
-    expect(memcmp(again.quiet, t->quiet, t->quiet_count * sizeof t->quiet[0]) == 0);
+    for (uint32_t i = 0; i < t->quiet_count; i++) {
+        const struct dr_quiet *a = &again.quiet[i], *b = &t->quiet[i];
+        expect(a->days == b->days && a->from_min == b->from_min && a->upto_min == b->upto_min);
+    }
     for (dr_wall_ms now = 1700000000123; now < 1700000000123 + 7 * 86400000LL; now += 39600000) {
         dr_wall_ms over = 0;
         if (dr_tuning_is_quiet(t, now, &over)) {

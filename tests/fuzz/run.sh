@@ -5,10 +5,10 @@
 set -eu
 cd "$(dirname "$0")/../.."
 seconds=${1:-30}
-# Only the targets and what they reach, with no store and no door configured: most of the time went into building
-# what no target calls.
+level=$((seconds > 60)) # optimising takes longer than a short run
+# The fuzzers need no database client and no interface.
 cmake -S . -B build/fuzz -DCMAKE_C_COMPILER=clang -DDROVER_FUZZ=ON -DDROVER_FAULTS=ON \
-    "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1 -g1" -DDROVER_STORE_REDIS=OFF -DDROVER_STORE_MONGODB=OFF \
+    "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O$level -g1" -DDROVER_STORE_REDIS=OFF -DDROVER_STORE_MONGODB=OFF \
     -DDROVER_STORE_MARIADB=OFF -DDROVER_STORE_POSTGRES=OFF -DDROVER_STORE_MANTICORE=OFF -DDROVER_TOKENSERVER=OFF \
     -DDROVER_API=OFF -DDROVER_GRPC=OFF -DDROVER_RAFT=OFF >/dev/null
 cmake --build build/fuzz -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" --target fuzzers

@@ -166,6 +166,28 @@ static DR_UNUSED int64_t sql_number(struct dr_sqldb *db, const char *sql)
     return n;
 }
 
+/* Ends a session and waits until the server has done so. False if the server refuses. */
+static DR_UNUSED bool sql_kill(struct dr_sqldb *admin, bool is_pg, int64_t session)
+{
+    char sql[128];
+    const dr_mono_ms until = dr_mono_now() + 60000;
+    (void)snprintf(sql, sizeof sql,
+                   is_pg ? "SELECT pg_terminate_backend(%" PRId64 ")" : "KILL %" PRId64, session);
+    if (dr_sqldb_exec(admin, sql, NULL, 0, NULL, NULL) != DR_OK) {
+        return false;
+    }
+    (void)snprintf(sql, sizeof sql,
+                   is_pg
+                       ? "SELECT count(*) FROM pg_stat_activity WHERE pid = %" PRId64
+                       : "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = %" PRId64,
+                   session);
+    while (sql_number(admin, sql) != 0) {
+        assert_true(dr_mono_now() < until);
+        (void)dr_wait_ms(10, NULL, NULL);
+    }
+    return true;
+}
+
 static DR_UNUSED struct dr_value sql_text(const char *text)
 {
     return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};

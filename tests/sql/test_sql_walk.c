@@ -266,24 +266,12 @@ static void two_sessions_that_deadlock_are_busy_not_broken(void **state)
 
 static void kill_others(struct side *s)
 {
-    if (s->is_pg) {
-        (void)sql_number(s->db,
-                         "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity "
-                         "WHERE pid <> pg_backend_pid() AND backend_type = 'client backend'");
-        return;
-    }
-    for (;;) {
-        int64_t id = sql_number(s->db, "SELECT ID FROM information_schema.PROCESSLIST WHERE ID <> "
-                                       "CONNECTION_ID() AND USER = 'root' AND COMMAND <> 'Killed' "
-                                       "LIMIT 1");
-        if (id == INT64_MIN) {
-            return;
-        }
-        struct dr_err e = {0};
-        char text[64];
-        (void)snprintf(text, sizeof text, "KILL %" PRId64, id);
-        enum dr_code rc = dr_sqldb_exec(s->db, text, NULL, 0, NULL, &e);
-        assert_true(rc == DR_OK || rc == DR_NOT_FOUND || rc == DR_INPUT || rc == DR_IO);
+    const char *other = s->is_pg ? "SELECT pid::bigint FROM pg_stat_activity WHERE pid <> "
+                                   "pg_backend_pid() AND backend_type = 'client backend' LIMIT 1"
+                                 : "SELECT ID FROM information_schema.PROCESSLIST WHERE ID <> "
+                                   "CONNECTION_ID() AND USER = 'root' LIMIT 1";
+    for (int64_t id; (id = sql_number(s->db, other)) != INT64_MIN;) {
+        assert_true(sql_kill(s->db, s->is_pg, id) || sql_number(s->db, other) != id);
     }
 }
 

@@ -155,10 +155,7 @@ static void an_idle_encrypted_connection_is_alive_until_killed(void **state)
         int64_t id = sql_number(db, who);
         assert_true(dr_sqldb_is_alive(db));
         assert_int_equal(sql_number(db, who), id); /* the same connection */
-        char *sql = d == DR_SQL_MARIADB
-                        ? dr_asprintf("KILL %" PRId64, id)
-                        : dr_asprintf("SELECT pg_terminate_backend(%" PRId64 ")", id);
-        sql_do(admin, sql);
+        assert_true(sql_kill(admin, d != DR_SQL_MARIADB, id));
         dr_mono_ms until = dr_mono_now() + 10000;
         while (dr_sqldb_is_alive(db)) {
             assert_true(dr_mono_now() < until);
@@ -166,7 +163,6 @@ static void an_idle_encrypted_connection_is_alive_until_killed(void **state)
         }
         assert_int_not_equal(sql_number(db, who), id);
         assert_true(is_encrypted(d, db));
-        dr_free(sql);
         dr_free(url);
         dr_sqldb_close(db);
         dr_sqldb_close(admin);

@@ -83,30 +83,9 @@ static int64_t session_of(int d, struct dr_sqldb *db)
                       d == DR_SQL_MARIADB ? "SELECT CONNECTION_ID()" : "SELECT pg_backend_pid()");
 }
 
-static bool is_session_gone(int d, int64_t id)
-{
-    char sql[128];
-    (void)snprintf(sql, sizeof sql,
-                   d == DR_SQL_MARIADB
-                       ? "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = %" PRId64
-                       : "SELECT count(*) FROM pg_stat_activity WHERE pid = %" PRId64,
-                   id);
-    return sql_number(admin[d], sql) == 0;
-}
-
-/* Ends the session and waits until the server has done so. */
 static void kill_session(int d, int64_t id)
 {
-    char sql[128];
-    dr_mono_ms until = dr_mono_now() + WAIT_MS_MAX;
-    (void)snprintf(
-        sql, sizeof sql,
-        d == DR_SQL_MARIADB ? "KILL %" PRId64 : "SELECT pg_terminate_backend(%" PRId64 ")", id);
-    sql_do(admin[d], sql);
-    while (!is_session_gone(d, id)) {
-        assert_true(dr_mono_now() < until);
-        (void)dr_wait_ms(10, NULL, NULL);
-    }
+    assert_true(sql_kill(admin[d], d != DR_SQL_MARIADB, id));
 }
 
 static void make_table(int d, const char *rows)

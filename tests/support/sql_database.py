@@ -6,6 +6,8 @@ import subprocess
 import urllib.parse
 
 HERE = pathlib.Path(__file__).resolve().parent
+# Debian's /usr/bin/psql is a Perl script that costs more than most statements.
+PSQL = str(max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/psql"), default="psql"))
 
 
 class Database:
@@ -28,7 +30,7 @@ class Database:
                           "--default-character-set=utf8mb4", "-N", "-B", "drover"]
             self.env = dict(os.environ, MYSQL_PWD=self.password)
         else:
-            self.shell = ["psql", "-X", "-q", "-A", "-t", "-F\t", "-v", "ON_ERROR_STOP=1",
+            self.shell = [PSQL, "-X", "-q", "-A", "-t", "-F\t", "-v", "ON_ERROR_STOP=1",
                           "-h127.0.0.1", f"-p{self.port}", "-Udrover", "drover"]
             self.env = dict(os.environ, PGPASSWORD=self.password)
 

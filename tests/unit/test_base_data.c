@@ -205,6 +205,8 @@ static const struct {
      "job.max_items: expected a whole number from 1 to 100, found -1"},
     {"{\"table\":\"t\",\"max_items\":2.5}",
      "job.max_items: expected a whole number from 1 to 100, found 2.5"},
+    {"{\"table\":\"t\",\"max_items\":2.0}",
+     "job.max_items: expected a whole number from 1 to 100, found 2.0"},
     {"{\"table\":\"t\",\"shift\":6}", "job.shift: expected a whole number from -5 to 5, found 6"},
     {"{\"table\":\"t\",\"share\":1.5}", "job.share: expected a number from 0 to 1, found 1.5"},
     {"{\"table\":\"t\",\"dry\":0}", "job.dry: expected true or false, found 0"},

@@ -55,9 +55,9 @@ static void a_newer_queue_is_refused_and_left_alone(void **state)
     (void)put(r);
     dr_queue_close(r->q);
     r->q = NULL;
-    raw_exec(r, "PRAGMA user_version=4");
+    raw_exec(r, "PRAGMA user_version=5");
     refuse_open(r, DR_UNSUPPORTED, "newer drover");
-    raw_exec(r, "PRAGMA user_version=3");
+    raw_exec(r, "PRAGMA user_version=4");
     open_queue(r);
     assert_int_equal(run_all(r), 1);
     free_rig(r);
@@ -72,6 +72,7 @@ static void an_older_queue_is_brought_up_and_its_work_goes_on(void **state)
     dr_queue_close(r->q);
     r->q = NULL;
     raw_exec(r, "DROP TABLE rollbacks; DROP TABLE failures; DROP TABLE heartbeats;"
+                "DROP TABLE scans; DROP TABLE notes;"
                 "ALTER TABLE operations DROP COLUMN atomic;"
                 "ALTER TABLE operations DROP COLUMN give_up_s;"
                 "ALTER TABLE operations DROP COLUMN no_return_from;"

@@ -169,7 +169,7 @@ static void the_list_of_kinds_is_true(void **state)
     assert_string_equal(dr_kinds_names(),
                         "tenant.drop purge redis.purge-stats sql.purge sql.purge-family "
                         "mongodb.drop table.create table.rebalance table.drop table.exec "
-                        "table.hold table.adopt table.node-down table.node-up");
+                        "table.hold table.adopt table.node-down table.node-up table.node-failover");
     struct dr_err err = {0};
     struct dr_request *r = NULL;
     const char *at = dr_kinds_names();

@@ -123,7 +123,7 @@ static void mistakes_are_named(void **state)
     refuse(LITE ",\"where\":\"a=1\",\"hold_until\":3}", "job.json.hold_until");
     refuse(LITE ",\"mode\":\"drop\",\"hold_until\":\"soon\"}", "job.json.hold_until");
     refuse(LITE ",\"mode\":\"drop\",\"hold_days\":99999}", "job.json.hold_days");
-    refuse(LITE ",\"mode\":\"drop\",\"where\":\"a=1\"}", "the whole table goes");
+    refuse(LITE ",\"mode\":\"drop\",\"where\":\"a=1\"}", "applies to the whole table");
     refuse(LITE ",\"mode\":\"truncate\",\"where\":\"a=1\"}", "\"truncate\"");
     refuse(LITE ",\"where\":\"a=1\",\"wehre\":\"a=2\"}", "wehre");
     refuse("{\"kind\":\"sql.purge\",\"store\":\"sqlite:/a.db\",\"where\":\"a=1\"}", "table");

@@ -461,7 +461,8 @@ static void a_survey_of_a_plain_file_tells_what_may_be_erased(void **state)
     assert_int_equal(p->chunk_count, 1);
     assert_int_equal(p->chunk[0].rows, 1);
     assert_true(p->has_reference && !p->has_triggers && !p->is_view && !p->is_system);
-    assert_int_equal(p->index_count, 5);
+    assert_int_equal(p->index_count, 6);
+    assert_string_equal(p->index[5].name, "sqlite_rowid");
     assert_true(p->index[0].is_unique && !p->index[0].is_partial);
     assert_int_equal(p->index[0].field_count, 2);
     assert_string_equal(p->index[0].field[1], "b");

@@ -88,6 +88,22 @@ static void quotes_that_only_some_know_are_refused(void **state)
     refuse("[a = 1", "a bracket that is not closed");
 }
 
+static void operators_of_postgres_pass_only_there(void **state)
+{
+    (void)state;
+    static const char where[] = "\"a?\" ?| array['?', 'it''s?'] AND a #>> '{b}' ? 'c'";
+    struct dr_str sql;
+    refuse(where, "a parameter sign");
+    assert_int_equal(dr_sql_check_where("w", where, true, &err), DR_OK);
+    assert_int_equal(dr_sql_check_where("w", "a[1) OR (b]", true, &err), DR_INPUT);
+    assert_int_equal(dr_sql_check_where("w", "a #-- b", true, &err), DR_INPUT);
+    dr_str_init(&sql);
+    dr_sql_add_where(&sql, where);
+    assert_string_equal(dr_str_text(&sql),
+                        "(\"a?\" ??| array['?', 'it''s?'] AND a #>> '{b}' ?? 'c'\n)");
+    dr_str_fini(&sql);
+}
+
 static void a_subquery_on_the_table_itself_is_noticed(void **state)
 {
     (void)state;
@@ -168,6 +184,7 @@ int main(void)
         cmocka_unit_test(plain_expressions_pass),
         cmocka_unit_test(whatever_could_leave_the_parentheses_is_refused),
         cmocka_unit_test(quotes_that_only_some_know_are_refused),
+        cmocka_unit_test(operators_of_postgres_pass_only_there),
         cmocka_unit_test(a_subquery_on_the_table_itself_is_noticed),
         cmocka_unit_test(length_has_a_limit),
         cmocka_unit_test(random_texts_that_pass_are_safe_in_every_dialect),

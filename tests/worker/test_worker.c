@@ -185,6 +185,28 @@ static void test_higher_priority_goes_first_between_steps(void **state)
     free_bed(&b);
 }
 
+static void test_a_slow_operation_shares_its_threads_with_another_store(void **state)
+{
+    struct bed b;
+    struct bed other;
+    struct pool_run r;
+    (void)state;
+    make_bed(&b, "none", 4, 4, 4000);
+    make_bed(&other, "none", 1, 1, 20);
+    int64_t slow = put_drop(&b, ", \"tuning\": {\"rate\": 4}");
+    make_run(&r, &b, 0);
+    start_run(&r);
+    await_done(&b, slow, 10);
+    struct bed same_queue = other;
+    same_queue.q = b.q;
+    (void)await_status(&b, put_drop(&same_queue, NULL), DR_O_DONE);
+    assert_int_equal(rows_now(&other), 0);
+    assert_int_equal(op_now(&b, slow).count[DR_S_PROCESSED], 0);
+    stop_run(&r);
+    free_bed(&other);
+    free_bed(&b);
+}
+
 /* --- brakes and guards ---------------------------------------------------------------------------
  */
 
@@ -418,6 +440,7 @@ int main(void)
         cmocka_unit_test(test_asking_to_stop_releases_everything),
         cmocka_unit_test(test_a_run_for_one_operation_leaves_the_others_queued),
         cmocka_unit_test(test_higher_priority_goes_first_between_steps),
+        cmocka_unit_test(test_a_slow_operation_shares_its_threads_with_another_store),
         cmocka_unit_test(test_a_sick_node_is_waited_for_and_the_reason_told),
         cmocka_unit_test(test_nothing_is_leased_in_quiet_hours_and_the_reason_told),
         cmocka_unit_test(test_the_rate_is_not_exceeded),

@@ -223,6 +223,28 @@ static void test_a_long_batch_keeps_its_lease(void **state)
     free_bed(&b);
 }
 
+static void test_a_slow_cleanup_costs_no_other_step_its_lease(void **state)
+{
+    struct bed b;
+    struct bed other;
+    struct pool_run r;
+    (void)state;
+    make_bed(&b, "scan=delay:6000@1", 1, 1, 20);
+    make_bed(&other, "command=delay:5000@2", 1, 1, 20);
+    struct bed same_queue = other;
+    same_queue.q = b.q;
+    (void)put_job(&same_queue, &(struct job){.wish = DR_WISH_RUN, .indexes = 1});
+    int64_t op = put_drop(&b, NULL);
+    make_run(&r, &b, 0);
+    r.config.lease_ms = 3000;
+    MUST(&b, dr_pool_run(&r.config, &b.err));
+    expect_status(&b, op, DR_O_DONE);
+    assert_int_equal(dr_fault_store_calls(b.url, "probe"), 0); /* a new holder would probe */
+    assert_false(dr_memory_has_index(other.name, "drover_1"));
+    free_bed(&other);
+    free_bed(&b);
+}
+
 /* A step that brings down whoever touches it must not do so for ever. */
 static void test_a_step_over_which_workers_die_is_set_aside(void **state)
 {
@@ -306,6 +328,7 @@ int main(void)
         cmocka_unit_test(test_a_rollback_that_fails_is_set_aside_and_can_be_redriven),
         cmocka_unit_test(test_a_lost_lease_erases_nothing_twice_and_loses_no_count),
         cmocka_unit_test(test_a_long_batch_keeps_its_lease),
+        cmocka_unit_test(test_a_slow_cleanup_costs_no_other_step_its_lease),
         cmocka_unit_test(test_a_step_over_which_workers_die_is_set_aside),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

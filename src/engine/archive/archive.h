@@ -12,6 +12,7 @@
 #ifndef DR_ENGINE_ARCHIVE_ARCHIVE_H
 #define DR_ENGINE_ARCHIVE_ARCHIVE_H
 
+#include <inttypes.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -26,6 +27,9 @@ struct dr_archive_item { /* same shape as a store's item; the archive looks at b
     uint32_t key_len;
     uint32_t value_len;
 };
+
+/* The printf format of an operation's folder: takes the data folder and the operation's id. */
+#define DR_ARCHIVE_FOLDER "%s/archive/op-%" PRId64
 
 /* Path of a step's segment under the data folder, into buf; returns buf. */
 char *dr_archive_path(const char *data_dir, int64_t op_id, int64_t step_id, char *buf,

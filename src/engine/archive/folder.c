@@ -18,8 +18,8 @@
 char *dr_archive_path(const char *data_dir, int64_t op_id, int64_t step_id, char *buf,
                       size_t buf_bytes)
 {
-    (void)snprintf(buf, buf_bytes, "%s/archive/op-%" PRId64 "/step-%" PRId64 ".dra", data_dir,
-                   op_id, step_id);
+    (void)snprintf(buf, buf_bytes, DR_ARCHIVE_FOLDER "/step-%" PRId64 ".dra", data_dir, op_id,
+                   step_id);
     return buf;
 }
 
@@ -90,7 +90,7 @@ enum dr_code dr_archive_remove(const char *data_dir, int64_t op_id, uint64_t *by
     uint64_t bytes = 0;
     enum dr_code rc = DR_OK;
     char *archive = dr_asprintf("%s/archive", data_dir);
-    char *folder = dr_asprintf("%s/archive/op-%" PRId64, data_dir, op_id);
+    char *folder = dr_asprintf(DR_ARCHIVE_FOLDER, data_dir, op_id);
     if (archive == NULL || folder == NULL) {
         rc = dr_fail_nomem(err);
         goto out;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns appending: a segment being written, its lock, and the way back when a put fails. The lock
+/* Owns appending: a segment being written, its lock, and truncating after a failed put. The lock
  * (flock on the segment) keeps a worker whose lease was lost from writing into the file that the
  * next owner of the step appends to. One thread per handle. */
 #include "engine/archive/archive_private.h"
@@ -89,7 +89,7 @@ static enum dr_code make_op_folder(const char *path, struct dr_err *err)
     return rc;
 }
 
-/* A segment the queue vouches for must be there; only an unknown one is made. */
+/* A segment that the queue has recorded must exist; any other is created. */
 static enum dr_code open_segment(struct dr_archive_writer *w, uint64_t acked_bytes,
                                  struct dr_err *err)
 {

@@ -74,6 +74,38 @@ static void add_row(struct dr_str *out, json_t *row, bool is_head)
     dr_str_add(out, "</tr>\n");
 }
 
+/* The page is read by people who do not know drover. */
+static const char *meaning_of(const char *key)
+{
+    static const char *const meanings[][2] = {
+        {"archived_for_rollback", "if so, a copy exists until the archive expires"},
+        {"chosen", "rows that matched the selection at the start"},
+        {"kept", "chosen rows that stay, because retained data depends on them"},
+        {"no_longer_selected", "chosen rows that stay, because they stopped matching"},
+        {"remaining", "chosen rows that should have been deleted and still exist"},
+        {"orphans", "rows that still refer to a deleted row"},
+        {"selected_later", "rows that began to match after the start; they stay"},
+        {"deleted", "rows in all tables"},
+    };
+    for (size_t i = 0; i < sizeof meanings / sizeof meanings[0]; i++) {
+        if (strcmp(key, meanings[i][0]) == 0) {
+            return meanings[i][1];
+        }
+    }
+    return "";
+}
+
+static void add_table(struct dr_str *out, const json_t *rows)
+{
+    dr_str_add(out, "<table><thead>\n");
+    add_row(out, json_array_get(rows, 0), true);
+    dr_str_add(out, "</thead>\n");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        add_row(out, json_array_get(rows, i), false);
+    }
+    dr_str_add(out, "</table>");
+}
+
 void dr_certificate_page(const json_t *facts, struct dr_str *out)
 {
     char word[WORD_BYTES];
@@ -81,26 +113,35 @@ void dr_certificate_page(const json_t *facts, struct dr_str *out)
     json_t *value;
     dr_str_add(out, "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\n"
                     "<title>Certificate of deletion</title>\n<style>\n"
-                    "body{font:11pt/1.5 sans-serif;max-width:48em;margin:2em auto;padding:0 1em}\n"
+                    "body{font:10pt/1.5 sans-serif;max-width:52em;margin:2em auto;padding:0 1em}\n"
+                    "p{border:2px solid;padding:.6em 1em}\n"
                     "dt{float:left;clear:left;font-weight:bold}\n"
-                    "dd{margin:0 0 .4em 12em;overflow-wrap:anywhere}\n"
+                    "dt::first-letter,th::first-letter{text-transform:uppercase}\n"
+                    "dd{margin:0 0 .4em 13em;overflow-wrap:anywhere}\n"
+                    "span{display:inline-block;min-width:6em}\n"
+                    "small{color:#555}\n"
                     "table{border-collapse:collapse;width:100%}\n"
-                    "td,th{border-bottom:1px solid #999;text-align:right}\n"
+                    "td,th{border-bottom:1px solid #bbb;text-align:right}\n"
                     "tr>:first-child{text-align:left}\n"
-                    "</style>\n<h1>Certificate of deletion</h1>\n<dl>\n");
+                    "</style>\n<h1>Certificate of deletion</h1>\n");
+    add_element(out, "p",
+                json_is_true(json_object_get(facts, "verified"))
+                    ? "Verified. The rows counted below were deleted, and a check afterwards found "
+                      "no remaining rows or orphans."
+                    : "NOT VERIFIED. The check afterwards found remaining rows or orphans.");
+    dr_str_add(out, "\n<dl>\n");
     json_object_foreach((json_t *)facts, key, value)
     {
         add_element(out, "dt", label_of(key, word));
-        if (!json_is_array(value)) {
-            add_element(out, "dd", text_of(value, word));
-            continue;
+        dr_str_add(out, "<dd>");
+        if (json_is_array(value)) {
+            add_table(out, value);
+        } else {
+            add_element(out, "span", text_of(value, word));
+            dr_str_addc(out, ' ');
+            add_element(out, "small", meaning_of(key));
         }
-        dr_str_add(out, "<dd><table>\n");
-        add_row(out, json_array_get(value, 0), true);
-        for (size_t i = 0; i < json_array_size(value); i++) {
-            add_row(out, json_array_get(value, i), false);
-        }
-        dr_str_add(out, "</table></dd>\n");
+        dr_str_add(out, "</dd>\n");
     }
     dr_str_add(out, "</dl></html>\n");
 }

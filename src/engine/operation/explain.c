@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the explanation of an operation: what an operation does now, why not faster, what comes
- * next, in sentences that name the remedy. */
+/* Explains what an operation is doing, what slows it down, what comes next and what the operator
+ * can do. */
 #include "engine/operation/explain.h"
 
 #include <stdio.h>
@@ -26,7 +26,7 @@ struct telling {
     struct dr_tuning tuning;
     dr_wall_ms now;
     struct dr_str *out; /* a sentence a line */
-    /* the list of steps that is being told */
+    /* the steps being listed */
     const char *lead;
     unsigned shown, shown_max;
     bool with_error;
@@ -116,15 +116,16 @@ static void tell_state(struct telling *t)
     case DR_WISH_RUN:
         break;
     case DR_WISH_PAUSE:
-        tell_who(t, "The pause was asked for");
-        dr_str_addf(t->out, "To go on: drover resume %lld, or drover run %lld if nobody works.\n",
+        tell_who(t, "Pause requested");
+        dr_str_addf(t->out,
+                    "To go on: drover resume %lld, or drover run %lld if no worker is running.\n",
                     (long long)op->id, (long long)op->id);
         break;
     case DR_WISH_STOP:
-        tell_who(t, "The stop was asked for");
+        tell_who(t, "Stop requested");
         break;
     case DR_WISH_ROLLBACK:
-        tell_who(t, "The rollback was asked for");
+        tell_who(t, "Rollback requested");
         break;
     case DR_WISH_COUNT:
         break;
@@ -157,7 +158,7 @@ static void tell_quiet(struct telling *t)
                     "\"\" lifts that.\n",
                     dr_show_when(over, when, sizeof when), (long long)t->op->id);
     } else {
-        dr_str_addf(t->out, "Quiet hours are set (%u windows), none is now.\n",
+        dr_str_addf(t->out, "Quiet hours are set (%u windows), but none applies now.\n",
                     t->tuning.quiet_count);
     }
 }
@@ -201,7 +202,7 @@ static void tell_limits(struct telling *t)
     }
 }
 
-/* A disk that is nearly full is the reason even when the one who met it is gone by now. */
+/* A nearly full disk is reported even if the process that ran into it has ended. */
 static void tell_disk(struct telling *t)
 {
     uint64_t bytes = 0;
@@ -266,8 +267,8 @@ static enum dr_code tell_trouble(struct telling *t, struct dr_err *err)
 {
     enum dr_code rc = tell_steps(t, DR_S_WAITING, "Retried later:", TROUBLE_SHOWN, true, err);
     if (rc == DR_OK) {
-        rc = tell_steps(t, DR_S_UNKNOWN, "Outcome not known, looked at first:", TROUBLE_SHOWN, true,
-                        err);
+        rc = tell_steps(t, DR_S_UNKNOWN, "Outcome unknown, to be checked first:", TROUBLE_SHOWN,
+                        true, err);
     }
     if (rc == DR_OK) {
         rc = tell_steps(t, DR_S_FAILED, "In quarantine:", TROUBLE_SHOWN, true, err);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the way from a job's JSON to a stored plan. */
+/* Turns a job's JSON into a stored plan. */
 #include "engine/operation/job.h"
 
 #include <stdio.h>
@@ -14,8 +14,8 @@ enum { URL_BYTES = 512, HASH_BYTES = 17 };
 
 #define ASKED_KEY "asked_hash"
 
-/* A copy of the job with the configuration's tuning beneath its own. Wrong types are left for the
- * parser, which knows how to say what is wrong with them. */
+/* A copy of the job, with the configuration's tuning as defaults. The parser reports wrong types
+ * later. */
 static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
 {
     json_t *own = json_object_get(job, "tuning");
@@ -70,7 +70,7 @@ static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
     return rc;
 }
 
-/* One command before it is stored: does the store understand it? */
+/* Checks that the store understands a command before it is stored. */
 static enum dr_code check_command(const struct dr_session *s, const struct dr_plan_step *step,
                                   const char *text, const char *what, struct dr_err *err)
 {
@@ -85,8 +85,8 @@ static enum dr_code check_command(const struct dr_session *s, const struct dr_pl
     return rc;
 }
 
-/* An operation that rolls itself back must be able to: a rollback command that nobody understands
- * is found now and not when it is needed. */
+/* Checks the rollback commands of an atomic operation now, so that none turns out invalid when it
+ * is needed. */
 static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
 {
     struct dr_plan_iter *it = NULL;
@@ -236,7 +236,7 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
     return is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* The queue asks for steps only when it really inserts; a known key is answered without. */
+/* The queue asks for steps only when it inserts the operation, not for a known key. */
 struct feed {
     struct dr_plan_iter *steps;
     bool is_asked;
@@ -263,7 +263,7 @@ enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out
     return rc;
 }
 
-/* Was the same asked for with `key` when operation `op_id` was put? */
+/* Checks that operation `op_id` was stored with `key` for the same request. */
 static enum dr_code check_same(struct dr_queue *q, int64_t op_id, const char *key,
                                const char *asked, struct dr_err *err)
 {

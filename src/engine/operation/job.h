@@ -24,9 +24,9 @@ struct dr_prepared {
     struct dr_plan *plan;
 };
 
-/* Parse `job` with the configuration's tuning beneath its own, guard, survey, plan: reads only.
- * Takes the reference to `job` in any case. `name` stands in messages; *place_out says whom a
- * failure was talking to. Blocks for the survey. Release with dr_prepared_fini, also on failure. */
+/* Parses `job` with the configuration's defaults, then guards, surveys and plans. Only reads;
+ * blocks for the survey. Always takes the reference to `job`. `name` appears in messages, and
+ * *place_out says where a failure happened. Release with dr_prepared_fini, also on failure. */
 DR_MUST enum dr_code dr_job_prepare(const struct dr_job_rules *rules,
                                     const struct dr_context *context, json_t *job, const char *name,
                                     struct dr_prepared *out, enum dr_place *place_out,
@@ -34,9 +34,8 @@ DR_MUST enum dr_code dr_job_prepare(const struct dr_job_rules *rules,
 /* The first half alone: parse and guard, no store is touched. */
 DR_MUST enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
                                   struct dr_prepared *out, struct dr_err *err);
-/* The second half: open the store (in `context`, which may be NULL), survey, guard what only the
- * survey knows, plan; of an operation that shall roll itself back, have the store look at every
- * command and rollback command. */
+/* The second half: opens the store (`context` may be NULL), surveys, guards again and plans. For an
+ * atomic operation the store also checks every command and rollback command. */
 DR_MUST enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,
                                  struct dr_prepared *p, enum dr_place *place_out,
                                  struct dr_err *err);
@@ -55,9 +54,8 @@ struct dr_job_put {
     /* What the key stands for: a second put with it must ask for the same. NULL: the job. */
     const json_t *asked;
 };
-/* Store the plan. *is_repeated_out (may be NULL) says that the key was used before and that
- * *op_id_out is the first one's; that something else was asked for with it is DR_EXISTS. Durable.
- */
+/* Stores the plan durably. If the key was used before, sets *is_repeated_out (may be NULL) and
+ * returns the first operation. DR_EXISTS if the key was used for a different request. */
 DR_MUST enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                                   const struct dr_job_put *put, int64_t *op_id_out,
                                   bool *is_repeated_out, enum dr_place *place_out,

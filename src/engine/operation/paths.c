@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "engine/kind.h"
+#include "engine/option.h"
 
 static const char sqlite_scheme[] = "sqlite:";
 
@@ -44,19 +44,22 @@ static enum dr_code resolve(json_t *object, const char *key, const char *prefix,
     return DR_OK;
 }
 
-enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
+static const struct dr_kind *kind_of(const json_t *job)
 {
     const char *name = json_string_value(json_object_get(job, "kind"));
-    const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
+    return name != NULL ? dr_kinds_find(name) : NULL;
+}
+
+enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
+{
+    const struct dr_kind *kind = kind_of(job);
     bool has_file = kind != NULL && kind->file_key != NULL;
     enum dr_code rc = resolve(job, "store", sqlite_scheme, err);
     return rc == DR_OK && has_file ? resolve(job, kind->file_key, "", err) : rc;
 }
 
-enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err)
+static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)
 {
-    json_t *added = json_object_get(job, "add");
-    json_t *nodes = added != NULL ? added : json_object_get(job, "nodes");
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         json_t *node = json_array_get(nodes, i);
@@ -67,6 +70,21 @@ enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err)
             return dr_fail_nomem(err);
         }
         rc = resolve(node, "url", sqlite_scheme, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err)
+{
+    const struct dr_kind *kind = kind_of(job);
+    enum dr_code rc = DR_OK;
+    if (kind == NULL || kind->form == NULL) {
+        return DR_OK;
+    }
+    for (const struct dr_option *o = kind->form->options; rc == DR_OK && o->name != NULL; o++) {
+        if (o->is_url && o->is_many && o->key != NULL) {
+            rc = resolve_nodes(json_object_get(job, o->key), err);
+        }
     }
     return rc;
 }

@@ -10,7 +10,7 @@
 bool dr_url_is_relative(const char *url);
 /* Makes "store" and "log_deleted" absolute, in place. Wrong types are left for the parser. */
 DR_MUST enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err);
-/* The same for the nodes of a table job. The nodes keep their names. */
+/* The same for the nodes that the job's kind takes as options. The nodes keep their names. */
 DR_MUST enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err);
 
 #endif

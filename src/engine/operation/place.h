@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whom a failed call was talking to: the same code means different things at each, so every door
- * (exit codes, HTTP statuses) asks for both. */
+/* Where a call failed. Exit codes and HTTP statuses depend on both this and the result code. */
 #ifndef DR_ENGINE_OPERATION_PLACE_H
 #define DR_ENGINE_OPERATION_PLACE_H
 

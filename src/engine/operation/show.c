@@ -74,6 +74,12 @@ void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *t
     }
 }
 
+static double percent_of(const struct dr_op *op, uint64_t done, uint64_t total)
+{
+    const double share = op->scanned > 0 || total == 0 ? op->scanned : (double)done / (double)total;
+    return share > 0.99 ? 99 : 100 * share + 1e-9;
+}
+
 /* Whole percent; 100 only when it has ended, so that nobody reads "100%" while rows are left. */
 static void show_percent(const struct dr_op *op, char *buf, size_t buf_bytes)
 {
@@ -82,13 +88,12 @@ static void show_percent(const struct dr_op *op, char *buf, size_t buf_bytes)
     dr_show_progress_of(op, &done, &total);
     if (op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK) {
         dr_copy_text(buf, buf_bytes, "100%");
-    } else if (total == 0) {
+    } else if (op->scanned <= 0 && total == 0) {
         dr_copy_text(buf, buf_bytes, "-");
-    } else if (done > total) {
+    } else if (op->scanned <= 0 && done > total) {
         dr_copy_text(buf, buf_bytes, "100+%");
     } else {
-        double percent = 100.0 * (double)done / (double)total;
-        (void)snprintf(buf, buf_bytes, "%.0f%%", percent > 99.0 ? 99.0 : percent);
+        (void)snprintf(buf, buf_bytes, "%.0f%%", percent_of(op, done, total));
     }
 }
 
@@ -101,8 +106,7 @@ static json_t *percent_json(const struct dr_op *op)
     if (op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK) {
         return json_integer(100);
     }
-    double percent = total == 0 ? 0 : 100.0 * (double)done / (double)total;
-    return json_integer(percent > 99.0 ? 99 : (json_int_t)percent);
+    return json_integer((json_int_t)percent_of(op, done, total));
 }
 
 static int add_when(json_t *j, const char *key, dr_wall_ms at)
@@ -224,6 +228,9 @@ void dr_show_op(const struct dr_op *op, struct dr_str *out)
     dr_str_addf(
         out, "items:     %s of about %s %s (%s)", dr_human_count(op->items_done, a, sizeof a),
         dr_human_count(op->items_estimated, b, sizeof b), dr_kinds_words(op->kind)->done, percent);
+    if (op->status == DR_O_RUNNING && op->waiting[0] == '\0' && op->scan_left_ms > 0) {
+        dr_str_addf(out, ", ETA %s", dr_human_ms(op->scan_left_ms, a, sizeof a));
+    }
     if (op->items_undone > 0 || op->items_conflict > 0) {
         dr_str_addf(out, ", %s put back, %s conflicts",
                     dr_human_count(op->items_undone, a, sizeof a),

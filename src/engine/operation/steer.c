@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what both doors do with stored operations beside setting wishes. */
+/* Tunes and lists stored operations, for the command line and the API. */
 #include "engine/operation/steer.h"
 
 #include <string.h>

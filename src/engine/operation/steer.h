@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Steering shared by both doors: tuning of stored operations, paging over them, and what counts as
- * approved. Any thread; the queue handle may be shared. */
+/* Tuning, paging and approval of stored operations, for the command line and the API. Any thread;
+ * the queue handle may be shared. */
 #ifndef DR_ENGINE_OPERATION_STEER_H
 #define DR_ENGINE_OPERATION_STEER_H
 
@@ -14,7 +14,7 @@
 
 enum { DR_PAGE = 64 }; /* operations, steps and audit rows read at a time */
 
-/* Has somebody approved it? A plan that was paused or stopped before is no less a mere plan. */
+/* Whether somebody approved it. Pausing or stopping a plan does not approve it. */
 bool dr_op_is_approved(const struct dr_op *op);
 /* The stored tuning of an operation. */
 DR_MUST enum dr_code dr_steer_read_tuning(struct dr_queue *q, int64_t op_id, struct dr_tuning *out,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the text of a step's command: {"range": {...}, "archive": true|false}, the latter only in an
- * erase step. The range's own form belongs to the store. Whoever reads a text without "archive"
- * archives: losing the undo has to be asked for in so many words. No state; any thread. */
+/* Encodes a step's command: {"range": {...}}, and "archive": true|false in an erase step. The store
+ * defines the range's form. A missing "archive" means true, so the undo is never lost by omission.
+ * No state; any thread. */
 #include "engine/plan/walk.h"
 
 #include <string.h>

@@ -81,9 +81,9 @@ uint64_t dr_plan_step_count(const struct dr_plan *p);
 uint64_t dr_plan_estimated(const struct dr_plan *p);
 bool dr_plan_is_irreversible(const struct dr_plan *p);
 int64_t dr_plan_no_return(const struct dr_plan *p); /* first step number without undo; 0: none */
-/* A step that cannot be done ends the whole: it is rolled back by itself. */
+/* Whether a failed step rolls the whole operation back. */
 bool dr_plan_is_atomic(const struct dr_plan *p);
-/* How long a step may fail before it counts as one that cannot be done, seconds; 0: for ever. */
+/* Seconds for which a failing step is retried; 0: for ever. */
 uint32_t dr_plan_give_up_s(const struct dr_plan *p);
 uint32_t dr_plan_part_count(const struct dr_plan *p);
 const struct dr_plan_part *dr_plan_part_at(const struct dr_plan *p, uint32_t i);

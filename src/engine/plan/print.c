@@ -173,7 +173,7 @@ static void add_speed(const struct dr_plan *p, struct dr_str *out)
 
 static void add_atomic_undo(const struct dr_plan *p, struct dr_str *out)
 {
-    dr_str_add(out, "a step that cannot be done rolls the whole back by itself\n");
+    dr_str_add(out, "a failed step rolls the whole operation back\n");
     if (p->no_return > 0) {
         dr_str_addf(out, "undo: by commands; the point of no return is step %" PRId64 "\n",
                     p->no_return);

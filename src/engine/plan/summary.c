@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the JSON form of a plan, for programs. A helper that returns false ran out of memory. */
+/* The JSON form of a plan. A helper that returns false ran out of memory. */
 #include "engine/plan/plan_private.h"
 
 #include <inttypes.h>
@@ -21,7 +21,7 @@ static bool set_text(json_t *o, const char *key, const char *text)
     return set(o, key, text == NULL ? json_null() : json_string(text));
 }
 
-/* Commands may hold the URLs of nodes; passwords in them are nobody's business. */
+/* Commands may hold the URLs of nodes, so passwords are hidden. */
 static bool set_command(json_t *o, const char *key, const char *text)
 {
     struct dr_str clean;

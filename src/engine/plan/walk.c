@@ -86,7 +86,8 @@ enum dr_code dr_walk_check_chunks(struct dr_plan *p, struct dr_walk *w, struct d
         has_hole = has_hole || order < 0;
     }
     if (has_hole) {
-        dr_plan_warn(p, &w->part, "the chunks leave a hole: rows of no chunk are not found");
+        dr_plan_warn(p, &w->part,
+                     "the chunks leave a hole: rows outside every chunk are not found");
     }
     return DR_OK;
 }
@@ -176,7 +177,7 @@ enum dr_code dr_walk_drop(const struct dr_plan *p, struct dr_walk *w, struct dr_
     const struct dr_collection *c = w->part.surveyed;
     if ((p->can & DR_CAN_COMMAND) == 0) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "%s: this store drops nothing on command; leave out \"drop_when_empty\"",
+                       "%s: this store cannot drop collections; leave out \"drop_when_empty\"",
                        c->name);
     }
     if (c->drop_text == NULL || (c->create_text == NULL && !p->request->irreversible)) {

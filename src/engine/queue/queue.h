@@ -26,7 +26,7 @@
 #include "base/json.h"
 #include "engine/plan/plan.h"
 
-enum { DR_QUEUE_SCHEMA = 3, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
+enum { DR_QUEUE_SCHEMA = 4, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
 
 /* clang-format off */
 #define DR_STEP_STATUS_MAP(X)       \
@@ -109,6 +109,8 @@ struct dr_op {
     uint64_t steps;             /* in all */
     uint64_t count[DR_S_COUNT]; /* steps by status */
     uint64_t items_estimated, items_done, items_undone, items_conflict;
+    double scanned;        /* share of the work that is done, where scans have measured it; or 0 */
+    uint64_t scan_left_ms; /* with `scanned`: the time that the rest will take; 0: not known */
     char waiting[DR_REASON_BYTES]; /* why nothing moves at the moment, or "" */
     uint64_t tuning_version;       /* goes up with each change */
 };
@@ -197,6 +199,13 @@ DR_MUST enum dr_code dr_queue_put(struct dr_queue *q, const struct dr_put *put,
                                   void *arg, int64_t *op_id_out, struct dr_err *err);
 
 /* --- leasing (owner only) -------------------------------------------------------------------- */
+/* How far the scan of a step's node is, including the passes and the check still to come. */
+struct dr_scan_mark {
+    uint32_t pass;
+    double share;     /* of the work that was left when this pass began; 0: nothing to store */
+    uint64_t left_ms; /* 0: not known */
+};
+
 struct dr_progress_mark {    /* what a save stores of a step */
     uint64_t done;           /* items erased so far (forward) */
     uint64_t undone;         /* items put back so far (undo) */
@@ -206,6 +215,7 @@ struct dr_progress_mark {    /* what a save stores of a step */
     uint64_t undo_position;  /* undo: frames put back so far, counted from the last */
     uint64_t expected;       /* replaces the estimate of the step if `has_expected` */
     bool has_expected;
+    struct dr_scan_mark scan;
     uint32_t pass; /* erase: number of the pass over the range */
     void *cursor;  /* opaque; owned by the lease */
     size_t cursor_len;
@@ -389,6 +399,14 @@ struct dr_audit {
 DR_MUST enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after,
                                      struct dr_audit *a, uint32_t max, uint32_t *count_out,
                                      struct dr_err *err);
+/* Adds a sentence to the operation's report, unless it is there already. Durable. */
+DR_MUST enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, const char *text,
+                                   struct dr_err *err);
+DR_MUST enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, const char *text,
+                                       bool *has_out, struct dr_err *err);
+/* Appends the newest hundred of them to a JSON array. */
+DR_MUST enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list,
+                                    struct dr_err *err);
 /* Records in the audit that a verify step found matches which are left to the next run. Durable. */
 DR_MUST enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                         uint64_t items, struct dr_err *err);

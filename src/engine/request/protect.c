@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the names that nobody may erase and the order of the guards. No state. */
+/* Protected names, and the order of the guards. No state. */
 #include "engine/request/parse.h"
 
 #include <assert.h>

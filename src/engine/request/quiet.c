@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Quiet windows: their text form, and which instants they cover. Pure but for the time zone
- * "local", which is the process's. A wall clock time that a change to winter time makes happen
- * twice counts at its first happening as a start and at its last as an end: rather too quiet than
- * too loud. */
+/* Quiet windows: their text form, and which instants they cover. Pure except for the time zone
+ * "local". When daylight saving time ends and a time occurs twice, a window starts at the first
+ * occurrence and ends at the last. */
 #include "engine/request/tuning_private.h"
 
 #include <inttypes.h>
@@ -140,8 +139,7 @@ void dr_tuning_print_quiet(const struct dr_quiet *q, struct dr_str *out)
 
 /* ---- instants ---- */
 
-/* Seconds since 1970 UTC at which the zone's clocks show `minutes` of the day `days` behind that
- * of `today`. */
+/* Seconds since 1970 UTC at which the zone's clocks show `minutes`, `days` days after `today`. */
 static int64_t instant_of(const struct dr_tuning *t, const struct tm *today, int days, int minutes,
                           bool is_last)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the keys that all kinds share, and a request's life. Text is copied: the
- * job may go right after parsing. No state; any thread. */
+/* Parses the keys that all kinds share. Text is copied, so the job may be released after parsing.
+ * No state; any thread. */
 #include "engine/request/parse.h"
 
 #include <assert.h>
@@ -186,7 +186,7 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
     struct dr_jr jr;
     dr_jr_init(&jr, job, name, err);
     read_kind(&jr, r);
-    if (r->kind == NULL) { /* without a kind nobody can say which keys are known */
+    if (r->kind == NULL) { /* the valid keys depend on the kind */
         return jr.rc;
     }
     r->details = dr_arena_alloc(r->arena, r->kind->details_bytes);

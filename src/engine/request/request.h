@@ -65,7 +65,7 @@ struct dr_protect {
 /* What the configuration says about every job. */
 struct dr_job_rules {
     struct dr_protect protect;
-    const json_t *defaults; /* tuning beneath a job's own, or NULL */
+    const json_t *defaults; /* default tuning, or NULL */
 };
 
 /* Parse and check a job. `name` (file name or "job") is shown in messages with the place. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the defaults and limits of what may be changed while an operation runs, and its JSON. */
+/* Defaults, limits and JSON form of the settings that may change while an operation runs. */
 #include "engine/request/tuning.h"
 
 #include <inttypes.h>

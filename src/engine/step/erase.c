@@ -12,7 +12,7 @@
 #include "engine/step/step_private.h"
 #include "obs/log.h"
 
-enum { ZSTD_LEVEL = 1, CONTEXT_BYTES = 1024 };
+enum { ZSTD_LEVEL = 1, CONTEXT_BYTES = 1024, OUTCOME_WAIT_MS_MAX = 10 * 60 * 1000 };
 
 /* Where the archive's items come from, for whoever finds the file without the queue. */
 static enum dr_code make_context(const struct dr_step_run *run, char **out, struct dr_err *err)
@@ -26,7 +26,7 @@ static enum dr_code make_context(const struct dr_step_run *run, char **out, stru
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* One frame that the queue does not vouch for: it was archived, and then erased or not. */
+/* One frame that the queue has not recorded: it was archived, and then erased or not. */
 enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_reader *reader,
                                    uint64_t n, struct dr_err *err)
 {
@@ -114,7 +114,7 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     if (l->mark.cursor_len > 0) {
         memcpy(run->cursor.data, l->mark.cursor, l->mark.cursor_len);
     }
-    dr_passes_init(&run->passes, &l->mark);
+    dr_passes_init(&run->passes, &l->mark, run->spec.range.is_live && dr_step_is_key_store(run));
     return DR_OK;
 }
 
@@ -160,6 +160,22 @@ struct erasing {
     uint64_t archive_bytes; /* with this batch; 0 without an archive */
 };
 
+/* Waits until a failover can no longer bring the batch back, which would count it twice. If the
+ * wait is cut short, the batch counts as the store shows it, so that max_items still holds. */
+static void await_outcome(void *arg)
+{
+    const struct erasing *e = arg;
+    const struct dr_step_env *env = e->run->env;
+    const dr_mono_ms until = dr_mono_now() + OUTCOME_WAIT_MS_MAX;
+    bool is_waiting = env->wait != NULL;
+    while (is_waiting) {
+        struct dr_err why = {0};
+        enum dr_code rc = dr_store_confirm(env->session.store, &why);
+        is_waiting = rc != DR_OK && dr_code_retry(rc) != DR_RETRY_NEVER && dr_mono_now() < until &&
+                     env->wait(env->arg, why.msg);
+    }
+}
+
 /* Everything that must be done before the batch is lost to the store. */
 static enum dr_code secure_batch(void *arg, struct dr_err *err)
 {
@@ -201,6 +217,7 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
     rc = dr_store_erase(run->env->session.store, &run->spec.range, run->env->batch, &tally, err);
     /* Generated keys need not have been there: their absence says nothing. */
     if (rc == DR_UNKNOWN && !run->spec.with_archive && run->spec.range.access != DR_BY_KEYS) {
+        await_outcome(&e);
         run->lease->mark.done += count_absent(run);
     }
     if (rc == DR_OK) {
@@ -219,6 +236,7 @@ static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *
     struct dr_take take = {.budget = budget,
                            .from = &run->cursor,
                            .before_commit = secure_batch,
+                           .await_outcome = await_outcome,
                            .arg = &e,
                            .batch = b};
     enum dr_code rc = dr_store_take(run->env->session.store, &run->spec.range, &take, err);
@@ -247,22 +265,7 @@ static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *repo
     if (b->is_layered) {
         dr_passes_note_layers(&run->passes);
     }
-    enum dr_code rc =
-        dr_passes_advance(&run->passes, range, b->is_end, &run->lease->mark, &report->is_done, err);
-    /* A key store has no locks: a key that outlasts all passes was written during each of them,
-     * and the verify step reports it like any other late write. */
-    bool is_key_store = (dr_store_can(run->env->session.store) &
-                         (DR_CAN_KEY_LIST | DR_CAN_INDEX)) == DR_CAN_KEY_LIST;
-    if (rc == DR_CONFLICT && range->is_live && is_key_store) {
-        dr_err_clear(err);
-        report->is_done = true;
-        return DR_OK;
-    }
-    /* Keys cannot move behind the cursor, so a sweep could only find late writes. */
-    if (rc == DR_OK && range->is_live && is_key_store && dr_passes_is_cleared(&run->passes)) {
-        report->is_done = true;
-    }
-    return rc;
+    return dr_passes_advance(&run->passes, range, b->is_end, &run->lease->mark, report, err);
 }
 
 static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget *budget,

@@ -61,10 +61,12 @@ static void add_key(struct key_set *set, uint64_t hash)
     set->hash[set->count++] = hash;
 }
 
-void dr_passes_init(struct passes *p, const struct dr_progress_mark *mark)
+void dr_passes_init(struct passes *p, const struct dr_progress_mark *mark, bool is_live_key_store)
 {
     bool is_resumed = mark->cursor_len > 0;
-    *p = (struct passes){.number = mark->pass & PASS_NUMBER_MASK, .has_found = is_resumed};
+    *p = (struct passes){.is_live_key_store = is_live_key_store,
+                         .number = mark->pass & PASS_NUMBER_MASK,
+                         .has_found = is_resumed};
     p->pending.is_everything = (mark->pass & PASS_IS_CLEARED) == 0;
     p->left.is_everything = is_resumed && (mark->pass & PASS_IS_CLEAN) == 0;
 }
@@ -108,30 +110,34 @@ static void start_next_pass(struct passes *p)
         qsort(p->left.hash, p->left.count, sizeof *p->left.hash, compare_hashes);
     }
     dr_free(p->pending.hash);
-    *p = (struct passes){.number = (p->number + 1) & PASS_NUMBER_MASK,
+    *p = (struct passes){.is_live_key_store = p->is_live_key_store,
+                         .number = (p->number + 1) & PASS_NUMBER_MASK,
                          .pending = p->left,
                          .stalled = has_progress ? 0 : p->stalled + 1,
                          .swept = p->swept};
 }
 
-/* A cleared range is swept again for items that an update moved behind the cursor. Generated keys
- * cannot move. */
-static uint32_t passes_wanted(const struct dr_range *range)
+/* A cleared range is swept again for items that an update moved behind the cursor. Keys cannot
+ * move, so a sweep could only find late writes. */
+static uint32_t passes_wanted(const struct passes *p, const struct dr_range *range)
 {
-    if (range->access == DR_BY_KEYS) {
+    if (range->access == DR_BY_KEYS || p->is_live_key_store) {
         return 1;
     }
     return range->is_live ? LIVE_PASSES : PASSES_MAX;
 }
 
-static enum dr_code end_pass(struct passes *p, const struct dr_range *range, bool *is_done_out,
-                             struct dr_err *err)
+static enum dr_code end_pass(struct passes *p, const struct dr_range *range,
+                             struct dr_step_report *report, struct dr_err *err)
 {
     bool has_found = p->has_found;
     unsigned long long skipped = p->skipped;
     start_next_pass(p);
     if (dr_passes_is_cleared(p)) {
-        *is_done_out = !has_found || p->number >= passes_wanted(range);
+        report->is_done = !has_found || p->number >= passes_wanted(p, range);
+    } else if (p->stalled >= PASSES_MAX && p->is_live_key_store) {
+        report->is_done = true; /* the verify step counts these keys as late */
+        report->note = DR_NOTE_REWRITTEN;
     } else if (p->stalled >= PASSES_MAX) {
         return dr_fail(err, DR_CONFLICT,
                        "%s on %s: %llu items could not be erased in %d passes, because they are "
@@ -142,13 +148,16 @@ static enum dr_code end_pass(struct passes *p, const struct dr_range *range, boo
 }
 
 enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *range, bool is_end,
-                               struct dr_progress_mark *mark, bool *is_done_out, struct dr_err *err)
+                               struct dr_progress_mark *mark, struct dr_step_report *report,
+                               struct dr_err *err)
 {
-    *is_done_out = false;
-    enum dr_code rc = is_end ? end_pass(p, range, is_done_out, err) : DR_OK;
+    report->pass = p->number;
+    report->is_swept_later =
+        !is_empty(&p->left) || (p->has_found && p->number + 1 < passes_wanted(p, range));
+    enum dr_code rc = is_end ? end_pass(p, range, report, err) : DR_OK;
     /* A sweep does not chase a fast writer, which would also trip the drift guard. */
     if (range->is_live && p->swept > SWEEP_ITEMS_MIN + mark->done / SWEEP_DIVISOR) {
-        *is_done_out = true;
+        report->is_done = true;
     }
     mark->pass = p->number | (is_empty(&p->left) ? PASS_IS_CLEAN : 0U) |
                  (dr_passes_is_cleared(p) ? PASS_IS_CLEARED : 0U);

@@ -41,8 +41,8 @@ static enum dr_code open_reader(struct dr_step_run *run, struct dr_err *err)
     return DR_OK;
 }
 
-/* Frames whose outcome nobody noted when the roll-back was wished: what they erased must be counted
- * before it is put back. */
+/* Frames whose outcome nobody noted when the rollback was requested: what they erased must be
+ * counted before it is put back. */
 static enum dr_code resolve_last_frames(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_progress_mark *m = &run->lease->mark;
@@ -77,7 +77,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     return rc;
 }
 
-/* --- conflicts that are none -------------------------------------------------------------------
+/* --- false conflicts -------- -------------------------------------------------------------------
  */
 
 struct key_ref {
@@ -94,7 +94,7 @@ static int compare_keys(const void *a, const void *b)
     return c != 0 ? c : x->key_len < y->key_len ? -1 : x->key_len > y->key_len ? 1 : 0;
 }
 
-/* The keys of frame `n` behind which something else stands now. */
+/* The keys of frame `n` that now hold another value. */
 static enum dr_code find_changed(struct dr_step_run *run, const struct dr_archive_item *item,
                                  uint64_t count, struct dr_arena *arena, struct key_ref *key,
                                  uint64_t *count_out, struct dr_err *err)

@@ -7,6 +7,11 @@
 
 enum { CHECK_ITEMS = 10000 };
 
+static const char note_read_again[] = "verified by reading the keys again";
+static const char note_acknowledged[] =
+    "verified by the servers' acknowledgements, with no restart, failover or slot move since the "
+    "plan; only a sample was read again, so keys written during the run may be left uncounted";
+
 static enum dr_code begin_verify(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_progress_mark *m = &run->lease->mark;
@@ -25,13 +30,14 @@ static enum dr_code count_some(struct dr_step_run *run, const struct dr_budget *
 {
     struct dr_store *store = run->env->session.store;
     struct dr_batch *b = run->env->batch;
-    if ((dr_store_can(store) & (DR_CAN_KEY_LIST | DR_CAN_INDEX)) != DR_CAN_KEY_LIST) {
+    if (!dr_step_is_key_store(run)) {
         return dr_store_count(store, &run->spec.range, rows_out, err);
     }
     const struct dr_budget own = {.items_max = CHECK_ITEMS,
                                   .bytes_max = budget->bytes_max,
                                   .ms_max = budget->ms_max,
-                                  .is_check = true};
+                                  .is_check = true,
+                                  .is_in_doubt = budget->is_in_doubt};
     enum dr_code rc = dr_store_scan(store, &run->spec.range, &own, &run->cursor, b, err);
     if (rc != DR_OK) {
         return rc;
@@ -69,6 +75,9 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
                      " items are there after all was erased; something still writes them: stop "
                      "it, erase them with a new operation, then retry this step",
                      run->spec.range.collection, run->spec.range.node, rows);
+    }
+    if (rc == DR_OK && dr_step_is_key_store(run)) {
+        report->note = run->env->batch->is_proven ? note_acknowledged : note_read_again;
     }
     report->is_done = rc == DR_OK;
     return rc;

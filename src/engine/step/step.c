@@ -156,6 +156,12 @@ void dr_step_end(struct dr_step_run *run)
     dr_free(run);
 }
 
+bool dr_step_is_key_store(const struct dr_step_run *run)
+{
+    return (dr_store_can(run->env->session.store) & (DR_CAN_KEY_LIST | DR_CAN_INDEX)) ==
+           DR_CAN_KEY_LIST;
+}
+
 /* `is_end`: done again after an undo, it begins at the start. */
 void dr_step_note_cursor(struct dr_step_run *run, bool is_end)
 {

@@ -30,6 +30,9 @@ struct dr_step_env {
     /* Asked between archiving and erasing: DR_OK, DR_LOST when the lease is no longer ours,
      * DR_STOPPED when the operation shall do no further batch. */
     enum dr_code (*still_mine)(void *arg, struct dr_err *err);
+    /* Optional. Shows why the batch cannot end yet, and waits a moment. False if the step must be
+     * given back instead. */
+    bool (*wait)(void *arg, const char *reason);
     void *arg;
 };
 
@@ -39,8 +42,14 @@ struct dr_step_report {
     uint64_t items; /* erased or put back by this batch */
     uint64_t read;  /* items looked at */
     uint64_t bytes;
-    uint64_t late; /* verify: matches written behind the walk, left to the next run */
+    uint64_t late;       /* verify: matches written behind the walk, left to the next run */
+    uint32_t pass;       /* erase: the pass that this batch belongs to */
+    bool is_swept_later; /* erase: another pass will follow this one */
+    const char *note;    /* static text for the operation's report, or NULL */
 };
+
+/* The note of an erase step after which verification must not rely on acknowledgements. */
+#define DR_NOTE_REWRITTEN "some keys were rewritten during every pass, and were left"
 
 struct dr_step_run;
 /* Prepare: parse the command, check the layout, open the archive, find out what an interrupted try

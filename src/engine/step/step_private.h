@@ -14,6 +14,7 @@ struct key_set {
 
 /* What the passes of an erase step have established (pass.c). */
 struct passes {
+    bool is_live_key_store;   /* its items neither move nor are locked, and late ones may stay */
     uint32_t number;          /* complete passes */
     uint32_t stalled;         /* passes in a row that did not shrink `pending` */
     struct key_set pending;   /* sorted; may have survived every complete pass */
@@ -22,7 +23,7 @@ struct passes {
     uint64_t erased, skipped; /* in this pass */
     uint64_t swept;           /* erased since the range was cleared */
 };
-void dr_passes_init(struct passes *p, const struct dr_progress_mark *mark);
+void dr_passes_init(struct passes *p, const struct dr_progress_mark *mark, bool is_live_key_store);
 void dr_passes_fini(struct passes *p);
 /* True when everything that was selected at the plan's moment is gone. */
 bool dr_passes_is_cleared(const struct passes *p);
@@ -33,7 +34,7 @@ void dr_passes_note_layers(struct passes *p);
 /* Call after every batch; `is_end` when it was the last of a pass. Updates mark->pass. DR_CONFLICT
  * when pending items cannot be erased. */
 DR_MUST enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *range, bool is_end,
-                                       struct dr_progress_mark *mark, bool *is_done_out,
+                                       struct dr_progress_mark *mark, struct dr_step_report *report,
                                        struct dr_err *err);
 
 struct dr_step_run {
@@ -44,7 +45,7 @@ struct dr_step_run {
     /* erase */
     struct dr_erase_spec spec;
     struct dr_archive_writer *writer;
-    struct dr_archive_item *items; /* the batch in the archive's words */
+    struct dr_archive_item *items; /* the batch as archive items */
     uint64_t items_room;
     struct dr_cursor cursor;
     struct passes passes;
@@ -64,6 +65,9 @@ struct step_way {
 
 /* The lease's command into run->spec, with the request filled in where the command refers to it. */
 DR_MUST enum dr_code dr_step_parse(struct dr_step_run *run, struct dr_err *err);
+
+/* Whether the store has only keys: no index, no locks, and no way to count but to read. */
+bool dr_step_is_key_store(const struct dr_step_run *run);
 
 /* The run's cursor into the lease's mark; at the end of what it walks there is none. */
 void dr_step_note_cursor(struct dr_step_run *run, bool is_end);

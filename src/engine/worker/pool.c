@@ -5,7 +5,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/backoff.h"
 #include "base/file.h"
 #include "base/str.h"
 #include "engine/worker/worker_private.h"
@@ -143,10 +142,9 @@ static void *keeper_main(void *arg)
 {
     struct pool *p = arg;
     struct dr_err err = {0};
-    dr_mono_ms cleanup_at = dr_mono_now() + CLEANUP_EVERY_MS;
     dr_mono_ms disk_at = 0;
     dr_mono_ms beat_at = 0;
-    while (!atomic_load(&p->are_workers_gone)) {
+    do {
         uint64_t moved = 0;
         for (uint32_t i = 0; i < p->threads; i++) {
             prolong(p, &p->worker[i]);
@@ -163,16 +161,17 @@ static void *keeper_main(void *arg)
             beat(p, false);
             beat_at = now + BEAT_EVERY_MS;
         }
-        if (now >= cleanup_at) {
-            (void)run_cleanups(p); /* one round, because leases wait to be prolonged */
-            cleanup_at = now + CLEANUP_EVERY_MS;
-        }
         dr_log_tick(p->config->log);
-        (void)dr_wait_ms(CONTROL_REFRESH_MS, dr_pool_is_over, p);
-        if (dr_pool_is_over(p)) {
-            /* The workers may still be in their last batch: go on prolonging, less eagerly. */
-            (void)dr_wait_ms(CONTROL_REFRESH_MS / 4, NULL, NULL);
-        }
+    } while (dr_bell_wait(&p->workers_gone, CONTROL_REFRESH_MS));
+    return NULL;
+}
+
+/* A clean-up can wait long for its server. In the keeper, that would let every lease expire. */
+static void *cleaner_main(void *arg)
+{
+    struct pool *p = arg;
+    while (dr_bell_wait(&p->workers_gone, CLEANUP_EVERY_MS)) {
+        (void)run_cleanups(p);
     }
     return NULL;
 }
@@ -211,7 +210,7 @@ static void wait_for_end(struct pool *p)
         if (p->config->tick != NULL) {
             p->config->tick(p->config->tick_arg);
         }
-        (void)dr_wait_ms(TICK_MS, dr_pool_is_over, p);
+        (void)dr_bell_wait(&p->no_work, TICK_MS);
     }
 }
 
@@ -232,6 +231,7 @@ static enum dr_code start_worker(struct pool *p, uint32_t i, struct dr_err *err)
 static void stop_all(struct pool *p)
 {
     atomic_store(&p->is_stopping, true);
+    dr_bell_close(&p->more_work);
     for (uint32_t i = 0; i < p->threads; i++) {
         struct worker *w = &p->worker[i];
         if (w->is_started) {
@@ -244,9 +244,14 @@ static void stop_all(struct pool *p)
 static enum dr_code run_threads(struct pool *p, struct dr_err *err)
 {
     pthread_t keeper;
+    pthread_t cleaner;
     enum dr_code rc = DR_OK;
     if (pthread_create(&keeper, NULL, keeper_main, p) != 0) {
         return dr_fail(err, DR_NOMEM, "the keeper thread cannot be started");
+    }
+    const bool has_cleaner = pthread_create(&cleaner, NULL, cleaner_main, p) == 0;
+    if (!has_cleaner) {
+        rc = dr_fail(err, DR_NOMEM, "the clean-up thread cannot be started");
     }
     for (uint32_t i = 0; rc == DR_OK && i < p->threads; i++) {
         rc = start_worker(p, i, err);
@@ -255,7 +260,10 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
         wait_for_end(p);
     }
     stop_all(p);
-    atomic_store(&p->are_workers_gone, true);
+    dr_bell_close(&p->workers_gone);
+    if (has_cleaner) {
+        (void)pthread_join(cleaner, NULL);
+    }
     (void)pthread_join(keeper, NULL);
     beat(p, true);
     return rc;
@@ -280,6 +288,9 @@ enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
     p->retry.first_ms = c->retry_first_ms > 0 ? c->retry_first_ms : RETRY_FIRST_MS;
     p->retry.max_ms = c->retry_max_ms > 0 ? c->retry_max_ms : RETRY_MAX_MS;
     (void)pthread_mutex_init(&p->mutex, NULL);
+    dr_bell_init(&p->more_work);
+    dr_bell_init(&p->no_work);
+    dr_bell_init(&p->workers_gone);
     enum dr_code rc = dr_control_create(c->queue, c->log, c->until_op, &p->control, err);
     if (rc == DR_OK) {
         rc = run_threads(p, err);
@@ -310,6 +321,9 @@ enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
         (void)pthread_mutex_destroy(&p->worker[i].mutex);
     }
     (void)pthread_mutex_destroy(&p->mutex);
+    dr_bell_fini(&p->more_work);
+    dr_bell_fini(&p->no_work);
+    dr_bell_fini(&p->workers_gone);
     dr_free(p);
     return rc;
 }

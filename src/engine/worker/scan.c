@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a scan finds out on its way: how many items to expect, and which it could not judge. Runs on
- * the step's thread.
+/* What a scan finds out on its way: how many items to expect, how long it will take, and which it
+ * could not judge. Runs on the step's thread.
  *
  * A plan knows only how many keys a server has. A scan meets them in random order, so the matches
- * in the part it has read predict the rest, and done/expected is the share that is scanned. */
+ * in the part it has read predict the rest. The keys that stay may be read again, by a sweep and by
+ * the verification; that takes as long as finding them did. */
 #include <stdio.h>
 
 #include "base/str.h"
@@ -13,9 +14,61 @@
 enum { SAMPLE_ITEMS = 200 };
 static const double sample_share = 0.05;
 
-void dr_scan_note(struct dr_scan_notes *n, const struct dr_batch *b, struct dr_progress_mark *mark)
+/* Older batches fade within about this time, so that the ETA follows a change of speed. */
+static const double memory_us = 30e6;
+
+static void add_sample(struct dr_scan_notes *n, const struct dr_scan_batch *last, uint64_t done)
 {
-    if (b->unclear > 0 && !n->is_repeated) {
+    struct dr_scan_sample *s = &n->sample;
+    const double all_us = (double)(last->end_us - n->at_us);
+    const double kept = memory_us / (memory_us + all_us);
+    s->share = s->share * kept + last->batch->scanned - n->share;
+    s->looked = s->looked * kept + (double)last->batch->looked;
+    s->erased = s->erased * kept + (double)(done - n->done);
+    s->all_us = s->all_us * kept + all_us;
+    s->waiting_us = s->waiting_us * kept + (double)(last->begin_us - n->at_us);
+    s->search_us = s->search_us * kept + (double)last->batch->search_us;
+}
+
+/* The reads that will follow this pass, in units of its time. A rate slows a sweep, not a check. */
+static double work_after(const struct dr_scan_sample *s, const struct dr_scan_batch *last)
+{
+    if (last->is_check) {
+        return 0;
+    }
+    const double sweeps = last->report->is_swept_later;
+    const double checks = !last->batch->is_proven;
+    if (s->all_us <= 0 || s->looked <= 0) {
+        return sweeps + checks;
+    }
+    const double staying = s->erased < s->looked ? 1 - s->erased / s->looked : 0;
+    return staying * (sweeps * s->waiting_us + (sweeps + checks) * s->search_us) / s->all_us;
+}
+
+static void predict(const struct dr_scan_notes *n, const struct dr_scan_batch *last,
+                    struct dr_progress_mark *mark)
+{
+    const struct dr_scan_sample *s = &n->sample;
+    const double rest = last->batch->is_end ? 0 : 1 - n->share;
+    const double after = work_after(s, last);
+    if (s->share <= 0 && rest > 0) {
+        return;
+    }
+    mark->scan = (struct dr_scan_mark){.pass = n->pass, .share = (1 - rest) / (1 + after)};
+    if (s->share > 0) {
+        mark->scan.left_ms = (uint64_t)((rest + after) * s->all_us / s->share / 1000);
+    }
+    if (!last->is_check && (n->share >= sample_share || s->erased >= SAMPLE_ITEMS)) {
+        mark->expected = mark->done + (rest > 0 ? 1 + (uint64_t)(s->erased / s->share * rest) : 0);
+        mark->has_expected = true;
+    }
+}
+
+void dr_scan_note(struct dr_scan_notes *n, const struct dr_scan_batch *last,
+                  struct dr_progress_mark *mark)
+{
+    const struct dr_batch *b = last->batch;
+    if (b->unclear > 0 && !n->is_repeated && !last->is_check) {
         n->unclear += b->unclear;
         dr_copy_text(n->example, sizeof n->example, b->unclear_example);
     }
@@ -23,20 +76,32 @@ void dr_scan_note(struct dr_scan_notes *n, const struct dr_batch *b, struct dr_p
     if (b->scanned <= 0) {
         return;
     }
-    if (n->share <= 0 || b->scanned < n->share) { /* a new lease, or the walk began again */
-        n->from_share = b->scanned;
-        n->from_done = mark->done;
+    if (n->share > 0 && b->scanned >= n->share && last->report->pass == n->pass) {
+        add_sample(n, last, mark->done);
+    } else { /* a new lease, or the walk began again */
+        n->sample = (struct dr_scan_sample){0};
     }
+    n->pass = last->report->pass;
     n->share = b->scanned;
-    const double share = n->share - n->from_share;
-    const uint64_t found = mark->done - n->from_done;
-    if (b->is_end) {
-        mark->expected = mark->done;
-        mark->has_expected = true;
-    } else if (share >= sample_share || (share > 0 && found >= SAMPLE_ITEMS)) {
-        mark->expected = mark->done + 1 + (uint64_t)((double)found / share * (1 - n->share));
-        mark->has_expected = true;
+    n->done = mark->done;
+    n->at_us = last->end_us;
+    predict(n, last, mark);
+}
+
+enum dr_code dr_scan_keep_notes(const struct dr_scan_notes *n, const struct dr_scan_batch *last,
+                                struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    char text[DR_REASON_BYTES];
+    enum dr_code rc =
+        last->report->note == NULL ? DR_OK : dr_queue_note(q, op_id, last->report->note, err);
+    if (rc != DR_OK || last->batch->unclear == 0 || n->unclear > 0 || last->is_check) {
+        return rc;
     }
+    (void)snprintf(
+        text, sizeof text,
+        "left keys that may belong to the job but do not fit its layout, for example %.256s",
+        last->batch->unclear_example);
+    return dr_queue_note(q, op_id, text, err);
 }
 
 enum dr_code dr_scan_report(const struct dr_scan_notes *n, const struct dr_lease *l,

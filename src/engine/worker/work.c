@@ -15,6 +15,7 @@ enum {
     HEALTH_RETRY_MS = 1000,
     WAIT_SLICE_MS = 200,
     RANK_EVERY_MS = 250,
+    ANSWER_MS_MAX = 120000,
     BRAKE_LOG_MS = 30000,
     BRAKED_MS = 10000
 };
@@ -96,6 +97,7 @@ static void let_go(struct worker *w)
 struct ask {
     struct worker *worker;
     const struct dr_lease *lease;
+    bool has_waited;
 };
 
 static bool is_wished(const struct op_control *o, const struct dr_lease *l)
@@ -146,15 +148,10 @@ static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *
 /* --- brakes --------------------------------------------------------------------------------------
  */
 
-struct wait_for {
-    struct worker *worker;
-    const struct dr_lease *lease;
-};
-
 /* Something has changed that a waiting worker must look at. */
 static bool is_disturbed(void *arg)
 {
-    const struct wait_for *f = arg;
+    const struct ask *f = arg;
     struct op_control o;
     return dr_pool_is_over(f->worker->pool) ||
            !dr_control_get(f->worker->pool->control, f->lease->op_id, &o) ||
@@ -184,7 +181,7 @@ static bool is_outranked(struct worker *w, const struct dr_lease *l)
 /* False: give the step back. */
 static bool pass_rate(struct worker *w, const struct dr_lease *l)
 {
-    struct wait_for f = {.worker = w, .lease = l};
+    struct ask f = {.worker = w, .lease = l};
     while (!is_outranked(w, l)) {
         int64_t us = dr_control_rate_wait_us(w->pool->control, l->op_id, dr_mono_us());
         if (us <= 0) {
@@ -197,6 +194,27 @@ static bool pass_rate(struct worker *w, const struct dr_lease *l)
         }
     }
     return false;
+}
+
+static void log_waiting(struct worker *w, const struct dr_lease *l, const char *reason)
+{
+    if (dr_mono_now() >= w->silent_until) {
+        w->silent_until = dr_mono_now() + BRAKE_LOG_MS;
+        dr_log(w->pool->config->log, DR_LOG_INFO, "waiting", "op=%lld node=%s why=%s",
+               (long long)l->op_id, l->node, reason);
+    }
+}
+
+/* The reason must outlast the store's next answer; run_step takes it back. */
+static bool wait_in_batch(void *arg, const char *reason)
+{
+    struct ask *a = arg;
+    struct dr_err ignored;
+    a->has_waited = true;
+    dr_control_lane_brake(a->worker->pool->control, a->lease, ANSWER_MS_MAX, reason, false);
+    log_waiting(a->worker, a->lease, reason);
+    return !dr_wait_ms(HEALTH_RETRY_MS, is_disturbed, a) && still_mine(a, &ignored) == DR_OK &&
+           !is_outranked(a->worker, a->lease);
 }
 
 /* DR_BRAKED with the reason when the node is not well. A good reading is used until it expires. */
@@ -215,11 +233,7 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
     if (!h.is_ok) {
         uint64_t ms = h.wait_hint_ms > 0 ? h.wait_hint_ms : HEALTH_RETRY_MS;
         dr_control_lane_brake(w->pool->control, l, ms, h.reason, false);
-        if (dr_mono_now() >= w->silent_until) {
-            w->silent_until = dr_mono_now() + BRAKE_LOG_MS;
-            dr_log(w->pool->config->log, DR_LOG_INFO, "waiting", "op=%lld node=%s why=%s",
-                   (long long)l->op_id, l->node, h.reason);
-        }
+        log_waiting(w, l, h.reason);
         return dr_fail(err, DR_BRAKED, "%s", h.reason);
     }
     dr_copy_text(s->health_node, sizeof s->health_node, l->node);
@@ -258,6 +272,7 @@ static struct dr_budget make_budget(const struct worker *w, const struct op_cont
     const struct dr_tuning *t = &o->tuning;
     struct dr_budget b = {.items_max = dr_pace_items(&w->pace, t),
                           .bytes_max = t->batch_bytes_max,
+                          .may_exceed = o->max_items == 0,
                           .ms_max = t->batch_target_ms * 2};
     if (t->rate_items_s > 0) { /* a slow rate in small bites, so that a pause bites soon */
         uint64_t slice = t->rate_items_s / RATE_SLICES_S + 1;
@@ -270,10 +285,29 @@ static struct dr_budget make_budget(const struct worker *w, const struct op_cont
 static void rest_after(struct worker *w, const struct dr_lease *l, const struct op_control *o,
                        double ms)
 {
-    struct wait_for f = {.worker = w, .lease = l};
+    struct ask f = {.worker = w, .lease = l};
     if (o->tuning.sleep_ratio > 0) {
         (void)dr_wait_ms((uint64_t)(ms * o->tuning.sleep_ratio), is_disturbed, &f);
     }
+}
+
+static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
+                                  const struct dr_step_report *report, int64_t begin_us,
+                                  struct dr_err *err)
+{
+    struct dr_queue *q = w->pool->config->queue;
+    const struct dr_scan_batch last = {.batch = w->batch,
+                                       .report = report,
+                                       .is_check = l->kind == DR_STEP_VERIFY,
+                                       .begin_us = begin_us,
+                                       .end_us = dr_mono_us()};
+    enum dr_code rc =
+        report->late > 0 ? dr_queue_note_late(q, l->op_id, l->step_id, report->late, err) : DR_OK;
+    if (rc == DR_OK && !l->is_undo && (last.is_check || l->kind == DR_STEP_ERASE)) {
+        rc = dr_scan_keep_notes(&w->scan, &last, q, l->op_id, err);
+        dr_scan_note(&w->scan, &last, &l->mark);
+    }
+    return rc;
 }
 
 static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct dr_lease *l,
@@ -284,10 +318,14 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     struct dr_step_report report = {0};
     struct dr_control *c = w->pool->control;
     enum dr_code rc = ask_brakes(w, s, l, &o, err);
+    struct dr_budget budget = make_budget(w, &o);
+    if (rc == DR_OK && l->kind == DR_STEP_VERIFY) {
+        rc = dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_REWRITTEN,
+                               &budget.is_in_doubt, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
-    struct dr_budget budget = make_budget(w, &o);
     bool is_counted = !l->is_undo && l->kind == DR_STEP_ERASE;
     if (is_counted) {
         budget.items_max = dr_control_reserve(c, l->op_id, budget.items_max, why, sizeof why);
@@ -311,19 +349,16 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         dr_control_settle(c, l->op_id, budget.items_max, l->mark.done - done_before);
     }
     if (rc == DR_BRAKED && is_counted && budget.items_max == 0) {
-        struct wait_for f = {.worker = w, .lease = l};
+        struct ask f = {.worker = w, .lease = l};
         dr_control_spent(c, l->op_id);
         (void)dr_wait_ms(IDLE_WAIT_MS, is_disturbed, &f); /* others may give back what they hold */
         return dr_fail(err, DR_STOPPED, "max_items is spent or spoken for");
     }
-    if (rc == DR_OK && report.late > 0) {
-        rc = dr_queue_note_late(w->pool->config->queue, l->op_id, l->step_id, report.late, err);
+    if (rc == DR_OK) {
+        rc = note_findings(w, l, &report, begin, err);
     }
     if (rc != DR_OK) {
         return rc;
-    }
-    if (is_counted) {
-        dr_scan_note(&w->scan, w->batch, &l->mark);
     }
     dr_control_rate_charge(c, l->op_id, report.read, dr_mono_us());
     dr_pace_note(&w->pace, &o.tuning, report.read, ms,
@@ -360,6 +395,7 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_err
                               .data_dir = dr_queue_data_dir(w->pool->config->queue),
                               .request = request_of,
                               .still_mine = still_mine,
+                              .wait = wait_in_batch,
                               .arg = &ask};
     uint64_t done_before = l->mark.done;
     rc = dr_step_begin(&env, l, &run, err);
@@ -372,6 +408,9 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_err
         rc = one_batch(w, s, l, run, &is_done, err);
     }
     dr_step_end(run);
+    if (ask.has_waited) {
+        dr_control_lane_clear(w->pool->control, l);
+    }
     struct dr_err report_err = {0};
     if (dr_scan_report(&w->scan, l, w->pool->config, &report_err) != DR_OK) {
         dr_log_err(w->pool->config->log, DR_LOG_WARN, "the audit could not be written",
@@ -500,6 +539,10 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     struct dr_err err = {0};
     dr_mono_ms begin = dr_mono_now();
     hold(w, l);
+    if (w->pace_op != l->op_id) { /* a batch size that suits one store can hurt another */
+        w->pace = (struct dr_pace){0};
+        w->pace_op = l->op_id;
+    }
     w->scan = (struct dr_scan_notes){0};
     dr_batch_reset(w->batch); /* a runner may never fill it */
     w->rank_until = begin + RANK_EVERY_MS;
@@ -531,6 +574,7 @@ void *dr_worker_main(void *arg)
                                    .per_node_default = 1,
                                    .may_start = dr_control_may_start,
                                    .may_start_arg = w->pool->control};
+    bool was_busy = false;
     while (!dr_pool_is_over(w->pool)) {
         struct dr_lease lease = {0};
         uint32_t count = 0;
@@ -538,12 +582,16 @@ void *dr_worker_main(void *arg)
         dr_pool_note(w->pool, rc, &err);
         if (count > 0) {
             (void)atomic_fetch_add(&w->pool->busy, 1);
+            dr_bell_ring(&w->pool->more_work);
             do_one_step(w, &lease);
             (void)atomic_fetch_sub(&w->pool->busy, 1);
         } else {
-            (void)dr_wait_ms(rc == DR_OK ? IDLE_WAIT_MS : 4 * IDLE_WAIT_MS, dr_pool_is_over,
-                             w->pool);
+            if (was_busy && atomic_load(&w->pool->busy) == 0) {
+                dr_bell_ring(&w->pool->no_work);
+            }
+            (void)dr_bell_wait(&w->pool->more_work, rc == DR_OK ? IDLE_WAIT_MS : 4 * IDLE_WAIT_MS);
         }
+        was_busy = count > 0;
     }
     return NULL;
 }

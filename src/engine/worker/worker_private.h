@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 
+#include "base/bell.h"
 #include "engine/request/request.h"
 #include "engine/step/step.h"
 #include "engine/worker/worker.h"
@@ -33,14 +34,32 @@ void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, d
 /* --- what a scan finds out on its way (scan.c) --- */
 
 struct dr_scan_notes {
-    double from_share, share; /* scanned when the measuring began, and now */
-    uint64_t from_done;
+    uint32_t pass;          /* of the last batch, */
+    double share;           /* how much was scanned after it, */
+    uint64_t done;          /* erased, */
+    int64_t at_us;          /* and when it ended */
+    struct dr_scan_sample { /* sums over recent batches */
+        double share, looked, erased;
+        double all_us, waiting_us, search_us;
+    } sample;
     bool is_repeated; /* the first pass of this lease is over */
     uint64_t unclear;
     char example[256];
 };
-/* Call after each erased batch. Corrects the step's estimate in `mark`. Pure. */
-void dr_scan_note(struct dr_scan_notes *n, const struct dr_batch *b, struct dr_progress_mark *mark);
+struct dr_scan_batch {
+    const struct dr_batch *batch;
+    const struct dr_step_report *report;
+    bool is_check;
+    int64_t begin_us, end_us;
+};
+/* Call after each batch of an erase or verify step. Corrects estimate and progress in `mark`. Pure.
+ */
+void dr_scan_note(struct dr_scan_notes *n, const struct dr_scan_batch *last,
+                  struct dr_progress_mark *mark);
+/* Call before dr_scan_note. Stores what the batch adds to the report, before a cursor passes it. */
+DR_MUST enum dr_code dr_scan_keep_notes(const struct dr_scan_notes *n,
+                                        const struct dr_scan_batch *last, struct dr_queue *q,
+                                        int64_t op_id, struct dr_err *err);
 /* Writes the items that the scan could not judge to the log and the audit. */
 DR_MUST enum dr_code dr_scan_report(const struct dr_scan_notes *n, const struct dr_lease *l,
                                     const struct dr_pool_config *config, struct dr_err *err);
@@ -165,6 +184,7 @@ struct worker {
     /* the thread's own */
     struct dr_batch *batch;
     struct dr_pace pace;
+    int64_t pace_op; /* the operation that `pace` was measured on */
     struct dr_scan_notes scan;
     dr_mono_ms silent_until; /* no brake is logged before then */
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
@@ -202,7 +222,9 @@ struct pool {
     uint32_t threads;
     atomic_uint busy; /* threads that hold a step */
     atomic_bool is_stopping;
-    atomic_bool are_workers_gone;      /* until then leases are prolonged */
+    struct dr_bell more_work;          /* a step was leased, so others may be runnable */
+    struct dr_bell no_work;            /* the last busy worker found nothing to lease */
+    struct dr_bell workers_gone;       /* leases are renewed until this is closed */
     atomic_int_fast64_t failing_since; /* the queue fails since then (mono ms); 0: it works */
     pthread_mutex_t mutex;
     struct dr_err fatal; /* the first failure that ends the pool */

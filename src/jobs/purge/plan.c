@@ -9,10 +9,10 @@ static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collec
 {
     const char *no_field = c->warning == NULL ? NULL : strstr(c->warning, "has no field");
     if (f == NULL || f->term_count == 0) {
-        return dr_fail(err, DR_REFUSED, "%s: an empty filter matches all; name what is to go",
+        return dr_fail(err, DR_REFUSED, "%s: an empty filter matches all; add a condition",
                        c->name);
     }
-    if (no_field != NULL) { /* the store's words for it, perhaps behind another warning */
+    if (no_field != NULL) { /* the store's wording, possibly after another warning */
         return dr_fail(err, DR_INPUT, "%s %s; correct the filter", c->name, no_field);
     }
     return dr_plan_guard_filter(p, c, "row", err);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the question which chunks can hold matches of a filter. Always errs towards including a
- * chunk: one too many costs a step, one too few leaves rows that were to go.
+/* Decides which chunks can hold matches of a filter. Always errs towards including a chunk: one too
+ * many costs a step, one too few leaves rows that should be deleted.
  *
  * A term on the first shard key field is a set of points (eq, in, is_null) or one interval (lt, le,
  * gt, ge) in the order of values. A chunk's first field spans [from, upto) or, when later fields
@@ -166,8 +166,7 @@ static bool overlaps(const struct span *a, const struct span *b)
 static bool can_hold(const struct dr_collection *c, const struct dr_chunk *chunk,
                      const struct span *set, uint32_t set_count)
 {
-    /* Where a NULL in a later key field is kept is the store's secret; the first chunk is the one
-     * other place it may be. */
+    /* A store may keep a row with NULL in a later key field in the first chunk instead. */
     if (starts_at_min(chunk) && c->sharding == DR_SHARDED_RANGE && c->key_count > 1) {
         return true;
     }

@@ -14,7 +14,7 @@ enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_er
     }
     enum dr_code rc = dr_filter_parse(filter, r->arena, &r->filter, err);
     if (rc != DR_OK && rc != DR_NOMEM) {
-        dr_wrap(err, "%s", jr->path); /* it says itself: "filter.field.op: what" */
+        dr_wrap(err, "%s", jr->path); /* its message names the place */
     }
     return rc == DR_OK ? dr_request_set_collection(r, &p->collection, err) : rc;
 }
@@ -24,12 +24,12 @@ enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err)
     const struct dr_filter *filter = r->filter;
     if (filter == NULL || filter->term_count == 0) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: an empty filter would match every row; name what shall go", r->target);
+                       "%s: an empty filter would match every row; add a condition", r->target);
     }
     if (dr_filter_is_catch_all(filter) && !r->whole_collection) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: the filter matches every row or nearly so, whatever they hold; "
-                       "narrow it, or say \"whole_collection\": true when that is meant",
+                       "%s: the filter matches every row or nearly so; narrow it, or set "
+                       "\"whole_collection\": true if that is intended",
                        r->target);
     }
     return DR_OK;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the choice of a strategy for one collection, and the sentence that says why.
+/* Chooses the strategy for one collection, and explains the choice.
  *
  * A filtered collection takes the first that fits: chunks by a term on the shard key, an index, the
- * temporary index the job asked for, everything. Whatever reads everything needs "allow_scan".
- * Pure: reads the survey, allocates from the plan's arena. */
+ * temporary index the job asked for, a full scan. A full scan needs "allow_scan". Pure: reads the
+ * survey, allocates from the plan's arena. */
 #include "jobs/purge/plan_private.h"
 
 #include <inttypes.h>
@@ -78,6 +78,10 @@ static bool is_better_index(const struct dr_filter *f, const struct dr_index *x,
     if (than == NULL) {
         return true;
     }
+    bool names_values = rank_field(f, x->field[0]) > 1;
+    if (names_values != (rank_field(f, than->field[0]) > 1)) {
+        return names_values; /* a range may be wide, even that of a unique index */
+    }
     if (x->is_unique != than->is_unique) {
         return x->is_unique;
     }
@@ -135,8 +139,8 @@ static enum dr_code choose_temp_index(struct dr_plan *p, struct dr_walk *w, cons
     const struct dr_collection *c = w->part.surveyed;
     if (c->table == NULL) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "%s: the store does not say how the table is really called, so no temporary "
-                       "index can be made; use \"allow_scan\" instead of \"temp_index\"",
+                       "%s: the store does not report the table's name, so no temporary index can "
+                       "be made; use \"allow_scan\" instead of \"temp_index\"",
                        c->name);
     }
     const char *name = temp_index_name(p, c->name, field);
@@ -199,7 +203,7 @@ enum dr_code dr_purge_choose(struct dr_plan *p, struct dr_walk *w, struct dr_err
     const struct dr_filter *filter = w->range.filter;
     bool wants_temp_index = dr_purge_of(p->request)->temp_index;
     if (c->chunk_count == 0) {
-        dr_walk_skip(p, w, "the layout knows no chunk of it");
+        dr_walk_skip(p, w, "the layout has no chunks for it");
         return DR_OK;
     }
     enum dr_code rc = dr_walk_check_chunks(p, w, err);

@@ -7,9 +7,8 @@
 
 enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
 
-/* "where" and "key" stand in the request's JSON, where the adapter reads them; dr_request_resolve
- * puts "key" and "last_key" (the greatest key at planning: rows inserted later are not chased)
- * there. */
+/* The adapter reads "where" and "key" from the request's JSON. dr_request_resolve adds "key" and
+ * "last_key", the greatest key at planning, which keeps later rows out. */
 struct dr_sql_purge {
     const char *table;
     const char *where;

@@ -15,7 +15,7 @@ static const struct dr_option options[] = {
      .key = "where"},
     {"where-timezone", "ZONE", "evaluate --where in this time zone (default: the server's)",
      DR_OPT_TEXT, .key = "where_timezone"},
-    {"key", "COL", "walk by this column (default: primary key); may be repeated", DR_OPT_TEXT,
+    {"key", "COL", "walk by this column (default: the best index); may be repeated", DR_OPT_TEXT,
      .key = "key", .is_many = true},
     {"order-by", "COL", "the same as --key", DR_OPT_TEXT, .key = "key", .is_many = true},
     {"limit-per-batch", "N", "the same as --batch-max", DR_OPT_U64,
@@ -24,11 +24,11 @@ static const struct dr_option options[] = {
      .key = "replicas", .is_many = true, .is_url = true},
     {"mode", "rows|truncate|drop", "the rows of --where (default), or the whole table", DR_OPT_TEXT,
      .key = "mode"},
-    {"hold-days", "DAYS", "drop: keep the table by another name this long first", DR_OPT_DAYS,
+    {"hold-days", "DAYS", "with --mode drop: keep the renamed table this long", DR_OPT_DAYS,
      .key = "hold_days"},
-    {"allow-no-key", NULL, "a table without a key: rows one at a time, by all columns", DR_OPT_FLAG,
+    {"allow-no-key", NULL, "allow a table without a key (slow: one row at a time)", DR_OPT_FLAG,
      .key = "allow_no_key"},
-    {"whole-table", NULL, "consent to an expression that selects every row", DR_OPT_FLAG,
+    {"whole-table", NULL, "allow an expression that selects every row", DR_OPT_FLAG,
      .key = "whole_collection"},
     {"with-children", NULL, "also delete all rows that depend on the chosen ones",
      .type = DR_OPT_FLAG},
@@ -80,11 +80,12 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 const struct dr_form dr_sql_purge_form = {
     .command = "sql purge",
     .summary = "delete rows of an SQL table by an expression (short form of run)",
-    .help = "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL "
-            "and SQLite. Needs --url, --table and --where. Rows go in batches along a key, each "
-            "archived first; the server must show that it uses an index. With --mode truncate or "
-            "drop, which need --irreversible, the whole table goes (docs/sql-purge.md). "
-            "--with-children follows foreign keys (docs/purge-with-children.md).",
+    .help =
+        "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL and "
+        "SQLite. Needs --url, --table and --where. Rows are deleted in batches along a key, each "
+        "archived first; the server must show that it uses an index. With --mode truncate or drop, "
+        "which need --irreversible, the whole table is emptied or dropped (docs/sql-purge.md). "
+        "--with-children follows foreign keys (docs/purge-with-children.md).",
     .options = options,
     .finish = finish,
 };

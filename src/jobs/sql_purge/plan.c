@@ -16,7 +16,7 @@
 
 enum { DATE_BYTES = 40 };
 
-/* What the survey says in the adapter's own words. Borrowed from `extra`. */
+/* The adapter's findings, borrowed from the survey's `extra`. */
 struct facts {
     const char *dialect;
     const char *key; /* "a, b" in the arena; NULL: no usable key */
@@ -65,7 +65,7 @@ static enum dr_code read_facts(struct dr_plan *p, const struct dr_collection *c,
 {
     const char *where = wants(p)->where;
     if (p->survey->extra == NULL) {
-        return dr_fail(err, DR_INTERNAL, "%s: a survey without evidence", p->target);
+        return dr_fail(err, DR_INTERNAL, "%s: the survey has no query plan", p->target);
     }
     f->dialect = text_of(p->extra, "dialect", "?");
     f->key_index = text_of(p->extra, "key_index", NULL);
@@ -108,9 +108,10 @@ static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct
     }
     enum dr_code rc = DR_OK;
     if (names.len > 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "%s: deleting its rows would change rows of %s, which nobody archives; %s",
-                     p->target, dr_str_text(&names), remedy);
+        rc = dr_fail(
+            err, DR_REFUSED,
+            "%s: deleting its rows would change rows of %s, which would not be archived; %s",
+            p->target, dr_str_text(&names), remedy);
     }
     dr_str_fini(&names);
     return rc;
@@ -119,12 +120,11 @@ static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct
 static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct dr_err *err)
 {
     if (f->key == NULL && !wants(p)->allow_no_key) {
-        return dr_fail(
-            err, DR_REFUSED,
-            "%s: no usable key: no primary key and no unique index over columns that are "
-            "never NULL. Add one, or set \"allow_no_key\": true to take "
-            "rows one at a time by all their columns, which is slow",
-            p->target);
+        return dr_fail(err, DR_REFUSED,
+                       "%s: no usable key: no primary key and no unique index over columns that "
+                       "are never NULL. Add one, or set \"allow_no_key\": true to delete rows one "
+                       "at a time by all their columns, which is slow",
+                       p->target);
     }
     return DR_OK;
 }
@@ -135,13 +135,12 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
     if (!f->matches_all || p->request->whole_collection) {
         return DR_OK;
     }
-    return dr_fail(
-        err, DR_REFUSED,
-        "%s: the expression selects all %s rows. %s%sFor a whole table \"mode\": \"truncate\" or "
-        "\"mode\": \"drop\" is one step instead of many, and so is dropping a partition; set "
-        "\"whole_collection\": true if row by row is what is meant",
-        p->target, dr_plan_count_text(p, c->rows_total), f->advice == NULL ? "" : f->advice,
-        f->advice == NULL ? "" : ". ");
+    return dr_fail(err, DR_REFUSED,
+                   "%s: the expression selects all %s rows. %s%sFor a whole table \"mode\": "
+                   "\"truncate\" or \"mode\": \"drop\" is one step instead of many, and so is "
+                   "dropping a partition; set \"whole_collection\": true to delete them in batches",
+                   p->target, dr_plan_count_text(p, c->rows_total),
+                   f->advice == NULL ? "" : f->advice, f->advice == NULL ? "" : ". ");
 }
 
 static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
@@ -153,8 +152,8 @@ static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: the statement uses no index (%s): every batch would read or sort the whole "
-                   "table. Refresh the table's statistics (ANALYZE), name with \"key\" "
-                   "columns that have an index, or set \"allow_scan\": true",
+                   "table. Refresh the table's statistics (ANALYZE), set \"key\" to indexed "
+                   "columns, or set \"allow_scan\": true",
                    p->target, f->plan);
 }
 
@@ -306,7 +305,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     }
     if (rc == DR_OK && f->key == NULL) {
         dr_plan_warn(p, &w->part,
-                     "without a key: of rows alike in every column one at a time goes, and "
+                     "without a key: rows are deleted one at a time, and "
                      "each deletion may read the whole table");
     }
     if (rc == DR_OK && f->advice != NULL) {
@@ -366,7 +365,7 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
 {
     bool is_drop = wants(p)->mode == DR_SQL_DROP;
     struct dr_collection seen = *c;
-    seen.has_triggers = false; /* neither way runs triggers of rows */
+    seen.has_triggers = false; /* neither DROP nor TRUNCATE runs row triggers */
     seen.refusal = NULL;
     enum dr_code rc = dr_plan_guard_collection(p, &seen, err);
     if (rc != DR_OK) {
@@ -408,8 +407,8 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
     w->part.strategy = DR_BY_CHUNK_RANGE;
     w->part.estimated = c->rows_total;
     if (want->mode == DR_SQL_DROP) {
-        w->part.why = want->hold_until > 0 ? "the whole table goes: renamed, held, then dropped"
-                                           : "the whole table goes: renamed, then dropped at once";
+        w->part.why = want->hold_until > 0 ? "the table is renamed, held, then dropped"
+                                           : "the table is renamed, then dropped at once";
         add_drop(p, &w->part);
     } else {
         w->part.why = "the whole table is emptied by one command";

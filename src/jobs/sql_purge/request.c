@@ -68,10 +68,10 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
     }
     (void)snprintf(where, sizeof where, "%.460s.where", jr->path);
     if (!is_rows) {
-        return dr_fail(err, DR_INPUT, "%s: with mode \"%s\" the whole table goes; leave it out",
+        return dr_fail(err, DR_INPUT, "%s: mode \"%s\" applies to the whole table; leave it out",
                        where, p->mode == DR_SQL_DROP ? "drop" : "truncate");
     }
-    enum dr_code rc = dr_sql_check_expression(where, text, err);
+    enum dr_code rc = dr_sql_check_where(where, text, has_engine(r->store_url, "postgres"), err);
     p->where = rc == DR_OK ? dr_arena_strdup(r->arena, text) : NULL;
     return rc == DR_OK && p->where == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -103,7 +103,7 @@ static enum dr_code read_key(struct dr_jr *jr, struct dr_request *r, struct dr_e
 }
 
 /* Offsets are stored as "+05:30", east of UTC, however they were written: PostgreSQL would take
- * "UTC+5:30" for a zone in the west. The database judges names. */
+ * "UTC+5:30" for a zone in the west. The database validates names. */
 static enum dr_code read_zone(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     const char *name = NULL;
@@ -188,7 +188,7 @@ static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct d
     return DR_OK;
 }
 
-/* A table that is dropped goes by a longer name first. */
+/* A table is renamed before it is dropped, and the new name is longer. */
 static enum dr_code check_table(const struct dr_jr *jr, const struct dr_sql_purge *p,
                                 struct dr_err *err)
 {
@@ -196,10 +196,11 @@ static enum dr_code check_table(const struct dr_jr *jr, const struct dr_sql_purg
     if (p->mode != DR_SQL_DROP || strlen(p->table) <= most) {
         return DR_OK;
     }
-    return dr_fail(err, DR_INPUT,
-                   "%s.table: with \"" DR_HOLD_SUFFIX "\" behind it, as it is named before it is "
-                   "dropped, the name has more than %d bytes; rename the table first",
-                   jr->path, DR_HOLD_NAME_BYTES_MAX);
+    return dr_fail(
+        err, DR_INPUT,
+        "%s.table: with \"" DR_HOLD_SUFFIX
+        "\" appended for the drop, the name has more than %d bytes; rename the table first",
+        jr->path, DR_HOLD_NAME_BYTES_MAX);
 }
 
 static enum dr_code check_replica(const struct dr_jr *jr, const struct dr_request *r, size_t i,
@@ -244,8 +245,7 @@ static enum dr_code take_replicas(struct dr_jr *jr, struct dr_request *r, struct
     return rc;
 }
 
-/* The job as it is stored. How long a renamed table is kept is a date there: plans know no clock.
- */
+/* Builds the job as it is stored. The hold becomes a date, because planning reads no clock. */
 static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     r->json = json_deep_copy(jr->object);
@@ -257,7 +257,7 @@ static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, stru
         json_object_set_new(r->json, "database", json_string(r->database)) != 0) {
         return dr_fail_nomem(err);
     }
-    /* A table that goes as a whole is never walked. */
+    /* TRUNCATE and DROP need no key. */
     if (dr_sql_purge_of(r)->mode != DR_SQL_ROWS &&
         json_object_set_new(r->json, "allow_no_key", json_true()) != 0) {
         return dr_fail_nomem(err);
@@ -313,16 +313,15 @@ enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
     const struct dr_sql_purge *p = r->details;
     if (p->mode != DR_SQL_ROWS && !r->irreversible) {
         return dr_fail(err, DR_REFUSED,
-                       "%s.%s: %s cannot be undone%s; say \"irreversible\": true when that is "
-                       "meant, or use mode \"rows\"",
+                       "%s.%s: %s cannot be undone%s; set \"irreversible\": true if that is "
+                       "intended, or use mode \"rows\"",
                        r->database, p->table, p->mode == DR_SQL_DROP ? "a drop" : "TRUNCATE",
                        p->hold_until > 0 ? " after the days it is held" : "");
     }
     return DR_OK;
 }
 
-/* Put what the survey found out, the key, its greatest value and the moment, where the steps will
- * read it. */
+/* Stores the survey's key, last key and moment in the request, where the steps read them. */
 enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,
                                   struct dr_err *err)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Opening and closing a connection to MariaDB or MySQL, and what its session is set to. */
+/* Opens and closes connections to MariaDB and MySQL, and sets up their sessions. */
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
@@ -9,19 +9,25 @@
 #include "store/mariadb/mariadb_private.h"
 #include "store/sqldb_url.h"
 
-/* Strict, so that nothing that is put back is cut; zero and odd dates are let through, because they
- * may be there. Backslashes in strings stay escapes, as the users' own filters expect. */
+/* Strict, so that restored values are never truncated. Zero and invalid dates are allowed, because
+ * tables may hold them. Backslashes in strings stay escapes, as the users' own filters expect.
+ * MySQL's LEAST returns a decimal here, which the variables reject. */
 static const char session_setup[] =
     "SET SESSION sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,STRICT_ALL_TABLES,"
     "ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', time_zone = '+00:00', autocommit = 1, "
     "sql_safe_updates = 0, sql_select_limit = DEFAULT, unique_checks = 1, foreign_key_checks = 1, "
-    "innodb_lock_wait_timeout = LEAST(@@innodb_lock_wait_timeout, %u), "
-    "lock_wait_timeout = LEAST(@@lock_wait_timeout, %u)";
+    "sql_big_selects = 1, "
+    "innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, %u) AS UNSIGNED), "
+    "lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, %u) AS UNSIGNED)";
+
+/* MySQL 8 would report a table's size and AUTO_INCREMENT as they were up to a day ago. */
+static const char mysql_setup[] = "/*!50708 SET SESSION max_execution_time = 0 */"
+                                  "/*!80003 , information_schema_stats_expiry = 0 */";
 
 static enum dr_code set_options(struct md_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
 {
     unsigned on = 1;
-    /* Else "localhost" would mean a socket at some default path, whatever the port. */
+    /* Otherwise "localhost" would mean the default socket, whatever the port. */
     unsigned protocol = u->socket == NULL ? MYSQL_PROTOCOL_TCP : MYSQL_PROTOCOL_SOCKET;
     my_bool yes = 1;
     bool is_ok = mysql_options(c->mysql, MYSQL_OPT_PROTOCOL, &protocol) == 0 &&
@@ -30,15 +36,15 @@ static enum dr_code set_options(struct md_conn *c, const struct dr_sqldb_url *u,
                  mysql_options(c->mysql, MYSQL_OPT_WRITE_TIMEOUT, &u->read_s) == 0 &&
                  mysql_options(c->mysql, MYSQL_OPT_LOCAL_INFILE, &on) == 0 &&
                  mysql_options(c->mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4") == 0;
-    /* The client library has no "preferred": to name TLS options makes it use TLS if the server
-     * can, and whether it did is looked at after connecting. */
+    /* The library has no "preferred" mode. With TLS options set it uses TLS if the server offers
+     * it; connect_server checks the result. */
     if (is_ok && u->tls != DR_SQL_TLS_OFF && u->socket == NULL) {
         is_ok = mysql_ssl_set(c->mysql, NULL, NULL, u->tls_ca, NULL, NULL) == 0;
     }
     if (is_ok && (u->tls == DR_SQL_TLS_VERIFY_CA || u->tls == DR_SQL_TLS_VERIFY_FULL)) {
         is_ok = mysql_options(c->mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &yes) == 0;
     }
-    /* LOCAL serves md_pipe alone; whatever a server asks for besides is refused. */
+    /* Only md_pipe uses LOAD DATA LOCAL. Any other request for a file is refused. */
     md_refuse_local(c->mysql);
     return is_ok ? DR_OK : dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
 }
@@ -85,11 +91,9 @@ static enum dr_code override_defaults(struct md_conn *c, struct dr_err *err)
 {
     uint64_t affected = 0;
     bool logs_statements = false;
-    enum dr_code rc =
-        md_run_text(c,
-                    mariadb_connection(c->mysql) ? "SET SESSION max_statement_time = 0"
-                                                 : "/*!50708 SET SESSION max_execution_time = 0 */",
-                    &affected, NULL, NULL, err);
+    enum dr_code rc = md_run_text(
+        c, mariadb_connection(c->mysql) ? "SET SESSION max_statement_time = 0" : mysql_setup,
+        &affected, NULL, NULL, err);
     if (rc == DR_OK) {
         rc = md_run_text(c, "SELECT @@log_bin AND @@binlog_format = 'STATEMENT'", &affected,
                          note_flag, &logs_statements, err);
@@ -180,8 +184,8 @@ out:
     return rc;
 }
 
-/* Between statements the server has nothing to say: what can be read is its farewell, or, with TLS,
- * perhaps a session ticket; a ping tells them apart. */
+/* Data on an idle connection means that the server is closing it. With TLS it may also be a session
+ * ticket, so a ping decides. */
 static bool is_conn_alive(void *impl)
 {
     struct md_conn *c = impl;

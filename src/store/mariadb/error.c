@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Error numbers of MariaDB, MySQL and the client library, and what a caller may do next. */
+/* Maps the error numbers of MariaDB, MySQL and the client library to drover's codes. */
 #include <assert.h>
 #include <errmsg.h>
 #include <string.h>
@@ -21,7 +21,7 @@ static const struct {
     {1041, DR_NOMEM},       /* */
     {1020, DR_BUSY},        /* record changed since it was read: snapshot isolation */
     {1040, DR_BUSY},        /* too many connections */
-    {1203, DR_BUSY},        /* the user's too many connections */
+    {1203, DR_BUSY},        /* too many connections of this user */
     {1205, DR_BUSY},        /* lock wait timeout */
     {1213, DR_BUSY},        /* deadlock */
     {1226, DR_BUSY},        /* the user's hourly limit */
@@ -34,7 +34,7 @@ static const struct {
     {3024, DR_BUSY},        /* max_execution_time */
     {3572, DR_BUSY},        /* NOWAIT */
     {1412, DR_STALE},       /* the table's definition has changed */
-    {2057, DR_STALE},       /* so have the columns of a prepared statement */
+    {2057, DR_STALE},       /* a prepared statement's columns have changed */
     {1044, DR_DENIED},      /* database */
     {1045, DR_DENIED},      /* password */
     {1095, DR_DENIED},      /* not the owner of the thread */
@@ -138,7 +138,7 @@ static enum dr_code code_by_state(const char *state)
 static enum dr_code code_of(unsigned number, const char *state, const char *text)
 {
     if (number == CR_SSL_CONNECTION_ERROR && strcasestr(text, "certificate") != NULL) {
-        return DR_DENIED; /* waiting does not heal it */
+        return DR_DENIED; /* retrying does not help */
     }
     if (is_loss(number)) {
         return DR_UNREACHABLE;
@@ -181,7 +181,7 @@ enum dr_code md_fail_conn(struct md_conn *c, struct dr_err *err)
 
 enum dr_code md_fail_stmt(struct md_conn *c, MYSQL_STMT *stmt, struct dr_err *err)
 {
-    /* An error that comes between the rows of an answer is noted at the connection alone. */
+    /* An error in the middle of a result is recorded only on the connection. */
     if (mysql_stmt_errno(stmt) == 0) {
         return md_fail_conn(c, err);
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The MariaDB driver's own things: the connection, its prepared statements, one row's buffers. */
+/* Shared by the files of the MariaDB driver. */
 #ifndef DR_STORE_MARIADB_PRIVATE_H
 #define DR_STORE_MARIADB_PRIVATE_H
 
@@ -55,6 +55,6 @@ bool md_is_binary(const MYSQL_FIELD *f); /* its values are DR_V_BLOB */
 DR_MUST enum dr_code md_pipe(void *source, void *const *target, const char *const *into,
                              uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                              struct dr_sqldb_piped *out, struct dr_err *err);
-void md_refuse_local(MYSQL *mysql); /* no file of ours is given to a server that asks for one */
+void md_refuse_local(MYSQL *mysql); /* refuses a server's requests for files */
 
 #endif

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Rows of one server into others: read unbuffered in the text protocol, without any conversion of
- * character sets, and given to LOAD DATA LOCAL as it asks for more, so that source and target work
- * at the same time. Where a server allows no LOCAL, REPLACE with literals does the same, slower.
+/* Streams rows from one server to others. They are read unbuffered and without character set
+ * conversion, and fed to LOAD DATA LOCAL, so source and target work at the same time. REPLACE with
+ * literals is the slower fallback.
  *
- * LOCAL makes a server able to ask for any file of ours. It never gets one: the handler that the
- * library calls knows only the rows at hand, and refuses whenever no pipe is at work. */
+ * LOCAL lets a server ask for any of our files. The handler serves only the rows at hand, and
+ * refuses every request outside a pipe. */
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -117,7 +117,7 @@ static int begin_feed(void **state, const char *name, void *arg)
     return arg == NULL;
 }
 
-/* An end before the end, after a failure, makes the server keep the rows so far: the caller rolls
+/* After a failure the input ends early. The server keeps the rows so far, and the caller rolls
  * back. */
 static int read_feed(void *state, char *buf, unsigned bytes)
 {
@@ -234,7 +234,7 @@ static void add_hex(struct dr_str *to, const char *data, unsigned long bytes)
     dr_str_addc(to, '\'');
 }
 
-/* Numbers and times stand for themselves; all else is bytes. */
+/* Numbers and times are written as text, everything else as bytes. */
 static void add_literal(struct dr_str *to, const MYSQL_FIELD *f, const char *data,
                         unsigned long bytes)
 {
@@ -247,6 +247,7 @@ static void add_literal(struct dr_str *to, const MYSQL_FIELD *f, const char *dat
     } else if (IS_NUM(f->type)) {
         dr_str_addn(to, data, bytes);
     } else {
+        dr_str_add(to, f->type == MYSQL_TYPE_JSON ? "_utf8mb4 " : "");
         add_hex(to, data, bytes);
     }
 }
@@ -261,7 +262,9 @@ static enum dr_code replace_rows(struct feed *f, struct md_conn *const *target,
         char *sql = dr_asprintf("REPLACE INTO %s (%s) VALUES %s", into[i], columns, values);
         rc = sql == NULL ? dr_fail_nomem(err)
                          : md_run_text(target[i], sql, &affected, NULL, NULL, err);
-        rc = rc == DR_OK ? check_warnings(target[i], err) : rc;
+        if (rc == DR_OK) {
+            rc = check_warnings(target[i], err);
+        }
         dr_free(sql);
     }
     f->rc = rc;
@@ -309,6 +312,10 @@ static enum dr_code pass_rows(struct feed *f, struct md_conn *const *target,
     for (uint32_t i = 0; i < target_count; i++) {
         is_local_off = is_local_off || target[i]->is_local_off;
     }
+    /* MySQL refuses to load JSON as bytes. On MariaDB such a column is text. */
+    for (unsigned i = 0; i < f->columns; i++) {
+        is_local_off = is_local_off || f->field[i].type == MYSQL_TYPE_JSON;
+    }
     for (uint32_t i = 0; !is_local_off && rc == DR_OK && i < target_count; i++) {
         bool is_refused = false;
         rc = load(target[i], into[i], columns, f, &is_refused, err);
@@ -323,7 +330,7 @@ static enum dr_code pass_rows(struct feed *f, struct md_conn *const *target,
     return is_local_off ? pass_literals(f, target, into, target_count, columns, err) : rc;
 }
 
-/* The server converts nothing it answers, or converts as everybody else expects it. */
+/* Turns the conversion of results to utf8mb4 off or on. */
 static enum dr_code set_results(struct md_conn *c, bool is_raw, struct dr_err *err)
 {
     uint64_t affected = 0;
@@ -368,7 +375,9 @@ enum dr_code md_pipe(void *source, void *const *target, const char *const *into,
 out:
     if (!f.source->is_lost) {
         enum dr_code set = set_results(f.source, false, rc == DR_OK ? err : NULL);
-        rc = rc == DR_OK ? set : rc;
+        if (rc == DR_OK) {
+            rc = set;
+        }
     }
     dr_str_fini(&f.text);
     return rc;

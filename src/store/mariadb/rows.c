@@ -30,7 +30,7 @@ struct column {
         MYSQL_TIME time;
     } fixed;
     char text[TIME_TEXT_BYTES]; /* of a date, or of an integer above INT64_MAX */
-    char *data;                 /* of what has no fixed size */
+    char *data;                 /* buffer for strings and blobs */
     unsigned long room;
     unsigned long bytes;
     my_bool is_null;
@@ -51,7 +51,7 @@ bool md_is_binary(const MYSQL_FIELD *f)
     case MYSQL_TYPE_VAR_STRING:
     case MYSQL_TYPE_VARCHAR:
         return f->charsetnr == CHARSET_BINARY && (f->flags & (ENUM_FLAG | SET_FLAG)) == 0;
-    default: /* a list of the client library that grows */
+    default: /* the library keeps adding types */
         return false;
     }
 }
@@ -73,7 +73,7 @@ static enum enum_field_types wanted_type(const MYSQL_FIELD *f)
     case MYSQL_TYPE_DATETIME:
     case MYSQL_TYPE_TIMESTAMP:
         return f->type;
-    default: /* a list of the client library that grows */
+    default: /* the library keeps adding types */
         return md_is_binary(f) ? MYSQL_TYPE_BLOB : MYSQL_TYPE_STRING;
     }
 }
@@ -118,7 +118,7 @@ static enum dr_code prepare_columns(MYSQL_RES *meta, struct column *column, MYSQ
 
 /* ---- one value ---- */
 
-/* The digits are the column's; a function's result has no number of its own (31 or 39 there). */
+/* Prints as many digits as the column has. A function's result reports 31 or 39: not fixed. */
 static size_t add_fraction(char *text, size_t at, const MYSQL_TIME *t, unsigned decimals)
 {
     if (decimals > FRACTION_DIGITS) {
@@ -179,8 +179,8 @@ static void read_value(struct column *c, struct dr_value *out)
     }
 }
 
-/* A value that was larger than its buffer: grow it and fetch the whole of it again. The larger
- * buffer serves the rows behind, too. */
+/* Grows the buffer of a truncated value and fetches the value again. Later rows reuse the
+ * buffer. */
 static enum dr_code fetch_whole(struct md_conn *conn, MYSQL_STMT *stmt, struct column *c,
                                 MYSQL_BIND *b, unsigned index, struct dr_err *err)
 {

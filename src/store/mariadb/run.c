@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Statements: the text protocol for what has neither parameters nor rows, server-side prepared
- * statements for all else, for only those carry values with their types. */
+/* Runs statements. Those with parameters or results are prepared on the server, which preserves the
+ * types of values. The others use the text protocol. */
 #include <assert.h>
 #include <float.h>
 #include <stdlib.h>
@@ -42,7 +42,7 @@ static struct md_statement *find_statement(struct md_conn *c, const char *sql)
     return NULL;
 }
 
-/* An empty place, made by forgetting the statement that was not used for longest. */
+/* Frees the slot of the least recently used statement. */
 static struct md_statement *take_place(struct md_conn *c)
 {
     struct md_statement *oldest = &c->statement[0];
@@ -73,7 +73,7 @@ static enum dr_code prepare(struct md_conn *c, const char *sql, struct md_statem
             unsigned number = mysql_stmt_errno(s->stmt);
             forget_statement(s);
             if (number == ER_PREPARED_TOO_MANY) {
-                md_statements_close(c); /* ours at least; the next try may fit */
+                md_statements_close(c); /* so that the next try may succeed */
             }
             return rc;
         }
@@ -140,7 +140,7 @@ static enum dr_code bind_params(struct md_conn *c, MYSQL_STMT *stmt, const struc
     return rc;
 }
 
-/* Results behind the first (of CALL) are read and dropped, or the connection is out of step. */
+/* Discards any further results, as from CALL, to keep the protocol in sync. */
 static enum dr_code finish_statement(struct md_conn *c, MYSQL_STMT *stmt, struct dr_err *err)
 {
     (void)mysql_stmt_free_result(stmt);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Opening and closing a connection to PostgreSQL, and what its session is set to. */
+/* Opens and closes connections to PostgreSQL, and sets up their sessions. */
 #include <assert.h>
 #include <poll.h>
 #include <stdio.h>
@@ -10,9 +10,9 @@
 
 enum { NUMBER_BYTES = 24, VERSION_CHECKS_CLIENT = 140000, IDLE_READS_MAX = 8 };
 
-/* One statement, for each costs a round trip. client_min_messages spares notices nobody reads.
- * A role's statement_timeout would end the same statement on every try; the URL's read_timeout is
- * the limit instead. Compiling a batch's statement takes longer than running it. */
+/* A single statement, to save round trips. A role's statement_timeout would end the same statement
+ * on every try; the URL's read_timeout is the limit instead. Compiling a batch's statement takes
+ * longer than running it. */
 static const char session_setup[] =
     "SELECT set_config('TimeZone', 'UTC', false), set_config('DateStyle', 'ISO, YMD', false), "
     "set_config('IntervalStyle', 'postgres', false), set_config('extra_float_digits', '3', false), "
@@ -41,7 +41,7 @@ static const char *tls_name(const struct dr_sqldb_url *u)
     return "verify-full";
 }
 
-/* Notices are dropped; a server's farewell to an idle connection comes as one. */
+/* Ignores notices, except the one with which the server closes an idle connection. */
 static void take_notice(void *arg, const PGresult *result)
 {
     struct pg_conn *c = arg;
@@ -51,8 +51,8 @@ static void take_notice(void *arg, const PGresult *result)
     }
 }
 
-/* Drive the connection with a limit of our own, for libpq's holds per address only. The long form
- * of messages is switched on in between: the SQLSTATE of a refusal is only in it. */
+/* Connects with an overall timeout, because libpq's applies to each address. Errors are verbose
+ * meanwhile, since only that form includes the SQLSTATE. */
 static enum dr_code finish_connect(struct pg_conn *c, const struct dr_sqldb_url *u,
                                    struct dr_err *err)
 {
@@ -146,8 +146,8 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
     char sql[sizeof session_setup + NUMBER_BYTES];
     (void)snprintf(sql, sizeof sql, session_setup, dr_sqldb_url_lock_s(u));
     enum dr_code rc = pg_run(c, sql, NULL, 0, &affected, NULL, NULL, err);
-    /* A server that checks for us stops a statement that we have given up. Not everywhere possible,
-     * and not needed. */
+    /* Lets the server cancel a statement whose connection was closed. Some platforms cannot do
+     * that, which is harmless. */
     if (rc == DR_OK && PQserverVersion(c->pq) >= VERSION_CHECKS_CLIENT) {
         enum dr_code checked = pg_run(c, "SET client_connection_check_interval = '5s'", NULL, 0,
                                       &affected, NULL, NULL, NULL);
@@ -219,15 +219,15 @@ out:
     return rc;
 }
 
-/* Between statements the server may tell of changed settings, or say farewell, which may come some
- * time before the end of the stream. PQnotifies makes libpq look at what it has read. */
+/* An idle connection may receive changed settings, or a shutdown notice some time before it is
+ * closed. PQnotifies makes libpq parse what it has read. */
 static bool is_conn_alive(void *impl)
 {
     struct pg_conn *c = impl;
     for (int reads = 0; !c->is_lost && reads < IDLE_READS_MAX; reads++) {
         struct pollfd fd = {.fd = PQsocket(c->pq), .events = POLLIN};
         if (poll(&fd, 1, 0) == 0) {
-            break; /* nothing to read, and no end either */
+            break; /* no data, and still open */
         }
         if (PQconsumeInput(c->pq) == 0 || PQstatus(c->pq) != CONNECTION_OK) {
             c->is_lost = true;

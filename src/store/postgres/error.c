@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* SQLSTATEs of PostgreSQL, and what a caller may do next. */
+/* Maps PostgreSQL's SQLSTATEs to drover's codes. */
 #include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
@@ -96,7 +96,7 @@ enum dr_code pg_fail_result(struct pg_conn *c, const PGresult *result, struct dr
     const char *primary = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
     const char *detail = PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
     if (state == NULL) {
-        return pg_fail_conn(c, err); /* libpq made it up: only a broken connection does that */
+        return pg_fail_conn(c, err); /* from libpq itself: the connection broke */
     }
     copy_message(message, sizeof message, primary);
     enum dr_code code = code_of(state);
@@ -108,8 +108,8 @@ enum dr_code pg_fail_result(struct pg_conn *c, const PGresult *result, struct dr
                    detail == NULL ? "" : "; ", detail == NULL ? "" : detail, state);
 }
 
-/* Is there "FATAL:  28P01: " in it? libpq gives no field for a failed connection, so the state is
- * read out of the message, which was asked for in its long form. The severity may be translated. */
+/* Finds the SQLSTATE in "FATAL: 28P01: ...", since libpq has no field for it after a failed
+ * connection. The severity may be translated. */
 static const char *find_state(const char *text)
 {
     for (const char *at = strstr(text, ":  "); at != NULL; at = strstr(at + 1, ":  ")) {
@@ -139,7 +139,7 @@ enum dr_code pg_fail_connect(struct pg_conn *c, struct dr_err *err)
     enum dr_code code = state == NULL ? DR_UNREACHABLE : code_of(state);
     if (state == NULL &&
         (strstr(text, "no password supplied") != NULL || strstr(text, "certificate") != NULL)) {
-        code = DR_DENIED; /* libpq itself said so: waiting does not heal it */
+        code = DR_DENIED; /* retrying does not help */
     }
     if (state == NULL && strstr(text, "server does not support SSL") != NULL) {
         code = DR_DENIED;

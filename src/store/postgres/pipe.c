@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* COPY of one server to COPY of others: rows pass through as the servers write them. What is read
- * is sent on at once, so that the source reads while the targets write. */
+/* Streams COPY output from one server to others, unparsed, so that the source reads while the
+ * targets write. */
 #include <assert.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 
 enum { FLUSH_BYTES = 256 * 1024 };
 
-/* Send a COPY and wait until the server is in its middle. */
+/* Sends a COPY and waits until the server is ready for the transfer. */
 static enum dr_code begin_copy(struct pg_conn *c, const char *sql, ExecStatusType wanted,
                                struct dr_err *err)
 {
@@ -17,7 +17,9 @@ static enum dr_code begin_copy(struct pg_conn *c, const char *sql, ExecStatusTyp
         return pg_fail_conn(c, err);
     }
     enum dr_code rc = pg_flush_sent(c, err);
-    rc = rc == DR_OK ? pg_next_result(c, &result, err) : rc;
+    if (rc == DR_OK) {
+        rc = pg_next_result(c, &result, err);
+    }
     if (rc == DR_OK && PQresultStatus(result) != wanted) {
         rc = result == NULL ? pg_fail_conn(c, err) : pg_fail_result(c, result, err);
     }
@@ -25,7 +27,7 @@ static enum dr_code begin_copy(struct pg_conn *c, const char *sql, ExecStatusTyp
     return rc;
 }
 
-/* Read what is left of a statement. Counts of the last result; the first failure is told. */
+/* Reads a statement's remaining results. Reports the last count and the first failure. */
 static enum dr_code finish_copy(struct pg_conn *c, uint64_t *rows, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -53,7 +55,9 @@ static enum dr_code finish_copy(struct pg_conn *c, uint64_t *rows, struct dr_err
     }
     if (PQstatus(c->pq) != CONNECTION_OK) {
         c->is_lost = true;
-        rc = rc == DR_OK ? pg_fail_conn(c, err) : rc;
+        if (rc == DR_OK) {
+            rc = pg_fail_conn(c, err);
+        }
     }
     return rc;
 }
@@ -128,7 +132,7 @@ static enum dr_code pass_rows(struct stream *s, uint64_t bytes_max, struct dr_sq
     return rc;
 }
 
-/* End both sides in order. `why`: NULL, or why the targets have to forget the rows. */
+/* Ends the COPY on both sides. Unless `why` is NULL, the targets abort with that reason. */
 static enum dr_code end_stream(struct stream *s, const char *why, struct dr_sqldb_piped *out,
                                struct dr_err *err)
 {
@@ -145,7 +149,7 @@ static enum dr_code end_stream(struct stream *s, const char *why, struct dr_sqld
     if (s->is_source_begun && !s->source->is_lost) {
         enum dr_code got = finish_copy(s->source, &rows, why == NULL ? err : NULL);
         if (got != DR_OK && why == NULL) {
-            rc = got; /* else it is our own cancelling */
+            rc = got; /* otherwise drover cancelled it */
             why = "drover: the source failed";
         }
     }

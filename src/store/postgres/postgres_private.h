@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The PostgreSQL driver's own things. */
+/* Shared by the files of the PostgreSQL driver. */
 #ifndef DR_STORE_POSTGRES_PRIVATE_H
 #define DR_STORE_POSTGRES_PRIVATE_H
 
@@ -35,7 +35,7 @@ DR_MUST enum dr_code pg_rewrite(const char *sql, struct dr_str *out, uint32_t *c
 DR_MUST enum dr_code pg_run(void *impl, const char *sql, const struct dr_value *param,
                             uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
                             void *arg, struct dr_err *err);
-/* Send what is buffered. DR_OK for a broken connection too: the next result says it. */
+/* Flushes the output. A broken connection is DR_OK here, and is reported by the next result. */
 DR_MUST enum dr_code pg_flush_sent(struct pg_conn *c, struct dr_err *err);
 /* The next result, NULL in *out at the end of the statement. */
 DR_MUST enum dr_code pg_next_result(struct pg_conn *c, PGresult **out, struct dr_err *err);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parameters: ? as everywhere in drover becomes PostgreSQL's $n. Reads just enough of the language
- * to know what is quoted or commented out. */
+/* Rewrites ? parameters as PostgreSQL's $n. Reads just enough of the language to know what is
+ * quoted or commented out. */
 #include <assert.h>
 #include <ctype.h>
 #include <string.h>
@@ -12,8 +12,7 @@ static bool is_name(char c)
     return isalnum((unsigned char)c) != 0 || c == '_' || ((unsigned char)c & 0x80) != 0;
 }
 
-/* Behind the closing quote, or at the end of the text. A doubled quote ends and begins again, which
- * comes to the same. */
+/* Skips a quoted text. A doubled quote is treated as two adjacent texts. */
 static const char *skip_quoted(const char *at, bool has_escapes)
 {
     char quote = *at++;
@@ -46,7 +45,7 @@ static const char *skip_comment(const char *at)
     return at;
 }
 
-/* $tag$ ... $tag$; just behind the $ when it opens nothing. */
+/* Skips $tag$ ... $tag$, or only the $ if it does not open a quote. */
 static const char *skip_dollar(const char *at)
 {
     size_t tag = 1;
@@ -74,7 +73,7 @@ static bool is_escape_string(const char *sql, const char *at)
     return at > sql && (at[-1] == 'E' || at[-1] == 'e') && (at - 1 == sql || !is_name(at[-2]));
 }
 
-/* Behind the thing at `at` that is copied as it is: a quoted text, a comment, or one character. */
+/* Skips a quoted text, a comment or one character. */
 static const char *skip_thing(const char *sql, const char *at)
 {
     if (*at == '\'') {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Statements: sent with text parameters (bytea binary), read row by row, so that memory holds one
- * row. All waiting is done here, with a limit, for libpq itself would wait for ever. */
+ * row. All waiting is done here, with a limit, because libpq itself would wait for ever. */
 #include <assert.h>
 #include <errno.h>
 #include <poll.h>
@@ -48,16 +48,16 @@ static enum dr_code set_text(struct params *p, uint32_t i, const struct dr_value
                              struct dr_err *err)
 {
     if (v->len > 0 && memchr(v->data, '\0', v->len) != NULL) {
-        return dr_fail(err, DR_INPUT, "parameter %u holds a NUL, which no text in PostgreSQL can",
-                       i + 1);
+        return dr_fail(err, DR_INPUT,
+                       "parameter %u holds a NUL, which PostgreSQL does not allow in text", i + 1);
     }
     p->owned[i] = dr_strndup(v->len == 0 ? "" : v->data, v->len);
     p->text[i] = p->owned[i];
     return p->owned[i] == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* Numbers and texts go without a type, so that the place they stand in decides, as with literals:
- * 1 fits a boolean, a numeric and a bigint column. */
+/* Numbers and texts are sent untyped, so that the server infers the type, as with literals: 1 fits
+ * a boolean, a numeric and a bigint column. */
 static enum dr_code set_param(struct params *p, uint32_t i, const struct dr_value *v,
                               struct dr_err *err)
 {
@@ -149,7 +149,7 @@ enum dr_code pg_flush_sent(struct pg_conn *c, struct dr_err *err)
     for (;;) {
         int left = PQflush(c->pq);
         if (left <= 0) {
-            /* A failed write is told by the result: the server may have said why before. */
+            /* The result reports a failed write, with the server's reason if it sent one. */
             return DR_OK;
         }
         if (!pg_wait(c->pq, true, dr_mono_now() + c->read_ms)) {
@@ -168,7 +168,7 @@ enum dr_code pg_next_result(struct pg_conn *c, PGresult **out, struct dr_err *er
             return fail_silent(c, err);
         }
         if (PQconsumeInput(c->pq) == 0 && PQstatus(c->pq) != CONNECTION_OK) {
-            break; /* PQgetResult says what there is to say */
+            break; /* PQgetResult reports the error */
         }
     }
     *out = PQgetResult(c->pq);
@@ -193,7 +193,7 @@ static enum dr_code decode_bytea(const char *text, size_t bytes, struct dr_value
         const char *high = memchr(digits, text[i], sizeof digits - 1);
         const char *low = memchr(digits, text[i + 1], sizeof digits - 1);
         if (high == NULL || low == NULL) {
-            return dr_fail(err, DR_CORRUPT, "a bytea that is no hex");
+            return dr_fail(err, DR_CORRUPT, "a bytea is not valid hex");
         }
         data[i / 2 - 1] = (unsigned char)((high - digits) * 16 + (low - digits));
     }
@@ -217,7 +217,7 @@ static enum dr_code read_value(const PGresult *result, int column, struct dr_val
         out->type = DR_V_INT;
         return dr_parse_i64(text, &out->i)
                    ? DR_OK
-                   : dr_fail(err, DR_CORRUPT, "an integer that is none: %.40s", text);
+                   : dr_fail(err, DR_CORRUPT, "not a valid integer: %.40s", text);
     case OID_BOOL:
         out->type = DR_V_INT;
         out->i = text[0] == 't';
@@ -307,9 +307,10 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
         note_affected(result, r->affected);
         /* COMMIT of a failed transaction succeeds and rolls back. */
         if (rc == DR_OK && r->is_commit && strcmp(PQcmdStatus((PGresult *)result), "COMMIT") != 0) {
-            return dr_fail(err, DR_CONFLICT,
-                           "%s: the transaction was rolled back, for one of its statements failed",
-                           c->shown);
+            return dr_fail(
+                err, DR_CONFLICT,
+                "%s: the transaction was rolled back because one of its statements failed",
+                c->shown);
         }
         return rc;
     case PGRES_EMPTY_QUERY:
@@ -323,7 +324,7 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
     case PGRES_COPY_OUT:
     case PGRES_COPY_IN:
     case PGRES_COPY_BOTH:
-        c->is_lost = true; /* nobody reads on: the connection is out of step */
+        c->is_lost = true; /* the protocol is now out of sync */
         return rc != DR_OK ? rc
                            : dr_fail(err, DR_UNSUPPORTED, "%s: COPY is not supported", c->shown);
     case PGRES_PIPELINE_SYNC:
@@ -349,7 +350,7 @@ static enum dr_code read_results(struct pg_conn *c, struct reading *r, struct dr
         rc = take_result(c, result, r, rc, err);
         PQclear(result);
         if (c->is_lost && PQstatus(c->pq) == CONNECTION_OK) {
-            return rc; /* given up: what is left is not waited for */
+            return rc; /* the connection is abandoned */
         }
     }
     if (PQstatus(c->pq) != CONNECTION_OK) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the decision whether work may go on, from what was read. Pure. */
+/* Decides from a server's readings whether work may continue. Pure. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -56,7 +56,7 @@ void sa_judge(const struct sa_vitals *v, const struct sa_store *limits, struct d
         brake(out, WAIT_LONG_MS);
     } else if (v->is_vacuuming) {
         (void)snprintf(out->reason, sizeof out->reason,
-                       "vacuum runs on %s; deleting goes on when it is through",
+                       "vacuum runs on %s; deleting resumes when it has finished",
                        limits->last_table == NULL ? "the table" : limits->last_table);
         brake(out, WAIT_MS);
     } else if (v->lock_waits > SA_LOCK_WAITS_MAX) {

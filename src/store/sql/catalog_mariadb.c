@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what MariaDB's and MySQL's catalogs say of a table. */
+/* Reads a table's description from the catalogs of MariaDB and MySQL. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -84,7 +84,8 @@ static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t co
     }
     c->class = class_of(&v[2], &c->is_sortable);
     c->is_nullable = sa_is(&v[3], "YES");
-    /* MySQL says DEFAULT_GENERATED of an expression's default, which is stored like any other. */
+    /* MySQL marks a column with an expression as its default DEFAULT_GENERATED; it is not
+     * computed. */
     c->is_generated = extra != NULL && (strcasestr(extra, "VIRTUAL") != NULL ||
                                         strcasestr(extra, "STORED GENERATED") != NULL ||
                                         strcasestr(extra, "PERSISTENT") != NULL);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what PostgreSQL's catalogs say of a table. */
+/* Reads a table's description from PostgreSQL's catalogs. */
 #include <string.h>
 #include <strings.h>
 #include <text/store/sql/children_postgres.sql.h>
+#include <text/store/sql/definition_postgres.sql.h>
 
 #include "store/sql/sql_private.h"
 
@@ -59,7 +60,7 @@ static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t co
     c->is_bool = sa_is(&v[3], "bool");
     c->is_nullable = sa_int(&v[4]) == 0;
     c->is_generated = v[5].len > 0;
-    c->is_sortable = true; /* it has an order whenever an index can be made of it */
+    c->is_sortable = true; /* any type with a B-tree index has an order */
     return c->quoted == NULL || c->param == NULL || c->whole_type == NULL ? dr_fail_nomem(err)
                                                                           : DR_OK;
 }
@@ -181,27 +182,6 @@ enum dr_code sa_load_postgres(struct sa_store *s, struct sa_table *t, struct dr_
 
 /* ---- definition ---- */
 
-/* Plain indexes and partitions are left out: a plan makes and removes indexes itself. */
-static const char define_sql[] =
-    "WITH r AS (" RELATION ") SELECT string_agg(d.line, chr(10) ORDER BY d.line) FROM ("
-    "SELECT 'column ' || lpad(a.attnum::text, 5) || ' ' || quote_ident(a.attname) || ' ' || "
-    "format_type(a.atttypid, a.atttypmod) || ' ' || a.attnotnull || ' ' || a.attgenerated::text || "
-    "a.attidentity::text || ' ' || a.attcollation || ' ' || CASE WHEN a.attgenerated <> '' THEN "
-    "COALESCE(pg_get_expr(e.adbin, e.adrelid), '') ELSE '' END AS line FROM "
-    "pg_catalog.pg_attribute a JOIN r ON a.attrelid = r.oid LEFT JOIN pg_catalog.pg_attrdef e ON "
-    "e.adrelid = a.attrelid AND e.adnum = a.attnum WHERE a.attnum > 0 AND NOT a.attisdropped "
-    "UNION ALL SELECT 'kind ' || c.relkind::text FROM pg_catalog.pg_class c JOIN r USING (oid) "
-    "UNION ALL SELECT 'unique ' || pg_get_indexdef(i.indexrelid) FROM pg_catalog.pg_index i JOIN r "
-    "ON i.indrelid = r.oid WHERE i.indisunique "
-    "UNION ALL SELECT 'trigger ' || g.tgname || ' ' || g.tgenabled::text || ' ' || g.tgtype FROM "
-    "pg_catalog.pg_trigger g JOIN r ON g.tgrelid = r.oid WHERE NOT g.tgisinternal "
-    "UNION ALL SELECT 'rule ' || w.rulename || ' ' || w.ev_enabled::text FROM "
-    "pg_catalog.pg_rewrite w "
-    "JOIN r ON w.ev_class = r.oid "
-    "UNION ALL SELECT 'child ' || f.conrelid || ' ' || f.conname || ' ' || f.confdeltype::text "
-    "FROM "
-    "pg_catalog.pg_constraint f JOIN r ON f.confrelid = r.oid WHERE f.contype = 'f') d";
-
 struct definition {
     struct dr_str *out;
     bool is_found;
@@ -224,7 +204,7 @@ enum dr_code sa_define_postgres(struct sa_store *s, const char *schema, const ch
 {
     struct definition d = {.out = out};
     struct dr_value param[2] = {sa_text(schema), sa_text(name)};
-    enum dr_code rc = dr_sqldb_query(s->db, define_sql, param, 2, take_text, &d, err);
+    enum dr_code rc = dr_sqldb_query(s->db, definition_postgres_sql, param, 2, take_text, &d, err);
     *found_out = d.is_found;
     return rc;
 }

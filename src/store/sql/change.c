@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what erase, probe and restore share: the items of a batch, found again by their keys, and
- * the state of each: gone, the same, changed, or locked by somebody else. */
+/* Shared by erase, probe and restore: looks up a batch's rows by key and finds out whether each is
+ * absent, unchanged, changed or locked. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,8 +45,7 @@ static void sort_items(struct sa_change *c)
     }
 }
 
-/* The first item of that key. */
-static bool find_item(const struct sa_change *c, const void *key, size_t len, uint64_t *at_out)
+bool sa_find_item(const struct sa_change *c, const void *key, size_t len, uint64_t *at_out)
 {
     uint64_t low = 0;
     uint64_t high = c->batch->count;
@@ -86,7 +85,7 @@ static enum dr_code decode_keys(struct sa_change *c, struct dr_err *err)
     c->sorted = dr_arena_alloc(c->arena, (count + 1) * sizeof *c->sorted);
     c->state = dr_arena_alloc(c->arena, (count + 1) * sizeof *c->state);
     c->is_double = dr_arena_alloc(c->arena, count + 1);
-    c->room = dr_arena_alloc(c->arena, sa_row_room(t) * sizeof *c->room);
+    c->room = sa_row_template(t, c->arena);
     if (c->key == NULL || c->sorted == NULL || c->state == NULL || c->is_double == NULL ||
         c->room == NULL) {
         return dr_fail_nomem(err);
@@ -119,18 +118,21 @@ static enum dr_code is_named_by_row(struct sa_change *c, const struct dr_item *i
     if (rc != DR_OK) {
         return rc;
     }
+    count -= sa_row_twins(row, count) > 0;
     dr_values_encode(row + count - count / 2, count / 2, &c->key_text);
     *out = compare_keys(c->key_text.data, c->key_text.len, item->key, item->key_len) == 0;
     return c->key_text.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* Rows are put back long after they were read: with the table as it is at this moment. */
+/* A restore may run long after the purge, so it needs the table's current definition. */
 static enum dr_code find_table(struct sa_change *c, struct dr_err *err)
 {
     uint64_t epoch = 0;
     const char *name = c->range->collection;
     enum dr_code rc = sa_epoch_now(c->store, name, &epoch, err);
-    rc = rc == DR_OK ? sa_table_get(c->store, name, &c->walk.table, err) : rc;
+    if (rc == DR_OK) {
+        rc = sa_table_get(c->store, name, &c->walk.table, err);
+    }
     if (rc == DR_OK && c->walk.table->epoch != epoch) {
         sa_table_forget(c->store, name);
         rc = sa_table_get(c->store, name, &c->walk.table, err);
@@ -150,7 +152,7 @@ static enum dr_code plan_change(struct sa_change *c, struct dr_err *err)
     r.access = r.access == DR_BY_INDEX ? DR_BY_SCAN : r.access;
     enum dr_code rc = sa_walk_plan(c->store, &r, c->arena, &c->walk, err);
     if (rc == DR_OK && c->walk.table->epoch != r.epoch) {
-        /* Either the plan or our facts are of yesterday. */
+        /* Either the plan or the cached description is out of date. */
         sa_table_forget(c->store, r.collection);
         rc = sa_walk_plan(c->store, &r, c->arena, &c->walk, err);
     }
@@ -183,7 +185,7 @@ void sa_change_fini(struct sa_change *c)
 
 /* ---- looking ---- */
 
-/* Rows that others hold are left out, not waited for: they are met again in the next pass. */
+/* Rows that others have locked are skipped; the next pass finds them again. */
 const char *sa_lock_words(const struct sa_store *s)
 {
     bool can_skip = s->is_pg            ? s->info->version >= 90500
@@ -225,7 +227,7 @@ enum dr_code sa_take_look(void *arg, const struct dr_value *value, uint32_t coun
     if (c->key_text.is_short) {
         return dr_fail_nomem(err);
     }
-    if (!find_item(c, c->key_text.data, c->key_text.len, &at)) {
+    if (!sa_find_item(c, c->key_text.data, c->key_text.len, &at)) {
         c->strangers++;
         return DR_OK;
     }
@@ -261,7 +263,7 @@ static enum dr_code take_mark(void *arg, const struct dr_value *value, uint32_t 
     if (c->key_text.is_short) {
         return dr_fail_nomem(err);
     }
-    if (!find_item(c, c->key_text.data, c->key_text.len, &at)) {
+    if (!sa_find_item(c, c->key_text.data, c->key_text.len, &at)) {
         c->strangers++;
     } else if (c->state[at] == SA_ABSENT) {
         c->state[at] = m->state;
@@ -269,7 +271,7 @@ static enum dr_code take_mark(void *arg, const struct dr_value *value, uint32_t 
     return DR_OK;
 }
 
-/* Those of `pick` that are absent so far, into `left`. */
+/* Copies the items of `pick` that have not been found yet to `left`. */
 static uint64_t pick_absent(const struct sa_change *c, const uint64_t *pick, uint64_t count,
                             uint64_t *left)
 {
@@ -284,7 +286,7 @@ static uint64_t pick_absent(const struct sa_change *c, const uint64_t *pick, uin
 
 enum condition { ANY_ROW, SELECTED_ROW, UNREFERENCED_ROW };
 
-/* Give items that were not met yet the state when such a row of that key is there. */
+/* Sets `state` for the items not found yet whose rows meet the condition. */
 static enum dr_code mark_rest(struct sa_change *c, const uint64_t *pick, uint64_t count,
                               enum condition condition, enum sa_state state, struct dr_err *err)
 {
@@ -310,7 +312,7 @@ static enum dr_code mark_rest(struct sa_change *c, const uint64_t *pick, uint64_
     return rc;
 }
 
-/* A key that differs from ours only for us (its case, its trailing zeros) was changed. */
+/* A row whose key is equal in the server's collation but has other bytes counts as changed. */
 static void note_strangers(struct sa_change *c, const uint64_t *pick, uint64_t count)
 {
     for (uint64_t i = 0; i < count && c->strangers > 0; i++) {

@@ -110,7 +110,7 @@ static const char *with_names(struct run *r, const char *form, const char *const
 
 #define SQL(r, form, ...) with_names(r, form, (const char *const[]){__VA_ARGS__})
 
-/* `harmless` is the code which only means that somebody else was faster. */
+/* The code `harmless` only means that another session did the work first. */
 static enum dr_code execute(struct run *r, const char *sql, enum dr_code harmless,
                             struct dr_err *err)
 {

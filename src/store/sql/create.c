@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the text that makes a table again. MariaDB tells it; for PostgreSQL it is put together from
- * the catalogs, in the server's own words (pg_get_...def), for ordinary tables. What cannot be told
- * exactly is not told at all, and the warning says why. */
+/* Builds the statements that recreate a table. MariaDB reports them; for PostgreSQL they are
+ * assembled from pg_get_*def. A table that cannot be recreated exactly gets a warning instead. */
 #include <string.h>
 
 #include "store/sql/sql_private.h"
@@ -76,7 +75,7 @@ static enum dr_code create_mariadb(struct sa_store *s, const struct sa_table *t,
     "(SELECT c.oid FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = "          \
     "c.relnamespace WHERE n.nspname = ?::text AND c.relname = ?::text)"
 
-/* Reasons not to try; no row: an ordinary table. */
+/* Returns the reasons why a table cannot be recreated, if any. */
 static const char odd_sql[] =
     "SELECT CASE WHEN c.relkind <> 'r' THEN 'it is partitioned' WHEN c.relispartition THEN 'it is "
     "a partition' WHEN c.relhassubclass OR EXISTS (SELECT 1 FROM pg_catalog.pg_inherits i WHERE "
@@ -97,7 +96,7 @@ static const char odd_sql[] =
     "a.attstattarget NOT IN (-1) OR a.attcompression <> '')) THEN 'columns have options' END FROM "
     "pg_catalog.pg_class c WHERE c.oid = " RELATION;
 
-/* Sequences that belong to columns (serial), each going on where it stands now. */
+/* The sequences of serial columns, each starting at its current value. */
 static const char sequence_sql[] =
     "SELECT 'CREATE SEQUENCE ' || quote_ident(n.nspname) || '.' || quote_ident(x.relname) || ' AS "
     "' "
@@ -238,7 +237,9 @@ static enum dr_code create_postgres(struct sa_store *s, const struct sa_table *t
     }
 out:
     for (int i = 0; i < PIECES; i++) {
-        rc = rc == DR_OK && (p[i].text.is_short || p[i].second.is_short) ? dr_fail_nomem(err) : rc;
+        if (rc == DR_OK && (p[i].text.is_short || p[i].second.is_short)) {
+            rc = dr_fail_nomem(err);
+        }
         dr_str_fini(&p[i].text);
         dr_str_fini(&p[i].second);
     }

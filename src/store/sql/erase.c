@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns erasing: one short transaction that locks the rows it finds (never waiting for others),
- * compares them with what was read, deletes those that are the same, and commits. Where DELETE
- * gives back what it took, it comes first and the comparison decides between commit and rollback.
+/* Erases a batch in one short transaction: lock the rows without waiting, compare them with what
+ * was read, delete the unchanged ones, commit. Where DELETE can return its rows, it runs first and
+ * the comparison decides between commit and rollback.
  *
- * A batch that was read in the order of the key is one range of it: then one statement locks it
- * and one deletes it, provided that the range holds exactly the batch. Both count, so that a row
- * that came between is noticed and the rows are named one by one instead.
+ * A batch that was read in key order is deleted as one range. If that range no longer holds exactly
+ * the batch, the rows are listed by key instead.
  *
- * Rows that somebody else holds are looked at again for a moment: mostly another drover is about to
- * commit, and then they are gone rather than changed. */
+ * Locked rows are retried briefly, because their holder is often about to commit. */
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
@@ -52,7 +50,7 @@ enum dr_code sa_check_epoch(struct sa_change *c, struct dr_err *err)
     return rc;
 }
 
-/* A statement that no longer fits the table: say that the table has changed. */
+/* Reports a failure as DR_STALE if the table's definition has changed. */
 static enum dr_code explain_failure(struct sa_change *c, enum dr_code rc, struct dr_err *err)
 {
     bool may_be_stale =
@@ -86,7 +84,7 @@ enum dr_code sa_end_change(struct sa_change *c, enum dr_code rc, DR_UNUSED const
 
 /* ---- a range of the key ---- */
 
-/* Can the batch be one range of the key? With several columns only where one comparison says so. */
+/* Whether the batch can be expressed as one range of the key. */
 static bool is_span(const struct sa_change *c)
 {
     const struct sa_table *t = c->table;
@@ -99,7 +97,7 @@ static bool is_span(const struct sa_change *c)
     for (uint32_t k = 0; is_plain && !c->store->is_pg && k + 1 < t->key_count; k++) {
         is_plain = dr_value_compare(&c->key[k], &c->key[(count - 1) * t->key_count + k]) == 0;
     }
-    /* MySQL forbids to delete from a table that the condition reads. */
+    /* MySQL cannot delete from a table that the condition reads. */
     return is_plain && (c->store->is_pg || c->walk.spec.where == NULL ||
                         strcasestr(c->walk.spec.where, "select") == NULL);
 }
@@ -165,7 +163,7 @@ static enum dr_code lock_span(struct sa_change *c, bool *is_whole_out, struct dr
     return rc;
 }
 
-/* *is_done_out false: nothing was deleted, or too much and the transaction has to be given up. */
+/* If *is_done_out is false, the count was wrong and the caller must roll back. */
 static enum dr_code delete_span(struct sa_change *c, bool *is_done_out, struct dr_err *err)
 {
     struct sa_query q;
@@ -174,7 +172,7 @@ static enum dr_code delete_span(struct sa_change *c, bool *is_done_out, struct d
     sa_query_init_in(&q, c->store, &c->walk);
     dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
     add_span(c, &q, &is_first);
-    sa_add_delete_order(&q, c->table, c->batch->count + 1); /* one more tells that it is too many */
+    sa_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
     enum dr_code rc = sa_query_exec(c->store, &q, &affected, err);
     sa_query_fini(&q);
     *is_done_out = rc == DR_OK && affected == c->batch->count;
@@ -221,7 +219,7 @@ static enum dr_code delete_and_look(struct sa_change *c, struct dr_err *err)
     sa_query_init_in(&q, c->store, &c->walk);
     sa_add_delete(c, &q);
     add_span(c, &q, &is_first);
-    sa_add_delete_order(&q, c->table, c->batch->count + 1); /* one more tells that it is too many */
+    sa_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
     dr_str_add(&q.text, " RETURNING ");
     sa_add_looked_columns(c, &q);
     rc = sa_query_rows(c->store, &q, sa_take_look, c, err);
@@ -229,8 +227,8 @@ static enum dr_code delete_and_look(struct sa_change *c, struct dr_err *err)
     return rc;
 }
 
-/* Locking and looking beforehand, which in PostgreSQL writes every row once more, is left out: what
- * is not exactly the batch is rolled back, and the rows are named one by one instead. */
+/* Deletes without locking first, which in PostgreSQL would write every row twice. Rolls back unless
+ * exactly the batch was deleted; the caller then lists the rows by key. */
 static enum dr_code take_span(struct sa_change *c, bool *is_done_out, struct dr_err *err)
 {
     bool is_whole = false;
@@ -312,7 +310,9 @@ static enum dr_code erase_span(struct sa_change *c, bool *is_done_out, struct dr
         return rc;
     }
     rc = sa_check_epoch(c, err); /* the locks keep the definition as it is now */
-    rc = rc == DR_OK ? delete_span(c, is_done_out, err) : rc;
+    if (rc == DR_OK) {
+        rc = delete_span(c, is_done_out, err);
+    }
     if (rc == DR_OK && !*is_done_out) {
         dr_sqldb_rollback(c->store->db);
         rc = dr_sqldb_begin(c->store->db, err);
@@ -334,10 +334,16 @@ static enum dr_code erase_picked(struct sa_change *c, const uint64_t *pick, uint
     }
     if (rc == DR_OK && !is_done) {
         rc = sa_look_at(c, pick, count, SA_LOOK_LOCK, err);
-        rc = rc == DR_OK ? sa_check_epoch(c, err) : rc;
-        rc = rc == DR_OK ? delete_same(c, pick, count, err) : rc;
+        if (rc == DR_OK) {
+            rc = sa_check_epoch(c, err);
+        }
+        if (rc == DR_OK) {
+            rc = delete_same(c, pick, count, err);
+        }
     }
-    rc = rc == DR_OK ? dr_fault_pass("store.sql.erase.deleted", err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sql.erase.deleted", err);
+    }
     if (rc != DR_OK) {
         dr_sqldb_rollback(c->store->db);
         return explain_failure(c, rc, err);
@@ -377,8 +383,8 @@ static uint64_t pick_locked(const struct sa_change *c, uint64_t *pick)
     return count;
 }
 
-/* Items that were locked, once more. Their failure is no failure of what is committed already, but
- * for a commit whose outcome nobody saw. */
+/* Retries the locked items. The rest of the batch is already committed, so the only failure that is
+ * reported is a commit with an unknown outcome. */
 static enum dr_code erase_locked(struct sa_change *c, uint64_t *pick, struct dr_err *err)
 {
     uint64_t count = pick_locked(c, pick);
@@ -422,7 +428,7 @@ static enum dr_code erase_keys(struct sa_change *c, struct dr_err *err)
         c->tally->changed +=
             !c->is_double[i] && (c->state[i] == SA_CHANGED || c->state[i] == SA_LOCKED);
     }
-    /* Named twice: the first one has taken it. */
+    /* An item that is listed twice counts as absent the second time. */
     c->tally->absent = c->batch->count - c->tally->erased - c->tally->changed;
     return rc;
 }
@@ -431,7 +437,7 @@ void sa_remember_table(struct sa_store *s, const char *name)
 {
     if (s->last_table == NULL || strcmp(s->last_table, name) != 0) {
         dr_free(s->last_table);
-        s->last_table = dr_strdup(name); /* without it only its autovacuum is not watched */
+        s->last_table = dr_strdup(name); /* on failure, vacuums are not watched */
     }
 }
 
@@ -443,7 +449,9 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
     if (rc != DR_OK) {
         rc = c.arena == NULL ? rc : explain_failure(&c, rc, err);
     }
-    rc = rc == DR_OK ? refuse_code(&c, err) : rc;
+    if (rc == DR_OK) {
+        rc = refuse_code(&c, err);
+    }
     if (rc == DR_OK) {
         sa_remember_table(impl, r->collection);
         rc = c.table->key_count == 0 ? sa_keyless_erase(&c, err) : erase_keys(&c, err);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the evidence that a walk follows its index: what the server's EXPLAIN says. */
+/* Asks EXPLAIN whether a walk follows its index. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -111,7 +111,7 @@ static const json_t *main_child(const json_t *plan)
     return NULL;
 }
 
-/* Down the main line of the plan; what stands beside it (subqueries) is not the walk. */
+/* Follows the outer side of the plan; subqueries are not part of the walk. */
 static void read_plan(const json_t *plan, struct finding *f)
 {
     for (int depth = 0; plan != NULL && depth < 32; depth++) {
@@ -184,12 +184,14 @@ static enum dr_code ask_postgres_forced(struct sa_store *s, const struct sa_walk
                        "set_config('enable_bitmapscan', 'off', true), set_config('enable_sort', "
                        "'off', true), set_config('jit', 'off', true)",
                        NULL, 0, NULL, err);
-    rc = rc == DR_OK ? ask_postgres(s, w, at, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = ask_postgres(s, w, at, out, err);
+    }
     dr_sqldb_rollback(s->db);
     return rc;
 }
 
-/* Of a small table all is read sooner than an index; then ask what would be done were it large. */
+/* The planner prefers to scan a small table, so ask how it would read a large one. */
 static enum dr_code explain_postgres(struct sa_store *s, const struct sa_walk *w,
                                      const struct dr_value *at, struct sa_explained *out,
                                      struct dr_err *err)

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the text of neutral filters. It must select exactly what dr_filter_match says: values of one
- * class only (numbers, texts, blobs) are compared by order, texts by their bytes whatever collation
- * the column has, and nothing is true of NULL. An equality is said twice, once in the column's own
- * words so that an index can serve it, and once in bytes.
+/* Turns a neutral filter into SQL that selects exactly what dr_filter_match does. Only values of
+ * one class (numbers, texts, blobs) are ordered, texts compare by bytes in any collation, and NULL
+ * matches no comparison. An equality is written twice: in the column's collation so that an index
+ * can serve it, and in bytes.
  *
- * Dates and times are texts to a filter, but compared as what they are: "2020-01-01" finds the
- * midnight that is read as "2020-01-01 00:00:00". Decimals are numbers, though read as texts. */
+ * A filter writes dates and times as text, but they are compared as times: "2020-01-01" matches
+ * "2020-01-01 00:00:00". Decimals are compared as numbers. */
 #include <assert.h>
 #include <math.h>
 #include <string.h>
@@ -52,7 +52,7 @@ static bool is_text_possible(const struct sa_query *q, const struct dr_value *v)
 
 /* ---- numbers ---- */
 
-/* A comparison said exactly in the column's own kind of number. */
+/* An equivalent comparison in the column's numeric type. */
 struct exact {
     enum dr_filter_op op;
     struct dr_value value;
@@ -251,8 +251,7 @@ static void add_compare(struct sa_query *q, const struct sa_column *c, enum dr_f
     add_bytes_value(q, c, v);
 }
 
-/* One list of an IN; `is_bytes` chooses between the column's own words and bytes. False: it would
- * be empty. */
+/* Adds an IN list, compared in bytes or in the column's collation. False if it would be empty. */
 static bool add_list(struct sa_query *q, const struct sa_column *c, const struct dr_term *t,
                      bool is_bytes)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns reading how well a server is. What the server does not let us read is remembered, said in
- * the survey's warnings, and not asked again; a replica that cannot be asked is a reason to wait.
- */
+/* Reads a server's health. A reading that this user may not take becomes a warning of the survey
+ * and is not tried again. An unreachable replica is a reason to wait. */
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -31,7 +30,7 @@ static enum dr_code take_reading(void *arg, const struct dr_value *v, uint32_t c
     return DR_OK;
 }
 
-/* A refusal or an unknown catalog makes us blind for that vital. */
+/* Switches a brake off if its reading is denied or does not exist on this server. */
 static enum dr_code accept_blindness(struct sa_store *s, enum sa_brake brake, enum dr_code rc,
                                      struct dr_err *err)
 {
@@ -318,7 +317,9 @@ enum dr_code sa_health(void *impl, const char *node, struct dr_health *out, stru
     struct sa_vitals vitals;
     *out = (struct dr_health){0};
     enum dr_code rc = sa_find_node(node, err);
-    rc = rc == DR_OK ? sa_read_vitals(s, &vitals, err) : rc;
+    if (rc == DR_OK) {
+        rc = sa_read_vitals(s, &vitals, err);
+    }
     if (rc == DR_OK) {
         sa_judge(&vitals, s, out);
     }

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns tables without a key, worked on only when the request allows it: the whole row is the
- * identity, and rows are deleted one at a time. Rows that are alike in every column cannot be told
- * apart; the survey's warning says so. */
+/* Tables without a key: the whole row is its identity, and rows are deleted one at a time.
+ *
+ * Identical rows ("twins") may be spread over several batches. An archived row therefore ends with
+ * the number of its twins outside the batch, if it has any. Otherwise a rollback would take those
+ * for this batch's rows, and restore too few. */
 #include <inttypes.h>
 
 #include "base/fault.h"
@@ -20,7 +22,7 @@ static enum dr_code decode_row(const struct sa_change *c, const struct dr_item *
     return count == c->table->stored_count
                ? DR_OK
                : dr_fail(err, DR_UNSUPPORTED,
-                         "table %s has other columns than when its rows were read",
+                         "table %s has different columns than when its rows were read",
                          c->table->shown);
 }
 
@@ -34,10 +36,12 @@ static void add_same_value(struct sa_query *q, const struct sa_column *c, const 
     }
     if (c->class == SA_BLOB) {
         dr_str_addf(&q->text, q->is_pg ? "%s = ?::bytea" : "CAST(%s AS BINARY) = ?", c->quoted);
+    } else if (q->is_pg) {
+        /* Both sides are cast: for char(n) and inet the cast differs from the text that was read.
+         */
+        dr_str_addf(&q->text, "%s::text COLLATE \"C\" = %s::text", c->quoted, c->param);
     } else {
-        dr_str_addf(&q->text,
-                    q->is_pg ? "%s::text COLLATE \"C\" = ?::text"
-                             : "CAST(CONVERT(%s USING utf8mb4) AS BINARY) = CAST(? AS BINARY)",
+        dr_str_addf(&q->text, "CAST(CONVERT(%s USING utf8mb4) AS BINARY) = CAST(? AS BINARY)",
                     c->quoted);
     }
     sa_bind(q, v);
@@ -95,9 +99,13 @@ enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err)
     rc = dr_fault_pass("store.sql.erase.begun", err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         rc = decode_row(c, &c->batch->item[i], row, err);
-        rc = rc == DR_OK ? delete_one(c, row, err) : rc;
+        if (rc == DR_OK) {
+            rc = delete_one(c, row, err);
+        }
     }
-    rc = rc == DR_OK ? sa_check_epoch(c, err) : rc;
+    if (rc == DR_OK) {
+        rc = sa_check_epoch(c, err);
+    }
     return sa_end_change(c, rc, "store.sql.erase.committed", err);
 }
 
@@ -114,17 +122,118 @@ enum dr_code sa_keyless_count(struct sa_change *c, const struct dr_value *stored
     return rc;
 }
 
-/* Of items that are alike, as many are still there as the table has rows like them. */
+struct twins {
+    struct sa_change change;
+    int64_t *outside; /* for the first item of each group of twins */
+};
+
+static enum dr_code count_twin(void *arg, const struct dr_value *value, uint32_t count,
+                               struct dr_err *err)
+{
+    struct twins *t = arg;
+    struct dr_str *key = &t->change.key_text;
+    uint64_t at = 0;
+    dr_str_clear(key);
+    dr_values_encode(value, count, key);
+    if (key->is_short) {
+        return dr_fail_nomem(err);
+    }
+    if (sa_find_item(&t->change, key->data, key->len, &at)) {
+        t->outside[at]++;
+    }
+    return DR_OK;
+}
+
+static enum dr_code count_twins(struct twins *t, struct dr_err *err)
+{
+    struct sa_change *c = &t->change;
+    struct sa_query q;
+    bool is_first = true;
+    uint64_t first = 0;
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        first = c->is_double[c->sorted[i]] ? first : c->sorted[i];
+        t->outside[first]--;
+    }
+    sa_query_init_in(&q, c->store, &c->walk);
+    dr_str_add(&q.text, "SELECT ");
+    sa_add_stored(&q, c->table);
+    sa_add_from(&q, &c->walk);
+    sa_add_selection(&q, &c->walk, &is_first);
+    enum dr_code rc = sa_query_rows(c->store, &q, count_twin, t, err);
+    sa_query_fini(&q);
+    return rc;
+}
+
+static enum dr_code append_twins(struct sa_change *c, struct dr_batch *batch, struct dr_item *item,
+                                 int64_t twins, struct dr_err *err)
+{
+    uint32_t count = 0;
+    enum dr_code rc = dr_values_decode(item->value, item->value_len, c->room,
+                                       sa_row_room(c->table) - 1, &count, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    c->room[count] = (struct dr_value){.type = DR_V_INT, .i = twins};
+    dr_str_clear(&c->text);
+    dr_values_encode(c->room, count + 1, &c->text);
+    const void *value =
+        c->text.is_short ? NULL : dr_arena_memdup(batch->arena, c->text.data, c->text.len);
+    if (value == NULL) {
+        return dr_fail_nomem(err);
+    }
+    batch->bytes += c->text.len - item->value_len;
+    item->value = value;
+    item->value_len = (uint32_t)c->text.len;
+    return DR_OK;
+}
+
+enum dr_code sa_keyless_note_twins(struct sa_store *s, const struct dr_range *r,
+                                   struct dr_batch *batch, struct dr_err *err)
+{
+    struct dr_tally unused;
+    struct twins t = {.outside = dr_calloc(batch->count, sizeof *t.outside)};
+    if (t.outside == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = sa_change_init(&t.change, s, r, batch, &unused, false, err);
+    if (rc == DR_OK) {
+        rc = count_twins(&t, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        if (t.outside[i] > 0) {
+            rc = append_twins(&t.change, batch, &batch->item[i], t.outside[i], err);
+        }
+    }
+    sa_change_fini(&t.change);
+    dr_free(t.outside);
+    return rc;
+}
+
+/* How many of the batch's rows that equal `item` are in the table. */
+static enum dr_code count_present(struct sa_change *c, const struct dr_item *item, int64_t *out,
+                                  struct dr_err *err)
+{
+    uint32_t count = 0;
+    enum dr_code rc = decode_row(c, item, c->room, err);
+    if (rc == DR_OK) {
+        rc = sa_keyless_count(c, c->room, out, err);
+    }
+    if (rc == DR_OK && item->value != NULL) {
+        rc = dr_values_decode(item->value, item->value_len, c->room, sa_row_room(c->table), &count,
+                              err);
+        *out -= sa_row_twins(c->room, count);
+    }
+    return rc;
+}
+
 enum dr_code sa_keyless_probe(struct sa_change *c, struct dr_err *err)
 {
-    struct dr_value *row = dr_arena_alloc(c->arena, (c->table->stored_count + 1) * sizeof *row);
-    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
+    enum dr_code rc = DR_OK;
     int64_t left = 0;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         uint64_t at = c->sorted[i];
         if (!c->is_double[at]) {
-            rc = decode_row(c, &c->batch->item[at], row, err);
-            rc = rc == DR_OK ? sa_keyless_count(c, row, &left, err) : rc;
+            rc = count_present(c, &c->batch->item[at], &left, err);
         }
         c->tally->same += left > 0;
         c->tally->absent += left <= 0;

@@ -22,8 +22,8 @@ static enum dr_code accepts(void *arg, const char *expression, bool *out, struct
     struct sa_query q;
     int64_t ignored = 0;
     sa_query_init_in(&q, asking->store, asking->walk);
-    dr_str_addf(&q.text, "EXPLAIN SELECT 1 FROM %s WHERE (%s\n)", asking->walk->table->from,
-                expression);
+    dr_str_addf(&q.text, "EXPLAIN SELECT 1 FROM %s WHERE ", asking->walk->table->from);
+    dr_sql_add_where(&q.text, expression);
     enum dr_code rc = sa_query_number(asking->store, &q, &ignored, err);
     sa_query_fini(&q);
     *out = rc == DR_OK;
@@ -67,7 +67,7 @@ static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t cou
 {
     struct dr_sql_clock *clock = arg;
     if (count != 2) {
-        return dr_fail(err, DR_CORRUPT, "the server did not tell the time");
+        return dr_fail(err, DR_CORRUPT, "the server did not report its time");
     }
     clock->at_us = sa_int(&v[0]);
     clock->offset_s = (int32_t)sa_int(&v[1]);

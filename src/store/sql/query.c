@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns statements as they are put together: text and the values to bind, in order. */
+/* Builds and runs statements: their text and the values to bind. */
 #include <string.h>
 #include <strings.h>
 
@@ -47,7 +47,7 @@ struct dr_value sa_text(const char *text)
     return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
 }
 
-/* PostgreSQL reads a boolean from its text, whatever number it was read as. */
+/* A boolean is read as a number but must be sent to PostgreSQL as text. */
 static struct dr_value as_bound(const struct sa_column *c, const struct dr_value *v)
 {
     return c->is_bool && v->type == DR_V_INT ? sa_text(v->i != 0 ? "t" : "f") : *v;
@@ -140,7 +140,7 @@ enum dr_code sa_query_rows(struct sa_store *s, const struct sa_query *q, dr_sqld
                : rc;
 }
 
-/* Decimal digits of a text, as far as they go: counts may come as NUMERIC. */
+/* Also reads the leading digits of a text, because counts may arrive as NUMERIC. */
 int64_t sa_int(const struct dr_value *v)
 {
     char buf[32];

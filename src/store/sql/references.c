@@ -58,7 +58,7 @@ static void add_no_child(struct sa_query *q, const struct sa_table *t, const str
 {
     dr_str_addf(&q->text, "%s(SELECT 1 FROM %s drover_child WHERE %s",
                 q->is_pg ? "NOT EXISTS " : "", child->quoted, child->join);
-    /* A row does not hold itself, except under a restricting key of InnoDB. */
+    /* A row that refers only to itself can be deleted, except under InnoDB's RESTRICT. */
     if (child->is_self && (q->is_pg || child->rule != NULL)) {
         for (uint32_t k = 0; k < t->key_count; k++) {
             const char *column = t->column[t->key[k]].quoted;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds, while the plan is made, the settings under which a server would reject every DELETE. */
+/* Finds, while the plan is made, settings under which every DELETE would fail or do harm. */
 #include <text/store/sql/no_identity.sql.h>
 
 #include "store/sql/sql_private.h"
@@ -22,8 +22,32 @@ static enum dr_code take_no_identity(void *arg, const struct dr_value *v, DR_UNU
     return *f->text == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code check_postgres(struct sa_store *s, const struct sa_table *t, struct finding *f,
-                                   struct dr_err *err)
+static enum dr_code take_trigger(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                 struct dr_err *err)
+{
+    const struct finding *f = arg;
+    *f->text = dr_arena_printf(
+        f->arena,
+        "deleting rows would run trigger %.*s, whose changes cannot be undone; disable it first",
+        (int)v[0].len, (const char *)v[0].data);
+    return *f->text == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* A partition can have triggers that its table does not have. Type 9 is ON DELETE FOR EACH ROW. */
+static enum dr_code check_partitions(struct sa_store *s, const struct sa_table *t,
+                                     struct finding *f, struct dr_err *err)
+{
+    const struct dr_value name = sa_text(t->quoted);
+    return dr_sqldb_query(
+        s->db,
+        "SELECT tgname || ' of ' || relid FROM pg_catalog.pg_partition_tree(?::regclass) JOIN "
+        "pg_catalog.pg_trigger ON tgrelid = relid WHERE NOT tgisinternal AND tgenabled <> 'D' AND "
+        "tgtype & 9 = 9 LIMIT 1",
+        &name, 1, take_trigger, f, err);
+}
+
+static enum dr_code check_publications(struct sa_store *s, const struct sa_table *t,
+                                       struct finding *f, struct dr_err *err)
 {
     const struct dr_value name[2] = {sa_text(t->quoted), sa_text(t->quoted)};
     int64_t publications = 0;
@@ -55,5 +79,9 @@ enum dr_code sa_find_refusal(struct sa_store *s, const struct sa_table *t, struc
                              const char **out, struct dr_err *err)
 {
     struct finding f = {.arena = a, .text = out};
-    return s->is_pg ? check_postgres(s, t, &f, err) : check_mariadb(s, t, &f, err);
+    if (!s->is_pg) {
+        return check_mariadb(s, t, &f, err);
+    }
+    enum dr_code rc = check_publications(s, t, &f, err);
+    return rc == DR_OK && t->is_partitioned ? check_partitions(s, t, &f, err) : rc;
 }

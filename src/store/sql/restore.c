@@ -1,46 +1,42 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns putting rows back: exactly the stored values, nothing computed anew but generated columns,
- * and never over a row that is there. A row is read with the names of its columns: columns that the
- * table has got since are left to their defaults, a column that is gone is a conflict. */
+/* Restores archived rows with exactly their stored values, and never overwrites a row. Columns that
+ * were added since get their defaults; a column that was dropped is a conflict. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/fault.h"
 #include "store/sql/sql_private.h"
 
-enum { NAMES_MAX = 4096 };
+enum { NAMES_MAX = 4096, VALUES_MAX = 2 + 2 * NAMES_MAX };
 
-/* A row taken apart: its values stand behind the names. */
+/* A decoded archived row. */
 struct stored_row {
     uint32_t count;
     const struct dr_value *name;
     const struct dr_value *value;
-    uint64_t item;
+    int64_t twins; /* see keyless.c */
 };
 
 struct restore {
     struct sa_change change;
     struct sa_table view; /* the table with the columns that the rows have */
     struct stored_row *row;
-    uint64_t begun; /* first item of the run of rows with the same columns */
+    struct dr_value *decoded; /* room for any one row */
+    uint64_t begun;           /* first item of the run of rows with the same columns */
 };
 
 static enum dr_code decode_item(struct restore *r, uint64_t i, struct dr_err *err)
 {
     const struct dr_item *item = &r->change.batch->item[i];
     uint32_t count = 0;
-    uint32_t most = 1 + 2 * NAMES_MAX;
     if (item->value == NULL) {
         return dr_fail(err, DR_INPUT, "table %s: an item without its value cannot be put back",
                        r->change.table->shown);
     }
-    /* Every value takes a byte at least. */
-    most = item->value_len < most ? item->value_len : most;
-    struct dr_value *v = dr_arena_alloc(r->change.arena, (most + 1) * sizeof *v);
-    if (v == NULL) {
-        return dr_fail_nomem(err);
-    }
-    enum dr_code rc = dr_values_decode(item->value, item->value_len, v, most, &count, err);
+    struct dr_value *v = r->decoded;
+    enum dr_code rc = dr_values_decode(item->value, item->value_len, v, VALUES_MAX, &count, err);
+    int64_t twins = sa_row_twins(v, count);
+    count -= twins > 0;
     bool is_good = rc == DR_OK && count > 0 && v[0].type == DR_V_INT && v[0].i > 0 &&
                    v[0].i <= NAMES_MAX && count == 1 + 2 * (uint32_t)v[0].i;
     for (uint32_t k = 1; is_good && k <= (uint32_t)v[0].i; k++) {
@@ -50,8 +46,12 @@ static enum dr_code decode_item(struct restore *r, uint64_t i, struct dr_err *er
         return dr_fail(err, DR_CORRUPT, "a stored row of table %s is damaged",
                        r->change.table->shown);
     }
+    v = dr_arena_memdup(r->change.arena, v, count * sizeof *v);
+    if (v == NULL) {
+        return dr_fail_nomem(err);
+    }
     r->row[i] = (struct stored_row){
-        .count = (uint32_t)v[0].i, .name = &v[1], .value = &v[1 + v[0].i], .item = i};
+        .count = (uint32_t)v[0].i, .name = &v[1], .value = &v[1 + v[0].i], .twins = twins};
     return DR_OK;
 }
 
@@ -70,7 +70,7 @@ static bool is_same_shape(const struct stored_row *a, const struct stored_row *b
     return is_same;
 }
 
-/* The table as the rows know it: their columns in their order, then key columns they lack. */
+/* Describes the table as it was archived: the rows' columns, then any key columns they lack. */
 static enum dr_code make_view(struct restore *r, const struct stored_row *row, struct dr_err *err)
 {
     const struct sa_table *t = r->change.walk.table;
@@ -109,7 +109,7 @@ static enum dr_code make_view(struct restore *r, const struct stored_row *row, s
         }
         view->key[k] = (int)at;
     }
-    r->change.room = dr_arena_alloc(r->change.arena, sa_row_room(view) * sizeof(struct dr_value));
+    r->change.room = sa_row_template(view, r->change.arena);
     r->change.table = view;
     return r->change.room == NULL ? dr_fail_nomem(err) : DR_OK;
 }
@@ -153,7 +153,7 @@ static enum dr_code run_insert(struct restore *r, struct sa_query *q, uint64_t r
     return rc;
 }
 
-/* Rows one by one, because one of them met another row. */
+/* Inserts the rows one by one, after a duplicate key has failed the whole statement. */
 static enum dr_code insert_each(struct restore *r, struct sa_query *q, const uint64_t *pick,
                                 uint64_t count, struct dr_err *err)
 {
@@ -212,7 +212,7 @@ static enum dr_code insert_picked(struct restore *r, const uint64_t *pick, uint6
 
 /* ---- runs of rows with the same columns ---- */
 
-/* Without a key: as many as are missing of those that are alike. */
+/* Without a key: picks as many of each group of identical rows as are missing. */
 static enum dr_code pick_keyless(struct restore *r, uint64_t upto, uint64_t *pick,
                                  uint64_t *count_out, struct dr_err *err)
 {
@@ -227,6 +227,7 @@ static enum dr_code pick_keyless(struct restore *r, uint64_t upto, uint64_t *pic
         }
         if (!c->is_double[at]) {
             rc = sa_keyless_count(c, r->row[at].value, &left, err);
+            left -= r->row[at].twins;
         }
         if (left > 0) {
             c->tally->same++;
@@ -246,7 +247,7 @@ static enum dr_code pick_missing(struct restore *r, uint64_t upto, uint64_t *pic
     uint64_t missing = 0;
     for (uint64_t i = r->begun; i < upto; i++) {
         if (c->is_double[i]) {
-            c->tally->same++; /* whatever becomes of the first one, this adds nothing */
+            c->tally->same++; /* a duplicate of an earlier item */
         } else {
             pick[count++] = i;
         }
@@ -299,7 +300,8 @@ static enum dr_code prepare_restore(struct restore *r, struct dr_err *err)
                        c->table->shown, c->table->triggers);
     }
     r->row = dr_arena_alloc(c->arena, c->batch->count * sizeof *r->row);
-    enum dr_code rc = r->row == NULL ? dr_fail_nomem(err) : DR_OK;
+    r->decoded = dr_arena_alloc(c->arena, VALUES_MAX * sizeof *r->decoded);
+    enum dr_code rc = r->row == NULL || r->decoded == NULL ? dr_fail_nomem(err) : DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         rc = decode_item(r, i, err);
     }
@@ -311,8 +313,12 @@ enum dr_code sa_restore(void *impl, const struct dr_range *range, const struct d
 {
     struct restore r = {0};
     enum dr_code rc = sa_change_init(&r.change, impl, range, batch, tally, true, err);
-    rc = rc == DR_OK ? prepare_restore(&r, err) : rc;
-    rc = rc == DR_OK ? dr_sqldb_begin(r.change.store->db, err) : rc;
+    if (rc == DR_OK) {
+        rc = prepare_restore(&r, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sqldb_begin(r.change.store->db, err);
+    }
     if (rc == DR_OK) {
         rc = restore_all(&r, err);
         rc = sa_end_change(&r.change, rc, "store.sql.restore.committed", err);

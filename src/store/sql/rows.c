@@ -1,31 +1,51 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns how rows travel: an identity is the values of the key, a row [count, names ..., values ...]
- * of its stored columns in their order. The names are told so that a row can be put back into a
- * table that has got new columns since, and is not put into one whose columns mean other things. */
-#include <assert.h>
+/* Encodes keys and rows. A row is [count, names ..., values ...] of its stored columns. The names
+ * allow a restore after columns were added, and prevent one into the wrong columns. */
+#include <string.h>
 
 #include "store/sql/sql_private.h"
 
 uint32_t sa_row_room(const struct sa_table *t)
 {
-    return 1 + 2 * t->column_count;
+    return 2 + 2 * t->column_count;
 }
 
-void sa_row_encode(const struct sa_table *t, const struct dr_value *stored, struct dr_value *room,
-                   struct dr_str *out)
+int64_t sa_row_twins(const struct dr_value *row, uint32_t count)
+{
+    bool has_twins = count > 0 && count % 2 == 0 && row[count - 1].type == DR_V_INT;
+    return has_twins && row[count - 1].i > 0 ? row[count - 1].i : 0;
+}
+
+struct dr_value *sa_row_template(const struct sa_table *t, struct dr_arena *a)
 {
     uint32_t count = 0;
-    room[count++] = (struct dr_value){.type = DR_V_INT, .i = t->stored_count};
+    struct dr_value *row = dr_arena_alloc(a, sa_row_room(t) * sizeof *row);
+    if (row == NULL) {
+        return NULL;
+    }
+    row[count++] = (struct dr_value){.type = DR_V_INT, .i = t->stored_count};
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (!t->column[i].is_generated) {
-            room[count++] = sa_text(t->column[i].name);
+            row[count++] = sa_text(t->column[i].name);
         }
     }
-    for (uint32_t i = 0; i < t->stored_count; i++) {
-        room[count++] = stored[i];
+    return row;
+}
+
+void sa_row_encode(const struct sa_table *t, const struct dr_value *stored, struct dr_value *row,
+                   struct dr_str *out)
+{
+    memcpy(row + 1 + t->stored_count, stored, t->stored_count * sizeof *stored);
+    dr_values_encode(row, 1 + 2 * t->stored_count, out);
+}
+
+uint32_t sa_stored_position(const struct sa_table *t, int column)
+{
+    uint32_t at = 0;
+    for (int i = 0; i < column; i++) {
+        at += !t->column[i].is_generated;
     }
-    assert(count <= sa_row_room(t));
-    dr_values_encode(room, count, out);
+    return at;
 }
 
 void sa_add_stored(struct sa_query *q, const struct sa_table *t)
@@ -71,7 +91,7 @@ enum dr_code sa_key_decode(const struct sa_table *t, const struct dr_item *item,
     }
     return is_good ? DR_OK
                    : dr_fail(err, DR_UNSUPPORTED,
-                             "table %s has another key than when its rows were read", t->shown);
+                             "table %s has a different key than when its rows were read", t->shown);
 }
 
 /* PostgreSQL takes far longer to plan a long OR than to run it. */

@@ -26,12 +26,12 @@ struct sa_column {
     const char *name;
     const char *quoted;
     const char *type;  /* for a cast: PostgreSQL without length, MariaDB the column's whole type */
-    const char *param; /* what stands for a value of this column in a comparison: "?" and casts */
+    const char *param; /* the placeholder in a comparison: "?" with its casts */
     const char *whole_type; /* as a CREATE TABLE has it */
     const char *rank; /* ENUM, SET, BIT: stands for the number that a value is sorted by, or NULL */
     enum sa_class class;
     bool is_nullable;
-    bool is_generated; /* computed: neither stored by us nor written */
+    bool is_generated; /* computed: neither archived nor restored */
     bool is_bool;      /* PostgreSQL's boolean, which is read as an integer */
     bool is_unsigned;
     bool is_sortable; /* its values compare the way they are sorted, so a walk may follow it */
@@ -42,7 +42,7 @@ struct sa_index {
     int column[DR_KEY_PARTS_MAX];
     bool is_primary;
     bool has_enum;  /* or SET or BIT */
-    bool is_strict; /* unique, whole, of columns that are never NULL: it names rows */
+    bool is_strict; /* unique, complete and NOT NULL, so it identifies rows */
 };
 
 /* A foreign key that refers to this table, and what deleting a row here does there. */
@@ -63,7 +63,7 @@ struct sa_table {
     const char *name;
     const char *shown;  /* schema.name */
     const char *quoted; /* "schema"."name" */
-    const char *from;   /* what stands behind FROM: ONLY "schema"."name" where rows are inherited */
+    const char *from;   /* for FROM; with ONLY if other tables inherit from it */
     uint64_t epoch;
     dr_mono_ms loaded_at;
     uint32_t column_count;
@@ -86,6 +86,7 @@ struct sa_table {
     bool is_transactional; /* a DELETE can be rolled back */
     bool is_versioned;     /* keeps the history of its rows itself */
     bool has_policies;     /* row level security: some rows may be hidden from us */
+    bool was_walked;       /* the last scan reached the end */
     int64_t rows_estimate;
     uint64_t bytes;
     uint64_t row_bytes; /* of the rows read last, for the size of the next fetch; 0: not known */
@@ -132,7 +133,7 @@ struct sa_query {
     bool is_short;
     bool is_pg;
     const char *zone;     /* the statement runs in this time zone; NULL: UTC */
-    bool must_not_sort;   /* PostgreSQL shall follow the index, whatever it estimates */
+    bool must_not_sort;   /* force PostgreSQL to follow the index */
     bool returns_columns; /* of the table, which must come back in UTC */
 };
 
@@ -193,7 +194,7 @@ enum dr_code sa_table_get(struct sa_store *s, const char *collection, struct sa_
 void sa_table_forget(struct sa_store *s, const char *collection);
 void sa_table_destroy(struct sa_table *t);
 int sa_column_find(const struct sa_table *t, const char *name); /* -1: no such column */
-/* DR_UNSUPPORTED for views and, unless allowed, for tables whose rows no key names. */
+/* DR_UNSUPPORTED for views and, unless allowed, for tables without a key. */
 enum dr_code sa_table_usable(const struct sa_table *t, bool allow_no_key, struct dr_err *err);
 /* The definition as it is now, not as it was cached. */
 enum dr_code sa_epoch_now(struct sa_store *s, const char *collection, uint64_t *out,
@@ -219,7 +220,7 @@ enum dr_code sa_add_index_field(struct sa_table *t, const char *index, const cha
 /* ---- filter.c ---- */
 enum dr_code sa_filter_check(const struct sa_table *t, const struct dr_filter *f,
                              struct dr_err *err);
-/* Adds "term AND term"; the check came first. */
+/* Adds "term AND term". The filter must have passed sa_filter_check. */
 void sa_add_filter(struct sa_query *q, const struct sa_table *t, const struct dr_filter *f);
 
 /* ---- walk.c: order, scan, count ---- */
@@ -242,8 +243,7 @@ enum dr_code sa_walk_by_key(struct sa_walk *w, struct dr_err *err);
 /* Adds " WHERE ..." or " AND ...": filter, where and last key. */
 void sa_add_and(struct sa_query *q, bool *is_first);
 void sa_add_selection(struct sa_query *q, const struct sa_walk *w, bool *is_first);
-/* The range behind a position, as a series of simple queries: number 0 .. ref_count - 1. False: it
- * is empty by its form. */
+/* Adds range `number` (0 to ref_count - 1) of those after a position. False if it must be empty. */
 bool sa_add_behind(struct sa_query *q, const struct sa_walk *w, const struct dr_value *at,
                    uint32_t number, bool *is_first);
 void sa_add_order(struct sa_query *q, const struct sa_walk *w, bool is_down);
@@ -252,7 +252,7 @@ void sa_add_from(struct sa_query *q, const struct sa_walk *w);
 /* The same with the key's index. Where MariaDB reads all of a small table instead, it stops at
  * every row that somebody else has locked. */
 void sa_add_from_key(struct sa_query *q, const struct sa_table *t);
-/* A DELETE takes no FORCE INDEX there, but an order with a limit makes it follow the key. */
+/* MariaDB's DELETE has no FORCE INDEX, but ORDER BY with LIMIT makes it follow the key. */
 void sa_add_delete_order(struct sa_query *q, const struct sa_table *t, uint64_t rows);
 enum dr_code sa_count(void *impl, const struct dr_range *r, uint64_t *out, struct dr_err *err);
 enum dr_code sa_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
@@ -272,7 +272,12 @@ enum dr_code sa_survey_references(struct sa_store *s, const struct sa_walk *w, j
 
 /* ---- rows.c: identities and encoded rows ---- */
 /* A row is [count, names ..., values ...] of its stored columns; a key the identity's values. */
-void sa_row_encode(const struct sa_table *t, const struct dr_value *stored, struct dr_value *room,
+struct dr_value *sa_row_template(const struct sa_table *t,
+                                 struct dr_arena *a);             /* NULL: no memory */
+int64_t sa_row_twins(const struct dr_value *row, uint32_t count); /* see keyless.c */
+uint32_t sa_stored_position(const struct sa_table *t, int column);
+/* `row` is the table's template; its values are overwritten. */
+void sa_row_encode(const struct sa_table *t, const struct dr_value *stored, struct dr_value *row,
                    struct dr_str *out);
 uint32_t sa_row_room(const struct sa_table *t); /* values that encoding needs room for */
 void sa_add_stored(struct sa_query *q, const struct sa_table *t);   /* "a", "b", "c" */
@@ -301,7 +306,7 @@ struct sa_change {
     struct dr_value *room; /* for encoding */
     struct dr_str text;
     struct dr_str key_text;
-    uint64_t strangers; /* rows found whose key is equal to the server but not to us */
+    uint64_t strangers; /* rows whose key is equal in its collation but not in bytes */
     bool has_values;
     bool has_yielded; /* a DELETE gave way to the lock of another session */
 };
@@ -310,14 +315,15 @@ enum dr_code sa_change_init(struct sa_change *c, void *impl, const struct dr_ran
                             const struct dr_batch *batch, struct dr_tally *tally, bool is_restore,
                             struct dr_err *err);
 void sa_change_fini(struct sa_change *c);
+/* Finds the first item with this key. */
+bool sa_find_item(const struct sa_change *c, const void *key, size_t len, uint64_t *at_out);
 enum sa_look { SA_LOOK, SA_LOOK_LOCK };
-/* Find out the state of the items `pick` [0, count) names. */
+/* Finds the state of the items listed in `pick`. */
 enum dr_code sa_look_at(struct sa_change *c, const uint64_t *pick, uint64_t count,
                         enum sa_look look, struct dr_err *err);
 enum dr_code sa_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                       struct dr_tally *tally, struct dr_err *err);
 const char *sa_lock_words(const struct sa_store *s);
-/* Read rows into states: SELECT key [, stored columns] FROM table ... */
 /* The columns that sa_take_look expects. */
 void sa_add_looked_columns(struct sa_change *c, struct sa_query *q);
 void sa_add_look(struct sa_change *c, struct sa_query *q);
@@ -341,12 +347,15 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
                       struct dr_tally *tally, struct dr_err *err);
 enum dr_code sa_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                         struct dr_tally *tally, struct dr_err *err);
+/* Adds to the rows of a scanned batch how many identical rows lie outside it. */
+enum dr_code sa_keyless_note_twins(struct sa_store *s, const struct dr_range *r,
+                                   struct dr_batch *batch, struct dr_err *err);
 enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err);
 enum dr_code sa_keyless_probe(struct sa_change *c, struct dr_err *err);
 enum dr_code sa_check_epoch(struct sa_change *c, struct dr_err *err);
 enum dr_code sa_end_change(struct sa_change *c, enum dr_code rc, const char *point,
                            struct dr_err *err);
-/* Rows without a key: how many there are like this one, value by value. */
+/* Counts the rows that are identical to this one. */
 enum dr_code sa_keyless_count(struct sa_change *c, const struct dr_value *stored, int64_t *out,
                               struct dr_err *err);
 
@@ -375,7 +384,7 @@ enum dr_code sa_try_index(struct sa_store *s, const struct sa_walk *w, const str
                           struct sa_explained *out, struct dr_err *err);
 enum dr_code sa_explain(struct sa_store *s, const struct sa_walk *w, const struct dr_value *at,
                         struct sa_explained *out, struct dr_err *err);
-/* NULL in *out with a warning where a table cannot be told exactly. */
+/* Sets *out to NULL and adds a warning if the table cannot be recreated exactly. */
 enum dr_code sa_create_text(struct sa_store *s, const struct sa_table *t, struct dr_arena *a,
                             const char **out, struct dr_str *warning, struct dr_err *err);
 

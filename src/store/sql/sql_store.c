@@ -119,7 +119,9 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
         return dr_fail_nomem(err);
     }
     enum dr_code rc = read_options(s, url, err);
-    rc = rc == DR_OK ? dr_sqldb_open(url, &s->db, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_sqldb_open(url, &s->db, err);
+    }
     if (rc == DR_OK) {
         s->info = dr_sqldb_info(s->db);
         s->is_pg = s->info->dialect == DR_SQL_POSTGRES;

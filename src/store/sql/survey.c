@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the survey of a database (of PostgreSQL: a schema): its tables and what hangs on them. */
+/* Surveys a database (in PostgreSQL, a schema): its tables, indexes, triggers and references. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,8 +54,7 @@ static void warn_of_table(const struct sa_table *t, struct dr_str *warning)
         sa_warn(warning, dr_str_text(&text));
     }
     if (t->key_count == 0 && t->by_enum == NULL && !t->is_view) {
-        sa_warn(warning, "has no usable key: rows that are alike in every column cannot be told "
-                         "apart, and are deleted one at a time if that is allowed");
+        sa_warn(warning, "has no usable key: its rows can only be deleted one at a time");
     }
     if (t->is_versioned) {
         sa_warn(warning, "keeps the history of its rows itself: what is deleted stays there");
@@ -85,7 +84,7 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
     for (uint32_t i = 0; i < t->child_count; i++) {
         out->has_reference = out->has_reference || !t->child[i].is_self || t->child[i].rule != NULL;
     }
-    /* Statistics of small tables change by themselves: a survey is to be the same twice. */
+    /* Statistics of small tables fluctuate, and a repeated survey must give the same result. */
     out->bytes_total = t->bytes / BYTES_STEP * BYTES_STEP;
     warn_of_table(t, warning);
     enum dr_code rc = copy_indexes(t, a, out, err);
@@ -217,7 +216,9 @@ static enum dr_code count_rows(struct sa_store *s, struct sa_table *t, struct dr
         c->rows_matched = 0;
     } else if (filter != NULL) {
         rc = sa_filter_check(t, filter, err);
-        rc = rc == DR_OK ? count_table(s, t, c->filter, &c->rows_matched, err) : rc;
+        if (rc == DR_OK) {
+            rc = count_table(s, t, c->filter, &c->rows_matched, err);
+        }
     }
     c->is_counted = rc == DR_OK;
     chunk->is_rows_known = rc == DR_OK;
@@ -264,7 +265,7 @@ static enum dr_code list_tables(struct sa_store *s, const char *schema, struct l
                  : "SELECT count(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?",
         schema, NULL, &is_there, NULL, err);
     if (rc == DR_OK && is_there == 0) {
-        return dr_fail(err, DR_NOT_FOUND, "there is no %s \"%s\" (or it may not be seen)",
+        return dr_fail(err, DR_NOT_FOUND, "there is no %s \"%s\" (or this user cannot see it)",
                        s->is_pg ? "schema" : "database", schema);
     }
     rc =
@@ -311,7 +312,9 @@ static enum dr_code survey_table(struct sa_store *s, const char *name,
     dr_str_init(&warning);
     sa_table_forget(s, name);
     enum dr_code rc = sa_table_get(s, name, &t, err);
-    rc = rc == DR_OK ? sa_describe(s, t, survey->arena, c, &warning, err) : rc;
+    if (rc == DR_OK) {
+        rc = sa_describe(s, t, survey->arena, c, &warning, err);
+    }
     if (rc == DR_OK && sa_has_cascades(t)) {
         refuse_cascades(t, survey->arena, c, &warning);
     }
@@ -340,7 +343,9 @@ enum dr_code sa_survey(void *impl, const char *database, const struct dr_filter 
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
     enum dr_code rc = survey->node == NULL ? dr_fail_nomem(err) : list_tables(s, database, &l, err);
-    rc = rc == DR_OK ? sa_read_vitals(s, &vitals, err) : rc; /* to know what cannot be read */
+    if (rc == DR_OK) {
+        rc = sa_read_vitals(s, &vitals, err);
+    } /* finds the brakes that cannot be read */
     if (rc == DR_OK) {
         survey->collection =
             dr_arena_alloc(survey->arena, (l.count + 1) * sizeof *survey->collection);

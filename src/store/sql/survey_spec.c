@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the survey of a purge by condition: the one table it names, the key to walk it by, the last
- * key there is now (rows that come later are not this purge's), and the evidence that the
- * statements follow an index. */
+/* Surveys a purge by expression: its table, the key to walk, the current last key (later rows are
+ * not purged), and whether the statements follow an index. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -111,8 +110,9 @@ static enum dr_code is_whole_partition(struct sa_store *s, const struct sa_walk 
     dr_str_addf(&q.text, "SELECT 1%s LIMIT 1", dr_str_text(&from));
     enum dr_code rc = from.is_short ? dr_fail_nomem(err) : sa_query_number(s, &q, &has_row, err);
     sa_query_clear(&q);
-    dr_str_addf(&q.text, "SELECT 1%s WHERE (%s\n) IS NOT TRUE LIMIT 1", dr_str_text(&from),
-                w->spec.where);
+    dr_str_addf(&q.text, "SELECT 1%s WHERE ", dr_str_text(&from));
+    dr_sql_add_where(&q.text, w->spec.where);
+    dr_str_add(&q.text, " IS NOT TRUE LIMIT 1");
     if (rc == DR_OK && has_row != 0) {
         rc = sa_query_number(s, &q, &has_other, err);
     }
@@ -250,21 +250,22 @@ static enum dr_code read_ends(struct sa_store *s, struct facts *f, struct dr_err
         return DR_OK;
     }
     rc = read_end(s, &f->walk, false, &f->first, err);
-    rc = rc == DR_OK ? read_end(s, &f->walk, true, &f->last, err) : rc;
-    if (rc == DR_OK && f->walk.spec.last.parts > 0) { /* it is said already where to end */
+    if (rc == DR_OK) {
+        rc = read_end(s, &f->walk, true, &f->last, err);
+    }
+    if (rc == DR_OK && f->walk.spec.last.parts > 0) { /* the job gives the last key */
         f->last.count = f->walk.spec.last.parts;
         memcpy(f->last.value, f->walk.spec.last.part, sizeof f->walk.spec.last.part);
     } else if (f->last.count <= DR_KEY_PARTS_MAX) {
         f->walk.spec.last.parts = f->last.count;
         memcpy(f->walk.spec.last.part, f->last.value, sizeof f->walk.spec.last.part);
     } else {
-        f->last.count = DR_KEY_PARTS_MAX; /* a bound shorter than the key would leave rows out */
-        f->last.count = 0;
+        f->last.count = 0; /* a bound shorter than the key would leave rows out */
     }
     return rc;
 }
 
-/* Both forms of the statement: the first batch, and one that goes on behind a key. */
+/* Explains both forms of the statement: the first batch, and one that continues after a key. */
 static enum dr_code explain_both(struct sa_store *s, struct facts *f, struct dr_err *err)
 {
     struct sa_explained first;
@@ -318,9 +319,10 @@ static enum dr_code count_all(struct sa_store *s, struct facts *f, struct dr_col
     }
     enum dr_code rc = sa_query_rows(s, &q, take_counts, c, err);
     sa_query_fini(&q);
-    if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* it takes longer than the connection lasts */
+    if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* the count timed out */
         const struct sa_table *t = f->walk.table;
-        sa_warn(&f->warning, "the rows could not be counted in time; numbers are estimates");
+        sa_warn(&f->warning, "the rows could not be counted in time; numbers are estimates. The "
+                             "final verification counts too, so raise read_timeout in the URL");
         dr_err_clear(err);
         c->rows_total = t->rows_estimate < 0 ? 0 : (uint64_t)t->rows_estimate;
         c->rows_matched = f->explained.estimate < 0 ? 0 : (uint64_t)f->explained.estimate;
@@ -462,8 +464,9 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     struct sa_vitals vitals;
     struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = text};
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
-    enum dr_code rc =
-        c == NULL ? dr_fail_nomem(err) : dr_purge_spec_parse(text, s->info->schema, a, &spec, err);
+    enum dr_code rc = c == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_purge_spec_parse(text, s->info->schema, s->is_pg, a, &spec, err);
     if (rc == DR_OK && spec.collection == NULL) {
         rc = dr_fail(err, DR_INPUT, "the request names no table");
     }
@@ -479,10 +482,16 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     if (rc == DR_NOT_FOUND && strchr(spec.table, '.') != NULL) {
         dr_wrap(err, "a dot in \"table\" is part of its name; give the schema as \"database\"");
     }
-    rc = rc == DR_OK ? sa_read_vitals(s, &vitals, err) : rc;
-    rc = rc == DR_OK ? sa_describe(s, f->walk.table, a, c, &f->warning, err) : rc;
+    if (rc == DR_OK) {
+        rc = sa_read_vitals(s, &vitals, err);
+    }
+    if (rc == DR_OK) {
+        rc = sa_describe(s, f->walk.table, a, c, &f->warning, err);
+    }
     survey->database = rc == DR_OK ? dr_arena_strdup(a, f->walk.table->schema) : NULL;
-    rc = rc == DR_OK && survey->database == NULL ? dr_fail_nomem(err) : rc;
+    if (rc == DR_OK && survey->database == NULL) {
+        rc = dr_fail_nomem(err);
+    }
     f->first.arena = a;
     f->last.arena = a;
     if (rc == DR_OK) {
@@ -538,8 +547,12 @@ enum dr_code sa_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     enum dr_code rc = survey->node == NULL || f.partitions == NULL
                           ? dr_fail_nomem(err)
                           : gather(s, spec, &f, survey, err);
-    rc = rc == DR_OK && (f.advice.is_short || f.warning.is_short) ? dr_fail_nomem(err) : rc;
-    rc = rc == DR_OK ? add_extra(s, &f, survey, err) : rc;
+    if (rc == DR_OK && (f.advice.is_short || f.warning.is_short)) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = add_extra(s, &f, survey, err);
+    }
     dr_str_fini(&f.advice);
     dr_str_fini(&f.warning);
     json_decref(f.partitions);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the facts of a table: kept for some seconds, so that a batch does not ask the catalogs; the
- * epoch, a hash of the definition, is read anew before anything is erased. */
+/* Caches descriptions of tables, so that a batch need not query the catalogs. The epoch, a hash of
+ * the definition, is read again before anything is erased. */
 #include <string.h>
 #include <strings.h>
 
@@ -126,7 +126,7 @@ enum dr_code sa_split_name(const char *collection, struct dr_arena *a, const cha
 {
     const char *dot = strchr(collection, '.');
     if (dot == NULL || dot == collection || dot[1] == '\0') {
-        return dr_fail(err, DR_INPUT, "\"%s\" is no table; write schema.table", collection);
+        return dr_fail(err, DR_INPUT, "\"%s\" is not a table name; write schema.table", collection);
     }
     char *first = dr_arena_strdup(a, collection);
     if (first == NULL) {
@@ -180,7 +180,9 @@ enum dr_code sa_epoch_now(struct sa_store *s, const char *collection, uint64_t *
     struct dr_arena *a = dr_arena_create(256);
     enum dr_code rc =
         a == NULL ? dr_fail_nomem(err) : sa_split_name(collection, a, &schema, &name, err);
-    rc = rc == DR_OK ? read_epoch(s, schema, name, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = read_epoch(s, schema, name, out, err);
+    }
     dr_arena_destroy(a);
     return rc;
 }
@@ -250,7 +252,9 @@ enum dr_code sa_table_get(struct sa_store *s, const char *collection, struct sa_
         }
     }
     enum dr_code rc = create_table(collection, &t, err);
-    rc = rc == DR_OK ? read_epoch(s, t->schema, t->name, &t->epoch, err) : rc;
+    if (rc == DR_OK) {
+        rc = read_epoch(s, t->schema, t->name, &t->epoch, err);
+    }
     rc = rc != DR_OK ? rc : s->is_pg ? sa_load_postgres(s, t, err) : sa_load_mariadb(s, t, err);
     if (rc == DR_OK) {
         rc = finish_table(t, err);
@@ -271,14 +275,13 @@ enum dr_code sa_table_usable(const struct sa_table *t, bool allow_no_key, struct
 {
     if (t->is_view) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "%s is no table of its own rows (a view, a foreign "
-                       "table or a sequence)",
+                       "%s is not an ordinary table (a view, a foreign table or a sequence)",
                        t->shown);
     }
     if (t->key_count == 0 && !allow_no_key) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "table %s has no usable key: a primary key or a unique index over columns "
-                       "that are never NULL is needed to name its rows; add one, or set "
+                       "that are never NULL is needed to identify its rows; add one, or set "
                        "\"allow_no_key\": true to delete row by row",
                        t->shown);
     }

@@ -13,8 +13,8 @@
 enum {
     FIRST_WINDOW = 32, /* without an archive, so that few keys are returned */
     WINDOWS_MAX = 32,
-    DENSE_ONE_IN = 8,     /* fewer rows per key end the batch */
-    FULL_BUT_ONE_IN = 16, /* so nearly full counts as full */
+    DENSE_ONE_IN = 8,     /* end the batch when fewer keys match */
+    FULL_BUT_ONE_IN = 16, /* a batch this close to its limit is full */
     BACK_OFF_BATCHES = 8,
     BLOCK_BYTES = 4096,
 };
@@ -22,7 +22,9 @@ enum {
 struct taking {
     struct sa_change change;
     struct dr_take *take;
-    int64_t at; /* everything up to this key is deleted */
+    int64_t at;            /* everything up to this key is deleted */
+    int64_t last;          /* the walk ends with this key */
+    uint32_t key_position; /* among the returned columns */
     uint64_t rows_max;
     uint64_t rows;
 };
@@ -30,7 +32,7 @@ struct taking {
 static bool has_integer_key(const struct sa_table *t)
 {
     const struct sa_column *key = &t->column[t->key[0]];
-    return t->key_count == 1 && key->class == SA_INT && !key->is_bool &&
+    return t->key_count == 1 && key->class == SA_INT && !key->is_bool && !key->is_generated &&
            strncmp(key->type, "year", 4) != 0;
 }
 
@@ -57,13 +59,20 @@ static bool plan_windows(struct taking *x)
         return false;
     }
     x->at = at.i;
+    x->last = INT64_MAX;
+    struct dr_bound *last = &x->change.walk.spec.last;
+    if (last->parts == 1 && last->part[0].type == DR_V_INT) {
+        x->last = last->part[0].i;
+        last->parts = 0; /* the windows end there, which saves a comparison for every row */
+    }
     x->rows_max = budget->items_max < INT32_MAX ? budget->items_max : INT32_MAX;
     if (budget->with_values) {
+        x->key_position = sa_stored_position(x->change.table, x->change.table->key[0]);
         uint64_t row_bytes = x->change.table->row_bytes;
         uint64_t fit = row_bytes == 0 ? 0 : budget->bytes_max / row_bytes / 4 * 3;
         x->rows_max = fit < x->rows_max ? fit : x->rows_max;
     }
-    return x->rows_max > FIRST_WINDOW;
+    return x->at < x->last && x->rows_max > FIRST_WINDOW;
 }
 
 static enum dr_code keep_row(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
@@ -74,9 +83,9 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, DR_UNUSED 
     struct dr_batch *batch = x->take->batch;
     dr_str_clear(&c->key_text);
     dr_str_clear(&c->text);
-    dr_values_encode(value, 1, &c->key_text);
+    dr_values_encode(value + x->key_position, 1, &c->key_text);
     if (c->has_values) {
-        sa_row_encode(c->table, value + 1, c->room, &c->text);
+        sa_row_encode(c->table, value, c->room, &c->text);
     }
     if (c->key_text.is_short || c->text.is_short) {
         return dr_fail_nomem(err);
@@ -110,7 +119,11 @@ static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err
     sa_add_delete_order(&q, c->table, x->rows_max);
     if (c->has_values || x->rows == 0) {
         dr_str_add(&q.text, " RETURNING ");
-        sa_add_looked_columns(c, &q);
+        if (c->has_values) {
+            sa_add_stored(&q, c->table);
+        } else {
+            sa_add_read_key(&q, c->table);
+        }
         rc = sa_query_rows(c->store, &q, keep_row, x, err);
     } else {
         rc = sa_query_exec(c->store, &q, &affected, err);
@@ -140,14 +153,13 @@ static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
     bool is_pg = x->change.store->is_pg;
     enum dr_code rc =
         is_pg ? sa_limit_lock_waits(x->change.store, err) : hold_definition(&x->change, err);
-    for (int i = 0; rc == DR_OK && i < WINDOWS_MAX; i++) {
+    for (int i = 0; rc == DR_OK && i < WINDOWS_MAX && x->at < x->last; i++) {
         uint64_t width = x->rows_max - x->rows;
         if (!x->change.has_values && x->rows == 0 && keys + FIRST_WINDOW < width) {
             width = keys + FIRST_WINDOW;
         }
-        if (x->at > INT64_MAX - (int64_t)width) {
-            break;
-        }
+        uint64_t keys_left = (uint64_t)x->last - (uint64_t)x->at;
+        width = width < keys_left ? width : keys_left;
         rc = delete_window(x, (int64_t)width, err);
         keys += width;
         if (x->rows_max - x->rows <= x->rows_max / FULL_BUT_ONE_IN) {
@@ -190,7 +202,7 @@ static enum dr_code hand_over(struct taking *x, struct dr_err *err)
 static enum dr_code take_batch(struct taking *x, struct dr_err *err)
 {
     struct sa_change *c = &x->change;
-    c->room = dr_arena_alloc(c->arena, sa_row_room(c->table) * sizeof *c->room);
+    c->room = sa_row_template(c->table, c->arena);
     enum dr_code rc = c->room == NULL ? dr_fail_nomem(err) : dr_sqldb_begin(c->store->db, err);
     if (rc != DR_OK) {
         return rc;
@@ -205,7 +217,7 @@ static enum dr_code take_batch(struct taking *x, struct dr_err *err)
     if (rc == DR_UNREACHABLE || rc == DR_NOMEM) {
         return rc;
     }
-    dr_err_clear(err); /* scan and erase get round it, or explain it */
+    dr_err_clear(err); /* scan and erase will avoid or report it */
     return DR_OK;
 }
 

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the order in which a table is walked, and the reading: scan and count. A scan goes on behind
- * the values of the last row, never by OFFSET, so that a batch costs what it reads.
+/* Chooses the order of a walk, and scans and counts in it. A scan continues after the values of the
+ * last row, never by OFFSET, so that a batch costs what it reads.
  *
- * "Behind (1, 2, 3)" in the order (a, b, c) is three ranges of the index, one after the other:
- * a = 1 AND b = 2 AND c > 3, then a = 1 AND b > 2, then a > 1. Each is a query of its own, because
- * an OR of all three makes planners read everything between the first and the last. Comparisons
- * are left to the server on both sides, so that the order is the column's own collation.
- * NULL stands first in MariaDB and last in PostgreSQL, as their indexes have it. */
+ * "After (1, 2, 3)" in the order (a, b, c) is three ranges of the index, one after the other: a = 1
+ * AND b = 2 AND c > 3, then a = 1 AND b > 2, then a > 1. Each is a query of its own, because an OR
+ * of all three makes planners read everything between the first and the last. Comparisons are left
+ * to the server on both sides, so that the order is the column's own collation. NULL sorts first in
+ * MariaDB and last in PostgreSQL, as in their indexes. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
 #include "store/sql/sql_private.h"
+#include "store/sqltext.h"
 
 enum {
     SCAN_BLOCK_BYTES = 16 * 1024,
@@ -91,7 +92,7 @@ static bool is_key_column(const struct sa_table *t, const char *name)
     return false;
 }
 
-/* Behind all of its fields may stand the identity's: a survey tells the whole order as the key. */
+/* The key may continue with the primary key's columns, because a survey stores the whole order. */
 static bool begins_with(const struct sa_table *t, const struct sa_index *x,
                         const struct dr_purge_spec *spec)
 {
@@ -103,7 +104,7 @@ static bool begins_with(const struct sa_table *t, const struct sa_index *x,
     return is_good;
 }
 
-/* The key a request names: an index that begins with it, a strict and short one first. */
+/* Finds an index that begins with the request's key, preferring a strict and short one. */
 enum dr_code sa_walk_by_key(struct sa_walk *w, struct dr_err *err)
 {
     const struct sa_table *t = w->table;
@@ -158,12 +159,18 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
 {
     *out = (struct sa_walk){.filter = r->filter};
     enum dr_code rc = sa_table_get(s, r->collection, &out->table, err);
-    rc = rc == DR_OK ? dr_purge_spec_parse(r->spec, s->info->schema, a, &out->spec, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_purge_spec_parse(r->spec, s->info->schema, s->is_pg, a, &out->spec, err);
+    }
     if (rc == DR_OK && out->table->by_enum != NULL && !out->spec.allow_no_key) {
         out->table = out->table->by_enum;
     }
-    rc = rc == DR_OK ? sa_table_usable(out->table, out->spec.allow_no_key, err) : rc;
-    rc = rc == DR_OK ? sa_filter_check(out->table, r->filter, err) : rc;
+    if (rc == DR_OK) {
+        rc = sa_table_usable(out->table, out->spec.allow_no_key, err);
+    }
+    if (rc == DR_OK) {
+        rc = sa_filter_check(out->table, r->filter, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -171,7 +178,7 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
     switch (r->access) {
     case DR_BY_INDEX:
         rc = out->table->key_count == 0
-                 ? dr_fail(err, DR_UNSUPPORTED, "table %s: without a key no index is walked",
+                 ? dr_fail(err, DR_UNSUPPORTED, "table %s: walking an index needs a unique key",
                            r->collection)
                  : plan_index(out, r->index, err);
         break;
@@ -222,7 +229,7 @@ static void add_less(struct sa_query *q, const struct sa_column *c, const struct
     dr_str_add(&q->text, may_be_null ? ")" : "");
 }
 
-/* Not behind the last key: a <= 1 AND (a < 1 OR (a = 1 AND b <= 2)). */
+/* Up to the last key: a <= 1 AND (a < 1 OR (a = 1 AND b <= 2)). */
 static void add_last(struct sa_query *q, const struct sa_table *t, const int *column,
                      const struct dr_bound *last)
 {
@@ -261,7 +268,7 @@ void sa_add_selection(struct sa_query *q, const struct sa_walk *w, bool *is_firs
     }
     if (w->spec.where != NULL) {
         sa_add_and(q, is_first);
-        dr_str_addf(&q->text, "(%s\n)", w->spec.where);
+        dr_sql_add_where(&q->text, w->spec.where);
     }
 }
 
@@ -272,7 +279,7 @@ bool sa_add_behind(struct sa_query *q, const struct sa_walk *w, const struct dr_
     uint32_t equal = w->ref_count - 1 - number;
     const struct sa_column *c = ref_column(w, equal);
     if (at[equal].type == DR_V_NULL && q->is_pg) {
-        return false; /* nothing is sorted behind NULL */
+        return false; /* NULL sorts last */
     }
     for (uint32_t i = 0; i < equal; i++) {
         sa_add_and(q, is_first);
@@ -343,7 +350,9 @@ enum dr_code sa_count(void *impl, const struct dr_range *r, uint64_t *out, struc
     sa_query_init(&q, s);
     struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sa_find_node(r->node, err);
-    rc = rc == DR_OK ? sa_walk_plan(s, r, a, &w, err) : rc;
+    if (rc == DR_OK) {
+        rc = sa_walk_plan(s, r, a, &w, err);
+    }
     if (rc == DR_OK) {
         q.zone = w.spec.zone;
         dr_str_add(&q.text, "SELECT count(*)");
@@ -389,11 +398,7 @@ static uint32_t select_column(struct scan *c, int column)
 {
     const struct sa_table *t = c->walk.table;
     if (c->stored > 0 && !t->column[column].is_generated) {
-        uint32_t at = 0;
-        for (int i = 0; i < column; i++) {
-            at += !t->column[i].is_generated;
-        }
-        return at;
+        return sa_stored_position(t, column);
     }
     for (uint32_t i = 0; i < c->more_count; i++) {
         if (c->more[i] == column) {
@@ -528,9 +533,8 @@ static enum dr_code read_range(struct scan *c, uint32_t number, bool *is_over_ou
     return rc;
 }
 
-/* Without a key there is no order to go on in: rows erased are gone, and rows left alone come
- * again. The position counts what was given, so that a walk over rows that stay ends all the same.
- */
+/* Without a key there is no order, so every scan starts from the beginning. The cursor counts the
+ * rows returned, so that the walk ends even if they are not erased. */
 static enum dr_code scan_keyless(struct scan *c, bool *is_end, struct dr_err *err)
 {
     struct sa_query q;
@@ -577,8 +581,8 @@ static enum dr_code read_position(struct scan *c, const struct dr_cursor *from, 
     }
     return is_good ? DR_OK
                    : dr_fail(err, DR_CORRUPT,
-                             "%s: the cursor is damaged or of another walk; start the range from "
-                             "its beginning",
+                             "%s: the cursor is damaged or belongs to another walk; start the "
+                             "range from its beginning",
                              c->range->collection);
 }
 
@@ -594,21 +598,44 @@ static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, s
     for (uint32_t i = 0; i < c->walk.ref_count; i++) {
         c->ref_at[i] = select_column(c, c->walk.ref[i]);
     }
-    c->room = dr_arena_alloc(c->arena, sa_row_room(t) * sizeof *c->room);
+    c->room = sa_row_template(t, c->arena);
     return c->room == NULL ? dr_fail_nomem(err) : read_position(c, from, err);
+}
+
+/* A pass that follows a complete one usually finds nothing. Without columns and order the server
+ * finds that out faster. */
+static enum dr_code check_empty(struct scan *c, bool *is_empty_out, struct dr_err *err)
+{
+    struct sa_query q;
+    bool is_first = true;
+    int64_t found = 0;
+    sa_query_init_in(&q, c->store, &c->walk);
+    dr_str_add(&q.text, "SELECT count(*)");
+    sa_add_from(&q, &c->walk);
+    sa_add_selection(&q, &c->walk, &is_first);
+    enum dr_code rc = sa_query_number(c->store, &q, &found, err);
+    sa_query_fini(&q);
+    *is_empty_out = found == 0;
+    return rc;
 }
 
 static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     bool is_end = false;
     enum dr_code rc = sa_walk_plan(c->store, c->range, c->arena, &c->walk, err);
-    rc = rc == DR_OK ? prepare_scan(c, from, err) : rc;
+    if (rc == DR_OK) {
+        rc = prepare_scan(c, from, err);
+    }
+    if (rc == DR_OK && c->at_count == 0 && c->walk.table->was_walked && c->walk.is_by_key &&
+        !c->walk.checks_references) {
+        rc = check_empty(c, &is_end, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
     if (c->walk.table->key_count == 0) {
         rc = scan_keyless(c, &is_end, err);
-    } else {
+    } else if (!is_end) {
         uint32_t ranges = c->at_count > 0 ? c->walk.ref_count : 1;
         for (uint32_t i = 0; rc == DR_OK && i < ranges; i++) {
             bool is_over = false;
@@ -622,6 +649,7 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
     if (rc != DR_OK) {
         return rc;
     }
+    c->walk.table->was_walked = is_end;
     c->batch->is_end = is_end;
     c->batch->is_layered = c->walk.is_tree;
     if (c->batch->count > 0 && c->at_text.len > 0) {
@@ -651,11 +679,14 @@ enum dr_code sa_scan(void *impl, const struct dr_range *r, const struct dr_budge
         if (rc != DR_NOT_FOUND || i > 0) {
             break;
         }
-        /* The table was altered since its facts were read: once more with new ones. */
+        /* The table was altered: reload its description and try again. */
         sa_table_forget(impl, r->collection);
         dr_batch_reset(batch);
         dr_err_clear(err);
         rc = DR_OK;
+    }
+    if (rc == DR_OK && c.walk.table->key_count == 0 && budget->with_values && batch->count > 0) {
+        rc = sa_keyless_note_twins(impl, r, batch, err);
     }
     dr_str_fini(&c.key_text);
     dr_str_fini(&c.at_text);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what changes rows: erase and restore, one transaction each, and probe, which only looks.
+/* Erases, restores and probes batches, each in one transaction.
  *
- * An item is erased only while it is what was read. When nobody has committed to the file since the
- * batch was read (its mark is still the file's), that is certain and rows are deleted by identity
- * alone; otherwise each row is read again and compared first. */
+ * Only unchanged rows are erased. If the file's mark shows no commit since the batch was read, rows
+ * are deleted by identity alone. Otherwise each is read again and compared first. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -49,12 +48,14 @@ static void fini_change(struct change *c)
     dr_str_fini(&c->text);
 }
 
-/* Facts and room, once a transaction is open. */
+/* Loads the table's description and allocates buffers. Needs an open transaction. */
 static enum dr_code load_change(struct change *c, struct dr_err *err)
 {
     const char *name = NULL;
     enum dr_code rc = sq_table_name(c->store, c->range->collection, &name, err);
-    rc = rc == DR_OK ? sq_table_usable(c->node, name, &c->table, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_table_usable(c->node, name, &c->table, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -75,8 +76,8 @@ static enum dr_code refuse_triggers(const struct change *c, const char *verb, st
                : DR_OK;
 }
 
-/* Without values the row itself must say whether it is still selected. The walk's index may be gone
- * by now and is not needed: a walk by index has no bounds. */
+/* Without values to compare, each row is checked against the selection again. The walk's index may
+ * be gone by now and is not needed: a walk by index has no bounds. */
 static enum dr_code plan_selection(struct change *c, struct dr_err *err)
 {
     bool is_needed = false;
@@ -131,7 +132,9 @@ static enum dr_code delete_one(struct change *c, sqlite3_stmt *st, struct dr_err
         rc = sq_bind(c->node, st, (int)i + 1, &c->id[i], err);
     }
     bool is_row = false;
-    rc = rc == DR_OK ? dr_sql_step(&c->node->sql, st, &is_row, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+    }
     (void)sqlite3_reset(st);
     if (rc == DR_OK) {
         bool is_gone = sqlite3_changes(c->node->sql.db) > 0;
@@ -154,7 +157,7 @@ static enum dr_code prepare_delete(struct change *c, sqlite3_stmt **out, struct 
     return rc;
 }
 
-/* Which items nothing refers to now. *out stays NULL if no foreign key has to be checked. */
+/* Finds the items that are not referenced. *out stays NULL if no foreign key has to be checked. */
 static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_err *err)
 {
     enum { VALUES_MAX = 10000 };
@@ -191,12 +194,16 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
     if (rc == DR_OK) {
         rc = find_unreferenced(c, &is_free, err);
     }
-    rc = rc == DR_OK ? prepare_delete(c, &st, err) : rc;
+    if (rc == DR_OK) {
+        rc = prepare_delete(c, &st, err);
+    }
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         const struct dr_item *item = &c->batch->item[i];
         enum row_state state = ROW_ABSENT;
         rc = sq_key_decode(c->table, item, c->id, err);
-        rc = rc == DR_OK ? look_at_row(c, item, &state, err) : rc;
+        if (rc == DR_OK) {
+            rc = look_at_row(c, item, &state, err);
+        }
         if (rc != DR_OK) {
             break;
         }
@@ -226,8 +233,8 @@ static int order_rowids(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* Rowids of the whole batch in the table's own order, whatever the walk's was: neighbours share
- * pages. *is_unique_out says that none comes twice. */
+/* Sorts the batch's rowids, since neighbours share pages. *is_unique_out: there are no
+ * duplicates. */
 static enum dr_code read_rowids(struct change *c, int64_t **out, bool *is_unique_out,
                                 struct dr_err *err)
 {
@@ -322,8 +329,12 @@ static enum dr_code erase_rowids(struct change *c, struct dr_err *err)
     if (rc == DR_OK && is_unique) {
         rc = is_whole_interval(c, rowid[0], rowid[count - 1], &is_whole, err);
     }
-    rc = rc == DR_OK ? prepare_between(c, "DELETE FROM", "", &run, err) : rc;
-    rc = rc == DR_OK ? prepare_delete(c, &one, err) : rc;
+    if (rc == DR_OK) {
+        rc = prepare_between(c, "DELETE FROM", "", &run, err);
+    }
+    if (rc == DR_OK) {
+        rc = prepare_delete(c, &one, err);
+    }
     for (uint64_t i = 0; rc == DR_OK && i < count;) {
         uint64_t upto = i + 1;
         while (upto < count &&
@@ -353,7 +364,9 @@ static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
     enum dr_code rc = prepare_delete(c, &st, err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         rc = sq_key_decode(c->table, &c->batch->item[i], c->id, err);
-        rc = rc == DR_OK ? delete_one(c, st, err) : rc;
+        if (rc == DR_OK) {
+            rc = delete_one(c, st, err);
+        }
     }
     sq_done(st);
     return rc;
@@ -377,10 +390,18 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
 {
     uint64_t mark = 0;
     enum dr_code rc = dr_fault_pass("store.sqlite.erase.begun", err);
-    rc = rc == DR_OK ? check_epoch(c, err) : rc;
-    rc = rc == DR_OK ? load_change(c, err) : rc;
-    rc = rc == DR_OK ? refuse_triggers(c, "erasing", err) : rc;
-    rc = rc == DR_OK ? sq_node_mark(c->node, c->table->name, &mark, err) : rc;
+    if (rc == DR_OK) {
+        rc = check_epoch(c, err);
+    }
+    if (rc == DR_OK) {
+        rc = load_change(c, err);
+    }
+    if (rc == DR_OK) {
+        rc = refuse_triggers(c, "erasing", err);
+    }
+    if (rc == DR_OK) {
+        rc = sq_node_mark(c->node, c->table->name, &mark, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -393,7 +414,7 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
     return rc;
 }
 
-/* End a transaction that went so far as `rc`; what comes after the commit cannot undo it. */
+/* Commits if `rc` is DR_OK, and rolls back otherwise. */
 static enum dr_code end_change(struct change *c, enum dr_code rc, DR_UNUSED const char *committed,
                                struct dr_err *err)
 {
@@ -436,11 +457,15 @@ out:
 static enum dr_code run_probe(struct change *c, struct dr_err *err)
 {
     enum dr_code rc = load_change(c, err);
-    rc = rc == DR_OK ? plan_selection(c, err) : rc;
+    if (rc == DR_OK) {
+        rc = plan_selection(c, err);
+    }
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         enum row_state state = ROW_ABSENT;
         rc = sq_key_decode(c->table, &c->batch->item[i], c->id, err);
-        rc = rc == DR_OK ? look_at_row(c, &c->batch->item[i], &state, err) : rc;
+        if (rc == DR_OK) {
+            rc = look_at_row(c, &c->batch->item[i], &state, err);
+        }
         if (rc == DR_OK) {
             c->tally->same += state == ROW_SAME;
             c->tally->changed += state == ROW_CHANGED;
@@ -456,7 +481,9 @@ enum dr_code sq_probe(void *impl, const struct dr_range *r, const struct dr_batc
     struct change c;
     *tally = (struct dr_tally){0};
     enum dr_code rc = init_change(&c, impl, r, batch, tally, err);
-    rc = rc == DR_OK ? sq_begin_read(c.node, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_begin_read(c.node, err);
+    }
     if (rc == DR_OK) {
         rc = run_probe(&c, err);
         sq_end_read(c.node);
@@ -495,7 +522,7 @@ static enum dr_code prepare_insert(struct change *c, sqlite3_stmt **out, struct 
     return rc;
 }
 
-/* Rows that do not fit: damaged, or of a table that had more columns? */
+/* Tells a damaged row from one whose table had more columns. */
 static bool is_other_shape(struct change *c, const struct dr_item *item)
 {
     uint32_t count = 0;
@@ -539,7 +566,9 @@ static enum dr_code restore_one(struct change *c, sqlite3_stmt *st, const struct
     for (uint32_t i = 1; rc == DR_OK && i < count; i++) {
         rc = sq_bind(c->node, st, (int)i, &c->row[i], err);
     }
-    rc = rc == DR_OK ? dr_sql_step(&c->node->sql, st, &is_row, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+    }
     (void)sqlite3_reset(st);
     if (rc != DR_OK) {
         return rc;
@@ -550,7 +579,9 @@ static enum dr_code restore_one(struct change *c, sqlite3_stmt *st, const struct
     }
     enum row_state state = ROW_ABSENT;
     rc = sq_key_decode(c->table, item, c->id, err);
-    rc = rc == DR_OK ? look_at_row(c, item, &state, err) : rc;
+    if (rc == DR_OK) {
+        rc = look_at_row(c, item, &state, err);
+    }
     if (rc == DR_OK) {
         c->tally->same += state == ROW_SAME;
         c->tally->conflicts += state != ROW_SAME; /* absent: another unique key is taken */
@@ -562,9 +593,15 @@ static enum dr_code run_restore(struct change *c, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     enum dr_code rc = dr_fault_pass("store.sqlite.restore.begun", err);
-    rc = rc == DR_OK ? load_change(c, err) : rc;
-    rc = rc == DR_OK ? refuse_triggers(c, "restoring", err) : rc;
-    rc = rc == DR_OK ? prepare_insert(c, &st, err) : rc;
+    if (rc == DR_OK) {
+        rc = load_change(c, err);
+    }
+    if (rc == DR_OK) {
+        rc = refuse_triggers(c, "restoring", err);
+    }
+    if (rc == DR_OK) {
+        rc = prepare_insert(c, &st, err);
+    }
     c->node->writes++;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         rc = restore_one(c, st, &c->batch->item[i], err);
@@ -582,7 +619,9 @@ enum dr_code sq_restore(void *impl, const struct dr_range *r, const struct dr_ba
     struct change c;
     *tally = (struct dr_tally){0};
     enum dr_code rc = init_change(&c, impl, r, batch, tally, err);
-    rc = rc == DR_OK ? sq_begin_write(c.node, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_begin_write(c.node, err);
+    }
     if (rc == DR_OK) {
         rc = run_restore(&c, err);
         rc = end_change(&c, rc, "store.sqlite.restore.committed", err);

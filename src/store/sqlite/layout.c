@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns reading the layout (or, for a plain file, its schema) into a survey: what collections there
- * are, where their chunks lie, how many rows they hold. Reads only; the rows are counted exactly.
- */
+/* Surveys the layout, or the schema of a plain file: collections, chunks and exact row counts.
+ * Changes nothing. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -14,7 +13,7 @@
 
 enum { NAMES_SHOWN_MAX = 5, WARNING_BYTES_MAX = 2000 };
 
-/* Beside each collection of the survey. */
+/* Working state for one collection of the survey. */
 struct listed {
     const char *primary;    /* the node whose table is described */
     struct dr_chunk *chunk; /* the collection's, still to be counted */
@@ -68,7 +67,9 @@ enum dr_code sq_hash_column(struct sq_store *s, const char *collection, struct d
         "SELECT hash_column FROM drover_collections WHERE database = ? AND name = ? AND sharding"
         " = 'hashed'",
         database, dot + 1, &st, err);
-    rc = rc == DR_OK ? dr_sql_step(&s->layout, st, &is_row, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&s->layout, st, &is_row, err);
+    }
     if (rc == DR_OK && (!is_row || dr_sql_text(st, 0)[0] == '\0')) {
         rc = dr_fail(err, DR_NOT_FOUND, "%s: the layout has no hash column for %s", s->path,
                      collection);
@@ -135,8 +136,13 @@ static enum dr_code copy_indexes(struct surveyor *v, const struct sq_table *t, s
     if (x == NULL) {
         return dr_fail_nomem(err);
     }
-    for (uint32_t i = 0; i < t->index_count; i++) {
-        x[i] = t->index[i];
+    uint32_t count = t->index_count + (t->rowid_column >= 0);
+    for (uint32_t i = 0; i < count; i++) {
+        x[i] = i < t->index_count ? t->index[i]
+                                  : (struct dr_index){.name = SQ_ROWID_INDEX,
+                                                      .field_count = 1,
+                                                      .field = {t->column[t->rowid_column].name},
+                                                      .is_unique = true};
         x[i].name = dr_arena_strdup(v->arena, x[i].name);
         bool is_short = x[i].name == NULL;
         for (uint32_t k = 0; k < x[i].field_count; k++) {
@@ -148,7 +154,7 @@ static enum dr_code copy_indexes(struct surveyor *v, const struct sq_table *t, s
         }
     }
     v->at->index = x;
-    v->at->index_count = t->index_count;
+    v->at->index_count = count;
     return DR_OK;
 }
 
@@ -209,7 +215,7 @@ static enum dr_code read_reference(struct surveyor *v, struct sq_node *n, struct
     return rc;
 }
 
-/* Tables that a virtual table keeps its data in are not for others to change. */
+/* The shadow tables of a virtual table must not be changed directly. */
 static enum dr_code is_shadow(struct surveyor *v, struct sq_node *n, bool *out, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
@@ -293,7 +299,9 @@ static enum dr_code describe_table(struct surveyor *v, struct sq_node *n, const 
     if (rc == DR_OK && t->id_count == 1 && t->id[0].sql == NULL) {
         warn(v, "its rows cannot be named: rowid, _rowid_ and oid are columns");
     }
-    rc = rc == DR_OK ? copy_indexes(v, t, err) : rc;
+    if (rc == DR_OK) {
+        rc = copy_indexes(v, t, err);
+    }
     if (rc == DR_OK && v->at->sharding != DR_UNSHARDED) {
         rc = warn_of_sorting(v, t, err);
     }
@@ -357,7 +365,7 @@ static enum dr_code count_chunks(struct surveyor *v, const char *node, bool is_m
     return DR_OK;
 }
 
-/* Rows of one node: all, matching, in chunks; and what only its own file tells. */
+/* Counts one node's rows: all, matching, and inside its chunks. */
 static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const struct sq_table *t,
                                struct dr_err *err)
 {
@@ -380,7 +388,9 @@ static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const stru
             rc = sq_count_table(n, t, v->at->filter, &matched, err);
         }
     }
-    rc = rc == DR_OK ? count_chunks(v, n->name, missing == NULL, &sum, &is_known, err) : rc;
+    if (rc == DR_OK) {
+        rc = count_chunks(v, n->name, missing == NULL, &sum, &is_known, err);
+    }
     v->at->rows_total += total;
     v->at->rows_matched += matched;
     if (rc == DR_OK && v->filter == NULL && is_known && sum < total) {
@@ -400,14 +410,16 @@ static bool has_chunk_on(const struct dr_collection *c, const char *node)
     return false;
 }
 
-/* One node's part of the collection. The primary must answer, the others only should. */
+/* Surveys one node's part of the collection. Only a failure of the primary is fatal. */
 static enum dr_code survey_node(struct surveyor *v, const char *name, struct dr_err *err)
 {
     struct sq_node *n = NULL;
     const struct sq_table *t = NULL;
     bool is_primary = strcmp(name, v->primary) == 0;
     enum dr_code rc = sq_node_find(v->store, name, &n, err);
-    rc = rc == DR_OK ? sq_table_get(n, v->table, &t, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_table_get(n, v->table, &t, err);
+    }
     if (rc == DR_NOT_FOUND && n != NULL && !is_primary && !has_chunk_on(v->at, name)) {
         dr_err_clear(err);
         return DR_OK; /* a shard that never got a chunk need not have the table */
@@ -472,7 +484,7 @@ static enum dr_code set_one_chunk(struct surveyor *v, struct dr_err *err)
 
 /* ---- plain files ---- */
 
-/* A collection per table and view, not yet looked at. */
+/* Adds an empty collection for each table and view. */
 static enum dr_code list_tables(struct surveyor *v, struct sq_node *n, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
@@ -562,7 +574,9 @@ static enum dr_code read_bound(struct surveyor *v, sqlite3_stmt *st, int column,
 {
     json_t *j = NULL;
     enum dr_code rc = read_json(v, st, column, &j, err);
-    rc = rc == DR_OK ? dr_bound_from_json(j, v->arena, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_bound_from_json(j, v->arena, out, err);
+    }
     json_decref(j);
     if (rc == DR_OK && out->parts > v->at->key_count) {
         rc = dr_fail(err, DR_CORRUPT, "%s: a bound of %s has more parts than its key",
@@ -601,7 +615,9 @@ static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_
         struct dr_chunk *c = &chunk[count++];
         *c = (struct dr_chunk){.node = dr_arena_strdup(v->arena, dr_sql_text(st, 0))};
         rc = c->node == NULL ? dr_fail_nomem(err) : read_bound(v, st, 1, &c->from, err);
-        rc = rc == DR_OK ? read_bound(v, st, 2, &c->upto, err) : rc;
+        if (rc == DR_OK) {
+            rc = read_bound(v, st, 2, &c->upto, err);
+        }
     }
     (void)sqlite3_finalize(st);
     if (rc == DR_OK && count > 1) {
@@ -619,13 +635,13 @@ static enum dr_code read_key(struct surveyor *v, sqlite3_stmt *st, int column, s
         return rc;
     }
     if (!json_is_array(j) || json_array_size(j) == 0 || json_array_size(j) > DR_KEY_PARTS_MAX) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: the key of %s is no array of 1 to %d column names",
+        rc = dr_fail(err, DR_CORRUPT, "%s: the key of %s is not an array of 1 to %d column names",
                      v->store->path, v->at->name, DR_KEY_PARTS_MAX);
     }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(j); i++) {
         const char *field = json_string_value(json_array_get(j, i));
         if (field == NULL) {
-            rc = dr_fail(err, DR_CORRUPT, "%s: the key of %s has a part that is no name",
+            rc = dr_fail(err, DR_CORRUPT, "%s: the key of %s has a part that is not a name",
                          v->store->path, v->at->name);
             break;
         }
@@ -702,18 +718,22 @@ static enum dr_code list_collections(struct surveyor *v, struct dr_err *err)
     }
     while (rc == DR_OK && (rc = dr_sql_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
         rc = append_collection(v, err);
-        rc = rc == DR_OK ? read_collection(v, st, err) : rc;
+        if (rc == DR_OK) {
+            rc = read_collection(v, st, err);
+        }
     }
     (void)sqlite3_finalize(st);
     return rc == DR_OK && v->survey->collection_count == 0 ? fail_no_database(v, err) : rc;
 }
 
-/* One read transaction, so that collections and chunks belong together, and it ends before the long
- * counting begins, which must not keep anybody from changing the layout. */
+/* One read transaction keeps collections and chunks consistent. It ends before the counting, which
+ * must not block changes to the layout. */
 static enum dr_code list_layout_file(struct surveyor *v, struct dr_err *err)
 {
     enum dr_code rc = dr_sql_exec(&v->store->layout, "BEGIN", err);
-    rc = rc == DR_OK ? list_collections(v, err) : rc;
+    if (rc == DR_OK) {
+        rc = list_collections(v, err);
+    }
     dr_sql_rollback(&v->store->layout);
     return rc;
 }
@@ -722,7 +742,7 @@ static enum dr_code run_survey(struct surveyor *v, struct dr_err *err)
 {
     struct dr_err own = {0};
     dr_str_init(&v->warning);
-    err = err == NULL ? &own : err; /* warnings are made of messages */
+    err = err == NULL ? &own : err; /* warnings need the message */
     enum dr_code rc = v->store->is_plain ? list_plain_file(v, err) : list_layout_file(v, err);
     for (uint32_t i = 0; rc == DR_OK && i < v->survey->collection_count; i++) {
         v->at = &v->survey->collection[i];

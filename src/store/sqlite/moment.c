@@ -13,7 +13,7 @@ enum { DAY_S = 86400, GUESSES = 4, JULIAN_DAY_MAX = 5373485 };
 
 static const double julian_day_of_1970 = 2440587.5;
 
-/* Is the time written with "Z" or an offset behind it? */
+/* Whether the time ends with "Z" or an offset. */
 static bool has_offset(sqlite3_value *time)
 {
     const char *text = (const char *)sqlite3_value_text(time);

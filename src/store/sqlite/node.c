@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the connections: one per node, opened when first needed, with its cached statements, its
+/* Manages the connections: one per node, opened when first needed, with its cached statements, its
  * transactions and the mark that tells whether a file has changed. One thread at a time. */
 #include <assert.h>
 #include <stdint.h>
@@ -24,7 +24,7 @@ enum dr_code sq_connect(struct dr_sql *sql, const char *path, struct dr_err *err
     if (rc != DR_OK) {
         return rc;
     }
-    /* A misspelt name in double quotes shall be an error, not a text that may match every row. */
+    /* A misspelt name in double quotes must be an error, not a text that may match every row. */
     (void)sqlite3_db_config(sql->db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
     rc = dr_sql_exec(sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err);
     if (rc == DR_OK) {
@@ -95,7 +95,7 @@ enum dr_code sq_node_connect(struct sq_node *n, struct dr_err *err)
         dr_wrap(err, "node %s", n->name);
         return rc;
     }
-    /* Marks of two connections must never be equal: both count from a random number on. */
+    /* Starts at a random number, so that the marks of two connections differ. */
     sqlite3_randomness((int)sizeof n->mark, &n->mark);
     n->mark_version = -1;
     return DR_OK;
@@ -112,7 +112,7 @@ static char *join_path(const char *layout_path, const char *path)
     return dr_asprintf("%.*s/%s", (int)(slash - layout_path), layout_path, path);
 }
 
-/* Where the layout says that the node's file is, now. */
+/* Reads the path of the node's file from the layout. */
 static enum dr_code read_shard_path(struct sq_store *s, const char *name, char **out,
                                     struct dr_err *err)
 {
@@ -294,10 +294,10 @@ enum dr_code sq_commit(struct sq_node *n, struct dr_err *err)
     bool is_early = rc == DR_NOMEM && primary != SQLITE_NOMEM && primary != SQLITE_IOERR;
     if (is_early || primary == SQLITE_BUSY || primary == SQLITE_FULL ||
         primary == SQLITE_READONLY) {
-        return rc; /* refused before anything of it could last */
+        return rc; /* nothing was written */
     }
     return dr_fail(err, DR_UNKNOWN,
-                   "node %s: %s: the commit failed and may have been done or not (SQLite: %s)",
+                   "node %s: %s: the commit failed and its outcome is not known (SQLite: %s)",
                    n->name, n->path, sqlite3_errstr(primary));
 }
 
@@ -347,8 +347,12 @@ static enum dr_code read_plain_epoch(struct sq_store *s, const char *collection,
     const struct sq_table *t = NULL;
     const char *name = NULL;
     enum dr_code rc = sq_node_find(s, "main", &n, err);
-    rc = rc == DR_OK ? sq_table_name(s, collection, &name, err) : rc;
-    rc = rc == DR_OK ? sq_table_get(n, name, &t, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_table_name(s, collection, &name, err);
+    }
+    if (rc == DR_OK) {
+        rc = sq_table_get(n, name, &t, err);
+    }
     *out = rc == DR_OK ? 1 : 0;
     return rc;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the order in which a range is walked: by which columns, and which tree gives that order. */
+/* Chooses the columns by which a range is walked, and the index that gives that order. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -105,6 +105,10 @@ static enum dr_code plan_hashed(struct sq_store *s, const struct dr_range *r, st
 static enum dr_code plan_index(const struct sq_node *n, const struct dr_range *r,
                                struct dr_arena *a, struct sq_walk *w, struct dr_err *err)
 {
+    if (strcmp(r->index, SQ_ROWID_INDEX) == 0) {
+        w->is_own_tree = true;
+        return DR_OK;
+    }
     const struct dr_index *x = find_index(w, r->index);
     if (x == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "node %s: table %s has no index \"%s\"", n->name,
@@ -136,7 +140,7 @@ static enum dr_code plan_keys(struct sq_store *s, const struct dr_range *r, stru
     return rc == DR_OK && x != NULL ? use_index(w, x, a, err) : rc;
 }
 
-/* A condition somebody wrote, walked by the key the request names or by the table's own order. */
+/* Plans a walk for an expression: by the request's key, or in the table's own order. */
 static enum dr_code plan_spec(const struct sq_node *n, const struct dr_range *r, struct dr_arena *a,
                               struct sq_walk *w, struct dr_err *err)
 {

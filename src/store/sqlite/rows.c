@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns how rows travel: values to and from SQLite, identities, and the encoded row
- * [shape, rowid unless a column holds it, stored columns in table order]. */
+/* Converts values to and from SQLite, and encodes identities and rows. A row is [shape, rowid
+ * unless a column holds it, stored columns in table order]. */
 #include <assert.h>
 #include <string.h>
 
@@ -57,7 +57,7 @@ enum dr_code sq_bind(struct sq_node *n, sqlite3_stmt *st, int at, const struct d
     case DR_V_MIN:
     case DR_V_MAX:
     case DR_V_TAGGED:
-        return dr_fail(err, DR_INTERNAL, "an open bound was to be bound as a value");
+        return dr_fail(err, DR_INTERNAL, "an open bound cannot be a parameter");
     }
     return rc == SQLITE_OK ? DR_OK : dr_sql_fail(&n->sql, rc, "binding a value", err);
 }
@@ -125,10 +125,10 @@ enum dr_code sq_key_decode(const struct sq_table *t, const struct dr_item *item,
     for (uint32_t i = 0; i < count; i++) {
         is_good = is_good && id[i].type != DR_V_MIN && id[i].type != DR_V_MAX;
     }
-    return is_good
-               ? DR_OK
-               : dr_fail(err, DR_UNSUPPORTED,
-                         "table %s has another primary key than when its rows were read", t->name);
+    return is_good ? DR_OK
+                   : dr_fail(err, DR_UNSUPPORTED,
+                             "table %s has a different primary key than when its rows were read",
+                             t->name);
 }
 
 void sq_add_identity_where(const struct sq_table *t, struct sq_query *q, const struct dr_value *id)
@@ -180,7 +180,9 @@ static enum dr_code fetch_slice(struct sq_node *n, const struct sq_table *t,
     }
     for (uint32_t i = from; rc == DR_OK && *found_out && i < upto; i++) {
         rc = sq_column_value(n, st, (int)(i - from), &value[i], err);
-        rc = rc == DR_OK ? copy_value(&value[i], a, err) : rc;
+        if (rc == DR_OK) {
+            rc = copy_value(&value[i], a, err);
+        }
     }
     sq_done(st);
     sq_query_fini(&q);

@@ -29,7 +29,7 @@ struct evidence {
     bool has_rows;
 };
 
-/* An expression of one table's columns: it must be readable, and nothing may be left to bind. */
+/* Checks that SQLite accepts the expression, and that it has no parameters. */
 static enum dr_code check_where(struct evidence *e, struct dr_err *err)
 {
     struct sq_query q;
@@ -48,7 +48,7 @@ static enum dr_code check_where(struct evidence *e, struct dr_err *err)
         rc = DR_INPUT;
     } else if (rc == DR_OK &&
                (sqlite3_bind_parameter_count(st) > 0 || sqlite3_stmt_readonly(st) == 0)) {
-        rc = dr_fail(err, DR_INPUT, "where: a parameter stands in it; write the value itself");
+        rc = dr_fail(err, DR_INPUT, "where: it contains a parameter; write the value itself");
     }
     sq_done(st);
     sq_query_fini(&q);
@@ -76,7 +76,9 @@ static enum dr_code read_end(struct evidence *e, bool is_last, struct dr_value *
     }
     dr_str_add(&q.text, " LIMIT 1");
     enum dr_code rc = sq_query_start(e->node, &q, &st, err);
-    rc = rc == DR_OK ? dr_sql_step(&e->node->sql, st, &is_row, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&e->node->sql, st, &is_row, err);
+    }
     e->has_rows = is_row;
     for (uint32_t i = 0; rc == DR_OK && is_row && i < w->ref_count; i++) {
         rc = sq_column_value(e->node, st, (int)i, &out[i], err);
@@ -90,8 +92,7 @@ static enum dr_code read_end(struct evidence *e, bool is_last, struct dr_value *
     return rc;
 }
 
-/* The greatest key there is: rows that come later are not this purge's. No bound where a part of it
- * is NULL, which nothing compares with. */
+/* Reads the greatest key, which keeps later rows out. A key with a NULL part gives no bound. */
 static enum dr_code find_last(struct evidence *e, struct dr_err *err)
 {
     struct dr_value at[2 * DR_KEY_PARTS_MAX] = {0};
@@ -100,13 +101,15 @@ static enum dr_code find_last(struct evidence *e, struct dr_err *err)
                        e->table->name, DR_KEY_PARTS_MAX);
     }
     enum dr_code rc = read_end(e, false, e->first, err);
-    rc = rc == DR_OK ? read_end(e, true, at, err) : rc;
+    if (rc == DR_OK) {
+        rc = read_end(e, true, at, err);
+    }
     uint32_t parts = e->spec.key_count > 0 ? e->spec.key_count : e->table->id_count;
     bool is_bound = rc == DR_OK && e->has_rows && parts <= DR_KEY_PARTS_MAX;
     for (uint32_t i = 0; is_bound && i < parts; i++) {
         is_bound = at[i].type != DR_V_NULL;
     }
-    if (e->spec.last.parts > 0) { /* it was said already where to end */
+    if (e->spec.last.parts > 0) { /* the job gives the last key */
         e->last = e->spec.last;
     } else if (is_bound) {
         e->last.parts = parts;
@@ -144,12 +147,14 @@ static enum dr_code explain_walk(struct evidence *e, struct dr_err *err)
     struct sq_query q;
     sq_query_init(&q);
     enum dr_code rc = sq_walk_text(&e->walk, e->has_rows ? e->first : NULL, &q, err);
-    rc = rc == DR_OK ? explain(e, &q, e->plan, &e->has_sort, err) : rc;
+    if (rc == DR_OK) {
+        rc = explain(e, &q, e->plan, &e->has_sort, err);
+    }
     sq_query_fini(&q);
     return rc;
 }
 
-/* Left to itself, would SQLite find what the expression selects by the tree that is walked? */
+/* Whether SQLite would choose the walked index for the expression without a hint. */
 static enum dr_code explain_where(struct evidence *e, struct dr_err *err)
 {
     char plan[SPEC_PLAN_BYTES];
@@ -191,7 +196,7 @@ static json_t *list_key(const struct evidence *e)
     return list;
 }
 
-/* Tables whose rows would follow, if the foreign keys were obeyed. */
+/* Lists the tables that a cascade would change if foreign keys were enforced. */
 static enum dr_code list_children(struct evidence *e, json_t *list, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
@@ -253,13 +258,19 @@ static enum dr_code reread_job(struct evidence *e, struct dr_range *r, struct dr
 static enum dr_code gather(struct evidence *e, struct dr_range *r, struct dr_err *err)
 {
     enum dr_code rc = reread_job(e, r, err);
-    rc = rc == DR_OK ? sq_walk_plan(e->store, e->node, e->table, r, e->arena, &e->walk, err) : rc;
-    rc = rc == DR_OK ? find_last(e, err) : rc;
-    rc = rc == DR_OK ? explain_walk(e, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_walk_plan(e->store, e->node, e->table, r, e->arena, &e->walk, err);
+    }
+    if (rc == DR_OK) {
+        rc = find_last(e, err);
+    }
+    if (rc == DR_OK) {
+        rc = explain_walk(e, err);
+    }
     return rc == DR_OK ? explain_where(e, err) : rc;
 }
 
-/* Rows up to the last key; those behind it are not walked either. */
+/* Counts the rows up to the last key, where the walk ends. */
 static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
                                   struct dr_collection *c, struct dr_err *err)
 {
@@ -354,12 +365,18 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     struct dr_range r = {
         .node = "main", .collection = c->name, .access = DR_BY_SCAN, .spec = spec, .epoch = 1};
     enum dr_code rc = sq_node_find(e->store, "main", &e->node, err);
-    rc = rc == DR_OK ? sq_table_usable(e->node, e->spec.table, &e->table, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_table_usable(e->node, e->spec.table, &e->table, err);
+    }
     if (rc == DR_OK) {
         rc = sq_fix_moment(e->job, e->arena, err);
     }
-    rc = rc == DR_OK ? gather(e, &r, err) : rc;
-    rc = rc == DR_OK ? count_matches(e, &r, c, err) : rc;
+    if (rc == DR_OK) {
+        rc = gather(e, &r, err);
+    }
+    if (rc == DR_OK) {
+        rc = count_matches(e, &r, c, err);
+    }
     if (rc == DR_OK) {
         rc = choose_index(e, &r, c, err);
     }
@@ -394,7 +411,9 @@ enum dr_code sq_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     if (rc == DR_OK && e.spec.table == NULL) {
         rc = dr_fail(err, DR_INPUT, "the request names no table");
     }
-    rc = rc == DR_OK ? sq_survey_one(e.store, e.spec.table, survey, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_survey_one(e.store, e.spec.table, survey, err);
+    }
     if (rc != DR_OK || survey->collection[0].is_view) {
         survey->extra = rc == DR_OK ? "{}" : NULL;
         return rc;

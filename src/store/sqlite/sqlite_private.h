@@ -10,7 +10,10 @@
 
 enum { SQ_STATEMENTS_MAX = 16, SQ_TABLES_MAX = 8, SQ_BUSY_MS = 5000, SQ_SLICE_COLUMNS = 1000 };
 
-/* SQLite's affinities: they convert the other side of a comparison, see sq_needs_plus(). */
+/* How a survey lists an INTEGER PRIMARY KEY, which needs no index. SQLite reserves the prefix. */
+#define SQ_ROWID_INDEX "sqlite_rowid"
+
+/* SQLite's affinities: they convert the other side of a comparison, see where.c. */
 enum sq_affinity { SQ_AFF_NONE, SQ_AFF_TEXT, SQ_AFF_NUMERIC, SQ_AFF_INTEGER, SQ_AFF_REAL };
 
 struct sq_column {
@@ -61,7 +64,7 @@ struct sq_node {
     char *path;
     struct dr_sql sql; /* sql.db NULL: not open yet */
     struct sq_statement statement[SQ_STATEMENTS_MAX];
-    uint64_t clock; /* counts uses of statements, for the oldest to go */
+    uint64_t clock; /* for evicting the least recently used statement */
     struct sq_table *table[SQ_TABLES_MAX];
     uint32_t table_next;
     uint64_t writes; /* transactions this handle began: data_version does not count our own */
@@ -109,7 +112,7 @@ enum dr_code sq_commit(struct sq_node *n, struct dr_err *err);
  * mean that nobody has committed anything to the file between the two calls. 0 stands for no mark.
  */
 enum dr_code sq_node_mark(struct sq_node *n, const char *table, uint64_t *out, struct dr_err *err);
-/* The file's table for a collection: "db.name" itself on a shard, what follows "main." else. */
+/* A collection's table: "db.name" on a shard, the part after "main." in a plain file. */
 enum dr_code sq_table_name(const struct sq_store *s, const char *collection, const char **out,
                            struct dr_err *err);
 /* The epoch of a collection's layout. A plain file has no layout that could change: always 1. */
@@ -176,7 +179,7 @@ struct sq_walk {
     struct dr_bound last; /* the walk ends with rows that begin with this; parts 0: open */
     struct sq_references references;
 };
-/* What lies behind a position and before a bound, as a series of simple queries. */
+/* The rows after a position and before a bound, as a series of simple queries. */
 struct sq_span {
     const struct dr_value *low; /* a prefix of a position in the order; may be empty */
     uint32_t low_count;
@@ -187,7 +190,7 @@ struct sq_span {
     struct dr_value up[DR_KEY_PARTS_MAX];
 };
 uint32_t sq_span_segments(const struct sq_span *s);
-/* Add the conditions of segment `number`; false: it is empty by its form. */
+/* Adds the conditions of segment `number`. False if it must be empty. */
 bool sq_add_segment(struct sq_query *q, const struct sq_walk *w, const struct sq_span *s,
                     uint32_t number, bool *is_first);
 void sq_add_filter(struct sq_query *q, const struct sq_table *t, const struct dr_filter *f,
@@ -197,7 +200,7 @@ void sq_add_ref(struct sq_query *q, const struct sq_ref *r, bool with_plus);
 /* ---- spec.c: rows selected by an expression ---- */
 enum dr_code sq_spec_parse(const char *text, struct dr_arena *a, struct dr_purge_spec *out,
                            struct dr_err *err);
-/* Is this the name by which a key means the rowid, and no column's? */
+/* Whether the spec's key names the rowid rather than a column. */
 bool sq_is_rowid(const struct sq_table *t, const struct dr_purge_spec *spec);
 void sq_add_where(struct sq_query *q, const struct sq_walk *w, bool *is_first);
 /* Does the row with this identity match the walk's expression? */
@@ -216,7 +219,7 @@ enum dr_code sq_survey_spec(void *impl, const char *spec, struct dr_survey *surv
                             struct dr_err *err);
 
 /* ---- walk.c: order, scan, count ---- */
-/* The statement of a walk that begins behind `at` (NULL: at the start), for EXPLAIN. */
+/* The statement of a walk that begins after `at` (NULL: at the start), for EXPLAIN. */
 enum dr_code sq_walk_text(const struct sq_walk *w, const struct dr_value *at, struct sq_query *q,
                           struct dr_err *err);
 /* order.c: everything about how to walk the range; `a` owns the parts. */

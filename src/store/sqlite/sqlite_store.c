@@ -34,7 +34,7 @@ static void close_store(void *impl)
     dr_free(s);
 }
 
-/* A plain file is its own only node and keeps the connection that looked at it. */
+/* A plain file has one node, which takes over the open connection. */
 static enum dr_code make_main_node(struct sq_store *s, struct dr_err *err)
 {
     s->node = dr_calloc(1, sizeof(struct sq_node *));

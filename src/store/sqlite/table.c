@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the facts of tables: columns, identity, indexes, triggers. They are read again whenever the
- * file's schema has changed. */
+/* Caches descriptions of tables: columns, identity, indexes, triggers. They are read again whenever
+ * the file's schema has changed. */
 #include <assert.h>
 #include <string.h>
 #include <strings.h>
@@ -79,7 +79,7 @@ static enum dr_code ask(struct sq_node *n, const char *text, const char *name, s
     return rc;
 }
 
-/* What kind of thing is it, and has it triggers? */
+/* Finds out whether it is a table, a view or a virtual table, and whether it has triggers. */
 static enum dr_code read_kind(struct sq_node *n, struct sq_table *t, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
@@ -200,7 +200,7 @@ static enum dr_code read_rowid(struct sq_node *n, struct sq_table *t, int key, s
     return DR_OK;
 }
 
-/* Fields of one index. What cannot carry a walk in ascending byte order is marked partial. */
+/* Reads an index's fields. An index that is not in ascending byte order is marked partial. */
 static enum dr_code read_index_fields(struct sq_node *n, struct sq_table *t, struct dr_index *x,
                                       struct dr_err *err)
 {
@@ -379,8 +379,8 @@ enum dr_code sq_table_usable(struct sq_node *n, const char *name, const struct s
     }
     if (t->id_count == 1 && t->id[0].sql == NULL) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "node %s: table \"%s\" has columns named rowid, _rowid_ and oid, so that "
-                       "nothing names its rows; rename one of them",
+                       "node %s: table \"%s\" has columns named rowid, _rowid_ and oid, so its "
+                       "rows cannot be identified; rename one of them",
                        n->name, name);
     }
     *out = t;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the reading of a range: scan and count. A scan is one read transaction; it goes on behind
- * the values of the last row (never OFFSET), so that a batch costs what it reads, however far into
- * the range it is. */
+/* Scans and counts a range. A scan is one read transaction; it continues after the values of the
+ * last row (never OFFSET), so that a batch costs what it reads, however far into the range it
+ * is. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -14,7 +14,7 @@ enum { SCAN_BLOCK_BYTES = 16 * 1024, CLOCK_EVERY_ROWS = 64 };
 
 static const struct dr_value null_value = {.type = DR_V_NULL};
 
-/* Rows from a bound on: an open part ends it, because everything (or nothing) follows. */
+/* Sets the span's lower end. The bound's parts after a MIN or MAX do not matter. */
 static void span_from_bound(const struct dr_bound *from, struct sq_span *out)
 {
     out->low = from->part;
@@ -27,7 +27,7 @@ static void span_from_bound(const struct dr_bound *from, struct sq_span *out)
         }
         out->low_count++;
     }
-    /* NULLs apart from the rest: then the upper bound need not speak of NULL. */
+    /* NULLs get a segment of their own, so the upper bound need not test for NULL. */
     if (out->low_count == 0 && out->is_low_inside && out->has_up) {
         out->low = &null_value;
         out->low_count = 1;
@@ -79,8 +79,8 @@ static enum dr_code make_span(const struct sq_walk *w, const struct dr_range *r,
     }
     if (!is_good) {
         return dr_fail(err, DR_CORRUPT,
-                       "%s: the cursor is damaged or of another walk; start the "
-                       "range from its beginning",
+                       "%s: the cursor is damaged or belongs to another walk; start the range from "
+                       "its beginning",
                        r->collection);
     }
     out->low = at;
@@ -162,7 +162,9 @@ enum dr_code sq_count(void *impl, const struct dr_range *r, uint64_t *out, struc
     *out = 0;
     struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : sq_node_find(s, r->node, &n, err);
-    rc = rc == DR_OK ? sq_table_name(s, r->collection, &name, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_table_name(s, r->collection, &name, err);
+    }
     if (rc != DR_OK) {
         goto out;
     }
@@ -171,9 +173,15 @@ enum dr_code sq_count(void *impl, const struct dr_range *r, uint64_t *out, struc
         goto out;
     }
     rc = sq_table_usable(n, name, &t, err);
-    rc = rc == DR_OK ? sq_walk_plan(s, n, t, r, a, &w, err) : rc;
-    rc = rc == DR_OK ? make_span(&w, r, NULL, NULL, &span, err) : rc;
-    rc = rc == DR_OK ? count_span(n, &w, &span, r->filter, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_walk_plan(s, n, t, r, a, &w, err);
+    }
+    if (rc == DR_OK) {
+        rc = make_span(&w, r, NULL, NULL, &span, err);
+    }
+    if (rc == DR_OK) {
+        rc = count_span(n, &w, &span, r->filter, out, err);
+    }
     sq_end_read(n);
 out:
     dr_arena_destroy(a);
@@ -182,8 +190,8 @@ out:
 
 /* ---- scan ---- */
 
-/* One scan at work. The result columns are [stored columns when values are wanted,] then whatever
- * identity, order and hash need beside them. */
+/* The state of a scan. The result columns are [stored columns when values are wanted,] then
+ * whatever identity, order and hash need beside them. */
 struct scan {
     struct sq_node *node;
     const struct dr_range *range;
@@ -211,7 +219,7 @@ struct scan {
     bool is_full;
 };
 
-/* Where the result has this; appended when it has it not. */
+/* Returns the position of `r` in the result, adding it if necessary. */
 static int select_ref(struct scan *c, const struct sq_ref *r)
 {
     const struct sq_table *t = c->walk.table;
@@ -304,7 +312,8 @@ static bool build_scan(const struct scan *c, uint32_t segment, struct sq_query *
         dr_str_addf(&q->text, " AND %s", c->walk.references.none);
     }
     add_order(q, &c->walk);
-    /* One more than fits tells whether this was the end; without an index it bounds the sorting. */
+    /* One extra row shows whether the range ends here. Without an index, the limit bounds the
+     * sort. */
     uint64_t left = c->budget->items_max - c->batch->count;
     struct dr_value limit = {.type = DR_V_INT,
                              .i = left < (uint64_t)INT64_MAX ? (int64_t)left + 1 : INT64_MAX};
@@ -375,8 +384,8 @@ static enum dr_code check_hash(struct scan *c, sqlite3_stmt *st, int at, struct 
                                                           : fail_hash(c, stored, right, err);
 }
 
-/* A row whose hash is NULL or no integer at all lies in no chunk, or in one that another node has,
- * so that no walk would ever meet it. Each walk of a chunk looks for such rows when it begins. */
+/* A row whose hash is NULL or not an integer lies in no chunk, or in one that another node has, so
+ * that no walk would ever find it. Each walk of a chunk looks for such rows when it begins. */
 static enum dr_code check_unhashed(struct scan *c, const char *condition, struct dr_err *err)
 {
     const struct sq_table *t = c->walk.table;
@@ -393,13 +402,17 @@ static enum dr_code check_unhashed(struct scan *c, const char *condition, struct
     add_from(&q, &c->walk);
     dr_str_addf(&q.text, " WHERE %s COLLATE BINARY %s LIMIT 1", c->walk.ref[0].sql, condition);
     enum dr_code rc = sq_query_start(c->node, &q, &st, err);
-    rc = rc == DR_OK ? dr_sql_step(&c->node->sql, st, &is_row, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
+    }
     for (uint32_t i = 0; rc == DR_OK && is_row && i < t->id_count; i++) {
         rc = sq_column_value(c->node, st, at++, &c->id[i], err);
     }
     if (rc == DR_OK && is_row) {
         rc = sq_column_value(c->node, st, at++, &c->at[0], err);
-        rc = rc == DR_OK ? check_hash(c, st, at, err) : rc;
+        if (rc == DR_OK) {
+            rc = check_hash(c, st, at, err);
+        }
     }
     sq_done(st);
     sq_query_fini(&q);
@@ -437,7 +450,7 @@ static enum dr_code read_values(struct scan *c, sqlite3_stmt *st, struct dr_err 
     return DR_OK;
 }
 
-/* Take the row the statement stands on, or find that the batch is full without it. */
+/* Adds the current row to the batch, or marks the batch as full. */
 static enum dr_code take_row(struct scan *c, sqlite3_stmt *st, struct dr_err *err)
 {
     const struct sq_table *t = c->walk.table;
@@ -554,8 +567,12 @@ static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *nam
 {
     const struct sq_table *t = NULL;
     enum dr_code rc = sq_table_usable(c->node, name, &t, err);
-    rc = rc == DR_OK ? sq_node_mark(c->node, t->name, &c->batch->read_mark, err) : rc;
-    rc = rc == DR_OK ? sq_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_node_mark(c->node, t->name, &c->batch->read_mark, err);
+    }
+    if (rc == DR_OK) {
+        rc = sq_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err);
+    }
     if (rc == DR_OK) {
         rc = sq_plan_references(c->node, &c->walk, c->arena, err);
     }
@@ -565,10 +582,16 @@ static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *nam
     c->batch->is_layered = c->walk.references.is_tree;
     struct dr_value *at = dr_arena_alloc(c->arena, c->walk.ref_count * sizeof *at);
     rc = at == NULL ? dr_fail_nomem(err) : make_span(&c->walk, c->range, from, at, &c->span, err);
-    rc = rc == DR_OK ? prepare_scan(c, err) : rc;
+    if (rc == DR_OK) {
+        rc = prepare_scan(c, err);
+    }
     if (c->walk.hashed_column >= 0 && (from == NULL || from->len == 0)) {
-        rc = rc == DR_OK ? check_unhashed(c, "IS NULL", err) : rc;
-        rc = rc == DR_OK ? check_unhashed(c, "> 9223372036854775807", err) : rc;
+        if (rc == DR_OK) {
+            rc = check_unhashed(c, "IS NULL", err);
+        }
+        if (rc == DR_OK) {
+            rc = check_unhashed(c, "> 9223372036854775807", err);
+        }
     }
     for (uint32_t i = 0; rc == DR_OK && !c->is_full && i < sq_span_segments(&c->span); i++) {
         rc = scan_segment(c, i, err);
@@ -591,7 +614,9 @@ enum dr_code sq_scan(void *impl, const struct dr_range *r, const struct dr_budge
     enum dr_code rc = c.arena == NULL || c.row_arena == NULL
                           ? dr_fail_nomem(err)
                           : sq_node_find(s, r->node, &c.node, err);
-    rc = rc == DR_OK ? sq_table_name(s, r->collection, &name, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_table_name(s, r->collection, &name, err);
+    }
     if (rc == DR_OK) {
         rc = sq_begin_read(c.node, err);
         if (rc == DR_OK) {

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the text of conditions. They must select exactly what dr_value_compare and dr_filter_match
- * say, so three habits of SQLite are kept out: collations (COLLATE BINARY), conversion of the other
- * side by a column's affinity (unary plus, only where it would convert), and NULL in comparisons.
+/* Builds conditions that select exactly what dr_value_compare and dr_filter_match do. That means
+ * switching off collations (COLLATE BINARY) and affinity (unary plus, where it would convert), and
+ * handling NULL explicitly.
  *
- * "Behind a position" in a compound order is not one comparison but a few: for (a, b, id) behind
- * (1, 2, 3) it is  a = 1 AND b = 2 AND id > 3,  then  a = 1 AND b > 2,  then  a > 1.  Each is one
- * range of an index and in order among themselves, so a walk runs them one after the other; one
- * OR of all three would make SQLite read and drop everything between the first and the last. */
+ * "After (1, 2, 3)" in the order (a, b, id) is three index ranges: a = 1 AND b = 2 AND id > 3, then
+ * a = 1 AND b > 2, then a > 1. A walk runs them in turn, because an OR would make SQLite read
+ * everything between the first and the last. */
 #include <assert.h>
 #include <string.h>
 
@@ -62,8 +61,8 @@ static void add_equal(struct sq_query *q, const struct sq_ref *r, const struct d
     }
 }
 
-/* Behind NULL is everything but NULL. Said as a comparison, an index can be entered there: the
- * smallest number is -Infinity, and a TEXT column, where it would become a text, has no numbers. */
+/* Every value comes after NULL. That is written as a comparison so that an index can serve it: the
+ * smallest value is -Infinity, or '' in a TEXT column. */
 static void add_behind(struct sq_query *q, const struct sq_ref *r, const struct dr_value *v)
 {
     if (v->type == DR_V_NULL) {

@@ -101,6 +101,18 @@ static enum dr_code store_estimate(struct dr_queue *q, const struct mark_work *w
     return rc == DR_OK ? dr_q_run(&q->w, err, step, "ii", expected, w->step_id) : rc;
 }
 
+static enum dr_code store_scan(struct dr_queue *q, const struct mark_work *w, struct dr_err *err)
+{
+    static const char sql[] =
+        "INSERT INTO scans SELECT op_id, node, id, ?2, 1, ?3/1e9, ?4 FROM steps WHERE id=?1"
+        " ON CONFLICT DO UPDATE SET step_id=?1, pass=?2, left_ms=?4,"
+        " rest_before=iif(step_id=?1 AND pass=?2, rest_before, rest),"
+        " rest=iif(step_id=?1 AND pass=?2, rest_before, rest)*excluded.rest";
+    const struct dr_scan_mark *m = &w->mark.scan;
+    return dr_q_run(&q->w, err, sql, "iiii", w->step_id, (int64_t)m->pass,
+                    (int64_t)((1 - m->share) * 1e9), (int64_t)m->left_ms);
+}
+
 static enum dr_step_event event_of(enum dr_outcome outcome)
 {
     switch (outcome) {
@@ -213,6 +225,9 @@ static enum dr_code run_mark(struct dr_queue *q, struct queue_job *job, struct d
     }
     if (rc == DR_OK && w->mark.has_expected) {
         rc = store_estimate(q, w, err);
+    }
+    if (rc == DR_OK && w->mark.scan.share > 0) {
+        rc = store_scan(q, w, err);
     }
     return rc == DR_OK && w->is_finish ? run_finish(q, w, &h, now, err) : rc;
 }
@@ -338,7 +353,9 @@ enum dr_code dr_queue_renew(struct dr_queue *q, struct dr_lease *l, uint32_t lea
     struct renew_work w = {.lease = l, .lease_ms = lease_ms};
     dr_mono_ms begin = dr_mono_now();
     enum dr_code rc = find_lost(q, l, err);
-    rc = rc == DR_OK ? dr_q_commit(q, run_renew, &w, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_q_commit(q, run_renew, &w, err);
+    }
     if (rc == DR_OK) {
         l->until = begin + lease_ms;
     }

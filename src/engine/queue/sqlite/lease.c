@@ -13,6 +13,7 @@ enum { ACTIVE_MAX = 64, LANES_MAX = 256 };
 struct active_op {
     int64_t id;
     bool is_undo;
+    bool is_store_busy; /* some operation runs a step on its store */
     int32_t priority;
     int64_t per_node;
     int64_t give_up_s;
@@ -202,16 +203,19 @@ static enum dr_code count_rival(struct dr_queue *q, struct lease_work *w,
                                 const struct active_op *op, const char *node, bool has_room,
                                 struct dr_err *err)
 {
-    static const char sql[] = "SELECT priority FROM operations WHERE id=?";
-    int64_t priority = 0; /* as it is now: it may have been tuned since the lease began */
+    /* Among equals, an operation with several threads gives one to a store that has none. */
+    static const char sql[] =
+        "SELECT priority<? OR (priority=? AND c1>1 AND NOT ?) FROM operations WHERE id=?";
+    int64_t must_yield = 0;
     int64_t step_id = 0;
     bool is_same =
         strcmp(node, w->rival->node) == 0 && strcmp(op->store_url, w->rival->store_url) == 0;
     if (!is_same && !(w->is_any_node && has_room)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_q_int(&q->w, &priority, 0, err, sql, "i", w->rival->op_id);
-    if (rc == DR_OK && op->priority > priority) {
+    enum dr_code rc = dr_q_int(&q->w, &must_yield, 0, err, sql, "iiii", (int64_t)op->priority,
+                               (int64_t)op->priority, (int64_t)op->is_store_busy, w->rival->op_id);
+    if (rc == DR_OK && must_yield != 0) {
         rc = next_of_lane(q, w, op, node, &step_id, err);
     }
     w->count += step_id != 0;
@@ -283,11 +287,10 @@ static enum dr_code find_active(struct dr_queue *q, unsigned skip, struct active
                                 unsigned *count_out, struct dr_err *err)
 {
     static const char active[] =
-        "SELECT id, wish, priority, per_node, store_url, lanes, c1, give_up_s FROM operations "
-        "WHERE "
-        "ended_at=0 AND"
-        " ((wish=1 AND c0+c3>0) OR (wish=4 AND c7+c3>0)) ORDER BY priority DESC, id LIMIT 64"
-        " OFFSET ?";
+        "SELECT id, wish, priority, per_node, store_url, lanes, c1, give_up_s,"
+        " store_url IN (SELECT store_url FROM operations WHERE ended_at=0 AND c1>0) AS is_busy"
+        " FROM operations WHERE ended_at=0 AND ((wish=1 AND c0+c3>0) OR (wish=4 AND c7+c3>0))"
+        " ORDER BY priority DESC, is_busy, id LIMIT 64 OFFSET ?";
     sqlite3_stmt *st = NULL;
     bool has_row = true;
     *count_out = 0;
@@ -305,6 +308,7 @@ static enum dr_code find_active(struct dr_queue *q, unsigned skip, struct active
         dr_copy_text(o->store_url, sizeof o->store_url, dr_sql_text(st, 4));
         int64_t lanes = sqlite3_column_int64(st, 5);
         o->give_up_s = sqlite3_column_int64(st, 7);
+        o->is_store_busy = sqlite3_column_int(st, 8) != 0;
         o->room = lanes > 0 ? lanes - sqlite3_column_int64(st, 6) : INT64_MAX;
     }
     if (st != NULL) {

@@ -145,11 +145,21 @@ enum dr_code dr_queue_numbers(struct dr_queue *q, dr_wall_ms now, dr_wall_ms sin
     *out = (struct dr_queue_facts){0};
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = read_ops(q, out, err);
-    rc = rc == DR_OK ? dr_q_int(&q->r, &n[0], 0, err, failed, "i", now - HOUR_MS) : rc;
-    rc = rc == DR_OK ? dr_q_int(&q->r, &n[1], 0, err, runs, "i", since) : rc;
-    rc = rc == DR_OK ? dr_q_int(&q->r, &n[2], 0, err, blocked, "i", since) : rc;
-    rc = rc == DR_OK ? dr_q_int(&q->r, &n[3], 0, err, due, "") : rc;
-    rc = rc == DR_OK ? dr_q_int(&q->r, &n[4], 0, err, failing, "") : rc;
+    if (rc == DR_OK) {
+        rc = dr_q_int(&q->r, &n[0], 0, err, failed, "i", now - HOUR_MS);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_int(&q->r, &n[1], 0, err, runs, "i", since);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_int(&q->r, &n[2], 0, err, blocked, "i", since);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_int(&q->r, &n[3], 0, err, due, "");
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_int(&q->r, &n[4], 0, err, failing, "");
+    }
     (void)pthread_mutex_unlock(&q->r_mutex);
     out->failed_last_hour = (uint64_t)n[0];
     out->rollbacks = (uint64_t)n[1];

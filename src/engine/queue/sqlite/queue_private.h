@@ -15,7 +15,7 @@
 enum {
     QUEUE_APPLICATION_ID = 0x44525651, /* "DRVQ" */
     QUEUE_BUSY_MS = 60000,             /* a million steps put by another process take seconds */
-    QUEUE_STATEMENTS_MAX = 96,
+    QUEUE_STATEMENTS_MAX = 160,
     QUEUE_GROUP_MAX = 1024, /* jobs in one transaction */
     QUEUE_POSTED_MAX = 8192,
     QUEUE_LOST_MAX = 256,

@@ -8,6 +8,14 @@
 #include "base/str.h"
 #include "engine/queue/sqlite/queue_private.h"
 
+/* Nodes that have not begun are taken to be like the others. The scans end with the slowest one,
+ * or later if there are more of them than running steps (c1). */
+#define NODE_COUNT "(SELECT count(*) FROM lanes WHERE op_id=operations.id)"
+#define SCAN_COLUMNS                                                                               \
+    "(SELECT sum(1-rest)/" NODE_COUNT " FROM scans WHERE op_id=operations.id),"                    \
+    " (SELECT max(max(left_ms), ifnull(sum(left_ms)/sum(rest), 0)*(" NODE_COUNT                    \
+    "-sum(1-rest))/max(c1, 1)) FROM scans WHERE op_id=operations.id)"
+
 /* iif, because in a result column SQLite evaluates both sides of an AND and would read all steps.
  */
 #define OP_COLUMNS                                                                                 \
@@ -18,7 +26,7 @@
     " op_id=operations.id AND open>0), " QUEUE_COUNTS                                              \
     ", atomic, rollback_to, iif(no_return_from=0, 0, EXISTS(SELECT 1 FROM steps WHERE"             \
     " id>=no_return_from AND id<first_step+operations.steps AND rollback_query IS NULL AND"        \
-    " (status NOT IN (0,6) OR touched)))"
+    " (status NOT IN (0,6) OR touched))), " SCAN_COLUMNS
 
 enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT };
 
@@ -60,6 +68,10 @@ static void fill_op(sqlite3_stmt *st, struct dr_op *op)
     op->is_atomic = sqlite3_column_int(st, ATOMIC_AT) != 0;
     op->rollback_to = sqlite3_column_int64(st, ATOMIC_AT + 1);
     op->is_past_no_return = sqlite3_column_int(st, ATOMIC_AT + 2) != 0;
+    if (op->wish != DR_WISH_ROLLBACK) {
+        op->scanned = sqlite3_column_double(st, ATOMIC_AT + 3);
+        op->scan_left_ms = get_u64(st, ATOMIC_AT + 4);
+    }
     op->status = dr_op_status_of(op->wish, op->count);
 }
 

@@ -266,6 +266,7 @@ static enum dr_code forget_operation(struct dr_queue *q, struct retain_work *w, 
                                " operations WHERE id=?";
     static const char *const rest[] = {
         "DELETE FROM stages WHERE op_id=?",   "DELETE FROM lanes WHERE op_id=?",
+        "DELETE FROM notes WHERE op_id=?",    "DELETE FROM scans WHERE op_id=?",
         "DELETE FROM cleanups WHERE op_id=?", "DELETE FROM texts WHERE op_id=?",
         "DELETE FROM operations WHERE id=?",
     };

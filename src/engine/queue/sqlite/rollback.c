@@ -66,7 +66,9 @@ enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step, 
         static const char over[] = "SELECT wish<>4 OR ended_at>0 FROM operations WHERE id=?";
         int64_t is_over = 0;
         rc = dr_q_int(&q->w, &is_over, 0, err, over, "i", op_id);
-        rc = rc == DR_OK && is_over != 0 ? dr_q_rollback_end(q, op_id, err) : rc;
+        if (rc == DR_OK && is_over != 0) {
+            rc = dr_q_rollback_end(q, op_id, err);
+        }
     }
     (void)snprintf(what, sizeof what, "rollback%s%s%s", to_step > 0 ? " in part" : "",
                    reason != NULL && reason[0] != '\0' ? ": " : "", reason == NULL ? "" : reason);

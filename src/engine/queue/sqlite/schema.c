@@ -107,8 +107,17 @@ static const char schema_3[] =
     "CREATE TABLE heartbeats(worker TEXT PRIMARY KEY, started_at INTEGER NOT NULL, seen_at INTEGER"
     " NOT NULL, is_ended INTEGER NOT NULL DEFAULT 0) WITHOUT ROWID;";
 
+/* Version 4: notes for the report, and the progress of each node's scan. `rest` is the share of
+ * the node's work that is left, and `rest_before` what it was when the present pass began. */
+static const char schema_4[] =
+    "CREATE TABLE notes(id INTEGER PRIMARY KEY, op_id INTEGER NOT NULL, text TEXT NOT NULL,"
+    " UNIQUE(op_id, text));"
+    "CREATE TABLE scans(op_id INTEGER NOT NULL, node TEXT NOT NULL, step_id INTEGER NOT NULL,"
+    " pass INTEGER NOT NULL, rest_before REAL NOT NULL, rest REAL NOT NULL,"
+    " left_ms INTEGER NOT NULL, PRIMARY KEY(op_id, node)) WITHOUT ROWID;";
+
 /* What turns version n into n + 1, at place n. */
-static const char *const migrations[DR_QUEUE_SCHEMA] = {schema_1, schema_2, schema_3};
+static const char *const migrations[DR_QUEUE_SCHEMA] = {schema_1, schema_2, schema_3, schema_4};
 
 static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, struct dr_err *err)
 {
@@ -302,7 +311,9 @@ static enum dr_code run_take_over(struct dr_queue *q, struct queue_job *job, str
     int count = 0;
     (void)job;
     enum dr_code rc = dr_q_run(&q->w, err, forget, "");
-    rc = rc == DR_OK ? dr_q_run(&q->w, err, gone, "") : rc;
+    if (rc == DR_OK) {
+        rc = dr_q_run(&q->w, err, gone, "");
+    }
     if (rc != DR_OK) {
         return rc;
     }

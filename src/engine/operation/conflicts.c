@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Stores the list of a rollback's conflicts and shows it. No state. */
+#include "engine/operation/conflicts.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/json_build.h"
+#include "base/mem.h"
+#include "engine/archive/archive.h"
+#include "engine/operation/show.h"
+#include "engine/plan/columns.h"
+
+enum { HEAD_BYTES = 256 * 1024 };
+
+static const char file_name[] = "conflicts.jsonl";
+
+static const char *path_of(const char *data_dir, int64_t op_id, const char *name,
+                           char path[PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, DR_ARCHIVE_FOLDER "/%s", data_dir, op_id, name);
+    return path;
+}
+
+static void add_json(struct dr_str *out, const json_t *value)
+{
+    char *text = value == NULL ? NULL : dr_json_text_in_order(value);
+    if (text == NULL) {
+        out->is_short = true;
+        return;
+    }
+    dr_str_add(out, text);
+    dr_free(text);
+}
+
+void dr_conflicts_add(struct dr_str *lines, const char *table, json_t *key, const char *reason)
+{
+    json_t *line = json_pack("{s:s, s:o, s:s}", "table", table, "key", key, "reason", reason);
+    add_json(lines, line);
+    dr_str_addc(lines, '\n');
+    json_decref(line);
+}
+
+static enum dr_code replace_tail(int fd, const char *path, uint64_t offset,
+                                 const struct dr_str *lines, struct dr_err *err)
+{
+    if (lseek(fd, 0, SEEK_END) > (off_t)offset && ftruncate(fd, (off_t)offset) != 0) {
+        return dr_fail_errno(err, errno, "truncate", path);
+    }
+    enum dr_code rc = dr_file_write_all(fd, path, dr_str_text(lines), lines->len, err);
+    return rc == DR_OK ? dr_file_sync(fd, path, err) : rc;
+}
+
+enum dr_code dr_conflicts_write(const char *data_dir, int64_t op_id, uint64_t offset,
+                                const struct dr_str *lines, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    int fd = -1;
+    if (lines->is_short) {
+        return dr_fail_nomem(err);
+    }
+    if (access(path_of(data_dir, op_id, file_name, path), F_OK) != 0 && lines->len == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_file_open(path, O_WRONLY | O_CREAT | O_APPEND, &fd, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = replace_tail(fd, path, offset, lines, err);
+    (void)close(fd);
+    return rc == DR_OK && offset == 0 ? dr_dir_sync(path_of(data_dir, op_id, "", path), err) : rc;
+}
+
+/* Stops at a line that is incomplete, since a rollback may be writing it. */
+static json_t *parse_lines(const char *text)
+{
+    json_t *lines = json_array();
+    for (size_t n = 0; n < DR_CONFLICTS_SHOWN_MAX; n++) {
+        const char *end = strchr(text, '\n');
+        json_t *line =
+            end == NULL ? NULL : json_loadb(text, (size_t)(end - text), JSON_ALLOW_NUL, NULL);
+        if (line == NULL) {
+            break;
+        }
+        dr_json_push(&lines, line);
+        text = end + 1;
+    }
+    return lines;
+}
+
+enum dr_code dr_conflicts_read(const char *data_dir, int64_t op_id, json_t **out,
+                               struct dr_err *err)
+{
+    char path[PATH_MAX];
+    int fd = -1;
+    size_t bytes = 0;
+    *out = NULL;
+    if (access(path_of(data_dir, op_id, file_name, path), F_OK) != 0 && errno == ENOENT) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    char *head = dr_calloc(HEAD_BYTES + 1, 1);
+    rc = head == NULL ? dr_fail_nomem(err)
+                      : dr_file_read_at(fd, path, 0, head, HEAD_BYTES, &bytes, err);
+    if (rc == DR_OK && bytes > 0) {
+        *out = json_pack("{s:o, s:o}", "path", dr_show_text_json(path), "first", parse_lines(head));
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_free(head);
+    (void)close(fd);
+    return rc;
+}
+
+static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)
+{
+    const char *table = "";
+    const char *reason = "";
+    json_t *key = NULL;
+    if (json_unpack(json_array_get(lines, row), "{s:s, s:o, s:s}", "table", &table, "key", &key,
+                    "reason", &reason) == 0) {
+        dr_str_add(&cell[0], table);
+        add_json(&cell[1], key);
+        dr_str_add(&cell[2], reason);
+    }
+    return true;
+}
+
+void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out)
+{
+    static const struct dr_column columns[] = {
+        {.head = "TABLE"}, {.head = "KEY"}, {.head = "NOT PUT BACK BECAUSE"}};
+    json_t *first = json_object_get(list, "first");
+    size_t count = json_array_size(first);
+    dr_print_columns(columns, sizeof columns / sizeof columns[0],
+                     count < rows_max ? count : rows_max, fill_row, first, out);
+    dr_str_addf(out, "all conflicts are listed in %s\n",
+                json_string_value(json_object_get(list, "path")));
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The list of rows that a rollback could not put back: DIR/archive/op-N/conflicts.jsonl, with one
+ * {"table", "key", "reason"} on each line. It holds keys, so it expires with the archive.
+ * One writer for each operation, and any readers. Blocks. */
+#ifndef DR_ENGINE_OPERATION_CONFLICTS_H
+#define DR_ENGINE_OPERATION_CONFLICTS_H
+
+#include "base/json.h"
+#include "base/str.h"
+
+enum { DR_CONFLICTS_SHOWN_MAX = 100 };
+
+/* Appends a line. Takes over `key`, an object of columns and values; NULL means out of memory. */
+void dr_conflicts_add(struct dr_str *lines, const char *table, json_t *key, const char *reason);
+/* Replaces everything from byte `offset` on. Durable. Creates no empty file. */
+DR_MUST enum dr_code dr_conflicts_write(const char *data_dir, int64_t op_id, uint64_t offset,
+                                        const struct dr_str *lines, struct dr_err *err);
+/* {"path", "first": [at most DR_CONFLICTS_SHOWN_MAX]}, or NULL if there is no list. Release it with
+ * json_decref. */
+DR_MUST enum dr_code dr_conflicts_read(const char *data_dir, int64_t op_id, json_t **out,
+                                       struct dr_err *err);
+/* The result of dr_conflicts_read, for a terminal. */
+void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out);
+
+#endif

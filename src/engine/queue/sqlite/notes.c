@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sentences that steps leave for their operation's report. Any thread. */
+#include "engine/queue/sqlite/queue_private.h"
+
+struct note_work {
+    int64_t op_id;
+    const char *text;
+};
+
+static enum dr_code run_note(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] = "INSERT OR IGNORE INTO notes(op_id, text) VALUES(?,?)";
+    const struct note_work *w = job->arg;
+    return dr_q_run(&q->w, err, sql, "is", w->op_id, w->text);
+}
+
+enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, const char *text, bool *has_out,
+                               struct dr_err *err)
+{
+    static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND text=?";
+    int64_t found = 0;
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_int(&q->r, &found, 0, err, sql, "is", op_id, text);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    *has_out = found != 0;
+    return rc;
+}
+
+enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, const char *text, struct dr_err *err)
+{
+    struct note_work w = {.op_id = op_id, .text = text};
+    bool is_there = false;
+    enum dr_code rc = dr_queue_has_note(q, op_id, text, &is_there, err);
+    return rc != DR_OK || is_there ? rc : dr_q_commit(q, run_note, &w, err);
+}
+
+enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list, struct dr_err *err)
+{
+    static const char sql[] = "SELECT text FROM notes WHERE op_id=? ORDER BY id DESC LIMIT 100";
+    sqlite3_stmt *st = NULL;
+    bool has_row = true;
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
+    while (rc == DR_OK && has_row) {
+        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+        if (rc == DR_OK && has_row &&
+            json_array_append_new(list, json_string(dr_sql_text(st, 0))) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    (void)sqlite3_reset(st);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc;
+}
