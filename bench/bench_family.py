@@ -6,6 +6,9 @@ Usage: bench_family.py BUILD DIR [USERS] [mariadb|postgres|sqlite ...]
 Each contestant gets a fresh copy. Commits are durable. drover's time includes its plan, archive and verification."""
 import os
 import pathlib
+import re
+import statistics
+import subprocess
 import sys
 import tempfile
 import time
@@ -33,13 +36,28 @@ def level_by_level(site: Any) -> None:
         site.sql(f"DELETE FROM users WHERE id IN ({keys['users']})")
 
 
-def drover(site: Any) -> None:
-    site.purge("--table", "users", "--where", "has_left = 1", "--with-children")
+def drover(site: Any) -> str:
+    """Returns its batch times and peak memory. The memory is sampled, since a child's rusage includes Python's."""
+    peak_kb = 0
+    with tempfile.TemporaryFile("w+") as log:
+        process = subprocess.Popen(
+            [site.program, "--data", site.data, "--log-level", "debug", "sql", "purge", "--url", site.url, "--yes",
+             "--table", "users", "--where", "has_left = 1", "--with-children"], stdout=log, stderr=log)
+        while process.poll() is None:
+            for kb in re.findall(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text()):
+                peak_kb = int(kb)
+            time.sleep(0.02)
+        log.seek(0)
+        text = log.read()
+    assert process.returncode == 0, text[-2000:]
+    ms = [float(ms) for ms in re.findall(r"batch .* items=[1-9]\d* ms=([\d.]+)", text)]
+    return f"; batches: median {statistics.median(ms):.0f} ms, max {max(ms):.0f} ms; peak memory {peak_kb // 1024} MiB"
 
 
 def measure(site: Any, users: int) -> None:
     limit = 0.0
-    for contestant in (cascade, level_by_level, drover):
+    contestants: tuple[Any, ...] = (cascade, level_by_level, drover)
+    for contestant in contestants:
         site.reset()
         create_shop(site, 2 * users)
         site.sql({"mariadb": "ANALYZE TABLE " + ",".join(site.tables), "postgres": "VACUUM ANALYZE",
@@ -50,11 +68,11 @@ def measure(site: Any, users: int) -> None:
             print(f"{site.kind:9}{'no purge':32}{application}")
         with Application(site, 2 * users) as application:
             start = time.monotonic()
-            contestant(site)
+            details = contestant(site) or ""
             seconds = time.monotonic() - start
         assert site.numbers("SELECT count(*) FROM payments") == [3 * users]
         limit = limit or seconds
-        print(f"{site.kind:9}{contestant.__name__:15}{seconds:6.2f} s {seconds / limit:5.2f}x  {application}",
+        print(f"{site.kind:9}{contestant.__name__:15}{seconds:6.2f} s {seconds / limit:5.2f}x  {application}{details}",
               flush=True)
         if site.kind == "sqlite":
             site.sql("PRAGMA foreign_keys = OFF")

@@ -2,10 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The purge with children on one database: cases.py PROGRAM mariadb|postgres|sqlite [--long] [PART_OF_NAME...]
 
---long prints the trees, and kills at the queue's fault points too."""
+--long prints the trees, uses smaller batches, and kills at the queue's fault points too."""
 import json
 import os
 import pathlib
+import re
 import socket
 import sys
 import tempfile
@@ -21,7 +22,7 @@ IS_LONG = "--long" in sys.argv
 LEFT = ["--table", "users", "--where", "has_left = 1", "--with-children"]
 GO_ON = ["run", "1", "--yes"]
 ROLLBACK = ["rollback", "1", "--yes"]
-KILLED, USAGE, REFUSED, INPUT, EARLY, BLOCKED, NOT_FOUND = -9, 2, 3, 4, 8, 9, 11
+KILLED, USAGE, REFUSED, INPUT, DENIED, EARLY, BLOCKED, NOT_FOUND = -9, 2, 3, 4, 5, 8, 9, 11
 
 
 def same(found, wanted):
@@ -69,7 +70,7 @@ def test_schemas_end_as_after_plain_sql_and_come_back(site):
             if line["action"] == "delete" and line["rows"]:
                 planned[line["table"]] += line["rows"]
         same(planned, schema.deleted)
-        site.purge(*schema.options, "--batch-max", str(batch))
+        site.purge(*schema.options, "--batch-max", str(batch if IS_LONG or name == "cycle" else 3 * batch))
         check_purged(site, schema)
         roll_back(site, schema.before)
 
@@ -111,7 +112,7 @@ def test_a_row_written_again_after_a_crash_costs_no_others(site):
 def server_test_a_lost_commit_is_counted_once(site):
     schema = Schema("cycle").load(site)
     proxy = TcpProxy(site.server.port)
-    url = site.url.replace(f":{site.server.port}/", f":{proxy.port}/")
+    url = site.url_through(proxy)
     rules = [Rule("cut_after", rb"(?<!AUTO)COMMIT(?!T)") for _ in range(2)]
     proxy.set(rules[0])
     site.drover("sql", "purge", "--url", url, "--yes", *schema.options)
@@ -144,6 +145,22 @@ def test_odd_values_rings_and_large_families_come_back(site):
     roll_back(site, before)
 
 
+def server_test_odd_keys_names_and_operators(site):
+    if site.kind == "postgres":
+        site.sql("CREATE TYPE size AS ENUM ('2', '1')")
+        table, size, doc, where = '"a.b?"', "size", "jsonb", "doc ? '_x'"
+    else:
+        table, size, doc, where = "`a.b?`", "enum('2', '1')", "text", r"doc LIKE '%\_x%'"
+    site.sql(f"CREATE TABLE {table} (s {size}, b bit(2), doc {doc}, PRIMARY KEY (s, b));"
+             f"CREATE TABLE log (n int, s {size}, b bit(2), FOREIGN KEY (s, b) REFERENCES {table} (s, b));"
+             f"""INSERT INTO {table} VALUES ('1', b'01', '["_x"]'), ('2', b'01', '["ax"]'), ('2', b'10', '["_x"]');"""
+             "INSERT INTO log VALUES (1, '1', b'01'), (2, '2', b'01'), (3, '2', b'10')")
+    before = site.content()
+    site.purge("--table", "a.b?", "--where", where, "--with-children")
+    same(site.numbers("SELECT n FROM log"), [2])
+    roll_back(site, before)
+
+
 def test_kept_and_referenced_rows_stay_whole(site):
     create_shop(site, 8)
     site.sql("CREATE TABLE invoices (o int REFERENCES orders (id)); INSERT INTO invoices VALUES (3)")
@@ -166,10 +183,16 @@ def test_a_new_user_does_not_inherit_in_a_rollback(site):
     site.purge(*LEFT, "--batch-max", "8")
     site.insert("users", [(1, 0, "somebody else"), (50, 0, note)])
     site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT="family.committed@8=kill")
+    site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT="family.changed=kill")
     site.drover(*ROLLBACK)
     same(site.numbers("SELECT DISTINCT parent FROM orders"), [2, 4, 5, 6])
     report = site.report()
     same((report["put_back"], report["conflicts"]), (20, 40))
+    listed = report["conflict_list"]["first"]
+    same(len({json.dumps(line) for line in listed}), 40)
+    same(list(map(json.loads, pathlib.Path(report["conflict_list"]["path"]).read_text().splitlines())), listed)
+    same(sorted(line["key"]["id"] for line in listed if line["table"] == "users"), [1, 3])
+    assert '{"id":3}' in site.drover("report", "1")
 
 
 def server_test_a_ring_with_a_conflict_does_not_cost_the_others(site):
@@ -233,7 +256,7 @@ def mariadb_test_no_child_slips_in_by_a_unique_index(site):
     proxy = TcpProxy(site.server.port)
     rule = Rule("delay", rb'DELETE FROM "drover"."users"')
     proxy.set(rule)
-    url = site.url.replace(f":{site.server.port}/", f":{proxy.port}/")
+    url = site.url_through(proxy)
     purge = site.start("sql", "purge", "--url", url, "--yes", *LEFT)
     try:
         wait_for(lambda: rule.seen or purge.poll() is not None)
@@ -244,6 +267,95 @@ def mariadb_test_no_child_slips_in_by_a_unique_index(site):
     finally:
         site.finish(purge)
         proxy.close()
+
+
+def mariadb_test_hidden_foreign_keys_never_cascade(site):
+    create_shop(site, 4)
+    site.as_root("CREATE DATABASE `se-cret`; CREATE TABLE `se-cret`.a (o int REFERENCES drover.orders (id));"
+                 "CREATE TABLE `se-cret`.b (i int REFERENCES drover.items (id) ON DELETE CASCADE);"
+                 "INSERT INTO `se-cret`.a VALUES (1); INSERT INTO `se-cret`.b VALUES (1)")
+    before = site.content()
+    try:
+        assert "se-cret.b" in site.purge(*LEFT, code=DENIED)
+        site.as_root("REVOKE PROCESS ON *.* FROM drover")
+        assert "PROCESS" in site.purge(*LEFT, "--dry-run")
+        site.purge(*LEFT, code=BLOCKED)
+        same(site.content(), before)
+        site.as_root("DROP TABLE `se-cret`.a")
+        site.forget()
+        site.purge(*LEFT)
+        same((site.numbers("SELECT id FROM users"), len(site.as_root("SELECT i FROM `se-cret`.b"))), ([2, 4], 1))
+        roll_back(site, before)
+    finally:
+        site.as_root("DROP DATABASE `se-cret`; GRANT PROCESS ON *.* TO drover")
+
+
+def mariadb_test_hidden_columns_and_ignored_indexes_are_named(site):
+    create_shop(site, 4)
+    site.sql("ALTER TABLE items ALTER INDEX parent IGNORED")
+    tree = json.loads(site.purge(*LEFT, "--dry-run", "--json"))["layout"]["tree"]
+    site.sql(*(line["advice"] for line in tree if "advice" in line))
+    site.as_root("CREATE DATABASE crm; CREATE TABLE crm.cards (u int, number int);"
+                 "GRANT DELETE, SELECT (u) ON crm.cards TO drover")
+    assert "crm.cards" in site.purge(*LEFT, "--relation", "crm.cards.u=users", code=DENIED)
+    site.sql("CREATE UNIQUE INDEX note ON users (note); CREATE TABLE posts (note varchar(40) REFERENCES users (note));"
+             "ALTER TABLE users ALTER INDEX note IGNORED")
+    site.purge(*LEFT, code=REFUSED)
+
+
+def server_test_a_foreign_key_added_between_batches_costs_no_row(site):
+    """The key is added after the worker has read the catalog, just before it begins its transaction."""
+    create_shop(site, 4)
+
+    class Migrating(TcpProxy):
+        def choose(self, data):
+            if re.search(rb"SET (innodb_lock_wait_timeout = 1|lock_timeout = 500)\b", data) and "x" not in site.tables:
+                site.sql("CREATE TABLE x (i int REFERENCES items (id) ON DELETE CASCADE); INSERT INTO x VALUES (1)")
+    proxy = Migrating(site.server.port)
+    errors = site.drover("sql", "purge", "--url", site.url_through(proxy), "--yes", *LEFT, code=BLOCKED)
+    proxy.close()
+    assert "will be retried" in errors  # noticed by the batch, not by reading the catalog
+    same((site.numbers("SELECT i FROM x"), site.numbers("SELECT id FROM users")), ([1], [1, 2, 3, 4]))
+
+
+def server_test_links_cross_schemas_but_not_tenants(site):
+    if site.kind == "mariadb":
+        site.as_root("GRANT ALL ON billing.* TO drover")
+    site.sql("CREATE SCHEMA billing; CREATE TABLE users (id int PRIMARY KEY, account int);"
+             "CREATE TABLE billing.users (id int PRIMARY KEY, account int, "
+             f"u int REFERENCES {site.database}.users (id));"
+             "CREATE TABLE cards (b int REFERENCES billing.users (id) ON DELETE CASCADE);"
+             "CREATE TABLE billing.log (b int); INSERT INTO users VALUES (1, 42), (2, 42), (3, 0);"
+             "INSERT INTO billing.users VALUES (4, 42, 1), (5, 0, 2), (6, 0, 3);"
+             "INSERT INTO cards VALUES (4), (5); INSERT INTO billing.log VALUES (4), (6)")
+    before = site.content()
+    site.drover("tenant", "drop", "--store", site.url, "--database", site.database, "--yes",
+                "--tenant-column", "account=42", "--relation", "billing.log.b=billing.users")
+    same([site.numbers(f"SELECT * FROM {t}") for t in site.tables], [[2, 3], [5, 6], [5], [6]])
+    roll_back(site, before)
+    site.sql("DROP TABLE cards, billing.users")
+
+
+def test_late_orphans_go_at_every_level_and_no_new_row_inherits_them(site):
+    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); CREATE TABLE orders (id int PRIMARY KEY, u int);"
+             "CREATE TABLE items (id int PRIMARY KEY, o int); CREATE TABLE tags (i int); CREATE TABLE claims (i int);"
+             "INSERT INTO users VALUES (1, 1), (2, 0);"
+             "INSERT INTO orders VALUES (1, 1), (2, 2), (3, 1), (4, 1), (5, 1)")
+    relations = [f"--relation={r}" for r in ("orders.u=users", "items.o=orders", "tags.i=items", "claims.i=items")]
+    site.purge(*LEFT, *relations, "--keep", "claims", "--batch-max", "5", "--drift", "1000", code=KILLED,
+               DROVER_FAULT="family.committed=kill")
+    site.insert("items", [(1, 1), (2, 2), (3, 3), (4, 4), (5, 5), (9, 99)])
+    site.insert("tags", [[1]] * 7)  # more than a batch
+    site.sql("INSERT INTO orders VALUES (3, 2); INSERT INTO claims VALUES (4)")
+    site.drover(*GO_ON, code=KILLED, DROVER_FAULT="family.committed@2=kill")
+    site.drover(*GO_ON)
+    same((site.numbers("SELECT id FROM items"), site.numbers("SELECT i FROM tags")), ([2, 3, 4, 9], []))
+    assert dict(deleted=14, orphans=1, verified=False).items() <= site.report()["certificate"].items()
+    site.sql("INSERT INTO orders VALUES (5, 2)")
+    site.drover(*ROLLBACK)
+    same((site.numbers("SELECT id FROM items"), site.numbers("SELECT i FROM tags")), ([1, 2, 3, 4, 9], [1] * 7))
+    same([(line["table"], line["key"]["id"]) for line in site.report()["conflict_list"]["first"]],
+         [("items", 5), ("orders", 3), ("orders", 5)])
 
 
 def test_changed_definitions_are_noticed(site):
@@ -318,6 +430,10 @@ def sqlite_test_guards(site):
     site.purge(*LEFT, "--relation", "items.nothing=users", code=NOT_FOUND)
     site.purge(*LEFT[:-1], "--keep", "orders", code=USAGE)
     site.purge("--table", "users", "--where", "id > 0", "--with-children", code=REFUSED)
+    site.sql("CREATE TABLE desks (id int PRIMARY KEY, u int UNIQUE REFERENCES users ON DELETE SET NULL);"
+             "CREATE TABLE chairs (u int REFERENCES desks (u) ON UPDATE CASCADE)")
+    site.purge(*LEFT, code=REFUSED)
+    site.sql("DROP TABLE chairs")
     pathlib.Path(site.data, "drover.json").write_text('{"protect": ["items"]}')
     site.purge(*LEFT, code=REFUSED)
     site.forget()

@@ -2,7 +2,8 @@
 """Loads a file of schemas/ with random rows, and works out what its purge must leave.
 
 A file has the tables, lines "-- purge: OPTIONS", and the same deletion in plain SQL, which runs on a copy in SQLite.
-The schemas are abridged models of their applications' keys, not copies of any release. Dates are plain numbers."""
+Each file names the source of its tables, keys and ON DELETE rules. Most other tables and columns are left out,
+types are simplified, and dates are plain numbers."""
 import pathlib
 import random
 import re
@@ -49,7 +50,7 @@ class Schema:
         columns = self.copy.execute(f"PRAGMA table_info({table})").fetchall()
         for number in range(1, ROWS + 1):
             row = {name: self.value(number, *facts) for _, name, *facts in columns}
-            for own, parent, theirs, _ in self.keys(table):
+            for own, parent, theirs, _ in sorted(self.keys(table), key=lambda key: len(key[0])):  # the widest wins
                 if "," in own:
                     parents = self.copy.execute(f"SELECT {theirs} FROM {parent}").fetchall()
                     row.update(zip(own.split(","), self.random.choice(parents)))
@@ -58,9 +59,11 @@ class Schema:
     def load(self, site):
         """Servers get their foreign keys last, because of cycles."""
         for table, definition in self.tables.items():
+            definition = definition.replace('"', "`") if site.kind == "mariadb" else definition
             site.sql(definition if site.kind == "sqlite" else FOREIGN_KEY.sub("", definition))
             site.insert(table, self.before[table])
         for table in self.tables if site.kind != "sqlite" else ():
-            for own, parent, theirs, rule in self.keys(table):
-                site.sql(f"ALTER TABLE {table} ADD FOREIGN KEY ({own}) REFERENCES {parent} ({theirs}) ON DELETE {rule}")
+            keys = ["ADD FOREIGN KEY (%s) REFERENCES %s (%s) ON DELETE %s" % key for key in self.keys(table)]
+            if keys:
+                site.sql(f"ALTER TABLE {table} {', '.join(keys)}")
         return self

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A database of any of the three kinds, a shop of six tables in it, and an application that uses the shop."""
 import collections
+import contextlib
 import json
 import os
 import pathlib
@@ -37,6 +38,14 @@ class Site:
             return Sqlite(f"{self.folder}/app.db", 300)
         client = MariaDb if self.kind == "mariadb" else Postgres
         return client(self.server.port, "drover", "drover", self.server.password, 900)
+
+    def as_root(self, text):
+        """MariaDB only."""
+        with contextlib.closing(MariaDb(self.server.port, "drover", "root", self.server.password, 900)) as root:
+            return [root.query(statement) for statement in text.split(";")][-1]
+
+    def url_through(self, proxy):
+        return self.url.replace(f":{self.server.port}/", f":{proxy.port}/")
 
     def close(self):
         self.db.close()

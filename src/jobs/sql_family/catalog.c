@@ -47,6 +47,15 @@ bool fam_columns_have(const struct fam_columns *list, const struct fam_column *c
     return false;
 }
 
+bool fam_columns_start_with(const struct fam_columns *list, const struct fam_columns *start)
+{
+    size_t i = 0;
+    while (i < start->count && i < list->count && list->at[i] == start->at[i]) {
+        i++;
+    }
+    return i == start->count;
+}
+
 void fam_columns_add(struct fam_db *db, struct fam_columns *list, struct fam_column *c)
 {
     if (c != NULL && fam_have(db, DR_ARRAY_GROW_IN(db->arena, list->at, list->count, list->room))) {
@@ -55,8 +64,8 @@ void fam_columns_add(struct fam_db *db, struct fam_columns *list, struct fam_col
     }
 }
 
-static struct fam_column *find_column(const struct fam_db *db, const struct fam_table *t,
-                                      const char *name)
+struct fam_column *fam_column_find(const struct fam_db *db, const struct fam_table *t,
+                                   const char *name)
 {
     for (size_t i = 0; i < t->all.count; i++) {
         const char *own = t->all.at[i]->name;
@@ -69,7 +78,7 @@ static struct fam_column *find_column(const struct fam_db *db, const struct fam_
 
 struct fam_column *fam_column_need(struct fam_db *db, const struct fam_table *t, const char *name)
 {
-    struct fam_column *c = find_column(db, t, name);
+    struct fam_column *c = fam_column_find(db, t, name);
     if (c == NULL) {
         fam_fail(db, DR_NOT_FOUND, "%s has no column %s", t->shown, name);
     }
@@ -107,7 +116,7 @@ static size_t read_index(struct fam_db *db, struct fam_table *t, const struct fa
     bool is_plain = true;
     index->name = fam_cell(&rows->at[i][INDEX_NAME]);
     for (; i < rows->count && strcmp(fam_cell(&rows->at[i][INDEX_NAME]), index->name) == 0; i++) {
-        struct fam_column *c = find_column(db, t, fam_cell(&rows->at[i][INDEX_COLUMN]));
+        struct fam_column *c = fam_column_find(db, t, fam_cell(&rows->at[i][INDEX_COLUMN]));
         is_plain = is_plain && c != NULL;
         is_key = is_key && is_plain && !c->is_nullable;
         if (is_plain) {
@@ -141,7 +150,7 @@ uint64_t fam_table_stamp(struct fam_db *db, const struct fam_table *t)
     return rows.count == 0 ? 0 : (uint64_t)rows.at[0]->i;
 }
 
-static struct fam_table *find_known(const struct fam_model *m, const char *schema, const char *name)
+struct fam_table *fam_table_known(const struct fam_model *m, const char *schema, const char *name)
 {
     for (size_t i = 0; i < m->table_count; i++) {
         if (strcmp(m->table[i]->name, name) == 0 && strcmp(m->table[i]->schema, schema) == 0) {
@@ -160,7 +169,7 @@ static struct fam_table *read_table(struct fam_model *m, const char *schema, con
     }
     const struct dr_value *v = rows.at[0];
     name = fam_cell(&v[TABLE_NAME]); /* the catalog's spelling */
-    struct fam_table *t = find_known(m, schema, name);
+    struct fam_table *t = fam_table_known(m, schema, name);
     if (t != NULL) {
         return t;
     }
@@ -188,7 +197,7 @@ static struct fam_table *read_table(struct fam_model *m, const char *schema, con
 
 struct fam_table *fam_table_find(struct fam_model *m, const char *schema, const char *name)
 {
-    struct fam_table *t = find_known(m, schema, name);
+    struct fam_table *t = fam_table_known(m, schema, name);
     if (t == NULL) {
         struct dr_arena *scratch = m->db->arena;
         m->db->arena = m->arena;

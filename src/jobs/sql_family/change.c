@@ -11,6 +11,7 @@ struct recording {
     struct fam_run *run;
     const struct fam_table *table;
     const struct fam_columns *columns;
+    bool is_stored; /* the rows become items of the frame */
 };
 
 static void record(void *arg, const struct dr_value *value, uint32_t count)
@@ -23,7 +24,7 @@ static void record(void *arg, const struct dr_value *value, uint32_t count)
         return;
     }
     fam_journal_note(r, what->table, what->columns, value);
-    if (!r->with_archive) {
+    if (!what->is_stored) {
         return;
     }
     dr_str_clear(&r->encoded);
@@ -54,14 +55,17 @@ static void add_section(const struct recording *what, uint64_t count, bool is_jo
         dr_json_push(&names, json_string(what->columns->at[i]->name));
     }
     dr_json_push(&r->frame.sections,
-                 json_pack("{s:s, s:s, s:s, s:o, s:I, s:b, s:O*}", "schema", t->schema, "table",
-                           t->name, "shown", t->shown, "columns", names, "rows", (json_int_t)count,
-                           "joined", is_joined, "reset", reset));
+                 json_pack("{s:s, s:s, s:s, s:o, s:I, s:b, s:b, s:O*}", "schema", t->schema,
+                           "table", t->name, "shown", t->shown, "columns", names, "rows",
+                           (json_int_t)count, "stored", what->is_stored, "joined", is_joined,
+                           "reset", reset));
 }
 
+/* Without an archive, only the handles that the search for orphans needs are stored. */
 static struct recording recording_of(struct fam_run *r, const struct fam_table *t)
 {
-    return (struct recording){r, t, r->with_archive || t->key.count == 0 ? &t->all : &t->key};
+    return (struct recording){r, t, r->with_archive || t->key.count == 0 ? &t->all : &t->handle,
+                              r->with_archive || fam_may_get_orphans(r, t)};
 }
 
 static uint64_t record_where(struct recording *what, const char *condition)
@@ -71,22 +75,62 @@ static uint64_t record_where(struct recording *what, const char *condition)
                      what->table->quoted, condition, db->sql->lock);
 }
 
+/* Switches MariaDB's foreign keys off for a DELETE, so that nothing can cascade past the archive.
+ * Returns whether it did. A hidden key must still be able to forbid the DELETE, so if there may be
+ * one, the statement is first tried with the keys on and taken back. */
+static bool prevent_cascades(struct fam_run *r, const struct fam_table *t, const char *condition)
+{
+    struct fam_db *db = &r->db;
+    if (t->has_row_triggers || (r->model->may_miss_links ? !r->with_archive : t->links == NULL)) {
+        return false;
+    }
+    if (r->model->may_miss_links) {
+        fam_exec(db, "SAVEPOINT trial");
+        fam_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition);
+        fam_exec(db, "ROLLBACK TO SAVEPOINT trial");
+    }
+    fam_set(db, db->sql->checks_off);
+    return true;
+}
+
+static void delete_recorded(struct fam_db *db, const struct fam_table *t, const char *condition,
+                            uint64_t count)
+{
+    if (count > 0 && fam_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition) != count) {
+        fam_fail(db, DR_BUSY, "rows of %s changed while they were being archived", t->shown);
+    }
+}
+
 uint64_t fam_delete_where(struct fam_run *r, const struct fam_table *t, const char *condition)
 {
     struct fam_db *db = &r->db;
     struct recording what = recording_of(r, t);
     uint64_t count = 0;
+    bool is_unchecked = prevent_cascades(r, t, condition);
     if (db->has_returning) {
         count = fam_query(db, record, &what, "DELETE FROM %s WHERE %s RETURNING %s", t->quoted,
                           condition, what.columns->text);
     } else {
         count = record_where(&what, condition);
-        if (fam_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition) != count) {
-            fam_fail(db, DR_BUSY, "rows of %s changed while they were being archived", t->shown);
-        }
+        delete_recorded(db, t, condition, count);
     }
+    fam_set(db, is_unchecked ? db->sql->checks_on : NULL);
     add_section(&what, count, false, NULL);
     return count;
+}
+
+bool fam_delete_if_few(struct fam_run *r, const struct fam_table *t, const char *condition,
+                       uint64_t rows_max)
+{
+    struct recording what = recording_of(r, t);
+    uint64_t count =
+        record_where(&what, fam_text(&r->db, "%s LIMIT %" PRIu64, condition, rows_max + 1));
+    if (count > rows_max) {
+        return false;
+    }
+    delete_recorded(&r->db, t, condition, count);
+    add_section(&what, count, false, NULL);
+    return true;
 }
 
 /* PostgreSQL checks foreign keys at the end of a statement, so it gets one statement. MariaDB
@@ -170,7 +214,7 @@ bool fam_reset(struct fam_run *r, const struct fam_link *l, const char *conditio
     struct fam_db *db = &r->db;
     const struct fam_table *t = l->child;
     struct fam_columns columns = {0};
-    struct recording what = {r, t, &columns};
+    struct recording what = {r, t, &columns, r->with_archive};
     struct fam_rows rows = {.table = l->child};
     for (size_t i = 0; i < t->key.count; i++) { /* the key comes first, as in a handle */
         t->key.at[i]->slot = i;

@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/backoff.h"
 
 enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL = 80001 };
+enum { UNSHARED_TURN_MS = 150, WAKE_UP_MS = 2 };
 
 static void open_server(struct fam_db *db, const char *url)
 {
@@ -40,6 +42,8 @@ void fam_db_open(struct fam_db *db, const char *url)
     }
     db->rc = dr_sqlfile_open(url + strlen(file), &db->file, &db->err);
     fam_set(db, "PRAGMA cache_size = -32000");
+    fam_set(db, "PRAGMA wal_autocheckpoint = 0"); /* see let_writers_in */
+    db->data_version = fam_number(db, "PRAGMA data_version");
 }
 
 void fam_db_close(struct fam_db *db)
@@ -230,10 +234,40 @@ void fam_leave_zone(struct fam_db *db, const char *zone)
     fam_enter_zone(db, zone == NULL ? NULL : db->sql->utc);
 }
 
+/* How long SQLite's default busy handler sleeps once it has waited for `waited_ms`. */
+static dr_mono_ms busy_sleep_ms(dr_mono_ms waited_ms)
+{
+    static const dr_mono_ms sleeps[] = {1, 2, 5, 10, 15, 20, 25, 25, 25, 50, 50, 100};
+    size_t i = 0;
+    while (i + 1 < sizeof sleeps / sizeof sleeps[0] && waited_ms >= sleeps[i]) {
+        waited_ms -= sleeps[i++];
+    }
+    return sleeps[i];
+}
+
+/* SQLite has no queue for writers: they sleep and try again. So the lock stays free until each that
+ * waited for it has woken up once. While nobody else has written, that is done only now and then.
+ * The checkpoint needs no write lock, so it runs during the pause. */
+static void let_writers_in(struct fam_db *db)
+{
+    dr_mono_ms held_ms = db->unlocked_at - db->locked_at;
+    if (db->locked_at == 0 ||
+        (held_ms < UNSHARED_TURN_MS && fam_number(db, "PRAGMA data_version") == db->data_version)) {
+        return;
+    }
+    dr_mono_ms until = db->unlocked_at + busy_sleep_ms(held_ms) + WAKE_UP_MS;
+    fam_set(db, "PRAGMA wal_checkpoint(PASSIVE)");
+    dr_mono_ms now = dr_mono_now();
+    (void)dr_wait_ms(now < until ? (uint64_t)(until - now) : 0, NULL, NULL);
+    db->locked_at = 0;
+}
+
 void fam_begin(struct fam_db *db)
 {
     if (db->file != NULL) {
+        let_writers_in(db);
         fam_exec(db, "BEGIN IMMEDIATE");
+        db->locked_at = db->locked_at == 0 ? dr_mono_now() : db->locked_at;
     } else if (fam_ok(db)) {
         db->rc = dr_sqldb_begin(db->server, &db->err);
     }
@@ -243,6 +277,7 @@ void fam_commit(struct fam_db *db)
 {
     if (db->file != NULL) {
         fam_exec(db, "COMMIT");
+        db->unlocked_at = dr_mono_now();
     } else if (fam_ok(db)) {
         db->rc = dr_sqldb_commit(db->server, &db->err);
     }
@@ -252,6 +287,7 @@ void fam_rollback(struct fam_db *db)
 {
     if (db->file != NULL) {
         dr_sqlfile_rollback(db->file);
+        db->unlocked_at = dr_mono_now();
     } else {
         dr_sqldb_rollback(db->server);
     }

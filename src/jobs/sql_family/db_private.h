@@ -6,6 +6,7 @@
 #ifndef DR_JOBS_SQL_FAMILY_DB_PRIVATE_H
 #define DR_JOBS_SQL_FAMILY_DB_PRIVATE_H
 
+#include "base/clock.h"
 #include "store/sqlfile.h"
 
 enum fam_engine { FAM_MARIADB, FAM_POSTGRES, FAM_SQLITE };
@@ -14,14 +15,16 @@ struct fam_dialect {
     enum fam_engine engine;
     /* Queries of the catalog; catalog.c and model.c name their columns. */
     const char *links, *table, *columns, *indexes, *tenants;
-    const char *stamp;       /* a number that changes when a table gets a column */
-    const char *temp_schema; /* NULL: the job's database */
+    const char *stamp;                    /* a number that changes when a table gets a column */
+    const char *quick_plans, *full_plans; /* these queries take longer to plan than to run */
+    const char *temp_schema;              /* NULL: the job's database */
     const char *lock;
     const char *same; /* equality that holds for two NULLs */
     const char *insert, *values;
     const char *tuples_open, *tuples_close;
     const char *set_zone, *utc;
     const char *brief_wait, *long_wait; /* statements that set how long a lock is waited for */
+    const char *use_indexes; /* for the rest of the transaction, however long a list of keys is */
     const char *checks_off, *checks_on; /* of foreign keys */
 };
 
@@ -33,6 +36,9 @@ struct fam_db {
     struct dr_arena *arena; /* of fam_alloc and fam_text; reset for each batch */
     struct dr_value *param; /* of the next statement */
     size_t param_count, param_room;
+    /* SQLite: since when other writers have had no turn, and when the write lock was released */
+    dr_mono_ms locked_at, unlocked_at;
+    uint64_t data_version; /* when the file was opened */
     enum dr_code rc;
     struct dr_err err;
 };
@@ -79,6 +85,7 @@ void fam_set(struct fam_db *db, const char *statement);
 /* Statements between these two run in `zone` (NULL: UTC, like all others). */
 void fam_enter_zone(struct fam_db *db, const char *zone);
 void fam_leave_zone(struct fam_db *db, const char *zone);
+/* On SQLite this first waits up to 0.1 s, so that other writers get their turn. */
 void fam_begin(struct fam_db *db);
 void fam_commit(struct fam_db *db);
 void fam_rollback(struct fam_db *db); /* also after a failure */

@@ -42,22 +42,13 @@ static struct fam_rows lock_rows(struct fam_run *r, struct fam_table *t, const c
                        fam_text(&r->db, " LIMIT %" PRIu64 "%s", limit, r->db.sql->lock));
 }
 
-static bool starts_with(const struct fam_columns *list, const struct fam_columns *start)
-{
-    size_t i = 0;
-    while (i < start->count && i < list->count && list->at[i] == start->at[i]) {
-        i++;
-    }
-    return i == start->count;
-}
-
 /* InnoDB checks a new child against the parent's index entry, not its row. So a lock on the row
  * keeps children out only if they refer to the primary key. */
 static void lock_index_entries(struct fam_db *db, const struct fam_link *l,
                                const struct fam_rows *parents, struct dr_str *buffer)
 {
     for (const struct fam_index *index = l->parent->indexes; index != NULL; index = index->next) {
-        if (!starts_with(&index->columns, &l->to)) {
+        if (!fam_columns_start_with(&index->columns, &l->to)) {
             continue;
         }
         if (strcmp(index->name, "PRIMARY") == 0) { /* listed first */
@@ -105,8 +96,8 @@ void fam_follow(struct fam_run *r, const struct fam_link *l, const char *conditi
     }
 }
 
-/* Kept tables come first, since they can call it all off. Changes come last, when fewer rows are
- * left to change. */
+/* Kept tables come first, since a kept row cancels the whole family. Changes come last, when fewer
+ * rows are left to change. */
 static void clear_children(struct fam_run *r, const struct fam_rows *groups)
 {
     struct dr_str buffer = {0};
@@ -254,6 +245,12 @@ static bool purge_leaves(struct fam_run *r, const struct fam_table *t, const cha
     uint64_t room = room_of(r);
     if (db->sql->engine == FAM_MARIADB && db->has_returning && room > 0) {
         if (fam_delete_where(r, t, fam_text(db, "%s LIMIT %" PRIu64, condition, room)) == room) {
+            stop(r, FAM_FULL);
+        }
+        return true;
+    }
+    if (db->sql->engine == FAM_SQLITE && !r->is_alone) {
+        if (!fam_delete_if_few(r, t, condition, room)) {
             stop(r, FAM_FULL);
         }
         return true;

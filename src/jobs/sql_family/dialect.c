@@ -49,6 +49,8 @@ static const struct fam_dialect dialects[] = {
         .indexes = postgres_indexes_sql,
         .tenants = postgres_tenants_sql,
         .stamp = postgres_stamp_sql,
+        .quick_plans = "SET join_collapse_limit = 1",
+        .full_plans = "RESET join_collapse_limit",
         .temp_schema = "pg_temp",
         .lock = " FOR UPDATE",
         .same = "IS NOT DISTINCT FROM",
@@ -61,6 +63,7 @@ static const struct fam_dialect dialects[] = {
         /* Both are below the default deadlock_timeout, so that the purge gives way first. */
         .brief_wait = "SET lock_timeout = 50",
         .long_wait = "SET lock_timeout = 500",
+        .use_indexes = "SET LOCAL enable_seqscan = off",
     },
     {
         .engine = FAM_SQLITE,

@@ -3,7 +3,8 @@
  *
  * A batch that does not fit, or meets a lock or a kept row, is rolled back and tried with fewer
  * keys. So only a family that is larger than a batch is ever committed in parts. Locked families
- * are left to a later pass over the keys. */
+ * are left to a later pass over the keys. The last pass is followed by a sweep for orphans, whose
+ * batches work in the same way. */
 #include "jobs/sql_family/run_private.h"
 
 #include "base/json_build.h"
@@ -16,6 +17,7 @@ enum {
     FILL_PERCENT = 85, /* of the budget, since families differ in size */
     PATIENT_PASS = 2,  /* from this pass on, locked chosen rows are waited for */
     TRIES_BEFORE_INSISTING = 3,
+    SWEEP_SAVE_EVERY = 64, /* batches that found nothing */
 };
 
 static uint64_t clamp(uint64_t n, uint64_t max)
@@ -67,27 +69,7 @@ static struct fam_rows lock_roots(struct fam_run *r, const struct fam_rows *keys
     if (is_skipping && locked.count < keys->count && fam_keys_matching(r, keys) > locked.count) {
         r->state.needs_pass = true;
     }
-    fam_set(db, is_insisting(r) ? NULL : db->sql->brief_wait);
     return locked;
-}
-
-/* Later passes take the children that were written after their parent had gone. */
-static void sweep_orphans(struct fam_run *r, const struct fam_rows *keys)
-{
-    struct fam_rows gone = {0};
-    for (const struct fam_link *l = keys->table->links; l != NULL; l = l->next) {
-        if (!fam_allows_orphans(r, l)) {
-            continue;
-        }
-        if (r->state.pass == 0) {
-            r->state.needs_pass = true;
-            return;
-        }
-        if (gone.table == NULL) {
-            gone = fam_keys_gone(r, keys);
-        }
-        fam_follow(r, l, fam_orphans_of(r, l, &gone));
-    }
 }
 
 static void erase_families(struct fam_run *r, const struct fam_rows *keys)
@@ -98,8 +80,25 @@ static void erase_families(struct fam_run *r, const struct fam_rows *keys)
         fam_purge_where(r, keys->table, keys->table->seed);
         return;
     }
-    fam_purge_rows(r, lock_roots(r, keys));
-    sweep_orphans(r, keys);
+    struct fam_rows locked = {0};
+    if (!r->state.is_sweeping) {
+        locked = lock_roots(r, keys);
+    }
+    fam_set(&r->db, is_insisting(r) ? NULL : r->db.sql->brief_wait);
+    fam_set(&r->db, r->db.sql->use_indexes);
+    fam_purge_rows(r, locked);
+    if (locked.count < keys->count) { /* the application may have deleted a chosen row itself */
+        fam_orphans_erase(r, keys);
+    }
+}
+
+static void advance(struct fam_run *r, size_t count)
+{
+    if (r->state.is_sweeping) {
+        r->state.offset += (json_int_t)count;
+    } else {
+        fam_keys_advance(r, count);
+    }
 }
 
 /* Adds the frame's rows to the state, and returns how many were deleted. */
@@ -123,9 +122,16 @@ static uint64_t count_frame(struct fam_run *r)
 static void commit(struct fam_run *r, size_t roots, struct dr_step_report *report)
 {
     const struct fam_frame *f = &r->frame;
+    /* Checked after the deletes: a foreign key that is added later still has to wait for their
+     * locks. */
+    const char *added = f->rows > 0 ? fam_references_unknown(r->model) : NULL;
+    if (added != NULL) {
+        fam_fail(&r->db, DR_STALE, "there is a new foreign key %s", added);
+        return;
+    }
     r->state.is_begun = r->stop == FAM_FULL;
     if (!r->state.is_begun) {
-        fam_keys_advance(r, roots);
+        advance(r, roots);
     }
     report->items = count_frame(r);
     report->read = f->rows;
@@ -138,9 +144,10 @@ static void commit(struct fam_run *r, size_t roots, struct dr_step_report *repor
     r->bytes_per_row = bytes_per_row > r->bytes_per_row / 2 ? bytes_per_row : r->bytes_per_row / 2;
 }
 
-static void give_way(struct fam_run *r, size_t roots)
+static void give_way(struct fam_run *r, const struct fam_rows *keys)
 {
     struct fam_db *db = &r->db;
+    size_t roots = keys->count;
     bool is_locked = fam_result(db, NULL) == DR_BUSY;
     fam_rollback(db);
     fam_leave_zone(db, r->model->zone); /* a failure may have left either setting behind */
@@ -154,22 +161,86 @@ static void give_way(struct fam_run *r, size_t roots)
     } else {
         r->state.needs_pass = r->state.needs_pass || is_locked;
         r->state.is_begun = false;
-        fam_keys_advance(r, 1);
+        if (r->state.is_sweeping && !is_locked) {
+            r->state.orphans += (json_int_t)fam_orphans_count(r, keys);
+        }
+        advance(r, 1);
     }
 }
 
+static void erase(struct fam_run *r, const struct fam_rows *keys, struct dr_step_report *report)
+{
+    struct fam_db *db = &r->db;
+    fam_set(db, db->sql->long_wait); /* MariaDB's SKIP LOCKED fails when the timeout is 0 */
+    fam_journal_begin(r);
+    if (keys->count == 0 || !fam_ok(db)) {
+        fam_fail(db, DR_CORRUPT, "the archive does not match the collected keys");
+        return;
+    }
+    erase_families(r, keys);
+    bool is_part = r->stop == FAM_FULL && r->is_alone && r->rows_max > 0;
+    if (fam_ok(db) && (r->stop == FAM_GOING || is_part)) {
+        commit(r, keys->count, report);
+    } else if (fam_ok(db) || (db->rc == DR_BUSY && !r->state.is_begun)) {
+        give_way(r, keys);
+    }
+}
+
+static void save_state(struct fam_run *r)
+{
+    r->unsaved_batches = 0;
+    fam_journal_begin(r);
+    fam_journal_commit(r);
+}
+
+/* Orphans are rare, so they are looked for without a transaction first. */
+static void sweep(struct fam_run *r, uint64_t count_max, struct dr_step_report *report)
+{
+    struct fam_state *s = &r->state;
+    struct fam_rows parents = fam_deleted_parents(r, (uint64_t)s->frame, &s->offset, count_max);
+    if (parents.count == 0) {
+        s->frame++;
+        s->offset = 0;
+    } else if (fam_orphans_count(r, &parents) > 0) {
+        erase(r, &parents, report);
+    } else {
+        advance(r, parents.count);
+        s->is_begun = false;
+        r->rows_per_root = 0;
+        r->roots_max = clamp(2 * r->roots_max, FAM_KEYS_PER_FRAME);
+        if (++r->unsaved_batches == SWEEP_SAVE_EVERY) {
+            save_state(r);
+        }
+    }
+}
+
+static bool needs_sweep(const struct fam_run *r)
+{
+    for (size_t i = 0; i < r->model->order_count; i++) {
+        if (fam_may_get_orphans(r, r->model->order[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Starts the next pass or the sweep. True if neither is needed. */
 static bool end_pass(struct fam_run *r)
 {
     struct fam_state *s = &r->state;
-    if (!s->needs_pass) {
+    if (!s->needs_pass && (s->is_sweeping || !needs_sweep(r))) {
+        if (s->is_sweeping) {
+            save_state(r); /* for the certificate */
+        }
         return true;
     }
+    s->is_sweeping = !s->needs_pass;
     s->needs_pass = false;
-    s->frame = 0;
+    s->frame = s->is_sweeping ? s->first_frame : 0;
+    s->orphans = 0;
     r->rows_per_root = 0;
-    if (++s->pass > PATIENT_PASS) {
-        fam_journal_begin(r);
-        fam_journal_commit(r);
+    if (!s->is_sweeping && ++s->pass > PATIENT_PASS) {
+        save_state(r);
         fam_fail(&r->db, DR_BUSY, "the remaining rows are locked by other transactions");
     }
     return false;
@@ -178,23 +249,15 @@ static bool end_pass(struct fam_run *r)
 bool fam_erase_batch(struct fam_run *r, const struct dr_budget *budget,
                      struct dr_step_report *report)
 {
-    struct fam_db *db = &r->db;
-    if (fam_keys_at_end(r)) {
+    if (r->state.is_sweeping ? (uint64_t)r->state.frame >= r->frame_count : fam_keys_at_end(r)) {
         return end_pass(r);
     }
-    struct fam_rows keys = fam_keys_next(r, size_batch(r, budget));
-    fam_set(db, db->sql->long_wait); /* MariaDB's SKIP LOCKED fails when the timeout is 0 */
-    fam_journal_begin(r);
-    if (keys.count == 0 || !fam_ok(db)) {
-        fam_fail(db, DR_CORRUPT, "the archive does not match the collected keys");
-        return false;
-    }
-    erase_families(r, &keys);
-    bool is_part = r->stop == FAM_FULL && r->is_alone && r->rows_max > 0;
-    if (fam_ok(db) && (r->stop == FAM_GOING || is_part)) {
-        commit(r, keys.count, report);
-    } else if (fam_ok(db) || (db->rc == DR_BUSY && !r->state.is_begun)) {
-        give_way(r, keys.count);
+    uint64_t count_max = size_batch(r, budget);
+    if (r->state.is_sweeping) {
+        sweep(r, count_max, report);
+    } else {
+        struct fam_rows keys = fam_keys_next(r, count_max);
+        erase(r, &keys, report);
     }
     return false;
 }

@@ -26,12 +26,25 @@ static void guard_table(struct fam_db *db, const json_t *job, const struct fam_t
     }
 }
 
+/* A change of such a column could cascade. */
+static bool is_referenced(const struct fam_model *m, const struct fam_table *t,
+                          const struct fam_column *c)
+{
+    for (size_t i = 0; i < m->foreign_keys.count; i++) {
+        const struct dr_value *key = m->foreign_keys.at[i];
+        if (fam_refers_to(key, t) && fam_column_find(m->db, t, fam_cell(&key[FK_TO])) == c) {
+            return true;
+        }
+    }
+    return fam_columns_have(&t->handle, c);
+}
+
 static void guard_reset(const struct fam_model *m, const json_t *job, const struct fam_link *l)
 {
     guard_table(m->db, job, l->child, l->child->has_update_triggers, true);
     for (size_t i = 0; i < l->reset.count; i++) {
         const struct fam_column *c = l->reset.at[i];
-        if (fam_columns_have(&l->child->key, c) || fam_columns_have(&l->child->handle, c) ||
+        if (fam_columns_have(&l->child->key, c) || is_referenced(m, l->child, c) ||
             (l->action == FAM_SET_NULL && !c->is_nullable)) {
             fam_fail(m->db, DR_REFUSED,
                      "%s.%s cannot be reset when a row of %s goes: it is NOT NULL or part of a "
@@ -41,10 +54,27 @@ static void guard_reset(const struct fam_model *m, const json_t *job, const stru
     }
 }
 
+/* New children are kept out by locks in this index. */
+static void guard_parent_index(struct fam_db *db, const struct fam_link *l)
+{
+    for (const struct fam_index *index = l->parent->indexes; index != NULL; index = index->next) {
+        if (fam_columns_start_with(&index->columns, &l->to)) {
+            return;
+        }
+    }
+    fam_fail(db, DR_REFUSED,
+             "%s refers to %s (%s), which has no usable index; create one, or use ALTER INDEX ... "
+             "NOT IGNORED",
+             l->child->shown, l->parent->shown, l->to.text);
+}
+
 static void guard_link(const struct fam_model *m, const json_t *job, const struct fam_link *l)
 {
     if (l->action == FAM_SET_NULL || l->action == FAM_SET_DEFAULT) {
         guard_reset(m, job, l);
+    }
+    if (l->is_declared && m->db->sql->engine == FAM_MARIADB) {
+        guard_parent_index(m->db, l);
     }
     for (size_t i = 0; !l->is_declared && i < l->from.count; i++) {
         if (l->from.at[i]->is_number && !l->to.at[i]->is_number) {
@@ -67,16 +97,59 @@ static void guard_zone(const struct fam_model *m, const struct fam_table *t)
     }
 }
 
+static void guard_mariadb_table(const struct fam_model *m, const struct fam_table *t)
+{
+    struct fam_db *db = m->db;
+    if (t->seed != NULL && m->zone != NULL) {
+        guard_zone(m, t);
+    }
+    if (m->may_miss_links &&
+        t->has_row_triggers) { /* triggers need the checks of foreign keys on */
+        fam_fail(db, DR_DENIED,
+                 "%s has triggers, so this user needs the PROCESS privilege to rule out hidden "
+                 "foreign keys",
+                 t->shown);
+    }
+    if (!fam_ok(db)) {
+        return;
+    }
+    /* The catalog omits columns that the user may not read, and so would the archive. */
+    fam_number(db, "SELECT * FROM %s LIMIT 0", t->quoted);
+    if (db->rc == DR_DENIED) {
+        dr_wrap(&db->err, "the user must be allowed to read all columns of %s", t->shown);
+    }
+}
+
+static void guard_mariadb_server(const struct fam_model *m)
+{
+    if (fam_number(m->db, "SELECT @@log_bin AND @@sql_log_bin AND @@binlog_format = 'STATEMENT'") >
+        0) {
+        fam_fail(m->db, DR_REFUSED,
+                 "the server rejects these deletions with binlog_format=STATEMENT; use MIXED or "
+                 "ROW, or grant BINLOG ADMIN so that drover can set it for its session");
+    }
+    const char *hidden = fam_references_unknown(m);
+    if (hidden != NULL) {
+        fam_fail(m->db, DR_DENIED,
+                 "the foreign key %s is hidden from this user; grant SELECT, INSERT, UPDATE and "
+                 "DELETE on that database",
+                 hidden);
+    }
+}
+
 void fam_model_guard(const struct fam_model *m, const json_t *job)
 {
     bool is_tenant = json_object_get(job, "tenant") != NULL;
+    if (m->db->sql->engine == FAM_MARIADB) {
+        guard_mariadb_server(m);
+    }
     for (size_t i = 0; i < m->order_count; i++) {
         const struct fam_table *t = m->order[i];
         bool needs_key =
             t->links != NULL || (t->seed != NULL && !is_tenant) || !m->db->has_returning;
         guard_table(m->db, job, t, t->has_row_triggers, needs_key);
-        if (t->seed != NULL && m->zone != NULL && m->db->sql->engine == FAM_MARIADB) {
-            guard_zone(m, t);
+        if (m->db->sql->engine == FAM_MARIADB) {
+            guard_mariadb_table(m, t);
         }
         for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
             guard_link(m, job, l);

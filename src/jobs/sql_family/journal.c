@@ -2,9 +2,10 @@
 /* The erase step's archive segment, which is also its journal.
  *
  * Each transaction syncs one frame before it commits. The key of the frame's first item is a
- * manifest in JSON: the progress before and after, the tables of the items, and some witnesses.
- * Only the last frame can be in doubt. Its witnesses tell whether it committed; if not, a frame
- * that "voids" it is appended. A rollback appends frames without rows in the same way. */
+ * manifest in JSON: the progress before and after, the tables of the items, and some witnesses,
+ * which are queries for sample rows. Only the last frame can be in doubt. Its witnesses tell
+ * whether it committed; if not, a frame that "voids" it is appended. A rollback appends frames
+ * without rows in the same way. */
 #include "jobs/sql_family/run_private.h"
 
 #include <inttypes.h>
@@ -17,13 +18,15 @@
 
 enum { WITNESS_VALUE_BYTES_MAX = 256, WITNESS_SPACING = 8 };
 
-#define STATE_FORMAT "{sI sI sI sI sI sI sI sb sb sb sb sO sO}"
+#define STATE_FORMAT "{sI sI sI sI sI sI sI sb sb sb sb sO sO sI sI sI sb}"
 /* clang-format off */
 #define STATE_FIELDS(FIELD) \
     "pass", FIELD(pass), "frame", FIELD(frame), "offset", FIELD(offset), "done", FIELD(done), \
     "undone", FIELD(undone), "conflicts", FIELD(conflicts), "started_at", FIELD(started_at), \
     "undo", FIELD(is_undo), "begun", FIELD(is_begun), "again", FIELD(needs_pass), \
-    "void", FIELD(is_void), "deleted", FIELD(deleted), "changed", FIELD(changed)
+    "void", FIELD(is_void), "deleted", FIELD(deleted), "changed", FIELD(changed), \
+    "first", FIELD(first_frame), "orphans", FIELD(orphans), "listed", FIELD(listed_bytes), \
+    "sweep", FIELD(is_sweeping)
 /* clang-format on */
 #define VALUE(name) (s->name)
 #define ADDRESS(name) (&s->name)
@@ -42,7 +45,7 @@ static void load_state(struct fam_run *r, json_t *stored)
     struct fam_state *s = &r->state;
     json_decref(s->deleted);
     json_decref(s->changed);
-    *s = (struct fam_state){.started_at = dr_wall_now()};
+    *s = (struct fam_state){.started_at = dr_wall_now(), .first_frame = (json_int_t)r->frame_count};
     if (stored == NULL) {
         s->deleted = json_object();
         s->changed = json_object();
@@ -72,6 +75,9 @@ json_t *fam_journal_read(struct fam_run *r, uint64_t n, const struct dr_archive_
     struct fam_db *db = &r->db;
     json_t *manifest = NULL;
     *count_out = 0;
+    if (fam_ok(db) && n >= dr_archive_frame_count(r->reader)) { /* appended since it was opened */
+        fam_segment_read(r, FAM_ERASE, &r->reader);
+    }
     if (fam_ok(db)) {
         db->rc = dr_archive_read(r->reader, n, item_out, count_out, &db->err);
     }

@@ -7,10 +7,9 @@
 #include <string.h>
 
 #include "store/purge_spec.h"
+#include "store/sqltext.h"
 
 enum { BLOCK_BYTES = 64 * 1024 };
-/* The columns of the dialect's `links`, which has a row for each column of a foreign key. */
-enum { PARENT_SCHEMA, PARENT, CHILD_SCHEMA, CHILD, POSITION, TO, FROM, RULE, IS_RESET };
 
 /* "name" or "schema.name". A table with a dot in its name wins. */
 static struct fam_table *need_table(struct fam_model *m, const char *name)
@@ -87,7 +86,9 @@ static void seed(struct fam_model *m, const json_t *job)
     if (t != NULL && t->is_kept) {
         fam_fail(m->db, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
     } else if (t != NULL) {
-        t->seed = fam_text(m->db, "(%s\n)", fam_string(moment, "where"));
+        struct dr_str where = {0};
+        dr_sql_add_where(&where, fam_string(moment, "where"));
+        t->seed = fam_take(m->db, &where);
         m->zone = dr_purge_zone(fam_string(moment, "timezone"));
     }
 }
@@ -148,16 +149,22 @@ static enum fam_action action_of(const json_t *job, const char *rule)
     return strcmp(rule, "CASCADE") != 0 && fam_flag(job, "skip_referenced") ? FAM_KEEP : FAM_DELETE;
 }
 
+bool fam_refers_to(const struct dr_value *key, const struct fam_table *t)
+{
+    return strcmp(fam_cell(&key[FK_PARENT]), t->name) == 0 &&
+           strcmp(fam_cell(&key[FK_PARENT_SCHEMA]), t->schema) == 0;
+}
+
 static void read_key_columns(struct fam_db *db, const struct fam_rows *keys, size_t i,
                              struct fam_link *l)
 {
     do {
         const struct dr_value *v = keys->at[i++];
-        struct fam_column *from = fam_column_need(db, l->child, fam_cell(&v[FROM]));
-        fam_columns_add(db, &l->to, fam_column_need(db, l->parent, fam_cell(&v[TO])));
+        struct fam_column *from = fam_column_need(db, l->child, fam_cell(&v[FK_FROM]));
+        fam_columns_add(db, &l->to, fam_column_need(db, l->parent, fam_cell(&v[FK_TO])));
         fam_columns_add(db, &l->from, from);
-        fam_columns_add(db, &l->reset, v[IS_RESET].i != 0 ? from : NULL);
-    } while (i < keys->count && keys->at[i][POSITION].i > 1);
+        fam_columns_add(db, &l->reset, v[FK_IS_RESET].i != 0 ? from : NULL);
+    } while (i < keys->count && keys->at[i][FK_POSITION].i > 1);
 }
 
 const struct fam_link *fam_model_parents(struct fam_model *m, struct fam_table *t)
@@ -165,12 +172,12 @@ const struct fam_link *fam_model_parents(struct fam_model *m, struct fam_table *
     struct fam_link *first = NULL;
     for (size_t i = 0; i < m->foreign_keys.count; i++) {
         const struct dr_value *v = m->foreign_keys.at[i];
-        if (v[POSITION].i != 1 || strcmp(fam_cell(&v[CHILD]), t->name) != 0 ||
-            strcmp(fam_cell(&v[CHILD_SCHEMA]), t->schema) != 0) {
+        if (v[FK_POSITION].i != 1 || strcmp(fam_cell(&v[FK_CHILD]), t->name) != 0 ||
+            strcmp(fam_cell(&v[FK_CHILD_SCHEMA]), t->schema) != 0) {
             continue;
         }
         struct fam_table *parent =
-            fam_table_find(m, fam_cell(&v[PARENT_SCHEMA]), fam_cell(&v[PARENT]));
+            fam_table_find(m, fam_cell(&v[FK_PARENT_SCHEMA]), fam_cell(&v[FK_PARENT]));
         struct fam_link *l = parent == NULL ? NULL : fam_alloc(m->db, 1, sizeof *l);
         if (l != NULL) {
             *l = (struct fam_link){.parent = parent, .child = t, .next = first};
@@ -186,15 +193,17 @@ static void add_foreign_key(struct fam_model *m, const json_t *job, struct fam_t
 {
     struct fam_db *db = m->db;
     const struct dr_value *v = keys->at[i];
-    struct fam_link l = {.parent = parent,
-                         .child =
-                             fam_table_find(m, fam_cell(&v[CHILD_SCHEMA]), fam_cell(&v[CHILD])),
-                         .action = action_of(job, fam_cell(&v[RULE])),
-                         .when = "",
-                         .is_declared = true};
-    if (l.child == NULL || (v[RULE].data == NULL && !l.child->is_kept)) {
-        fam_fail(db, DR_DENIED, "%s.%s refers to %s, but this user may not read its definition",
-                 fam_cell(&v[CHILD_SCHEMA]), fam_cell(&v[CHILD]), parent->shown);
+    struct fam_link l = {
+        .parent = parent,
+        .child = fam_table_find(m, fam_cell(&v[FK_CHILD_SCHEMA]), fam_cell(&v[FK_CHILD])),
+        .action = action_of(job, fam_cell(&v[FK_RULE])),
+        .when = "",
+        .is_declared = true};
+    if (l.child == NULL || (v[FK_RULE].data == NULL && !l.child->is_kept)) {
+        fam_fail(db, DR_DENIED,
+                 "%s.%s refers to %s, but this user may not read its definition; grant SELECT, "
+                 "INSERT, UPDATE and DELETE on its whole database",
+                 fam_cell(&v[FK_CHILD_SCHEMA]), fam_cell(&v[FK_CHILD]), parent->shown);
         return;
     }
     read_key_columns(db, keys, i, &l);
@@ -262,14 +271,28 @@ static void add_to_handle(struct fam_db *db, struct fam_table *t, const struct f
     }
 }
 
+/* Children that belong to another tenant keep their parent, in whichever schema they are. */
+static void add_boundary(struct fam_db *db, const json_t *tenant, struct fam_link *l)
+{
+    const char *column = fam_string(tenant, "column");
+    if (fam_column_find(db, l->child, column) == NULL) {
+        return;
+    }
+    l->of_tenant = has_value(db, l->child, column, fam_string(tenant, "value"));
+    struct fam_link boundary = *l;
+    boundary.action = FAM_KEEP;
+    boundary.is_boundary = true;
+    boundary.when = fam_text(db, "%s AND NOT (%s)", l->when, l->of_tenant);
+    add_link(db, boundary);
+}
+
 static void add_links(struct fam_model *m, const json_t *job, struct fam_table *t,
                       const struct fam_rows *keys)
 {
     const json_t *relations = json_object_get(job, "relations");
     for (size_t i = 0; i < keys->count; i++) {
         const struct dr_value *v = keys->at[i];
-        if (v[POSITION].i == 1 && strcmp(fam_cell(&v[PARENT]), t->name) == 0 &&
-            strcmp(fam_cell(&v[PARENT_SCHEMA]), t->schema) == 0) {
+        if (v[FK_POSITION].i == 1 && fam_refers_to(v, t)) {
             add_foreign_key(m, job, t, keys, i);
         }
     }
@@ -284,13 +307,8 @@ static void add_links(struct fam_model *m, const json_t *job, struct fam_table *
         if (json_is_false(json_object_get(job, "with_children"))) {
             l->action = FAM_KEEP;
         }
-        if (l->action == FAM_DELETE && l->child->seed != NULL &&
-            json_object_get(job, "tenant") != NULL) {
-            struct fam_link boundary = *l;
-            boundary.action = FAM_KEEP;
-            boundary.is_boundary = true;
-            boundary.when = fam_text(m->db, "%s AND NOT (%s)", l->when, l->child->seed);
-            add_link(m->db, boundary);
+        if (l->action == FAM_DELETE && json_object_get(job, "tenant") != NULL) {
+            add_boundary(m->db, json_object_get(job, "tenant"), l);
         }
     }
 }
@@ -305,6 +323,7 @@ static void reach(struct fam_model *m, struct fam_table *t)
 
 static void follow(struct fam_model *m, const json_t *job)
 {
+    m->may_miss_links = fam_references_may_be_hidden(m->db);
     m->foreign_keys = fam_catalog(m->db, m->db->sql->links, "", "");
     for (size_t i = 0; i < m->table_count; i++) {
         if (m->table[i]->seed != NULL) {
@@ -333,8 +352,10 @@ struct fam_model *fam_model_create(struct fam_db *db, const json_t *job)
     m->arena = dr_arena_create(BLOCK_BYTES);
     if (fam_have(db, m->arena != NULL)) {
         db->arena = m->arena;
+        fam_set(db, db->sql->quick_plans);
         seed(m, job);
         follow(m, job);
+        fam_set(db, db->sql->full_plans);
         db->arena = scratch;
     }
     if (!fam_ok(db)) {

@@ -6,6 +6,18 @@
 #include "jobs/sql_family/db_private.h"
 
 enum { FAM_TABLES_MAX = 2000 };
+/* The columns of the dialect's `links`, which has a row for each column of a foreign key. */
+enum {
+    FK_PARENT_SCHEMA,
+    FK_PARENT,
+    FK_CHILD_SCHEMA,
+    FK_CHILD,
+    FK_POSITION,
+    FK_TO,
+    FK_FROM,
+    FK_RULE,
+    FK_IS_RESET
+};
 
 struct fam_column {
     const char *name, *quoted, *type;
@@ -39,6 +51,7 @@ struct fam_link {
     enum fam_action action;
     const char *when;          /* "", or " AND ..." on the child */
     const json_t *when_values; /* the same as the job has it, or NULL */
+    const char *of_tenant;     /* the condition for the tenant's children, or NULL */
     bool is_declared;
     bool is_boundary;         /* keeps the rows of other tenants */
     uint64_t rows;            /* census: rows first reached this way; FAM_KEEP: parents that stay */
@@ -84,6 +97,7 @@ struct fam_model {
     struct fam_table *order[FAM_TABLES_MAX]; /* the purged ones, children first */
     size_t order_count;
     struct fam_rows foreign_keys; /* all of them, as the catalog lists them */
+    bool may_miss_links;          /* the server may hide foreign keys from this user */
 };
 
 static inline bool fam_has_own_key(const struct fam_table *t)
@@ -112,12 +126,17 @@ static inline bool fam_flag(const json_t *object, const char *key)
 struct fam_rows fam_catalog(struct fam_db *db, const char *sql, const char *first,
                             const char *second);
 const char *fam_cell(const struct dr_value *v); /* "" unless it is a text */
+/* NULL unless the table has been read already. */
+struct fam_table *fam_table_known(const struct fam_model *m, const char *schema, const char *name);
 /* Reads a table once. NULL if there is none, which is not a failure. */
 struct fam_table *fam_table_find(struct fam_model *m, const char *schema, const char *name);
 uint64_t fam_table_stamp(struct fam_db *db, const struct fam_table *t);
-/* NULL, and a failure, if there is none. */
+/* Both return NULL if there is no such column; the second also fails. */
+struct fam_column *fam_column_find(const struct fam_db *db, const struct fam_table *t,
+                                   const char *name);
 struct fam_column *fam_column_need(struct fam_db *db, const struct fam_table *t, const char *name);
 bool fam_columns_have(const struct fam_columns *list, const struct fam_column *c);
+bool fam_columns_start_with(const struct fam_columns *list, const struct fam_columns *start);
 void fam_columns_add(struct fam_db *db, struct fam_columns *list, struct fam_column *c);
 
 /* ---- model.c, order.c, guard.c ---- */
@@ -127,11 +146,19 @@ struct fam_model *fam_model_create(struct fam_db *db, const json_t *job);
 void fam_model_destroy(struct fam_model *m);
 /* All foreign keys of a table, also to tables that the job does not reach, chained by `next`. */
 const struct fam_link *fam_model_parents(struct fam_model *m, struct fam_table *t);
+/* `key` is a row of fam_model.foreign_keys. */
+bool fam_refers_to(const struct dr_value *key, const struct fam_table *t);
 void fam_model_order(struct fam_model *m);
 /* Refuses tables whose rows cannot be deleted or put back faithfully. */
 void fam_model_guard(const struct fam_model *m, const json_t *job);
 /* A hash of the tables, their keys and their links. */
 const char *fam_model_shape(const struct fam_model *m);
+
+/* ---- references.c ---- */
+
+bool fam_references_may_be_hidden(struct fam_db *db);
+/* Describes a foreign key to a purged table that the model lacks: "from a.b to c", or NULL. */
+const char *fam_references_unknown(const struct fam_model *m);
 
 /* ---- census.c ---- */
 

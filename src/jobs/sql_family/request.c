@@ -109,7 +109,7 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
     return rc == DR_OK ? normalise_value(tenant, "value", path, err) : rc;
 }
 
-/* The table, the expression, its zone and the replicas mean what they mean for one table. */
+/* The table, the expression, its zone and the replicas are read as for sql.purge. */
 static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     enum dr_code rc = dr_sql_purge_parse(jr, r, err);

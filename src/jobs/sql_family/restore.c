@@ -10,10 +10,13 @@
 
 #include "base/hash.h"
 #include "base/json_build.h"
+#include "engine/operation/conflicts.h"
 
 enum { STATEMENT_BYTES = 256 * 1024, STATEMENT_PARAMS = 2000, LITERAL_BYTES_MAX = 8192 };
 
 /* ---- conflicts ---- */
+
+static const char parent_lost[] = "its parent was not put back";
 
 /* Equal for a parent (by l->to) and its children (by l->from). 0 if a value is missing. */
 static uint64_t hash_reference(const struct fam_link *l, const struct fam_rows *rows, size_t i,
@@ -28,15 +31,41 @@ static uint64_t hash_reference(const struct fam_link *l, const struct fam_rows *
     return dr_fnv1a(hash, l->parent->quoted, strlen(l->parent->quoted));
 }
 
-/* The rows of a void frame were never deleted, so it is no conflict if they have changed. */
-static void count_conflict(struct fam_run *r)
+/* A row without a key is identified by its references, or else by its first column. */
+static bool is_identifying(const struct fam_table *t, const struct fam_column *c)
 {
-    r->state.conflicts += !r->state.is_void;
+    if (fam_has_own_key(t)) {
+        return fam_columns_have(&t->key, c);
+    }
+    for (const struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
+        if (fam_columns_have(&l->from, c)) {
+            return true;
+        }
+    }
+    return t->links_up == NULL && c->number == 0;
 }
 
-static void lose(struct fam_run *r, const struct fam_rows *rows, size_t i)
+static void list_conflict(struct fam_run *r, const struct fam_rows *rows, size_t i,
+                          const char *reason)
 {
-    count_conflict(r);
+    const struct fam_table *t = rows->table;
+    if (r->state.is_void) { /* these rows were never deleted, so they may have changed */
+        return;
+    }
+    json_t *key = json_object();
+    for (size_t k = 0; k < t->all.count; k++) {
+        if (is_identifying(t, t->all.at[k])) {
+            dr_json_put(&key, t->all.at[k]->name, dr_value_to_json(&rows->at[i][k]));
+        }
+    }
+    dr_conflicts_add(&r->conflicts, t->shown, key, reason);
+    r->state.conflicts++;
+}
+
+/* Gives up a row, and with it all that refers to the row. */
+static void lose(struct fam_run *r, const struct fam_rows *rows, size_t i, const char *reason)
+{
+    list_conflict(r, rows, i, reason);
     for (const struct fam_link *l = rows->table->links; l != NULL && !r->state.is_void;
          l = l->next) {
         uint64_t hash = hash_reference(l, rows, i, &l->to);
@@ -44,6 +73,34 @@ static void lose(struct fam_run *r, const struct fam_rows *rows, size_t i)
             dr_json_push(&r->frame.lost, json_integer((json_int_t)hash));
         }
     }
+}
+
+static struct fam_rows read_existing(struct fam_db *db, const struct fam_rows *rows)
+{
+    struct fam_table *t = rows->table;
+    struct fam_rows there = {.table = t, .is_whole = true};
+    fam_rows_read(
+        db, &there,
+        fam_text(db, "SELECT %s FROM %s WHERE %s", t->all.text, t->quoted, fam_by_key(db, rows)));
+    return there;
+}
+
+void fam_restore_note_taken(struct fam_run *r, const struct fam_rows *parents)
+{
+    struct fam_rows there = read_existing(&r->db, parents);
+    for (const struct fam_link *l = parents->table->links; l != NULL; l = l->next) {
+        for (size_t i = 0; i < there.count; i++) {
+            uint64_t hash = hash_reference(l, &there, i, &l->to);
+            if (hash != 0) {
+                fam_hashes_add(&r->db, &r->taken, hash);
+            }
+        }
+    }
+}
+
+static bool has_losses(const struct fam_run *r)
+{
+    return r->lost.count + r->taken.count > 0;
 }
 
 static bool meets_when(struct fam_db *db, const struct fam_link *l, const struct dr_value *row)
@@ -64,9 +121,10 @@ static bool meets_when(struct fam_db *db, const struct fam_link *l, const struct
 
 static bool has_lost_parent(struct fam_run *r, const struct fam_rows *rows, size_t i)
 {
-    for (const struct fam_link *l = rows->table->links_up; l != NULL && r->lost.count > 0;
+    for (const struct fam_link *l = rows->table->links_up; l != NULL && has_losses(r);
          l = l->next_up) {
-        if (fam_hashes_have(&r->lost, hash_reference(l, rows, i, &l->from)) &&
+        uint64_t hash = hash_reference(l, rows, i, &l->from);
+        if ((fam_hashes_have(&r->lost, hash) || fam_hashes_have(&r->taken, hash)) &&
             meets_when(&r->db, l, rows->at[i])) {
             return true;
         }
@@ -95,13 +153,17 @@ static bool sift(struct fam_run *r, struct fam_section *first,
 
 static bool lose_row(struct fam_run *r, const struct fam_section *one)
 {
-    lose(r, &one->rows, 0);
+    lose(r, &one->rows, 0, "a unique index, foreign key or check refuses it");
     return true;
 }
 
 static bool lose_if_orphan(struct fam_run *r, const struct fam_section *one)
 {
-    return has_lost_parent(r, &one->rows, 0) && lose_row(r, one);
+    if (!has_lost_parent(r, &one->rows, 0)) {
+        return false;
+    }
+    lose(r, &one->rows, 0, parent_lost);
+    return true;
 }
 
 /* For a row without a key in a void frame. Looking for it is costly, so that is done only if other
@@ -118,7 +180,6 @@ static void sift_existing(struct fam_run *r, struct fam_section *s)
 {
     struct fam_db *db = &r->db;
     struct fam_table *t = s->rows.table;
-    struct fam_rows there = {.table = t, .is_whole = true};
     struct fam_columns compared = {0};
     struct fam_hashes known = {0};
     size_t left = 0;
@@ -126,9 +187,7 @@ static void sift_existing(struct fam_run *r, struct fam_section *s)
         sift(r, r->state.is_void ? s : NULL, was_never_deleted);
         return;
     }
-    fam_rows_read(db, &there,
-                  fam_text(db, "SELECT %s FROM %s WHERE %s", t->all.text, t->quoted,
-                           fam_by_key(db, &s->rows)));
+    struct fam_rows there = read_existing(db, &s->rows);
     if (there.count == 0) {
         return;
     }
@@ -144,7 +203,7 @@ static void sift_existing(struct fam_run *r, struct fam_section *s)
         if (!fam_hashes_have(&known, fam_rows_hash(&s->rows, i, &t->key))) {
             s->rows.at[left++] = s->rows.at[i];
         } else if (!fam_hashes_have(&known, ~fam_rows_hash(&s->rows, i, &compared))) {
-            lose(r, &s->rows, i);
+            lose(r, &s->rows, i, "another row has its key");
         }
     }
     s->rows.count = left;
@@ -183,7 +242,7 @@ static void sift_parentless(struct fam_run *r, const struct fam_section *first,
             fam_hashes_add(&r->db, &known, hash);
             s->rows.at[left++] = s->rows.at[i];
         } else {
-            lose(r, &s->rows, i);
+            lose(r, &s->rows, i, "its parent is missing");
         }
     }
     s->rows.count = left;
@@ -324,7 +383,7 @@ static bool lose_if_refused(struct fam_run *r, const struct fam_section *one)
 
 static bool insert_all_but_orphans(struct fam_run *r, struct fam_section *first, bool is_together)
 {
-    while (r->lost.count > 0 && sift(r, first, lose_if_orphan)) {
+    while (has_losses(r) && sift(r, first, lose_if_orphan)) {
     }
     return insert(r, first, is_together);
 }
@@ -399,7 +458,7 @@ void fam_restore_changed(struct fam_run *r, struct fam_section *s, json_t *reset
         uint64_t hash = fam_rows_hash(&s->rows, from, &changed);
         do { /* one statement for neighbours that had the same parent */
             upto++;
-        } while (upto < s->rows.count && r->lost.count == 0 &&
+        } while (upto < s->rows.count && !has_losses(r) &&
                  fam_rows_hash(&s->rows, upto, &changed) == hash);
         part.rows = fam_rows_slice(&s->rows, from, upto - from);
         if (part.rows.count > 1 && update(r, &part, &changed, reset)) {
@@ -408,7 +467,10 @@ void fam_restore_changed(struct fam_run *r, struct fam_section *s, json_t *reset
         for (size_t i = from; i < upto; i++) {
             part.rows = fam_rows_slice(&s->rows, i, 1);
             if (!update(r, &part, &changed, reset)) {
-                count_conflict(r);
+                list_conflict(r, &part.rows, 0,
+                              has_lost_parent(r, &part.rows, 0)
+                                  ? parent_lost
+                                  : "it has changed since its reference was reset");
             }
         }
     }

@@ -212,12 +212,40 @@ void fam_add_literal(const struct fam_db *db, const struct fam_column *c, const 
     }
 }
 
+static bool has_only_integers(const struct fam_rows *rows, const struct fam_column *c)
+{
+    size_t i = 0;
+    while (i < rows->count && value_of(rows, i, c)->type == DR_V_INT) {
+        i++;
+    }
+    return i == rows->count;
+}
+
+/* PostgreSQL parses one array much faster than a list of constants. */
+static void add_array(const struct fam_column *target, const struct fam_rows *rows,
+                      const struct fam_column *source, struct dr_str *out)
+{
+    char number[NUMBER_BYTES];
+    dr_str_addf(out, "%s = ANY ('", target->quoted);
+    for (size_t i = 0; i < rows->count; i++) {
+        dr_str_addc(out, i > 0 ? ',' : '{');
+        dr_str_addn(out, number, print_number(value_of(rows, i, source), number));
+    }
+    dr_str_add(out, "}')");
+}
+
 void fam_add_in(const struct fam_db *db, const struct fam_columns *target,
                 const struct fam_rows *rows, const struct fam_columns *source, struct dr_str *out)
 {
     bool is_tuple = target->count > 1;
     if (rows->count == 0) {
         dr_str_add(out, "1 = 0");
+        return;
+    }
+    if (db->sql->engine == FAM_POSTGRES && !is_tuple && target->at[0]->is_number &&
+        strcmp(target->at[0]->type, source->at[0]->type) == 0 &&
+        has_only_integers(rows, source->at[0])) {
+        add_array(target->at[0], rows, source->at[0], out);
         return;
     }
     dr_str_addf(out, "(%s) IN %s", target->text, is_tuple ? db->sql->tuples_open : "(");

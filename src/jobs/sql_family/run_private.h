@@ -16,7 +16,11 @@ struct fam_state {
     json_int_t pass;          /* over the collected keys */
     json_int_t frame, offset; /* the next key; in a rollback, the frames left to put back */
     json_int_t done, undone, conflicts;
+    json_int_t first_frame;  /* of the journal; earlier ones have been rolled back */
+    json_int_t orphans;      /* found by the sweep, but needed by kept rows */
+    json_int_t listed_bytes; /* the length of the list of conflicts */
     json_int_t started_at;
+    int is_sweeping; /* `frame` and `offset` point into the journal instead of the keys */
     int is_undo;
     int is_begun; /* the family of the next key is partly erased */
     int needs_pass;
@@ -63,10 +67,13 @@ struct fam_run {
     bool is_alone; /* the batch has one family, so a part of it may be committed */
     uint64_t rows_max, bytes_max;
     uint64_t roots_max, rows_per_root, bytes_per_row; /* learnt from earlier batches */
+    uint64_t unsaved_batches;                         /* of the sweep */
     /* rollback: keys of rows that could not be put back */
     struct fam_hashes lost;
+    struct fam_hashes taken; /* keys of this frame's missing parents that new rows have now */
+    struct dr_str conflicts; /* this frame's lines for the list */
     /* verify */
-    uint64_t present, matching, orphans;
+    uint64_t present, matching;
 };
 
 /* ---- journal.c ---- */
@@ -94,7 +101,7 @@ void fam_journal_close(struct fam_run *r);
 /* ---- keys.c ---- */
 
 void fam_collect(struct fam_run *r);
-/* True when r->state stands behind the last key. Opens the file, so call it first. */
+/* True when r->state is past the last key. Opens the file, so call it first. */
 bool fam_keys_at_end(struct fam_run *r);
 /* The next handles, all of one table. A table without a key has one empty handle for all rows. */
 struct fam_rows fam_keys_next(struct fam_run *r, uint64_t count_max);
@@ -102,17 +109,26 @@ void fam_keys_advance(struct fam_run *r, size_t count);
 void fam_keys_totals(struct fam_run *r, uint64_t *chosen_out, uint64_t *kept_out);
 /* Counts those of the keys that the job still selects. */
 uint64_t fam_keys_matching(struct fam_run *r, const struct fam_rows *keys);
-struct fam_rows fam_keys_gone(struct fam_run *r, const struct fam_rows *keys);
-/* Whether the database lets a child be written after its parent has gone. */
-bool fam_allows_orphans(const struct fam_run *r, const struct fam_link *l);
-/* The condition for such children of the rows in `gone`. */
-const char *fam_orphans_of(struct fam_run *r, const struct fam_link *l,
-                           const struct fam_rows *gone);
+
+/* ---- orphans.c ---- */
+
+/* Whether the database lets a child be written after its parent in `t` has gone. */
+bool fam_may_get_orphans(const struct fam_run *r, const struct fam_table *t);
+/* The next handles of such parents in a frame of the journal, all of one table. Moves *offset
+ * forward to the item of the first. They are valid until the journal is read again. */
+struct fam_rows fam_deleted_parents(struct fam_run *r, uint64_t frame, json_int_t *offset,
+                                    uint64_t count_max);
+/* Both leave out the children of parents that exist. */
+uint64_t fam_orphans_count(struct fam_run *r, const struct fam_rows *parents);
+void fam_orphans_erase(struct fam_run *r, const struct fam_rows *parents);
 
 /* ---- change.c: statements that change rows, which go into the frame ---- */
 
 /* `condition` may end in a LIMIT. Returns the number of rows. */
 uint64_t fam_delete_where(struct fam_run *r, const struct fam_table *t, const char *condition);
+/* SQLite. False if more than `rows_max` rows match; the batch must then be rolled back. */
+bool fam_delete_if_few(struct fam_run *r, const struct fam_table *t, const char *condition,
+                       uint64_t rows_max);
 /* Deletes a list of locked groups of rows that may refer to each other. */
 void fam_delete_together(struct fam_run *r, const struct fam_rows *groups);
 /* Does a link's SET NULL or SET DEFAULT to at most `rows_max` rows. True if none is left. */
@@ -133,6 +149,8 @@ struct fam_section {
     struct fam_columns columns;
     struct fam_section *next; /* that was deleted together with this one */
 };
+/* Fills r->taken from the handles of deleted parents. */
+void fam_restore_note_taken(struct fam_run *r, const struct fam_rows *parents);
 void fam_restore_deleted(struct fam_run *r, struct fam_section *first);
 /* `reset` has the SQL of the value that each changed column was set to. */
 void fam_restore_changed(struct fam_run *r, struct fam_section *s, json_t *reset);

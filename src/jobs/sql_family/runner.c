@@ -32,6 +32,7 @@ static void end_step(void *impl)
     json_decref(r->job);
     json_decref(r->command);
     dr_str_fini(&r->encoded);
+    dr_str_fini(&r->conflicts);
     dr_free(r->lost.slot);
     memset(r, 0, sizeof *r);
 }
@@ -117,7 +118,8 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     if (fam_ok(&r->db) && (r->model == NULL || dr_mono_now() >= r->model_until)) {
         read_model(r);
     }
-    /* If the journal knew of more erased rows than the queue, the budget must be made anew. */
+    /* If the journal knew of more erased rows than the queue, the budget must be calculated again.
+     */
     if (fam_ok(&r->db) && lease->mark.done == done) {
         dr_arena_reset(r->db.arena);
         report->is_done = run_step(r, budget, report);

@@ -13,7 +13,6 @@ struct tree {
     struct fam_db *db;
     json_t *lines;
     json_t *names; /* of the tables that may be changed, in each form that can be protected */
-    bool is_shown[FAM_TABLES_MAX];
 };
 
 static const char *names_of(struct fam_db *db, const struct fam_columns *list, const char *between)
@@ -46,13 +45,33 @@ static const char *index_of(const struct fam_link *l)
     return NULL;
 }
 
+/* MariaDB's clients quote names with backticks, unlike drover's own session. */
+static const char *with_backticks(struct fam_db *db, const char *sql)
+{
+    struct dr_str text = {0};
+    bool is_in_name = false;
+    for (const char *at = sql; *at != '\0'; at++) {
+        if (*at != '"') {
+            dr_str_addf(&text, "%c%s", *at, *at == '`' ? "`" : "");
+        } else if (is_in_name && at[1] == '"') {
+            dr_str_addc(&text, *at++);
+        } else {
+            dr_str_addc(&text, '`');
+            is_in_name = !is_in_name;
+        }
+    }
+    return fam_take(db, &text);
+}
+
 static const char *advice_of(struct fam_db *db, const struct fam_link *l)
 {
     const struct fam_table *t = l->child;
+    enum fam_engine engine = db->sql->engine;
     const char *name = fam_quote(db, fam_text(db, "%s_%s", t->name, names_of(db, &l->from, "_")));
-    return fam_text(
-        db, "CREATE INDEX %s%s ON %s (%s)", db->sql->engine == FAM_POSTGRES ? "CONCURRENTLY " : "",
-        name, db->sql->engine == FAM_SQLITE ? fam_quote(db, t->name) : t->quoted, l->from.text);
+    const char *sql =
+        fam_text(db, "CREATE INDEX %s%s ON %s (%s)", engine == FAM_POSTGRES ? "CONCURRENTLY " : "",
+                 name, engine == FAM_SQLITE ? fam_quote(db, t->name) : t->quoted, l->from.text);
+    return engine == FAM_MARIADB ? with_backticks(db, sql) : sql;
 }
 
 static void add_names(struct tree *tree, const struct fam_table *t)
@@ -62,12 +81,21 @@ static void add_names(struct tree *tree, const struct fam_table *t)
     dr_json_push(&tree->names, json_sprintf("%s.%s", t->schema, t->name));
 }
 
+/* The model is built breadth first, so the first link to a table is on a shortest way to it. */
+static const struct fam_link *nearest_link(const struct fam_table *t)
+{
+    const struct fam_link *l = t->links_up;
+    while (l != NULL && l->action != FAM_DELETE) {
+        l = l->next_up;
+    }
+    return l;
+}
+
 /* The children of a table are listed once, so this is at most FAM_TABLES_MAX calls deep. */
 static void add_children(struct tree *tree, const struct fam_table *t, int depth)
 {
     static const char *const actions[] = {"keep", "delete", "set null", "set default"};
     struct fam_db *db = tree->db;
-    tree->is_shown[t->number] = true;
     for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
         const char *index = index_of(l);
         if (l->is_boundary && l->rows == 0) {
@@ -85,8 +113,7 @@ static void add_children(struct tree *tree, const struct fam_table *t, int depth
         if (l->action != FAM_KEEP) {
             add_names(tree, l->child);
         }
-        if (l->action == FAM_DELETE && l->child->seed == NULL &&
-            !tree->is_shown[l->child->number]) {
+        if (l->child->seed == NULL && l == nearest_link(l->child)) {
             add_children(tree, l->child, depth + 1);
         }
     }
@@ -115,10 +142,10 @@ static json_t *describe(const struct fam_model *m, const json_t *job)
         add_names(&tree, t);
         add_children(&tree, t, 1);
     }
-    return json_pack("{s:{s:I, s:I, s:o}, s:I, s:I, s:o, s:s, s:O*}", "layout", "chosen", chosen,
-                     "kept", kept, "tree", tree.lines, "rows", rows, "unchosen", unchosen, "names",
-                     tree.names, "shape", fam_model_shape(m), "moment",
-                     json_object_get(job, "moment"));
+    return json_pack("{s:{s:I, s:I, s:o}, s:I, s:I, s:o, s:s, s:b, s:O*}", "layout", "chosen",
+                     chosen, "kept", kept, "tree", tree.lines, "rows", rows, "unchosen", unchosen,
+                     "names", tree.names, "shape", fam_model_shape(m), "may_miss_links",
+                     m->may_miss_links, "moment", json_object_get(job, "moment"));
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */

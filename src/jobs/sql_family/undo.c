@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "engine/operation/certificate.h"
+#include "engine/operation/conflicts.h"
 
 static bool is_of_rollback(const json_t *manifest)
 {
@@ -34,7 +35,6 @@ static void read_lost(struct fam_run *r)
 void fam_undo_open(struct fam_run *r)
 {
     r->db.rc = dr_certificate_withdraw(r->env->data_dir, r->lease->op_id, &r->db.err);
-    fam_segment_read(r, FAM_ERASE, &r->reader); /* opening the journal may have added a frame */
     if (r->state.is_undo) {
         read_lost(r);
     } else {
@@ -124,6 +124,30 @@ static void reverse_frame(struct fam_run *r, const json_t *sections,
     }
 }
 
+/* Orphans come back before their parents, so a parent that exists now is somebody else. */
+static void find_new_parents(struct fam_run *r, const json_t *manifest)
+{
+    const json_t *before = json_object_get(manifest, "before");
+    json_int_t offset = (json_int_t)fam_count(before, "offset");
+    uint64_t count = fam_count(json_object_get(manifest, "after"), "offset") - (uint64_t)offset;
+    struct fam_rows parents =
+        fam_deleted_parents(r, fam_count(before, "frame"), &offset, count > 0 ? count : 1);
+    if (parents.count > 0) {
+        fam_restore_note_taken(r, &parents);
+    }
+}
+
+/* The state has the list's length, so a frame that is repeated overwrites its lines. */
+static void save_conflicts(struct fam_run *r)
+{
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_conflicts_write(r->env->data_dir, r->lease->op_id,
+                                      (uint64_t)r->state.listed_bytes, &r->conflicts, &r->db.err);
+    }
+    r->state.listed_bytes += (json_int_t)r->conflicts.len;
+    dr_str_clear(&r->conflicts);
+}
+
 bool fam_undo_batch(struct fam_run *r, struct dr_step_report *report)
 {
     struct fam_state *s = &r->state;
@@ -134,7 +158,15 @@ bool fam_undo_batch(struct fam_run *r, struct dr_step_report *report)
     }
     json_t *manifest = fam_journal_read(r, (uint64_t)s->frame - 1, &item, &report->read);
     fam_journal_begin(r);
-    reverse_frame(r, json_object_get(manifest, "sections"), item, report->read);
+    const json_t *sections = json_object_get(manifest, "sections");
+    if (json_array_size(sections) > 0 && fam_flag(json_object_get(manifest, "before"), "sweep")) {
+        find_new_parents(r, manifest); /* reads another frame, so `item` must be read again */
+        json_decref(fam_journal_read(r, (uint64_t)s->frame - 1, &item, &report->read));
+    }
+    reverse_frame(r, sections, item, report->read);
+    save_conflicts(r);
+    dr_free(r->taken.slot);
+    r->taken = (struct fam_hashes){0};
     s->frame = is_of_rollback(manifest) ? 0 : s->frame - 1; /* an earlier rollback did the rest */
     s->is_void = fam_flag(manifest, "voids");
     s->undone = s->undone < s->done ? s->undone : s->done;

@@ -11,15 +11,10 @@ enum { WHEN_BYTES = 40, KEYS_PER_BATCH = 2500 };
 
 static void check_keys(struct fam_run *r, const struct fam_rows *keys)
 {
-    struct fam_rows gone = fam_keys_gone(r, keys);
-    r->present += keys->count - gone.count;
-    r->matching += gone.count < keys->count ? fam_keys_matching(r, keys) : 0;
-    for (const struct fam_link *l = keys->table->links; l != NULL; l = l->next) {
-        if (fam_allows_orphans(r, l)) {
-            r->orphans += fam_number(&r->db, "SELECT count(*) FROM %s WHERE %s", l->child->quoted,
-                                     fam_orphans_of(r, l, &gone));
-        }
-    }
+    uint64_t present = fam_number(&r->db, "SELECT count(*) FROM %s WHERE %s", keys->table->quoted,
+                                  fam_by_key(&r->db, keys));
+    r->present += present;
+    r->matching += present > 0 ? fam_keys_matching(r, keys) : 0;
 }
 
 static uint64_t count_selected(const struct fam_model *m)
@@ -55,8 +50,12 @@ static json_t *head_json(const struct fam_run *r)
 {
     char when[WHEN_BYTES];
     const json_t *tenant = json_object_get(r->job, "tenant");
-    json_t *facts = json_pack("{s:I, s:s*, s:s}", "operation", (json_int_t)r->lease->op_id, "note",
-                              fam_string(r->job, "note"), "database", r->model->database);
+    const char *schema = r->db.sql->engine == FAM_POSTGRES ? r->model->database : NULL;
+    const char *database =
+        schema != NULL ? dr_sqldb_info(r->db.server)->database : r->model->database;
+    json_t *facts =
+        json_pack("{s:I, s:s*, s:s, s:s*}", "operation", (json_int_t)r->lease->op_id, "note",
+                  fam_string(r->job, "note"), "database", database, "schema", schema);
     dr_json_put(
         &facts, "selection",
         tenant != NULL
@@ -77,6 +76,9 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
     fam_keys_totals(r, &chosen, &kept);
     fam_journal_inspect(r);
     uint64_t selected = count_selected(r->model);
+    if (!fam_ok(&r->db)) {
+        return;
+    }
     report->late = selected > kept + r->matching ? selected - kept - r->matching : 0;
     const struct {
         const char *name;
@@ -86,7 +88,7 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
         {"kept", kept},
         {"no_longer_selected", r->present > r->matching ? r->present - r->matching : 0},
         {"remaining", r->matching},
-        {"orphans", r->orphans},
+        {"orphans", (uint64_t)r->state.orphans},
         {"selected_later", report->late},
         {"deleted", (uint64_t)r->state.done},
     };
@@ -94,7 +96,11 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         dr_json_put(&facts, counts[i].name, json_integer((json_int_t)counts[i].count));
     }
-    dr_json_put(&facts, "verified", json_boolean(r->matching == 0 && r->orphans == 0));
+    dr_json_put(&facts, "verified", json_boolean(r->matching == 0 && r->state.orphans == 0));
+    if (r->model->may_miss_links) {
+        dr_json_put(&facts, "not_checked",
+                    json_string("tables that the database user may not see"));
+    }
     dr_json_put(&facts, "tables", tables_json(r));
     if (fam_have(&r->db, facts != NULL) && fam_ok(&r->db)) {
         r->db.rc = dr_certificate_write(r->env->data_dir, r->lease->op_id, facts, &r->db.err);

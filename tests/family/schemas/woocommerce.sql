@@ -1,5 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
--- Modelled on WordPress with WooCommerce, which declare no foreign keys: old orders with their refunds, items and notes.
+-- Modelled on WordPress with WooCommerce, which declare none of these links: old orders with their refunds, items and notes.
+-- Source: wp-admin/includes/schema.php of WordPress 6.1, and WooCommerce's installer. Orders are stored as posts.
 CREATE TABLE wp_posts (id bigint PRIMARY KEY, post_parent bigint, post_date int, post_title text,
   post_type varchar(20) DEFAULT 'shop_order');
 CREATE TABLE wp_postmeta (meta_id bigint PRIMARY KEY, post_id bigint NOT NULL, meta_key varchar(255), meta_value text);

@@ -12,8 +12,8 @@ SELECT c.relname,
             WHEN c.relreplident <> 'f'
                  AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid
                                  AND (indisreplident OR indisprimary AND c.relreplident = 'd'))
-                 AND EXISTS (SELECT FROM pg_publication_tables JOIN pg_publication USING (pubname)
-                             WHERE pubdelete AND format('%I.%I', schemaname, tablename)::regclass = c.oid)
+                 AND EXISTS (SELECT FROM pg_publication, pg_get_publication_tables(pubname::text) published
+                             WHERE pubdelete AND published.relid = c.oid)
                 THEN 'it is published without a replica identity (ALTER TABLE ... REPLICA IDENTITY)' END,
        events & 12 <> 0, events & 16 <> 0
 FROM pg_class c,
