@@ -50,14 +50,16 @@ P
 refill() {
     redis-cli -p "$port" flushall sync >/dev/null
     redis-cli -p "$port" --pipe <"$dir/fill" >/dev/null
+    # A single key that expires makes an archived purge ask for the expiry of every key.
+    [ "${1:-}" != keys-archive-expiring ] || redis-cli -p "$port" set expiring 1 ex 3600 >/dev/null
     rm -rf "$dir/data"
 }
-left() { redis-cli -p "$port" dbsize; }
+left() { redis-cli -p "$port" del expiring >/dev/null && redis-cli -p "$port" dbsize; }
 now() { date +%s.%N; }
 run() { # run NAME: seconds into $dir/NAME
     name=$1
     shift
-    refill
+    refill "$name"
     begin=$(now)
     "$@"
     end=$(now)
@@ -91,38 +93,46 @@ run_bare() {
     [ "$(left)" = "$keys" ] || { echo "bench_redis: bare left $(left)" >&2; exit 1; }
     echo "$bare_begin $bare_end" | awk '{ printf "%.3f\n", $2 - $1 }' >>"$dir/bare"
 }
-by_keys() { "$build/drover" run "$dir/job.json" --yes --quiet >/dev/null; }
-by_scan() {
-    "$build/drover" redis purge-stats --url "redis://127.0.0.1:$port" --service 1006 --strategy scan --yes --quiet "$@" >/dev/null
+drover() {
+    if [ -z "${foreground:-}" ]; then
+        "$build/drover" "$@" --yes --quiet >/dev/null
+    else
+        python3 "$here/redis_foreground.py" "$port" "$build/drover" "$@" --yes --quiet
+    fi
 }
-rm -f "$dir"/pipe "$dir"/bare "$dir"/keys "$dir"/keys-archive "$dir"/scan "$dir"/scan-archive
+by_keys() { drover run "$dir/job.json"; }
+by_scan() { drover redis purge-stats --url "redis://127.0.0.1:$port" --service 1006 --strategy scan "$@"; }
+each_purge() { # each_purge FUNCTION
+    job yes
+    "$1" keys by_keys
+    job no
+    "$1" keys-archive by_keys
+    "$1" keys-archive-expiring by_keys
+    "$1" scan by_scan --irreversible
+    "$1" scan-archive by_scan
+}
+rm -f "$dir"/pipe "$dir"/bare "$dir"/keys "$dir"/keys-archive* "$dir"/scan "$dir"/scan-archive
 for _ in $(seq "$rounds"); do
     run pipe pipe
     run_bare
-    job yes
-    run keys by_keys
-    job no
-    run keys-archive by_keys
-    run scan by_scan --irreversible
-    run scan-archive by_scan
+    each_purge run
 done
 median() { sort -n "$dir/$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 p=$(median pipe)
 u=$(median bare)
 printf '%-28s %9s %12s %16s %16s\n' "$keys of $((2 * keys)) keys" seconds keys/s "of redis-cli pipe" "of bare UNLINK"
-for name in pipe bare keys keys-archive scan scan-archive; do
+for name in pipe bare keys keys-archive keys-archive-expiring scan scan-archive; do
     m=$(median $name)
     awk -v n="$name" -v m="$m" -v p="$p" -v u="$u" -v k="$keys" \
         'BEGIN { printf "%-28s %9.2f %12.0f %16.2f %16.2f\n", n, m, k / m, p / m, u / m }'
 done
 
-# What a foreground client feels: GETs a millisecond apart, before and while drover purges.
-refill
-rm -f "$dir/lat-during.stop"
-$tool latency "$port" 2 "$dir/lat-before"
-$tool latency "$port" 3600 "$dir/lat-during" &
-client=$!
-by_scan --note latency
-touch "$dir/lat-during.stop"
-wait $client
-printf 'foreground GET, ms (p50 p99 max): before %s, during a scan purge at default settings %s\n' "$(cat "$dir/lat-before")" "$(cat "$dir/lat-during")"
+# drover holds back when the server has another client.
+run_beside_client() {
+    run "$@" >"$dir/felt"
+    awk -v n="$1" -v p="$p" '$4 == 0 { printf "%-28s the machine was too noisy\n", n; exit }
+        { printf "%-28s %9.2f %18.2f %13.3f %9.3f %8.2f %8d\n", n, $1, p / $1, $2, $3, $3 / $2, $4 }' "$dir/felt"
+}
+foreground=yes
+printf '%-28s %9s %18s %13s %9s %8s %8s\n' "beside a client" seconds "of redis-cli pipe" "idle p99, ms" "p99, ms" "of idle" samples
+each_purge run_beside_client

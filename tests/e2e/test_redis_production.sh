@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Redis as people run it: TLS, a socket, ACL users, full memory, twemproxy, Sentinel, and urgent work beside a scan.
-# With --long also 10,000,000 keys, which must not take more memory than 200,000.
+# With --long also 10,000,000 keys, which must not take more memory than 200,000, and the ETA against the clock.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/lib.sh"
@@ -116,6 +116,9 @@ cli mset 'stats/{service:1006}/cinstance:a/b/metric:m/eternity' 1 'stats/{servic
     'stats/{service:1006}/cinstance:cinstances/metric:m/day:20190101' 1 >/dev/null
 expect 0 "odd names hold up only themselves" '4 in all' -- purge "$plain" --marked
 truth "odd keys are reported" grep -q 'left [2-4] keys' "$out" # SCAN may show a key twice
+last=$("$drover" status --json | grep -o '"id": *[0-9]*' | tr -dc '0-9\n' | sort -n | tail -n 1)
+expect 0 "also in the report" 'do not fit its layout' -- "$drover" report "$last"
+truth "which names the proof" grep -q 'verified by reading' "$out"
 same "and both stay" "$(cli scard $marks) $(left)" "4 3"
 
 # --- progress of a scan, and urgent work beside it ---
@@ -130,6 +133,15 @@ submit() { # submit SERVICE TUNING
     job next '{"kind":"redis.purge-stats","store":"'"$plain"'","services":['"$1"'],"allow_scan":true,"tuning":'"$2}"
     expect 0 "submit" -- "$drover" submit "$top/next" --yes
 }
+submit 404 '{"rate":500}'
+"$drover" work >/dev/null 2>&1 &
+worker=$!
+pids="$pids $worker"
+has_progress() { "$drover" status 1 | grep -Eq ' 0 of .*\([1-9][0-9]?%\), ETA'; }
+truth "a scan without matches has a percentage and an ETA" until_true 40 has_progress
+kill "$worker"
+wait "$worker"
+fresh
 submit 2 '{"rate":20}'
 "$drover" work >/dev/null 2>&1 &
 worker=$!
@@ -207,5 +219,28 @@ print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)' \
     echo "peak memory: $small KiB for 200,000 keys, $large KiB for 10,000,000"
     same "all are gone" "$(cli dbsize)" 0
     truth "memory is flat" [ "$large" -lt $((small * 3 / 2)) ]
+    expect 0 "the report names the proof" 'acknowledgements' -- "$drover" report 2
+
+    eta() { # eta WHAT OPTION...: the first ETA after a tenth of the work, in percent of the time that was left
+        what=$1
+        shift
+        fresh
+        many 1 60000
+        cli sadd $marks 1 >/dev/null
+        purge "redis://127.0.0.1:$a" --quiet "$@" >/dev/null &
+        run=$!
+        has_tenth() { "$drover" status 1 | grep -E '\([1-9][0-9]%.*ETA' >"$top/eta"; }
+        until_true 200 has_tenth
+        from=$(date +%s%3N)
+        wait "$run"
+        ratio=$(tool eta "$(cat "$top/eta")" $(($(date +%s%3N) - from)))
+        echo "ETA of $what: $ratio% of the real time"
+        same "$what: within 20%" "$((ratio >= 80 && ratio <= 120))" 1
+    }
+    # At a rate that a busy machine keeps up with too.
+    many 2 60000
+    eta "a service" --service 1 --allow-scan --rate 3k
+    eta "marked services" --marked --rate 3k
+    eta "a scan without matches" --service 404 --allow-scan --rate 3k
 fi
 finish

@@ -90,6 +90,30 @@ static uint64_t migrate(uint32_t slot, struct server *from, struct server *to, i
     return moved;
 }
 
+static void read_identity(char *out, size_t bytes)
+{
+    struct dr_survey *survey = NULL;
+    must(dr_store_survey_spec(store, job_s1, &survey, &err));
+    const char *field = strstr(survey->extra, "\"servers\":");
+    assert_non_null(field);
+    dr_copy_text(out, bytes, field);
+    dr_survey_destroy(survey);
+}
+
+/* A new epoch is the only trace of a slot that went away and came back. */
+static void check_that_a_new_epoch_voids_the_proof(void)
+{
+    char planned[28];
+    char now[28];
+    tell(&servers[0], "DEBUG POPULATE 100001");
+    read_identity(planned, sizeof planned);
+    read_identity(now, sizeof now);
+    assert_string_equal(now, planned);
+    tell(&servers[0], "CLUSTER BUMPEPOCH");
+    read_identity(now, sizeof now);
+    assert_string_not_equal(now, planned);
+}
+
 static void survey_shows_primaries_with_their_slots(void **state)
 {
     (void)state;
@@ -108,6 +132,7 @@ static void survey_shows_primaries_with_their_slots(void **state)
     must(dr_store_command(store, servers[0].name, "SREM set_with_services_marked_for_deletion x",
                           &err));
     assert_int_equal(number(owner_of(slot_set), "SCARD %s", slot_set), 1);
+    check_that_a_new_epoch_voids_the_proof();
     close_store();
     char url[64];
     (void)snprintf(url, sizeof url, "redis://%s/1", servers[0].name);

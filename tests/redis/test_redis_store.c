@@ -428,6 +428,59 @@ static void strings_are_compared_with_and_without_scripts(void **state)
     close_store();
 }
 
+static void a_full_server_gives_up_unchanged_keys_of_any_type(void **state)
+{
+    (void)state;
+    struct server *v = start_server(NULL);
+    for (unsigned i = 0; i < 3; i++) {
+        tell(v, "HSET %s a 1 b 2", nth_key(job_s1, i));
+    }
+    tell(v, "PEXPIREAT %s 4000000000123", nth_key(job_s1, 0));
+    open_on(v);
+    struct dr_range r = by_keys(v, job_dumped);
+    scan_one(&r, 1000, true);
+    tell(v, "HSET %s a 7", nth_key(job_s1, 1));
+    tell(v, "CONFIG SET maxmemory 1");
+    must(dr_store_erase(store, &r, batch, &tally, &err));
+    assert_int_equal(tally.erased, 2);
+    assert_int_equal(tally.changed, 1);
+    tell(v, "CONFIG SET maxmemory 0");
+    must(dr_store_restore(store, &r, batch, &tally, &err));
+    assert_string_equal(text_of(v, "HGET %s b", nth_key(job_s1, 0)), "2");
+    assert_string_equal(text_of(v, "HGET %s a", nth_key(job_s1, 1)), "7");
+    close_store();
+}
+
+static void generated_keys_go_only_if_they_are_strings_when_erased(void **state)
+{
+    (void)state;
+    static const char spec[] =
+        "{\"selection_version\":2,\"services\":[\"s1\"],\"applications\":[\"a\"],"
+        "\"metrics\":[\"m\"],\"from\":1576454400,\"to\":1576800000}";
+    struct server *v = start_server(NULL);
+    open_on(v);
+    struct dr_range r = by_keys(v, spec);
+    for (int way = 0; way < 3; way++) {
+        const uint64_t set = fill(v, spec, 2);
+        at.len = 0;
+        scan_one(&r, 100000, false);
+        tell(v, "DEL %s", nth_key(spec, 700));
+        tell(v, "RPUSH %s 1", nth_key(spec, 700));
+        if (way == 1) {
+            dr_fault_arm("store.redis.erase.sent=error");
+            assert_int_equal(dr_store_erase(store, &r, batch, &tally, &err), DR_UNKNOWN);
+            dr_fault_arm(NULL);
+        } else if (way == 2) { /* as after any refusal, each key is asked for its type */
+            tell(v, "ACL SETUSER default -mget");
+        }
+        must(dr_store_erase(store, &r, batch, &tally, &err));
+        assert_true(way == 1 || tally.erased == set - 1);
+        assert_int_equal(number(v, "LLEN %s", nth_key(spec, 700)), 1);
+        assert_int_equal(number(v, "DBSIZE"), 1);
+    }
+    close_store();
+}
+
 static void a_spot_check_is_enough_until_the_server_is_replaced(void **state)
 {
     (void)state;
@@ -449,7 +502,11 @@ static void a_spot_check_is_enough_until_the_server_is_replaced(void **state)
     assert_int_equal(batch->looked, r.length); /* a mark depends on it */
     r.is_live = true;
     must(dr_store_scan(store, &r, &check, &at, batch, &err));
-    assert_true(batch->is_end && batch->looked < r.length);
+    assert_true(batch->is_end && batch->is_proven && batch->looked < r.length);
+    struct dr_budget in_doubt = check;
+    in_doubt.is_in_doubt = true;
+    must(dr_store_scan(store, &r, &in_doubt, &at, batch, &err));
+    assert_true(!batch->is_proven && batch->looked == r.length);
     tell(v, "SET %s 1", nth_key(spec, 0));
     must(dr_store_scan(store, &r, &check, &at, batch, &err));
     assert_false(batch->is_end);
@@ -636,6 +693,8 @@ int main(void)
         T(restore_overwrites_only_when_asked),
         T(equal_contents_are_no_conflict_whatever_their_dump),
         T(strings_are_compared_with_and_without_scripts),
+        T(a_full_server_gives_up_unchanged_keys_of_any_type),
+        T(generated_keys_go_only_if_they_are_strings_when_erased),
         T(a_spot_check_is_enough_until_the_server_is_replaced),
         T(a_payload_the_server_cannot_read_is_unsupported),
         T(what_changes_between_read_and_erase_is_left_alone),

@@ -9,13 +9,13 @@
   redis_tool.py digest PORT... [--but PATTERN]   SHA-256 of every key, type, value and expiry, sorted
   redis_tool.py count PORT... PATTERN         keys that match
   redis_tool.py proxy LISTEN PORT MODE        pass bytes on; MODE: noscan | cut:N | delay:MS
-  redis_tool.py latency PORT SECONDS FILE     GETs once a millisecond; writes p50, p99 and max in ms to FILE
-                                              (ends early when FILE.stop exists)
+  redis_tool.py eta LINE MS                   the ETA in a line of `drover status`, in percent of MS
 """
 import datetime
 import fnmatch
 import hashlib
 import os
+import re
 import socket
 import sys
 import threading
@@ -226,19 +226,10 @@ class Proxy:
                 pass
 
 
-def latency(port, seconds, file):
-    r = Redis(port)
-    r.call("SET", "foreground", "1")
-    took = []
-    end = time.monotonic() + seconds
-    while time.monotonic() < end and not (took and os.path.exists(file + ".stop")):
-        begin = time.monotonic()
-        r.call("GET", "foreground")
-        took.append((time.monotonic() - begin) * 1000)
-        time.sleep(0.001)
-    took.sort()
-    with open(file, "w", encoding="utf-8") as f:
-        f.write("%.3f %.3f %.3f\n" % (took[len(took) // 2], took[len(took) * 99 // 100], took[-1]))
+def eta(line, real_ms):
+    unit_ms = {"ms": 1, "s": 1000, "m": 60000, "h": 3600000}
+    parts = re.findall(r"([\d.]+) ?(ms|s|m|h)", line.split("ETA")[1])
+    print(round(100 * sum(float(n) * unit_ms[unit] for n, unit in parts) / real_ms))
 
 
 def main():
@@ -263,8 +254,8 @@ def main():
         count([int(a) for a in args[:-1]], args[-1])
     elif what == "proxy":
         Proxy(int(args[0]), int(args[1]), args[2]).run()
-    elif what == "latency":
-        latency(int(args[0]), float(args[1]), args[2])
+    elif what == "eta":
+        eta(args[0], int(args[1]))
     else:
         sys.exit(__doc__)
 

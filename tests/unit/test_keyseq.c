@@ -576,7 +576,7 @@ static void layouts_with_two_meanings_are_refused(void **state)
     refuse_sections("{\"path\":\"stats/$metric/$service\"" DAYS, "$service must be the first");
     refuse_sections("{\"path\":\"stats/$service$metric\"" DAYS, "without a \"/\"");
     refuse_sections("{\"path\":\"stats/$service/$metric/$metric\"" DAYS, "named twice");
-    refuse_sections("{\"path\":\"stats/$service/$colour\"" DAYS, "\"$colour\" is no dimension");
+    refuse_sections("{\"path\":\"stats/$service/$colour\"" DAYS, "\"$colour\" is not a dimension");
     refuse_sections("{\"path\":\"stats/$service//$metric\"" DAYS, "nothing between");
     refuse_sections("{\"path\":\"" S "/m\",\"periods\":[]}", "no period");
     refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"decade\"]}", "known periods");

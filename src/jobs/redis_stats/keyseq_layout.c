@@ -101,7 +101,7 @@ static enum dr_code cut_segment(struct dr_keyseq *s, struct keyseq_section *sec,
     g->tail_bytes = (uint32_t)(left - length);
     g->list = find_list(s, dollar + 1, length);
     if (g->list < 0) {
-        return dr_fail(err, DR_INPUT, "%s: \"$%.*s\" is no dimension", where, (int)length,
+        return dr_fail(err, DR_INPUT, "%s: \"$%.*s\" is not a dimension", where, (int)length,
                        dollar + 1);
     }
     if (memchr(g->tail, '$', g->tail_bytes) != NULL) {

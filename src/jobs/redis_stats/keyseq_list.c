@@ -15,7 +15,7 @@ enum dr_code dr_keyseq_copy_text(const json_t *j, const char *where, struct dr_a
 {
     const char *text = json_string_value(j);
     if (text == NULL) {
-        return dr_fail(err, DR_INPUT, "%s: expected a text", where);
+        return dr_fail(err, DR_INPUT, "%s: expected a string", where);
     }
     const size_t bytes = strlen(text);
     bool is_clean = bytes > 0 && bytes <= VALUE_BYTES_MAX;
@@ -24,7 +24,7 @@ enum dr_code dr_keyseq_copy_text(const json_t *j, const char *where, struct dr_a
     }
     if (!is_clean) {
         return dr_fail(err, DR_INPUT,
-                       "%s: expected a text of 1 to %d bytes without control characters", where,
+                       "%s: expected a string of 1 to %d bytes without control characters", where,
                        VALUE_BYTES_MAX);
     }
     *out = dr_arena_memdup(a, text, bytes + 1);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the question what a key is. Strict: a key that is not exactly as the layout would write it
- * is somebody else's, for what is erased by mistake is worse than what is left. */
+/* Classifies keys. Strict: a key that is not exactly as the layout would write it
+ * is left alone, because deleting a key by mistake is worse than keeping one. */
 #include <string.h>
 
 #include "base/str.h"

@@ -87,8 +87,8 @@ static enum dr_code read_database(struct dr_jr *jr, struct dr_request *r, struct
     }
     if (path.len > 0 && (!dr_parse_u64(digits, &number) || number > DATABASE_MAX)) {
         return dr_fail(err, DR_INPUT,
-                       "%s.store: behind the hosts only \"/\" and the number of a "
-                       "database may stand",
+                       "%s.store: after the hosts only \"/\" and the number of a "
+                       "database may follow",
                        jr->path);
     }
     r->database = dr_arena_printf(r->arena, "db%u", (unsigned)number);

@@ -209,6 +209,9 @@ enum dr_code rd_restore(void *impl, const struct dr_range *range, const struct d
     if (rc == DR_OK) {
         rc = rd_prepare(s, range->node, err);
     }
+    if (rc == DR_OK) {
+        rc = rd_pace_listen(s, false, err);
+    }
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i += LOOK_KEYS) {
         size_t some = (size_t)(batch->count - i < LOOK_KEYS ? batch->count - i : LOOK_KEYS);
         dr_arena_reset(s->scratch);

@@ -16,6 +16,7 @@ void rd_node_drop(struct rd_node *n)
         n->c = NULL;
     }
     n->watch_mark = 0;
+    n->traffic = (struct rd_traffic){.shared_until = n->traffic.shared_until};
 }
 
 void rd_node_destroy(struct rd_node *n)
@@ -75,8 +76,8 @@ enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *w
         {"WRONGTYPE", DR_CONFLICT, ""},
     };
     if (r == NULL || r->type != REDIS_REPLY_ERROR) {
-        return dr_fail(err, DR_UNSUPPORTED, "redis %s: an answer to %s that is none (type %d)",
-                       n->name, what, r == NULL ? 0 : r->type);
+        return dr_fail(err, DR_UNSUPPORTED, "redis %s: unexpected reply to %s (type %d)", n->name,
+                       what, r == NULL ? 0 : r->type);
     }
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
         if (strncmp(r->str, rules[i].prefix, strlen(rules[i].prefix)) == 0) {
@@ -109,13 +110,57 @@ static enum dr_code fail_lost(struct rd_node *n, bool is_write, struct dr_err *e
                     : dr_fail(err, DR_UNREACHABLE, "redis %s: %s", n->name, why);
 }
 
+static char *put_length(char *at, char kind, size_t length)
+{
+    *at = kind;
+    for (size_t rest = length; rest >= 10; rest /= 10) {
+        at++;
+    }
+    char *digit = ++at;
+    do {
+        *digit-- = (char)('0' + length % 10);
+        length /= 10;
+    } while (length > 0);
+    at[1] = '\r';
+    at[2] = '\n';
+    return at + 3;
+}
+
+/* As redisAppendCommandArgv, which in hiredis 0.14 takes a fifth of drover's time in a purge. */
+static bool append_command(redisContext *c, int argc, const char **argv, const size_t *bytes)
+{
+    enum { BUFFER_BYTES = 8192, FRAMING_BYTES = 32 };
+    char buf[BUFFER_BYTES];
+    char *at = put_length(buf, '*', (size_t)argc);
+    for (int i = 0; i < argc; i++) {
+        const size_t length = bytes != NULL ? bytes[i] : strlen(argv[i]);
+        at = put_length(at, '$', length);
+        if ((size_t)(at - buf) + length + FRAMING_BYTES <= sizeof buf) {
+            at = mempcpy(at, argv[i], length);
+        } else if (redisAppendFormattedCommand(c, buf, (size_t)(at - buf)) == REDIS_OK &&
+                   redisAppendFormattedCommand(c, argv[i], length) == REDIS_OK) {
+            at = buf;
+        } else {
+            return false;
+        }
+        *at++ = '\r';
+        *at++ = '\n';
+    }
+    return redisAppendFormattedCommand(c, buf, (size_t)(at - buf)) == REDIS_OK;
+}
+
 enum dr_code rd_append(struct rd_node *n, int argc, const char **argv, const size_t *bytes,
                        struct dr_err *err)
 {
-    if (redisAppendCommandArgv(n->c, argc, argv, bytes) != REDIS_OK) {
+    if (n->c == NULL) {
+        return dr_fail(err, DR_UNREACHABLE, "redis %s: the connection was lost", n->name);
+    }
+    const size_t buffered = sdslen(n->c->obuf);
+    if (!append_command(n->c, argc, argv, bytes)) {
         rd_node_drop(n); /* nothing was sent yet, but what is buffered may be half a command */
         return dr_fail_nomem(err);
     }
+    n->traffic.sent_bytes += sdslen(n->c->obuf) - buffered;
     return DR_OK;
 }
 
@@ -171,6 +216,13 @@ const char *rd_info_field(const char *info, const char *field, char *buf, size_t
         at = at == NULL ? NULL : at + 1;
     }
     return buf;
+}
+
+uint64_t rd_info_number(const char *info, const char *field)
+{
+    char text[32];
+    uint64_t number = 0;
+    return dr_parse_u64(rd_info_field(info, field, text, sizeof text), &number) ? number : 0;
 }
 
 const char *rd_reply_field(const redisReply *r, const char *field)

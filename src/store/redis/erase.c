@@ -5,7 +5,7 @@
  * (erase_script.c). For other types, or without scripts: WATCH, compare, MULTI, UNLINK..., EXEC.
  * The first WATCH was sent when the batch was read, so mostly one EXEC settles a batch; when
  * anything of it was touched the rest is tried in halves, down to single keys, and what changed is
- * left alone. Without values the names say it all and many keys travel in one UNLINK. */
+ * left alone. Keys without values are erased by name (unlink.c). */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,8 +14,6 @@
 #include "store/redis/erase_private.h"
 
 enum { TRIES_MAX = 3 };
-
-static const char point_sent[] = "store.redis.erase.sent";
 
 /* ---- MULTI ... EXEC ---- */
 
@@ -183,6 +181,20 @@ static enum dr_code judge_exec(struct er_run *run, struct rd_node *n, const stru
     return rd_fail_reply(n, refusal, "EXEC", err);
 }
 
+/* A full server refuses every transaction, but runs a script that only deletes. */
+static enum dr_code erase_when_full(struct er_run *run, const struct rd_node *n, struct er_group g,
+                                    struct dr_err *err)
+{
+    enum dr_code rc = er_erase_by_script(run, &g, err);
+    if (rc == DR_OK && g.count > 0) {
+        return dr_fail(err, DR_FULL,
+                       "redis %s: is out of memory (OOM) and refuses both transactions and "
+                       "scripts; grant the user +eval, or raise maxmemory",
+                       n->name);
+    }
+    return rc;
+}
+
 static enum dr_code run_transaction(struct er_run *run, const struct rd_target *to,
                                     const struct er_group *g, enum outcome *out, struct dr_err *err)
 {
@@ -209,9 +221,10 @@ static enum dr_code run_transaction(struct er_run *run, const struct rd_target *
         return rc;
     }
     rd_flush(n);
-    if (dr_fault_pass(point_sent, err) != DR_OK) {
+    if (dr_fault_pass(ER_POINT_SENT, err) != DR_OK) {
         rd_node_drop(n);
-        return dr_fail(err, DR_UNKNOWN, "redis %s: a change was sent, its reply not read", n->name);
+        return dr_fail(err, DR_UNKNOWN, "redis %s: a change was sent, but its reply was not read",
+                       n->name);
     }
     n->watch_mark = 0; /* EXEC forgets all that is watched, whatever it answers */
     rc = receive_all(n, sent, &refusal, &exec, err);
@@ -222,6 +235,10 @@ static enum dr_code run_transaction(struct er_run *run, const struct rd_target *
     freeReplyObject(exec);
     if (rc == DR_OK && *out == OUT_DONE) {
         empty_trash(run, n, g);
+    }
+    if (rc == DR_FULL) {
+        *out = OUT_DONE;
+        return erase_when_full(run, n, *g, err);
     }
     return rc;
 }
@@ -360,7 +377,7 @@ static enum dr_code erase_one(struct er_run *run, const struct er_group *g, stru
             rc = rd_route(run->s, run->range->node, slot, &to.node, err);
         }
     }
-    return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "redis: a key is sent from server to server");
+    return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "redis: a key was redirected too often");
 }
 
 /* ---- groups ---- */
@@ -462,7 +479,7 @@ static enum dr_code erase_values(struct er_run *run, struct dr_err *err)
     uint64_t watched = is_read_here ? run->s->watched : 0;
     bool are_strings = all->item[0].value == NULL || rd_item_is_plain(&all->item[0]);
     enum dr_code rc =
-        are_strings && !run->s->lacks_eval ? er_erase_by_script(run, point_sent, err) : DR_OK;
+        are_strings && !run->s->lacks_eval ? er_erase_by_script(run, &run->all, err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < all->count;) {
         size_t upto = i < watched ? (size_t)watched : all->count;
         upto = upto > all->count ? all->count : upto;
@@ -472,58 +489,6 @@ static enum dr_code erase_values(struct er_run *run, struct dr_err *err)
         rc = i < watched ? erase_watched(run, g, err) : erase_compared(run, g, err);
         i += some;
     }
-    return rc;
-}
-
-/* ---- without values ---- */
-
-static enum dr_code unlink_some(struct er_run *run, const struct dr_item *item, size_t count,
-                                size_t keys_per_command, struct dr_err *err);
-
-static enum dr_code count_unlink(struct er_run *run, const struct rd_call *c,
-                                 const struct dr_item *item, struct dr_err *err)
-{
-    size_t keys = (size_t)c->argc - 1;
-    const redisReply *r = c->reply;
-    if (r->type == REDIS_REPLY_INTEGER) {
-        run->tally->erased += (uint64_t)r->integer;
-        run->tally->absent += keys - (uint64_t)r->integer;
-        if (keys == 1 && r->integer == 1) {
-            er_log_line(run, item, &run->all.more[item - run->all.item].logged);
-        }
-        return DR_OK;
-    }
-    if (rd_is_error(r, "TRYAGAIN") && keys > 1) { /* some have moved already: one by one */
-        return unlink_some(run, item, keys, 1, err);
-    }
-    if (rd_is_unknown_command(r) && strcmp(c->argv[0], "UNLINK") == 0) {
-        run->s->lacks_unlink = true;
-        return unlink_some(run, item, keys, run->keys_per_command, err);
-    }
-    return rd_fail_reply(c->to, r, c->argv[0], err);
-}
-
-static enum dr_code unlink_some(struct er_run *run, const struct dr_item *item, size_t count,
-                                size_t keys_per_command, struct dr_err *err)
-{
-    struct rd_call *call = dr_arena_alloc(run->s->scratch, count * sizeof *call);
-    size_t calls = 0;
-    size_t at = 0;
-    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < count;) {
-        size_t some = rd_run_length(run->s, item, i, count, keys_per_command);
-        rc = rd_call_make(run->s, &call[calls++], er_command(run->s), &item[i], some, err);
-        i += some;
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = rd_exchange(run->s, run->range->node, call, calls, point_sent, err);
-    for (size_t c = 0; rc == DR_OK && c < calls; c++) {
-        rc = count_unlink(run, &call[c], &item[at], err);
-        at += (size_t)call[c].argc - 1;
-    }
-    rd_calls_free(call, calls);
     return rc;
 }
 
@@ -547,13 +512,13 @@ enum dr_code rd_erase(void *impl, const struct dr_range *range, const struct dr_
     if (rc == DR_OK && (batch->item[0].value != NULL || run.spec->zero_values)) {
         rc = erase_values(&run, err);
     } else if (rc == DR_OK) {
-        rc = unlink_some(&run, run.all.item, run.all.count, run.keys_per_command, err);
+        rc = er_unlink(&run, err);
     }
     if (rc == DR_OK) {
         rc = rd_sentinel_confirm(s, err);
     }
     if (rc == DR_OK && dr_fault_pass("store.redis.erase.acked", err) != DR_OK) {
-        rc = dr_fail(err, DR_UNKNOWN, "redis: a change was made, its reply lost");
+        rc = dr_fail(err, DR_UNKNOWN, "redis: a change was made, but its reply was lost");
     }
     enum dr_code logged = er_finish(&run, rc == DR_OK ? err : NULL);
     return rc == DR_OK ? logged : rc;

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What erase.c and prepare.c share: one call of erase, and groups of its items. */
+/* What the files that erase share: one call of erase, and groups of its items. */
 #ifndef DR_STORE_REDIS_ERASE_PRIVATE_H
 #define DR_STORE_REDIS_ERASE_PRIVATE_H
 
 #include "store/redis/redis_private.h"
+
+#define ER_POINT_SENT "store.redis.erase.sent"
 
 /* What goes with an item, in an array beside the items. */
 struct er_more {
@@ -38,9 +40,10 @@ static inline const char *er_command(const struct rd_store *s)
 
 /* Copy the batch into run->all, find the big ones, open the log and read what it shall say. */
 DR_MUST enum dr_code er_prepare(struct er_run *run, struct dr_err *err);
-/* Erases unchanged strings. What the server would not do by script stays in run->all. */
-DR_MUST enum dr_code er_erase_by_script(struct er_run *run, const char *point_sent,
-                                        struct dr_err *err);
+/* Erases the unchanged items of `g`. Those that the server refused to handle stay in `g`. */
+DR_MUST enum dr_code er_erase_by_script(struct er_run *run, struct er_group *g, struct dr_err *err);
+/* Erases run->all by name, whatever the values are. */
+DR_MUST enum dr_code er_unlink(struct er_run *run, struct dr_err *err);
 /* The key was really erased: note its line. */
 void er_log_line(struct er_run *run, const struct dr_item *item, const struct dr_item *logged);
 /* Write and close the log, whatever happened before; what was erased is on record. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Erases strings that still hold what was read, by a script that compares and unlinks atomically.
+/* Erases keys that still hold what was read, by a script that compares and unlinks atomically.
  * Unlike WATCH and MULTI it takes one round trip, passes twemproxy, and runs on a full server. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,27 +7,41 @@
 
 #include "store/redis/erase_private.h"
 
-/* ARGV: the command that deletes, the one that tells an expiry ("": ignore it), the time that its
- * answer counts from, the tolerance, and for each key its value and expiry ("": never).
- * The reply has a letter per key: erased, absent or changed. */
+/* ARGV: 1 the command that deletes; 2 MGET or DUMP; 3 the command that tells an expiry ("": ignore
+ * expiries); 4 the time that its answer counts from; 5 the tolerance; 6 the number of the database
+ * if probably none of its keys expires; 7 in MessagePack, the values and a map of the expiries.
+ * The reply is the number of keys if all are unchanged, or else a letter for each: erased, absent
+ * or changed. */
 static const char script[] =
-    "local call, now, out, gone, n = redis.call, redis.call('MGET', unpack(KEYS)), {}, {}, 0\n"
-    "local K, A = KEYS, ARGV\n"
+    "local call, K, A = redis.call, KEYS, ARGV\n"
+    "local was, ends = cmsgpack.unpack(A[7])\n"
+    "local now, ttl, all = A[2] == 'MGET' and call('MGET', unpack(K)), A[3], true\n"
+    "if A[6] ~= '' and not next(ends) and tostring(redis.pcall('INFO', 'keyspace'))\n"
+    " :find('db' .. A[6] .. ':keys=%d+,expires=0,') then ttl = '' end\n"
     "for i = 1, #K do\n"
-    " local same = now[i] == A[3 + 2 * i]\n"
-    " if same and A[2] ~= '' then\n"
-    "  local t, was = call(A[2], K[i]), A[4 + 2 * i]\n"
-    "  if was == '' then same = t < 0\n"
-    "  else same = t >= 0 and math.abs(t + A[3] - was) <= A[4] + 0 end\n"
+    " local same\n"
+    " if now then same = now[i] == was[i] else same = call('DUMP', K[i]) == was[i] end\n"
+    " if same and ttl ~= '' then\n"
+    "  local t, e = call(ttl, K[i]), ends[i]\n"
+    "  if e then same = t >= 0 and math.abs(t + A[4] - e) <= A[5] + 0 else same = t < 0 end\n"
     " end\n"
-    " if same then n = n + 1; gone[n] = K[i]; out[i] = 'e'\n"
-    " elseif now[i] or call('EXISTS', K[i]) == 1 then out[i] = 'c'\n"
-    " else out[i] = 'a' end\n"
+    " if not same then all, was[i] = false, call('EXISTS', K[i]) end\n"
     "end\n"
-    "if n > 0 then call(A[1], unpack(gone)) end\n"
-    "return table.concat(out)";
+    "if all then return call(A[1], unpack(K)) end\n"
+    "for i = 1, #K do\n"
+    " was[i] = was[i] == 1 and 'c' or was[i] ~= 0 and call(A[1], K[i]) == 1 and 'e' or 'a'\n"
+    "end\n"
+    "return table.concat(was)";
 
-enum { FIXED_WORDS = 7, WORDS_PER_KEY = 3 };
+enum { FIXED_WORDS = 10, EXCHANGE_KEYS = 4096 };
+enum {
+    PACK_UINT32 = 0xce,
+    PACK_UINT64 = 0xcf,
+    PACK_STRING = 0xdb,
+    PACK_ARRAY = 0xdd,
+    PACK_MAP = 0xdf
+};
+enum { PACKED_BYTES_MAX = 24 }; /* of one key, without its value */
 
 static void add_bytes(struct rd_call *c, const void *word, size_t bytes)
 {
@@ -47,45 +61,96 @@ static bool add_number(struct rd_store *s, struct rd_call *c, int64_t number)
     return add_text(c, number < 0 ? "" : dr_arena_printf(s->scratch, "%" PRId64, number));
 }
 
-/* Items without a value are those of "zero_values". */
-static enum dr_code make_call(struct rd_store *s, struct rd_call *c, const struct dr_item *item,
-                              size_t count, struct dr_err *err)
+static uint8_t *pack(uint8_t *at, uint8_t tag, uint64_t number)
 {
-    const size_t words = FIXED_WORDS + WORDS_PER_KEY * count;
+    *at++ = tag;
+    for (int shift = tag == PACK_UINT64 ? 56 : 24; shift >= 0; shift -= 8) {
+        *at++ = (uint8_t)(number >> shift);
+    }
+    return at;
+}
+
+/* One argument costs the server much less than two for each key. Items without a value are those
+ * of "zero_values". */
+static enum dr_code add_values(struct rd_store *s, struct rd_call *c, const struct dr_item *item,
+                               struct dr_err *err)
+{
+    size_t room = PACKED_BYTES_MAX;
+    size_t expiring = 0;
+    for (size_t i = 0; i < c->keys; i++) {
+        room += (size_t)item[i].value_len + PACKED_BYTES_MAX;
+    }
+    uint8_t *start = dr_arena_alloc(s->scratch, room);
+    int64_t *expires_ms = dr_arena_alloc(s->scratch, c->keys * sizeof *expires_ms);
+    if (start == NULL || expires_ms == NULL) {
+        return dr_fail_nomem(err);
+    }
+    uint8_t *at = pack(start, PACK_ARRAY, c->keys);
+    for (size_t i = 0; i < c->keys; i++) {
+        struct rd_value was = {.payload = "0", .payload_bytes = 1, .expires_ms = -1};
+        enum dr_code rc = item[i].value == NULL ? DR_OK : rd_value_decode(&item[i], &was, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        at = mempcpy(pack(at, PACK_STRING, was.payload_bytes), was.payload, was.payload_bytes);
+        expires_ms[i] = was.expires_ms;
+        expiring += was.expires_ms >= 0;
+    }
+    at = pack(at, PACK_MAP, expiring);
+    for (size_t i = 0; i < c->keys; i++) {
+        if (expires_ms[i] >= 0) {
+            at = pack(pack(at, PACK_UINT32, i + 1), PACK_UINT64, (uint64_t)expires_ms[i]);
+        }
+    }
+    add_bytes(c, start, (size_t)(at - start));
+    return DR_OK;
+}
+
+static enum dr_code make_call(const struct er_run *run, struct rd_call *c,
+                              const struct dr_item *item, size_t count, struct dr_err *err)
+{
+    struct rd_store *s = run->s;
+    const size_t words = FIXED_WORDS + count;
     const bool is_relative = s->lacks_pexpiretime;
     const char *expiry = is_relative ? "PTTL" : "PEXPIRETIME";
     *c = (struct rd_call){.keys = count,
                           .slot = rd_slot_of(s, item->key, item->key_len),
                           .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
                           .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
+    enum dr_code rc = rd_route(s, run->range->node, c->slot, &c->to, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
     bool is_made = c->argv != NULL && c->bytes != NULL && add_text(c, "EVAL") &&
                    add_text(c, script) && add_number(s, c, (int64_t)count);
     for (size_t i = 0; is_made && i < count; i++) {
         add_bytes(c, item[i].key, item[i].key_len);
     }
     is_made = is_made && add_text(c, er_command(s)) &&
+              add_text(c, item->value == NULL || rd_item_is_plain(item) ? "MGET" : "DUMP") &&
               add_text(c, item->value == NULL ? "" : expiry) &&
               add_number(s, c, is_relative ? dr_wall_now() : 0) &&
-              add_number(s, c, is_relative ? RD_EXPIRY_SLACK_MS : 0);
-    for (size_t i = 0; is_made && i < count; i++) {
-        struct rd_value was = {.payload = "0", .payload_bytes = 1, .expires_ms = -1};
-        enum dr_code rc = item[i].value == NULL ? DR_OK : rd_value_decode(&item[i], &was, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
-        add_bytes(c, was.payload, was.payload_bytes);
-        is_made = add_number(s, c, was.expires_ms);
-    }
-    return is_made ? DR_OK : dr_fail_nomem(err);
+              add_number(s, c, is_relative ? RD_EXPIRY_SLACK_MS : 0) &&
+              add_number(s, c, c->to->has_no_expiries ? (int64_t)s->db : -1);
+    return is_made ? add_values(s, c, item, err) : dr_fail_nomem(err);
 }
 
-/* Counts the reply for the items from `first` on, or moves them to `left`. */
+/* Counts the reply for the items from `first` on, or moves them to the front, where `left` counts
+ * them. */
 static enum dr_code count_reply(struct er_run *run, const struct rd_call *c, size_t first,
                                 struct er_group *left, struct dr_err *err)
 {
     const redisReply *r = c->reply;
+    if (r->type == REDIS_REPLY_INTEGER && (uint64_t)r->integer <= c->keys) {
+        run->tally->erased += (uint64_t)r->integer;
+        run->tally->absent += c->keys - (uint64_t)r->integer; /* SCAN showed a key twice */
+        for (size_t i = first; run->has_log && i < first + c->keys; i++) {
+            er_log_line(run, &left->item[i], &left->more[i].logged);
+        }
+        return DR_OK;
+    }
     const bool is_done = r->type == REDIS_REPLY_STRING && r->len == c->keys;
-    /* Any refusal comes before the script's only write. Transactions cope with a moving slot, and
+    /* Any refusal comes before the script's first write. Transactions cope with a moving slot, and
      * report other errors without the wrapping that old servers put around those of a script. */
     if (!is_done && (run->s->has_proxy || r->type != REDIS_REPLY_ERROR)) {
         return rd_fail_reply(c->to, r, "EVAL", err);
@@ -93,11 +158,11 @@ static enum dr_code count_reply(struct er_run *run, const struct rd_call *c, siz
     run->s->lacks_eval = run->s->lacks_eval || rd_is_unavailable(r);
     for (size_t i = first; i < first + c->keys; i++) {
         if (!is_done) {
-            left->item[left->count] = run->all.item[i];
-            left->more[left->count++] = run->all.more[i];
+            left->item[left->count] = left->item[i];
+            left->more[left->count++] = left->more[i];
         } else if (r->str[i - first] == 'e') {
             run->tally->erased++;
-            er_log_line(run, &run->all.item[i], &run->all.more[i].logged);
+            er_log_line(run, &left->item[i], &left->more[i].logged);
         } else if (r->str[i - first] == 'a') {
             run->tally->absent++;
         } else {
@@ -107,29 +172,29 @@ static enum dr_code count_reply(struct er_run *run, const struct rd_call *c, siz
     return DR_OK;
 }
 
-enum dr_code er_erase_by_script(struct er_run *run, const char *point_sent, struct dr_err *err)
+enum dr_code er_erase_by_script(struct er_run *run, struct er_group *g, struct dr_err *err)
 {
     struct rd_store *s = run->s;
-    const struct er_group *all = &run->all;
-    struct er_group left = {.item = all->item, .more = all->more};
+    struct er_group left = {.item = g->item, .more = g->more};
     struct rd_call call[RD_PIPE_CALLS];
     enum dr_code rc = DR_OK;
     /* A few calls at a time, so that the clock reading inside them stays fresh. */
-    for (size_t first = 0; rc == DR_OK && first < all->count;) {
+    const size_t most = s->lacks_pexpiretime ? RD_PIPE_CALLS : EXCHANGE_KEYS;
+    for (size_t first = 0; rc == DR_OK && first < g->count;) {
         size_t calls = 0;
-        for (size_t i = first, some = 0; rc == DR_OK && i < all->count && i - first < RD_PIPE_CALLS;
-             i += some) {
-            some = rd_run_length(s, all->item, i, all->count, RD_KEYS_PER_COMMAND);
-            rc = make_call(s, &call[calls++], &all->item[i], some, err);
+        for (size_t i = first, some = 0;
+             rc == DR_OK && i < g->count && i - first < most && calls < RD_PIPE_CALLS; i += some) {
+            some = rd_run_length(s, g->item, i, g->count, rd_pace_of(s, "EVAL")->keys);
+            rc = make_call(run, &call[calls++], &g->item[i], some, err);
         }
         if (rc == DR_OK) {
-            rc = rd_exchange(s, run->range->node, call, calls, point_sent, err);
+            rc = rd_exchange(s, run->range->node, call, calls, ER_POINT_SENT, err);
         }
         for (size_t c = 0; rc == DR_OK && c < calls; first += call[c++].keys) {
             rc = count_reply(run, &call[c], first, &left, err);
         }
         rd_calls_free(call, calls);
     }
-    run->all = left;
+    *g = left;
     return rc;
 }

@@ -29,18 +29,11 @@ static void say(struct dr_health *out, const struct rd_node *n, const char *fmt,
     out->wait_hint_ms = HEALTH_WAIT_MS;
 }
 
-static uint64_t number_of(const char *info, const char *field)
-{
-    char text[32];
-    uint64_t number = 0;
-    return dr_parse_u64(rd_info_field(info, field, text, sizeof text), &number) ? number : 0;
-}
-
 static void check_replicas(const struct rd_node *n, const char *info, uint64_t lag_bytes_max,
                            struct dr_health *out)
 {
-    uint64_t own = number_of(info, "master_repl_offset");
-    uint64_t count = number_of(info, "connected_slaves");
+    uint64_t own = rd_info_number(info, "master_repl_offset");
+    uint64_t count = rd_info_number(info, "connected_slaves");
     for (uint64_t i = 0; i < count && i < REPLICAS_MAX && out->is_ok; i++) {
         char field[24];
         char line[256];
@@ -62,11 +55,11 @@ static void check_info(const struct rd_store *s, const struct rd_node *n, const 
                        struct dr_health *out)
 {
     const bool minds_forks = s->number[RD_WAIT_FOR_FORK] != 0;
-    if (number_of(info, "loading") != 0) {
+    if (rd_info_number(info, "loading") != 0) {
         say(out, n, "is loading its data set");
-    } else if (minds_forks && number_of(info, "rdb_bgsave_in_progress") != 0) {
+    } else if (minds_forks && rd_info_number(info, "rdb_bgsave_in_progress") != 0) {
         say(out, n, "a fork is writing a snapshot (BGSAVE)");
-    } else if (minds_forks && number_of(info, "aof_rewrite_in_progress") != 0) {
+    } else if (minds_forks && rd_info_number(info, "aof_rewrite_in_progress") != 0) {
         say(out, n, "a fork is rewriting the append-only file");
     } else if (s->number[RD_MAX_LAG_BYTES] > 0) {
         check_replicas(n, info, s->number[RD_MAX_LAG_BYTES], out);
@@ -122,7 +115,9 @@ static enum dr_code check_cluster(struct rd_store *s, const char *node, struct d
     enum dr_code rc = DR_OK;
     if (rd_is_primary(s, node)) {
         rc = rd_node_find(s, node, false, &n, err);
-        rc = rc == DR_OK ? check_node(s, n, out, err) : rc;
+        if (rc == DR_OK) {
+            rc = check_node(s, n, out, err);
+        }
         if (rc != DR_UNREACHABLE) {
             return rc;
         }

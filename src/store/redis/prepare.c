@@ -10,7 +10,7 @@
 
 enum { BIG_BYTES = 1024 * 1024, LOGGED_BYTES_MAX = 4096 };
 
-/* Memory of each item in bytes, 0 where it is not told. The length of an archived payload says
+/* Memory of each item in bytes, 0 if unknown. The length of an archived payload says
  * little: it is compressed. */
 static enum dr_code read_sizes(struct er_run *run, uint64_t *size, struct dr_err *err)
 {
@@ -56,7 +56,7 @@ static enum dr_code mark_archived(struct er_run *run, size_t i, const char *type
     return rc;
 }
 
-/* What is not archived nobody will put back: it is shrunk where it is. */
+/* A collection that is not archived will never be restored, so it is shrunk in place. */
 static enum dr_code handle_big(struct er_run *run, struct dr_err *err)
 {
     struct rd_store *s = run->s;
@@ -132,7 +132,7 @@ static enum dr_code read_logged(struct er_run *run, struct dr_err *err)
             rc = rd_call_add(s, &call[made], "4095", 4, err);
         }
     }
-    _Static_assert(LOGGED_BYTES_MAX == 4096, "the command says so");
+    _Static_assert(LOGGED_BYTES_MAX == 4096, "must match the GETRANGE above");
     if (rc == DR_OK) {
         rc = rd_exchange(s, run->range->node, call, count, NULL, err);
     }
@@ -163,7 +163,9 @@ enum dr_code er_prepare(struct er_run *run, struct dr_err *err)
     if (run->spec->log_path != NULL) { /* opened first: what cannot be logged is not erased */
         rc = dr_file_open(run->spec->log_path, O_WRONLY | O_CREAT | O_APPEND, &run->log_fd, err);
         run->has_log = rc == DR_OK;
-        rc = rc == DR_OK ? read_logged(run, err) : rc;
+        if (rc == DR_OK) {
+            rc = read_logged(run, err);
+        }
     }
     if (rc != DR_OK || !rd_spec_has_collections(run->spec)) {
         return rc;

@@ -16,6 +16,23 @@ void rd_slots_hash(const struct rd_store *s, char out[RD_HASH_BYTES])
     (void)snprintf(out, RD_HASH_BYTES, "%016" PRIx64, s->table_hash);
 }
 
+/* A slot that moved away and back leaves the slot table as it was, but raises the configuration
+ * epoch, which is the fourth field after the flags in CLUSTER NODES. */
+static bool add_epoch(struct rd_node *n, uint64_t *hash)
+{
+    static const char *words[] = {"CLUSTER", "NODES"};
+    char epoch[24] = "";
+    redisReply *reply = NULL;
+    struct dr_err ignored;
+    const bool has_text =
+        rd_ask(n, &reply, &ignored, 2, words) == DR_OK && reply->type == REDIS_REPLY_STRING;
+    const char *flags = has_text ? strstr(reply->str, " myself,") : NULL;
+    const bool is_known = flags != NULL && sscanf(flags, "%*s %*s %*s %*s %23s", epoch) == 1;
+    freeReplyObject(reply);
+    *hash = dr_fnv1a(*hash, epoch, strlen(epoch));
+    return is_known;
+}
+
 /* The replication id also changes when a server was a replica for a while. */
 static bool add_server(struct rd_store *s, struct rd_node *n, uint64_t *hash)
 {
@@ -29,7 +46,7 @@ static bool add_server(struct rd_store *s, struct rd_node *n, uint64_t *hash)
     }
     freeReplyObject(reply);
     *hash = dr_fnv1a(dr_fnv1a(*hash, n->run_id, strlen(n->run_id)), id, strlen(id));
-    return id[0] != '\0';
+    return id[0] != '\0' && (!s->is_cluster || add_epoch(n, hash));
 }
 
 void rd_servers_hash(struct rd_store *s, char out[RD_HASH_BYTES])
@@ -46,12 +63,17 @@ void rd_servers_hash(struct rd_store *s, char out[RD_HASH_BYTES])
     (void)snprintf(out, RD_HASH_BYTES, "%016" PRIx64, hash);
 }
 
+bool rd_expects_proof(const struct dr_range *range, const struct rd_spec *p)
+{
+    return range->is_live && p->planned_servers[0] != '\0';
+}
+
 bool rd_is_proven(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p)
 {
     char now[RD_HASH_BYTES];
     struct dr_err ignored;
-    if (rd_sentinel_confirm(s, &ignored) != DR_OK || !range->is_live ||
-        p->planned_servers[0] == '\0' || (s->is_cluster && rd_refresh(s, &ignored) != DR_OK)) {
+    if (rd_sentinel_confirm(s, &ignored) != DR_OK || !rd_expects_proof(range, p) ||
+        (s->is_cluster && rd_refresh(s, &ignored) != DR_OK)) {
         return false;
     }
     rd_servers_hash(s, now);

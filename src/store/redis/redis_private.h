@@ -18,7 +18,7 @@ enum {
     RD_COMMAND_MS = 5000,
     RD_HOPS_MAX = 8,          /* redirections of one command before it is called busy */
     RD_PIPE_CALLS = 512,      /* commands sent before their replies are read */
-    RD_KEYS_PER_COMMAND = 64, /* of one UNLINK, WATCH or EXISTS: none holds the server for long */
+    RD_KEYS_PER_COMMAND = 64, /* of a command that is not paced, as in a transaction */
     RD_WATCHED_MAX = 256,     /* a server compares each new WATCH with all earlier ones */
     RD_RUN_ID_BYTES = 41,
     RD_TYPES_MAX = 8,
@@ -55,6 +55,16 @@ struct rd_pace {
     size_t keys;
 };
 
+/* Who sends commands to a server. */
+struct rd_traffic {
+    uint64_t sent_bytes;   /* by this handle */
+    uint64_t others_bytes; /* by anybody else, as of `read_at` */
+    dr_mono_ms read_at;    /* 0: there is no reading to compare with */
+    dr_mono_ms shared_until;
+    bool is_paced; /* the handle has worked on this server since `read_at` */
+    bool is_alone;
+};
+
 struct rd_node {
     char *name; /* "host:port", an IPv6 host in brackets; a socket's path; a Sentinel set's name */
     char *host;
@@ -62,9 +72,12 @@ struct rd_node {
     redisContext *c;
     struct ssl_st *tls; /* NULL: plain */
     int64_t idle_us;    /* the shortest round trip seen */
-    bool has_hung_up;   /* the server closed the last connection */
+    struct rd_traffic traffic;
+    bool has_hung_up; /* the server closed the last connection */
     bool lacks_info;
-    uint64_t watch_mark; /* the read whose keys are WATCHed on this very connection; 0: none */
+    bool has_no_expiries;   /* no key of the database expires, */
+    uint64_t expiries_mark; /* as of this read */
+    uint64_t watch_mark;    /* the read whose keys are WATCHed on this very connection; 0: none */
     bool is_replica;
     bool is_cluster;
     bool is_loading;
@@ -114,10 +127,10 @@ struct rd_store {
     struct dr_arena *scratch;
     struct rd_spec *spec;
     bool lacks_unlink, lacks_pexpiretime, lacks_scan_type; /* some server does not know these */
-    struct dr_batch *rest; /* what a SCAN page held beyond a batch's budget */
+    struct dr_batch *rest; /* keys that SCAN has found and no batch has taken yet */
     uint64_t rest_from;    /* its first item not given yet */
     uint64_t rest_mark;    /* random: the cursor that may claim it */
-    char rest_next[24];    /* SCAN's cursor behind that page */
+    char rest_next[24];    /* SCAN's cursor behind them */
 };
 
 /* One command and its reply. Stand-alone servers ignore the slot. */
@@ -168,7 +181,8 @@ enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *w
                            struct dr_err *err);
 /* A field of INFO's text ("role" -> "master"); "" when it is missing. */
 const char *rd_info_field(const char *info, const char *field, char *buf, size_t buf_bytes);
-/* The same for a reply that lists names and values in turn. Accepts NULL. */
+uint64_t rd_info_number(const char *info, const char *field); /* 0 when it is missing */
+/* A field of a reply that lists names and values in turn. Accepts NULL. */
 const char *rd_reply_field(const redisReply *r, const char *field);
 /* A string reply for messages: "?" for each byte that is not printable ASCII. NULL: no memory. */
 const char *rd_printable(struct dr_arena *a, const redisReply *r);
@@ -189,6 +203,10 @@ DR_MUST enum dr_code rd_sentinel_locate(struct rd_store *s, struct dr_err *err);
 DR_MUST enum dr_code rd_sentinel_confirm(struct rd_store *s, struct dr_err *err);
 
 /* ---- pace.c ---- */
+/* Call between batches. Asks the servers in use whether other clients have sent anything. */
+DR_MUST enum dr_code rd_pace_listen(struct rd_store *s, bool is_new_range, struct dr_err *err);
+/* Whether the next packet may be sent before the last one is answered. */
+bool rd_pace_overlaps(const struct rd_store *s, const struct rd_node *n);
 struct rd_pace *rd_pace_of(struct rd_store *s, const char *command); /* keeps `command` */
 void rd_pace_note(const struct rd_store *s, struct rd_pace *p, struct rd_node *n, size_t keys,
                   int64_t spent_us);
@@ -197,6 +215,8 @@ void rd_pace_note(const struct rd_store *s, struct rd_pace *p, struct rd_node *n
 void rd_slots_hash(const struct rd_store *s, char out[RD_HASH_BYTES]);
 /* Changes when a primary restarts or is replaced, or a slot moves; "" if that cannot be told. */
 void rd_servers_hash(struct rd_store *s, char out[RD_HASH_BYTES]);
+/* Whether acknowledgements will do, provided that the servers stay the same. Asks no server. */
+bool rd_expects_proof(const struct dr_range *range, const struct rd_spec *p);
 /* Whether the replies to this range's deletions still hold, so that a spot check is enough. */
 bool rd_is_proven(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p);
 
@@ -221,17 +241,20 @@ DR_MUST enum dr_code rd_prepare(struct rd_store *s, const char *node, struct dr_
 /* Where a MOVED or ASK reply points. *is_out false: it is another reply. */
 DR_MUST enum dr_code rd_redirect(struct rd_store *s, const redisReply *r, struct rd_target *to,
                                  bool *is_out, struct dr_err *err);
+/* Primaries in order of name; a stand-alone store's nodes. Indexes into s->node. */
+uint32_t rd_primaries(const struct rd_store *s, uint16_t *out);
+bool rd_is_primary(const struct rd_store *s, const char *name);
+
+/* ---- exchange.c ---- */
 /* Send the calls in pipelines and read all replies; redirections are followed. Error replies stay
  * in call->reply for the caller, who knows what they mean for it. `write_point` names the fault
  * point behind sending a change; NULL: the calls only read. */
-/* Forget what earlier reads watched and begin a new mark. */
-DR_MUST enum dr_code rd_unwatch_all(struct rd_store *s, struct dr_err *err);
 DR_MUST enum dr_code rd_exchange(struct rd_store *s, const char *node, struct rd_call *call,
                                  size_t count, const char *write_point, struct dr_err *err);
 /* Push what is buffered onto the wire, so that a fault point behind it means "sent". */
 void rd_flush(struct rd_node *n);
 void rd_calls_free(struct rd_call *call, size_t count);
-/* A call with `key_count` keys behind `fixed` words, from the scratch arena. NULL fields: short. */
+/* A command on `key_count` keys, from the scratch arena, with room for five more words. */
 DR_MUST enum dr_code rd_call_make(struct rd_store *s, struct rd_call *call, const char *name,
                                   const struct dr_item *item, size_t key_count, struct dr_err *err);
 DR_MUST enum dr_code rd_call_add(struct rd_store *s, struct rd_call *call, const void *word,
@@ -239,9 +262,6 @@ DR_MUST enum dr_code rd_call_add(struct rd_store *s, struct rd_call *call, const
 /* How many items from `i` on share a slot, at most `most`. */
 size_t rd_run_length(const struct rd_store *s, const struct dr_item *item, size_t i, size_t count,
                      size_t most);
-/* Primaries in order of name; a stand-alone store's nodes. Indexes into s->node. */
-uint32_t rd_primaries(const struct rd_store *s, uint16_t *out);
-bool rd_is_primary(const struct rd_store *s, const char *name);
 
 /* ---- spec.c ---- */
 DR_MUST enum dr_code rd_spec_use(struct rd_store *s, const char *text, struct rd_spec **out,
@@ -294,6 +314,17 @@ DR_MUST enum dr_code rd_types(struct rd_store *s, const char *node, const struct
 /* Is the value exactly "0"? One bool per item. */
 DR_MUST enum dr_code rd_zeroes(struct rd_store *s, const char *node, const struct dr_item *item,
                                size_t count, bool *out, struct dr_err *err);
+
+/* ---- unlink.c ---- */
+/* Whether erasing this range without values itself finds out which keys are strings. */
+bool rd_unlink_checks_types(const struct rd_store *s, const struct dr_range *range);
+
+/* ---- page.c ---- */
+/* Fills s->rest with the selected keys of some SCAN pages from `cursor` on, and sets s->rest_next.
+ * Stops at about what the budget has left for `batch`, whose counts it updates. */
+DR_MUST enum dr_code rd_read_pages(struct rd_store *s, struct rd_node *n, const char *cursor,
+                                   const struct dr_budget *budget, struct dr_batch *batch,
+                                   struct dr_err *err);
 
 /* ---- shrink.c ---- */
 /* Remove a big collection in small steps. The key is ours already (renamed away or unwanted). */

@@ -7,12 +7,13 @@
 #include "store/redis/redis_private.h"
 
 enum {
-    PAGE_KEYS = 1024,
-    PAGES_MAX = 256, /* of one batch in which hardly anything exists */
-    ROOM_MIN = 64,   /* a page for fewer is not worth a round trip once half a batch is there */
-    LOOK_FIRST = 16, /* values read at once before their size is known */
+    PAGE_KEYS = 4096,
+    PAGES_MAX = 64,      /* of one batch in which hardly anything exists */
+    ROOM_MIN = 64,       /* a page for fewer is not worth a round trip once half a batch is there */
+    LOOK_FIRST = 16,     /* values read at once before their size is known */
+    UNCHECKED_MIN = 256, /* a smaller batch is not to be filled with keys that do not exist */
     LOOK_MOST = 128,
-    LOOK_COUNTERS = 512,
+    LOOK_COUNTERS = 2048,
     SPOT_KEYS = 256,      /* of a spot check: generated keys, */
     SPOT_SCANNED = 20000, /* and scanned ones */
     CURSOR_VERSION = 1,
@@ -28,7 +29,8 @@ struct picked {
     bool needs_types; /* the types are still unchecked */
 };
 
-enum dr_code rd_unwatch_all(struct rd_store *s, struct dr_err *err)
+/* Forgets what earlier reads watched, and begins a new mark. */
+static enum dr_code unwatch_all(struct rd_store *s, struct dr_err *err)
 {
     static const char *words[] = {"UNWATCH"};
     enum dr_code rc = DR_OK;
@@ -93,13 +95,13 @@ static enum dr_code pick_existing(struct rd_store *s, const char *node, const ch
                                   const struct dr_item *item, size_t count, struct picked *out,
                                   struct dr_err *err)
 {
-    enum { RUN = 64 };
+    const size_t most = rd_pace_of(s, command)->keys;
     struct rd_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
     size_t *first = dr_arena_alloc(s->scratch, (count + 1) * sizeof *first);
     size_t calls = 0;
     enum dr_code rc = call == NULL || first == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count;) {
-        size_t run = rd_run_length(s, item, i, count, RUN);
+        size_t run = rd_run_length(s, item, i, count, most);
         first[calls] = i;
         rc = rd_call_make(s, &call[calls++], command, &item[i], run, err);
         i += run;
@@ -162,9 +164,11 @@ static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *ran
     if (rc != DR_OK) {
         return rc;
     }
-    /* Reading the values of strings shows which keys exist and are strings. */
-    const bool is_seen_later =
-        budget->with_values && !rd_spec_has_collections(p) && !p->zero_values;
+    /* Reading the values of strings shows which keys exist and are strings; so may erasing. */
+    const bool is_seen_later = budget->with_values
+                                   ? !rd_spec_has_collections(p) && !p->zero_values
+                                   : !budget->is_check && budget->items_max >= UNCHECKED_MIN &&
+                                         rd_unlink_checks_types(s, range);
     needs_types = needs_types && !is_seen_later;
     if (needs_types && !is_scan) {
         rc = pick_existing(s, range->node, "EXISTS", item, count, out, err);
@@ -190,13 +194,22 @@ static bool is_no_longer_zero(const struct rd_spec *p, const struct rd_value *v)
            (v->payload_bytes != 1 || *(const char *)v->payload != '0');
 }
 
+static size_t look_size(const struct rd_store *s, uint64_t bytes_each)
+{
+    if (bytes_each < 256 && !rd_spec_has_collections(s->spec)) {
+        /* Relative expiries are only as exact as the exchange is short. */
+        return s->lacks_pexpiretime ? RD_PIPE_CALLS : LOOK_COUNTERS;
+    }
+    return bytes_each > 65536 ? 1 : bytes_each > 4096 ? LOOK_FIRST : LOOK_MOST;
+}
+
 /* Read values in pipelines whose length follows the size of what came last, so that big values do
  * not pile up in memory. */
 static enum dr_code add_values(struct rd_store *s, const char *node, const struct picked *p,
                                const struct dr_budget *budget, struct dr_batch *batch,
                                struct dr_str *text, size_t *done_out, struct dr_err *err)
 {
-    size_t some = LOOK_FIRST;
+    size_t some = batch->count == 0 ? LOOK_FIRST : look_size(s, batch->bytes / batch->count);
     const bool are_strings = !rd_spec_has_collections(s->spec);
     bool is_full = false;
     enum dr_code rc = DR_OK;
@@ -230,9 +243,7 @@ static enum dr_code add_values(struct rd_store *s, const char *node, const struc
             s->watched = batch->count;
         }
         rd_look_free(&look);
-        uint64_t each = (batch->bytes - bytes) / n + 1;
-        some = each > 65536 ? 1 : each > 4096 ? LOOK_FIRST : LOOK_MOST;
-        some = are_strings && each < 256 ? LOOK_COUNTERS : some;
+        some = look_size(s, (batch->bytes - bytes) / n);
     }
     *done_out = i;
     return rc;
@@ -278,12 +289,12 @@ static enum dr_code read_offset(const struct dr_range *range, const struct dr_cu
         return DR_OK;
     }
     if (from->len != CURSOR_BYTES || from->data[0] != CURSOR_VERSION) {
-        return dr_fail(err, DR_CORRUPT, "a position in the keys that is none of redis");
+        return dr_fail(err, DR_CORRUPT, "redis: the saved position in the keys is malformed");
     }
     *out = dr_get_le(from->data + 1, 8);
     return *out <= range->length
                ? DR_OK
-               : dr_fail(err, DR_CORRUPT, "a position behind the end of the keys");
+               : dr_fail(err, DR_CORRUPT, "redis: the saved position is past the last key");
 }
 
 static void write_offset(struct dr_cursor *c, uint64_t offset)
@@ -369,8 +380,11 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
     if (rc == DR_OK) {
         rc = rd_prepare(s, range->node, err);
     }
+    if (rc == DR_OK) {
+        rc = rd_pace_listen(s, from->len == 0, err);
+    }
     if (rc == DR_OK && budget->with_values) {
-        rc = rd_unwatch_all(s, err);
+        rc = unwatch_all(s, err);
         batch->read_mark = s->mark;
     }
     if (rc != DR_OK) {
@@ -379,14 +393,19 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
     /* A spot check reads the start of the range, which has had the most time to collect late
      * writes. If it finds any, the walk goes on and counts them all. */
     struct dr_budget own = *budget;
-    const bool is_spot_check = budget->is_check && from->len == 0 && rd_is_proven(s, range, p);
+    const bool is_spot_check =
+        budget->is_check && !budget->is_in_doubt && from->len == 0 && rd_is_proven(s, range, p);
     if (is_spot_check) {
         own.looked_max = range->access == DR_BY_KEYS ? SPOT_KEYS : SPOT_SCANNED;
         own.items_max = own.items_max < SPOT_KEYS ? own.items_max : SPOT_KEYS;
     }
     rc = range->access == DR_BY_KEYS ? rd_scan_keys(s, range, p, &own, from, batch, err)
                                      : rd_scan_all(s, range, p, &own, from, batch, err);
-    batch->is_end = batch->is_end || (is_spot_check && batch->count == 0);
+    if (!budget->is_check) {
+        batch->is_proven = rd_expects_proof(range, p);
+    } else if (is_spot_check && batch->count == 0) {
+        batch->is_proven = batch->is_end = true;
+    }
     return rc;
 }
 

@@ -74,7 +74,9 @@ static enum dr_code cut_hash(struct rd_node *n, const void *key, size_t key_byte
             bytes[i + 2] = page->element[1]->element[2 * i]->len;
         }
         rc = rd_append(n, (int)fields + 2, argv, bytes, err);
-        rc = rc == DR_OK ? rd_receive(n, true, &reply, err) : rc;
+        if (rc == DR_OK) {
+            rc = rd_receive(n, true, &reply, err);
+        }
     }
     if (rc == DR_OK) {
         dr_copy_text(cursor, cursor_bytes, is_page ? page->element[0]->str : "0");

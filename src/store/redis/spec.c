@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The job's own words, as far as this adapter acts on them. Parsed once for all calls that carry
+/* The job's settings that concern this adapter. Parsed once for all calls that carry
  * the same text: a step makes thousands of them. */
 #include <string.h>
 
@@ -62,7 +62,8 @@ static enum dr_code read_types(struct rd_spec *p, const json_t *types, struct dr
         const char *type = json_string_value(json_array_get(types, i));
         const char *at = type == NULL || type[0] == '\0' ? NULL : strstr(known, type);
         if (at == NULL || at[-1] != ' ' || at[strlen(type)] != ' ') {
-            return dr_fail(err, DR_INPUT, "types: knows string list set zset hash stream");
+            return dr_fail(err, DR_INPUT,
+                           "types: expected string, list, set, zset, hash or stream");
         }
         rc = rd_spec_has_type(p, type) ? DR_OK : add_type(p, type, err);
     }

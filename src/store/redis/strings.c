@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads strings in bulk: MGET says which keys are strings and what they hold, and only those are
  * asked for their expiry. A key may change in between; erasing compares both again. */
+#include <stdio.h>
 #include <string.h>
 
 #include "store/redis/redis_private.h"
@@ -13,6 +14,7 @@ static enum dr_code note_values(const struct rd_call *c, struct rd_value *value,
     for (size_t i = 0; i < c->keys; i++) {
         const redisReply *r = c->reply->element[i];
         value[i] = (struct rd_value){.is_plain = true,
+                                     .expires_ms = -1,
                                      .payload = r->type == REDIS_REPLY_STRING ? r->str : NULL,
                                      .payload_bytes = r->len};
     }
@@ -70,6 +72,26 @@ static enum dr_code read_expiries(struct rd_store *s, const char *node, const st
     return rc;
 }
 
+/* Asks once per batch whether any key of the database expires. */
+static enum dr_code note_expiries(const struct rd_store *s, struct rd_node *n, struct dr_err *err)
+{
+    static const char *words[] = {"INFO", "keyspace"};
+    char db[16];
+    char line[128];
+    redisReply *reply = NULL;
+    if (n->expiries_mark == s->mark) {
+        return DR_OK;
+    }
+    n->expiries_mark = s->mark;
+    enum dr_code rc = n->lacks_info ? DR_OK : rd_ask(n, &reply, err, 2, words);
+    (void)snprintf(db, sizeof db, "db%u", s->db);
+    n->has_no_expiries =
+        reply != NULL && reply->type == REDIS_REPLY_STRING &&
+        strstr(rd_info_field(reply->str, db, line, sizeof line), ",expires=0,") != NULL;
+    freeReplyObject(reply);
+    return rc;
+}
+
 enum dr_code rd_look_strings(struct rd_store *s, const char *node, const struct dr_item *item,
                              size_t count, struct rd_look *out, struct dr_err *err)
 {
@@ -79,11 +101,16 @@ enum dr_code rd_look_strings(struct rd_store *s, const char *node, const struct 
     if (out->call == NULL || out->value == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = read_values(s, node, item, RD_KEYS_PER_COMMAND, out, err);
+    enum dr_code rc = read_values(s, node, item, rd_pace_of(s, "MGET")->keys, out, err);
     if (rc == DR_BUSY && s->is_cluster) { /* a moving slot serves only single keys */
         rc = read_values(s, node, item, 1, out, err);
     }
-    if (rc == DR_OK) {
+    bool may_expire = false;
+    for (size_t c = 0; rc == DR_OK && c < out->call_count; c++) {
+        rc = note_expiries(s, out->call[c].to, err);
+        may_expire = may_expire || !out->call[c].to->has_no_expiries;
+    }
+    if (rc == DR_OK && may_expire) {
         rc = read_expiries(s, node, item, out, err);
     }
     if (rc != DR_OK) {

@@ -103,7 +103,7 @@ static const struct {
     [RD_MAX_PING_MS] = {"max_ping_ms", 100},
     [RD_MAX_LAG_BYTES] = {"max_lag_bytes", UINT64_C(16) << 20},
     [RD_WAIT_FOR_FORK] = {"wait_for_fork", 1},
-    [RD_HOLD_US] = {"hold_us", 300},
+    [RD_HOLD_US] = {"hold_us", 75},
 };
 
 static enum dr_code parse_option(struct rd_store *s, struct dr_url_part value, struct dr_err *err)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What of a key is read, archived and compared. The codec is dr_values_encode of
+/* Reads, encodes and compares the value and expiry of keys. The codec is dr_values_encode of
  *
  *     [1, type, DUMP payload, absolute expiry or null]    any type
  *     [2, the string, absolute expiry or null]            where a job takes only strings */
@@ -55,7 +55,7 @@ enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out, s
     if (count != VALUE_PARTS || part[0].type != DR_V_INT || part[0].i != VALUE_VERSION ||
         part[1].type != DR_V_TEXT || part[2].type != DR_V_BLOB || part[2].len == 0 ||
         (part[3].type != DR_V_INT && part[3].type != DR_V_NULL)) {
-        return dr_fail(err, DR_CORRUPT, "an archived value that is not one of redis");
+        return dr_fail(err, DR_CORRUPT, "redis: an archived value is malformed");
     }
     *out = (struct rd_value){
         .type = part[1].data,

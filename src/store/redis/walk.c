@@ -3,9 +3,9 @@
  *
  * The position is SCAN's own cursor together with all that makes it valid: the server's run id (a
  * restarted server hashes its keys in another order) and, in a cluster, a hash of the slot table. A
- * lane walks its own primary; when the table changes under it, or its node is a primary no more,
+ * lane walks its own primary; when the table changes under it, or its node is no longer a primary,
  * the walk begins again and visits all primaries, because nobody can tell which keys have moved
- * behind the cursor. A walk ends only while no slot is on its way. */
+ * behind the cursor. A walk ends only while no slot is being moved. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 #include "base/backoff.h"
 #include "store/redis/redis_private.h"
 
-enum { POSITION_VERSION = 1, POSITION_PARTS = 7, NAME_BYTES = 300 };
+enum { POSITION_VERSION = 1, POSITION_PARTS_MIN = 7, POSITION_PARTS = 9, NAME_BYTES = 300 };
 
 static const char at_start[] = "0";
 static const char at_end[] = "end";
@@ -26,6 +26,7 @@ struct position {
     char node[NAME_BYTES];
     char page[24]; /* SCAN's cursor, at_start or at_end */
     uint64_t rest_mark;
+    uint64_t looked, size; /* keys of this server: read so far, and at the start (0: not asked) */
 };
 
 static void copy_value(char *buf, size_t buf_bytes, const struct dr_value *v)
@@ -47,6 +48,8 @@ static enum dr_code save_position(const struct position *p, struct dr_cursor *ou
         {.type = DR_V_TEXT, .data = p->node, .len = strlen(p->node)},
         {.type = DR_V_TEXT, .data = p->page, .len = strlen(p->page)},
         {.type = DR_V_INT, .i = (int64_t)p->rest_mark},
+        {.type = DR_V_INT, .i = (int64_t)p->looked},
+        {.type = DR_V_INT, .i = (int64_t)p->size},
     };
     dr_str_init(&text);
     dr_values_encode(part, POSITION_PARTS, &text);
@@ -63,20 +66,21 @@ static enum dr_code save_position(const struct position *p, struct dr_cursor *ou
 static enum dr_code load_position(const struct dr_cursor *from, struct position *p,
                                   struct dr_err *err)
 {
-    static const enum dr_value_type wanted[POSITION_PARTS] = {
-        DR_V_INT, DR_V_INT, DR_V_INT, DR_V_TEXT, DR_V_TEXT, DR_V_TEXT, DR_V_INT};
-    struct dr_value part[POSITION_PARTS];
+    static const enum dr_value_type wanted[POSITION_PARTS] = {DR_V_INT,  DR_V_INT,  DR_V_INT,
+                                                              DR_V_TEXT, DR_V_TEXT, DR_V_TEXT,
+                                                              DR_V_INT,  DR_V_INT,  DR_V_INT};
+    struct dr_value part[POSITION_PARTS] = {0};
     uint32_t count = 0;
     enum dr_code rc = dr_values_decode(from->data, from->len, part, POSITION_PARTS, &count, err);
     if (rc != DR_OK) {
         return rc;
     }
-    bool is_right = count == POSITION_PARTS;
-    for (uint32_t i = 0; is_right && i < POSITION_PARTS; i++) {
+    bool is_right = count >= POSITION_PARTS_MIN;
+    for (uint32_t i = 0; is_right && i < count; i++) {
         is_right = part[i].type == wanted[i];
     }
     if (!is_right || part[0].i != POSITION_VERSION) {
-        return dr_fail(err, DR_CORRUPT, "a position in a scan that is none of redis");
+        return dr_fail(err, DR_CORRUPT, "redis: the saved position of the scan is malformed");
     }
     p->is_whole = part[1].i != 0;
     p->table_hash = (uint64_t)part[2].i;
@@ -84,10 +88,12 @@ static enum dr_code load_position(const struct dr_cursor *from, struct position 
     copy_value(p->node, sizeof p->node, &part[4]);
     copy_value(p->page, sizeof p->page, &part[5]);
     p->rest_mark = (uint64_t)part[6].i;
+    p->looked = (uint64_t)part[7].i;
+    p->size = (uint64_t)part[8].i;
     return DR_OK;
 }
 
-/* ---- where the walk is, and whether it still can be there ---- */
+/* ---- the position, and whether it is still valid ---- */
 
 static enum dr_code begin_walk(struct rd_store *s, const char *node, bool is_whole,
                                struct position *p, struct dr_err *err)
@@ -122,6 +128,7 @@ static bool next_primary(const struct rd_store *s, struct position *p)
             dr_copy_text(p->node, sizeof p->node, s->node[primary[i]]->name);
             dr_copy_text(p->page, sizeof p->page, at_start);
             p->run_id[0] = '\0';
+            p->looked = 0;
             return true;
         }
     }
@@ -152,6 +159,15 @@ static enum dr_code check_layout(struct rd_store *s, const struct dr_range *rang
     return rc;
 }
 
+static enum dr_code read_size(struct rd_node *n, uint64_t *keys_out, struct dr_err *err)
+{
+    redisReply *reply = NULL;
+    enum dr_code rc = rd_ask(n, &reply, err, 1, (const char *[]){"DBSIZE"});
+    *keys_out = rc == DR_OK && reply->type == REDIS_REPLY_INTEGER ? (uint64_t)reply->integer : 0;
+    freeReplyObject(reply);
+    return rc;
+}
+
 /* The server of the position, ready; a restart of it begins its walk again. */
 static enum dr_code use_server(struct rd_store *s, struct position *p, struct rd_node **out,
                                struct dr_err *err)
@@ -166,7 +182,10 @@ static enum dr_code use_server(struct rd_store *s, struct position *p, struct rd
     if (rc == DR_OK && strcmp(p->run_id, (*out)->run_id) != 0) {
         dr_copy_text(p->run_id, sizeof p->run_id, (*out)->run_id);
         dr_copy_text(p->page, sizeof p->page, at_start);
-        p->rest_mark = 0;
+        p->rest_mark = p->looked = 0;
+        if (s->is_cluster && s->has_slot_cursors) {
+            rc = read_size(*out, &p->size, err);
+        }
     }
     return rc;
 }
@@ -202,92 +221,9 @@ static enum dr_code check_no_open_slot(struct rd_store *s, struct dr_err *err)
     return rc;
 }
 
-/* ---- one page ---- */
+/* ---- walking ---- */
 
-static int compare_items(const void *a, const void *b)
-{
-    const struct dr_item *x = a;
-    const struct dr_item *y = b;
-    size_t shared = x->key_len < y->key_len ? x->key_len : y->key_len;
-    int c = memcmp(x->key, y->key, shared);
-    return c != 0 ? c : (x->key_len > y->key_len) - (x->key_len < y->key_len);
-}
-
-static enum dr_code note_unclear(const redisReply *key, struct dr_batch *batch, struct dr_err *err)
-{
-    if (batch->unclear++ > 0) {
-        return DR_OK;
-    }
-    batch->unclear_example = rd_printable(batch->arena, key);
-    return batch->unclear_example == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
-static enum dr_code keep_page(struct rd_store *s, struct rd_node *n, const struct rd_spec *p,
-                              const redisReply *r, struct dr_batch *batch, struct dr_err *err)
-{
-    enum dr_code rc = DR_OK;
-    dr_batch_reset(s->rest);
-    s->rest_from = 0;
-    if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 ||
-        r->element[0]->type != REDIS_REPLY_STRING || r->element[1]->type != REDIS_REPLY_ARRAY) {
-        return rd_is_unknown_command(r)
-                   ? dr_fail(err, DR_UNSUPPORTED,
-                             "redis %s: does not know SCAN, so it is a proxy or very old; name the "
-                             "servers themselves in the URL",
-                             n->name)
-                   : rd_fail_reply(n, r, "SCAN", err);
-    }
-    dr_copy_text(s->rest_next, sizeof s->rest_next, r->element[0]->str);
-    for (size_t i = 0; rc == DR_OK && i < r->element[1]->elements; i++) {
-        const redisReply *key = r->element[1]->element[i];
-        if (key->type == REDIS_REPLY_STRING && key->len <= UINT32_MAX &&
-            p->keys.has(p->keys.state, key->str, key->len)) {
-            rc = dr_batch_add(s->rest, key->str, key->len, NULL, 0, err);
-        } else if (key->type == REDIS_REPLY_STRING &&
-                   p->keys.is_unclear(p->keys.state, key->str, key->len)) {
-            rc = note_unclear(key, batch, err);
-        }
-    }
-    if (rc == DR_OK && s->rest->count > 1) {
-        uint64_t kept = 1;
-        qsort(s->rest->item, (size_t)s->rest->count, sizeof *s->rest->item, compare_items);
-        for (uint64_t i = 1; i < s->rest->count; i++) {
-            if (compare_items(&s->rest->item[kept - 1], &s->rest->item[i]) != 0) {
-                s->rest->item[kept++] = s->rest->item[i];
-            }
-        }
-        s->rest->count = kept;
-    }
-    return rc;
-}
-
-static enum dr_code read_page(struct rd_store *s, struct rd_node *n, const struct rd_spec *p,
-                              const char *page, struct dr_batch *batch, struct dr_err *err)
-{
-    struct rd_pace *pace = rd_pace_of(s, "SCAN");
-    char count[24];
-    const char *words[] = {"SCAN",  page,  "MATCH", p->keys.pattern,
-                           "COUNT", count, "TYPE",  p->type[0]};
-    redisReply *reply = NULL;
-    (void)snprintf(count, sizeof count, "%zu", pace->keys);
-    bool has_type = p->type_count == 1 && !s->lacks_scan_type;
-    const int64_t start = dr_mono_us();
-    enum dr_code rc = rd_ask(n, &reply, err, has_type ? 8 : 6, words);
-    if (rc == DR_OK && has_type && rd_is_error(reply, "ERR syntax error")) {
-        s->lacks_scan_type = true;
-        freeReplyObject(reply);
-        rc = rd_ask(n, &reply, err, 6, words);
-    }
-    if (rc == DR_OK) {
-        batch->looked += pace->keys;
-        rd_pace_note(s, pace, n, pace->keys, dr_mono_us() - start);
-        rc = keep_page(s, n, p, reply, batch, err);
-    }
-    freeReplyObject(reply);
-    return rc;
-}
-
-/* Take what the budget allows of the page at hand, and move on when nothing of it is left. */
+/* Take what the budget allows of the keys found, and move on when none is left. */
 static enum dr_code take_rest(struct rd_store *s, const struct dr_range *range,
                               const struct rd_spec *p, const struct dr_budget *budget,
                               struct position *at, struct dr_batch *batch, struct dr_err *err)
@@ -330,17 +266,19 @@ static enum dr_code read_pages(struct rd_store *s, const struct dr_range *range,
                                const struct rd_spec *p, const struct dr_budget *budget,
                                struct position *at, struct dr_batch *batch, struct dr_err *err)
 {
-    enum { PAGES_MAX = 500 };
+    enum { ROUNDS_MAX = 12 };
     dr_mono_ms start = dr_mono_now();
     enum dr_code rc = DR_OK;
-    for (int i = 0; rc == DR_OK && i < PAGES_MAX && strcmp(at->page, at_end) != 0 &&
+    for (int i = 0; rc == DR_OK && i < ROUNDS_MAX && strcmp(at->page, at_end) != 0 &&
                     (i == 0 || !is_spent(budget, batch, start));
          i++) {
         struct rd_node *n = NULL;
         rc = use_server(s, at, &n, err);
         bool has_rest = at->rest_mark != 0 && at->rest_mark == s->rest_mark;
         if (rc == DR_OK && !has_rest) {
-            rc = read_page(s, n, p, at->page, batch, err);
+            const uint64_t looked = batch->looked;
+            rc = rd_read_pages(s, n, at->page, budget, batch, err);
+            at->looked += batch->looked - looked;
         }
         if (rc == DR_OK) {
             rc = take_rest(s, range, p, budget, at, batch, err);
@@ -365,15 +303,11 @@ static double share_before(const char *page)
     return share;
 }
 
-/* 0 where the cursor does not tell: over several servers, and in a cluster from 7.4 on, whose
- * cursors hold the slot. */
-static double share_scanned(const struct rd_store *s, const struct position *at)
+/* In a cluster from 7.4 on the cursor goes slot by slot, so the keys are counted instead. */
+static double share_of_server(const struct rd_store *s, const struct position *at)
 {
-    if (strcmp(at->page, at_end) == 0) {
-        return 1;
-    }
-    if (at->is_whole || (s->is_cluster && s->has_slot_cursors)) {
-        return 0;
+    if (s->is_cluster && s->has_slot_cursors) {
+        return at->looked < at->size ? (double)at->looked / (double)at->size : 0;
     }
     const double from = share_before(at->page);
     if (at->rest_mark == 0) {
@@ -381,6 +315,20 @@ static double share_scanned(const struct rd_store *s, const struct position *at)
     }
     const double upto = strcmp(s->rest_next, at_start) == 0 ? 1 : share_before(s->rest_next);
     return from + (upto - from) * (double)s->rest_from / (double)s->rest->count;
+}
+
+static double share_scanned(const struct rd_store *s, const struct position *at)
+{
+    uint16_t primary[RD_NODES_MAX];
+    const uint32_t count = at->is_whole ? rd_primaries(s, primary) : 0;
+    uint32_t walked = 0;
+    if (strcmp(at->page, at_end) == 0) {
+        return 1;
+    }
+    while (walked + 1 < count && strcmp(s->node[primary[walked]]->name, at->node) < 0) {
+        walked++;
+    }
+    return (walked + share_of_server(s, at)) / (count > 0 ? count : 1);
 }
 
 enum dr_code rd_scan_all(struct rd_store *s, const struct dr_range *range, const struct rd_spec *p,
