@@ -175,7 +175,7 @@ def main():
         beyond = {kind: [points[kind][i] - points["drop"][i] for i in (0, 1)] for kind in KINDS if kind != "drop"}
         for kind, where, nths in (("drop", points["drop"], (1, 4)), ("tables", beyond["tables"], (1, 2)),
                                   ("purge", beyond["purge"], (1, 2))):
-            done, bad, killed = kill_at_points(lanes, kind, where, args.only, nths)
+            done, bad, killed = kill_at_points(lanes, kind, where, args.only, nths, paired=True)
             passed, failed, kills = passed + done, failed + bad, kills + killed
         done, bad, killed = kill_at_random(lanes, args.seed, took, 0 if args.only else args.random)
         passed, failed = passed + done, failed + bad

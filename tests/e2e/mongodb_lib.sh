@@ -62,7 +62,7 @@ left() { # left COLL...: documents in these collections, or in all
 count() { $tool count "$T" "$@"; }
 status_of() { $tool status "$S" "$T" | sed -n "s|^$1 $2 ||p"; } # status_of COLL SHARD
 explains() { "$drover" explain "$1" 2>/dev/null | grep -Eq -- "$2"; } # explains OP PATTERN
-no_balance() { $tool run config '{"find": "collections", "filter": {"_id": "'"$T.$1"'"}}' | grep -o '"noBalance": [a-z]*'; }
+no_balance() { $tool run config '{"find": "collections", "filter": {"_id": "'"$T.$1"'"}}' | grep -o '"noBalance": true'; }
 lowest() { # lowest COLL: the sums of a layout, "A N B M"
     $tool layout "$T" "$1" | tr '\n' ' '
 }

@@ -22,6 +22,14 @@ admin '{"addShardToZone": "'"$B"'", "zone": "drover_test"}' '{"split": "'$T'.has
     '{"updateZoneKeyRange": "'$T'.ranged", "min": {"k": 30}, "max": {"k": {"$maxKey": 1}}, "zone": "drover_test"}'
 admin '{"shardCollection": "'$T'.by_id", "key": {"_id": 1}}'
 $tool fill "$T" by_id 0 150
+# A default collation, two indexes on the shard key, a validator that is newer than the documents, and noBalance.
+admin '{"create": "strict", "$db": "'$T'", "collation": {"locale": "en", "strength": 2}}' \
+    '{"shardCollection": "'$T'.strict", "key": {"k": 1}, "collation": {"locale": "simple"}}' \
+    '{"createIndexes": "strict", "$db": "'$T'", "indexes": [{"key": {"k": 1}, "name": "any_case"}]}' \
+    '{"update": "collections", "$db": "config", "writeConcern": {"w": "majority"},
+      "updates": [{"q": {"_id": "'$T'.strict"}, "u": {"$set": {"noBalance": true}}}]}'
+$tool fill "$T" strict 0 150 '{"k": "$n"}'
+admin '{"collMod": "strict", "$db": "'$T'", "validator": {"k": -1}, "validationLevel": "strict", "validationAction": "error"}'
 whole=$(digest)
 placed=$(places)
 expect 0 "drop the collections" -- erase --drop-when-empty
@@ -33,6 +41,7 @@ die
 status_is 1 'rolled back' || expect 0 "it goes on after kill -9" -- "$drover" rollback 1 --yes --quiet
 same "chunks, shards and zones are back" "$(places)" "$placed"
 same "and the documents" "$(digest)" "$whole"
+same "noBalance is back where it was set" "$(no_balance strict)/$(no_balance ranged)" '"noBalance": true/'
 expect 0 "drop one again" -- erase --drop-when-empty --collection ranged
 admin '{"removeShardFromZone": "'"$B"'", "zone": "drover_test"}'
 expect 0 "a zone that is gone does not stop a rollback" -- "$drover" rollback 1 --yes --quiet
@@ -49,6 +58,13 @@ same "no shard keeps a document" "$($tool stored "$T" ranged)" 0
 if is_standin; then # a real shard may have been quicker than the plan
     expect 0 "the report counts the orphans" 'orphans of moved chunks: 30' -- "$drover" report 1
 fi
+
+# --- without an archive, whole spans of keys are deleted
+$tool fill "$T" mixed 0 700 '{"k": "$n"}'
+$tool fill "$T" loose 0 700
+expect 0 "an irreversible drop counts exactly" '1,596 documents erased' -- \
+    erase --irreversible --collection mixed --collection strict --collection loose
+same "and leaves nothing" "$(left mixed strict loose)" 0
 
 # --- one document, the largest document, a TTL index, a capped collection
 $tool drop "$T"
@@ -67,6 +83,34 @@ if is_standin; then # a real server compresses this document, and counts it only
 fi
 expect 0 "rollback" -- "$drover" rollback 1 --yes --quiet
 same "every byte is back" "$(digest)" "$whole"
+
+# --- an irreversible batch misses its write concern
+miss_concern() { # miss_concern OPTION...
+    fresh
+    $tool drop "$T"
+    $tool fill "$T" docs 0 700
+    standin '"on": {"command": "delete", "do": {"standin": 1, "set": {"unreplicated": true}}}'
+    start "$drover" mongodb drop --uri "$URI" --database "$T" --yes --irreversible "$@"
+    truth "explain names the write concern" until_true 60 explains 1 'write concern is met'
+    gone=$((700 - $(left docs)))
+    truth "the primary has deleted a batch" test "$gone" -gt 0
+    same "which does not count yet" "$(items_done 1)" 0
+}
+if is_standin; then
+    for option in --quiet --max-items=700; do # as a span, and by ids
+        miss_concern "$option"
+        $tool fill "$T" docs 100 $((gone - 100)) # as after a failover that kept 100 deletions
+        same "most of it is back" "$(left docs)" 600
+        standin '"set": {"unreplicated": false}'
+        ends "the job ends when the concern is met" 0
+        same "each document counts once" "$(items_done 1) $(left docs)" "700 0"
+    done
+    miss_concern
+    kill "$run"
+    wait "$run"
+    same "a stop ends the wait and counts the batch" "$(items_done 1)" "$gone"
+    standin '"set": {"unreplicated": false}'
+fi
 
 $tool drop "$T"
 finish

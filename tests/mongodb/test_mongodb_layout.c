@@ -195,7 +195,7 @@ static void a_range_says_on_how_many_shards_it_lies(void **state)
     r.key[0] = "k";
     r.access = DR_BY_SHARD_HASHED;
     assert_int_equal(mg_check_key(&impl->coll, &r, &err), DR_CONFLICT);
-    assert_has(err.msg, "anew");
+    assert_has(err.msg, "plan the job again");
 }
 
 /* ---- moving ---- */

@@ -127,7 +127,7 @@ static struct dr_bound pair(int64_t a, struct dr_value b)
 static void compound_chunks_go_by_every_field(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     admin(w, "{\"shardCollection\": \"shop.compound\", \"key\": {\"a\": 1, \"b\": 1}}");
     fill(w, "shop.compound", 0, 300, "{\"a\": 1, \"b\": \"$n\"}");
     admin(w, "{\"split\": \"shop.compound\", \"middle\": {\"a\": 1, \"b\": 100}}");
@@ -147,7 +147,9 @@ static void compound_chunks_go_by_every_field(void **state)
         assert_int_equal(erase_all(w, &r, 40, i % 2 == 0), 100);
         assert_int_equal(owned(w, "shop.compound"), 200 - 100 * i);
     }
-    assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    if (has_counters(w)) {
+        assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    }
     finish(w);
 }
 
@@ -181,7 +183,7 @@ static void a_hashed_part_behind_a_plain_one_is_walked(void **state)
 static void a_document_whose_key_is_maxkey_is_in_the_last_chunk(void **state)
 {
     (void)state;
-    struct world *w = begin("8.0.0"); /* routers up to 4.2 refuse this key */
+    struct world *w = begin_any("8.0.0"); /* routers up to 4.2 refuse this key */
     admin(w, "{\"shardCollection\": \"shop.ends\", \"key\": {\"k\": 1}}");
     shop(w, "{\"insert\": \"ends\", \"documents\": [{\"_id\": 1, \"k\": {\"$maxKey\": 1}}, "
             "{\"_id\": 2, \"k\": {\"$minKey\": 1}}, {\"_id\": 3, \"k\": 7}]}");
@@ -339,7 +341,7 @@ static void a_regular_expression_as_key_is_a_value(void **state)
 static void dotted_shard_keys_are_read_from_within(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     admin(w, "{\"shardCollection\": \"shop.deep\", \"key\": {\"who.id\": 1, \"who.at\": 1}}");
     for (int i = 0; i < 60; i++) {
         shop(w,
@@ -364,7 +366,9 @@ static void dotted_shard_keys_are_read_from_within(void **state)
         erased += given;
     }
     assert_int_equal(erased, 60);
-    assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    if (has_counters(w)) {
+        assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    }
     finish(w);
 }
 
@@ -382,13 +386,15 @@ static void make_equal(struct world *w, const char *name, const char *key)
 static void equal_keys_are_given_once_within_a_process(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_equal(w, "same", "1");
     struct dr_range r = key_range(w, "shop.same", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     forget_counters(w);
     assert_int_equal(walk_all(w, &r, 50), 4020);
     /* The server's cursor went on from batch to batch: the equal keys were read once. */
-    assert_true(counter(w, "commands.router.getMore") >= 75);
+    if (has_counters(w)) {
+        assert_true(counter(w, "commands.router.getMore") >= 75);
+    }
     finish(w);
 }
 
@@ -554,7 +560,7 @@ static void rare_matches_are_looked_for_in_windows(void **state)
 static void a_broadcast_walk_erases_on_every_shard(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     admin(w, "{\"moveChunk\": \"shop.ranged\", \"find\": {\"k\": 600}, \"to\": \"b\"}");
     shop(w, "{\"createIndexes\": \"ranged\", \"indexes\": [{\"key\": {\"body\": 1}, \"name\": "
@@ -566,7 +572,9 @@ static void a_broadcast_walk_erases_on_every_shard(void **state)
     renew_epoch(w, &r);
     forget_counters(w);
     assert_int_equal(erase_all(w, &r, 150, true), 1000);
-    assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    if (has_counters(w)) {
+        assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    }
     assert_int_equal(owned(w, "shop.ranged"), 3);
     finish(w);
 }
@@ -594,7 +602,7 @@ static void views_and_system_collections_are_refused(void **state)
 static void big_documents_are_sent_in_slices(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     enum { BODY = 900 * 1024, COUNT = 24 };
     char *body = malloc(BODY + 1);
     assert_non_null(body);
@@ -621,7 +629,9 @@ static void big_documents_are_sent_in_slices(void **state)
     forget_counters(w);
     erase_batch(w, &r);
     assert_tally(w, COUNT, 0, 0);
-    assert_int_equal(counter(w, "commands.router.delete"), 3); /* 9 fit 8 MiB */
+    if (has_counters(w)) {
+        assert_int_equal(counter(w, "commands.router.delete"), 3); /* 9 fit 8 MiB */
+    }
     must(w, dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err));
     assert_int_equal(w->tally.restored, COUNT);
     finish(w);
@@ -631,7 +641,7 @@ static void big_documents_are_sent_in_slices(void **state)
 static void statements_of_compound_keys_stay_small(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     admin(w, "{\"shardCollection\": \"shop.grid\", \"key\": {\"a\": 1, \"b\": 1}}");
     fill(w, "shop.grid", 0, 700, "{\"a\": \"$n\", \"b\": \"$n\"}");
     struct dr_range r = {.node = "a",
@@ -646,8 +656,10 @@ static void statements_of_compound_keys_stay_small(void **state)
     forget_counters(w);
     erase_batch(w, &r);
     assert_tally(w, 700, 0, 0);
-    assert_int_equal(counter(w, "commands.router.delete"), 1);
-    assert_int_equal(counter(w, "statements.delete"), 11); /* 64 x 64 combinations each */
+    if (has_counters(w)) {
+        assert_int_equal(counter(w, "commands.router.delete"), 1);
+        assert_int_equal(counter(w, "statements.delete"), 11); /* 64 x 64 combinations each */
+    }
     finish(w);
 }
 
@@ -655,7 +667,7 @@ static void statements_of_compound_keys_stay_small(void **state)
 static void a_batch_costs_a_handful_of_commands(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     struct dr_range r =
         key_range(w, "shop.ranged", DR_BY_SHARD_RANGE, "k", at_number(0), at_number(500));
@@ -663,11 +675,15 @@ static void a_batch_costs_a_handful_of_commands(void **state)
     read_first(w, &r, 500, true);
     erase_batch(w, &r);
     assert_tally(w, 500, 0, 0);
-    assert_int_equal(counter(w, "commands.router.delete"), 1);
-    assert_int_equal(counter(w, "statements.delete"), 5); /* 100 documents each */
-    assert_int_equal(counter(w, "deletes.targeted"), 5);
+    if (has_counters(w)) {
+        assert_int_equal(counter(w, "commands.router.delete"), 1);
+        assert_int_equal(counter(w, "statements.delete"), 5); /* 100 documents each */
+        assert_int_equal(counter(w, "deletes.targeted"), 5);
+    }
     /* Metadata twice for the read and twice for the erase, its chunks, and the read itself. */
-    assert_true(counter(w, "commands.router.find") <= 7);
+    if (has_counters(w)) {
+        assert_true(counter(w, "commands.router.find") <= 7);
+    }
     finish(w);
 }
 

@@ -22,15 +22,15 @@ static void views_and_the_like_are_never_erased(void **state)
     assert_non_null(extra_text("k.ts", "why_not"));
     assert_non_null(collection("k.ts")->warning);
     assert_string_equal(extra_text("k.cap", "kind"), "capped");
-    assert_null(extra_text("k.cap", "why_not")); /* 5.0 erases from capped collections */
+    assert_null(extra_text("k.cap", "why_not")); /* 5.0.9 erases from capped collections */
     assert_null(extra_text("k.plain", "why_not"));
     assert_false(collection("k.plain")->is_view || collection("k.plain")->is_system);
 }
 
-static void a_capped_collection_cannot_be_erased_before_5(void **state)
+static void a_capped_collection_cannot_be_erased_before_5_0_7(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start("5.0.3");
     tell("k", "{'create': 'cap', 'capped': true, 'size': 4096}");
     look("{'database': 'k'}");
     assert_has(extra_text("k.cap", "why_not"), "5.0");
@@ -279,6 +279,12 @@ static void a_collation_keeps_texts_from_pruning(void **state)
     tell("admin", "{'split': 't.l', 'middle': {'k': 'a'}}");
     expect_use("l", "{'k': 'B'}", "scan", "does not narrow", 2);
     expect_use("l", "{'k': 5}", "shard-range", "k", 1);
+
+    tell("t", "{'insert': 'l', 'documents': [{'k': 'b'}, {'k': 'B'}, {'k': 'c'}]}");
+    look("{'database': 't', 'filter': {'k': {'$ne': 'b'}}}"); /* this must not erase 'B' */
+    assert_non_null(collection("t.l")->filter_error);
+    look("{'database': 't', 'filter': {'k': {'$nin': ['b', 'B']}}}");
+    assert_null(collection("t.l")->filter_error);
 }
 
 /* ---- health ---- */
@@ -522,7 +528,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(views_and_the_like_are_never_erased),
-        T(a_capped_collection_cannot_be_erased_before_5),
+        T(a_capped_collection_cannot_be_erased_before_5_0_7),
         T(a_size_that_cannot_be_had_is_a_warning_and_the_chunk_stays),
         T(sizes_are_not_asked_for_when_not_wanted),
         T(shards_that_cannot_be_asked_are_told),

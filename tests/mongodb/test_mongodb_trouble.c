@@ -128,12 +128,14 @@ static void a_chunk_that_splits_and_parts_is_erased_exactly_once(void **state)
 {
     (void)state;
     for (int with_values = 0; with_values < 2; with_values++) {
-        struct world *w = begin("4.0.3");
+        struct world *w = begin_any("4.0.3");
         make_ranged(w);
         struct dr_range r = ranged(w, 500, -1);
         forget_counters(w);
         assert_int_equal(erase_while_moving(w, &r, with_values == 1, split_sometimes), 500);
-        assert_int_equal(counter(w, "deletes.broadcast"), 0);
+        if (has_counters(w)) {
+            assert_int_equal(counter(w, "deletes.broadcast"), 0);
+        }
         assert_int_equal(owned(w, "shop.ranged"), 500);
         finish(w);
     }
@@ -143,7 +145,7 @@ static void a_chunk_that_splits_and_parts_is_erased_exactly_once(void **state)
 static void a_hashed_range_that_split_is_walked_part_by_part(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     admin(w, "{\"shardCollection\": \"shop.hashed\", \"key\": {\"k\": \"hashed\"}, "
              "\"numInitialChunks\": 1}");
     fill(w, "shop.hashed", 0, 600, "{\"k\": \"$n\"}");
@@ -169,7 +171,9 @@ static void a_hashed_range_that_split_is_walked_part_by_part(void **state)
         rest += w->tally.erased;
     } while (!w->batch->is_end);
     assert_int_equal(rest, 500);
-    assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    if (has_counters(w)) {
+        assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    }
     assert_int_equal(owned(w, "shop.hashed"), 0);
     finish(w);
 }
@@ -177,7 +181,7 @@ static void a_hashed_range_that_split_is_walked_part_by_part(void **state)
 static void a_range_on_two_shards_is_erased_one_by_one(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_any("4.0.3");
     make_ranged(w);
     move_chunk(w, 100, "b");
     struct dr_range r = ranged(w, 400, 600);
@@ -186,9 +190,11 @@ static void a_range_on_two_shards_is_erased_one_by_one(void **state)
     forget_counters(w);
     erase_batch(w, &r);
     assert_tally(w, 200, 0, 0);
-    assert_int_equal(counter(w, "commands.router.delete"), 1);
-    assert_int_equal(counter(w, "statements.delete"), 200);
-    assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    if (has_counters(w)) {
+        assert_int_equal(counter(w, "commands.router.delete"), 1);
+        assert_int_equal(counter(w, "statements.delete"), 200);
+        assert_int_equal(counter(w, "deletes.broadcast"), 0);
+    }
     assert_int_equal(owned(w, "shop.ranged"), 800);
     finish(w);
 }
@@ -567,6 +573,23 @@ static void restore_does_not_break_unique_indexes(void **state)
     finish(w);
 }
 
+static void restore_works_without_the_right_to_bypass_validation(void **state)
+{
+    (void)state;
+    struct world *w = begin("4.0.3");
+    fill(w, "shop.plain", 0, 10, "{\"x\": 1}");
+    struct dr_range r = scan_range(w, "shop.plain");
+    read_first(w, &r, 10, true);
+    erase_batch(w, &r);
+    admin(w, "{\"standin\": 1, \"fault\": {\"command\": \"insert\", \"code\": 13}}");
+    assert_restore(w, &r, 10, 0, 0);
+    erase_batch(w, &r);
+    shop(w, "{\"collMod\": \"plain\", \"validator\": {\"x\": 2}}");
+    assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_CONFLICT);
+    assert_non_null(strstr(w->err.msg, "bypassDocumentValidation"));
+    finish(w);
+}
+
 static void restore_of_a_lost_reply_is_repeated(void **state)
 {
     (void)state;
@@ -667,6 +690,7 @@ int main(void)
         cmocka_unit_test(restore_tells_same_conflict_missing_and_repeated),
         cmocka_unit_test(restore_races_are_looked_at_again),
         cmocka_unit_test(restore_does_not_break_unique_indexes),
+        cmocka_unit_test(restore_works_without_the_right_to_bypass_validation),
         cmocka_unit_test(restore_of_a_lost_reply_is_repeated),
         cmocka_unit_test(one_id_on_two_shards_is_two_documents),
         cmocka_unit_test(a_dropped_collection_is_stale_and_not_found),

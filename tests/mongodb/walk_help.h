@@ -54,7 +54,7 @@ static DR_UNUSED struct world *begin(const char *version)
     return begin_with("../support/mongo_standin.py", version, "a,b");
 }
 
-/* Without faults or counters: a real cluster if there is one of this version or newer. */
+/* For tests without faults: a real cluster if there is one of this version or newer. */
 static DR_UNUSED struct world *begin_any(const char *version)
 {
     return begin_with(NULL, version, "a,b");
@@ -225,6 +225,11 @@ static DR_UNUSED int64_t owned(struct world *w, const char *ns)
     return n;
 }
 
+static DR_UNUSED bool has_counters(const struct world *w)
+{
+    return w->d.pid > 0;
+}
+
 /* A counter of the stand-in, by its path. 0 when it is not there. */
 static DR_UNUSED int64_t counter(struct world *w, const char *path)
 {
@@ -238,7 +243,9 @@ static DR_UNUSED int64_t counter(struct world *w, const char *path)
 
 static DR_UNUSED void forget_counters(struct world *w)
 {
-    admin(w, "{\"standin\": 1, \"counters\": \"reset\"}");
+    if (has_counters(w)) {
+        admin(w, "{\"standin\": 1, \"counters\": \"reset\"}");
+    }
 }
 
 /* The _id of an item as extended JSON, {"_id": ...}; bson_free it. */

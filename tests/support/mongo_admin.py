@@ -102,6 +102,9 @@ def cmd_create_indexes(node, db, body):
         spec = {"v": 2, **{k: v for k, v in spec.items() if k != "ns"}}
         if "name" not in spec or not spec.get("key"):
             raise Failure(9, "FailedToParse", "The 'name' and 'key' fields are required")
+        collation = spec.pop("collation", coll.options.get("collation"))
+        if collation and collation["locale"] != "simple":
+            spec["collation"] = collation
         node.cluster.make_index(coll, spec)
     out = {"createdCollectionAutomatically": is_new, "numIndexesBefore": before,
            "numIndexesAfter": len(coll.specs)}
@@ -276,6 +279,8 @@ def explain_find(node, ns, query, options):
     if coll is None or coll.kind == "view":
         return {"queryPlanner": {"namespace": ns, "winningPlan": {"stage": "EOF"}}, "ok": 1.0}
     shards = node.shards_of(coll, query)
+    if "collation" in coll.options:  # an index with the simple collation does not serve text then
+        query = {k: v for k, v in query.items() if not isinstance(v, str)}
     plans = []
     for shard in shards:
         plan = Plan(node.cluster, coll.part(shard), ns, query, options).explain()

@@ -265,7 +265,8 @@ class Cluster:
                 raise Failure(86, "IndexKeySpecsConflict", "Index must have unique name. name: %s"
                               % spec["name"])
             return False
-        if any(list(s["key"].items()) == list(spec["key"].items()) for s in coll.specs.values()):
+        if any(list(s["key"].items()) == list(spec["key"].items()) and s.get("collation") == spec.get("collation")
+               for s in coll.specs.values()):
             return False
         done = []
         try:

@@ -200,6 +200,25 @@ def run_pipeline(raws, stages):
     return docs
 
 
+def lowered(value):
+    if isinstance(value, dict):
+        return {k: lowered(v) for k, v in value.items()}
+    if isinstance(value, list):
+        return [lowered(v) for v in value]
+    return value.lower() if isinstance(value, str) else value
+
+
+def collated_source(node, ns, query, body):
+    """Of all that collations do, only a $match that ignores case is modelled."""
+    coll = node.coll(ns)
+    options = {"hint": body["hint"]} if "hint" in body else {}
+    collation = body.get("collation") or (coll and coll.options.get("collation")) or {}
+    if not query or collation.get("strength", 3) > 2:
+        return source_of(node, ns, query, options)
+    matches = compile_filter(lowered(query))
+    return [raw for raw in source_of(node, ns, {}, options) if matches(lowered(decode(bytes(raw))))]
+
+
 def cmd_aggregate(node, db, body):
     stages = list(body["pipeline"])
     first = next(iter(stages[0]), "") if stages else ""
@@ -214,8 +233,7 @@ def cmd_aggregate(node, db, body):
         ns, query = namespace(db, body), {}
         if first == "$match":
             query, stages = stages[0]["$match"], stages[1:]
-        options = {"hint": body["hint"]} if "hint" in body else {}
-        raws = source_of(node, ns, query, options)
+        raws = collated_source(node, ns, query, body)
     if body.get("explain"):
         from mongo_admin import explain_find
         return explain_find(node, ns, query, {})
@@ -249,7 +267,7 @@ def need_writable(node, ns, make=False, is_delete=False):
     if coll.kind == "view":
         raise Failure(166, "CommandNotSupportedOnView", "Namespace %s is a view, not a collection"
                       % ns)
-    if is_delete and coll.options.get("capped") and node.cluster.wire < 13:
+    if is_delete and coll.options.get("capped") and node.cluster.version < (5, 0, 7):
         raise Failure(20, "IllegalOperation", "cannot remove from a capped collection: %s" % ns)
     if is_delete and coll.kind == "timeseries" and node.cluster.wire < 21:
         raise Failure(72, "InvalidOptions", "Cannot perform a delete on a time-series collection "
@@ -330,8 +348,12 @@ def cmd_insert(node, db, body):
         node.cluster.extra_config.setdefault(ns[7:], []).extend(map(Raw, docs))
         return write_reply(len(docs), [])
     coll = need_writable(node, ns, make=True)
+    is_checked = coll.options.get("validationAction") != "warn" and not body.get("bypassDocumentValidation")
+    is_valid = compile_filter(coll.options.get("validator")) if is_checked else None
 
     def run(at, raw):
+        if is_valid and not is_valid(decode(bytes(raw))):
+            raise Failure(121, "DocumentValidationFailure", "Document failed validation")
         insert_one(node, coll, raw)
         done[0] += 1
     errors = each_statement(node, docs, body, run)

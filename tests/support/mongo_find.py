@@ -36,8 +36,10 @@ def pick_hint(part, hint, ns):
     else:
         if "$natural" in hint:
             return "natural"
-        index = next((i for i in part.indexes.values()
-                      if list(i.pattern.items()) == list(hint.items())), None)
+        found = [i for i in part.indexes.values() if list(i.pattern.items()) == list(hint.items())]
+        if len(found) > 1:
+            raise Failure(27, "IndexNotFound", "Hint matched multiple indexes, must hint by index name")
+        index = found[0] if found else None
     if index is None:
         raise bad_value("error processing query: ns=%s planner returned error: bad hint" % ns)
     return index

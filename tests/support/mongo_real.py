@@ -36,10 +36,19 @@ class Stage:
         body = {k: v for k, v in body.items() if k not in ("client", "$clusterTime")}
         if "moveChunk" in body:
             body["_waitForDelete"] = True  # as on the stand-in, the chunk can move back at once
+            self.close_cursors(body["moveChunk"])
         reply = c.call(db, body)
         if body.get("numInitialChunks") == 1:
             self.merge(body["shardCollection"])
         return reply
+
+    def close_cursors(self, ns):
+        """The donor deletes its copy only after older cursors have closed, and a test cannot close them meanwhile."""
+        db, name = ns.split(".", 1)
+        pipeline = [{"$currentOp": {"localOps": True, "idleCursors": True}},
+                    {"$match": {"type": "idleCursor", "ns": ns}}]
+        for op in self.router.all("admin", {"aggregate": 1, "pipeline": pipeline, "cursor": {}}):
+            self.router.run(db, {"killCursors": name, "cursors": [op["cursor"]["cursorId"]]})
 
     def merge(self, ns):
         """8.0 ignores numInitialChunks and gives each shard one chunk."""

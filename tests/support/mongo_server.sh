@@ -5,6 +5,7 @@
 # start prints lines for eval: KIND, URI, ROUTER (host:port). KIND is
 #   given    DROVER_TEST_MONGODB_URI names a sharded cluster (without a login: the tests' own client has none)
 #   real     mongod and mongos are on PATH: a config server, shards a and b and a router, on free loopback ports
+#            (DROVER_TEST_MONGODB_SECONDARIES: how many each shard has, default 0)
 #   standin  otherwise: mongo_standin.py (DROVER_TEST_MONGODB_VERSION: as which version, default 4.0.3)
 # Everything is in DIR; stop kills exactly the processes that start noted in DIR/pids.
 set -eu
@@ -15,7 +16,7 @@ what=${1:-}
 dir=${2:-}
 a=${3:-a}
 b=${4:-b}
-[ -n "$dir" ] || { sed -n '3,9s/^# //p' "$0" >&2; exit 2; }
+[ -n "$dir" ] || { sed -n '3,10s/^# //p' "$0" >&2; exit 2; }
 
 say() { printf 'KIND=%s\nURI=%s\nROUTER=%s\n' "$1" "$2" "$3"; }
 fail() { echo "mongo_server: $1" >&2; exit 1; }
@@ -31,26 +32,34 @@ until_true() {
 keep() { print_mark "$1" >>"$dir/pids"; }
 is_primary() { $tool "127.0.0.1:$1" run admin '{"isMaster": 1}' | grep -q '"ismaster": true'; }
 
-mongod_up() { # mongod_up NAME ROLE: a replica set of one; its port in $port
+member_up() { # member_up SET ROLE FOLDER: its port in $port
     port=$($tool port)
-    mkdir -p "$dir/$1"
-    mongod "--$2" --replSet "$1" --port "$port" --bind_ip 127.0.0.1 --dbpath "$dir/$1" \
+    mkdir -p "$dir/$3"
+    mongod "--$2" --replSet "$1" --port "$port" --bind_ip 127.0.0.1 --dbpath "$dir/$3" \
         --nounixsocket --setParameter orphanCleanupDelaySecs=10 \
-        --wiredTigerCacheSizeGB 0.25 --logpath "$dir/$1.log" >/dev/null 2>&1 &
+        --wiredTigerCacheSizeGB 0.25 --logpath "$dir/$3.log" >/dev/null 2>&1 &
     keep $!
     until_true 60 $tool "127.0.0.1:$port" run admin '{"ping": 1}' ||
-        fail "mongod $1 did not start: $(tail -n 3 "$dir/$1.log")"
+        fail "mongod $3 did not start: $(tail -n 3 "$dir/$3.log")"
+}
+mongod_up() { # mongod_up NAME ROLE SECONDARIES: a replica set; the port of its primary in $port
+    secondaries=
+    for n in $(seq "$3"); do
+        member_up "$1" "$2" "$1-$n"
+        secondaries=$secondaries', {"_id": '$n', "host": "127.0.0.1:'$port'", "priority": 0}'
+    done
+    member_up "$1" "$2" "$1"
     is_config=$([ "$2" = configsvr ] && echo true || echo false)
     $tool "127.0.0.1:$port" run admin '{"replSetInitiate": {"_id": "'"$1"'", "configsvr": '"$is_config"',
-        "members": [{"_id": 0, "host": "127.0.0.1:'"$port"'"}]}}' >/dev/null
+        "members": [{"_id": 0, "host": "127.0.0.1:'"$port"'"}'"$secondaries"']}}' >/dev/null
     until_true 60 is_primary "$port" || fail "mongod $1 did not become primary"
 }
 start_real() {
-    mongod_up cfg configsvr
+    mongod_up cfg configsvr 0
     config=$port
-    mongod_up "$a" shardsvr
+    mongod_up "$a" shardsvr "${DROVER_TEST_MONGODB_SECONDARIES:-0}"
     shard_a=$port
-    mongod_up "$b" shardsvr
+    mongod_up "$b" shardsvr "${DROVER_TEST_MONGODB_SECONDARIES:-0}"
     shard_b=$port
     port=$($tool port)
     mongos --configdb "cfg/127.0.0.1:$config" --port "$port" --bind_ip 127.0.0.1 \

@@ -122,7 +122,7 @@ def make_world(c, db, n):
     c.insert(db, "ranged", [{"_id": -1, "k": None}, {"_id": -2, "k": "zz"}, {"_id": -3, "k": -5}])
     fill(c, db, "hashed", 0, n + 3, {"k": "$n", "v": 1.5})
     c.insert(db, "compound", [{"_id": i, "a": 1, "b": i, "pad": "y"} for i in range(n // 2)])
-    keys = MIXED if c.admin(isMaster=1)["maxWireVersion"] > 8 else MIXED[:-1] + [Ts(7, 8)]  # 4.2 refuses MaxKey
+    keys = MIXED if c.admin(isMaster=1)["maxWireVersion"] > 13 else MIXED[:-1] + [Ts(7, 8)]  # 5.0 refuses MaxKey
     c.insert(db, "mixed", [{"_id": f"{i}.{j}", "k": k} for i, k in enumerate(keys) for j in (0, 1)])
     c.run(db, {"create": "plain", "validator": {"g": {"$lt": 1000}}, "validationAction": "warn"})
     c.run(db, {"createIndexes": "plain", "indexes": [{"key": {"g": 1}, "name": "by_g"}]})

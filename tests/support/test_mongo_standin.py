@@ -472,6 +472,11 @@ def test_newer():
         same(types["ts"], "timeseries", "5.0: a time series has its type")
         same(c.find("config", "locks"), [], "5.0: no locks")
         same(c.admin(hello=1)["maxWireVersion"], 13, "5.0: wire version 13")
+        c.run("t", {"create": "cap", "capped": True, "size": 4096})
+        for version, code in (("5.0.3", 20), ("5.0.9", None)):
+            c.standin(set={"version": version})
+            same(code_of(c, "t", {"delete": "cap", "deletes": [{"q": {}, "limit": 0}]}), code,
+                 version + ": a delete from a capped collection")
 
 
 VALUES = [None, -5, 0, 1, 2.5, Long(7), float("nan"), "", "a", "zz", True, False, MINKEY, {"a": 1},
@@ -576,12 +581,20 @@ def test_refusals(version, is_old):
         c.admin(shardCollection="t.d", key={"k": 1})
         c.insert("t", "d", [{"_id": i, "k": i} for i in range(10)])
         c.standin(moveChunk="t.d", find={"k": 1}, to="b", keep_orphans=True)
+        c.run("t", {"create": "v", "validator": {"x": 1}, "collation": {"locale": "en"}})
+        c.run("t", {"createIndexes": "v", "indexes": [
+            {"key": {"x": 1}, "name": "inherits"},
+            {"key": {"x": 1}, "name": "own", "collation": {"locale": "simple"}}]})
+        same(["collation" in i for i in c.all("t", {"listIndexes": "v"})[1:]], [True, False], "collations of indexes")
         equal = {"q": {"$expr": {"$eq": ["$$ROOT", {"$literal": {"_id": 1}}]}}, "limit": 0}
         zone = {"updateZoneKeyRange": "t.d", "min": {"k": 1}, "max": {"k": 2}, "zone": "z"}
         for node, db, command, old, new in (
                 (c, "t", {"delete": "d", "deletes": [equal]}, 16409, None),
                 (c, "t", {"insert": "d", "documents": [{"k": MAXKEY}]}, 61, None),
                 (c, "admin", {"shardCollection": "t.n", "key": {"k": 1}, "numInitialChunks": 1}, 72, None),
+                (c, "t", {"insert": "v", "documents": [{"x": 2}]}, 121, 121),
+                (c, "t", {"insert": "v", "documents": [{"x": 2}], "bypassDocumentValidation": True}, None, None),
+                (c, "t", {"find": "v", "hint": {"x": 1}}, 27, 27),
                 (c, "admin", zone, 177, 177),
                 (c, "admin", {"cleanupOrphaned": "t.d"}, 59, 59),
                 (donor, "admin", {"cleanupOrphaned": "t.d", "maxTimeMS": 100}, None, 50)):

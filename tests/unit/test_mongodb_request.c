@@ -131,7 +131,7 @@ static void mistakes_are_named(void **state)
     } cases[] = {
         {"{\"kind\":\"mongodb.drop\",\"store\":\"sqlite:/x\",\"database\":\"acme\"}",
          "job.json.store: this kind needs a mongodb:// URL"},
-        {HEAD "\"database\":\"a.b\"}", "job.json.database: \"a.b\" is no name"},
+        {HEAD "\"database\":\"a.b\"}", "job.json.database: \"a.b\" is not a valid name"},
         {HEAD "\"database\":\"a$b\"}", "job.json.database"},
         {HEAD "\"database\":\"\"}", "job.json.database"},
         {HEAD "\"database\":\"0123456789012345678901234567890123456789012345678901234567890123\"}",
@@ -140,8 +140,8 @@ static void mistakes_are_named(void **state)
         {ACME ",\"collections\":[]}", "expected at least one name"},
         {ACME ",\"collections\":[1]}", "job.json.collections[0]: expected a string"},
         {ACME ",\"collections\":[\"a\",\"a\"]}", "named twice"},
-        {ACME ",\"collections\":[\"a$b\"]}", "is no name of a MongoDB collection"},
-        {ACME ",\"collections\":[\".a\"]}", "is no name of a MongoDB collection"},
+        {ACME ",\"collections\":[\"a$b\"]}", "is not a valid name for a MongoDB collection"},
+        {ACME ",\"collections\":[\".a\"]}", "is not a valid name for a MongoDB collection"},
         {ACME ",\"filter\":{\"a\":1}}", "needs exactly one collection in \"collections\", found 0"},
         {ACME ",\"collections\":[\"a\",\"b\"],\"filter\":{\"a\":1}}", "found 2"},
         {ACME ",\"collections\":[\"a\"],\"filter\":[]}", "job.json.filter"},
@@ -152,7 +152,8 @@ static void mistakes_are_named(void **state)
         {ACME ",\"chunk_sizes\":\"no\"}", "job.json.chunk_sizes"},
         {ACME ",\"status_store\":\"mongodb://s\"}", "job.json.status_database"},
         {ACME ",\"status_store\":\"http://s\",\"status_database\":\"x\"}", "job.json.status_store"},
-        {ACME ",\"status_database\":\"a/b\"}", "job.json.status_database: \"a/b\" is no name"},
+        {ACME ",\"status_database\":\"a/b\"}",
+         "job.json.status_database: \"a/b\" is not a valid name"},
         {ACME ",\"stop_balancr\":true}", "stop_balancr"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the table of chunks: what lies where before anything is erased, chunk by chunk, summed up
- * by shard and over all. It shows the survey, also what the plan leaves out. Pure. */
+/* Prints the table of chunks, with totals by shard. It shows the whole survey, including what the
+ * plan skips. Pure. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

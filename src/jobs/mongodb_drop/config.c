@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the configuration file of `drover mongodb drop` and how it becomes a job: the keys of the
- * rolling-drop script, those that drover adds, and the URL that carries them to the adapter. */
+/* Turns the configuration file of `drover mongodb drop` into a job and a store URL. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +19,7 @@ enum {
     WTIMEOUT_MS_MAX = 24 * 3600 * 1000,
     WHERE_BYTES = 256,
     NUMBER_BYTES = 64,
-    NAMES = 2, /* of databases, the first keys of the file that are a job's */
+    NAMES = 2, /* the first keys in copy_keys, which name databases */
 };
 
 /* --- URIs, which hold secrets ---------------------------------------------------------------- */
@@ -36,12 +35,12 @@ static enum dr_code load_secret(const char *where, const char *path, char **out,
     return DR_OK;
 }
 
-/* The three names of one URI; the reader of the object keeps them. */
+/* The three keys that can supply one URI. */
 struct uri_keys {
     const char *plain, *env, *file;
 };
 
-/* At most one of the three, and one of them when it is required. What they hold is never shown. */
+/* Reads a URI from one of its three keys. Messages never show the value. */
 static enum dr_code read_uri(struct dr_jr *jr, const struct uri_keys *key, bool is_required,
                              char **out, struct dr_err *err)
 {
@@ -107,7 +106,7 @@ static enum dr_code read_level(struct dr_jr *jr, struct dr_mongodb_order *o, str
                    name);
 }
 
-/* Keys that are a job's under the same name, or another. */
+/* Copies the keys that map directly to job keys. */
 static enum dr_code copy_keys(struct dr_jr *jr, json_t *job, struct dr_err *err)
 {
     static const struct {
@@ -128,7 +127,7 @@ static enum dr_code copy_keys(struct dr_jr *jr, json_t *job, struct dr_err *err)
         const json_t *value = NULL;
         const char *name = NULL;
         if (i < NAMES && !dr_jr_string(jr, keys[i].key, i == 0, &name)) {
-            continue; /* named here by the file's key, not by the job's */
+            continue; /* so that the error names the file's key */
         }
         if (dr_jr_any(jr, keys[i].key, i == 0, &value) &&
             json_object_set(job, keys[i].job_key, (json_t *)value) != 0) {
@@ -164,7 +163,7 @@ enum dr_code dr_mongodb_order_read(const json_t *config, const char *name,
     };
     struct dr_jr jr;
     dr_jr_init(&jr, config, name, err);
-    o->is_dry_run = true; /* what erases has to be asked for in so many words */
+    o->is_dry_run = true; /* erasing must be requested explicitly */
     enum dr_code rc = read_uri(&jr, &keys[0], true, &o->uri, err);
     if (rc == DR_OK) {
         rc = read_uri(&jr, &keys[1], false, &o->config_uri, err);

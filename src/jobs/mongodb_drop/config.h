@@ -5,7 +5,7 @@
 
 #include "engine/option.h"
 
-/* What `drover mongodb drop` is told, by a file or by options, before it is a job. */
+/* The settings from the file or the options, before they become a job. */
 struct dr_mongodb_order {
     json_t *job;                         /* the kind's own keys and tuning; the caller's */
     char *uri, *config_uri, *status_uri; /* dr_free; NULL: not named */
@@ -20,7 +20,7 @@ struct dr_mongodb_order {
 /* Read a configuration file, whose JSON must live as long as the order. */
 DR_MUST enum dr_code dr_mongodb_order_read(const json_t *config, const char *name,
                                            struct dr_mongodb_order *o, struct dr_err *err);
-/* The store's URL with write concern and drover's options, and the status store, into the job. */
+/* Adds the store URL, with write concern and drover's options, and the status store to the job. */
 DR_MUST enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *name,
                                              struct dr_err *err);
 void dr_mongodb_order_fini(struct dr_mongodb_order *o);

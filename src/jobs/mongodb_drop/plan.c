@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* "mongodb.drop": collections of a MongoDB cluster, chunk by chunk, or what a filter of the
- * adapter's language selects in one of them. What the filter can use was found out by the survey
- * and stands in its `extra` (see tests/unit/test_mongodb_plan.c for its form); here is decided what
- * follows from it. One router reaches all shards, so that a command is one step. Pure. */
+/* Plans a "mongodb.drop" job. The survey's `extra` says how a filter can be served (see
+ * tests/unit/test_mongodb_plan.c for its form). One router reaches all shards, so each command is
+ * one step. Pure. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -39,8 +38,7 @@ static const char *command_text(struct dr_plan *p, const char *database, json_t 
     return dr_plan_command_text(p, &c);
 }
 
-/* Rows of a step whose own were not counted are its share of those that the collection has beyond
- * what was counted, so that the sum of the steps stays right. */
+/* Spreads the uncounted rows over the chunks of unknown size, so that the total stays right. */
 static void share_rows(struct dr_plan *p, struct dr_walk *w, bool is_counted)
 {
     uint64_t sum = 0;
@@ -245,7 +243,7 @@ static enum dr_code fail_facts(const struct dr_collection *c, const char *use, s
                    c->name, use);
 }
 
-/* Takes the way that the survey found. */
+/* Uses the strategy that the survey chose. */
 static enum dr_code plan_surveyed(struct dr_plan *p, struct dr_walk *w, const char *use,
                                   const json_t *evidence, struct dr_err *err)
 {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The kind "mongodb.drop": all of a tenant's database, the collections named, or the documents of
- * one of them that a filter in extended JSON selects. What the filter means is the adapter's to
- * say; here only what no filter may be. No state. */
+/* Parses and guards a "mongodb.drop" job: a whole database, some collections, or a filter on one.
+ * The adapter interprets the filter; this file only refuses unsafe ones. */
 #include <stdio.h>
 #include <string.h>
 
@@ -18,15 +17,16 @@ static bool is_mongodb_url(const char *url)
     return strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL;
 }
 
-/* What servers on every system take. */
+/* Accepts only names that are valid on every platform. */
 static enum dr_code check_database(const struct dr_jr *jr, const char *key, const char *name,
                                    struct dr_err *err)
 {
     if (strlen(name) > DATABASE_BYTES_MAX || strpbrk(name, "/\\. \"$*<>:|?") != NULL) {
-        return dr_fail(err, DR_INPUT,
-                       "%s.%s: \"%s\" is no name of a MongoDB database (at most %d bytes, without "
-                       "blanks and any of / \\ . \" $ * < > : | ?)",
-                       jr->path, key, name, DATABASE_BYTES_MAX);
+        return dr_fail(
+            err, DR_INPUT,
+            "%s.%s: \"%s\" is not a valid name for a MongoDB database (at most %d bytes, without "
+            "blanks and any of / \\ . \" $ * < > : | ?)",
+            jr->path, key, name, DATABASE_BYTES_MAX);
     }
     return DR_OK;
 }
@@ -34,8 +34,8 @@ static enum dr_code check_database(const struct dr_jr *jr, const char *key, cons
 static enum dr_code check_collection(const char *where, const char *name, struct dr_err *err)
 {
     return strchr(name, '$') != NULL || name[0] == '.'
-               ? dr_fail(err, DR_INPUT, "%s: \"%s\" is no name of a MongoDB collection", where,
-                         name)
+               ? dr_fail(err, DR_INPUT, "%s: \"%s\" is not a valid name for a MongoDB collection",
+                         where, name)
                : DR_OK;
 }
 
@@ -99,7 +99,7 @@ static enum dr_code guard_filter(const struct dr_request *r, struct dr_err *err)
     if (json_object_size(filter) == 0) {
         return dr_fail(err, DR_REFUSED,
                        "\"filter\": {} matches every document; leave the key out if all of %s.%s "
-                       "shall go",
+                       "should be erased",
                        r->database, r->collections.name[0]);
     }
     const char *bad = find_bad_operator(filter, 0);
@@ -141,8 +141,7 @@ static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
     return rc == DR_OK ? check_database(jr, "status_database", name, err) : rc;
 }
 
-/* A status document in the tenant itself would be erased with it; in the others servers and
- * routers keep their own. */
+/* Status documents cannot go into the database being erased, or into the server's own. */
 static enum dr_code guard_status(const struct dr_request *r, struct dr_err *err)
 {
     static const char *const reserved[] = {"admin", "local", "config"};

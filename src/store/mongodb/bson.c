@@ -50,7 +50,7 @@ static enum dr_code make_tagged(struct dr_arena *a, enum dr_tag tag, const void 
     return DR_OK;
 }
 
-/* Types whose bytes alone say everything once the tag says the type. */
+/* Types that are stored as their raw bytes. */
 static enum dr_code tag_raw(const bson_iter_t *it, struct dr_arena *a, enum dr_tag tag,
                             struct dr_value *out, struct dr_err *err)
 {
@@ -283,7 +283,7 @@ bool mg_bound_to(const struct dr_bound *b, const struct mg_coll *c, bson_t *out)
     return is_ok;
 }
 
-/* By documents only: a shard key goes through no arrays. */
+/* Descends through documents only, because a shard key cannot contain arrays. */
 bool mg_find_path(const bson_t *doc, const char *path, bson_iter_t *out)
 {
     bson_iter_t it;
@@ -364,7 +364,7 @@ static bool is_first_of_field(const struct dr_filter *f, uint32_t i)
 static enum dr_code check_term(const struct dr_term *t, struct dr_err *err)
 {
     if (t->field[0] == '$') {
-        return dr_fail(err, DR_INPUT, "filter: \"%.64s\" is no field but an operator", t->field);
+        return dr_fail(err, DR_INPUT, "filter: \"%.64s\" is an operator, not a field", t->field);
     }
     for (uint32_t i = 0; i < t->value_count; i++) {
         const struct dr_value *v = &t->value[i];
@@ -435,7 +435,7 @@ static enum dr_code query_from_spec(const char *spec, bson_t **out, struct dr_er
     if (text == NULL) {
         rc = dr_fail_nomem(err);
     } else if (*out == NULL) {
-        rc = dr_fail(err, DR_INPUT, "filter: no extended JSON of MongoDB: %.300s", e.message);
+        rc = dr_fail(err, DR_INPUT, "filter: not valid extended JSON: %.300s", e.message);
     }
     dr_free(text);
     json_decref(job);

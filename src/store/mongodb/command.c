@@ -61,7 +61,7 @@ static const char *name_of(const bson_t *command)
     return bson_iter_init(&it, command) && bson_iter_next(&it) ? bson_iter_key(&it) : "";
 }
 
-/* Run it; an answer that says "already so" counts as done. */
+/* Runs the command. An error that says the work is already done counts as success. */
 static enum dr_code run_command(struct mg_store *s, const char *database, const bson_t *given,
                                 struct dr_err *err)
 {
@@ -115,8 +115,8 @@ static enum dr_code run_document(struct mg_store *s, const char *database, const
     return rc;
 }
 
-/* Looked at through the router, so that documents waiting for their removal after a move do not
- * count. What is written between the look and the drop is lost with it: a drop is that. */
+/* Checks through the router, so orphans do not count. A document written between the check and the
+ * drop is lost. */
 static enum dr_code drop_if_empty(struct mg_store *s, const char *ns, struct dr_err *err)
 {
     bson_t query = BSON_INITIALIZER;

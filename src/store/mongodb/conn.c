@@ -26,7 +26,7 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
     *out = mongoc_uri_new_with_error(text, &e);
     if (*out == NULL) { /* the library's text may quote parts of the URI, so it is not shown */
         return dr_fail(err, DR_INPUT,
-                       "mongodb: %s is no URI the driver understands; write "
+                       "mongodb: %s is not a valid URI; write "
                        "mongodb://[user:password@]host:port[,host:port...]/[database][?options] "
                        "and percent-encode user and password",
                        what);
@@ -74,8 +74,8 @@ enum dr_code mg_connect(const char *text, const char *what, mongoc_client_t **ou
     mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
     mongoc_client_set_read_prefs(*out, primary);
     mongoc_read_prefs_destroy(primary);
-    /* Commands that take a write concern get it by mg_append_write_concern: were it the client's
-     * too, it would stand in them twice. */
+    /* mg_append_write_concern adds the concern to each command, so the client must not add it too.
+     */
     mongoc_write_concern_t *none = mongoc_write_concern_new();
     mongoc_client_set_write_concern(*out, none);
     mongoc_write_concern_destroy(none);
@@ -359,7 +359,7 @@ static enum dr_code refuse_shard(struct mg_store *s, struct dr_err *err)
         return rc;
     }
     if (found == NULL) {
-        return DR_OK; /* a replica set of its own, or nobody may say */
+        return DR_OK; /* a plain replica set, or the login may not check */
     }
     bson_destroy(found);
     return dr_fail(err, DR_REFUSED,
@@ -390,7 +390,7 @@ static enum dr_code learn_kind(struct mg_store *s, struct dr_err *err)
 {
     bson_t hello;
     bson_iter_t it;
-    bson_t *command = BCON_NEW("isMaster", BCON_INT32(1)); /* 4.0 knows no hello */
+    bson_t *command = BCON_NEW("isMaster", BCON_INT32(1)); /* 4.0 does not have hello */
     enum dr_code rc = mg_run(s, "admin", command, false, false, &hello, "connect", err);
     if (rc == DR_OK) {
         s->is_router = strcmp(mg_text(&hello, "msg"), "isdbgrid") == 0;
@@ -433,6 +433,9 @@ enum dr_code mg_open(const char *url, void **impl_out, struct dr_err *err)
         rc = mg_connect(parts.uri, "the store's URL", &s->client, err);
         s->config = s->client;
     }
+    if (rc == DR_OK) {
+        rc = mg_connect(parts.uri, "the store's URL", &s->walker, err);
+    }
     if (rc == DR_OK && parts.config_uri != NULL) {
         s->config = NULL;
         rc = mg_connect(parts.config_uri, "drover.configUri", &s->config, err);
@@ -457,12 +460,14 @@ void mg_close(void *impl)
     }
     mg_live_close(s);
     mg_coll_fini(&s->coll);
+    bson_destroy(s->key_hint);
     dr_free(s->filter.text);
     bson_destroy(s->filter.query);
     fini_shards(s);
     if (s->config != s->client) {
         mongoc_client_destroy(s->config);
     }
+    mongoc_client_destroy(s->walker);
     mongoc_client_destroy(s->client);
     dr_arena_destroy(s->scratch);
     dr_free(s->config_db);

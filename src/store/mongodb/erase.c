@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Erasing what was read, and nothing else.
+/* Erases the documents of a batch, and no others.
  *
- * A delete of many that the router sends to several shards carries no shard version, so it can miss
- * documents or hit them twice while chunks move. Therefore a statement of many is used only where
- * the range lies on one shard now, and it names the values of the whole shard key: the router then
- * sends it to that shard, which checks the version. Everywhere else each document has a statement
- * of its own with limit 1. All statements of up to 1,000 items travel in one command.
+ * A multi-delete that the router sends to several shards carries no shard version, so it can miss
+ * documents or hit them twice while chunks move. It is therefore used only where the range lies on
+ * one shard, and it names the whole shard key so that the router targets that shard. Elsewhere each
+ * document gets its own statement with limit 1.
  *
- * The reply counts. When it counts fewer than were named, each item is looked for by its key. */
+ * If the reply counts fewer documents than were named, each one is looked up by its key. */
 #include <string.h>
 
 #include "store/mongodb/erase_private.h"
+#include "store/mongodb/reader_private.h"
 
 enum {
     POINTS_MAX = 4096, /* combinations of shard key values that a router has to look up at once */
     ROUNDS_MAX = 3,
+    SLICE_ITEMS = 10000,
+    STATEMENTS_MAX = 1000,
+    FILTER_BYTES_MAX = 4 * 1024 * 1024, /* per command; each statement repeats the filter */
     COMPARED_MAX = 100, /* the server compares each document with all in its statement */
 };
 
@@ -30,7 +33,7 @@ struct eraser {
 
 /* ---- before anything is sent ---- */
 
-/* Its place in the range follows from the item's own key: hashes are computed here once more. */
+/* Checks that the item's key lies in the range, recomputing any hash. */
 static enum dr_code check_place(const struct eraser *e, const bson_t *key, struct dr_err *err)
 {
     const struct mg_coll *c = &e->s->coll;
@@ -86,8 +89,7 @@ static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
         return rc;
     }
     if (!s->coll.is_there || s->coll.epoch != r->epoch) {
-        return dr_fail(err, DR_STALE,
-                       "%s: its chunks are not those of the plan any more; nothing was erased",
+        return dr_fail(err, DR_STALE, "%s: its chunks have changed; nothing was erased",
                        r->collection);
     }
     rc = mg_check_kind(s, &s->coll, err);
@@ -98,7 +100,7 @@ static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
         rc = mg_shards_of_range(s, r, &shards, err);
     }
     e->is_single = shards != 1;
-    return rc;
+    return rc == DR_OK ? mg_key_hint_use(s, err) : rc;
 }
 
 static enum dr_code prepare(struct eraser *e, struct dr_err *err)
@@ -139,8 +141,8 @@ static bool is_alone(const bson_t *key)
     return false;
 }
 
-/* Only what is still as it was read, or, read without values, what is still selected. $in compares
- * whole documents in their order of fields. Up to 4.2 at least, $eq on $$ROOT is an error. */
+/* Restricts the delete to documents that are unchanged or, without values, still match the filter.
+ * $in compares whole documents, including field order. Up to 4.2, $eq on $$ROOT is an error. */
 static void append_condition(const struct eraser *e, const uint32_t *pick, uint32_t count,
                              bson_t *query)
 {
@@ -198,7 +200,7 @@ static void append_in(const struct eraser *e, const uint32_t *pick, uint32_t cou
     (void)bson_append_document_end(query, &in);
 }
 
-/* The key's fields beside _id, in the order of the shard key. */
+/* Appends $in lists for _id and for each field of the shard key. */
 static void append_many(const struct eraser *e, const uint32_t *pick, uint32_t count, bson_t *query)
 {
     const struct mg_coll *c = &e->s->coll;
@@ -265,7 +267,7 @@ static void append_statement(const struct eraser *e, const uint32_t *pick, uint3
     (void)bson_append_document_end(&statement, &query);
     (void)bson_append_int32(&statement, "limit", -1, is_single ? 1 : 0);
     if (wants_hint(e, pick, count)) {
-        (void)bson_append_document(&statement, "hint", -1, e->s->coll.pattern);
+        mg_append_key_hint(e->s, &statement);
     }
     mg_append_collation(&e->s->coll, &statement);
     (void)bson_append_document_end(statements, &statement);
@@ -280,7 +282,7 @@ static uint32_t statement_count(const struct eraser *e, const uint32_t *pick, ui
     bson_t key, before, value;
     bson_iter_t it, last;
     uint32_t n = 0;
-    for (; n < count && (!e->with_values || n < COMPARED_MAX); n++) {
+    for (; n < count && n < (e->with_values ? COMPARED_MAX : MG_STATEMENT_ITEMS); n++) {
         uint64_t points = 1;
         item_docs(e, pick[n], &key, &value);
         if (c->kind == MG_SHARDED && is_alone(&key)) {
@@ -304,14 +306,17 @@ static uint32_t statement_count(const struct eraser *e, const uint32_t *pick, ui
     return n;
 }
 
-static bson_t *make_command(const struct eraser *e, const uint32_t *pick, uint32_t count)
+/* Makes a delete for as many of the items as fit in one command. */
+static bson_t *make_command(const struct eraser *e, const uint32_t *pick, uint32_t count,
+                            uint32_t *named_out)
 {
+    uint64_t filter_bytes = e->with_values || e->query == NULL ? 0 : e->query->len;
     bson_t *command = bson_new();
     bson_t statements;
-    uint32_t n = 0;
+    uint32_t n = 0, at = 0;
     (void)bson_append_utf8(command, "delete", -1, e->s->coll.name, -1);
     (void)bson_append_array_begin(command, "deletes", -1, &statements);
-    for (uint32_t at = 0; at < count;) {
+    while (at < count && n < STATEMENTS_MAX && n * filter_bytes < FILTER_BYTES_MAX) {
         uint32_t many = e->is_single ? 0 : statement_count(e, pick + at, count - at);
         uint32_t taken = many == 0 ? 1 : many;
         append_statement(e, pick + at, taken, many == 0, n++, &statements);
@@ -320,6 +325,7 @@ static bson_t *make_command(const struct eraser *e, const uint32_t *pick, uint32
     (void)bson_append_array_end(command, &statements);
     (void)bson_append_bool(command, "ordered", -1, false);
     mg_append_write_concern(e->s, command);
+    *named_out = at;
     return command;
 }
 
@@ -331,28 +337,29 @@ static uint64_t reply_count(const bson_t *reply)
 }
 
 static enum dr_code send_delete(struct eraser *e, const uint32_t *pick, uint32_t count,
-                                uint64_t *n_out, struct dr_err *err)
+                                uint32_t *named_out, struct dr_err *err)
 {
     bson_t reply = BSON_INITIALIZER;
-    bson_t *command = make_command(e, pick, count);
+    bson_t *command = make_command(e, pick, count, named_out);
     enum dr_code rc =
         mg_run(e->s, e->s->coll.database, command, true, false, &reply, "delete", err);
-    *n_out = reply_count(&reply);
-    e->erased += *n_out;
+    uint64_t erased = reply_count(&reply);
+    e->erased += erased;
     if (rc != DR_OK) {
         mg_doubt_writes();
     }
-    if (rc == DR_OK && *n_out > count) {
+    if (rc == DR_OK && erased > *named_out) {
         rc = dr_fail(err, DR_CORRUPT,
-                     "%s: a delete that named %u documents says it has erased %llu; stop and look",
-                     e->s->coll.ns, count, (unsigned long long)*n_out);
+                     "%s: a delete that named %u documents says it has erased %llu; check the "
+                     "collection before retrying",
+                     e->s->coll.ns, *named_out, (unsigned long long)erased);
     }
     bson_destroy(&reply);
     bson_destroy(command);
     return rc;
 }
 
-/* ---- a slice: send, and look for what the count lacks ---- */
+/* ---- one slice of the batch ---- */
 
 static uint32_t pick_same(const uint8_t *seen, uint64_t from, uint32_t count, uint32_t *pick)
 {
@@ -374,7 +381,7 @@ static uint64_t count_gone(const uint8_t *seen, uint32_t count)
     return gone;
 }
 
-/* Who else erased some at the same time shows as a count alone: which ones nobody can tell. */
+/* If another client deleted some of the documents, only their number is known. */
 static void count_slice(uint64_t named, uint64_t erased, uint64_t gone, struct dr_tally *tally)
 {
     if (erased >= named) {
@@ -387,23 +394,24 @@ static void count_slice(uint64_t named, uint64_t erased, uint64_t gone, struct d
     tally->changed += named - erased - absent;
 }
 
-/* What is still there as it was read although it was named: a statement met a chunk on its way, or
- * others write. It is named again, a few times. */
+/* A delete can miss documents while a chunk moves, so unchanged ones are retried a few times. */
 static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
                                 struct dr_tally *tally, struct dr_err *err)
 {
-    uint32_t pick[MG_STATEMENT_ITEMS];
-    uint8_t seen[MG_STATEMENT_ITEMS];
+    uint32_t pick[SLICE_ITEMS];
+    uint8_t seen[SLICE_ITEMS];
     uint32_t count = (uint32_t)(upto - from);
     uint32_t left = count;
-    uint64_t erased = 0, n = 0, gone = 0;
+    uint64_t before = e->erased, erased = 0, gone = 0;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < count; i++) {
         pick[i] = (uint32_t)(from + i);
     }
     for (int round = 0; rc == DR_OK && left > 0 && round < ROUNDS_MAX; round++) {
-        rc = send_delete(e, pick, left, &n, err);
-        erased += n;
+        for (uint32_t at = 0, named = 0; rc == DR_OK && at < left; at += named) {
+            rc = send_delete(e, pick + at, left - at, &named, err);
+        }
+        erased = e->erased - before;
         if (rc != DR_OK || erased >= count) {
             break;
         }
@@ -430,19 +438,18 @@ enum dr_code mg_erase(void *impl, const struct dr_range *range, const struct dr_
                        range->collection);
     }
     enum dr_code rc = prepare(&e, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    mg_reader_prefetch(e.s->live.reader, batch->count);
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
-        upto = mg_slice_end(batch, from, e.with_values);
+        upto = mg_slice_end(batch, from, SLICE_ITEMS);
         rc = erase_slice(&e, from, upto, &sum, err);
     }
-    if (rc == DR_OK) {
-        *tally = sum;
-    } else if (e.erased > 0 && rc != DR_CORRUPT) {
-        /* A part is gone: whoever asked must look before counting, whatever the reason was. */
-        dr_wrap(err, "%llu items were erased, then", (unsigned long long)e.erased);
-        rc = DR_UNKNOWN;
-        if (err != NULL) {
-            err->code = rc;
-        }
+    mg_reader_wait(e.s->live.reader);
+    if (rc != DR_OK) {
+        return mg_fail_partly(rc, e.erased, err);
     }
-    return rc;
+    *tally = sum;
+    return DR_OK;
 }

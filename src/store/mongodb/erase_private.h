@@ -13,7 +13,7 @@ enum { MG_IDS_MAX = 1500 };
 enum mg_position_kind {
     MG_AT_START, /* nothing given yet */
     MG_AT_KEY,   /* behind `key`, less the documents at exactly that key that are not listed */
-    MG_AT_COUNT, /* an order that no key can resume: from the beginning, what is erased is gone */
+    MG_AT_COUNT, /* no key can resume this order, so the walk restarts */
 };
 
 /* Where a walk stands. */
@@ -54,7 +54,7 @@ DR_MUST enum dr_code mg_key_in_range(const struct mg_coll *c, const struct dr_ra
 /* ---- probe.c ---- */
 /* Is the node a shard of this cluster? DR_NOT_FOUND otherwise. */
 DR_MUST enum dr_code mg_node_use(struct mg_store *s, const char *node, struct dr_err *err);
-/* An item's key and value as documents over its memory. DR_CORRUPT when they are none. */
+/* Views an item's key or value as BSON. DR_CORRUPT if it is not valid. */
 DR_MUST enum dr_code mg_item_key(const struct mg_coll *c, const struct dr_item *item, bson_t *out,
                                  struct dr_err *err);
 DR_MUST enum dr_code mg_item_value(const struct mg_coll *c, const struct dr_item *item, bson_t *out,
@@ -74,8 +74,8 @@ enum mg_seen {
  * `query` NULL: everything is selected. */
 DR_MUST enum dr_code mg_look(struct mg_store *s, const struct dr_batch *batch, uint64_t from,
                              uint64_t upto, const bson_t *query, uint8_t *seen, struct dr_err *err);
-/* How many items from `from` on fit one statement: MG_STATEMENT_ITEMS, MG_STATEMENT_BYTES. */
-uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, bool with_values);
+/* The end of the slice that starts at `from`: at most `items_max` items and MG_STATEMENT_BYTES. */
+uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t items_max);
 /* {locale: "simple"}: of sharded collections, whose shard key index has no other order. */
 void mg_append_collation(const struct mg_coll *c, bson_t *to);
 

@@ -86,8 +86,7 @@ static const struct meaning meanings[] = {
     {14031, DR_FULL, DR_FULL},               /* OutOfDiskSpace */
 };
 
-/* What is not listed is tried a few times and then shown to a person: a server that says no for a
- * reason nobody knows must not be asked for ever. */
+/* An unlisted error is retried a few times, then its step is quarantined. */
 static enum dr_code code_of_number(int32_t number, bool is_write)
 {
     for (size_t i = 0; i < sizeof meanings / sizeof meanings[0]; i++) {
@@ -105,7 +104,7 @@ static enum dr_code code_of_stream(uint32_t number, bool is_write)
     case MONGOC_ERROR_STREAM_CONNECT:
     case MONGOC_ERROR_STREAM_NOT_ESTABLISHED:
         return DR_UNREACHABLE;
-    default: /* an open list of the library's: a socket that broke, at any moment */
+    default: /* any other stream error may have happened after sending */
         return is_write ? DR_UNKNOWN : DR_UNREACHABLE;
     }
 }
@@ -196,7 +195,7 @@ static enum dr_code decide(const bson_error_t *e, const bson_t *reply, bool is_w
     return code_of_number(number, is_write);
 }
 
-/* A duplicate key's message shows the key, which is somebody's data. */
+/* Cuts the key out of a duplicate key message, because it is user data. */
 static void copy_message(char *to, size_t to_bytes, const char *from)
 {
     dr_copy_text(to, to_bytes, from);
@@ -264,4 +263,16 @@ enum dr_code mg_fail(const struct mg_store *s, const bson_error_t *e, const bson
     return number == 0 ? dr_fail(err, rc, "mongodb: %s: %s%s", what, text, remedy_of(rc))
                        : dr_fail(err, rc, "mongodb: %s: %s (error %d)%s", what, text, number,
                                  remedy_of(rc));
+}
+
+enum dr_code mg_fail_partly(enum dr_code rc, uint64_t erased, struct dr_err *err)
+{
+    if (erased == 0 || rc == DR_CORRUPT) {
+        return rc;
+    }
+    dr_wrap(err, "%llu items were erased, then", (unsigned long long)erased);
+    if (err != NULL) {
+        err->code = DR_UNKNOWN;
+    }
+    return DR_UNKNOWN;
 }

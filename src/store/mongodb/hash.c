@@ -17,7 +17,7 @@
 
 enum { MD5_BYTES = 16, DEPTH_MAX = 200 };
 
-/* A fixed set of parts cannot fail but for memory inside the library: then nothing is known. */
+/* Hashing can fail only if the library runs out of memory. */
 static void add(EVP_MD_CTX *ctx, const void *data, size_t bytes)
 {
     int is_ok = EVP_DigestUpdate(ctx, data, bytes);
@@ -138,7 +138,7 @@ int64_t mg_hash(const bson_iter_t *it)
     uint8_t md5[EVP_MAX_MD_SIZE];
     EVP_MD_CTX *ctx = EVP_MD_CTX_new();
     int is_ok = ctx != NULL && EVP_DigestInit_ex(ctx, EVP_md5(), NULL);
-    assert(is_ok == 1); /* without MD5 no document could be told to lie in its chunk */
+    assert(is_ok == 1); /* hashed keys cannot be checked without MD5 */
     add_u32(ctx, 0);
     if (it == NULL) {
         add_u32(ctx, (uint32_t)mg_canonical(BSON_TYPE_NULL));

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whether a shard may be worked on now: no chunk moves, its secondaries keep up, the server does
- * not hold writers back itself, its cache is not full of unwritten pages, write tickets are left.
+/* Decides whether a shard can take more work: migrations, replication lag, flow control, dirty
+ * cache and write tickets.
  *
- * The numbers come from the shard itself. Where it cannot be reached past the router (often it must
- * not be) they are missing: the survey says so, and moves and replies alone have to do. */
+ * The figures come from the shard itself. If it cannot be reached directly, the survey warns and
+ * only migrations are checked. */
 #include <netdb.h>
 
 #include <assert.h>
@@ -91,7 +91,7 @@ static bool is_exempt(const struct mg_dialect *d, const bson_t *config, const ch
     return false;
 }
 
-/* Of the slowest secondary. A member that is down shows in the write concern instead. */
+/* The lag of the slowest secondary. A member that is down shows in the write concern instead. */
 static int64_t lag_ms(const struct mg_dialect *d, const bson_t *status, const bson_t *config)
 {
     bson_iter_t it;
@@ -198,18 +198,21 @@ enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, stru
         out->is_ok = false;
         out->wait_hint_ms = s->rebalance_ms;
         (void)snprintf(out->reason, sizeof out->reason, "rebalancing: %s", what);
+        mg_live_close(s);       /* a move with _waitForDelete waits for open cursors */
         mg_coll_fini(&s->coll); /* the next step may be about another collection */
         return DR_OK;
     }
     mg_shard_health(s, shard, out);
     if (!s->is_router && shard->why_unreadable[0] != '\0') {
-        struct dr_err own; /* the one server there is: if it is gone, nothing may go on */
+        struct dr_err own; /* without a router, an unreachable server stops the work */
         bson_t reply;
         bson_t *ping = BCON_NEW("ping", BCON_INT32(1));
         rc = mg_run(s, "admin", ping, false, false, &reply, "ping", &own);
         bson_destroy(ping);
         bson_destroy(&reply);
-        rc = rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", own.msg);
+        if (rc != DR_OK) {
+            return dr_fail(err, rc, "%s", own.msg);
+        }
     }
     return rc;
 }

@@ -50,7 +50,8 @@ static enum dr_code take_name(struct mg_coll *c, const char *ns, struct dr_err *
     size_t database_bytes = dot == NULL ? 0 : (size_t)(dot - ns);
     if (database_bytes == 0 || dot[1] == '\0' || database_bytes >= sizeof c->database ||
         strlen(ns) >= sizeof c->ns) {
-        return dr_fail(err, DR_INPUT, "mongodb: \"%.128s\" is no \"database.collection\"", ns);
+        return dr_fail(err, DR_INPUT,
+                       "mongodb: \"%.128s\" is not of the form \"database.collection\"", ns);
     }
     dr_copy_text(c->ns, sizeof c->ns, ns);
     memcpy(c->database, ns, database_bytes);
@@ -107,8 +108,8 @@ static enum dr_code newest_chunk(struct mg_store *s, bson_t **out, struct dr_err
     return rc;
 }
 
-/* The collection's entry says by what its chunks are named only since 5.0 (it has a timestamp
- * then); while a cluster is being upgraded the other way may still hold, so it is tried too. */
+/* From 5.0 the entry has a timestamp, and chunks name their collection by UUID. During an upgrade
+ * either form may apply, so both are tried. */
 static enum dr_code find_chunks(struct mg_store *s, const bson_t *entry, bson_t **newest,
                                 struct dr_err *err)
 {
@@ -348,6 +349,25 @@ static enum dr_code add_to_set(void *arg, const bson_t *chunk, struct dr_err *er
     return DR_OK;
 }
 
+/* The usual case, in one index lookup however many chunks there are. */
+static enum dr_code is_one_chunk(struct mg_store *s, const struct dr_range *r, bool *out,
+                                 struct dr_err *err)
+{
+    bson_t query = BSON_INITIALIZER;
+    bson_t *found = NULL;
+    enum dr_code rc = DR_OK;
+    append_owner(&s->coll, &query);
+    if (r->from.parts > 0 && r->upto.parts > 0 &&
+        append_bound(&query, "min", "$eq", &r->from, &s->coll) &&
+        append_bound(&query, "max", "$gte", &r->upto, &s->coll)) {
+        rc = mg_find_one(s, "config", "chunks", &query, NULL, &found, err);
+    }
+    *out = found != NULL;
+    bson_destroy(found);
+    bson_destroy(&query);
+    return rc;
+}
+
 enum dr_code mg_shards_of_range(struct mg_store *s, const struct dr_range *r, uint32_t *count_out,
                                 struct dr_err *err)
 {
@@ -356,7 +376,12 @@ enum dr_code mg_shards_of_range(struct mg_store *s, const struct dr_range *r, ui
     if (s->coll.kind != MG_SHARDED) {
         return DR_OK;
     }
-    enum dr_code rc = mg_chunks(s, &r->from, &r->upto, add_to_set, &set, err);
+    bool is_one = false;
+    enum dr_code rc = is_one_chunk(s, r, &is_one, err);
+    if (rc != DR_OK || is_one) {
+        return rc;
+    }
+    rc = mg_chunks(s, &r->from, &r->upto, add_to_set, &set, err);
     if (rc == DR_OK && set.count == 0) {
         rc = dr_fail(err, DR_STALE, "mongodb: %s: no chunk holds the range", s->coll.ns);
     }
@@ -380,6 +405,6 @@ enum dr_code mg_check_key(const struct mg_coll *c, const struct dr_range *r, str
     return is_same ? DR_OK
                    : dr_fail(err, DR_CONFLICT,
                              "mongodb: %s no longer has the shard key the plan was made for "
-                             "(refined, resharded or dropped); plan the job anew",
+                             "(refined, resharded or dropped); plan the job again",
                              c->ns);
 }

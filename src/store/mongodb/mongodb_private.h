@@ -57,20 +57,21 @@ struct mg_filter {
     bson_t *query; /* NULL: everything */
 };
 
-/* A cursor of the server kept open behind a batch, so that a walk over many equal keys does not
- * begin again at the first of them. Only a hint: without it the walk goes on from dr_cursor. */
+/* A server cursor that stays open between batches, so that the walk can read ahead and does not
+ * read equal keys twice. It is optional: without it the walk resumes from its dr_cursor. */
 struct mg_live {
-    mongoc_cursor_t *cursor;
-    mongoc_client_session_t *session;
-    char *range_text; /* whose walk it is */
+    struct mg_reader *reader;
+    char *range_text; /* identifies the walk */
     uint64_t epoch;
-    struct dr_cursor after; /* valid only for exactly this position */
-    bson_t *pending;        /* a document read but not given, or NULL */
+    struct dr_cursor after;      /* the only position at which the reader is valid */
+    bson_t *leg_from, *leg_upto; /* as in mg_walk */
+    bool is_window;
 };
 
 struct mg_store {
     mongoc_client_t *client; /* router or replica set: data */
     mongoc_client_t *config; /* metadata; equals client when no own URI is given */
+    mongoc_client_t *walker; /* a second connection, which reads while `client` deletes */
     char *config_db;
     uint64_t rebalance_ms;
     bool is_router;
@@ -79,15 +80,19 @@ struct mg_store {
     uint32_t shard_count;
     struct mg_shard *shard; /* of a replica set: one, named by its set */
     struct mg_coll coll;    /* the collection used last */
+    bson_t *key_hint;       /* {hint: ...}, see mg_key_hint_use */
+    uint64_t key_hint_epoch;
     struct mg_filter filter;
     struct mg_live live;
     struct dr_arena *scratch;
     char confirmed_ns[MG_NS_BYTES]; /* see mg_confirm_writes */
     uint64_t confirmed_failures;
+    bool must_validate; /* the login may not use bypassDocumentValidation */
 };
 
 /* ---- versions.c ---- */
 struct mg_dialect {
+    const char *since; /* the first release, if it is not the first with this `wire` */
     int wire;
     bool has_migration_locks; /* config.locks shows moves */
     bool cleanup_deletes;     /* cleanupOrphaned deletes; otherwise it only waits */
@@ -130,6 +135,8 @@ void mg_url_fini(struct mg_url *u);
  * concern that timed out is DR_UNKNOWN. Authentication, permission, a bad name: never retried. */
 enum dr_code mg_fail(const struct mg_store *s, const bson_error_t *e, const bson_t *reply,
                      bool is_write, const char *what, struct dr_err *err);
+/* Turns an error into DR_UNKNOWN if documents were erased before it, so that they get counted. */
+enum dr_code mg_fail_partly(enum dr_code rc, uint64_t erased, struct dr_err *err);
 /* The number in "code" of a reply or of its first writeErrors element; 0: none. */
 int32_t mg_reply_code(const bson_t *reply);
 
@@ -150,7 +157,7 @@ DR_MUST enum dr_code mg_find_one(struct mg_store *s, const char *database, const
 DR_MUST enum dr_code mg_run_on_shard(struct mg_store *s, struct mg_shard *shard,
                                      const char *database, const bson_t *command, bson_t *reply,
                                      struct dr_err *err);
-/* Shards as of now, again. */
+/* Reloads the list of shards. */
 DR_MUST enum dr_code mg_learn_shards(struct mg_store *s, struct dr_err *err);
 struct mg_shard *mg_shard_find(struct mg_store *s, const char *name); /* NULL: unknown */
 /* A connection to the shard itself, for health; NULL with why_unreadable set. */
@@ -162,14 +169,14 @@ mongoc_client_t *mg_shard_direct(struct mg_store *s, struct mg_shard *shard);
 DR_MUST enum dr_code mg_value_from(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out,
                                    struct dr_err *err);
 bool mg_value_append(bson_t *to, const char *field, const struct dr_value *v);
-/* {k: 1, b: "x"} in the order of `key` -> bound; a chunk's min or max. */
+/* Converts a chunk's min or max to a bound. */
 DR_MUST enum dr_code mg_bound_from(const bson_t *doc, const struct mg_coll *c, struct dr_arena *a,
                                    struct dr_bound *out, struct dr_err *err);
-/* And back; parts that are not there are MinKey. */
+/* Converts a bound to BSON. Missing parts become MinKey. */
 bool mg_bound_to(const struct dr_bound *b, const struct mg_coll *c, bson_t *out);
 /* The value at a dotted path; false when there is none (a missing shard key field is null). */
 bool mg_find_path(const bson_t *doc, const char *path, bson_iter_t *out);
-/* {"$and": ...}-free query for a neutral filter, with SQL's rule that NULL matches only is_null. */
+/* Builds the query for a neutral filter. As in SQL, NULL matches only is_null. */
 DR_MUST enum dr_code mg_query_from_filter(const struct dr_filter *f, bson_t **out,
                                           struct dr_err *err);
 /* The query of a range: its neutral filter, or "filter" of its spec; NULL: everything. Borrowed,
@@ -184,7 +191,8 @@ int mg_compare(const bson_iter_t *a, const bson_iter_t *b);
 int64_t mg_hash(const bson_iter_t *it);
 
 /* ---- layout.c: metadata ---- */
-/* The collection's metadata as of now, into s->coll, and its epoch. Not there: is_there false. */
+/* Loads the collection's current metadata and epoch into s->coll. A missing collection has is_there
+ * false. */
 DR_MUST enum dr_code mg_coll_use(struct mg_store *s, const char *ns, struct dr_err *err);
 void mg_coll_fini(struct mg_coll *c);
 DR_MUST enum dr_code mg_epoch(void *impl, const char *collection, uint64_t *epoch_out,
@@ -209,6 +217,16 @@ DR_MUST enum dr_code mg_read_primary(struct mg_store *s, char *to, size_t to_byt
 DR_MUST enum dr_code mg_is_moving(struct mg_store *s, const char *ns, bool *is_moving_out,
                                   char *what, size_t what_bytes, struct dr_err *err);
 
+/* ---- indexes.c ---- */
+/* Appends the definitions of s->coll's indexes to `out`, as an array. */
+DR_MUST enum dr_code mg_read_indexes(struct mg_store *s, bson_t *out, struct dr_err *err);
+/* The name of a complete index on exactly the shard key, borrowed from `indexes`; or NULL. */
+const char *mg_find_key_index(const struct mg_coll *c, const bson_t *indexes);
+/* Prepares mg_append_key_hint for s->coll. Asks the server once per epoch. */
+DR_MUST enum dr_code mg_key_hint_use(struct mg_store *s, struct dr_err *err);
+/* Appends a hint for the index on the shard key, or on _id if s->coll is not sharded. */
+void mg_append_key_hint(const struct mg_store *s, bson_t *to);
+
 /* ---- the operations ---- */
 DR_MUST enum dr_code mg_survey(void *impl, const char *database, const struct dr_filter *filter,
                                struct dr_survey *survey, struct dr_err *err);
@@ -222,6 +240,9 @@ DR_MUST enum dr_code mg_scan(void *impl, const struct dr_range *range,
                              const struct dr_budget *budget, const struct dr_cursor *from,
                              struct dr_batch *batch, struct dr_err *err);
 void mg_live_close(struct mg_store *s);
+bool mg_live_is_at(const struct mg_store *s, const struct dr_cursor *position);
+DR_MUST enum dr_code mg_take(void *impl, const struct dr_range *range, struct dr_take *take,
+                             struct dr_err *err);
 DR_MUST enum dr_code mg_erase(void *impl, const struct dr_range *range,
                               const struct dr_batch *batch, struct dr_tally *tally,
                               struct dr_err *err);
@@ -231,8 +252,8 @@ DR_MUST enum dr_code mg_probe(void *impl, const struct dr_range *range,
 DR_MUST enum dr_code mg_restore(void *impl, const struct dr_range *range,
                                 const struct dr_batch *batch, struct dr_tally *tally,
                                 struct dr_err *err);
-/* Lines of JSON: {"db": NAME, "command": {extended JSON}} runs that command; {"drop_if_empty":
- * "db.coll"} and {"drop_database_if_empty": "db"} look first, then drop. "Already so" is done. */
+/* Runs a list of commands. Each is safe to repeat, and only empty collections and databases are
+ * dropped. */
 DR_MUST enum dr_code mg_command(void *impl, const char *node, const struct dr_store_command *first,
                                 struct dr_err *err);
 DR_MUST enum dr_code mg_publish(void *impl, const char *spec, const char *state,

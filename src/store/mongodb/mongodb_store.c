@@ -9,7 +9,7 @@
 
 static pthread_once_t library_once = PTHREAD_ONCE_INIT;
 
-/* Errors travel as codes and messages; the library's own log would write beside drover's. */
+/* Turns off the library's own log, because drover reports errors itself. */
 static void start_library(void)
 {
     mongoc_log_set_handler(NULL, NULL);
@@ -25,6 +25,11 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     return mg_open(url, impl_out, err);
 }
 
+static enum dr_code confirm(void *impl, struct dr_err *err)
+{
+    return mg_confirm_writes(impl, err);
+}
+
 #define MG_OPS(name)                                                                               \
     {                                                                                              \
         .scheme = (name),                                                                          \
@@ -33,7 +38,7 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
         .open = open_store, .close = mg_close, .survey = mg_survey, .survey_spec = mg_survey_spec, \
         .epoch = mg_epoch, .health = mg_health, .count = mg_count, .scan = mg_scan,                \
         .erase = mg_erase, .probe = mg_probe, .restore = mg_restore, .run = mg_command,            \
-        .legacy = DR_LEGACY_MONGODB, .publish = mg_publish,                                        \
+        .legacy = DR_LEGACY_MONGODB, .publish = mg_publish, .take = mg_take, .confirm = confirm,   \
     }
 
 static const struct dr_store_ops plain_ops = MG_OPS("mongodb");

@@ -4,7 +4,7 @@
  * URL: what libmongoc takes, and in its query drover's own options, which are taken out first:
  * drover.configUri (percent-encoded URI of the cluster's metadata; default: the same connection),
  * drover.configDb (default "config"), drover.rebalanceCheck (seconds until moving chunks are looked
- * at again, default 300). Nodes are the shards' names; a replica set is one node with its own name.
+ * at again, default 2). Nodes are the shards' names; a replica set is one node with its own name.
  * Everything is read and erased through the router: reads there see no orphans and deletes by the
  * shard key are checked against the shard version. */
 #ifndef DR_STORE_MONGODB_MONGODB_STORE_H

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Is a chunk moving? config.migrations names moves of every version, config.locks those up to 4.x,
- * currentOp what runs at this very moment. What may not be read is an error, never "no"; only
- * currentOp, which needs a right of its own, may be missing when the metadata was readable. */
+/* Detects chunk migrations through config.migrations, config.locks (up to 4.x) and currentOp.
+ * Unreadable metadata is an error. Only currentOp, which needs its own privilege, is optional. */
 #include <netdb.h>
 
 #include <stdio.h>
@@ -69,7 +68,7 @@ static bool contains(const char *text, const char *word)
     return strcasestr(text, word) != NULL;
 }
 
-/* False: the operation is no move. */
+/* Returns false if the operation is not a migration. */
 static bool read_operation(const bson_t *op, struct mg_move *out)
 {
     static const char *const commands[] = {"command.moveChunk", "command._shardsvrMoveRange",
@@ -148,7 +147,7 @@ enum dr_code mg_each_move(struct mg_store *s, take_move take, void *arg, char *n
     if (rc == DR_DENIED) {
         dr_copy_text(note, note_bytes,
                      "currentOp is not permitted (grant inprog, for example by clusterMonitor); "
-                     "moves are told by the metadata alone");
+                     "moves are detected from the metadata alone");
         return DR_OK;
     }
     return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", own.msg);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Looking by key: what erase, probe and restore need to know of items.
+/* Looks up items for erase, probe and restore.
  *
- * Documents are looked for by _id alone, on all shards, so that one whose shard key was changed is
- * seen as changed and not as gone; which item a document is, its whole key decides. */
+ * The lookup uses _id alone, on all shards, so that a document with a new shard key counts as
+ * changed rather than gone. The whole key then matches documents to items. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,7 +47,7 @@ enum dr_code mg_check_kind(const struct mg_store *s, const struct mg_coll *c, st
                              "whole",
                              c->ns, s->version);
     }
-    return dr_fail(err, DR_INTERNAL, "%s is of a kind that nobody knows", c->ns);
+    return dr_fail(err, DR_INTERNAL, "%s is of an unknown kind", c->ns);
 }
 
 static bool is_valid_doc(const void *data, size_t length, bson_t *out)
@@ -61,7 +61,8 @@ enum dr_code mg_item_key(const struct mg_coll *c, const struct dr_item *item, bs
 {
     bson_iter_t it;
     if (!is_valid_doc(item->key, item->key_len, out) || !bson_iter_init_find(&it, out, "_id")) {
-        return dr_fail(err, DR_CORRUPT, "%s: the key of an item is no document with an _id", c->ns);
+        return dr_fail(err, DR_CORRUPT, "%s: the key of an item is not a document with an _id",
+                       c->ns);
     }
     return DR_OK;
 }
@@ -83,13 +84,13 @@ enum dr_code mg_item_value(const struct mg_coll *c, const struct dr_item *item, 
     return DR_OK;
 }
 
-uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, bool with_values)
+uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t items_max)
 {
     uint64_t bytes = 0;
     uint64_t at = from;
-    while (at < batch->count && at - from < MG_STATEMENT_ITEMS) {
+    while (at < batch->count && at - from < items_max) {
         const struct dr_item *item = &batch->item[at];
-        bytes += item->key_len + ITEM_OVERHEAD_BYTES + (with_values ? item->value_len : 0);
+        bytes += item->key_len + ITEM_OVERHEAD_BYTES + item->value_len;
         if (at > from && bytes > MG_STATEMENT_BYTES) {
             break;
         }
@@ -281,7 +282,7 @@ enum dr_code mg_look(struct mg_store *s, const struct dr_batch *batch, uint64_t 
     look.named = dr_calloc(look.count, sizeof *look.named);
     enum dr_code rc = look.named == NULL ? dr_fail_nomem(err) : name_items(&look, &ids, err);
     if (rc == DR_OK) {
-        /* Without values the first look says who is there, the second who is still selected. */
+        /* Without values, one find checks existence and a second checks the filter. */
         bool is_twice = !look.with_values && query != NULL;
         rc = find_ids(&look, &ids, NULL, is_twice, err);
         if (rc == DR_OK && is_twice) {
@@ -306,12 +307,12 @@ enum dr_code mg_probe(void *impl, const struct dr_range *range, const struct dr_
     if (rc == DR_OK) {
         rc = mg_filter_use(s, range, &query, err);
     }
-    /* A batch without an archive can be counted only now. The next scan waits for it. */
+    /* Without an archive the step has waited as long as it can, and must count the batch now. */
     if (rc == DR_OK && batch->count > 0 && batch->item[0].value != NULL) {
         rc = mg_confirm_writes(s, err);
     }
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
-        upto = mg_slice_end(batch, from, batch->item[from].value != NULL);
+        upto = mg_slice_end(batch, from, MG_STATEMENT_ITEMS);
         rc = mg_look(s, batch, from, upto, query, seen, err);
         for (uint64_t i = 0; rc == DR_OK && i < upto - from; i++) {
             switch ((enum mg_seen)seen[i]) {

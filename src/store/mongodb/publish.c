@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Status documents: how far each collection is on each shard, for people and tools that look into
- * the database. drover's own truth is its queue; these follow it. Only what they call completed is
- * read back, so that a shard that somebody finished is not worked on again. */
+/* Writes status documents, which mirror the queue's progress per collection and shard. Only
+ * completed ones are read back, so that a new job can skip those shards. */
 #include <netdb.h>
 
 #include <inttypes.h>
@@ -171,7 +170,7 @@ enum dr_code mg_publish(void *impl, const char *spec, const char *state, struct 
     }
     rc = dr_json_parse("status", state, strlen(state), &entries, err);
     if (rc == DR_OK && !json_is_array(entries)) {
-        rc = dr_fail(err, DR_INPUT, "status documents: the state is no array");
+        rc = dr_fail(err, DR_INPUT, "status documents: the state is not an array");
     }
     size_t count = rc == DR_OK ? json_array_size(entries) : 0;
     for (size_t from = 0; rc == DR_OK && from < count; from += UPDATES_MAX) {

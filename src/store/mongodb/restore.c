@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Putting documents back: look, insert what is missing, and look again at what was refused because
- * its key is taken. Nothing is ever overwritten. */
+/* Restores documents: inserts the missing ones and rechecks those that hit a duplicate key. Nothing
+ * is overwritten. */
 #include <string.h>
 
 #include "store/mongodb/erase_private.h"
 
-enum { DUPLICATE_KEY = 11000, DUPLICATE_KEY_OLD = 11001, DUPLICATE_KEY_UPDATE = 12582 };
+enum {
+    UNAUTHORIZED = 13,
+    DUPLICATE_KEY = 11000,
+    DUPLICATE_KEY_OLD = 11001,
+    DUPLICATE_KEY_UPDATE = 12582
+};
 
 struct restorer {
     struct mg_store *s;
@@ -46,6 +51,9 @@ static bson_t *make_command(const struct restorer *r, uint64_t from, uint32_t co
     }
     (void)bson_append_array_end(command, &documents);
     (void)bson_append_bool(command, "ordered", -1, false);
+    if (!r->s->must_validate) { /* a document may be older than the collection's validator */
+        (void)bson_append_bool(command, "bypassDocumentValidation", -1, true);
+    }
     mg_append_write_concern(r->s, command);
     return command;
 }
@@ -89,25 +97,43 @@ static bool note_taken(struct restorer *r, const bson_t *reply, uint32_t count)
     return true;
 }
 
+static enum dr_code send_insert(struct restorer *r, uint64_t from, uint32_t count, bson_t *reply,
+                                struct dr_err *err)
+{
+    bson_t *command = make_command(r, from, count);
+    enum dr_code rc = mg_run(r->s, r->s->coll.database, command, true, true, reply, "insert", err);
+    bson_destroy(command);
+    return rc;
+}
+
 static enum dr_code insert(struct restorer *r, uint64_t from, uint32_t count, struct dr_err *err)
 {
-    bson_t reply = BSON_INITIALIZER;
-    bson_t *command = make_command(r, from, count);
+    bson_t reply;
     memset(r->is_taken, 0, sizeof r->is_taken);
-    enum dr_code rc = mg_run(r->s, r->s->coll.database, command, true, true, &reply, "insert", err);
+    enum dr_code rc = send_insert(r, from, count, &reply, err);
+    if (rc == DR_OK && field_of(&reply, "code") == UNAUTHORIZED && !r->s->must_validate) {
+        r->s->must_validate = true;
+        bson_destroy(&reply);
+        rc = send_insert(r, from, count, &reply, err);
+    }
     if (rc == DR_OK && !note_taken(r, &reply, count)) {
         rc = mg_fail(r->s, NULL, &reply, true, "insert", err);
+    }
+    if (rc == DR_CONFLICT && r->s->must_validate) {
+        dr_wrap(
+            err,
+            "%s: grant bypassDocumentValidation to restore documents that its validator rejects",
+            r->s->coll.ns);
     }
     if (rc != DR_OK) {
         mg_doubt_writes();
     }
     bson_destroy(&reply);
-    bson_destroy(command);
     return rc;
 }
 
-/* Refused ones: a race, or the same document twice in the batch, may have put the very same there
- * meanwhile; everything else is a conflict, also a value that another unique index refuses. */
+/* After a duplicate key, an identical document counts as restored. Anything else is a conflict,
+ * including a clash in another unique index. */
 static enum dr_code judge_taken(struct restorer *r, uint64_t from, uint64_t upto, uint32_t sent,
                                 struct dr_tally *tally, struct dr_err *err)
 {
@@ -167,7 +193,7 @@ enum dr_code mg_restore(void *impl, const struct dr_range *range, const struct d
     }
     if (rc == DR_OK && !s->coll.is_there) {
         rc = dr_fail(err, DR_NOT_FOUND,
-                     "there is no collection %s to put documents back into; make it again first",
+                     "there is no collection %s to put documents back into; create it first",
                      range->collection);
     }
     if (rc == DR_OK) {
@@ -180,7 +206,7 @@ enum dr_code mg_restore(void *impl, const struct dr_range *range, const struct d
         rc = mg_confirm_writes(s, err);
     }
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
-        upto = mg_slice_end(batch, from, true);
+        upto = mg_slice_end(batch, from, MG_STATEMENT_ITEMS);
         rc = restore_slice(&r, from, upto, &sum, err);
     }
     if (rc == DR_OK) {

@@ -30,7 +30,7 @@ struct work {
     uint64_t storage_bytes;   /* of the collection at hand, with its indexes */
     json_t *completed;        /* {collection: {SHARD: time}} */
     json_t *collections;      /* of extra */
-    struct dr_str unreadable; /* shards whose health cannot be read, until it is told */
+    struct dr_str unreadable; /* pending warning about shards with unreadable health */
     struct listed *listed;    /* entries of listCollections, by name */
     uint32_t listed_count;
     size_t listed_room;
@@ -105,30 +105,6 @@ static enum dr_code list_collections(struct work *w, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code read_indexes(struct mg_store *s, bson_t *out, struct dr_err *err)
-{
-    bson_error_t e;
-    const bson_t *index = NULL;
-    const bson_t *reply = NULL;
-    char text[16];
-    const char *key = NULL;
-    uint32_t count = 0;
-    enum dr_code rc = DR_OK;
-    mongoc_collection_t *c =
-        mongoc_client_get_collection(s->client, s->coll.database, s->coll.name);
-    mongoc_cursor_t *cursor = mongoc_collection_find_indexes_with_opts(c, NULL);
-    while (mongoc_cursor_next(cursor, &index)) {
-        (void)bson_uint32_to_string(count++, &key, text, sizeof text);
-        (void)bson_append_document(out, key, -1, index);
-    }
-    if (mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mg_fail(s, &e, reply, false, "list indexes", err);
-    }
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(c);
-    return rc;
-}
-
 static enum dr_code fill_index(const bson_t *index, struct dr_arena *a, struct dr_index *to,
                                struct dr_err *err)
 {
@@ -136,7 +112,7 @@ static enum dr_code fill_index(const bson_t *index, struct dr_arena *a, struct d
     bson_iter_t it;
     *to = (struct dr_index){.name = dr_arena_strdup(a, mg_text(index, "name"))};
     to->is_unique = mg_is_true(index, "unique") || strcmp(mg_text(index, "name"), "_id_") == 0;
-    /* What does not hold every document once counts as partial: the planner walks none of them. */
+    /* An index counts as partial unless it holds each document exactly once. */
     to->is_partial = bson_has_field(index, "partialFilterExpression") ||
                      mg_is_true(index, "sparse") || mg_is_true(index, "hidden") ||
                      bson_has_field(index, "collation");
@@ -176,31 +152,6 @@ static enum dr_code fill_indexes(const bson_t *indexes, struct dr_arena *a,
     return rc;
 }
 
-/* Chunks are walked by an index on exactly the shard key; a longer one that begins with it serves
- * the cluster but not a hint by the pattern. */
-static bool has_key_index(const struct mg_coll *c, const bson_t *indexes)
-{
-    bson_iter_t it;
-    bson_t index;
-    bson_t key;
-    (void)bson_iter_init(&it, indexes);
-    while (mg_next_document(&it, &index)) {
-        bson_iter_t a;
-        bson_iter_t b;
-        if (!mg_document(&index, "key", &key) || bson_count_keys(&key) != c->key_count) {
-            continue;
-        }
-        bool is_same = bson_iter_init(&a, &key) && bson_iter_init(&b, c->pattern);
-        while (is_same && bson_iter_next(&a) && bson_iter_next(&b)) {
-            is_same = strcmp(bson_iter_key(&a), bson_iter_key(&b)) == 0 && mg_compare(&a, &b) == 0;
-        }
-        if (is_same) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static const char *why_not(const struct mg_store *s, const bson_t *indexes)
 {
     switch (s->coll.kind) {
@@ -213,10 +164,10 @@ static const char *why_not(const struct mg_store *s, const bson_t *indexes)
                "it expire (collMod expireAfterSeconds)";
     case MG_CAPPED:
         return !mg_dialect(s)->deletes_from_capped
-                   ? "a capped collection erases no documents before MongoDB 5.0; drop it"
+                   ? "a capped collection erases no documents before MongoDB 5.0.7; drop it"
                    : NULL;
     case MG_SHARDED:
-        return has_key_index(&s->coll, indexes)
+        return mg_find_key_index(&s->coll, indexes) != NULL
                    ? NULL
                    : "no index has exactly the shard key's fields, so chunks cannot be walked; "
                      "create that index";
@@ -389,7 +340,7 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     bool has_collation =
         mg_document(listed, "options", &options) && bson_has_field(&options, "collation");
     enum dr_code rc = read_stats(w, &to->rows_total, &to->bytes_total, &own);
-    if (rc != DR_OK) { /* a total that is missing stops no work */
+    if (rc != DR_OK) { /* the job can run without a total */
         add_warning(warning, own.msg);
         rc = DR_OK;
     }
@@ -399,6 +350,11 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     if (rc == DR_OK && w->query != NULL) {
         to->is_counted = true;
         rc = mg_use_choose(w->s, w->query, indexes, has_collation, to->rows_total, use, err);
+    }
+    if (use->depends_on_collation) {
+        to->filter_error = "drover compares text exactly in a sharded collection, but the filter "
+                           "matches a different number of documents under the collection's "
+                           "collation; list each spelling with $in or $nin, or use $regex";
     }
     const struct mg_use *chosen = w->query == NULL ? NULL : use;
     if (rc == DR_OK) {
@@ -455,6 +411,25 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
     return rc == DR_OK && to->drop_text == NULL ? dr_fail_nomem(err) : rc;
 }
 
+static enum dr_code fill_contents(struct work *w, const bson_t *listed, bson_t *indexes,
+                                  struct mg_use *use, struct dr_collection *to,
+                                  struct dr_str *warning, struct dr_err *err)
+{
+    enum dr_code rc = mg_read_indexes(w->s, indexes, err);
+    if (rc == DR_OK) {
+        rc = fill_indexes(indexes, w->survey->arena, to, err);
+    }
+    if (rc == DR_OK) {
+        rc = fill_rows(w, listed, indexes, use, to, warning, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    add_warning(warning, dr_str_text(&w->unreadable));
+    dr_str_clear(&w->unreadable);
+    return fill_texts(w, listed, indexes, to, err);
+}
+
 static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_collection *to,
                                struct dr_err *err)
 {
@@ -473,14 +448,7 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
                                .is_system = s->coll.kind == MG_SYSTEM};
     to->name = dr_arena_strdup(a, s->coll.ns);
     if (has_documents) {
-        rc = read_indexes(s, &indexes, err);
-        rc = rc == DR_OK ? fill_indexes(&indexes, a, to, err) : rc;
-        rc = rc == DR_OK ? fill_rows(w, listed, &indexes, &use, to, &warning, err) : rc;
-        rc = rc == DR_OK ? fill_texts(w, listed, &indexes, to, err) : rc;
-        if (rc == DR_OK) {
-            add_warning(&warning, dr_str_text(&w->unreadable));
-            dr_str_clear(&w->unreadable);
-        }
+        rc = fill_contents(w, listed, &indexes, &use, to, &warning, err);
     }
     const char *not_why = why_not(s, &indexes);
     if (rc == DR_OK) {
@@ -588,7 +556,7 @@ static enum dr_code note_move(void *arg, const struct mg_move *move, struct dr_e
     return json_array_append_new(arg, json_string(text)) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-/* A round that runs is told, but is no move. Without the right to ask, the mode is "unknown". */
+/* A balancer round is not a migration. Without the privilege to ask, the mode is "unknown". */
 static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *err)
 {
     struct dr_err own = {0};
@@ -697,7 +665,9 @@ enum dr_code mg_survey(void *impl, const char *database, const struct dr_filter 
         rc = mg_query_from_filter(filter, &query, err);
     }
     w.query = query;
-    rc = rc == DR_OK ? run_survey(&w, err) : rc;
+    if (rc == DR_OK) {
+        rc = run_survey(&w, err);
+    }
     bson_destroy(query);
     return rc;
 }
@@ -723,8 +693,12 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
              : survey->database == NULL ? dr_fail_nomem(err)
                                         : mg_filter_use(impl, &whole, &w.query, err);
     }
-    rc = rc == DR_OK ? mg_completed(w.s, spec, completed, err) : rc;
-    rc = rc == DR_OK ? run_survey(&w, err) : rc;
+    if (rc == DR_OK) {
+        rc = mg_completed(w.s, spec, completed, err);
+    }
+    if (rc == DR_OK) {
+        rc = run_survey(&w, err);
+    }
     json_decref(job);
     json_decref(completed);
     return rc;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The table of a collection's chunks, with sizes where the cluster tells them. A size that cannot
- * be had never takes a chunk off the table. */
+/* Lists a collection's chunks and their sizes. A chunk of unknown size is still listed. */
 #include <netdb.h>
 
 #include <inttypes.h>
@@ -22,7 +21,7 @@ struct table {
     uint64_t unknown;
     char reason[REASON_BYTES]; /* of the first size that is unknown */
     uint64_t jumbo;
-    const char *node; /* the chunk before often lies on the same one */
+    const char *node; /* the previous chunk's shard, to share the string */
 };
 
 static enum dr_code grow(struct table *t, struct dr_err *err)
@@ -136,12 +135,12 @@ static void warn(const struct table *t, struct dr_str *warning)
     if (t->unknown > 0) {
         dr_str_addf(warning,
                     "%ssizes of %" PRIu64 " of %" PRIu64
-                    " chunks are unknown, all are worked on all the same (%s)",
+                    " chunks are unknown, but they are erased too (%s)",
                     between, t->unknown, t->count, t->reason);
         between = "; ";
     }
     if (t->jumbo > 0) {
-        dr_str_addf(warning, "%s%" PRIu64 " jumbo chunks: they stay flagged after the erasing",
+        dr_str_addf(warning, "%s%" PRIu64 " jumbo chunks: they stay flagged after they are emptied",
                     between, t->jumbo);
     }
 }

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which way finds the documents that match, by evidence: the shard key, the indexes, what the
- * server's planner says. Whenever something is not sure a chunk is kept and a walk is the longer
- * one: a wrong guess may cost time but no document. */
+/* Chooses how to find a filter's matches, from the shard key, the indexes and the server's query
+ * plan. In doubt a chunk is kept, so a wrong guess costs time but misses no document. */
 #include <netdb.h>
 
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "store/mongodb/erase_private.h"
 #include "store/mongodb/number_private.h"
 #include "store/mongodb/survey_private.h"
 
@@ -37,9 +37,9 @@ const char *mg_use_name(const struct mg_use *u)
 
 /* ---- what a query says about one field ---- */
 
-/* A value of which equality is what it seems: null also finds missing fields, patterns and arrays
- * find more than themselves, ends of the order compare with every type. Decimals are left out:
- * they equal doubles that hash differently. */
+/* Whether the value matches only itself. Null also matches missing fields, patterns and arrays
+ * match other values, and MinKey and MaxKey compare with every type. Decimals equal doubles that
+ * hash differently. */
 static bool is_plain(const bson_iter_t *v, bool has_collation)
 {
     switch (bson_iter_type(v)) {
@@ -83,7 +83,7 @@ static bool are_all_plain(const bson_iter_t *list, bool has_collation)
     return is_ok;
 }
 
-/* Called for each comparison of `field` that is sure. False stops the walk. */
+/* Called for each comparison of `field` that every match satisfies. False stops the walk. */
 typedef bool (*take_comparison)(void *arg, const char *op, const bson_iter_t *value);
 
 static bool each_operator(const bson_iter_t *operators, bool has_collation, take_comparison take,
@@ -437,14 +437,17 @@ static void decide(struct mg_store *s, const struct found *f, const char *eviden
 }
 
 /* Through the router, by an aggregation: the count command counts orphans as well. */
-static enum dr_code count_matches(struct mg_store *s, const bson_t *query, uint64_t *out,
-                                  struct dr_err *err)
+static enum dr_code count_matches(struct mg_store *s, const bson_t *query, bool is_as_walked,
+                                  uint64_t *out, struct dr_err *err)
 {
     bson_t reply;
     double n = 0;
     bson_t *command = BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", "{", "$match",
                                BCON_DOCUMENT(query), "}", "{", "$group", "{", "_id", BCON_NULL, "n",
                                "{", "$sum", BCON_INT64(1), "}", "}", "}", "]", "cursor", "{", "}");
+    if (is_as_walked) {
+        mg_append_collation(&s->coll, command);
+    }
     enum dr_code rc = mg_run(s, s->coll.database, command, false, false, &reply,
                              "count what the filter matches", err);
     *out = rc == DR_OK && mg_number(&reply, "cursor.firstBatch.0.n", &n) ? (uint64_t)n : 0;
@@ -461,7 +464,12 @@ enum dr_code mg_use_choose(struct mg_store *s, const bson_t *query, const bson_t
     struct plan_facts facts;
     char evidence[160];
     *out = (struct mg_use){0};
-    enum dr_code rc = count_matches(s, query, &out->matched, err);
+    enum dr_code rc = count_matches(s, query, false, &out->matched, err);
+    if (rc == DR_OK && has_collation && s->coll.kind == MG_SHARDED) {
+        uint64_t walked = 0;
+        rc = count_matches(s, query, true, &walked, err);
+        out->depends_on_collation = walked != out->matched;
+    }
     if (rc == DR_OK) {
         rc = explain(s, query, &facts, err);
     }

@@ -28,13 +28,12 @@ DR_MUST enum dr_code mg_place_range(struct mg_store *s, const bson_t *command, s
 
 /* ---- moving.c ---- */
 struct mg_move {
-    const char *ns;   /* "": not told */
-    const char *from; /* shard, "": not told */
+    const char *ns;   /* "": unknown */
+    const char *from; /* shard, "": unknown */
     const char *to;
     const char *by; /* where it was seen: "config.migrations" ... */
 };
-/* Every running move, as far as the cluster tells. `note` says which means was not permitted though
- * others were. */
+/* Calls `take` for each running migration. `note` says so if currentOp was not permitted. */
 DR_MUST enum dr_code mg_each_move(struct mg_store *s,
                                   enum dr_code (*take)(void *arg, const struct mg_move *move,
                                                        struct dr_err *err),
@@ -51,6 +50,7 @@ struct mg_use {
     char why[256];
     char index[MG_NAME_BYTES]; /* "": none */
     bool has_index;
+    bool depends_on_collation; /* a walk, which compares bytes, would select other documents */
     uint64_t matched;
 };
 const char *mg_use_name(const struct mg_use *u);
@@ -88,8 +88,7 @@ struct mg_chunk_wish {
     bool has_collation;
     bool wants_sizes; /* ask for each chunk's documents and bytes */
 };
-/* Fill chunk[] of a sharded collection (s->coll). What of a size is not known goes to `warning`;
- * the chunk stays. */
+/* Fills chunk[] for s->coll, which is sharded. Unknown sizes are reported in `warning`. */
 DR_MUST enum dr_code mg_survey_chunks(struct mg_store *s, const struct mg_chunk_wish *wish,
                                       struct dr_arena *a, struct dr_collection *to,
                                       struct dr_str *warning, struct dr_err *err);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands that make a collection again: what a drop's undo runs before documents come back. */
+/* Builds the commands that recreate a dropped collection before its documents are restored. */
 #include <netdb.h>
 
 #include <string.h>
@@ -36,7 +36,9 @@ static enum dr_code add_create(struct dr_str *to, const struct mg_coll *c, const
     return rc;
 }
 
-static void append_index(bson_t *list, uint32_t number, const bson_t *index)
+/* An index is listed without a collation when it has the simple one. Created like that, it would
+ * inherit the collection's default. */
+static void append_index(bson_t *list, uint32_t number, const bson_t *index, bool has_default)
 {
     bson_t one;
     char text[16];
@@ -44,29 +46,25 @@ static void append_index(bson_t *list, uint32_t number, const bson_t *index)
     (void)bson_uint32_to_string(number, &key, text, sizeof text);
     bson_append_document_begin(list, key, -1, &one);
     bson_copy_to_excluding_noinit(index, &one, "ns", "v", NULL);
+    if (has_default && !bson_has_field(index, "collation")) {
+        BCON_APPEND(&one, "collation", "{", "locale", "simple", "}");
+    }
     bson_append_document_end(list, &one);
 }
 
-static enum dr_code add_indexes(struct dr_str *to, const struct mg_coll *c, const bson_t *indexes,
-                                struct dr_err *err)
+static enum dr_code add_indexes(struct dr_str *to, const struct mg_coll *c, const bson_t *listed,
+                                const bson_t *indexes, struct dr_err *err)
 {
     bson_t command = BSON_INITIALIZER;
-    bson_t list;
+    bson_t list, index;
     bson_iter_t it;
     uint32_t count = 0;
     BSON_APPEND_UTF8(&command, "createIndexes", c->name);
     BSON_APPEND_ARRAY_BEGIN(&command, "indexes", &list);
     (void)bson_iter_init(&it, indexes);
-    while (bson_iter_next(&it)) {
-        bson_t index;
-        uint32_t bytes = 0;
-        const uint8_t *data = NULL;
-        if (!BSON_ITER_HOLDS_DOCUMENT(&it)) {
-            continue;
-        }
-        bson_iter_document(&it, &bytes, &data);
-        if (bson_init_static(&index, data, bytes) && strcmp(mg_text(&index, "name"), "_id_") != 0) {
-            append_index(&list, count++, &index);
+    while (mg_next_document(&it, &index)) {
+        if (strcmp(mg_text(&index, "name"), "_id_") != 0) {
+            append_index(&list, count++, &index, bson_has_field(listed, "options.collation"));
         }
     }
     bson_append_array_end(&command, &list);
@@ -100,6 +98,17 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mg_coll *c, con
     }
     bson_destroy(&command);
     bson_destroy(enable);
+    return rc;
+}
+
+static enum dr_code add_no_balance(struct dr_str *to, const struct mg_coll *c, struct dr_err *err)
+{
+    bson_t *command =
+        BCON_NEW("update", "collections", "updates", "[", "{", "q", "{", "_id", BCON_UTF8(c->ns),
+                 "}", "u", "{", "$set", "{", "noBalance", BCON_BOOL(true), "}", "}", "}", "]",
+                 "writeConcern", "{", "w", "majority", "}");
+    enum dr_code rc = add_line(to, "config", command, err);
+    bson_destroy(command);
     return rc;
 }
 
@@ -195,10 +204,13 @@ enum dr_code mg_create_text(struct mg_store *s, const bson_t *listed, const bson
         rc = add_create(&text, c, listed, err);
     }
     if (rc == DR_OK) {
-        rc = add_indexes(&text, c, indexes, err);
+        rc = add_indexes(&text, c, listed, indexes, err);
     }
     if (rc == DR_OK && c->kind == MG_SHARDED) {
         rc = add_sharding(&text, c, listed, is_shard_key_unique(indexes, c), err);
+    }
+    if (rc == DR_OK && c->kind == MG_SHARDED && c->is_no_balance) {
+        rc = add_no_balance(&text, c, err);
     }
     if (rc == DR_OK && c->kind == MG_SHARDED && with_layout) {
         rc = add_layout(&text, s, err);

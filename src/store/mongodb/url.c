@@ -48,10 +48,11 @@ static enum dr_code take_option(struct mg_url *u, const char *name, const char *
     }
     if (text == &u->config_uri && !is_mongodb_uri(value)) {
         return dr_fail(err, DR_INPUT,
-                       "mongodb URL: drover.configUri is no percent-encoded mongodb:// URI");
+                       "mongodb URL: drover.configUri is not a percent-encoded mongodb:// URI");
     }
     if (text == &u->config_db && !is_database_name(value)) {
-        return dr_fail(err, DR_INPUT, "mongodb URL: drover.configDb is no name of a database");
+        return dr_fail(err, DR_INPUT,
+                       "mongodb URL: drover.configDb is not a valid name for a database");
     }
     return DR_OK;
 }
@@ -97,7 +98,7 @@ enum dr_code mg_url_parse(const char *url, struct mg_url *out, struct dr_err *er
     enum dr_code rc = DR_OK;
     dr_str_init(&rest);
     if (!is_mongodb_uri(url)) {
-        rc = dr_fail(err, DR_INPUT, "no mongodb:// or mongodb+srv:// URL");
+        rc = dr_fail(err, DR_INPUT, "not a mongodb:// or mongodb+srv:// URL");
         goto out;
     }
     struct dr_url_part options = dr_url_split(url, true).options;

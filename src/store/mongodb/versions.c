@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What differs between versions of MongoDB. 4.2 and 8.0 were checked on real clusters; the other
- * rows follow the manual. Pure. */
+/* What differs between versions of MongoDB. 4.2, 5.0.3, 6.0, 7.0 and 8.0 were checked on real
+ * clusters; the rest follows the manual and the release notes. Pure. */
+#include <string.h>
+
 #include "store/mongodb/mongodb_private.h"
 
 #define TICKETS "wiredTiger.concurrentTransactions.write"
@@ -18,7 +20,13 @@ static const struct mg_dialect dialects[] = {
      .has_primary_shard = true,
      .member_delay = "slaveDelay",
      .write_tickets = TICKETS},
-    {.wire = 13, /* 5.0, 6.0 */
+    {.wire = 13, /* 5.0 */
+     .has_delete_hint = true,
+     .has_primary_shard = true,
+     .member_delay = "secondaryDelaySecs",
+     .write_tickets = TICKETS},
+    {.wire = 13, /* up to 6.0 */
+     .since = "5.0.7",
      .has_delete_hint = true,
      .has_primary_shard = true,
      .deletes_from_capped = true,
@@ -40,10 +48,16 @@ static const struct mg_dialect dialects[] = {
      .write_queue = "queues.execution.write.normalPriority.queueLength"},
 };
 
+static bool is_newer(const struct mg_dialect *d, const struct mg_store *s)
+{
+    return d->wire > s->wire ||
+           (d->wire == s->wire && d->since != NULL && strverscmp(d->since, s->version) > 0);
+}
+
 const struct mg_dialect *mg_dialect(const struct mg_store *s)
 {
     size_t row = sizeof dialects / sizeof dialects[0] - 1;
-    while (row > 0 && dialects[row].wire > s->wire) {
+    while (row > 0 && is_newer(&dialects[row], s)) {
         row--;
     }
     return &dialects[row];

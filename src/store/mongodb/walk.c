@@ -21,11 +21,8 @@ enum { REPLY_ITEMS_MAX = 2000, COUNT_ITEMS_MAX = 10000, LIVE_TRIES = 2 };
 
 static void close_cursor(struct mg_walk *w)
 {
-    if (w->cursor != NULL) {
-        mongoc_cursor_destroy(w->cursor);
-        w->cursor = NULL;
-    }
-    mg_clear_doc(&w->held);
+    mg_reader_destroy(w->reader);
+    w->reader = NULL;
     mg_clear_doc(&w->leg_from);
     mg_clear_doc(&w->leg_upto);
     w->is_window = false;
@@ -43,16 +40,11 @@ static void walk_destroy(struct mg_walk *w)
 
 void mg_live_close(struct mg_store *s)
 {
-    if (s->live.cursor != NULL) {
-        mongoc_cursor_destroy(s->live.cursor);
-    }
-    if (s->live.session != NULL) {
-        mongoc_client_session_destroy(s->live.session);
-    }
-    mg_clear_doc(&s->live.pending);
+    mg_reader_destroy(s->live.reader);
+    mg_clear_doc(&s->live.leg_from);
+    mg_clear_doc(&s->live.leg_upto);
     dr_free(s->live.range_text);
-    s->live.cursor = NULL;
-    s->live.session = NULL;
+    s->live.reader = NULL;
     s->live.range_text = NULL;
     s->live.after.len = 0;
 }
@@ -75,12 +67,10 @@ static enum dr_code end_leg(struct mg_walk *w, struct dr_err *err)
  * a window when time is up. */
 static enum dr_code next_doc(struct mg_walk *w, const bson_t **out, struct dr_err *err)
 {
-    bson_error_t e;
-    const bson_t *reply = NULL;
     enum dr_code rc = DR_OK;
     *out = NULL;
     while (rc == DR_OK && !w->is_end) {
-        if (w->cursor == NULL) {
+        if (w->reader == NULL) {
             if (w->looked >= MG_WINDOW_ITEMS && w->until > 0 && dr_mono_now() >= w->until) {
                 break;
             }
@@ -89,14 +79,15 @@ static enum dr_code next_doc(struct mg_walk *w, const bson_t **out, struct dr_er
                 break;
             }
         }
-        if (mongoc_cursor_next(w->cursor, out)) {
+        *out = mg_reader_next(w->reader);
+        if (*out != NULL) {
             w->looked++;
             return DR_OK;
         }
-        *out = NULL;
-        rc = mongoc_cursor_error_document(w->cursor, &e, &reply)
-                 ? mg_fail(w->s, &e, reply, false, w->range->collection, err)
-                 : end_leg(w, err);
+        rc = mg_reader_status(w->reader, w->s, err);
+        if (rc == DR_OK) {
+            rc = end_leg(w, err);
+        }
     }
     return rc;
 }
@@ -122,7 +113,7 @@ static enum dr_code fail_lying(const struct mg_walk *w, const bson_t *doc, const
     return rc;
 }
 
-/* Its own key must say what the index said by giving it here and now. */
+/* Checks that the document's key agrees with its place in the index. */
 static enum dr_code check_place(struct mg_walk *w, const bson_t *doc, const bson_t *key,
                                 struct dr_err *err)
 {
@@ -163,7 +154,7 @@ static void make_item_key(const struct mg_coll *c, const bson_t *doc, bson_t *ou
     }
 }
 
-/* Note that this document was given. */
+/* Moves the position past this document. */
 static enum dr_code advance(struct mg_walk *w, const bson_t *key, bool is_single, uint64_t id_hash,
                             struct dr_err *err)
 {
@@ -178,8 +169,8 @@ static enum dr_code advance(struct mg_walk *w, const bson_t *key, bool is_single
     return DR_OK;
 }
 
-/* One document read: given before, given now, or held back because the batch is full.
- * `batch` NULL: only counted. */
+/* Adds a document to the batch, unless it was returned before or the batch is full. With `batch`
+ * NULL it is only counted. */
 static enum dr_code give_doc(struct mg_walk *w, const bson_t *doc, struct dr_batch *batch,
                              uint64_t bytes_max, bool *is_given_out, bool *is_full_out,
                              struct dr_err *err)
@@ -232,56 +223,50 @@ static char *range_text(const struct mg_walk *w)
     return all;
 }
 
-static void put_doc(bson_t *to, const char *name, bson_t **doc)
-{
-    if (*doc != NULL) {
-        (void)bson_append_document(to, name, -1, *doc);
-        mg_clear_doc(doc);
-    }
-}
-
-/* Leave the cursor open for the scan that goes on exactly here. Only a help: without memory for it
- * the walk goes on from its position. What is pending is wrapped with the leg's bounds. */
+/* Keeps the cursor open for a scan that continues at exactly this position. */
 static void keep_live(struct mg_walk *w, const struct dr_cursor *after)
 {
     struct mg_live *live = &w->s->live;
-    char *text = w->cursor == NULL || w->is_end ? NULL : range_text(w);
+    char *text = w->reader == NULL || w->is_end ? NULL : range_text(w);
     if (text == NULL) {
         return;
     }
     live->range_text = text;
-    live->cursor = w->cursor;
+    live->reader = w->reader;
     live->epoch = w->s->coll.epoch;
     live->after = *after;
-    live->pending = bson_new();
-    w->cursor = NULL;
-    put_doc(live->pending, "doc", &w->held);
-    put_doc(live->pending, "from", &w->leg_from);
-    put_doc(live->pending, "upto", &w->leg_upto);
-    (void)bson_append_bool(live->pending, "window", -1, w->is_window);
+    live->leg_from = w->leg_from;
+    live->leg_upto = w->leg_upto;
+    live->is_window = w->is_window;
+    w->reader = NULL;
+    w->leg_from = w->leg_upto = NULL;
+}
+
+bool mg_live_is_at(const struct mg_store *s, const struct dr_cursor *position)
+{
+    return s->live.reader != NULL && position != NULL && s->live.after.len == position->len &&
+           memcmp(s->live.after.data, position->data, position->len) == 0;
 }
 
 static void take_live(struct mg_walk *w, const struct dr_cursor *from)
 {
     struct mg_live *live = &w->s->live;
-    bson_iter_t it;
-    char *text = live->cursor == NULL || from == NULL ? NULL : range_text(w);
-    bool is_ours = text != NULL && strcmp(text, live->range_text) == 0 &&
-                   live->epoch == w->s->coll.epoch && live->after.len == from->len &&
-                   memcmp(live->after.data, from->data, from->len) == 0;
+    char *text = mg_live_is_at(w->s, from) ? range_text(w) : NULL;
+    bool is_ours =
+        text != NULL && strcmp(text, live->range_text) == 0 && live->epoch == w->s->coll.epoch;
     dr_free(text);
     if (is_ours) {
-        w->cursor = live->cursor;
-        live->cursor = NULL;
-        w->held = mg_copy_part(live->pending, "doc");
-        w->leg_from = mg_copy_part(live->pending, "from");
-        w->leg_upto = mg_copy_part(live->pending, "upto");
-        w->is_window = bson_iter_init_find(&it, live->pending, "window") && bson_iter_bool(&it);
+        w->reader = live->reader;
+        w->leg_from = live->leg_from;
+        w->leg_upto = live->leg_upto;
+        w->is_window = live->is_window;
+        live->reader = NULL;
+        live->leg_from = live->leg_upto = NULL;
     }
     mg_live_close(w->s);
 }
 
-/* A position is of the index it was made on; the shard key may have been made anew since. */
+/* A position is valid only for its own index, and the shard key may have changed since. */
 static enum dr_code check_position(const struct mg_walk *w, struct dr_err *err)
 {
     bson_iter_t part, it;
@@ -296,8 +281,8 @@ static enum dr_code check_position(const struct mg_walk *w, struct dr_err *err)
     }
     return is_same ? DR_OK
                    : dr_fail(err, DR_CONFLICT,
-                             "%s: the saved position is of another index than the walk now; plan "
-                             "the job anew",
+                             "%s: the saved position belongs to a different index; plan "
+                             "the job again",
                              w->range->collection);
 }
 
@@ -339,47 +324,32 @@ static enum dr_code walk_create(struct mg_store *s, const struct dr_range *range
     return DR_OK;
 }
 
-/* The held document first: it was read by the scan before. */
-static enum dr_code next_or_held(struct mg_walk *w, bson_t **owned, const bson_t **doc,
-                                 struct dr_err *err)
-{
-    mg_clear_doc(owned);
-    if (w->held != NULL) {
-        *owned = w->held;
-        w->held = NULL;
-        *doc = *owned;
-        return DR_OK;
-    }
-    return next_doc(w, doc, err);
-}
-
 static enum dr_code fill_batch(struct mg_walk *w, const struct dr_budget *budget,
                                struct dr_batch *batch, struct dr_err *err)
 {
     dr_mono_ms begun = dr_mono_now();
     const bson_t *doc = NULL;
-    bson_t *owned = NULL;
     bool is_full = false, is_given = false;
     enum dr_code rc = DR_OK;
     w->until = begun + (dr_mono_ms)(budget->ms_max < UINT32_MAX ? budget->ms_max : UINT32_MAX);
     while (rc == DR_OK && !is_full && batch->count < budget->items_max) {
-        rc = next_or_held(w, &owned, &doc, err);
+        rc = next_doc(w, &doc, err);
         if (rc != DR_OK || doc == NULL) {
             break;
         }
         rc = give_doc(w, doc, batch, budget->bytes_max, &is_given, &is_full, err);
         if (rc == DR_OK && is_full) {
-            w->held = bson_copy(doc);
+            mg_reader_unread(w->reader);
+            w->looked--;
         }
         if (batch->count > 0 && (uint64_t)(dr_mono_now() - begun) >= budget->ms_max) {
             break;
         }
     }
-    mg_clear_doc(&owned);
     return rc;
 }
 
-/* One try: from the live cursor when it stands exactly there, from the position otherwise. */
+/* Reads from the open cursor if it is at `from`, and from a new one otherwise. */
 static enum dr_code scan_once(struct mg_store *s, const struct dr_range *range,
                               const struct dr_budget *budget, const struct dr_cursor *from,
                               struct dr_batch *batch, bool *was_live_out, struct dr_err *err)
@@ -402,9 +372,12 @@ static enum dr_code scan_once(struct mg_store *s, const struct dr_range *range,
         rc = mg_confirm_writes(s, err);
     }
     if (rc == DR_OK) {
-        w->reply_items += w->at.id_count; /* these come first, and are passed over */
         take_live(w, from);
-        *was_live_out = w->cursor != NULL;
+        *was_live_out = w->reader != NULL;
+        if (w->reader != NULL) {
+            mg_reader_resize(w->reader, w->reply_items);
+        }
+        w->reply_items += w->at.id_count; /* a new cursor returns these again */
         rc = fill_batch(w, budget, batch, err);
     }
     if (rc == DR_OK) {
@@ -427,7 +400,7 @@ enum dr_code mg_scan(void *impl, const struct dr_range *range, const struct dr_b
     for (int i = 0; i < LIVE_TRIES; i++) {
         dr_batch_reset(batch);
         rc = scan_once(s, range, budget, from, batch, &was_live, err);
-        /* The server forgets cursors; the position does not. */
+        /* The server may have dropped the cursor: retry from the position. */
         if (rc == DR_OK || !was_live || rc == DR_CORRUPT || rc == DR_NOMEM) {
             break;
         }
@@ -437,7 +410,7 @@ enum dr_code mg_scan(void *impl, const struct dr_range *range, const struct dr_b
 
 /* ---- count ---- */
 
-/* Of a time series, which has no index to walk. */
+/* For a time series, which has no index to walk. */
 static enum dr_code count_by_server(struct mg_walk *w, uint64_t *rows_out, struct dr_err *err)
 {
     const struct mg_coll *c = &w->s->coll;

@@ -257,7 +257,7 @@ bool mg_index_key(const bson_t *pattern, const bson_t *doc, bool is_flat, bson_t
     return is_single;
 }
 
-/* MaxKey alone belongs to the last chunk, so an end of MaxKeys is no end at all. */
+/* MaxKey belongs to the last chunk, so an upper bound of MaxKeys is open. */
 static bool is_open_end(const struct dr_bound *upto)
 {
     for (uint32_t i = 0; i < upto->parts; i++) {
@@ -276,7 +276,7 @@ enum dr_code mg_key_in_range(const struct mg_coll *c, const struct dr_range *r,
     if (r->from.parts > 0) {
         if (!mg_bound_to(&r->from, c, &bound)) {
             bson_destroy(&bound);
-            return dr_fail(err, DR_INPUT, "%s: the range's lower bound is none", c->ns);
+            return dr_fail(err, DR_INPUT, "%s: the range's lower bound is not valid", c->ns);
         }
         *is_in_out = mg_key_compare(index_key, &bound) >= 0;
         bson_reinit(&bound);
@@ -284,7 +284,7 @@ enum dr_code mg_key_in_range(const struct mg_coll *c, const struct dr_range *r,
     if (*is_in_out && !is_open_end(&r->upto)) {
         if (!mg_bound_to(&r->upto, c, &bound)) {
             bson_destroy(&bound);
-            return dr_fail(err, DR_INPUT, "%s: the range's upper bound is none", c->ns);
+            return dr_fail(err, DR_INPUT, "%s: the range's upper bound is not valid", c->ns);
         }
         *is_in_out = mg_key_compare(index_key, &bound) < 0;
     }

@@ -23,7 +23,7 @@ static bool is_true_or_there(const bson_t *index, const char *option)
            (!BSON_ITER_HOLDS_BOOL(&it) || bson_iter_bool(&it));
 }
 
-/* An index that leaves documents out would lose them, and of some kinds there is no walk. */
+/* Refuses indexes that omit documents or are not ordered by value. */
 static enum dr_code check_index(const struct mg_walk *w, const bson_t *index, struct dr_err *err)
 {
     static const char *const partial[] = {"partialFilterExpression", "sparse", "weights",
@@ -31,10 +31,11 @@ static enum dr_code check_index(const struct mg_walk *w, const bson_t *index, st
     bson_iter_t it, part;
     for (size_t i = 0; i < sizeof partial / sizeof partial[0]; i++) {
         if (is_true_or_there(index, partial[i])) {
-            return dr_fail(err, DR_CONFLICT,
-                           "%s: the index %s is no whole index (%s), so a walk over it would miss "
-                           "documents; plan again",
-                           w->range->collection, w->range->index, partial[i]);
+            return dr_fail(
+                err, DR_CONFLICT,
+                "%s: the index %s is not a complete index (%s), so a walk over it would miss "
+                "documents; plan again",
+                w->range->collection, w->range->index, partial[i]);
         }
     }
     if (!bson_iter_init_find(&it, index, "key") || !bson_iter_recurse(&it, &part)) {
@@ -64,7 +65,7 @@ static enum dr_code take_index(struct mg_walk *w, const bson_t *index, struct dr
         if (bson_init_static(&key, data, length)) {
             w->pattern = bson_copy(&key);
         }
-        /* Positions are made of values, and this index may hold something made from them. */
+        /* An index with a collation holds sort keys, which positions cannot express. */
         w->has_positions = !bson_iter_init_find(&it, index, "collation");
     }
     return rc;
@@ -149,7 +150,7 @@ enum dr_code mg_walk_choose(struct mg_walk *w, struct dr_err *err)
     w->has_positions = true;
     w->pattern = w->is_sharded ? bson_copy(c->pattern) : BCON_NEW("_id", BCON_INT32(1));
     w->has_legs = w->is_sharded && (!is_by_key || has_hashed_part(w->pattern));
-    return DR_OK;
+    return mg_key_hint_use(w->s, err);
 }
 
 /* ---- legs ---- */
@@ -173,7 +174,7 @@ bson_t *mg_copy_part(const bson_t *doc, const char *name)
     return bson_init_static(&part, data, length) ? bson_copy(&part) : NULL;
 }
 
-/* DR_STOPPED: this is the chunk; it is never seen outside. */
+/* Returns DR_STOPPED at the wanted chunk, to end the search. */
 static enum dr_code take_chunk(void *arg, const bson_t *chunk, struct dr_err *err)
 {
     struct leg_search *search = arg;
@@ -269,7 +270,7 @@ static enum dr_code bound_doc(const struct mg_walk *w, const struct dr_bound *bo
     return DR_OK;
 }
 
-/* Cut the leg down to the first chunk that reaches behind its beginning. */
+/* Limits the leg to the first chunk that overlaps it. */
 static enum dr_code cut_leg(struct mg_walk *w, struct dr_err *err)
 {
     struct leg_search search = {.w = w, .from = w->leg_from};
@@ -314,7 +315,7 @@ static enum dr_code set_leg(struct mg_walk *w, struct dr_err *err)
     if (rc == DR_OK && w->has_legs && !is_top_leg(w)) {
         rc = cut_leg(w, err);
     }
-    /* MaxKey itself belongs to the last chunk: no end is better than one that leaves it out. */
+    /* MaxKey belongs to the last chunk, but `max` is exclusive, so leave the end open. */
     if (w->leg_upto != NULL && is_all_of(w->leg_upto, BSON_TYPE_MAXKEY)) {
         mg_clear_doc(&w->leg_upto);
     }
@@ -379,7 +380,7 @@ void mg_append_collation(const struct mg_coll *c, bson_t *to)
     }
 }
 
-/* skip 0: the walk itself; otherwise the one key behind so many. */
+/* Opens the leg's cursor. With `skip` it returns only the key at that offset. */
 static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
 {
     static const bson_t everything = BSON_INITIALIZER;
@@ -388,7 +389,7 @@ static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
     bson_t opts = BSON_INITIALIZER;
     bson_t concern;
     mongoc_collection_t *collection =
-        mongoc_client_get_collection(w->s->client, c->database, c->name);
+        mongoc_client_get_collection(w->s->walker, c->database, c->name);
     /* Secondaries, and the read concern "available", would show orphans. */
     mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
     (void)bson_append_document_begin(&opts, "readConcern", -1, &concern);
@@ -401,7 +402,11 @@ static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
         (void)bson_append_int64(&opts, "batchSize", -1, w->reply_items);
     }
     if (w->pattern != NULL) {
-        (void)bson_append_document(&opts, "hint", -1, w->pattern);
+        if (w->range->access == DR_BY_INDEX) {
+            BSON_APPEND_UTF8(&opts, "hint", w->range->index);
+        } else {
+            mg_append_key_hint(w->s, &opts);
+        }
         if (w->has_positions && !has_hashed_part(w->pattern)) {
             (void)bson_append_document(&opts, "sort", -1, w->pattern);
         }
@@ -429,7 +434,7 @@ static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
     return cursor;
 }
 
-/* End the leg behind so many keys; as it is when fewer are left, or when they are all equal. */
+/* Ends the leg after one window of keys, unless fewer are left or all are equal. */
 static enum dr_code cut_window(struct mg_walk *w, struct dr_err *err)
 {
     const bson_t *doc = NULL, *reply = NULL;
@@ -460,7 +465,8 @@ enum dr_code mg_walk_open(struct mg_walk *w, struct dr_err *err)
         rc = cut_window(w, err);
     }
     if (rc == DR_OK && !w->is_end) {
-        w->cursor = find_here(w, 0);
+        w->reader = mg_reader_create(find_here(w, 0));
+        rc = w->reader == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     return rc;
 }

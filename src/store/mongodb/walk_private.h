@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the two files of the walker share: walk.c gives documents, walk_leg.c says where to read. */
+/* Shared by walk.c, which returns documents, and walk_leg.c, which decides where to read. */
 #ifndef DR_STORE_MONGODB_WALK_PRIVATE_H
 #define DR_STORE_MONGODB_WALK_PRIVATE_H
 
 #include "store/mongodb/erase_private.h"
+#include "store/mongodb/reader_private.h"
 
 enum {
     MG_WINDOW_ITEMS = 10000, /* keys that one filtered find looks at */
@@ -22,8 +23,7 @@ struct mg_walk {
     bson_t *leg_from, *leg_upto; /* of the leg being read; NULL: open */
     bool is_window;              /* leg_upto is where the window ends, the chunk or range goes on */
     dr_mono_ms until;            /* between two windows: time to give back what there is */
-    mongoc_cursor_t *cursor;
-    bson_t *held; /* a document read but not given yet */
+    struct mg_reader *reader;
     bool is_end;
     uint64_t looked;
     struct mg_position at;

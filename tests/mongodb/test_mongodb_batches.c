@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How batches are made cheap: spans of keys, reading ahead, and few commands. */
+#include "mongodb/walk_help.h"
+
+enum { BATCH = 150 };
+
+static struct dr_range make_ranged(struct world *w, int count)
+{
+    admin(w, "{\"shardCollection\": \"shop.c\", \"key\": {\"k\": 1}}");
+    fill(w, "shop.c", 0, count, "{\"k\": \"$n\"}");
+    return key_range(w, "shop.c", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
+}
+
+static enum dr_code answer(void *arg, struct dr_err *err)
+{
+    (void)err;
+    return *(enum dr_code *)arg;
+}
+
+/* Takes one batch at w->at and returns its count. `consent` is the worker's last word. */
+static uint64_t take_with(struct world *w, const struct dr_range *r, struct dr_budget budget,
+                          enum dr_code consent, enum dr_code expected)
+{
+    struct dr_take take = {.budget = &budget,
+                           .from = &w->at,
+                           .before_commit = answer,
+                           .arg = &consent,
+                           .batch = w->batch};
+    assert_int_equal(dr_store_take(w->s, r, &take, &w->err), expected);
+    if (expected == DR_OK && take.count > 0) {
+        w->at = w->batch->after;
+    }
+    return take.count;
+}
+
+static struct dr_budget loose_budget(bool with_values)
+{
+    struct dr_budget budget = budget_of(BATCH, with_values);
+    budget.may_exceed = true;
+    return budget;
+}
+
+static uint64_t take(struct world *w, const struct dr_range *r)
+{
+    return take_with(w, r, loose_budget(false), DR_OK, DR_OK);
+}
+
+static void spans_stay_inside_their_range_and_budget(void **state)
+{
+    (void)state;
+    struct world *w = begin_any("4.0.3");
+    struct dr_range r = make_ranged(w, 500);
+    fill(w, "shop.c", 1000, 20, "{\"k\": 240}");
+    fill(w, "shop.c", 2000, 200, "{\"k\": \"text\"}");
+    r.from = at_number(100);
+    r.upto = at_number(400);
+    assert_int_equal(take(w, &r), 140); /* it cannot end among the equal keys */
+    assert_int_equal(take(w, &r), BATCH);
+    assert_int_equal(take(w, &r), 0);
+    assert_int_equal(count_of(w, &r), 30);
+    assert_int_equal(owned(w, "shop.c"), 430);
+
+    r.upto = highest(1);
+    assert_int_equal(take(w, &r), 129); /* up to the last number */
+    r.from = (struct dr_bound){1, {{.type = DR_V_TEXT, .data = "a", .len = 1}}};
+    assert_int_equal(take(w, &r), 0); /* more equal keys than a batch may hold */
+    assert_int_equal(count_of(w, &r), 200);
+
+    fill(w, "shop.plain", 0, 200, "{\"x\": 1}");
+    r = scan_range(w, "shop.plain");
+    w->at.len = 0;
+    assert_int_equal(take(w, &r), BATCH);
+    read_on(w, &r, BATCH, false);
+    assert_int_equal(w->batch->count, 50);
+    finish(w);
+}
+
+static void a_span_is_not_used_where_documents_must_be_named(void **state)
+{
+    (void)state;
+    struct world *w = begin_any("4.0.3");
+    struct dr_range r = make_ranged(w, 400), filtered = r;
+    filtered.spec = "{\"filter\": {\"k\": {\"$ne\": 7}}}";
+    filtered.is_spec_of_request = true;
+    assert_int_equal(take(w, &filtered), 0);
+    assert_int_equal(take_with(w, &r, loose_budget(true), DR_OK, DR_OK), 0);
+    assert_int_equal(take_with(w, &r, budget_of(BATCH, false), DR_OK, DR_OK), 0);
+    assert_int_equal(take_with(w, &r, loose_budget(false), DR_LOST, DR_LOST), 0);
+    admin(w, "{\"split\": \"shop.c\", \"middle\": {\"k\": 100}}");
+    assert_int_equal(take(w, &r), 0); /* the epoch has changed */
+    admin(w, "{\"moveChunk\": \"shop.c\", \"find\": {\"k\": 0}, \"to\": \"b\"}");
+    renew_epoch(w, &r);
+    assert_int_equal(take(w, &r), 0); /* it is on two shards */
+    assert_int_equal(owned(w, "shop.c"), 400);
+    finish(w);
+}
+
+static void a_failed_span_is_counted_and_confirmed_before_the_next(void **state)
+{
+    static const char lose[] =
+        "{\"standin\": 1, \"fault\": {\"command\": \"delete\", \"close\": \"%s\"}}";
+    (void)state;
+    struct world *w = begin("4.0.3");
+    struct dr_range r = make_ranged(w, 4 * BATCH);
+    admin(w, lose, "before");
+    assert_int_equal(take_with(w, &r, loose_budget(false), DR_OK, DR_UNKNOWN), 0);
+    admin(w, lose, "after");
+    assert_int_equal(take_with(w, &r, loose_budget(false), DR_OK, DR_UNKNOWN), BATCH);
+    admin(w, "{\"standin\": 1, \"set\": {\"unreplicated\": true}}");
+    assert_int_equal(take_with(w, &r, loose_budget(false), DR_OK, DR_BUSY), 0);
+    assert_int_equal(owned(w, "shop.c"), 3 * BATCH);
+    finish(w);
+}
+
+static void the_next_batch_is_read_during_the_delete(void **state)
+{
+    (void)state;
+    struct world *w = begin_any("4.0.3");
+    struct dr_range r = make_ranged(w, 100);
+    read_first(w, &r, 40, true);
+    erase_batch(w, &r);
+    shop(w,
+         "{\"update\": \"c\", \"updates\": [{\"q\": {\"k\": 50}, \"u\": {\"$set\": {\"x\": 1}}}]}");
+    read_on(w, &r, 40, true);
+    erase_batch(w, &r);
+    assert_tally(w, 39, 0, 1); /* read before the update, so it must stay */
+    read_on(w, &r, 40, true);
+    assert_int_equal(w->batch->count, 20);
+    assert_true(w->batch->is_end);
+    finish(w);
+}
+
+static void a_failed_read_ahead_skips_nothing(void **state)
+{
+    (void)state;
+    struct world *w = begin("4.0.3");
+    struct dr_range r = make_ranged(w, 100);
+    read_first(w, &r, 40, true);
+    admin(w, "{\"standin\": 1, \"fault\": {\"command\": \"getMore\", \"code\": 43}}");
+    erase_batch(w, &r);
+    assert_int_equal(counter(w, "faults"), 1);
+    read_on(w, &r, 100, true);
+    assert_int_equal(w->batch->count, 60);
+    finish(w);
+}
+
+static void waiting_for_a_move_closes_the_cursor_that_would_block_it(void **state)
+{
+    (void)state;
+    struct dr_health health;
+    struct world *w = begin("4.0.3");
+    struct dr_range r = make_ranged(w, 100);
+    read_first(w, &r, 10, true);
+    admin(w, "{\"standin\": 1, \"begin_move\": {\"ns\": \"shop.c\", \"find\": {\"k\": 1}, \"to\": "
+             "\"b\"}}");
+    forget_counters(w);
+    must(w, dr_store_health(w->s, "a", &health, &w->err));
+    assert_false(health.is_ok);
+    assert_int_equal(counter(w, "commands.router.killCursors"), 1);
+    finish(w);
+}
+
+static void a_batch_is_one_command_unless_its_statements_do_not_fit(void **state)
+{
+    (void)state;
+    struct world *w = begin("4.4.0");
+    struct dr_range r = make_ranged(w, 1400);
+    read_first(w, &r, 1200, false);
+    forget_counters(w);
+    erase_batch(w, &r);
+    assert_tally(w, 1200, 0, 0);
+    assert_int_equal(counter(w, "commands.router.delete"), 1);
+    assert_int_equal(counter(w, "statements.delete"), 2);
+
+    admin(w, "{\"split\": \"shop.c\", \"middle\": {\"k\": 1300}}");
+    admin(w, "{\"moveChunk\": \"shop.c\", \"find\": {\"k\": 0}, \"to\": \"b\"}");
+    renew_epoch(w, &r);
+    char *long_filter = dr_asprintf("{\"filter\": {\"x\": {\"$ne\": \"%100000s\"}}}", "");
+    r.spec = long_filter;
+    r.is_spec_of_request = true;
+    read_first(w, &r, 200, false);
+    forget_counters(w);
+    erase_batch(w, &r);
+    assert_tally(w, 200, 0, 0);
+    assert_int_equal(counter(w, "commands.router.delete"), 5);
+    dr_free(long_filter);
+    finish(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(spans_stay_inside_their_range_and_budget),
+        cmocka_unit_test(a_span_is_not_used_where_documents_must_be_named),
+        cmocka_unit_test(a_failed_span_is_counted_and_confirmed_before_the_next),
+        cmocka_unit_test(the_next_batch_is_read_during_the_delete),
+        cmocka_unit_test(a_failed_read_ahead_skips_nothing),
+        cmocka_unit_test(waiting_for_a_move_closes_the_cursor_that_would_block_it),
+        cmocka_unit_test(a_batch_is_one_command_unless_its_statements_do_not_fit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
