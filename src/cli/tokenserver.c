@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns `drover tokenserver purge`: options, the secret and where it may be seen, the log's form.
- * The purge itself lives in tokenserver/. It needs no data folder: the database is the queue. */
+/* The command `drover tokenserver purge`: its options, secret and log format. The purge itself
+ * lives in tokenserver/. It needs no data folder: the database is the queue. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -104,7 +104,7 @@ static enum dr_code take_database(const struct dr_cli *c, struct given *g, struc
     if (text == NULL || text[0] == '\0') {
         return dr_fail(err, DR_USAGE,
                        "no database: give --database URL or set $SYNC_TOKENSERVER__DATABASE_URL, "
-                       "as mysql://user:password@host/tokenserver");
+                       "such as mysql://user:password@host/tokenserver");
     }
     g->database_url = dr_strdup(text);
     if (g->database_url == NULL) {
@@ -152,14 +152,14 @@ static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_
         o->requests_per_node_max == 0 || o->breaker_failures == 0) {
         return dr_fail(err, DR_USAGE,
                        "--max-per-loop, --request-timeout, --concurrency, --per-node and "
-                       "--breaker-failures need at least 1");
+                       "--breaker-failures must be at least 1");
     }
     uint64_t port = dr_args_u64(a, "metric_port", STATSD_PORT);
     if (port == 0 || port > PORT_MAX) {
-        return dr_fail(err, DR_USAGE, "--metric_port is a number from 1 to %d", PORT_MAX);
+        return dr_fail(err, DR_USAGE, "--metric_port must be a number from 1 to %d", PORT_MAX);
     }
     if (o->has_range_start && o->has_range_end && o->range_end <= o->range_start) {
-        return dr_fail(err, DR_USAGE, "--range_end lies before --range_start: nothing is selected");
+        return dr_fail(err, DR_USAGE, "--range_end is below --range_start: nothing is selected");
     }
     return DR_OK;
 }
@@ -212,8 +212,8 @@ static enum dr_code make_statsd(const struct dr_cli *c, struct dr_log *log, stru
     return dr_statsd_create_unconnected(host, (uint16_t)port, "tokenserver", out, err);
 }
 
-/* A variable may be inherited from an image and meant for another program, so a file that it names
- * in vain is only a warning. */
+/* A variable may be inherited from an image and meant for another program, so an unreadable file is
+ * only a warning. */
 static const char *choose_authorities(const struct dr_args *a, struct dr_log *log)
 {
     static const char *const names[] = {"REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL_CERT_FILE"};
@@ -235,8 +235,8 @@ static bool is_asked_to_stop(void *arg)
     return atomic_load(&c->stop->is_asked);
 }
 
-/* Standard output has the result for programs, with --json. Standard error is the log, where people
- * get a sentence more; JSON lines have it in "purge run ended". */
+/* With --json the result goes to standard output. A plain-text log gets a summary; a JSON log
+ * already has one in "purge run ended". */
 static enum dr_code put_result(struct dr_cli *c, const struct dr_tokenserver_result *r,
                                struct dr_err *err)
 {
@@ -264,7 +264,7 @@ static enum dr_code put_result(struct dr_cli *c, const struct dr_tokenserver_res
     return DR_OK;
 }
 
-/* How it ended, for a collector of logs: what stands there in JSON is not said again in words. */
+/* Logs the failure. In a JSON log it is not repeated as plain text. */
 static enum dr_code log_ending(struct dr_cli *c, struct dr_log *log, enum dr_code rc, int *exit_out,
                                const struct dr_err *err)
 {
@@ -347,13 +347,14 @@ static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err
 static const struct dr_option purge_options[] = {
     {"database", "URL", "mysql:// or postgres:// (default $SYNC_TOKENSERVER__DATABASE_URL)",
      DR_OPT_TEXT, .is_url = true},
-    {"secret-file", "FILE", "the first line is the master secret", .type = DR_OPT_TEXT},
+    {"secret-file", "FILE", "read the master secret from the first line of this file",
+     .type = DR_OPT_TEXT},
     {"ca-file", "FILE", "authorities of the nodes' certificates (default $REQUESTS_CA_BUNDLE)",
      .type = DR_OPT_TEXT},
     {"purge-interval", "DURATION", "sleep between runs (default 3600s)", .type = DR_OPT_DURATION,
      .is_optparse = true},
     {"grace-period", "DURATION",
-     "how long a replaced record stays (default 86400s); negative: a week",
+     "keep replaced records this long (default 86400s); negative: a week",
      .type = DR_OPT_SIGNED_DURATION, .is_optparse = true},
     {"max-per-loop", "N", "records fetched at a time (default 10)", .type = DR_OPT_U64,
      .is_optparse = true},
@@ -361,17 +362,17 @@ static const struct dr_option purge_options[] = {
      .is_optparse = true},
     {"max-records", "N", "end a run after N records, 0 for no limit", .type = DR_OPT_U64,
      .is_optparse = true},
-    {"request-timeout", "DURATION", "limit for one request to a node (default 60s)",
+    {"request-timeout", "DURATION", "time limit for one request to a node (default 60s)",
      .type = DR_OPT_DURATION, .is_optparse = true},
-    {"oneshot", NULL, "one run, then end", .type = DR_OPT_FLAG, .is_optparse = true},
-    {"dryrun", NULL, "only say what would be done: no request, no write", .type = DR_OPT_FLAG,
+    {"oneshot", NULL, "exit after one run", .type = DR_OPT_FLAG, .is_optparse = true},
+    {"dryrun", NULL, "only log what would be done", .type = DR_OPT_FLAG, .is_optparse = true},
+    {"force", NULL, "also purge records whose node is down", .type = DR_OPT_FLAG,
      .is_optparse = true},
-    {"force", NULL, "also records whose node is down", .type = DR_OPT_FLAG, .is_optparse = true},
     {"override_node", "URL", "with --force: the node that has the copied data", .type = DR_OPT_TEXT,
      .is_optparse = true},
     {"range_start", "UID", "only records above this uid", .type = DR_OPT_I64, .is_optparse = true},
     {"range_end", "UID", "only records below this uid", .type = DR_OPT_I64, .is_optparse = true},
-    {"human_logs", NULL, "log lines for people instead of JSON", .type = DR_OPT_FLAG,
+    {"human_logs", NULL, "log plain text instead of JSON", .type = DR_OPT_FLAG,
      .is_optparse = true},
     {"metric_host", "HOST", "statsd server (default $SYNC_STATSD_HOST)", .type = DR_OPT_TEXT,
      .is_optparse = true},
@@ -379,11 +380,11 @@ static const struct dr_option purge_options[] = {
      .type = DR_OPT_U64, .is_optparse = true},
     {"verbose", NULL, "log every record; also -v, -vv", DR_OPT_FLAG, .is_many = true,
      .is_optparse = true},
-    {"concurrency", "N", "requests at once over all nodes (default 16)", .type = DR_OPT_U64},
-    {"per-node", "N", "requests at once to one node (default 4)", .type = DR_OPT_U64},
-    {"breaker-failures", "N", "failures in a row after which a node rests (default 5)",
+    {"concurrency", "N", "concurrent requests in total (default 16)", .type = DR_OPT_U64},
+    {"per-node", "N", "concurrent requests to one node (default 4)", .type = DR_OPT_U64},
+    {"breaker-failures", "N", "suspend a node after N failures in a row (default 5)",
      .type = DR_OPT_U64},
-    {"breaker-rest", "DURATION", "how long it rests at first (default 60s)",
+    {"breaker-rest", "DURATION", "length of the first suspension (default 60s)",
      .type = DR_OPT_DURATION},
     {0},
 };
@@ -393,10 +394,10 @@ const struct dr_command dr_cli_tokenserver_command = {
     .args = "[SECRET]",
     .words_max = 1,
     .summary = "purge obsolete records of a token server, and their data on its nodes",
-    .help = "Runs until it is told to end, or once with --oneshot. A record goes only after its "
-            "node confirmed that the data are gone. The master secret comes from --secret-file, "
-            "$DROVER_SECRET or, seen by others on this machine until it is wiped, from SECRET. "
-            "Exit code 0 after a successful run.",
+    .help = "Runs until it is interrupted, or once with --oneshot. A record is deleted only after "
+            "its node has confirmed that the data is gone. The master secret comes from "
+            "--secret-file, $DROVER_SECRET or the argument SECRET, which other users can briefly "
+            "see in the process list.",
     .options = purge_options,
     .action = purge_records,
     .logs_warnings = true,

@@ -74,7 +74,7 @@ static enum dr_code take_record(void *arg, const struct dr_value *v, uint32_t co
 static bool is_in_use(const struct account *a, const struct dr_purge_row *row)
 {
     if (!a->has_newest) {
-        return true; /* another purger was here and has decided */
+        return true; /* another purger has already handled it */
     }
     if (a->newest.generation == DR_PURGE_RETIRED) {
         return false;

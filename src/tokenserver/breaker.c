@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the moves of a breaker. No clock, no state of its own. */
+/* The state changes of a circuit breaker. Pure. */
 #include "tokenserver/breaker.h"
 
 #include <assert.h>
@@ -64,6 +64,6 @@ bool dr_breaker_note(struct dr_breaker *b, const struct dr_breaker_rule *rule, b
 void dr_breaker_forget_probe(struct dr_breaker *b)
 {
     if (b->state == DR_BREAKER_PROBING) {
-        b->state = DR_BREAKER_OPEN; /* its time is over already: the next request may probe */
+        b->state = DR_BREAKER_OPEN; /* the wait is over, so the next request may probe */
     }
 }

@@ -30,14 +30,14 @@ struct dr_breaker {
 
 /* May a request start now? */
 bool dr_breaker_may_start(const struct dr_breaker *b, int64_t now_ms);
-/* A request starts: true when it is the one that decides, to be handed to dr_breaker_note. Only
- * after dr_breaker_may_start. */
+/* Call after dr_breaker_may_start. Returns true if the request is the probe; pass that to
+ * dr_breaker_note. */
 bool dr_breaker_start(struct dr_breaker *b);
-/* A request ended. Answers of requests sent before it opened change nothing while it is open. True
- * when it opened just now. */
+/* Records a result. While the breaker is open, results of older requests are ignored. True if this
+ * result opened it. */
 bool dr_breaker_note(struct dr_breaker *b, const struct dr_breaker_rule *rule, bool is_probe,
                      bool is_ok, int64_t now_ms);
-/* The probe ended without saying anything about the node (it was never sent, say). */
+/* The probe ended without a result, for example because it was never sent. */
 void dr_breaker_forget_probe(struct dr_breaker *b);
 
 #endif

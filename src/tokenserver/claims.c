@@ -62,8 +62,8 @@ enum dr_code dr_purge_claim(struct dr_tokenserver *t, struct dr_purge_batch *bat
     if (rc == DR_OK) {
         *batch = attempt.won;
     } else if (rc != DR_NOMEM && dr_sqldb_is_alive(t->db)) {
-        dr_log_err(t->log, DR_LOG_WARN, "the database refuses advisory locks; going on without",
-                   err);
+        dr_log_err(t->log, DR_LOG_WARN,
+                   "the database refuses advisory locks; continuing without them", err);
         dr_err_clear(err);
         c->is_off = true;
         return DR_OK;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the Hawk signature of a request: the normalized text and the header around its MAC. No
+/* Builds the Hawk signature of a request: the normalized text and the header around its MAC. No
  * state; any thread. */
 #include <assert.h>
 #include <string.h>
@@ -53,7 +53,7 @@ static enum dr_code split_url(const char *url, struct url_parts *out, struct dr_
 {
     for (const char *c = url; *c != '\0'; c++) {
         if ((unsigned char)*c <= ' ' || (unsigned char)*c == 0x7F) {
-            return refuse_url("has a blank or control character", err);
+            return refuse_url("has a space or control character", err);
         }
     }
     bool is_tls = strncasecmp(url, "https://", 8) == 0;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the storage nodes that a purge knows, each with its queue, so that none waits for another.
- */
+/* The storage nodes of a purge. Each has its own queue, so that none waits for another. */
 #include <assert.h>
 #include <string.h>
 
@@ -74,7 +73,7 @@ enum dr_code dr_purge_find_node(struct dr_tokenserver *t, int64_t id, const char
         if (n->is_override != is_override || (!is_override && n->id != id)) {
             continue;
         }
-        if (strcmp(n->url, url) != 0) { /* the node moved: its troubles were of the old place */
+        if (strcmp(n->url, url) != 0) { /* a new URL: forget the old one's failures */
             char *copy = dr_strdup(url);
             if (copy == NULL) {
                 return dr_fail_nomem(err);
@@ -141,7 +140,7 @@ void dr_purge_restart_walks(struct dr_tokenserver *t)
     }
 }
 
-/* Rows in flight belong to requests, and those to the HTTP handle: they are gone by now. */
+/* Rows in flight were already freed with the HTTP handle. */
 static void reset_node(struct dr_purge_node *n)
 {
     assert(n->in_flight == 0);

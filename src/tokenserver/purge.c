@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the purger: its options, its connections, its runs and the sleep between them. Leaves the
- * statements to rows.c, the requests to request.c, the loop of a run to work.c. One thread. */
+/* The purger's options, connections and runs. rows.c reads the backlog, request.c calls the nodes,
+ * and work.c has the loop of a run. One thread. */
 #include "tokenserver/purge.h"
 
 #include <assert.h>
@@ -21,20 +21,6 @@ enum {
     OFFSET_MAX = 1000000000,
     SECONDS_MAX = INT32_MAX,
 };
-
-void dr_tokenserver_options_default(struct dr_tokenserver_options *o)
-{
-    *o = (struct dr_tokenserver_options){
-        .purge_interval_s = 3600,
-        .grace_period_s = 86400,
-        .max_per_loop = 10,
-        .request_timeout_s = 60,
-        .requests_max = 16,
-        .requests_per_node_max = 4,
-        .breaker_failures = 5,
-        .breaker_s = 60,
-    };
-}
 
 void dr_purge_tune(struct dr_tokenserver *t, const struct dr_purge_tuning *tuning)
 {
@@ -69,13 +55,13 @@ static enum dr_code check_options(const struct dr_tokenserver_options *o, struct
     }
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         if (numbers[i].value < numbers[i].min || numbers[i].value > numbers[i].max) {
-            return dr_fail(err, DR_INPUT, "%s is %llu; it goes from %llu to %llu", numbers[i].name,
-                           (unsigned long long)numbers[i].value, (unsigned long long)numbers[i].min,
-                           (unsigned long long)numbers[i].max);
+            return dr_fail(err, DR_INPUT, "%s is %llu; it must be from %llu to %llu",
+                           numbers[i].name, (unsigned long long)numbers[i].value,
+                           (unsigned long long)numbers[i].min, (unsigned long long)numbers[i].max);
         }
     }
     if (o->grace_period_s > SECONDS_MAX || o->grace_period_s < -(int64_t)SECONDS_MAX) {
-        return dr_fail(err, DR_INPUT, "grace-period is %lld seconds; that is out of all bounds",
+        return dr_fail(err, DR_INPUT, "grace-period is %lld seconds; that is out of range",
                        (long long)o->grace_period_s);
     }
     return DR_OK;
@@ -107,7 +93,7 @@ static enum dr_code copy_options(struct dr_tokenserver *t, const struct dr_token
 
 static enum dr_code open_http(struct dr_tokenserver *t, struct dr_err *err)
 {
-    /* How many go to one node at once is our own limit; two nodes may share a host. */
+    /* We limit requests per node ourselves, because two nodes may share a host. */
     const struct dr_http_config config = {.connections_max = t->o.requests_max,
                                           .connections_per_host_max = t->o.requests_max,
                                           .ca_file = t->ca_file,
@@ -150,7 +136,7 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
     return DR_OK;
 }
 
-/* Forget what belongs to one run. Requests still open are cut: their rows stay, and come again. */
+/* Resets the state of a run. Open requests are cancelled, and their rows stay for the next run. */
 static void reset_run(struct dr_tokenserver *t)
 {
     if (t->flying != NULL) {
@@ -196,8 +182,7 @@ void dr_tokenserver_destroy(struct dr_tokenserver *t)
     dr_free(t);
 }
 
-/* A number of rows to begin behind, as the reference chooses it: purgers without a range of their
- * own meet less often. */
+/* A random start offset, as in purge_old_records.py, so that purgers collide less often. */
 static uint64_t choose_offset(const struct dr_tokenserver *t)
 {
     return t->o.max_offset == 0 ? 0 : dr_random() % (t->o.max_offset + 1);

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Purging obsolete user records of a token server, and the data behind them on storage nodes.
- *
- * Rules: shared facts of the reference script (purge_old_records.py) and its manual. The database
- * is the queue: a row goes only after its node confirmed the deletion, so a crash at any line
- * repeats a DELETE and loses nothing. Requests to many nodes run at once, each node with its own
- * breaker. */
+/* Purges a token server's obsolete user records and their data on the storage nodes, by the rules
+ * of purge_old_records.py. A record is deleted only after its node has confirmed, so a crash just
+ * repeats a DELETE. Nodes are called concurrently, each with its own circuit breaker. */
 #ifndef DR_TOKENSERVER_PURGE_H
 #define DR_TOKENSERVER_PURGE_H
 
@@ -17,7 +14,7 @@
 
 struct dr_tokenserver_options {
     const char *database_url;
-    const char *secret;         /* wiped by nobody: the caller's */
+    const char *secret;         /* borrowed; the caller wipes it */
     uint64_t purge_interval_s;  /* 3600 */
     int64_t grace_period_s;     /* 86400; negative: one week */
     uint64_t max_per_loop;      /* 10; more than 100 count as 100 */
@@ -29,7 +26,7 @@ struct dr_tokenserver_options {
     bool is_forced;
     const char *override_node; /* NULL: none */
     bool has_range_start, has_range_end;
-    int64_t range_start, range_end; /* uid, as the reference bounds them: uid > start, uid < end */
+    int64_t range_start, range_end; /* exclusive: uid > start, uid < end */
     bool has_spanner_node;          /* then no slots are freed */
     int64_t spanner_node_id;        /* keys its data by account and key id */
     const char *ca_file;            /* NULL: the system's authorities */

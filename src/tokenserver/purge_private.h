@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The inside of a purge: rows, scans over the table, nodes with their queues, the run. For this
+/* The internals of a purge: rows, scans over the table, nodes with their queues, the run. For this
  * folder and its tests. One thread. */
 #ifndef DR_TOKENSERVER_PURGE_PRIVATE_H
 #define DR_TOKENSERVER_PURGE_PRIVATE_H
@@ -32,7 +32,7 @@ struct dr_purge_tuning {
     uint64_t breaker_ms;     /* 0: the option's seconds */
     uint64_t pause_ms_max;   /* a longer Retry-After ends the node's part in this run */
     uint32_t erase_rows_max; /* records that one DELETE takes */
-    uint64_t erase_wait_ms;  /* how long a confirmed record may wait for company */
+    uint64_t erase_wait_ms;  /* how long a confirmed record may wait for a fuller batch */
 };
 
 enum dr_purge_reason {
@@ -44,7 +44,7 @@ enum dr_purge_reason {
     DR_PURGE_UNKNOWN,
 };
 
-/* Why a record may go. */
+/* Why a record may be deleted. */
 enum dr_purge_kind { DR_PURGE_NODELESS, DR_PURGE_NOT_DOWN, DR_PURGE_FORCED, DR_PURGE_KINDS };
 
 struct dr_purge_node;
@@ -59,7 +59,7 @@ struct dr_purge_row {
     enum dr_purge_reason reason; /* of the last failure */
     dr_mono_ms not_before;       /* of the next try */
     const char *email, *client_state;
-    struct dr_purge_node *node;       /* whom to ask */
+    struct dr_purge_node *node;       /* the node to call */
     struct dr_purge_row *next, *prev; /* prev only while its request is open */
     char text[];                      /* email, client_state */
 };
@@ -101,8 +101,7 @@ struct dr_purge_claims {
 };
 
 /* A walk forward over the eligible rows, in the order of the index (service, replaced_at) and uid:
- * what was passed is not fetched again, whatever became of it. With an offset it begins there and
- * ends with what it left out. */
+ * no row is fetched twice. With an offset it begins there and ends with what it left out. */
 struct dr_purge_scan {
     bool has_from, has_upto, is_done;
     struct dr_purge_key from; /* the last key fetched */
@@ -116,13 +115,13 @@ struct dr_purge_scan {
 };
 
 struct dr_purge_node {
-    int64_t id;       /* users.nodeid; of no meaning for the override node */
+    int64_t id;       /* users.nodeid; unused for the override node */
     bool is_override; /* stands for all nodes that are down */
     char *url;
-    struct dr_breaker breaker; /* lives on between runs */
-    dr_mono_ms pause_until;    /* so does this */
+    struct dr_breaker breaker; /* kept between runs */
+    dr_mono_ms pause_until;    /* kept between runs */
 
-    /* The rest is of this run. */
+    /* The remaining fields are reset for each run. */
     struct dr_purge_list fresh, retries;
     uint32_t in_flight;
     uint32_t delayed; /* retries that wait after a 409 */
@@ -148,18 +147,18 @@ struct dr_tokenserver {
     struct dr_sqldb *db; /* NULL between runs */
     struct dr_http *http;
     int64_t service_id;
-    struct dr_purge_node **node; /* pointers: rows keep them */
+    struct dr_purge_node **node; /* pointers, because rows refer to the nodes */
     size_t node_count, node_room;
     size_t turn; /* whose turn it is to start a request */
 
-    /* The rest is of this run. */
+    /* The remaining fields are reset for each run. */
     dr_wall_ms cutoff; /* eligible: replaced before */
     bool (*should_stop)(void *arg);
     void *stop_arg;
     bool is_stopping;
     bool skips_retired;         /* deleted accounts' last records wait for a later pass */
     bool is_slot_denied;        /* the database user may not update nodes */
-    uint32_t deletes_uncounted; /* confirmed requests that statsd has not heard of */
+    uint32_t deletes_uncounted; /* confirmed requests not yet sent to statsd */
     struct dr_purge_claims claims;
     bool is_denied;              /* a node refused our signature */
     struct dr_purge_row *flying; /* rows whose requests are open */
@@ -211,7 +210,7 @@ DR_MUST enum dr_code dr_purge_is_active(struct dr_tokenserver *t, const struct d
 /* ---- erase.c ---- */
 /* Delete the records in `gone` and free their slots; counts and metrics. */
 DR_MUST enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err *err);
-/* Push a failing row's replaced_at to now. Its own failure is counted and logged, no more. */
+/* Push a failing row's replaced_at to now. Its own failure is only counted and logged. */
 void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row);
 
 /* ---- nodes.c ---- */
@@ -223,10 +222,10 @@ bool dr_purge_node_is_blocked(const struct dr_purge_node *n, dr_mono_ms now);
 uint32_t dr_purge_node_waiting(const struct dr_purge_node *n);
 /* Is there anything left to do for it in this run? */
 bool dr_purge_node_is_pending(const struct dr_purge_node *n);
-/* Nothing more of this node in this run: rows that failed before are deferred, the others stay as
- * they are for the next run. */
+/* Skips this node for the rest of this run: rows that failed before are deferred, the others stay
+ * as they are for the next run. */
 void dr_purge_give_up(struct dr_tokenserver *t, struct dr_purge_node *n, const char *why);
-/* Give it a walk of its own from where the main walk stands. */
+/* Gives the node its own walk, starting at the main walk's position. */
 void dr_purge_split_off(const struct dr_tokenserver *t, struct dr_purge_node *n);
 /* Begin another pass over the table. Nodes that were given up stay out. */
 void dr_purge_restart_walks(struct dr_tokenserver *t);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns one row's way through a request: signing, what an answer means, trying again, the end. The
- * rules of what is repeated stand in judge_answer, all others follow from it. */
+/* Signs and sends a row's request, and handles the response. judge_answer decides what is
+ * retried. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 enum {
     HTTP_CONFLICT = 409,
     TOKEN_LIFETIME_S = 300,  /* beyond the request's own time */
-    SUSPICIOUS_ANSWERS = 20, /* so many first answers "not found": the wrong host or path? */
+    SUSPICIOUS_ANSWERS = 20, /* this many initial 404s suggest a wrong host or path */
 };
 
 const char *dr_purge_reason_name(enum dr_purge_reason reason)
@@ -88,12 +88,13 @@ void dr_purge_fail_row(struct dr_tokenserver *t, struct dr_purge_row *row)
     dr_free(row);
 }
 
-/* A mistake that no answer made: the row's own, or with `is_node` its node's. */
+/* Handles an error before the request is sent. With `is_node`, the error concerns the whole
+ * node. */
 static void fail_unsent(struct dr_tokenserver *t, struct dr_purge_row *row, bool is_node,
                         const struct dr_err *err)
 {
     struct dr_purge_node *n = row->node;
-    dr_log_err(t->log, DR_LOG_WARN, "row cannot be asked for", err);
+    dr_log_err(t->log, DR_LOG_WARN, "cannot build the request for a row", err);
     if (row->is_probe && !is_node) {
         dr_breaker_forget_probe(&n->breaker);
     }
@@ -103,7 +104,7 @@ static void fail_unsent(struct dr_tokenserver *t, struct dr_purge_row *row, bool
     dr_purge_fail_row(t, row);
     n->openings += is_opened;
     if (is_opened && n->openings > 1) {
-        dr_purge_give_up(t, n, "it failed again after a rest");
+        dr_purge_give_up(t, n, "it failed again after a suspension");
     }
 }
 
@@ -161,12 +162,13 @@ static enum dr_purge_kind kind_of(const struct dr_purge_row *row)
     return row->is_forced ? DR_PURGE_FORCED : DR_PURGE_NOT_DOWN;
 }
 
-/* The row's data is in use, so only the record goes. */
+/* The row's data is in use, so only the record is deleted. */
 static enum dr_code spare_data(struct dr_tokenserver *t, struct dr_purge_row *row,
                                struct dr_err *err)
 {
     dr_statsd_count(t->statsd, "override", 1, NULL);
-    dr_log(t->log, DR_LOG_INFO, "data is in use, only the record goes", "uid=%" PRId64, row->uid);
+    dr_log(t->log, DR_LOG_INFO, "data is in use; deleting only the record", "uid=%" PRId64,
+           row->uid);
     if (row->is_probe) {
         dr_breaker_forget_probe(&row->node->breaker);
     }
@@ -252,7 +254,7 @@ enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *r
 struct verdict {
     bool is_done;         /* the data is gone */
     bool is_again;        /* worth another try in this run */
-    bool is_node_failure; /* speaks against the node, not only against the row */
+    bool is_node_failure; /* counts against the node's breaker */
     bool is_denied;       /* our signature was refused: the others would be, too */
     enum dr_purge_reason reason;
 };
@@ -296,7 +298,7 @@ static struct verdict judge_answer(const struct dr_http_answer *a)
     return v;
 }
 
-/* A first page of "not found" is what a wrong host or path looks like. */
+/* If all of the first responses are 404, the host or path is probably wrong. */
 static void watch_not_found(struct dr_tokenserver *t, struct dr_purge_node *n, uint32_t status)
 {
     n->answers++;
@@ -307,7 +309,7 @@ static void watch_not_found(struct dr_tokenserver *t, struct dr_purge_node *n, u
     }
 }
 
-/* Lets the node rest as long as it asks. The Retry-After of a 409 concerns only one user. */
+/* Suspends the node for as long as it asks. The Retry-After of a 409 concerns only one user. */
 static void honour_pause(struct dr_tokenserver *t, struct dr_purge_node *n,
                          const struct dr_http_answer *a, dr_mono_ms now)
 {
@@ -324,7 +326,7 @@ static void honour_pause(struct dr_tokenserver *t, struct dr_purge_node *n,
     }
 }
 
-/* What a failure does to the node: its breaker, its part in this run. */
+/* Records a failure in the node's breaker, and may skip the node for this run. */
 static void note_node_failure(struct dr_tokenserver *t, struct dr_purge_node *n,
                               const struct verdict *v, const struct dr_http_answer *a,
                               bool is_probe, dr_mono_ms now)
@@ -333,7 +335,7 @@ static void note_node_failure(struct dr_tokenserver *t, struct dr_purge_node *n,
         dr_breaker_note(&n->breaker, &t->breaker_rule, is_probe, !v->is_node_failure, now);
     if (is_opened) {
         n->openings++;
-        dr_log(t->log, DR_LOG_WARN, "node is left alone for a while", "node=%s ms=%lld", n->url,
+        dr_log(t->log, DR_LOG_WARN, "node is suspended", "node=%s ms=%lld", n->url,
                (long long)(n->breaker.open_until_ms - now));
     }
     honour_pause(t, n, a, now);
@@ -343,7 +345,7 @@ static void note_node_failure(struct dr_tokenserver *t, struct dr_purge_node *n,
                "node=%s status=%u answer=%s", n->url, a->status, a->detail);
         dr_purge_give_up(t, n, "it refuses our signature");
     } else if (is_opened && n->openings > 1) {
-        dr_purge_give_up(t, n, "it failed again after a rest");
+        dr_purge_give_up(t, n, "it failed again after a suspension");
     }
 }
 

@@ -63,7 +63,7 @@ static size_t text_bytes(const struct dr_value *v)
     return v->type == DR_V_TEXT || v->type == DR_V_BLOB ? v->len : 0;
 }
 
-/* Copy text with a NUL behind it to `to`, and say where the next one goes. */
+/* Copies text and a NUL to `to`. Returns the position after them. */
 static char *put_text(char *to, const struct dr_value *v)
 {
     size_t len = text_bytes(v);
@@ -349,7 +349,8 @@ static void add_node(const struct dr_tokenserver *t, const struct dr_purge_node 
     } else {
         dr_str_addf(&s->sql, " AND u.nodeid + 0 = %" PRId64 " AND n.id IS NOT NULL", n->id);
         if (t->o.is_forced && t->override_node != NULL) {
-            dr_str_addf(&s->sql, " AND %s = 0", downed_text(t)); /* those are the override's */
+            dr_str_addf(&s->sql, " AND %s = 0",
+                        downed_text(t)); /* those belong to the override node */
         }
     }
 }
@@ -395,7 +396,7 @@ static void write_listing(const struct dr_tokenserver *t, const struct dr_purge_
     }
 }
 
-/* The batch was the last one: end, or turn to what an offset left out. */
+/* After the last batch, ends the walk or wraps around to what the offset skipped. */
 static void end_scan(struct dr_purge_scan *scan)
 {
     dr_free(scan->page.key);
@@ -481,7 +482,7 @@ static enum dr_code next_batch(const struct dr_tokenserver *t, struct dr_purge_s
     if (dr_purge_is_same_batch(scan->previous.uid, scan->previous.count, out->uid, out->count)) {
         return dr_fail(err, DR_CONFLICT,
                        "loop: the same %zu users came twice in a row, first uid %" PRId64
-                       "; something changes users.replaced_at behind the purge",
+                       "; something else is changing users.replaced_at during the purge",
                        out->count, out->uid[0]);
     }
     scan->previous = *out;

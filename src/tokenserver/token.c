@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the making of tokens: key ids, the payload, its signature, the secret derived from both.
- * Leaves the signing of requests to hawk.c. No state; any thread.
- *
- * The storage node takes a token apart and checks it, so every byte must be the one that the
- * reference library (tokenlib, Python) would make: the payload's blanks, its escapes, its order. */
+/* Builds tokens: the key id, the payload, its signature and the derived secret. No state; any
+ * thread. Storage nodes verify tokens, so the payload's spaces, escapes and order must match
+ * Python's tokenlib byte for byte. */
 #include "tokenserver/token.h"
 
 #include <assert.h>
@@ -113,7 +111,7 @@ static int read_digit(char c)
     return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
 }
 
-/* *bytes_out is a block of its own even for an empty text. */
+/* *bytes_out is allocated even for an empty text. */
 static enum dr_code read_hex(const char *hex, uint8_t **bytes_out, size_t *count_out,
                              struct dr_err *err)
 {
@@ -132,7 +130,7 @@ static enum dr_code read_hex(const char *hex, uint8_t **bytes_out, size_t *count
         int low = read_digit(hex[2 * i + 1]);
         if (high < 0 || low < 0) {
             dr_free(bytes);
-            return dr_fail(err, DR_INPUT, "client_state is no hex text at character %zu",
+            return dr_fail(err, DR_INPUT, "client_state is not hexadecimal at character %zu",
                            2 * i + 1);
         }
         bytes[i] = (uint8_t)(high * 16 + low);
@@ -153,7 +151,7 @@ enum dr_code dr_token_key_id(const struct dr_token_user *u, char **out, struct d
         goto out;
     }
     encoded = dr_token_base64(state, bytes, true, false);
-    /* The reference says "keys_changed_at or generation": in Python a zero counts as absent. */
+    /* The Python script has "keys_changed_at or generation", so a zero counts as absent. */
     bool is_changed = u->has_keys_changed_at && u->keys_changed_at != 0;
     long long stamp = is_changed ? u->keys_changed_at : u->generation;
     *out = encoded == NULL ? NULL : dr_asprintf("%013lld-%s", stamp, encoded);
@@ -164,7 +162,7 @@ out:
     return rc;
 }
 
-/* One UTF-8 character at text[0..len): its length, or 0 when it is none. */
+/* One UTF-8 character at text[0..len): its length, or 0 if it is invalid. */
 static size_t read_utf8(const unsigned char *text, size_t len, uint32_t *point_out)
 {
     static const struct {
@@ -216,7 +214,7 @@ static enum dr_code add_json_string(struct dr_str *s, const char *what, const ch
         uint32_t point = 0;
         size_t used = read_utf8((const unsigned char *)text + i, len - i, &point);
         if (used == 0) {
-            return dr_fail(err, DR_INPUT, "%s is no UTF-8 text at byte %zu", what, i + 1);
+            return dr_fail(err, DR_INPUT, "%s is not valid UTF-8 at byte %zu", what, i + 1);
         }
         add_escaped(s, point);
         i += used;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tokens of the token server and Hawk signatures, byte for byte as the reference library makes them
+/* Tokens of the token server and Hawk signatures, byte for byte as Python's tokenlib makes them
  * (vectors/tokenserver.json). Secrets are wiped after use and never reach a message. Pure apart
  * from randomness where a caller gives NULL. */
 #ifndef DR_TOKENSERVER_TOKEN_H
@@ -21,7 +21,7 @@ struct dr_token_user {
     const char *client_state; /* hex, may be "" */
 };
 
-/* "0000000000450-uw": caller frees with dr_free. DR_INPUT when client_state is no hex. */
+/* "0000000000450-uw": caller frees with dr_free. DR_INPUT when client_state is not hexadecimal. */
 DR_MUST enum dr_code dr_token_key_id(const struct dr_token_user *u, char **out, struct dr_err *err);
 
 struct dr_token {

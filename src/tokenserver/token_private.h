@@ -20,7 +20,7 @@ DR_MUST enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t 
                                    const char *info, uint8_t out[DR_MAC_BYTES], struct dr_err *err);
 /* Caller frees with dr_free; NULL when memory is short. The URL alphabet has - and _. */
 char *dr_token_base64(const void *data, size_t bytes, bool is_url, bool is_padded);
-/* Bytes nobody can guess. */
+/* Cryptographically random bytes. */
 DR_MUST enum dr_code dr_token_random(void *out, size_t bytes, struct dr_err *err);
 /* Wipe, then free; accepts NULL. */
 void dr_token_free_secret(char *text);
@@ -31,7 +31,7 @@ DR_MUST enum dr_code dr_token_payload(const struct dr_token_user *u, const char 
 /* Derives the key that signs tokens. */
 DR_MUST enum dr_code dr_token_signing_key(const char *master_secret, uint8_t out[DR_MAC_BYTES],
                                           struct dr_err *err);
-/* The text whose MAC proves a request. Caller frees. */
+/* The text that a request's MAC covers. Caller frees. */
 DR_MUST enum dr_code dr_hawk_normalize(const char *method, const char *url, int64_t ts,
                                        const char *nonce, char **out, struct dr_err *err);
 

@@ -1,14 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the loop of one run: fetch what is wanted, start what may start, take answers, delete the
- * records of what is gone.
- *
- *     users ──main walk──> queue of node 1 ──┐                      ┌─ gone ──DELETE──> users
- *           ──walk of 2──> queue of node 2 ──┼─ requests (bounded) ─┤
- *                          ...               ┘                      └─ failed ─UPDATE─> users
- *
- * A node that is slow or broken must hold up nobody: it has at most its share of requests, and when
- * its queue is long or it may not be asked, the main walk goes on without it and it gets a walk of
- * its own from that place, which goes on when its queue is short again. */
+/* The loop of one run: fetches rows, starts requests, handles responses and deletes records.
+ * README.md has a diagram. A slow or broken node must not delay the others. It gets only its share
+ * of the requests. When its queue is long or it is suspended, the main walk skips it, and it
+ * continues with its own walk once its queue is short again. */
 #include <assert.h>
 #include <string.h>
 
@@ -16,11 +10,11 @@
 #include "tokenserver/purge_private.h"
 
 enum {
-    QUEUE_SHARES = 4, /* of a node's requests at once: as long may its queue be */
-    FETCHES_MAX = 32, /* in a row, before answers and the wish to stop are looked at */
+    QUEUE_SHARES = 4, /* a node's queue limit, in multiples of its concurrency */
+    FETCHES_MAX = 32, /* in a row, before checking for responses and a stop */
     PASS_WAIT_MS_MIN = 50,
     PASS_WAIT_MS_MAX = 5000,
-    WAIT_MS_MAX = 100, /* how late a wish to stop may be noticed */
+    WAIT_MS_MAX = 100, /* the longest delay before a stop is noticed */
 };
 
 static bool is_limit_reached(const struct dr_tokenserver *t)
@@ -63,7 +57,7 @@ static void split_off_blocked(struct dr_tokenserver *t, dr_mono_ms now)
     for (size_t i = 0; i < t->node_count; i++) {
         struct dr_purge_node *n = t->node[i];
         bool is_long = dr_purge_node_waiting(n) >= queue_max(t);
-        /* A resting node with an empty queue may have no rows left, and is not waited for. */
+        /* A suspended node with an empty queue may have no rows left, and is not waited for. */
         bool is_stuck = n->is_dead || (n->fresh.count > 0 && dr_purge_node_is_blocked(n, now));
         if (!n->has_scan && (is_long || is_stuck)) {
             dr_purge_split_off(t, n);
@@ -155,7 +149,7 @@ static struct dr_purge_row *take_next(struct dr_tokenserver *t, struct dr_purge_
     return row;
 }
 
-/* Each node in its turn, so that none takes all the room. */
+/* Nodes take turns, so that none uses all request slots. */
 static enum dr_code start_ready(struct dr_tokenserver *t, struct dr_err *err)
 {
     dr_mono_ms now = dr_mono_now();
@@ -187,7 +181,7 @@ static dr_mono_ms earliest_retry(const struct dr_purge_list *l, dr_mono_ms other
     return at;
 }
 
-/* When the node may be asked next. Far away when only another's answer can change that. */
+/* When the node may be called next; far in the future if that depends on a pending response. */
 static dr_mono_ms next_start(const struct dr_tokenserver *t, const struct dr_purge_node *n,
                              dr_mono_ms now)
 {
@@ -237,7 +231,7 @@ static enum dr_code take_answers(struct dr_tokenserver *t, uint64_t wait_ms, str
         if (rc != DR_OK) {
             return rc;
         }
-        wait_ms = 0; /* then all that are there already */
+        wait_ms = 0; /* then take all others that have arrived */
     }
 }
 
@@ -253,8 +247,8 @@ static bool is_erase_due(const struct dr_tokenserver *t)
 
 /* ---- the end ---- */
 
-/* Is there a node that can be worked on without a long wait? Those that cannot are given up when
- * nothing else is left: a run does not wait for a node that rests for long. */
+/* True if some node can be used soon. Nodes with a long suspension are skipped once nothing else is
+ * left. */
 static bool has_pending_nodes(struct dr_tokenserver *t)
 {
     dr_mono_ms now = dr_mono_now();
@@ -268,7 +262,7 @@ static bool has_pending_nodes(struct dr_tokenserver *t)
             n->breaker.state == DR_BREAKER_OPEN ? n->breaker.open_until_ms - now : 0;
         if (rest_ms > (dr_mono_ms)t->breaker_rule.open_ms ||
             n->pause_until - now > (dr_mono_ms)t->tuning.pause_ms_max) {
-            dr_purge_give_up(t, n, "it is still resting from an earlier run");
+            dr_purge_give_up(t, n, "it is still suspended from an earlier run");
             continue;
         }
         has_pending = true;
@@ -358,7 +352,7 @@ enum dr_code dr_purge_work(struct dr_tokenserver *t, struct dr_err *err)
     } while (rc == DR_OK && begin_next_pass(t));
     t->result.is_limit_reached = is_limit_reached(t);
     if (rc != DR_OK && dr_code_retry(rc) == DR_RETRY_NEVER) {
-        struct dr_err own = {0}; /* the first failure is the one to tell */
+        struct dr_err own = {0}; /* report the first failure */
         if (dr_purge_erase_gone(t, &own) != DR_OK) {
             dr_log_err(t->log, DR_LOG_WARN, "records stay for the next run", &own);
         }
