@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Inside of the API: one request from its headers to its answer. A struct dr_call belongs to the
- * connection's thread; struct dr_api is shared and does not change after the start but for what is
- * atomic or has a lock. */
+/* The internals of the API. A struct dr_call belongs to its connection's thread. struct dr_api is
+ * shared; after the start, only its atomic and locked fields change. */
 #ifndef DR_API_API_PRIVATE_H
 #define DR_API_API_PRIVATE_H
 
@@ -34,7 +33,7 @@ void dr_tokens_destroy(struct dr_tokens *t); /* accepts NULL */
 /* Role and name of a token, DR_ROLE_NONE for none. Takes the same time whatever the token is. */
 enum dr_api_role dr_tokens_find(const struct dr_tokens *t, const char *token, char *name,
                                 size_t name_bytes);
-/* Is it this one? The same time whatever was given. */
+/* Compares two tokens in constant time. */
 bool dr_token_is(const char *expected, const char *given);
 const char *dr_role_name(enum dr_api_role role);
 
@@ -43,18 +42,18 @@ const char *dr_role_name(enum dr_api_role role);
 /* Open a listening socket at "ADDR:PORT"; *is_loopback_out and the port it got. */
 DR_MUST enum dr_code dr_listen_open(const char *where, bool must_be_loopback, int *fd_out,
                                     uint16_t *port_out, struct dr_err *err);
-/* DR_INPUT when `where`, the value of `option`, is no address; DR_REFUSED when it must be a
+/* DR_INPUT when `where`, the value of `option`, is not an address; DR_REFUSED when it must be a
  * loopback one and is not. */
 DR_MUST enum dr_code dr_listen_check(const char *option, const char *where, bool must_be_loopback,
                                      struct dr_err *err);
 
 /* --- the shared part -----------------------------------------------------------------------------
  */
-struct dr_ready { /* the last look at whether work is possible, kept for a moment */
+struct dr_ready { /* the cached result of the last readiness check */
     pthread_mutex_t mutex;
     dr_mono_ms at; /* 0: never looked */
     bool is_ready;
-    char why[DR_REASON_BYTES]; /* it is not */
+    char why[DR_REASON_BYTES]; /* why it is not ready */
 };
 
 struct dr_grpc; /* grpc_server.c */
@@ -62,20 +61,20 @@ struct dr_grpc; /* grpc_server.c */
 struct dr_api {
     const struct dr_serve *serve;
     struct dr_metrics *metrics;
-    struct dr_tokens *tokens; /* NULL: everybody who reaches us may do everything */
+    struct dr_tokens *tokens; /* NULL: no authentication */
     struct MHD_Daemon *daemon;
     uint16_t port;
     dr_wall_ms started_at;
-    atomic_uint plans;         /* surveys going on */
+    atomic_uint plans;         /* surveys in progress */
     atomic_size_t large_bytes; /* of the large bodies being received or worked on */
     struct dr_grpc *grpc;      /* NULL: none */
     struct dr_timeline *timeline;
     struct dr_step_maps *maps;
-    atomic_uint streams; /* of events, open now */
+    atomic_uint streams; /* open event streams */
     atomic_bool is_stopping;
     struct dr_ready ready;
     pthread_mutex_t scrape; /* gauges are set and printed by one request at a time */
-    struct {                /* of the rollbacks in the queue, what is counted already */
+    struct {                /* the queue's rollbacks that are already counted */
         uint64_t begun, failed;
         dr_wall_ms ended_at; /* those that ended until then are in the histogram */
     } counted;               /* under `scrape` */
@@ -89,11 +88,13 @@ struct dr_call {
     struct dr_api *api;
     struct MHD_Connection *connection;
     char method[16];
-    char path[API_PATH_BYTES]; /* as it came, cut: for the log */
+    char path[API_PATH_BYTES]; /* raw and truncated, for the log */
     const struct dr_route *route;
-    char *param;       /* decoded {id}; NULL when the route has none */
-    char *param2;      /* the second one */
-    bool is_catalog;   /* the path is one of the catalog's, whatever the method */
+    char *param;     /* decoded {id}; NULL when the route has none */
+    char *param2;    /* the second one */
+    bool is_catalog; /* the path is one of the catalog's, whatever the method */
+    /* About point ids above 2^63-1: a client that sends them as strings gets strings back. */
+    bool has_sent_string_ids, wants_numeric_ids;
     bool is_page_read; /* an open page asks all day, which must not fill the log */
     int64_t op_id;
     enum dr_api_role role;
@@ -101,7 +102,7 @@ struct dr_call {
     struct dr_str body;
     size_t discarded;
     size_t large_bytes; /* counted in the shared part */
-    bool is_crowded;    /* more large bodies than may be */
+    bool is_crowded;    /* the limit for all large bodies is exceeded */
     json_t *json;       /* the parsed body; NULL: none came */
     int64_t begin_us;
     dr_mono_ms body_until;
@@ -123,8 +124,8 @@ struct dr_route {
     enum dr_code (*run)(struct dr_call *c, struct dr_err *err);
     size_t body_bytes_max; /* 0: DR_API_BODY_BYTES_MAX */
     enum { BODY_NONE, BODY_MAY, BODY_MUST } body;
-    bool is_catalog; /* its answers come in the catalog's envelope; unknown parameters of the query
-                        are ignored, a slash at the end too */
+    bool is_catalog; /* uses Qdrant's envelope, and ignores unknown parameters and a trailing slash
+                      */
     bool is_peer;    /* for other peers only, by the peer token */
 };
 
@@ -154,7 +155,7 @@ unsigned dr_api_status_of(enum dr_code code, enum dr_place place);
 /* The answer to a failure: status, JSON with a code, the message and the field it names. */
 void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const char *message);
 void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err *err);
-/* Send what the call holds. */
+/* Sends the call's response. */
 enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *value);
 /* "job.applications[2]" of "job.applications[2]: must be a text"; "" when no field is named. */
 void dr_api_field_of(const char *message, char *buf, size_t buf_bytes);
@@ -164,13 +165,13 @@ DR_MUST enum dr_code dr_call_query_i64(const struct dr_call *c, const char *key,
                                        int64_t max, int64_t *out, struct dr_err *err);
 const char *dr_call_query(const struct dr_call *c, const char *key);
 const char *dr_call_header(const struct dr_call *c, const char *key);
-/* DR_DENIED unless the caller's role reaches `role`; `what` says for what. */
+/* DR_DENIED unless the caller has at least `role`. `what` names the action in the message. */
 DR_MUST enum dr_code dr_call_need(const struct dr_call *c, enum dr_api_role role, const char *what,
                                   struct dr_err *err);
 
 /* --- the catalog's routes: catalog_*.c -----------------------------------------------------------
  */
-/* The n-th one; NULL behind the last. */
+/* The n-th one; NULL after the last. */
 const struct dr_route *dr_rest_route_at(uint32_t n);
 /* {"status": {"error": text}, "time": seconds} with this HTTP status. */
 void dr_rest_fail(struct dr_call *c, unsigned status, const char *text);
@@ -178,8 +179,11 @@ void dr_rest_fail(struct dr_call *c, unsigned status, const char *text);
 void dr_rest_fail_early(struct dr_call *c, unsigned status, const char *code, const char *message);
 /* The envelope as text, its time to the microsecond (the key is taken out of `reply`); NULL when
  * memory is short. */
-char *dr_rest_text(json_t *reply);
-/* There is no catalog here: 404 in both forms, so that every client shows a text. */
+char *dr_rest_text(json_t *reply, bool has_numeric_ids);
+/* Writes the point ids above 2^63-1 in JSON text as strings or as numbers. True: one was a string.
+ */
+bool dr_rest_respell_ids(struct dr_str *text, bool as_strings);
+/* Answers 404 in both error formats, so that every client shows the message. */
 void dr_rest_fail_absent(struct dr_call *c);
 
 /* --- gRPC: grpc_*.c, or grpc_none.c in a build without it ----------------------------------------

@@ -79,6 +79,7 @@ static bool ask_verb(struct dr_call *c, const json_t *body, const struct dr_clus
 static bool ask_points(struct dr_call *c, const json_t *body, struct dr_cluster_reply *reply)
 {
     struct dr_cluster_caller who = {.who = c->who};
+    c->wants_numeric_ids = !c->has_sent_string_ids;
     return check_name(c, false) && take_points_query(c, &who) && take_timeout(c, &who.timeout_ms) &&
            ask_verb(c, body, &who, reply);
 }
@@ -180,29 +181,44 @@ static bool take_peer(struct dr_call *c, uint64_t *out)
     return false;
 }
 
+static bool take_force(struct dr_call *c, bool *out)
+{
+    static const struct dr_fault wrong = {DR_FAULT_FORMAT, "force: expected `true` or `false`"};
+    const char *force = dr_call_query(c, "force");
+    *out = force != NULL && strcmp(force, "true") == 0;
+    if (force == NULL || *out || strcmp(force, "false") == 0) {
+        return true;
+    }
+    dr_rest_fault(c, "query parameters", &wrong);
+    return false;
+}
+
 enum dr_code dr_rest_remove_peer(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_fault f = {DR_FAULT_FORMAT, "force: expected `true` or `false`"};
     struct dr_cluster_reply reply = {0};
     struct dr_cluster_caller who = {.who = c->who};
-    const char *force = dr_call_query(c, "force");
     uint64_t id = 0;
-    if (!take_peer(c, &id) || !take_timeout(c, &who.timeout_ms)) {
+    bool is_forced = false;
+    if (!take_peer(c, &id) || !take_timeout(c, &who.timeout_ms) || !take_force(c, &is_forced)) {
         return DR_OK;
     }
-    if (force != NULL && strcmp(force, "true") != 0 && strcmp(force, "false") != 0) {
-        dr_rest_fault(c, "query parameters", &f);
-        return DR_OK;
-    }
-    dr_cluster_remove_peer(c->api->serve->cluster, &who, id,
-                           force != NULL && strcmp(force, "true") == 0, &reply);
+    dr_cluster_remove_peer(c->api->serve->cluster, &who, id, is_forced, &reply);
     return dr_rest_answer(c, &reply, err);
 }
 
 enum dr_code dr_rest_recover(struct dr_call *c, struct dr_err *err)
 {
     struct dr_cluster_reply reply = {0};
-    dr_cluster_recover(c->api->serve->cluster, &reply);
+    const struct dr_cluster_caller who = {.who = c->who};
+    bool is_forced = false;
+    if (!take_force(c, &is_forced)) {
+        return DR_OK;
+    }
+    if (is_forced) {
+        dr_cluster_force_election(c->api->serve->cluster, &who, &reply);
+    } else {
+        dr_cluster_recover(c->api->serve->cluster, &reply);
+    }
     return dr_rest_answer(c, &reply, err);
 }
 

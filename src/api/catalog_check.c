@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks the form of a body: missing fields, other types, values that cannot
- * be. What needs the catalog's state is refused by the cluster. Unknown fields are ignored, as
- * clients expect. Pure. */
+/* Validates a body's fields, types and ranges. The cluster makes the checks that need the catalog.
+ * Unknown fields are ignored, as clients expect. Pure. */
 #include <stdio.h>
 #include <string.h>
 
@@ -44,7 +43,7 @@ static const char *kind_text(enum kind kind)
     case KEY:
         return "expected a string or an unsigned integer";
     }
-    return "has another type";
+    return "has the wrong type";
 }
 
 static bool is_unsigned(const json_t *j, uint64_t max)
@@ -223,8 +222,8 @@ bool dr_check_cluster_op(const json_t *body, struct dr_fault *f)
     if (chosen < 0) {
         f->kind = DR_FAULT_FORMAT;
         (void)snprintf(f->text, sizeof f->text,
-                       "none of the operations of a collection's cluster is named, as "
-                       "`move_shard`, `create_sharding_key` or `promote_to_custom_sharding`");
+                       "expected a cluster operation such as `move_shard`, `create_sharding_key` "
+                       "or `promote_to_custom_sharding`");
         return false;
     }
     const json_t *inner = json_object_get(body, operations[chosen].name);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What REST and gRPC share: how a failure looks on each, and what is wrong with a
- * body before anybody is asked. gRPC messages become the JSON of REST, so that both are checked by
- * the same rules and end in the same calls. Pure but for dr_api_cluster_op. */
+/* Error mapping and validation for REST and gRPC. gRPC messages are converted to the JSON of REST,
+ * so both use the same rules and calls. Pure, except for dr_api_cluster_op. */
 #ifndef DR_API_CATALOG_PRIVATE_H
 #define DR_API_CATALOG_PRIVATE_H
 
@@ -18,22 +17,21 @@ enum {
     DR_CATALOG_API_NAME_BYTES_MAX = 255,
 };
 
-/* What clients look at: they warn when it is far from their own. */
+/* Clients warn when this version is far from their own. */
 #define DR_CATALOG_API_TITLE "drover"
 #define DR_CATALOG_API_VERSION "1.19.0"
 
 unsigned dr_class_http(enum dr_cluster_class class);
 int dr_class_grpc(enum dr_cluster_class class); /* the number of the status */
 
-/* FORMAT: a field is missing or has another type; RANGE: it has the right type and a value that
- * cannot be. */
+/* FORMAT: a field is missing or has the wrong type. RANGE: its value is invalid. */
 enum dr_fault_kind { DR_FAULT_NONE, DR_FAULT_FORMAT, DR_FAULT_RANGE };
 struct dr_fault {
     enum dr_fault_kind kind;
     char text[DR_CATALOG_API_TEXT_BYTES]; /* "shard_number: value 0 invalid, must be 1 or larger" */
 };
 
-/* Each is true when nothing is wrong, else fills *f. A body NULL is an empty one. */
+/* Each returns true for a valid body, or fills *f. NULL counts as an empty body. */
 bool dr_check_create(const json_t *body, struct dr_fault *f);
 bool dr_check_update(const json_t *body, struct dr_fault *f);
 bool dr_check_create_key(const json_t *body, struct dr_fault *f);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the envelope of the catalog's answers: {"result", "status": "ok", "time"} and
- * {"status": {"error"}, "time"}, as clients of such catalogs read it. */
+/* Builds Qdrant's response envelopes: {"result", "status": "ok", "time"} and {"status": {"error"},
+ * "time"}. */
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,7 +15,7 @@ static double seconds_since(const struct dr_call *c)
 
 /* A double prints with all its 17 digits, which results need and a clock does not: the envelope's
  * time is written here, to the microsecond. Its key is the last one of every envelope. */
-char *dr_rest_text(json_t *reply)
+char *dr_rest_text(json_t *reply, bool has_numeric_ids)
 {
     struct dr_str s;
     const json_t *time = json_object_get(reply, "time");
@@ -38,6 +38,9 @@ char *dr_rest_text(json_t *reply)
     dr_str_addn(&s, text, bytes - 1);
     dr_str_addf(&s, ",\"time\":%s}", seconds);
     dr_free(text);
+    if (has_numeric_ids) {
+        (void)dr_rest_respell_ids(&s, false);
+    }
     return dr_str_take(&s);
 }
 
@@ -45,7 +48,7 @@ void dr_rest_fail(struct dr_call *c, unsigned status, const char *text)
 {
     json_decref(c->reply);
     c->reply = json_pack("{s:{s:s}, s:f}", "status", "error", text, "time", seconds_since(c));
-    if (c->reply == NULL) { /* a text that is no UTF-8, as a name in it may be */
+    if (c->reply == NULL) { /* the text may quote a name that is not UTF-8 */
         c->reply = json_pack("{s:{s:s}, s:f}", "status", "error", "the request is not valid UTF-8",
                              "time", seconds_since(c));
     }
@@ -58,7 +61,7 @@ void dr_rest_fail_absent(struct dr_call *c)
                                "without one, or was started with --no-catalog)";
     dr_rest_fail(c, MHD_HTTP_NOT_FOUND, text);
     if (c->reply != NULL) {
-        /* Ours as well: what is not there looks the same on every path. */
+        /* Adds drover's own error format, so that a 404 looks the same on every path. */
         (void)json_object_set_new(
             c->reply, "error",
             json_pack("{s:s, s:s}", "code", "NOT_FOUND", "message", text + strlen("Not found: ")));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The table of the catalog's routes. Fixed paths stand before those with parameters. A build
- * without the catalog has the same table: there every call says that it is missing. */
+/* The table of the catalog's routes. Fixed paths come before those with parameters. A build without
+ * the catalog has the same table: there every call says that it is missing. */
 #include "api/rest_private.h"
 #include "care/catalog.h"
 
@@ -21,6 +21,7 @@ static enum dr_code fail_absent(struct dr_call *c, struct dr_err *err)
 static const char *const no_query[] = {NULL};
 static const char *const timeout_query[] = {"timeout", NULL};
 static const char *const force_query[] = {"force", "timeout", NULL};
+static const char *const recover_query[] = {"force", NULL};
 static const char *const write_query[] = {"wait", "ordering", "timeout", NULL};
 static const char *const read_query[] = {"consistency", "timeout", NULL};
 
@@ -125,8 +126,8 @@ static const struct dr_rest_route routes[] = {
     ROUTE("GET", "/cluster", "getCluster", DR_ROLE_READ, no_query, BODY_NONE, info, NULL, NULL),
     ROUTE("DELETE", "/cluster/peer/{id}", "removePeer", DR_ROLE_ADMIN, force_query, BODY_MAY,
           remove_peer, NULL, NULL),
-    ROUTE("POST", "/cluster/recover", "recoverCluster", DR_ROLE_ADMIN, no_query, BODY_MAY, recover,
-          NULL, NULL),
+    ROUTE("POST", "/cluster/recover", "recoverCluster", DR_ROLE_ADMIN, recover_query, BODY_MAY,
+          recover, NULL, NULL),
     ROUTE("POST", "/cluster/leader/{id}", "transferLeader", DR_ROLE_ADMIN, no_query, BODY_MAY,
           transfer_leader, NULL, NULL),
     PEER("/internal/{name}", "askPeer"),

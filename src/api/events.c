@@ -23,12 +23,15 @@ struct stream {
     const char *unsent; /* the rest of `event` or of a heartbeat */
 };
 
-/* By items where the plan knows them and some are going; otherwise by steps. */
+/* As a scan has measured it; by items where some are going; otherwise by steps. */
 static json_t *eta_json(const struct dr_op *op, struct dr_speed speed, uint64_t done,
                         uint64_t total)
 {
     const bool counts_steps =
         op->is_atomic && (op->wish == DR_WISH_ROLLBACK || op->items_estimated == 0);
+    if (op->scan_left_ms > 0 && op->status == DR_O_RUNNING) {
+        return json_real((double)op->scan_left_ms / 1000);
+    }
     if (!counts_steps && speed.items_s > 0 && total > done) {
         return json_real((double)(total - done) / speed.items_s);
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the way between messages and JSON, driven by the messages' own descriptions. Pure. */
+/* Converts between protobuf messages and JSON, using the message descriptors. Pure. */
 #ifdef DROVER_GRPC
 #include "api/grpc_private.h"
 
@@ -32,7 +32,7 @@ static bool take_varint(struct scan *s, uint64_t *out)
     return false;
 }
 
-/* One field's value; *inner_out spans it when it is of bytes. */
+/* Reads one field's value. For a length-delimited field, *inner_out spans its bytes. */
 static bool take_value(struct scan *s, unsigned wire, struct scan *inner_out)
 {
     uint64_t n = 0;
@@ -51,7 +51,7 @@ static bool take_value(struct scan *s, unsigned wire, struct scan *inner_out)
             return false;
         }
         break;
-    default: /* a number from outside, no enum; groups are not served */
+    default: /* untrusted, so not an enum; groups are not supported */
         return false;
     }
     if (n > (uint64_t)(s->end - s->at)) {
@@ -139,7 +139,7 @@ static bool is_present(const ProtobufCMessage *m, const ProtobufCFieldDescriptor
     return has != 0 || strcmp(f->name, "shard_id") == 0;
 }
 
-/* Beyond what JSON holds as a whole number an id is written as digits, which mean the same. */
+/* An id that is too large for a JSON integer becomes a string of digits. */
 static json_t *u64_json(uint64_t n)
 {
     char text[24];
@@ -220,7 +220,7 @@ static json_t *value_json(const ProtobufCFieldDescriptor *f, const void *at)
     case PROTOBUF_C_TYPE_ENUM:
         return dr_shape_enum(f->descriptor, v.i32);
     case PROTOBUF_C_TYPE_BYTES:
-        return json_integer((json_int_t)v.bytes.len); /* only asked whether there are any */
+        return json_integer((json_int_t)v.bytes.len); /* only their presence matters */
     case PROTOBUF_C_TYPE_STRING:
         return json_string(v.text);
     case PROTOBUF_C_TYPE_MESSAGE:
@@ -405,7 +405,7 @@ static bool put_repeated(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f,
     if (items == NULL) {
         return false;
     }
-    /* In the message at once, so that what is half built is released with it. */
+    /* Attach it at once, so that a partial result is freed with the message. */
     memcpy(member_of(m, f->offset), &items, sizeof items);
     if (is_map(f)) {
         json_object_foreach((json_t *)(uintptr_t)j, key, value) /* NOLINT: it is only read */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the table of gRPC calls: for each the message in, the REST body it becomes, whom it asks,
- * and the message out. */
+/* The table of gRPC calls. Each row names the request, its REST body, the handler and the
+ * response. */
 #ifdef DROVER_GRPC
 #include "api/grpc_private.h"
 
@@ -48,7 +48,7 @@ static json_t *body_plain(const json_t *request)
     return copy_renamed(request, none);
 }
 
-static json_t *body_create(const json_t *request)
+static json_t *body_collection(const json_t *request)
 {
     static const struct rename renames[] = {{"vectors_config", "vectors"}, {NULL, NULL}};
     json_t *body = copy_renamed(request, renames);
@@ -71,7 +71,8 @@ static json_t *body_setup(const json_t *request)
     json_t *body = copy_renamed(request, renames);
     json_t *create = json_object_get(body, "create_sharding_key");
     if (json_array_size(json_object_get(create, "placement")) == 0) {
-        (void)json_object_del(create, "placement"); /* a list of none is none in a message */
+        (void)json_object_del(
+            create, "placement"); /* protobuf cannot tell an empty list from a missing one */
     }
     return body;
 }
@@ -148,7 +149,7 @@ static bool refuse(struct dr_fault *f, const char *text)
     return false;
 }
 
-/* The parts of a filter came as counts of bytes: whether there are any is all that is known. */
+/* Only the byte counts of a filter's parts are known, which show whether it is empty. */
 static bool is_unfiltered(const json_t *body, const char *key, struct dr_fault *f)
 {
     static const char *const parts[] = {"should", "must", "must_not", "min_should"};
@@ -169,7 +170,7 @@ static bool check_upsert(const json_t *body, struct dr_fault *f)
 
 static bool check_delete(const json_t *body, struct dr_fault *f)
 {
-    /* An empty filter selects everything: no filter at all is taken. */
+    /* All filters are refused, because even an empty one would select everything. */
     if (json_object_get(body, "filter") != NULL) {
         return refuse(f, "filter: filters are not supported; name points by their ids");
     }
@@ -203,6 +204,40 @@ static bool check_drop(const json_t *body, struct dr_fault *f)
         return refuse(f, "request: empty request");
     }
     return dr_check_drop_key(body, f);
+}
+
+/* --- promoting through Update, for clients that have only Qdrant's own calls --- */
+
+static const json_t *promotion_in(const json_t *body)
+{
+    return json_object_get(json_object_get(body, "metadata"), "drover.promote_to_custom_sharding");
+}
+
+static bool check_update(const json_t *body, struct dr_fault *f)
+{
+    const json_t *key = promotion_in(body);
+    if (key == NULL) {
+        return dr_check_update(body, f);
+    }
+    if (json_object_size(body) > 1 || json_object_size(json_object_get(body, "metadata")) > 1) {
+        return refuse(f, "metadata: a promotion cannot be combined with other changes");
+    }
+    return json_is_string(key) || json_is_integer(key) ||
+           refuse(f, "metadata: a promotion needs the default shard key as its value");
+}
+
+static void update_or_promote(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                              const char *collection, const json_t *body,
+                              struct dr_cluster_reply *reply)
+{
+    if (promotion_in(body) == NULL) {
+        dr_cluster_update_collection(c, who, collection, body, reply);
+        return;
+    }
+    json_t *op = json_pack("{s:{s:O}}", "promote_to_custom_sharding", "default_shard_key",
+                           promotion_in(body));
+    dr_api_cluster_op(c, who, collection, op, reply); /* refuses NULL */
+    json_decref(op);
 }
 
 /* --- answers --- */
@@ -252,10 +287,10 @@ static const struct dr_grpc_method methods[] = {
     {COLLECTIONS "List", DR_ROLE_READ, false, IN(list_collections_request),
      IN(list_collections_response), dr_cluster_list_collections, NULL, body_plain, shape_same},
     {COLLECTIONS "Create", DR_ROLE_ADMIN, true, IN(create_collection),
-     IN(collection_operation_response), dr_cluster_create_collection, dr_check_create, body_create,
-     shape_result},
+     IN(collection_operation_response), dr_cluster_create_collection, dr_check_create,
+     body_collection, shape_result},
     {COLLECTIONS "Update", DR_ROLE_ADMIN, false, IN(update_collection),
-     IN(collection_operation_response), dr_cluster_update_collection, dr_check_update, body_plain,
+     IN(collection_operation_response), update_or_promote, check_update, body_collection,
      shape_result},
     {COLLECTIONS "Delete", DR_ROLE_ADMIN, false, IN(delete_collection),
      IN(collection_operation_response), dr_cluster_delete_collection, NULL, body_plain,
@@ -352,7 +387,7 @@ static json_t *unpack(const struct dr_grpc_method *m, const uint8_t *data, size_
 {
     if (!dr_pb_is_bounded(m->request, data, bytes)) {
         fail(out, GRPC_STATUS_INVALID_ARGUMENT, "",
-             "Format error in body: no valid message, or one nested too deeply");
+             "Format error in body: the message is invalid or nested too deeply");
         return NULL;
     }
     ProtobufCMessage *message =
@@ -363,8 +398,8 @@ static json_t *unpack(const struct dr_grpc_method *m, const uint8_t *data, size_
     }
     if (request == NULL) {
         fail(out, GRPC_STATUS_INVALID_ARGUMENT, "",
-             "Format error in body: no valid message, a text that is not UTF-8, a number that is "
-             "not finite, or memory is short");
+             "Format error in body: invalid message, invalid UTF-8, a number that is not finite, "
+             "or out of memory");
     }
     return request;
 }
@@ -374,14 +409,14 @@ static void pack(const struct dr_grpc_method *m, json_t *shaped, int64_t begin_u
 {
     double seconds = (double)(dr_mono_us() - begin_us) / 1e6;
     if (shaped == NULL || json_object_set_new(shaped, "time", json_real(seconds)) != 0) {
-        fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "memory is short");
+        fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "out of memory");
         return;
     }
     ProtobufCMessage *message = dr_pb_from_json(m->answer, shaped);
     size_t bytes = message != NULL ? protobuf_c_message_get_packed_size(message) : 0;
     out->data = message != NULL ? dr_malloc(bytes + 1) : NULL;
     if (out->data == NULL) {
-        fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "memory is short");
+        fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "out of memory");
     } else {
         out->bytes = protobuf_c_message_pack(message, out->data);
     }
@@ -440,7 +475,7 @@ static void ask(struct dr_cluster *cluster, const struct dr_grpc_method *m,
     }
     json_t *body = m->body(request);
     if (body == NULL) {
-        fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "memory is short");
+        fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "out of memory");
     } else if (!take_timeout(request, deadline_ms, &who->timeout_ms, &f) ||
                !take_guarantees(request, who, &f) || (m->check != NULL && !m->check(body, &f))) {
         fail_fault(out, &f);

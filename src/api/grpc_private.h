@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Inside of gRPC: messages as JSON and back, the calls, and the server that carries them. */
+/* The internals of gRPC: conversion to and from JSON, the calls and the server. */
 #ifndef DR_API_GRPC_PRIVATE_H
 #define DR_API_GRPC_PRIVATE_H
 
@@ -9,8 +9,9 @@
 #include "api/catalog_private.h"
 
 enum {
-    DR_PB_DEPTH_MAX = 64,         /* messages inside each other; a payload's level takes two */
-    DR_PB_MESSAGES_MAX = 4 << 20, /* in one request; empty ones cost far more than they weigh */
+    DR_PB_DEPTH_MAX = 64, /* nesting depth; each level of a payload takes two */
+    DR_PB_MESSAGES_MAX =
+        4 << 20, /* per request; empty ones need far more memory than their encoding */
 };
 
 /* --- grpc_json.c ---------------------------------------------------------------------------------
@@ -19,15 +20,15 @@ ProtobufCAllocator *dr_pb_allocator(void);
 /* Would unpacking stay within the limits above? Unpacking itself recurses without one. */
 bool dr_pb_is_bounded(const ProtobufCMessageDescriptor *d, const uint8_t *data, size_t bytes);
 /* Field names become keys, maps objects; ids, keys, payloads and vectors look as in REST. NULL when
- * memory is short, a text is no UTF-8 or a number is not finite. */
+ * memory is short, a text is not UTF-8 or a number is not finite. */
 json_t *dr_pb_to_json(const ProtobufCMessage *m);
-/* The other way; what the message does not know is left out. Release with
+/* Converts JSON to a message. Unknown keys are left out. Release with
  * protobuf_c_message_free_unpacked and our allocator. NULL when memory is short. */
 ProtobufCMessage *dr_pb_from_json(const ProtobufCMessageDescriptor *d, const json_t *j);
 
 /* --- grpc_shapes.c -------------------------------------------------------------------------------
  */
-/* Messages that do not look like their fields. True: this is one of them, and *out its JSON. */
+/* Converts a message that has a special JSON form. False for all other messages. */
 bool dr_shape_to_json(const ProtobufCMessage *m, json_t **out);
 /* JSON that has to be brought into the message's form first: a new reference, `j` itself for all
  * others, NULL when memory is short. */
@@ -48,7 +49,7 @@ struct dr_grpc_method {
     bool (*check)(const json_t *body, struct dr_fault *f);
     /* The REST body of a request, a new reference; NULL: memory was short. */
     json_t *(*body)(const json_t *request);
-    /* The answer in the message's form out of the REST result; takes nothing. */
+    /* Converts the REST result to the form of the response. Borrows its arguments. */
     json_t *(*shape)(const json_t *result);
 };
 /* NULL: there is no such call. */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the gRPC server: a fixed number of slots, each of which takes one call after the other from
- * its headers to its status, and as many threads on one completion queue. grpc core does HTTP/2,
- * deadlines and the inflation of gzip. A slot whose client does not send its message in time is
- * cancelled. */
+/* The gRPC server has a fixed number of slots, each serving one call at a time, and as many threads
+ * on one completion queue. grpc core handles HTTP/2, deadlines and gzip. A call whose message does
+ * not arrive in time is cancelled. */
 #ifdef DROVER_GRPC
 #include "api/grpc_private.h"
 #include "base/clock.h"
@@ -36,7 +35,7 @@ enum stage { STAGE_IDLE, STAGE_ACCEPT, STAGE_READ, STAGE_ANSWER };
 
 struct slot {
     struct dr_grpc *server;
-    pthread_mutex_t mutex; /* of call, against the cancelling of late ones */
+    pthread_mutex_t mutex; /* protects `call` from concurrent cancellation */
     enum stage stage;
     grpc_call *call;
     grpc_call_details details;
@@ -63,7 +62,7 @@ struct dr_grpc {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
     bool is_stopping;
-    bool is_shut;    /* the server has told that it takes no more */
+    bool is_shut;    /* the server accepts no more calls */
     unsigned active; /* slots that wait for an event */
 };
 
@@ -115,7 +114,7 @@ static enum dr_api_role authenticate(struct slot *s)
     return role;
 }
 
-/* What can be said before the message: 0 to go on. */
+/* The checks that do not need the message. Returns 0 if they pass. */
 static int admit(struct slot *s, struct dr_grpc_outcome *out)
 {
     enum dr_api_role role = authenticate(s);
@@ -160,7 +159,7 @@ static void leave(struct slot *s)
     (void)pthread_mutex_unlock(&g->mutex);
 }
 
-/* Wait for the next call; no more when the server ends. */
+/* Waits for the next call, unless the server is shutting down. */
 static void accept_next(struct slot *s)
 {
     struct dr_grpc *g = s->server;
@@ -239,8 +238,8 @@ static void send_outcome(struct slot *s, struct dr_grpc_outcome *out)
     dr_free(out->data);
     out->data = NULL;
     if (rc != GRPC_CALL_OK) {
-        dr_log(s->server->api->serve->log, DR_LOG_ERROR, "gRPC does not take an answer", "rc=%d",
-               (int)rc);
+        dr_log(s->server->api->serve->log, DR_LOG_ERROR, "a gRPC response could not be sent",
+               "rc=%d", (int)rc);
         finish_call(s);
     }
 }
@@ -291,7 +290,7 @@ static void run_message(struct slot *s, struct dr_grpc_outcome *out)
     struct dr_api *api = s->server->api;
     if (grpc_byte_buffer_reader_init(&reader, s->message) == 0) {
         out->status = GRPC_STATUS_INTERNAL;
-        dr_copy_text(out->text, sizeof out->text, "the message cannot be inflated");
+        dr_copy_text(out->text, sizeof out->text, "the message cannot be decompressed");
         return;
     }
     grpc_slice body = grpc_byte_buffer_reader_readall(&reader);
@@ -300,7 +299,7 @@ static void run_message(struct slot *s, struct dr_grpc_outcome *out)
     if (atomic_fetch_add(&api->large_bytes, bytes) + bytes > DR_API_LARGE_BYTES_MAX) {
         out->status = GRPC_STATUS_RESOURCE_EXHAUSTED;
         dr_copy_text(out->text, sizeof out->text,
-                     "too many large requests at the same time; come again");
+                     "too many large requests at the same time; try again later");
     } else {
         dr_grpc_run(api->serve->cluster, s->method, s->who, deadline_ms(s),
                     GRPC_SLICE_START_PTR(body), bytes, out);
@@ -312,10 +311,10 @@ static void run_message(struct slot *s, struct dr_grpc_outcome *out)
 static void on_read(struct slot *s)
 {
     struct dr_grpc_outcome out = {0};
-    set_stage(s, STAGE_ANSWER); /* late or not, it is not cancelled any more */
+    set_stage(s, STAGE_ANSWER); /* from here on, the call is not cancelled */
     if (s->message == NULL) {
         out.status = GRPC_STATUS_INVALID_ARGUMENT;
-        dr_copy_text(out.text, sizeof out.text, "the call came without a whole message");
+        dr_copy_text(out.text, sizeof out.text, "the request message is incomplete");
     } else {
         run_message(s, &out);
     }
@@ -391,7 +390,8 @@ static grpc_server *make_server(void)
         {.type = GRPC_ARG_INTEGER, .key = "grpc.max_concurrent_streams"},
         {.type = GRPC_ARG_INTEGER, .key = "grpc.keepalive_time_ms"},
         {.type = GRPC_ARG_INTEGER, .key = "grpc.keepalive_timeout_ms"},
-        {.type = GRPC_ARG_INTEGER, .key = "grpc.so_reuseport"}, /* a second server is a mistake */
+        {.type = GRPC_ARG_INTEGER,
+         .key = "grpc.so_reuseport"}, /* a second server on this port must fail */
     };
     const int value[] = {DR_API_POINTS_BYTES_MAX,
                          DR_API_HEADER_BYTES_MAX,
@@ -418,8 +418,7 @@ static enum dr_code listen_at(struct dr_grpc *g, const char *where, struct dr_er
     int port = grpc_server_add_http2_port(g->server, where, credentials);
     grpc_server_credentials_release(credentials);
     if (port == 0) {
-        return dr_fail(err, DR_IO, "--grpc-listen %s: cannot listen; is something else there?",
-                       where);
+        return dr_fail(err, DR_IO, "--grpc-listen %s: cannot listen; is the port in use?", where);
     }
     g->port = (uint16_t)port;
     return DR_OK;
@@ -456,8 +455,9 @@ enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_e
     }
     while (rc == DR_OK && g->thread_count < SLOTS) {
         if (pthread_create(&g->thread[g->thread_count], NULL, work, g) != 0) {
-            rc = g->thread_count == 0 ? dr_fail(err, DR_NOMEM, "no thread for gRPC") : DR_OK;
-            break; /* fewer do as well */
+            rc = g->thread_count == 0 ? dr_fail(err, DR_NOMEM, "cannot start a thread for gRPC")
+                                      : DR_OK;
+            break; /* fewer threads still work */
         }
         g->thread_count++;
     }
@@ -479,7 +479,7 @@ static bool is_at_rest(const struct dr_grpc *g)
     return g->is_shut && g->active == 0;
 }
 
-/* Calls at hand may end; what takes too long is cancelled. */
+/* Lets running calls finish, and cancels those that take too long. */
 static void wait_for_rest(struct dr_grpc *g)
 {
     struct timespec until = dr_mono_deadline(GRACE_MS);
@@ -504,7 +504,7 @@ static void wait_for_rest(struct dr_grpc *g)
     (void)pthread_mutex_unlock(&g->mutex);
 }
 
-/* Without a thread nobody takes the events: this one does. */
+/* If no thread was started, drain the events here. */
 static void drain(struct dr_grpc *g)
 {
     grpc_completion_queue_shutdown(g->queue);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the messages whose JSON in REST does not look like their fields: ids, shard keys, selectors,
- * payload values, vectors. Pure. */
+/* Converts the messages that have a special JSON form in REST: ids, shard keys, selectors, payload
+ * values, vectors. Pure. */
 #ifdef DROVER_GRPC
 #include "api/grpc_private.h"
 #include "base/json_build.h"
@@ -29,7 +29,7 @@ static json_t *id_json(const Qdrant__PointId *id)
     return json_string(digits);
 }
 
-/* A number that JSON cannot hold becomes what no key is, so that it is refused and not mistaken for
+/* A number that JSON cannot hold becomes an invalid key, so that it is refused and not mistaken for
  * a keyword of the same digits. */
 static json_t *key_json(const Qdrant__ShardKey *k)
 {
@@ -116,7 +116,7 @@ static json_t *sparse_json(const float *values, size_t value_count, const uint32
     return json_pack("{s:o, s:o}", "indices", list, "values", floats_json(values, value_count));
 }
 
-/* `rows` vectors of the same length behind each other. */
+/* `rows` consecutive vectors of the same length. */
 static json_t *rows_json(const float *data, size_t count, uint32_t rows)
 {
     json_t *list = json_array();
@@ -221,7 +221,7 @@ static json_t *point_json(const Qdrant__PointStruct *p)
     return out;
 }
 
-/* The first member of every message is its base, so each cast is to where it points. */
+/* Every message starts with its base, so these casts are valid. */
 bool dr_shape_to_json(const ProtobufCMessage *m, json_t **out)
 {
     const ProtobufCMessageDescriptor *d = m->descriptor;
@@ -287,7 +287,7 @@ static json_t *shape_payload_value(json_t *j)
     return json_pack("{s:s}", "null_value", "NULL_VALUE");
 }
 
-/* Dense ones in both places, for clients of either age. */
+/* Dense vectors go into both fields, for old and new clients. */
 static json_t *shape_vector(json_t *j)
 {
     if (json_is_object(j)) {

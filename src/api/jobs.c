@@ -38,7 +38,7 @@ static enum dr_code read_key(const struct dr_call *c, const char **key_out, stru
     for (const char *at = key; *at != '\0'; at++) {
         if (*at < 0x21 || *at > 0x7e) {
             return dr_fail(err, DR_INPUT,
-                           "Idempotency-Key: must be printable ASCII without blanks");
+                           "Idempotency-Key: must be printable ASCII without spaces");
         }
     }
     size_t length = strlen(key);
@@ -61,7 +61,7 @@ static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struc
 {
     if (atomic_fetch_add(&c->api->plans, 1) >= DR_API_PLANS_MAX) {
         (void)atomic_fetch_sub(&c->api->plans, 1);
-        return dr_fail(err, DR_BUSY, "%d jobs are being planned at the moment; come again",
+        return dr_fail(err, DR_BUSY, "%d jobs are already being planned; try again later",
                        DR_API_PLANS_MAX);
     }
     enum dr_code rc =

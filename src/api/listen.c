@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the listening socket: numeric addresses only, so that no resolver decides who reaches us. */
+/* Opens the listening socket. Addresses must be numeric, so that DNS cannot change who has
+ * access. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -70,7 +71,7 @@ static bool parse_where(const char *where, struct address *a)
 static enum dr_code fail_listen(const char *where, const char *what, int number, struct dr_err *err)
 {
     return dr_fail(err, DR_IO, "--listen %s: %s: %s%s", where, what, strerror(number),
-                   number == EADDRINUSE ? "; another program answers there" : "");
+                   number == EADDRINUSE ? "; another program is listening there" : "");
 }
 
 static enum dr_code take_where(const char *option, const char *where, bool must_be_loopback,
@@ -78,8 +79,8 @@ static enum dr_code take_where(const char *option, const char *where, bool must_
 {
     if (!parse_where(where, a)) {
         return dr_fail(err, DR_INPUT,
-                       "%s %.80s: must be ADDR:PORT with a numeric address, as "
-                       "127.0.0.1:8350 or [::1]:8350",
+                       "%s %.80s: must be ADDR:PORT with a numeric address, such as 127.0.0.1:8350 "
+                       "or [::1]:8350",
                        option, where);
     }
     if (must_be_loopback && !a->is_loopback) {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what a monitoring system sees: alive, ready, and the numbers. What lasts (operations, steps,
- * items) is read from the queue when it is asked for; what happens here is counted as it happens.
- */
+/* Liveness, readiness and metrics. Stored numbers (operations, steps, items) are read from the
+ * queue at each scrape. This process's events are counted as they happen. */
 #include <stdio.h>
 #include <string.h>
 
@@ -14,7 +13,7 @@
 
 enum { READY_MS = 500, RUNS_SEEN = 256 };
 
-static const uint64_t disk_free_min = UINT64_C(16) << 20; /* below it the pool does not work */
+static const uint64_t disk_free_min = UINT64_C(16) << 20; /* the pool needs this much free space */
 
 static const struct dr_metric_family api_requests = {
     .name = "drover_api_requests_total",
@@ -25,7 +24,7 @@ static const struct dr_metric_family api_requests = {
 };
 static const struct dr_metric_family api_seconds = {
     .name = "drover_api_request_seconds",
-    .help = "From the headers of a request to the end of its answer.",
+    .help = "Time from a request's headers to the end of its response.",
     .type = DR_METRIC_HISTOGRAM,
     .label_count = 1,
     .label = {"route"},
@@ -60,7 +59,7 @@ static const struct dr_metric_family quarantine = {
 };
 static const struct dr_metric_family waiting = {
     .name = "drover_operations_waiting",
-    .help = "Operations that do not move at the moment, by reason.",
+    .help = "Operations that are waiting, by reason.",
     .type = DR_METRIC_GAUGE,
     .label_count = 1,
     .label = {"reason"},
@@ -92,7 +91,7 @@ static const struct dr_metric_family started = {
 
 static const struct dr_metric_family rollbacks = {
     .name = "drover_rollbacks_total",
-    .help = "Rollbacks begun, whole and in part, by persons and by failures.",
+    .help = "Rollbacks started: full or partial, manual or automatic.",
     .type = DR_METRIC_COUNTER,
 };
 static const struct dr_metric_family rollback_failures = {
@@ -102,7 +101,7 @@ static const struct dr_metric_family rollback_failures = {
 };
 static const struct dr_metric_family rollback_seconds = {
     .name = "drover_rollback_seconds",
-    .help = "Time that the undoing of an ended rollback took, added up over its steps.",
+    .help = "Duration of finished rollbacks, summed over their steps.",
     .type = DR_METRIC_HISTOGRAM,
     .bucket_count = 8,
     .bucket = {0.01, 0.1, 1, 10, 60, 600, 3600, 36000},
@@ -114,21 +113,21 @@ static const struct dr_metric_family queue_depth = {
 };
 static const struct dr_metric_family stuck = {
     .name = "drover_stuck_operations",
-    .help = "Operations that should move and have not for too long.",
+    .help = "Operations that have made no progress for too long.",
     .type = DR_METRIC_GAUGE,
 };
 static const struct dr_metric_family failed = {
     .name = "drover_failed_last_hour",
-    .help = "Operations of which a step went to quarantine within the last hour.",
+    .help = "Operations with a step that was quarantined in the last hour.",
     .type = DR_METRIC_GAUGE,
 };
 static const struct dr_metric_family dead = {
     .name = "drover_workers_dead",
-    .help = "Processes that worked on the queue and went silent without saying so.",
+    .help = "Worker processes that stopped responding without shutting down.",
     .type = DR_METRIC_GAUGE,
 };
 
-/* Methods come from anybody; only those we know become labels. */
+/* Clients can send any method, so only known ones become labels. */
 static const char *known_method(const char *method)
 {
     static const char *const known[] = {"GET", "POST", "DELETE", "PUT", "PATCH", "HEAD", "OPTIONS"};
@@ -174,7 +173,7 @@ static void look(struct dr_api *api)
     const atomic_bool *ask_stop = api->serve->ask_stop;
     r->why[0] = '\0';
     if (ask_stop != NULL && atomic_load(ask_stop)) {
-        dr_copy_text(r->why, sizeof r->why, "drover is ending");
+        dr_copy_text(r->why, sizeof r->why, "drover is shutting down");
         return;
     }
     int64_t begin = dr_mono_us();
@@ -198,7 +197,7 @@ static void look(struct dr_api *api)
 #endif
 }
 
-/* Looked at most twice a second, however many ask: it costs a commit, and anybody may ask. */
+/* Checks at most twice a second, because a check costs a commit and needs no token. */
 static bool is_ready(struct dr_api *api, char *why, size_t why_bytes)
 {
     struct dr_ready *r = &api->ready;
@@ -236,7 +235,7 @@ struct sums {
     uint64_t estimated, done, undone, conflicts;
 };
 
-/* Reasons are sentences; labels must be few. */
+/* Maps free-text reasons to a small set of labels. */
 static enum waits classify_wait(const char *reason)
 {
     if (strncmp(reason, "quiet hours", strlen("quiet hours")) == 0) {
@@ -352,9 +351,15 @@ static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
     const struct dr_config *config = api->serve->config;
     enum dr_code rc = dr_health_rules_of(config == NULL ? NULL : config->json, &rules, err);
     rules.asks_nodes = false;
-    rc = rc == DR_OK ? dr_health_look(q, NULL, &rules, &r, err) : rc;
-    rc = rc == DR_OK ? dr_queue_numbers(q, r.at, 0, &all, err) : rc;
-    rc = rc == DR_OK ? see_rollbacks(api, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_health_look(q, NULL, &rules, &r, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_numbers(q, r.at, 0, &all, err);
+    }
+    if (rc == DR_OK) {
+        rc = see_rollbacks(api, err);
+    }
     if (rc == DR_OK) {
         count_up(api->metrics, &rollbacks, all.rollbacks, &api->counted.begun);
         count_up(api->metrics, &rollback_failures, all.rollbacks_failed, &api->counted.failed);
@@ -380,7 +385,9 @@ enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
     c->place = DR_AT_DATA;
     (void)pthread_mutex_lock(&api->scrape);
     enum dr_code rc = dr_each_op(api->serve->queue, add_op, s, err);
-    rc = rc == DR_OK ? set_health(api, err) : rc;
+    if (rc == DR_OK) {
+        rc = set_health(api, err);
+    }
     if (rc == DR_OK) {
         set_gauges(api->metrics, s);
         set_gauge(api->metrics, &is_ready_now, NULL, is ? 1 : 0);

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The larger things to read about one operation: its plan, its map and its certificate. Runs in the
- * connection's thread. */
+/* Serves an operation's plan, map and certificate. Runs in the connection's thread. */
 #include <string.h>
 
 #include "api/api_private.h"

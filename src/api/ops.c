@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the requests about stored operations: looking and steering. Steering sets a wish, which the
- * pool beside us obeys; the answer says how far that has come. */
+/* The routes that read and steer operations. Steering stores a wish, which the pool carries out
+ * later; the response shows the current state. */
 #include <string.h>
 
 #include "api/api_private.h"
@@ -194,7 +194,7 @@ enum dr_code dr_api_pause(struct dr_call *c, struct dr_err *err)
     return wish_of_body(c, DR_WISH_PAUSE, err);
 }
 
-/* Resuming a plan that nobody approved approves it: that takes the role that submitting takes. */
+/* Resuming an unapproved plan approves it, so it needs the same role as submitting it. */
 enum dr_code dr_api_resume(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
@@ -231,14 +231,16 @@ static enum dr_code rollback_to(struct dr_call *c, int64_t step_id, const char *
     int64_t begin = dr_mono_us();
     enum dr_code rc = dr_queue_rollback_to(queue_of(c), c->op_id, step_id, c->who, reason, err);
     dr_api_count_commit(c->api, begin);
-    rc = rc == DR_OK ? answer_op(c, err) : rc;
+    if (rc == DR_OK) {
+        rc = answer_op(c, err);
+    }
     if (rc == DR_OK) {
         c->status = MHD_HTTP_ACCEPTED;
     }
     return rc;
 }
 
-/* All of it, or with "to_step" what comes behind that step. */
+/* Rolls back everything, or the steps after "to_step". */
 enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr r;
@@ -266,7 +268,7 @@ enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
     return rc == DR_OK ? answer_op(c, err) : rc;
 }
 
-/* Speed is for operators; the number of items that may go is a guard, and guards are for admins. */
+/* Operators may change the speed. max_items is a guard, so it needs an admin. */
 enum dr_code dr_api_tune(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;

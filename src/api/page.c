@@ -97,7 +97,7 @@ const char *dr_page_refusal(const struct dr_call *c)
         return NULL;
     }
     if (!is_marked || (site != NULL && strcmp(site, "same-origin") != 0)) {
-        return "requests of other web pages are not served";
+        return "requests from other web pages are not served";
     }
     if (c->api->tokens == NULL && (host == NULL || !is_loopback_host(host))) {
         return "without --tokens the page works only at localhost, 127.0.0.1 or [::1]";

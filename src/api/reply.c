@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the answers: which status a failure has, how errors look, and the sending. */
+/* Maps failures to HTTP statuses, formats errors and sends responses. */
 #include <stdio.h>
 #include <string.h>
 
@@ -137,7 +137,7 @@ void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const ch
         dr_api_field_of(message, field, sizeof field);
     }
     json_t *error = json_pack("{s:s, s:s}", "code", code, "message", message);
-    if (error == NULL) { /* a message that is no UTF-8, as a name in it may be */
+    if (error == NULL) { /* the message may quote a name that is not UTF-8 */
         error = json_pack("{s:s, s:s}", "code", code, "message", "the request is not valid UTF-8");
     }
     if (error != NULL && field[0] != '\0') {
@@ -166,7 +166,7 @@ static void free_body(void *text)
 
 /* Not const only because the library's parameter is not; nobody writes to it. */
 static char no_memory[] =
-    "{\"error\":{\"code\":\"NOMEM\",\"message\":\"memory is short; come again\"}}\n";
+    "{\"error\":{\"code\":\"NOMEM\",\"message\":\"out of memory; try again later\"}}\n";
 
 /* The body as text; NULL when memory is short. */
 static char *body_text(struct dr_call *c)
@@ -176,7 +176,8 @@ static char *body_text(struct dr_call *c)
     }
     char *text = NULL;
     if (c->reply != NULL) {
-        text = c->is_catalog ? dr_rest_text(c->reply) : dr_json_text(c->reply);
+        text =
+            c->is_catalog ? dr_rest_text(c->reply, c->wants_numeric_ids) : dr_json_text(c->reply);
     }
     char *line = text != NULL ? dr_asprintf("%s\n", text) : NULL;
     dr_free(text);
@@ -207,9 +208,9 @@ enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *
     struct MHD_Response *r = c->stream != NULL ? c->stream : make_response(c);
     c->is_answered = true;
     if (r == NULL) {
-        return MHD_NO; /* not even the response's head: the connection is closed */
+        return MHD_NO; /* no response can be built, so close the connection */
     }
-    /* A header that does not fit into memory is missing, which no caller's safety hangs on. */
+    /* Out of memory, a header is left out. */
     (void)MHD_add_response_header(r, MHD_HTTP_HEADER_CONTENT_TYPE,
                                   c->content_type != NULL ? c->content_type : "application/json");
     if (c->policy != NULL) {

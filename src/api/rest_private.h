@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Inside of the catalog's REST routes: the envelope and the handlers. */
+/* The internals of the catalog's REST routes: the envelope and the handlers. */
 #ifndef DR_API_REST_PRIVATE_H
 #define DR_API_REST_PRIVATE_H
 

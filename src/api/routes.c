@@ -145,7 +145,7 @@ struct piece {
     size_t bytes;
 };
 
-/* Does `path` fit? Where the pattern says {id}, piece[] is what stands there. */
+/* Matches `path` against the pattern. piece[] receives the parameters. */
 static bool fits(const char *pattern, const char *path, size_t path_bytes, struct piece *piece)
 {
     const char *end = path + path_bytes;
@@ -187,7 +187,7 @@ static bool take_params(struct dr_call *c, const struct dr_route *route, const s
     return !is_op || (dr_parse_i64(c->param, &c->op_id) && c->op_id > 0);
 }
 
-/* The catalog's clients may write a slash behind a path; ours never could. */
+/* A trailing slash is accepted only on the catalog's routes. */
 static size_t length_for(const struct dr_route *route, const char *path)
 {
     size_t bytes = strlen(path);
@@ -211,7 +211,7 @@ const struct dr_route *dr_route_find(struct dr_call *c, const char *path, char *
                              route->info.method);
         used += wrote > 0 ? (size_t)wrote : 0;
         used = used < allow_bytes ? used : allow_bytes - 1;
-        /* The first one that fits: fixed paths stand before those with parameters. */
+        /* The first match wins, so fixed paths come before those with parameters. */
         if (found != NULL || strcmp(route->info.method, c->method) != 0) {
             continue;
         }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the daemon: HTTP beside the pool, and their common end. */
+/* Runs the daemon: starts the HTTP server and the worker pool, and stops both. */
 #include <stdio.h>
 #include <string.h>
 
@@ -33,11 +33,11 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
                                                      s->config == NULL ? NULL : s->config->json,
                                                  .recovers = true};
     if (dr_mirror_start(&mirrored, &mirror, err) != DR_OK) {
-        dr_log_err(s->log, DR_LOG_WARN, "nobody keeps status records", err);
+        dr_log_err(s->log, DR_LOG_WARN, "status records will not be written", err);
         dr_err_clear(err);
     }
     if (dr_scheduler_start(&schedule, &scheduler, err) != DR_OK) {
-        dr_log_err(s->log, DR_LOG_WARN, "nobody looks after health, alerts and cleanup", err);
+        dr_log_err(s->log, DR_LOG_WARN, "health checks, alerts and cleanup will not run", err);
         dr_err_clear(err);
     }
     *s->place = DR_AT_DATA;
@@ -46,7 +46,7 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
     dr_scheduler_stop(scheduler);
     dr_mirror_stop(mirror); /* by now the final states are in the queue */
     dr_notifier_stop(notifier);
-    if (rc == DR_STOPPED) { /* that is how a daemon ends well */
+    if (rc == DR_STOPPED) { /* a normal shutdown */
         dr_err_clear(err);
         return DR_OK;
     }

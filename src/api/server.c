@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the way of a request: headers, who it is, limits, body, handler, answer, log line. All
- * checks that need no body are made before it is read. */
+/* Processes a request: headers, authentication, limits, body, handler, answer, log line. All checks
+ * that need no body are made before it is read. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -68,7 +68,7 @@ static enum MHD_Result add_length(void *arg, enum MHD_ValueKind kind, const char
 
 struct query_check {
     const struct dr_route *route;
-    char unknown[API_FIELD_BYTES]; /* the first one nobody knows */
+    char unknown[API_FIELD_BYTES]; /* the first unknown one */
 };
 
 static enum MHD_Result check_parameter(void *arg, enum MHD_ValueKind kind, const char *key,
@@ -99,7 +99,7 @@ static const char *given_token(const struct dr_call *c)
     return is_bearer ? header + sizeof scheme - 1 : NULL;
 }
 
-/* Another peer? Without any tokens everybody who reaches us is one. */
+/* Checks the peer token. Without any tokens, every caller passes. */
 static bool is_peer(struct dr_call *c)
 {
     const char *expected = c->api->serve->peer_token;
@@ -152,7 +152,7 @@ static void fail_large(struct dr_call *c)
     dr_call_fail(c, MHD_HTTP_CONTENT_TOO_LARGE, "TOO_LARGE", message);
 }
 
-/* True when the body may come; else the call is failed. */
+/* True if the body is acceptable. Otherwise fails the call. */
 static bool check_body_headers(struct dr_call *c)
 {
     uint64_t bytes = 0;
@@ -189,7 +189,7 @@ static bool check_query(struct dr_call *c)
     char message[API_TEXT_BYTES];
     struct query_check q = {.route = c->route};
     if (c->route->is_catalog) {
-        return true; /* as everywhere where these calls are served, others are ignored */
+        return true; /* Qdrant ignores unknown parameters */
     }
     (void)MHD_get_connection_values(c->connection, MHD_GET_ARGUMENT_KIND, check_parameter, &q);
     if (q.unknown[0] == '\0') {
@@ -200,7 +200,7 @@ static bool check_query(struct dr_call *c)
     return false;
 }
 
-/* Everything that can be said before the body: true to go on, else the answer is queued. */
+/* The checks that do not need the body. False if an error response has been queued. */
 static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out)
 {
     char allow[ALLOW_BYTES];
@@ -235,7 +235,7 @@ static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out
         c->is_catalog = true;
     } else if (c->route == NULL && allow[0] != '\0') {
         dr_call_fail(c, MHD_HTTP_METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED",
-                     "the path is there, but not for this method");
+                     "this path does not support this method");
         header = MHD_HTTP_HEADER_ALLOW;
         value = allow;
     } else if (c->route == NULL) {
@@ -291,12 +291,17 @@ static enum MHD_Result take_body(struct dr_call *c, const char *data, size_t *by
 
 static enum dr_code parse_body(struct dr_call *c, struct dr_err *err)
 {
+    const char *path = c->route->info.path;
+    if (c->route->is_catalog && (strstr(path, "{collection}/points") != NULL ||
+                                 strstr(path, "{collection}/route") != NULL)) {
+        c->has_sent_string_ids = dr_rest_respell_ids(&c->body, true);
+    }
     if (c->body.is_short) {
         return dr_fail_nomem(err);
     }
     if (c->body.len == 0) {
         return c->route->body == BODY_MUST
-                   ? dr_fail(err, DR_INPUT, "body: is empty, a JSON object is needed")
+                   ? dr_fail(err, DR_INPUT, "body: is empty; expected a JSON object")
                    : DR_OK;
     }
     enum dr_code rc = dr_json_parse_saved("body", dr_str_text(&c->body), c->body.len,
@@ -314,7 +319,7 @@ static enum MHD_Result answer(struct dr_call *c)
     struct dr_err err = {0};
     if (c->is_crowded) {
         dr_call_fail(c, MHD_HTTP_SERVICE_UNAVAILABLE, "BUSY",
-                     "too many large requests at the same time; come again");
+                     "too many large requests at the same time; try again later");
         return dr_call_send(c, NULL, NULL);
     }
     if (c->discarded > 0) {

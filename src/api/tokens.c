@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns who may do what: the tokens file, read once at the start.
- *
- * Lines "ROLE:TOKEN" or "ROLE:NAME:TOKEN", empty ones and those that begin with # are skipped; or
- * JSON, [{"role": "operate", "name": "console", "token": "..."}]. A name is what the audit shows.
- */
+/* Reads the tokens file at start-up, and checks tokens. The file has lines "ROLE:TOKEN" or
+ * "ROLE:NAME:TOKEN"; empty lines and lines that start with # are skipped. It may also be JSON:
+ * [{"role": "operate", "name": "console", "token": "..."}]. The audit shows the name. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,7 +11,7 @@
 
 enum {
     TOKENS_MAX = 256,
-    TOKEN_BYTES = 128, /* with room for the end: at most 127 characters */
+    TOKEN_BYTES = 128, /* 127 characters and the NUL */
     TOKEN_BYTES_MIN = 16,
     NAME_BYTES = 64,
     FILE_BYTES_MAX = 256 * 1024,
@@ -57,8 +55,8 @@ static enum dr_api_role parse_role(const char *text)
     return DR_ROLE_NONE;
 }
 
-/* What a bearer token may consist of (RFC 6750); the colon is not in it, which the lines rely on.
- */
+/* The characters of a bearer token (RFC 6750). The file format relies on the colon not being
+ * one. */
 static bool is_token_text(const char *text)
 {
     static const char known[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -85,7 +83,7 @@ static enum dr_code add_token(struct dr_tokens *t, const char *where, const char
     }
     one->role = parse_role(role);
     if (one->role == DR_ROLE_NONE) {
-        return dr_fail(err, DR_INPUT, "%s: the role is read, operate or admin", where);
+        return dr_fail(err, DR_INPUT, "%s: the role must be read, operate or admin", where);
     }
     if (!is_token_text(text)) {
         return dr_fail(err, DR_INPUT,
@@ -104,8 +102,8 @@ static enum dr_code add_token(struct dr_tokens *t, const char *where, const char
     for (uint32_t i = 0; i < t->count; i++) {
         if (memcmp(t->token[i].text, one->text, TOKEN_BYTES) == 0 ||
             strcmp(t->token[i].name, one->name) == 0) {
-            return dr_fail(err, DR_INPUT, "%s: this token or its name \"%s\" is there already",
-                           where, name);
+            return dr_fail(err, DR_INPUT, "%s: this token or its name \"%s\" appears twice", where,
+                           name);
         }
     }
     t->count++;
@@ -118,7 +116,7 @@ static enum dr_code add_line(struct dr_tokens *t, const char *where, unsigned nu
     char made[NAME_BYTES];
     char *first = strchr(line, ':');
     if (first == NULL) {
-        return dr_fail(err, DR_INPUT, "%s: a line is ROLE:TOKEN or ROLE:NAME:TOKEN", where);
+        return dr_fail(err, DR_INPUT, "%s: expected ROLE:TOKEN or ROLE:NAME:TOKEN", where);
     }
     *first++ = '\0';
     char *second = strchr(first, ':');
@@ -260,7 +258,7 @@ enum dr_api_role dr_tokens_find(const struct dr_tokens *t, const char *token, ch
         return DR_ROLE_NONE;
     }
     memcpy(padded, token, length);
-    for (uint32_t i = 0; i < t->count; i++) { /* all of them, also behind a hit */
+    for (uint32_t i = 0; i < t->count; i++) { /* no early exit, to keep the time constant */
         bool is_same = differ(padded, t->token[i].text) == 0;
         role = is_same ? t->token[i].role : role;
         at = is_same ? i : at;

@@ -192,7 +192,7 @@ void dr_ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code)
     dr_copy_text(r->answer.leader_address, sizeof r->answer.leader_address,
                  address == NULL ? "" : address);
     if (code == DR_OK && r->ask == ASK_PROPOSE && r->index > n->status.applied_index) {
-        n->status.applied_index = r->index; /* who got this answer may ask for the status next */
+        n->status.applied_index = r->index; /* the caller may ask for the status next */
     }
     (void)pthread_cond_signal(&r->is_over);
     r->holders--;

@@ -45,6 +45,10 @@ static void on_tick(struct raft_io *io)
         c->receive(io, &c->handover);
     }
     c->tick(io);
+    struct raft_message vote;
+    while (!n->is_closing && dr_rejoin_next_vote(n, &vote)) {
+        c->receive(io, &vote);
+    }
 }
 
 static int start_io(struct raft_io *io, unsigned tick_ms, raft_io_tick_cb tick,

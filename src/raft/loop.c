@@ -130,6 +130,7 @@ void dr_loop_publish(struct dr_node *n)
     if (n->raft.state != RAFT_UNAVAILABLE) {
         raft_leader(&n->raft, &leader, &address);
     }
+    bool is_abstaining = dr_rejoin_is_abstaining(n);
     (void)pthread_mutex_lock(&n->lock);
     struct dr_node_status *s = &n->status;
     enum dr_node_state state = s->state == DR_NODE_FAILED ? DR_NODE_FAILED : find_state(n);
@@ -137,6 +138,7 @@ void dr_loop_publish(struct dr_node *n)
     bool is_news =
         s->state != state || s->leader_id != leader || s->applied_index != n->raft.last_applied;
     s->state = state;
+    s->is_abstaining = is_abstaining;
     s->term = n->raft.current_term;
     s->commit_index = n->raft.commit_index;
     s->last_index = raft_last_index(&n->raft);
@@ -497,8 +499,10 @@ void *dr_loop_main(void *arg)
     sigset_t all; /* signals are the program's main thread's; a broken pipe is a code here */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, NULL);
-    dr_rejoin_prepare(n);
-    enum dr_code rc = bring_up(n, &err);
+    enum dr_code rc = dr_rejoin_prepare(n, &err);
+    if (rc == DR_OK) {
+        rc = bring_up(n, &err);
+    }
     if (rc == DR_OK) {
         dr_loop_publish(n);
     }

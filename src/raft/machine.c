@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the way from libraft's state machine calls to struct dr_fsm: headers off, index known,
- * failures final. On the node's thread, but for write_snapshot. */
+/* Passes libraft's state machine calls on to struct dr_fsm; a failure stops the node. Runs on the
+ * node's thread, except for write_snapshot. */
 #include <assert.h>
 #include <string.h>
 

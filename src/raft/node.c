@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns a peer's life as its user sees it: folder, lock and identity, start and stop, status. */
+/* A node's folder, lock and identity; its start, stop and status. */
 #include <arpa/inet.h>
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -50,6 +51,13 @@ static bool is_empty_folder(const char *path)
         (void)closedir(d);
     }
     return is_empty;
+}
+
+bool dr_node_has_log(const char *dir)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/raft", dir);
+    return !is_empty_folder(path);
 }
 
 static enum dr_code write_peer(const char *path, uint64_t id, const char *address,
@@ -100,7 +108,7 @@ enum dr_code dr_node_note_address(struct dr_node *n, struct dr_err *err)
     return rc;
 }
 
-/* Who this folder is, written before the first log entry. */
+/* Checks the folder's peer id, or writes it before the first log entry. */
 static enum dr_code settle_identity(struct dr_node *n, struct dr_err *err)
 {
     char *path = dr_asprintf("%s/peer.json", n->dir);
@@ -219,10 +227,11 @@ static struct dr_node *alloc_node(const struct dr_node_config *config)
     n->nonce = dr_random();
     n->dir = dr_strdup(config->dir);
     n->raft_dir = dr_asprintf("%s/raft", config->dir);
+    n->abstain_path = dr_asprintf("%s/abstaining", config->dir);
     n->address = dr_strdup(config->listen == NULL ? "embedded" : config->listen);
     n->bind = config->bind == NULL ? NULL : dr_strdup(config->bind);
     n->secret = config->secret == NULL ? NULL : dr_strdup(config->secret);
-    if (n->dir == NULL || n->raft_dir == NULL || n->address == NULL ||
+    if (n->dir == NULL || n->raft_dir == NULL || n->abstain_path == NULL || n->address == NULL ||
         (config->bind != NULL && n->bind == NULL) ||
         (config->secret != NULL && n->secret == NULL)) {
         dr_node_destroy(n);
@@ -273,6 +282,7 @@ void dr_node_destroy(struct dr_node *n)
     (void)pthread_mutex_destroy(&n->lock);
     dr_free(n->dir);
     dr_free(n->raft_dir);
+    dr_free(n->abstain_path);
     dr_free(n->address);
     dr_free(n->bind);
     if (n->secret != NULL) {

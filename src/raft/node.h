@@ -105,8 +105,9 @@ struct dr_node_status {
     uint64_t term, commit_index, last_index, applied_index, snapshot_index;
     uint64_t leader_id; /* 0: none known */
     char leader_address[DR_NODE_ADDRESS_BYTES_MAX];
-    uint32_t waiting; /* proposals in flight here */
-    bool is_voter;    /* this peer, in the newest configuration it knows */
+    uint32_t waiting;   /* proposals in flight here */
+    bool is_voter;      /* this peer, in the newest configuration it knows */
+    bool is_abstaining; /* it lost entries, and does not vote until it has them again */
     uint32_t member_count;
     struct dr_node_member member[DR_NODE_MEMBERS_MAX];
     struct dr_err failure; /* DR_NODE_FAILED: why */
@@ -121,6 +122,8 @@ struct dr_node_answer {
 };
 
 struct dr_node;
+
+bool dr_node_has_log(const char *dir);
 
 /* Makes folders and takes the folder's lock (DR_BUSY when another process has it); starts nothing.
  * DR_CONFLICT when the folder belongs to another id, or has the machine's files but no log. */
@@ -165,6 +168,10 @@ DR_MUST enum dr_code dr_node_remove(struct dr_node *n, uint64_t id, uint32_t tim
 /* Hand leadership to the voter `id` (0: any). DR_OK: it was handed over; DR_BUSY: it was not. */
 DR_MUST enum dr_code dr_node_transfer(struct dr_node *n, uint64_t id, uint32_t timeout_ms,
                                       struct dr_node_answer *answer, struct dr_err *err);
+
+/* Lets this node win an election without the votes of these members, if all others vote for it.
+ * Entries that only they had are given up. Replaces the last list; `count` may be 0. */
+void dr_node_waive_votes(struct dr_node *n, const uint64_t *id, uint32_t count);
 
 /* Makes the peer fail for good, as when its state machine fails. Does not wait. */
 void dr_node_abort(struct dr_node *n, const struct dr_err *why);

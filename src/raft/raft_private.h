@@ -65,7 +65,7 @@ struct rejoin {
 struct dr_node {
     struct dr_node_config config;
     struct dr_fsm fsm;
-    char *dir, *raft_dir, *address, *bind, *secret;
+    char *dir, *raft_dir, *abstain_path, *address, *bind, *secret;
     int lock_fd;
     bool is_fresh;   /* no log was there */
     bool is_moved;   /* the log was written for another address */
@@ -100,12 +100,14 @@ struct dr_node {
     pthread_cond_t changed; /* status, or start and end of the thread */
     struct node_request *first_in, *last_in;
     uint64_t next_token;
+    uint64_t waived[DR_NODE_MEMBERS_MAX]; /* dr_node_waive_votes */
+    uint32_t waived_count;
     bool is_started, is_over, is_stop_asked;
     struct dr_err start_err, abort_err;
     struct dr_node_status status;
 };
 
-/* --- raft_wire.c: headers in front of entries and snapshots; pure --- */
+/* --- wire.c: headers in front of entries and snapshots; pure --- */
 enum { ENTRY_HEADER_BYTES = 32, SNAPSHOT_HEADER_BYTES = 24 };
 struct entry_header {
     uint32_t format;
@@ -122,7 +124,7 @@ void dr_wire_put_snapshot(void *base, uint64_t index, const char *text, size_t b
 enum dr_code dr_wire_get_snapshot(const struct raft_buffer *buf, uint64_t *index_out,
                                   const char **text_out, size_t *bytes_out, struct dr_err *err);
 
-/* --- raft_ask.c: requests and their answers --- */
+/* --- ask.c: requests and their answers --- */
 /* On the node's thread: take what came in and hand it to libraft. */
 void dr_ask_serve(struct dr_node *n);
 /* End `r` with this outcome; the message is r->err's. */
@@ -132,24 +134,24 @@ void dr_ask_applied(struct dr_node *n, uint64_t index, const struct entry_header
                     struct dr_apply_result *result);
 /* A snapshot jumped over `index`: what became of entries up to it cannot be known here. */
 void dr_ask_skipped(struct dr_node *n, uint64_t index);
-/* The peer ends: everybody who waits gets to know. */
+/* Fails all waiting requests when the peer stops. */
 void dr_ask_end_all(struct dr_node *n);
 
-/* --- raft_machine.c: libraft's state machine calls, translated --- */
+/* --- machine.c: libraft's state machine calls, translated --- */
 void dr_machine_init(struct dr_node *n);
 /* The state machine failed: note why and let the loop close the peer. */
 void dr_node_fail(struct dr_node *n, const struct dr_err *why);
 
-/* --- raft_node.c --- */
+/* --- node.c --- */
 /* Note in peer.json where this peer is reached now. */
 enum dr_code dr_node_note_address(struct dr_node *n, struct dr_err *err);
 
-/* --- raft_loop.c: the thread --- */
+/* --- loop.c: the thread --- */
 void *dr_loop_main(void *arg);
 void dr_loop_publish(struct dr_node *n);
 enum dr_code dr_loop_code(int raft_code);
 
-/* --- raft_transport.c: libuv TCP between peers that prove to know one secret --- */
+/* --- transport.c: libuv TCP between peers that prove to know one secret --- */
 struct transport_config {
     const char *secret; /* the strings are copied */
     const char *bind;   /* NULL: the address the peer is known by */
@@ -169,13 +171,15 @@ uv_stream_t *dr_tls_relay_start(struct tls_relay **list, const uv_tcp_t *tcp, bo
                                 const char *secret, const unsigned char *transcript, size_t bytes);
 void dr_tls_relay_end_all(struct tls_relay **list); /* waits for their threads */
 
-/* --- raft_quiet.c: a transport for a cluster of one: no socket at all --- */
+/* --- quiet.c: a transport for a cluster of one: no socket at all --- */
 void dr_quiet_transport(struct raft_uv_transport *t);
 
 /* --- rejoin.c --- */
 /* Before libraft starts: cancels the bootstrap if a cluster calls. Blocks for discovery_ms. */
-void dr_rejoin_prepare(struct dr_node *n);
+enum dr_code dr_rejoin_prepare(struct dr_node *n, struct dr_err *err);
 bool dr_rejoin_is_abstaining(struct dr_node *n);
+/* True: *out is a waived vote that this candidate may count now. */
+bool dr_rejoin_next_vote(struct dr_node *n, struct raft_message *out);
 /* False: libraft must not see the message, and it has been released. */
 bool dr_rejoin_admit(struct dr_node *n, struct raft_message *message);
 

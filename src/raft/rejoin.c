@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lets a member come back with an empty or older log. Raft assumes that disks never forget, so
  * libraft alone would let such a member vote, and would never resend what it once acknowledged.
- * Runs on the node's thread. */
+ * Runs on the node's thread, except for dr_node_waive_votes. */
 #include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/str.h"
 #include "raft/hello.h"
 #include "raft/raft_private.h"
@@ -69,7 +70,6 @@ static bool is_called_by_cluster(const struct dr_node *n)
         return false;
     }
     while (!is_called && wait_readable(listener, until - dr_mono_now())) {
-
         int fd = accept(listener, NULL, NULL);
         if (fd >= 0) {
             is_called = is_peer(n, fd);
@@ -80,7 +80,7 @@ static bool is_called_by_cluster(const struct dr_node *n)
     return is_called;
 }
 
-void dr_rejoin_prepare(struct dr_node *n)
+enum dr_code dr_rejoin_prepare(struct dr_node *n, struct dr_err *err)
 {
     struct dr_node_config *c = &n->config;
     if (n->is_fresh && c->is_bootstrap && c->listen != NULL && c->discovery_ms > 0 &&
@@ -90,16 +90,75 @@ void dr_rejoin_prepare(struct dr_node *n)
                "a cluster already has this peer: rejoining it instead of starting a new one",
                "raft=%s", n->address);
     }
-    n->rejoin.is_abstaining = n->is_fresh ? !c->is_bootstrap : c->is_log_stale;
+    /* The file keeps a restart from taking a log that is half refilled for a whole one. */
+    bool was_abstaining = access(n->abstain_path, F_OK) == 0;
+    n->rejoin.is_abstaining = was_abstaining || (n->is_fresh ? !c->is_bootstrap : c->is_log_stale);
+    return n->rejoin.is_abstaining ? dr_file_replace(n->abstain_path, "", 0, err) : DR_OK;
 }
 
 bool dr_rejoin_is_abstaining(struct dr_node *n)
 {
     struct rejoin *r = &n->rejoin;
-    if (n->raft.state == RAFT_LEADER || (r->term != 0 && n->raft.last_stored >= r->index)) {
+    if (r->is_abstaining &&
+        (n->raft.state == RAFT_LEADER || (r->term != 0 && n->raft.last_stored >= r->index))) {
         r->is_abstaining = false;
+        if (unlink(n->abstain_path) != 0 || dr_dir_sync(n->dir, NULL) != DR_OK) {
+            dr_log(n->config.log, DR_LOG_WARN,
+                   "cannot remove a file, so the next start waits for a leader", "path=%s",
+                   n->abstain_path);
+        }
     }
     return r->is_abstaining;
+}
+
+void dr_node_waive_votes(struct dr_node *n, const uint64_t *id, uint32_t count)
+{
+    (void)pthread_mutex_lock(&n->lock);
+    for (n->waived_count = 0; n->waived_count < count; n->waived_count++) {
+        n->waived[n->waived_count] = id[n->waived_count];
+    }
+    (void)pthread_mutex_unlock(&n->lock);
+}
+
+static bool is_waived(struct dr_node *n, uint64_t id)
+{
+    bool is_listed = false;
+    (void)pthread_mutex_lock(&n->lock);
+    for (uint32_t i = 0; i < n->waived_count; i++) {
+        is_listed = is_listed || n->waived[i] == id;
+    }
+    (void)pthread_mutex_unlock(&n->lock);
+    return is_listed;
+}
+
+/* Every other vote is required. So a term still has one leader, and it has the newest log left. */
+bool dr_rejoin_next_vote(struct dr_node *n, struct raft_message *out)
+{
+    const struct raft *r = &n->raft;
+    const struct raft_server *missing = NULL;
+    unsigned voter = 0;
+    for (unsigned i = 0; r->state == RAFT_CANDIDATE && i < r->configuration.n; i++) {
+        const struct raft_server *s = &r->configuration.servers[i];
+        if (s->role != RAFT_VOTER || r->candidate_state.votes[voter++]) {
+            continue;
+        }
+        if (!is_waived(n, s->id)) {
+            return false;
+        }
+        missing = s;
+    }
+    if (missing != NULL) {
+        *out =
+            (struct raft_message){.type = RAFT_IO_REQUEST_VOTE_RESULT,
+                                  .server_id = missing->id,
+                                  .server_address = missing->address,
+                                  .request_vote_result = {.term = r->current_term,
+                                                          .vote_granted = true,
+                                                          .pre_vote = r->candidate_state.in_pre_vote
+                                                                          ? raft_tribool_true
+                                                                          : raft_tribool_false}};
+    }
+    return missing != NULL;
 }
 
 static void note_leader(struct dr_node *n, const struct raft_append_entries *sent)

@@ -217,7 +217,7 @@ static void read_next(struct link *l, unsigned char *into, size_t bytes)
 static enum dr_code take_answer(struct link *l, struct dr_err *err)
 {
     struct transport *t = l->t;
-    if (l->wanted == HELLO_HEAD_BYTES) { /* who is no peer is told apart before he sends more */
+    if (l->wanted == HELLO_HEAD_BYTES) { /* reject other protocols before they send more */
         enum dr_code rc = dr_hello_check_head(l->answer, err);
         l->wanted = HELLO_ANSWER_BYTES;
         return rc;

@@ -169,7 +169,7 @@ enum dr_code dr_hello_check_answer(const struct hello_secret *s, const unsigned 
     if (rc == DR_OK && CRYPTO_memcmp(mac, answer + MAC_AT, sizeof mac) != 0) {
         rc = dr_fail(err, DR_DENIED, "this peer has another secret");
     }
-    /* Nothing it says is looked at before it has proved to be one of us. */
+    /* The fields are read only after the MAC is verified. */
     return rc == DR_OK ? check_ends(answer, id, address, ends_out, err) : rc;
 }
 

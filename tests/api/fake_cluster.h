@@ -230,6 +230,13 @@ void dr_cluster_recover(struct dr_cluster *c, struct dr_cluster_reply *reply)
     fake_call("dr_cluster_recover", NULL, NULL, NULL, reply);
 }
 
+void dr_cluster_force_election(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                               struct dr_cluster_reply *reply)
+{
+    (void)c;
+    fake_call("dr_cluster_force_election", who, NULL, NULL, reply);
+}
+
 void dr_cluster_transfer_leader(struct dr_cluster *c, uint64_t id, struct dr_cluster_reply *reply)
 {
     fake_call("dr_cluster_transfer_leader", NULL, NULL, NULL, reply);

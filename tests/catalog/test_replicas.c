@@ -40,6 +40,27 @@ static void a_move_ends_on_the_other_peer(void **state)
     world_close(&w);
 }
 
+static void one_entry_kills_many_replicas_but_never_the_last_copy(void **state)
+{
+    (void)state;
+    struct world w;
+    struct dr_err err = {0};
+    char *entry = NULL;
+    json_t *ids = quoted("[0,1,2,99]");
+    world_open(&w, 2);
+    assert_int_equal(call(&w, CREATE, "c", "{'shard_number':4,'replication_factor':2}"), DR_OK);
+    assert_int_equal(dr_entry_replicas_dead(w.c, "c", 1, ids, &entry, &err), DR_OK);
+    assert_int_equal(set_state(&w, "c", 2, 2, DR_REPLICA_DEAD), DR_OK);
+    assert_int_equal(apply(&w, entry), DR_OK);
+    for (uint32_t id = 0; id < 4; id++) {
+        assert_int_equal(replica_state(&w, "c", id, 1),
+                         id < 2 ? DR_REPLICA_DEAD : DR_REPLICA_ACTIVE);
+    }
+    dr_free(entry);
+    json_decref(ids);
+    world_close(&w);
+}
+
 static void an_aborted_copy_is_dead_and_an_aborted_move_gone(void **state)
 {
     (void)state;
@@ -304,6 +325,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_move_ends_on_the_other_peer),
+        cmocka_unit_test(one_entry_kills_many_replicas_but_never_the_last_copy),
         cmocka_unit_test(an_aborted_copy_is_dead_and_an_aborted_move_gone),
         cmocka_unit_test(impossible_transfers_are_refused),
         cmocka_unit_test(the_last_whole_copy_stays),

@@ -96,6 +96,48 @@ static void partial_updates_through_different_peers_lose_nothing(void **state)
     }
 }
 
+static void a_later_write_wins_although_its_peer_has_a_slow_clock(void **state)
+{
+    (void)state;
+    want(w.peer[1], dr_cluster_create_collection, "clock", "{'shard_number':1}", "true");
+    unsigned holder = 1;
+    while (strcmp(replica_state(w.peer[1], "clock", 0, holder), "none") == 0) {
+        holder++;
+    }
+    struct dr_cluster *fast = w.peer[holder];
+    dr_cluster_see_version(fast, dr_cluster_next_version(fast) + (UINT64_C(1) << 42)); /* an hour */
+    assert_true(put_points(fast, "clock", 1, 2, NULL));
+    want(w.peer[holder % 3 + 1], dr_points_delete, "clock", "{'points':[1]}", NULL);
+    assert_int_equal(count_points(fast, "clock", "{}"), 0);
+}
+
+static void a_change_of_one_replica_makes_only_writes_to_its_shard_stale(void **state)
+{
+    (void)state;
+    struct dr_cluster_reply r = {0};
+    want(w.peer[1], dr_cluster_create_collection, "two",
+         "{'shard_number':2,'replication_factor':3}", "true");
+    struct dr_catalog *cat = dr_cluster_catalog(w.peer[1]);
+    json_t *body = json_pack("{s:s, s:s, s:I, s:[[i,[]],[i,[]]]}", "collection", "two", "uuid",
+                             dr_catalog_find(cat, "two")->uuid, "index",
+                             (json_int_t)dr_catalog_index(cat), "parts", 0, 1);
+    json_t *parts = json_object_get(body, "parts");
+    want(w.peer[1], dr_cluster_cluster_op, "two", "{'drop_replica':{'shard_id':0,'peer_id':2}}",
+         "true");
+    dr_points_write_parts_here(w.peer[1], body, &r);
+    assert_true(json_is_false(json_array_get(json_object_get(r.result, "parts"), 0)));
+    assert_int_equal(json_array_remove(parts, 0), 0);
+    dr_points_write_parts_here(w.peer[1], body, &r);
+    assert_true(json_is_true(json_array_get(json_object_get(r.result, "parts"), 0)));
+    want(w.peer[1], dr_cluster_update_collection, "two",
+         "{'params':{'write_consistency_factor':2}}", "true");
+    dr_points_write_parts_here(w.peer[1], body, &r);
+    assert_true(json_is_false(json_array_get(json_object_get(r.result, "parts"), 0)));
+    dr_cluster_reply_fini(&r);
+    json_decref(body);
+    dr_catalog_unref(cat);
+}
+
 static enum dr_cluster_class delete_with(enum dr_ordering ordering)
 {
     const struct dr_cluster_caller who = {.ordering = ordering};
@@ -137,6 +179,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_returns_what_enough_replicas_agree_on),
         cmocka_unit_test(partial_updates_through_different_peers_lose_nothing),
+        cmocka_unit_test(a_later_write_wins_although_its_peer_has_a_slow_clock),
+        cmocka_unit_test(a_change_of_one_replica_makes_only_writes_to_its_shard_stale),
         cmocka_unit_test(strong_ordering_needs_its_leader_and_medium_takes_the_next),
     };
     return cmocka_run_group_tests(tests, start_peers, stop_peers);

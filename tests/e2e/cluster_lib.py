@@ -195,6 +195,12 @@ class Peer:
         except (Lost, TypeError, AttributeError):
             return False
 
+    def does_answer(self):
+        try:
+            return bool(self.info())
+        except Lost:
+            return False
+
     def inside(self, name, body=None, seconds=15):
         """What peers ask each other: the inner result."""
         status, result, error = self.inner.ask("POST", f"/internal/{name}", body or {}, seconds)

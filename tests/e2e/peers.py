@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Peers with empty, older and foreign data folders, and replicas that differ. peers.py DROVER [--long] [CASE...]"""
 import os
+import pathlib
 import random
 import signal
 import socket
@@ -39,9 +40,15 @@ def has_stopped(peer):
     return has_logged(peer, "belongs to another cluster") and not peer.is_ready()
 
 
-def finds_its_cluster(peer, options=()):
-    """An emptied first peer listens for a limited time, which a loaded machine may miss."""
+def lose_machine(peer):
+    """The note beside the folder is lost too."""
     replace_folder(peer)
+    pathlib.Path(f"{peer.dir}.peers").unlink(missing_ok=True)
+
+
+def finds_its_cluster(peer, options=()):
+    """A first peer that knows no others listens for a limited time, which a loaded machine may miss."""
+    lose_machine(peer)
     os.unlink(peer.log)
     peer.start(more=options)
     wait_for("it starts", lambda: has_logged(peer, "catalog peer started"))
@@ -80,14 +87,62 @@ def case_empty_and_older_folders_are_filled_again():
     return c
 
 
-def case_a_second_bootstrap_never_makes_a_second_catalog():
+def force_election(peer):
+    return peer.ask("POST", "/cluster/recover?force=true", seconds=60)[0]
+
+
+def case_two_peers_survive_the_loss_of_the_first_folder():
+    c = Cluster(2).start()
+    first, second = c.peers
+    c.create("c", shards=2, replicas=2)
+    same("points", upsert(first, "c", IDS)[0], 200)
+    wait_for("it notes its peers", lambda: os.path.exists(f"{first.dir}.peers"))
+    second.kill()
+    replace_folder(first)
+    truth("--bootstrap refuses while the others are down",
+          first.start().process.wait(60) > 0 and has_logged(first, "Start the other peers first"))
+    wait_for("the intact peer runs", second.start().does_answer)
+    same("no election is forced while a peer is down", force_election(second), 503)
+    replace_folder(first)
+    wait_for("the emptied peer runs", first.start().does_answer)
+    same("it cannot be made the leader", force_election(first), 400)
+    truth("the two elect nobody", not first.is_ready() and not second.is_ready())
+    wait_for("the election is forced", lambda: force_election(second) == 200)
+    wait_healed(c, "c")
+    same("the emptied peer has its points", stored(first), dict.fromkeys(IDS, 0))
+    return c
+
+
+def case_named_peers_decide_between_beginning_and_rejoining():
+    c = Cluster(3)
+    first, second, third = c.peers
+    named = ["--peers", ",".join(p.url for p in c.peers)]
+    for p in (second, third):
+        wait_for("it waits for a cluster", p.start(first).does_answer)
+    first.start(more=named)
+    wait_for("a cluster begins", lambda: all(p.is_ready() for p in c.peers))
+    c.wait_members([1, 2, 3])
+    c.create("c", shards=1, replicas=3)
+    same("points", upsert(third, "c", IDS)[0], 200)
+    wait_healed(c, "c")
+    lose_machine(first)
+    lose_machine(second)
+    first.start(more=named)
+    second.start(first)
+    wait_for("the only intact peer is elected", lambda: force_election(third) == 200)
+    wait_healed(c, "c")
+    same("both are filled again", [stored(first), stored(second)], [dict.fromkeys(IDS, 0)] * 2)
+    return c
+
+
+def case_a_first_peer_without_any_trace_yields_to_its_cluster():
     c = filled(shards=3, replicas=1)
     first, second, third = c.peers
     lost = stored(first)
     second.kill()
     third.kill()
-    replace_folder(first)
-    wait_for("with nobody to find, it starts alone", first.start().is_ready)
+    lose_machine(first)
+    wait_for("with no trace of its cluster, it starts alone", first.start().is_ready)
     second.start()
     third.start()
     wait_for("it stops when its old cluster is back", lambda: has_stopped(first))
@@ -119,7 +174,13 @@ def case_a_peer_with_an_older_folder_does_not_vote():
     wait_for("no leader is left", lambda: "leader" not in first.info()["raft_info"])
     second.start(first)
     wait_for("it says why it abstains", lambda: has_logged(second, "older copy"))
+    wait_for("it runs", second.does_answer)
     same("the two elect nobody", first.ask("PUT", "/collections/c?timeout=4", {})[0], 500)
+    first.kill()
+    second.kill()
+    wait_for("it restarts with nobody to ask", second.start().does_answer)
+    truth("and still abstains", second.inside("hello")["is_abstaining"])
+    first.start()
     third.start()
     wait_for("the intact majority takes it back", second.is_ready)
     return c
@@ -202,7 +263,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: (close_all(), os._exit(130)))
     until = time.monotonic() + (SOAK_SECONDS if "--long" in sys.argv else 0)
     try:
-        with ThreadPoolExecutor(3) as pool:  # the cases mostly wait
+        with ThreadPoolExecutor(4) as pool:  # the cases mostly wait
             list(pool.map(run_case, reversed(cases)))
         while time.monotonic() < until and not Counted.failed:
             run_case(lambda: Run(random.randrange(10 ** 9)).play(LONG_FAULTS))

@@ -8,13 +8,15 @@ import shutil
 import subprocess
 import threading
 
-from cluster_lib import Asker, Cluster, Lost, same, upsert, values, wait_for
+from cluster_lib import Asker, Cluster, Lost, promote, routes, same, upsert, values, wait_for
 from peers_lib import HEAL_SECONDS, back_up, replace_folder, wait_healed
 
 NAME = "random"
 FAULTS = ("kill", "empty", "old", "partition", "slow")
 DELETED = float("inf")  # values only grow, and a deleted id is not used again
 IDS_PER_CLIENT = 12
+IDS_PER_READ = 20000
+PAUSE_SECONDS = 0.05
 
 
 def violations(acknowledged, found, doomed):
@@ -33,22 +35,29 @@ class Client(threading.Thread):
         self.ids = [next(run.numbers) for _ in range(IDS_PER_CLIENT)]
         self.writes = self.calls = 0
 
+    def send(self, asker, points, value):
+        path = f"/collections/{NAME}/points"
+        if value == DELETED:
+            return asker.ask("POST", f"{path}/delete", {"points": points})[0]
+        if all(p in self.test.acknowledged for p in points) and self.random.random() < 0.3:
+            return asker.ask("POST", f"{path}/payload", {"points": points, "payload": {"v": value}})[0]
+        return upsert(asker, NAME, points, value)[0]
+
     def write(self, asker):
-        run, slot = self.test, self.random.randrange(IDS_PER_CLIENT)
-        point, value = self.ids[slot], next(run.numbers)
-        # A write without an acknowledgement may still arrive, so its id is given up.
-        self.ids[slot] = next(run.numbers)
-        if self.random.random() < 0.1:
-            run.doomed.add(point)
-            value = DELETED
-            status = asker.ask("POST", f"/collections/{NAME}/points/delete", {"points": [point]})[0]
-        else:
-            points = [{"id": point, "vector": [1, 1], "payload": {"v": value}}]
-            status = asker.ask("PUT", f"/collections/{NAME}/points", {"points": points})[0]
-        if status == 200:
-            run.acknowledged[point] = value
-            self.writes += 1
-            if value != DELETED:
+        run = self.test
+        slots = self.random.sample(range(IDS_PER_CLIENT), self.random.choice((1, 1, 6)))
+        points = [self.ids[slot] for slot in slots]
+        value = DELETED if self.random.random() < 0.1 else next(run.numbers)
+        for slot in slots:  # a write without an acknowledgement may still arrive, so its ids are given up
+            self.ids[slot] = next(run.numbers)
+        if value == DELETED:
+            run.doomed.update(points)
+        if self.send(asker, points, value) != 200:
+            return
+        run.acknowledged.update(dict.fromkeys(points, value))
+        self.writes += 1
+        if value != DELETED:
+            for slot, point in zip(slots, points):
                 self.ids[slot] = point
 
     def read(self, asker):
@@ -57,7 +66,7 @@ class Client(threading.Thread):
         self.test.bad_reads.update(violations(settled, values(asker, NAME, settled), self.test.doomed))
 
     def run(self):
-        while not self.test.is_over.wait(0.01):
+        while not self.test.is_over.wait(PAUSE_SECONDS):
             act = self.read if self.random.random() < 0.2 else self.write
             try:
                 act(self.random.choice(self.askers))
@@ -93,6 +102,17 @@ class Run:
         wanted = sum(c.writes for c in self.clients) + self.random.randint(4, 12)
         wait_for("writes go on", lambda: sum(c.writes for c in self.clients) >= wanted, HEAL_SECONDS)
 
+    def change_layout(self):
+        """Begins a move or a promotion for the next fault to hit. Either may be refused."""
+        peer, target = self.random.sample(self.cluster.peers, 2)
+        point, is_move = self.random.randrange(100), self.random.random() < 0.8
+        shard, holders = routes(peer, NAME, [point])[point]
+        if is_move:
+            move = {"shard_id": shard, "from_peer_id": holders[point % len(holders)], "to_peer_id": target.number}
+            peer.ask("POST", f"/collections/{NAME}/cluster", {"move_shard": move}, HEAL_SECONDS)
+        else:
+            promote(peer, NAME, seconds=HEAL_SECONDS)
+
     def inflict(self, fault, victim):
         others = [p for p in self.cluster.peers if p is not victim]
         if fault == "kill":
@@ -116,7 +136,7 @@ class Run:
         for p in self.cluster.peers:
             shutil.rmtree(f"{p.dir}.trouble", ignore_errors=True)
         if not victim.is_alive():
-            self.start(victim, others[0])
+            self.start(victim, None if victim.number == 1 else others[0])
 
     def check(self):
         # A call that began during the fault may still declare replicas dead.
@@ -134,7 +154,8 @@ class Run:
         for p in c.peers:
             self.start(p, None if p.number == 1 else c.peers[0])
             wait_for(f"{p} is ready", p.is_ready)
-        c.create(NAME, shards=self.random.randint(2, 4), replicas=3, write_consistency_factor=2)
+        wait_for("the first peer notes the others", lambda: os.path.exists(f"{c.peers[0].dir}.peers"))
+        c.create(NAME, shards=self.random.randint(2, 6), replicas=3, write_consistency_factor=2)
         self.acknowledged.update({next(self.numbers): 0 for _ in range(40)})
         same("the first points", upsert(c.peers[0], NAME, self.acknowledged)[0], 200)
         self.check()
@@ -144,6 +165,7 @@ class Run:
             client.start()
         try:
             for fault in faults:
+                self.change_layout()
                 self.inflict(fault, self.random.choice(c.peers))
                 self.check()
         finally:
@@ -153,6 +175,7 @@ class Run:
         self.check()
         same(f"seed {self.seed}: reads that were missing or old", self.bad_reads, {})
         everything = range(next(self.numbers))
-        wait_for("all peers give the same answer", lambda: 1 == len(
-            {frozenset(values(p, NAME, everything).items()) for p in c.peers}), HEAL_SECONDS)
+        for ids in (everything[at:at + IDS_PER_READ] for at in everything[::IDS_PER_READ]):
+            wait_for("all peers give the same answer", lambda: 1 == len(
+                {frozenset(values(p, NAME, ids).items()) for p in c.peers}), HEAL_SECONDS)
         return c

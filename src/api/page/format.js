@@ -33,9 +33,9 @@ export const badge = (state, text = title(state)) => h(`span.badge.${toneOf(stat
 export const quarantined = op => op.steps.failed + op.steps.undo_failed;
 
 /** 100 only at the end, so that nobody reads "100%" while rows are left. */
-export function percent({status, progress: {done, total}, steps}) {
+export function percent({status, progress: {total}, progress_percentage: known, steps}) {
   if (status === 'done' || status === 'rolled back') return 100;
-  return Math.min(99, Math.floor(100 * (total ? done / total : steps.processed / steps.total)) || 0);
+  return total || known ? known : Math.min(99, Math.floor(100 * steps.processed / steps.total) || 0);
 }
 
 export const progressBar = op => h(`progress.${toneOf(op.status)}`, {max: 100, value: percent(op), 'aria-label': 'Progress'});

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The frame of all operations: read the entry, find its function, hand back the new state or the
- * same one with a reason. Pure: no clock, no random number, no file, nothing of this peer alone; so
- * every peer that applies the same entries holds the same state.
- *
- * What is wrong with an entry is its own affair (result), what is wrong with this machine is the
- * caller's (return code): an entry that cannot be understood must not stop the log. */
+/* Applies an entry: returns the new state, or the old one with a reason. Pure, so all peers that
+ * apply the same entries hold the same state. A bad entry is reported in the result and never stops
+ * the log; the return code is for failures of this machine. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -37,6 +34,7 @@ static const struct dr_apply_named operations[] = {
     {"promote_to_custom_sharding", dr_apply_promote},
     {"remove_peer", dr_apply_remove_peer},
     {"replica_state", dr_apply_replica_state},
+    {"replicas_dead", dr_apply_replicas_dead},
     {"restart_transfer", dr_apply_restart_transfer},
     {"start_resharding", dr_apply_start_resharding},
     {"start_transfer", dr_apply_start_transfer},
@@ -80,8 +78,8 @@ bool dr_apply_key(struct dr_apply *a, const char *field, bool is_required, struc
     return a->fields.rc == DR_OK;
 }
 
-enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_draft *d,
-                             const struct dr_collection *old)
+static enum dr_code freeze_draft(struct dr_apply *a, struct dr_draft *d,
+                                 const struct dr_collection *old)
 {
     struct dr_collection *made = NULL;
     struct dr_err why = {0};
@@ -99,6 +97,29 @@ enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_draft *d,
     }
     dr_catalog_put(a->after, made);
     return DR_OK;
+}
+
+enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_draft *d,
+                             const struct dr_collection *old)
+{
+    for (uint32_t i = 0; i < d->shard_count; i++) {
+        d->shard[i].stable_since_index = 0;
+    }
+    return freeze_draft(a, d, old);
+}
+
+enum dr_code dr_apply_finish_shard(struct dr_apply *a, struct dr_draft *d,
+                                   const struct dr_collection *old, uint32_t shard_id)
+{
+    for (uint32_t i = 0; i < d->shard_count; i++) {
+        struct dr_shard *s = &d->shard[i];
+        if (s->id == shard_id || d->is_resharding) { /* then a point goes to two shards */
+            s->stable_since_index = 0;
+        } else if (s->stable_since_index == 0) {
+            s->stable_since_index = old->info.changed_at_index;
+        }
+    }
+    return freeze_draft(a, d, old);
 }
 
 /* One shard's list of places in `peers` -> replicas by peer id. */

@@ -60,7 +60,7 @@ static enum dr_code check_extras(struct dr_apply *a, const struct dr_draft *d)
                           : dr_fail_nomem(a->err);
 }
 
-/* Is the name free? A repeated entry of the same collection is no mistake. */
+/* Checks that the name is free. A repeated entry for the same collection is not an error. */
 static bool check_name_is_free(struct dr_apply *a, const struct dr_draft *d, bool *is_repeat_out)
 {
     uint32_t at = 0;
@@ -126,7 +126,7 @@ enum dr_code dr_apply_create_collection(struct dr_apply *a)
     return dr_apply_finish(a, &d, NULL);
 }
 
-/* The aliases but those of collection `gone` (may be NULL). */
+/* All aliases except those of collection `gone` (may be NULL). */
 static enum dr_code keep_aliases(struct dr_apply *a, const char *gone, struct dr_alias_table **out)
 {
     const struct dr_alias_table *t = dr_apply_before(a)->aliases;
@@ -192,7 +192,7 @@ static enum dr_code merge_metadata(struct dr_apply *a, const json_t *old, const 
     json_t *merged = old == NULL ? json_object() : json_copy((json_t *)old);
     json_t *from = (json_t *)given; /* jansson's iterator only reads through it */
     if (merged == NULL || json_object_size(merged) != json_object_size(old)) {
-        json_decref(merged); /* a copy may lack a part when memory is short, and not say so */
+        json_decref(merged); /* jansson can return an incomplete copy when memory is short */
         return dr_fail_nomem(a->err);
     }
     for (void *at = json_object_iter(from); at != NULL; at = json_object_iter_next(from, at)) {
@@ -287,7 +287,7 @@ static bool take_alias(struct alias_list *l, const char *name, struct dr_alias *
     return false;
 }
 
-/* Put an alias of this name, in place of one there was. */
+/* Adds the alias, replacing one of the same name. */
 static bool put_alias(struct dr_apply *a, struct alias_list *l, struct dr_alias alias)
 {
     struct dr_alias before;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Operations on shard keys, and the one that makes them possible: the promotion of an auto
- * collection to a custom one. All that is checked here is replicated state; who can be reached, and
- * whether a quorum stands, was the proposer's question and must not decide anything now. */
+/* Operations on shard keys, and the promotion from auto to custom sharding. Only replicated state
+ * is checked here; reachability and quorum are checked by the proposer. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -102,9 +101,8 @@ static bool is_in_ring(const struct dr_key_ring *ring, uint32_t shard_id)
     return false;
 }
 
-/* Dropping a key deletes its points: nothing else may be going on with them, it is never the last
- * way to the data of a collection, and for the promoted key - all that the collection was before -
- * somebody has to have said so. */
+/* Dropping a key deletes its points. So its shards must be idle, it must not be the last key, and
+ * the promoted key needs a confirmation. */
 static const struct dr_key_ring *check_drop_key(struct dr_apply *a, const struct dr_collection *c,
                                                 const struct dr_shard_key *key, bool is_confirmed)
 {
@@ -223,7 +221,7 @@ static bool check_replicas_are_stable(struct dr_apply *a, const struct dr_collec
     return true;
 }
 
-/* Of an auto collection: is anything in the way? */
+/* Checks that nothing prevents the promotion of this auto collection. */
 static bool check_may_promote(struct dr_apply *a, const struct dr_collection_info *c,
                               const json_t *shard_ids)
 {
@@ -257,7 +255,7 @@ static bool check_may_promote(struct dr_apply *a, const struct dr_collection_inf
     return true;
 }
 
-/* Of a custom one: is it what this promotion would make of it? */
+/* Checks that this custom collection is already what the promotion would make. */
 static enum dr_code judge_custom(struct dr_apply *a, const struct dr_collection_info *c,
                                  const struct dr_shard_key *key)
 {

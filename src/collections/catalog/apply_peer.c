@@ -46,7 +46,7 @@ static enum dr_code set_peers(struct dr_apply *a, const struct dr_peer *peer, ui
     return DR_OK;
 }
 
-/* The peers but the one with this id, with room for one more; NULL: short of memory. */
+/* Copies all other peers, with room for one more. NULL when memory is short. */
 static struct dr_peer *copy_others(struct dr_apply *a, uint64_t id, uint32_t *count_out)
 {
     const struct dr_peer_table *t = dr_apply_before(a)->peers;
@@ -60,8 +60,8 @@ static struct dr_peer *copy_others(struct dr_apply *a, uint64_t id, uint32_t *co
     return copy;
 }
 
-/* A program that does not know the promotion would pass over entries about what was promoted, and
- * so fall out of step. The collection that such a peer must not meet, or NULL. */
+/* Returns a promoted collection, or NULL. A peer too old for promotions would skip its entries and
+ * diverge. */
 static const struct dr_collection_info *find_promoted(const struct dr_catalog *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
@@ -160,8 +160,8 @@ static enum dr_code end_transfers(struct dr_apply *a, struct dr_draft *d, uint64
     return DR_OK;
 }
 
-/* Take the peer's replicas off the record, but keep, as dead, those that no whole copy elsewhere
- * makes up for: where the last one was must not be forgotten. */
+/* Removes the peer's replicas. A shard's last copy stays listed as Dead, so that its location is
+ * not lost. */
 static enum dr_code strip_collection(struct dr_apply *a, const struct dr_collection *c, uint64_t id)
 {
     struct dr_draft d;

@@ -146,7 +146,7 @@ enum dr_code dr_apply_start_resharding(struct dr_apply *a)
     return dr_apply_finish(a, &d, c);
 }
 
-/* A step of the resharding that is there. *c_out NULL: refused. */
+/* Reads a step of the running resharding. *c_out NULL: refused. */
 static enum dr_code begin_step(struct dr_apply *a, const struct dr_collection **c_out,
                                struct dr_draft *d)
 {

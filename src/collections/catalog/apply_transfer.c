@@ -62,8 +62,8 @@ static uint32_t find_transfer(struct dr_apply *a, const struct dr_collection_inf
     return UINT32_MAX;
 }
 
-/* What a replica is while it is being filled. One that was there before may hold what no other has:
- * it takes no writes until its source has had it emptied. */
+/* The state of a replica while it is filled. An existing one may hold refused writes, so it takes
+ * no new ones until it is emptied. */
 static enum dr_replica_state filling_state(struct dr_draft *d, const struct dr_transfer *t)
 {
     const struct dr_replica *before = dr_shard_replica(dr_draft_shard(d, t->shard_id), t->to);
@@ -193,7 +193,7 @@ enum dr_code dr_apply_start_transfer(struct dr_apply *a)
         return rc;
     }
     d.transfer[d.transfer_count++] = t;
-    return dr_apply_finish(a, &d, c);
+    return dr_apply_finish_shard(a, &d, c, t.shard_id);
 }
 
 enum dr_code dr_apply_restart_transfer(struct dr_apply *a)
@@ -222,7 +222,7 @@ enum dr_code dr_apply_restart_transfer(struct dr_apply *a)
         rc = dr_draft_set_replica(&d, dr_draft_shard(&d, t.shard_id), t.to, filling_state(&d, &t),
                                   a->err);
     }
-    return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
+    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, t.shard_id) : rc;
 }
 
 static enum dr_code begin_ending(struct dr_apply *a, const struct dr_collection **c_out,
@@ -268,7 +268,7 @@ enum dr_code dr_apply_finish_transfer(struct dr_apply *a)
             rc = dr_draft_drop_replica(&d, s, t.from, a->err);
         }
     }
-    return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
+    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, t.shard_id) : rc;
 }
 
 enum dr_code dr_apply_abort_transfer(struct dr_apply *a)
@@ -285,7 +285,7 @@ enum dr_code dr_apply_abort_transfer(struct dr_apply *a)
         rc = t.is_sync ? dr_draft_set_replica(&d, s, t.to, DR_REPLICA_DEAD, a->err)
                        : dr_draft_drop_replica(&d, s, t.to, a->err);
     }
-    return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
+    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, t.shard_id) : rc;
 }
 
 /* --- replicas --- */
@@ -336,7 +336,7 @@ static const struct dr_transfer *find_use(const struct dr_collection_info *c, ui
     return NULL;
 }
 
-/* Has the shard another replica that `is_good`? */
+/* Does the shard have another replica that `is_good`? */
 static bool has_other(const struct dr_shard *s, uint64_t peer_id,
                       bool (*is_good)(enum dr_replica_state))
 {
@@ -375,7 +375,7 @@ enum dr_code dr_apply_drop_replica(struct dr_apply *a)
     if (rc == DR_OK) {
         rc = dr_draft_drop_replica(&d, dr_draft_shard(&d, shard_id), peer_id, a->err);
     }
-    return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
+    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, shard_id) : rc;
 }
 
 static bool check_new_state(struct dr_apply *a, const struct dr_collection_info *c,
@@ -443,5 +443,37 @@ enum dr_code dr_apply_replica_state(struct dr_apply *a)
     if (rc == DR_OK) {
         rc = dr_draft_set_replica(&d, dr_draft_shard(&d, shard_id), peer_id, state, a->err);
     }
-    return rc == DR_OK ? dr_apply_finish(a, &d, c) : rc;
+    return rc == DR_OK ? dr_apply_finish_shard(a, &d, c, shard_id) : rc;
+}
+
+enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
+{
+    uint64_t peer_id = 0;
+    const json_t *ids = NULL;
+    bool is_changed = false;
+    struct dr_draft d;
+    const struct dr_collection *c = dr_apply_collection(a);
+    if (c == NULL) {
+        return DR_OK;
+    }
+    (void)dr_jr_u64(&a->fields, "peer_id", true, 1, INT64_MAX, &peer_id);
+    (void)dr_jr_array(&a->fields, "shards", true, UINT32_MAX, &ids);
+    if (!dr_apply_fields_end(a)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_draft_begin(&d, a->arena, c, 0, a->err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(ids); i++) {
+        const json_t *id = json_array_get(ids, i);
+        if (!json_is_integer(id) || (uint64_t)json_integer_value(id) > UINT32_MAX) {
+            return dr_apply_refuse(a, DR_INPUT, "entry.shards: expected shard ids");
+        }
+        struct dr_shard *s = dr_draft_shard(&d, (uint32_t)json_integer_value(id));
+        const struct dr_replica *r = s == NULL ? NULL : dr_shard_replica(s, peer_id);
+        if (r != NULL && r->state == DR_REPLICA_ACTIVE &&
+            has_other(s, peer_id, dr_replica_is_source)) {
+            rc = dr_draft_set_replica(&d, s, peer_id, DR_REPLICA_DEAD, a->err);
+            is_changed = true;
+        }
+    }
+    return rc == DR_OK && is_changed ? dr_apply_finish(a, &d, c) : rc;
 }

@@ -65,6 +65,9 @@ struct dr_shard {
     struct dr_shard_key key;
     uint32_t replica_count;
     const struct dr_replica *replica; /* by peer id */
+    /* Changes after this log index concerned only other shards. 0: see the collection's
+     * changed_at_index. Not part of a snapshot. */
+    uint64_t stable_since_index;
 };
 struct dr_transfer {
     uint32_t shard_id;
@@ -217,6 +220,10 @@ DR_MUST enum dr_code dr_entry_promote(const struct dr_catalog *c, const char *na
 DR_MUST enum dr_code dr_entry_cluster(const struct dr_catalog *c, const char *name,
                                       const json_t *body, uint64_t seed, char **out,
                                       struct dr_err *err);
+/* Marks the peer's Active replicas of these shards Dead, except where one is the last copy. */
+DR_MUST enum dr_code dr_entry_replicas_dead(const struct dr_catalog *c, const char *name,
+                                            uint64_t peer_id, json_t *shard_ids, char **out,
+                                            struct dr_err *err);
 /* from NULL: whatever it is now. */
 DR_MUST enum dr_code dr_entry_replica_state(const struct dr_catalog *c, const char *name,
                                             uint32_t shard_id, uint64_t peer_id,
@@ -224,8 +231,8 @@ DR_MUST enum dr_code dr_entry_replica_state(const struct dr_catalog *c, const ch
                                             const enum dr_replica_state *from, char **out,
                                             struct dr_err *err);
 DR_MUST enum dr_code dr_entry_peer(const struct dr_peer *p, char **out, struct dr_err *err);
-/* What a peer says of itself: refused (DR_NOT_FOUND) when it is not listed. One that is removed at
- * that very moment must not list itself again. */
+/* Updates a listed peer. DR_NOT_FOUND otherwise, so that a removed peer cannot list itself again.
+ */
 DR_MUST enum dr_code dr_entry_peer_news(const struct dr_peer *p, char **out, struct dr_err *err);
 /* Registers a peer's folder. If it had another one, all its replicas become Dead. */
 DR_MUST enum dr_code dr_entry_folder(uint64_t peer_id, const struct dr_folder *folder, char **out,

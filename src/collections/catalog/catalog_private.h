@@ -66,7 +66,7 @@ struct dr_catalog {
 
 /* Position of this very name (no alias), or where it would stand. */
 bool dr_catalog_position(const struct dr_catalog *c, const char *name, uint32_t *at_out);
-/* Put a collection in, in place of its namesake; takes the reference. Needs room. */
+/* Adds a collection or replaces the one of the same name. Takes the reference; needs room. */
 void dr_catalog_put(struct dr_catalog *c, struct dr_collection *collection);
 void dr_catalog_take_out(struct dr_catalog *c, uint32_t at);
 const struct dr_collection *dr_catalog_collection(const struct dr_catalog *c, uint32_t i);
@@ -116,8 +116,8 @@ struct dr_collection *dr_collection_ref(const struct dr_collection *c);
 /* --- facts about collections --- */
 const struct dr_replica *dr_shard_replica(const struct dr_shard *s, uint64_t peer_id);
 bool dr_replica_is_source(enum dr_replica_state s); /* holds all data: may be copied from */
-/* Settled: a promotion need not wait for it. Dead ones count, or a lost machine blocked for ever.
- */
+/* A promotion does not wait for a settled replica. Dead counts as settled, or a lost machine would
+ * block it forever. */
 bool dr_replica_is_stable(enum dr_replica_state s);
 const char *dr_reshard_stage_name(enum dr_reshard_stage s);
 bool dr_reshard_stage_parse(const char *name, enum dr_reshard_stage *out);
@@ -132,7 +132,7 @@ char *dr_collection_keys_print(const struct dr_collection_info *c, char *buf, si
  * with one in it). Custom to auto: never, DR_REFUSED. */
 DR_MUST enum dr_code dr_catalog_check_method(const char *name, enum dr_sharding_method from,
                                              enum dr_sharding_method to, struct dr_err *err);
-/* What a draft must keep to, whoever made it: DR_INPUT says what it breaks. */
+/* Checks the rules that every collection must follow. DR_INPUT names the broken one. */
 DR_MUST enum dr_code dr_draft_check(const struct dr_draft *d, struct dr_err *err);
 
 /* --- operations --- */
@@ -155,6 +155,9 @@ bool dr_apply_key(struct dr_apply *a, const char *field, bool is_required,
 /* Check and freeze the draft into a->after. Refuses with DR_INPUT what dr_draft_check refuses. */
 DR_MUST enum dr_code dr_apply_finish(struct dr_apply *a, struct dr_draft *d,
                                      const struct dr_collection *old);
+/* The same for a change to the replicas of one shard, which leaves writes to the others valid. */
+DR_MUST enum dr_code dr_apply_finish_shard(struct dr_apply *a, struct dr_draft *d,
+                                           const struct dr_collection *old, uint32_t shard_id);
 /* Peers and placement of the entry -> replicas in `state` for `count` shards. *out NULL: refused.
  */
 DR_MUST enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers,
@@ -164,9 +167,9 @@ DR_MUST enum dr_code dr_apply_placement(struct dr_apply *a, const json_t *peers,
 dr_apply_op dr_apply_create_collection, dr_apply_delete_collection, dr_apply_update_collection,
     dr_apply_aliases, dr_apply_create_key, dr_apply_drop_key, dr_apply_promote,
     dr_apply_start_transfer, dr_apply_restart_transfer, dr_apply_finish_transfer,
-    dr_apply_abort_transfer, dr_apply_drop_replica, dr_apply_replica_state, dr_apply_peer,
-    dr_apply_remove_peer, dr_apply_start_resharding, dr_apply_commit_read, dr_apply_commit_write,
-    dr_apply_folder, dr_apply_finish_resharding, dr_apply_abort_resharding;
+    dr_apply_abort_transfer, dr_apply_drop_replica, dr_apply_replica_state, dr_apply_replicas_dead,
+    dr_apply_peer, dr_apply_remove_peer, dr_apply_start_resharding, dr_apply_commit_read,
+    dr_apply_commit_write, dr_apply_folder, dr_apply_finish_resharding, dr_apply_abort_resharding;
 
 /* --- making entries --- */
 /* A new object with v, op; NULL when memory is short. */

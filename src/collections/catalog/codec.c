@@ -114,7 +114,7 @@ static void add_peer(struct dr_str *s, const struct dr_peer *p)
 {
     dr_str_addf(s, "{\"format\":%u,\"id\":%" PRIu64 ",\"raft\":", p->format, p->id);
     add_text(s, p->raft);
-    if (p->store[0] != '\0') { /* else the text is as it was before stores were told */
+    if (p->store[0] != '\0') { /* omitted, so that older snapshots keep their text */
         dr_str_add(s, ",\"store\":");
         add_text(s, p->store);
     }

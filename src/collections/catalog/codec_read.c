@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reading a snapshot. It may come from a disk that lied or a peer that is not one: every number is
- * bounded, every name checked, every reference looked up, and what comes out keeps to the same
- * rules as what operations make. */
+/* Reads a snapshot. It is untrusted input: every number, name and reference is checked, and the
+ * result follows the same rules as any other state. */
 #include <string.h>
 
 #include "base/str.h"

@@ -134,7 +134,7 @@ static enum dr_code keep_rest(json_t *metadata, const json_t *body, const char *
     return DR_OK;
 }
 
-/* Takes the reference of `metadata`; nothing in it is nothing to say. */
+/* Takes the reference of `metadata`, and omits it when it is empty. */
 static enum dr_code set_metadata(json_t *entry, json_t *metadata, enum dr_code rc,
                                  struct dr_err *err)
 {
@@ -215,7 +215,7 @@ enum dr_code dr_entry_create_collection(const struct dr_catalog *c, const char *
     return dr_entry_end(c, entry, rc, out, err);
 }
 
-/* An alias is refused: who deletes by it may mean only the alias, and data cannot come back. */
+/* An alias is refused: the caller may mean only the alias, and a deletion cannot be undone. */
 enum dr_code dr_entry_delete_collection(const struct dr_catalog *c, const char *name, char **out,
                                         struct dr_err *err)
 {
@@ -322,7 +322,7 @@ static enum dr_code add_action(const struct dr_catalog *c, json_t *actions, cons
                        "rename_alias");
     }
     if (copy == NULL || !json_equal(copy, action)) {
-        json_decref(copy); /* a copy may lack a part when memory is short, and not say so */
+        json_decref(copy); /* jansson can return an incomplete copy when memory is short */
         return dr_fail_nomem(err);
     }
     if (json_array_append_new(actions, copy) != 0) {

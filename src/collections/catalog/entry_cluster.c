@@ -416,6 +416,21 @@ enum dr_code dr_entry_replica_state(const struct dr_catalog *c, const char *name
     return dr_entry_end(c, entry, rc, out, err);
 }
 
+enum dr_code dr_entry_replicas_dead(const struct dr_catalog *c, const char *name, uint64_t peer_id,
+                                    json_t *shard_ids, char **out, struct dr_err *err)
+{
+    const struct dr_collection_info *info = NULL;
+    json_t *entry = NULL;
+    enum dr_code rc = dr_entry_begin_collection(c, "replicas_dead", name, &info, &entry, err);
+    if (rc == DR_OK &&
+        json_object_update_new(entry, json_pack("{s:i, s:I, s:O}", "v",
+                                                (int)DR_CATALOG_FORMAT_FOLDERS, "peer_id",
+                                                (json_int_t)peer_id, "shards", shard_ids)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    return dr_entry_end(c, entry, rc, out, err);
+}
+
 static enum dr_code make_peer(const struct dr_peer *p, bool is_news, char **out, struct dr_err *err)
 {
     *out = NULL;

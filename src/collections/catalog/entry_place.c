@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Where new shards go: each placement is spread evenly over its pool; who is equal there is ordered
- * by all replicas it holds, and who is equal there too by the seed. A shard never has two replicas
- * on one peer, so there are at most as many as peers. */
+/* Places new shards evenly over a pool of peers. Ties go to the peer with the fewest replicas
+ * overall, then by the seed. A peer holds at most one replica of a shard. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>

@@ -248,7 +248,7 @@ static enum dr_code drop_leftovers(const char *folder, struct dr_err *err)
     return rc;
 }
 
-/* Config first: without it the folder is no collection any more, whatever else is left. */
+/* The config goes first: a folder without it is not a collection. */
 static enum dr_code drop_folder(const char *root, const char *folder, struct dr_err *err)
 {
     enum dr_code rc = drop_file(folder, CONFIG_NAME, err);
@@ -311,7 +311,7 @@ static enum dr_code write_folder(const char *root, const char *folder, bool is_n
         }
     }
     if (rc == DR_OK && (mapping != NULL || config != NULL)) {
-        rc = drop_leftovers(folder, err); /* a crash in the midst of this very change left them */
+        rc = drop_leftovers(folder, err); /* left by a crash during this change */
     }
     if (rc == DR_OK && mapping != NULL) {
         rc = dr_fault_pass("catalog.mapping-due", err);

@@ -52,8 +52,7 @@ enum dr_code dr_shard_key_from_json(const json_t *j, const char *where, struct d
     return DR_OK;
 }
 
-/* JSON numbers end at 2^63-1 here, so no catalog holds a greater key; asked for one, there is no
- * JSON for it. */
+/* NULL for a number above 2^63-1, which jansson cannot hold. No catalog has such a key. */
 json_t *dr_shard_key_to_json(const struct dr_shard_key *k)
 {
     if (!k->is_number) {

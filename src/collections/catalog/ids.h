@@ -3,7 +3,7 @@
  *
  * The hash is SipHash-2-4 (Aumasson, Bernstein 2012) with an all-zero 128-bit key over
  * little-endian bytes: a number is u64 0, u64 id; a UUID is u64 1, u64 16 and its 16 bytes in RFC
- * 9562 order; a text is u64 2, u64 length and its bytes. Stable for ever: data lie where it says. A
+ * 9562 order; a text is u64 2, u64 length and its bytes. It must never change. A
  * shard key never enters a hash. */
 #ifndef DR_COLLECTIONS_CATALOG_IDS_H
 #define DR_COLLECTIONS_CATALOG_IDS_H

@@ -21,7 +21,7 @@
 
 enum {
     LINE_NODES = 16,
-    LINE_NODES_MEAN = 8, /* at most; more than fit has one bucket in some hundreds */
+    LINE_NODES_MEAN = 8, /* on average, at most; one bucket in a few hundred overflows */
     BUCKET_BITS_MIN = 4,
     BUCKET_BITS_MAX = 24,
     PLACE_UNKNOWN = UINT16_MAX, /* look at the nodes */

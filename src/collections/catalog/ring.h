@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A consistent-hash ring over shard ids: 100 virtual nodes per shard, a function of the set of ids
- * alone. Immutable after creation; any thread may look up. Vectors: facts page of the reference. */
+/* A consistent-hash ring with 100 virtual nodes per shard. It depends only on the set of shard ids.
+ * Immutable, so any thread may use it. */
 #ifndef DR_COLLECTIONS_CATALOG_RING_H
 #define DR_COLLECTIONS_CATALOG_RING_H
 

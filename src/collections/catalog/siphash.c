@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* SipHash-2-4 with the all-zero key: Aumasson and Bernstein, "SipHash: a fast short-input PRF",
- * 2012. Two doors to one function: bytes, and whole little-endian words, which is what numeric ids
- * and the nodes of a ring are and what the speed of a lookup hangs on. Pure. */
+/* SipHash-2-4 with the all-zero key (Aumasson and Bernstein, "SipHash: a fast short-input PRF",
+ * 2012). Numeric ids and ring nodes use the faster form for whole words. Pure. */
 #include <endian.h>
 #include <string.h>
 

@@ -305,7 +305,7 @@ const struct dr_peer *dr_catalog_peer(const struct dr_catalog *c, uint64_t id)
     return from < c->peers->count && c->peers->peer[from].id == id ? &c->peers->peer[from] : NULL;
 }
 
-/* Nobody having announced anything is not a yes either: the gate is for what is known. */
+/* False for a catalog without peers too. */
 bool dr_catalog_all_understand(const struct dr_catalog *c, uint32_t format)
 {
     for (uint32_t i = 0; i < c->peers->count; i++) {

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the life of a peer: its node, its shards' files, its keeper; and what it says about itself.
- */
+/* Starts and stops a peer, and reports its status and readiness. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -79,7 +78,8 @@ static enum dr_code start_node(struct dr_cluster *c, const struct dr_cluster_con
                                     .is_tls = given->is_raft_tls,
                                     .is_open = given->is_raft_open,
                                     .dir = c->dir,
-                                    .is_bootstrap = given->is_bootstrap || !c->is_distributed,
+                                    .is_bootstrap = (given->is_bootstrap && c->join_uri == NULL) ||
+                                                    !c->is_distributed,
                                     .discovery_ms = c->tuning.discovery_ms,
                                     .election_ms = c->tuning.election_ms,
                                     .snapshot_threshold = c->tuning.snapshot_threshold,
@@ -105,7 +105,7 @@ static enum dr_code start_keeper(struct dr_cluster *c, struct dr_err *err)
     atomic_store(&c->is_caught_up, !c->is_distributed && c->is_announced);
     atomic_store(&c->is_compared, !c->is_distributed);
     if (pthread_create(&c->keeper, NULL, dr_keeper_main, c) != 0) {
-        return dr_fail(err, DR_IO, "no thread for the cluster's keeper: are there too many?");
+        return dr_fail(err, DR_IO, "cannot start the cluster's background thread");
     }
     c->has_keeper = true;
     if (c->is_distributed && pthread_create(&c->repairer, NULL, dr_repair_main, c) != 0) {
@@ -115,8 +115,8 @@ static enum dr_code start_keeper(struct dr_cluster *c, struct dr_err *err)
     return DR_OK;
 }
 
-/* Alone, it is listed before anybody asks for a collection, which needs peers to be put on. Of
- * several, the keeper does it when there is a leader. */
+/* A single peer lists itself at once, because a collection needs a peer to be placed on. In a
+ * cluster the keeper does it. */
 static void announce_alone(struct dr_cluster *c)
 {
     struct dr_err err = {0};
@@ -143,7 +143,7 @@ static void announce_alone(struct dr_cluster *c)
 
 static void init_locks(struct dr_cluster *c)
 {
-    dr_mono_cond_init(&c->wake);
+    dr_bell_init(&c->wake);
     (void)pthread_mutex_init(&c->lock, NULL);
     (void)pthread_mutex_init(&c->http_lock, NULL);
     (void)pthread_mutex_init(&c->record_lock, NULL);
@@ -175,11 +175,17 @@ enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
             .dir = c->dir, .store = config->points_store, .peer_id = c->id, .log = c->log};
         rc = dr_shards_init(&c->shards, &place, err);
     }
+    if (rc == DR_OK && c->is_distributed) {
+        rc = dr_bootstrap_check(c, config, err);
+    }
     if (rc == DR_OK) {
         rc = start_node(c, config, err);
     }
+    if (rc == DR_OK) { /* the node holds the folder's lock now */
+        rc = dr_journal_open(&c->shards, c->dir, err);
+    }
     if (rc == DR_OK) {
-        dr_promotions_load(c); /* under the folder's lock, which the node holds */
+        dr_promotions_load(c);
         announce_alone(c);
         rc = start_keeper(c, err);
     }
@@ -208,7 +214,7 @@ void dr_cluster_stop(struct dr_cluster *c)
     }
     (void)pthread_mutex_lock(&c->lock);
     c->is_stopping = true;
-    (void)pthread_cond_broadcast(&c->wake);
+    dr_bell_close(&c->wake);
     (void)pthread_mutex_unlock(&c->lock);
     if (c->has_keeper) {
         (void)pthread_join(c->keeper, NULL);
@@ -217,6 +223,8 @@ void dr_cluster_stop(struct dr_cluster *c)
         (void)pthread_join(c->repairer, NULL);
     }
     json_decref(c->folder_file);
+    json_decref(c->noted_peers);
+    dr_free(c->note_path);
     dr_transfer_fini(c);
     dr_node_destroy(c->node);
     dr_catalog_unref(c->seen);
@@ -228,7 +236,7 @@ void dr_cluster_stop(struct dr_cluster *c)
         (void)pthread_mutex_destroy(&c->order_lock[i]);
     }
     (void)pthread_mutex_destroy(&c->lock);
-    (void)pthread_cond_destroy(&c->wake);
+    dr_bell_fini(&c->wake);
     dr_free(c->dir);
     dr_free(c->raft_listen);
     dr_free(c->api_uri);
@@ -280,6 +288,11 @@ void dr_cluster_see_version(struct dr_cluster *c, uint64_t version)
     uint_fast64_t last = atomic_load(&c->clock);
     while (last < version && !atomic_compare_exchange_weak(&c->clock, &last, version)) {
     }
+}
+
+bool dr_version_is_in_future(uint64_t version)
+{
+    return version >> COUNTER_BITS > (uint64_t)dr_wall_now();
 }
 
 /* --- what it says about itself --- */
@@ -400,7 +413,7 @@ bool dr_cluster_catch_up(struct dr_cluster *c, uint64_t timeout_ms)
     return atomic_load(&c->is_caught_up) && !atomic_load(&c->is_foreign);
 }
 
-/* One that has stopped for good falls behind: nobody should ask it any more. */
+/* A node that has stopped falls behind, so it must not be ready. */
 static bool does_run(const struct dr_node_status *s, char *why, size_t why_bytes)
 {
     if (s->state != DR_NODE_FAILED && s->state != DR_NODE_STOPPED) {
@@ -413,12 +426,15 @@ static bool does_run(const struct dr_node_status *s, char *why, size_t why_bytes
 static bool look_ready(struct dr_cluster *c, const struct dr_node_status *s, char *why,
                        size_t why_bytes)
 {
-
     if (!does_run(s, why, why_bytes)) {
         return false;
     }
     if (s->leader_id == 0) {
-        (void)snprintf(why, why_bytes, "no leader is known");
+        (void)snprintf(
+            why, why_bytes, "no leader is known%s",
+            s->is_abstaining
+                ? ", and this peer cannot vote with an empty or old folder (see docs/peers.md)"
+                : "");
         return false;
     }
     if (!atomic_load(&c->is_caught_up)) {

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A peer of the catalog's cluster as the doors see it: the Raft node, the other peers over HTTP,
- * and the points of the shards that live here. REST, gRPC and the command line call the same
- * functions.
- *
- * Any thread may call anything. Calls that change something block until the change is applied here
- * (or the time is over), whichever peer leads: a follower hands the entry to the leader's API. */
+/* A peer of the catalog's cluster: its Raft node, its calls to other peers and its points. REST,
+ * gRPC and the command line all use these functions, from any thread. A change blocks until it is
+ * applied here or times out; a follower forwards it to the leader. */
 #ifndef DR_COLLECTIONS_PEER_CLUSTER_H
 #define DR_COLLECTIONS_PEER_CLUSTER_H
 
@@ -26,6 +23,9 @@ struct dr_cluster_config {
     const char *raft_listen; /* NULL: stand-alone, nobody can join */
     const char *api_uri;     /* how others reach this peer's HTTP API: "http://127.0.0.1:8350" */
     bool is_bootstrap;
+    /* With is_bootstrap: the APIs of the other peers, separated by commas; NULL: not known. */
+    const char *peer_uris;
+    const char *data_dir;    /* DIR; with is_bootstrap the peers are noted beside it. May be NULL */
     const char *join_uri;    /* the API of any member; NULL: none */
     const char *raft_secret; /* as struct dr_node_config has it; NULL: none */
     bool is_raft_open, is_raft_tls;
@@ -47,12 +47,12 @@ DR_MUST enum dr_code dr_cluster_start(const struct dr_cluster_config *config,
 void dr_cluster_stop(struct dr_cluster *c);                 /* accepts NULL */
 bool dr_cluster_is_distributed(const struct dr_cluster *c); /* a listener, so peers can join */
 struct dr_catalog *dr_cluster_catalog(const struct dr_cluster *c); /* dr_catalog_unref */
-/* {"status": "enabled", "peer_id", "peers", "raft_info", ...} as the REST facts say. */
+/* {"status": "enabled", "peer_id", "peers", "raft_info", ...} in Qdrant's format. */
 json_t *dr_cluster_info(struct dr_cluster *c);
 /* Ready: a leader is known, everything committed at the first look is applied. */
 bool dr_cluster_is_ready(struct dr_cluster *c, char *why, size_t why_bytes);
 
-/* How a call failed, for the envelope: the classes of the facts page, table 1.1. */
+/* Qdrant's error classes. */
 enum dr_cluster_class {
     DR_CLASS_OK,
     DR_CLASS_BAD_INPUT,
@@ -75,7 +75,7 @@ void dr_reply_err(struct dr_cluster_reply *r, const struct dr_err *err);
 /* Takes the reference; NULL means that memory is short. */
 void dr_reply_give(struct dr_cluster_reply *r, json_t *result);
 
-/* Qdrant's write orderings and read consistencies; docs/catalog.md has their meanings. */
+/* Qdrant's write orderings and read consistencies; see docs/points.md. */
 enum dr_ordering { DR_ORDERING_WEAK, DR_ORDERING_MEDIUM, DR_ORDERING_STRONG };
 enum dr_consistency { DR_READ_FACTOR, DR_READ_MAJORITY, DR_READ_QUORUM, DR_READ_ALL };
 
@@ -97,7 +97,7 @@ DR_MUST enum dr_code dr_cluster_read(struct dr_cluster *c, const struct dr_clust
 DR_MUST enum dr_code dr_cluster_change_section(struct dr_cluster *c, const json_t *entry,
                                                struct dr_err *err);
 
-/* The verbs. `body` is the request's JSON or NULL; replies are those of the REST facts. */
+/* The verbs. `body` is the request's JSON or NULL; replies have Qdrant's REST format. */
 typedef void dr_cluster_verb(struct dr_cluster *c, const struct dr_cluster_caller *who,
                              const char *collection, const json_t *body,
                              struct dr_cluster_reply *reply);
@@ -129,6 +129,9 @@ dr_cluster_verb dr_cluster_route; /* {"ids": [...], "shard_key"?} -> [{id, shard
 void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller *who, uint64_t id,
                             bool is_forced, struct dr_cluster_reply *reply);
 void dr_cluster_recover(struct dr_cluster *c, struct dr_cluster_reply *reply);
+/* Makes this peer the leader when too many others have lost their folders to elect one. */
+void dr_cluster_force_election(struct dr_cluster *c, const struct dr_cluster_caller *who,
+                               struct dr_cluster_reply *reply);
 void dr_cluster_transfer_leader(struct dr_cluster *c, uint64_t id, struct dr_cluster_reply *reply);
 
 /* Points: routed to the peers that hold the shards, written to all replicas that take writes

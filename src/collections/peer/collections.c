@@ -213,7 +213,8 @@ void dr_cluster_create_key(struct dr_cluster *c, const struct dr_cluster_caller 
     finish_change(c, who, entry, rc, &err, true, reply);
 }
 
-/* The confirmation under the name that the catalog knows; and its refusal with ours, before. */
+/* Renames confirm_drop_promoted for the catalog. Refuses here if it is missing, so that the message
+ * uses the client's name for it. */
 static json_t *translate_drop(const struct dr_catalog *cat, const char *collection,
                               const json_t *body, struct dr_err *err)
 {

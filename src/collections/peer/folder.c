@@ -3,7 +3,7 @@
  *
  * The file is always written before the entry, so an intact folder is never behind its record. A
  * folder that is behind takes a new id, and registering a new id makes the peer's replicas Dead.
- * Runs on the keeper, except for the question and the answer. */
+ * Runs on the keeper, except for the question, the answer and the addresses. */
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -131,14 +131,39 @@ static enum dr_code ask_others(struct dr_cluster *c, bool *is_stale_out, struct 
 
 /* --- the file --- */
 
-enum dr_code dr_folder_open(struct dr_cluster *c, bool *is_stale_out, struct dr_err *err)
+/* Leaves *out alone when there is no file. */
+static enum dr_code load(const struct dr_cluster *c, json_t **out, struct dr_err *err)
 {
     char *path = dr_asprintf("%s/folder.json", c->dir);
     if (path == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = access(path, F_OK) == 0 ? dr_json_load(path, &c->folder_file, err) : DR_OK;
+    enum dr_code rc = access(path, F_OK) == 0 ? dr_json_load(path, out, err) : DR_OK;
     dr_free(path);
+    return rc;
+}
+
+void dr_folder_address(struct dr_cluster *c, uint64_t peer_id, struct peer_call *call)
+{
+    json_t *file = NULL;
+    struct dr_catalog *cat = dr_cluster_catalog(c);
+    dr_peers_address(cat, peer_id, call);
+    dr_catalog_unref(cat);
+    (void)load(c, &file, NULL);
+    const json_t *peers = json_object_get(file, "peers");
+    for (size_t i = 0; i < json_array_size(peers); i++) {
+        const json_t *peer = json_array_get(peers, i);
+        const char *uri = json_string_value(json_object_get(peer, "uri"));
+        if (number_of(peer, "id") == peer_id && uri != NULL) {
+            dr_copy_text(call->uri, sizeof call->uri, uri);
+        }
+    }
+    json_decref(file);
+}
+
+enum dr_code dr_folder_open(struct dr_cluster *c, bool *is_stale_out, struct dr_err *err)
+{
+    enum dr_code rc = load(c, &c->folder_file, err);
     c->folder = folder_from_json(c->folder_file);
     atomic_store(&c->cluster_id, c->folder.cluster_id);
     if (rc == DR_OK && c->folder.cluster_id != 0) {
@@ -166,6 +191,7 @@ static enum dr_code save(struct dr_cluster *c, const struct dr_catalog *cat, str
         c->folder.cluster_id = dr_catalog_cluster_id(cat);
         atomic_store(&c->cluster_id, c->folder.cluster_id);
     }
+    dr_bootstrap_note(c, peers);
     json_t *file = folder_to_json(&c->folder);
     dr_json_put(&file, "peers", peers);
     if (json_equal(file, c->folder_file)) {

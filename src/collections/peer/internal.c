@@ -21,9 +21,10 @@ static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluste
     format = format == UINT32_MAX ? 0 : format == 0 ? DR_CATALOG_FORMAT : format;
     bool is_well = s->state != DR_NODE_FAILED && s->state != DR_NODE_STOPPED;
     dr_reply_give(reply,
-                  json_pack("{s:I, s:I, s:I, s:I, s:b}", "peer_id", (json_int_t)c->id, "format",
-                            (json_int_t)format, "applied", (json_int_t)s->applied_index, "term",
-                            (json_int_t)s->term, "is_well", (int)is_well));
+                  json_pack("{s:I, s:I, s:I, s:I, s:b, s:b, s:I}", "peer_id", (json_int_t)c->id,
+                            "format", (json_int_t)format, "applied", (json_int_t)s->applied_index,
+                            "term", (json_int_t)s->term, "is_well", (int)is_well, "is_abstaining",
+                            (int)s->is_abstaining, "last_index", (json_int_t)s->last_index));
     dr_free(s);
 }
 
@@ -106,6 +107,7 @@ static const struct {
     {"shards/verify", dr_compare_verify_here},
     {"shards/empty", dr_transfer_empty_here},
     {"points/write", dr_points_write_here},
+    {"points/write_parts", dr_points_write_parts_here},
     {"points/update", dr_points_update_here},
     {"points/read", dr_points_read_here},
 };

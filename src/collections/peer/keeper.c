@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the keeper: the one thread that does what nobody waits for. It announces this peer, joins,
- * copies shards that are to move, has dead replicas filled again, and clears away files of shards
- * that left. Every round looks at the newest state and does what that asks for, so nothing is lost
- * by a restart. */
+/* The keeper: the background thread that announces this peer, joins, copies shards, refills dead
+ * replicas and removes unused files. Each round works from the newest catalog, so a restart loses
+ * nothing. */
 #include <string.h>
 #include <time.h>
 
@@ -20,31 +19,12 @@ enum {
 
 void dr_keeper_wake(struct dr_cluster *c)
 {
-    (void)pthread_mutex_lock(&c->lock);
-    c->is_woken = true;
-    (void)pthread_cond_broadcast(&c->wake);
-    (void)pthread_mutex_unlock(&c->lock);
+    dr_bell_ring(&c->wake);
 }
 
 static uint32_t tick_ms(const struct dr_cluster *c)
 {
     return c->tuning.tick_ms == 0 ? TICK_MS : c->tuning.tick_ms;
-}
-
-/* Until woken, or a tick is over. False: stop. */
-static bool wait_for_work(struct dr_cluster *c)
-{
-    struct timespec until =
-        dr_mono_deadline(atomic_load(&c->is_caught_up) ? tick_ms(c) : START_TICK_MS);
-    (void)pthread_mutex_lock(&c->lock);
-    int rc = 0;
-    while (!c->is_stopping && !c->is_woken && rc == 0) {
-        rc = pthread_cond_timedwait(&c->wake, &c->lock, &until);
-    }
-    bool goes_on = !c->is_stopping;
-    c->is_woken = false;
-    (void)pthread_mutex_unlock(&c->lock);
-    return goes_on;
 }
 
 static void try_join(struct dr_cluster *c)
@@ -125,6 +105,7 @@ static void do_round(struct dr_cluster *c)
         return;
     }
     (void)try_register(c);
+    dr_journal_trim(c->shards.journal);
     struct dr_catalog *now = dr_cluster_catalog(c);
     bool is_tidy = dr_transfer_tidy(c, c->seen, now);
     dr_transfer_step(c, now);
@@ -142,6 +123,6 @@ void *dr_keeper_main(void *cluster)
     struct dr_cluster *c = cluster;
     do {
         do_round(c);
-    } while (wait_for_work(c));
+    } while (dr_bell_wait(&c->wake, atomic_load(&c->is_caught_up) ? tick_ms(c) : START_TICK_MS));
     return NULL;
 }

@@ -151,8 +151,7 @@ static enum dr_code read_peer(const json_t *body, struct dr_peer *p, struct dr_e
     return DR_OK;
 }
 
-/* An old program would pass over entries it does not know, and so fall out of step with the others:
- * it is not let in. Nor is a second peer with an id that is taken. */
+/* Refuses an id that is taken, and an old program, which would skip unknown entries and diverge. */
 static enum dr_code check_newcomer(struct dr_cluster *c, const struct dr_peer *p,
                                    struct dr_err *err)
 {
@@ -248,8 +247,8 @@ static bool is_raft_member(struct dr_cluster *c, uint64_t id)
     return is_in;
 }
 
-/* First off the record, which says no while shards are on it; then out of the consensus. A call
- * that was cut between the two is finished by repeating it. */
+/* Removes the peer from the catalog, which refuses while it has shards, then from Raft. Repeating
+ * the call finishes an interrupted removal. */
 void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller *who, uint64_t id,
                             bool is_forced, struct dr_cluster_reply *reply)
 {

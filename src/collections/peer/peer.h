@@ -11,6 +11,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/bell.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -99,6 +100,7 @@ struct shard_copy;
 struct dr_cluster {
     uint64_t id;
     char *dir, *raft_listen, *api_uri, *join_uri, *authorization, *ca_file;
+    char *note_path; /* bootstrap.c; NULL: no note is kept */
     struct dr_log *log;
     struct dr_metrics *metrics;
     struct cluster_tuning tuning;
@@ -119,11 +121,11 @@ struct dr_cluster {
     pthread_mutex_t order_lock[ORDER_LOCKS]; /* by collection; held across an ordered write */
     pthread_mutex_t http_lock;
     struct http_spare *http;
+    struct dr_bell wake; /* of the keeper */
 
     pthread_mutex_t record_lock; /* one writes promotions.json; taken before `lock` */
     pthread_mutex_t lock;        /* guards what follows */
-    pthread_cond_t wake;
-    bool is_woken, is_stopping, has_keeper, has_repairer;
+    bool is_stopping, has_keeper, has_repairer;
     pthread_t keeper, repairer;
     struct promotion promotion[PROMOTIONS_KEPT];
     uint64_t promotion_count;
@@ -138,6 +140,7 @@ struct dr_cluster {
     dr_mono_ms heal_at;
     struct dr_folder folder;  /* folder.c */
     json_t *folder_file;      /* as last written */
+    json_t *noted_peers;      /* as last written to note_path */
     dr_mono_ms registered_at; /* 0: not since the start */
     uint64_t registered_stamp;
 };
@@ -146,6 +149,7 @@ bool dr_cluster_is_stopping(void *cluster); /* as dr_wait_ms wants it */
 uint64_t dr_cluster_next_version(struct dr_cluster *c);
 /* Versions seen elsewhere push the clock forward. */
 void dr_cluster_see_version(struct dr_cluster *c, uint64_t version);
+bool dr_version_is_in_future(uint64_t version); /* by this machine's clock */
 
 /* The leader's commit index, as of now. */
 bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s, uint64_t *out);
@@ -153,12 +157,22 @@ bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s,
 /* Has this peer, once since its start, applied all that was agreed on by then? Waits for that. */
 bool dr_cluster_catch_up(struct dr_cluster *c, uint64_t timeout_ms);
 
+/* --- bootstrap.c --- */
+/* Before the node starts: sets join_uri if this peer has a cluster and must not begin another.
+ * DR_CONFLICT: peers that could tell do not answer. Blocks for some seconds. */
+enum dr_code dr_bootstrap_check(struct dr_cluster *c, const struct dr_cluster_config *config,
+                                struct dr_err *err);
+void dr_bootstrap_note(struct dr_cluster *c, json_t *peers); /* the others: [{"uri"}] */
+
 /* --- folder.c --- */
 /* Before the node starts: reads the folder's identity and asks the other peers about it.
  * DR_CONFLICT: it belongs to another cluster. *is_stale_out: they know a newer one. */
 enum dr_code dr_folder_open(struct dr_cluster *c, bool *is_stale_out, struct dr_err *err);
 /* Keeps the catalog's record of the folder current. The keeper calls it once it has caught up. */
 enum dr_code dr_folder_register(struct dr_cluster *c, struct dr_err *err);
+/* Like dr_peers_address, but also works after a restart without a leader, when the log is not
+ * applied. */
+void dr_folder_address(struct dr_cluster *c, uint64_t peer_id, struct peer_call *call);
 /* The "folder" call between peers: its body for peer `to`, and its handler. */
 json_t *dr_folder_question(struct dr_cluster *c, uint64_t to);
 void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
@@ -246,7 +260,7 @@ bool dr_reply_need_cluster(const struct dr_cluster *c, struct dr_cluster_reply *
 const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, const char *name,
                                                struct dr_cluster_reply *r);
 
-/* --- shapes.c: JSON of the REST facts --- */
+/* --- shapes.c: Qdrant's JSON --- */
 json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
                             const struct dr_collection_info *info);
 json_t *dr_shape_collection_cluster(struct dr_cluster *c, const struct dr_collection_info *info);

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the promotion of a collection from auto to custom sharding, as the peer that was asked sees
- * it: validate, one entry, wait for the others. What became of each is noted by promotions.c.
- *
- * Nothing here makes the promotion safe - apply does, on every peer, from replicated state alone.
- * What only this peer can see (is there a quorum, do all peers answer) is looked at before. */
+/* Runs a promotion on the peer that was asked: validates, proposes one entry, waits for the others.
+ * Quorum and reachability are checked here; the checks that make it safe are repeated when the
+ * entry is applied. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -116,8 +114,8 @@ static bool read_key(const json_t *body, struct dr_shard_key *key, struct dr_clu
     return true;
 }
 
-/* The entry, if nothing speaks against it; NULL: see the reply. An already promoted collection is
- * told so whoever is reachable. */
+/* Returns the entry, or NULL after filling the reply. A repeated promotion succeeds even while
+ * peers are unreachable. */
 static char *validate(struct dr_cluster *c, const char *collection, const json_t *body,
                       dr_mono_ms until, struct dr_cluster_reply *reply)
 {
@@ -189,7 +187,7 @@ static void audit(struct dr_cluster *c, const char *collection, const struct dr_
                   (double)(dr_mono_now() - begin) / 1000.0);
 }
 
-/* Everything between the two ends of the record. True: applied; *promoted_out, *index_out. */
+/* Validates, proposes and waits. True: the entry was applied. */
 static bool run_promotion(struct dr_cluster *c, const struct dr_cluster_caller *who,
                           const char *collection, const json_t *body, uint64_t number,
                           bool *promoted_out, uint64_t *index_out, struct dr_cluster_reply *reply)

@@ -46,7 +46,7 @@ static void show_running(struct dr_cluster *c)
     dr_metric_set(dr_metrics_get(c->metrics, &promotions_running, NULL), running);
 }
 
-/* The oldest that has ended makes room. NULL: all places run. */
+/* Reuses the slot of the oldest finished promotion. NULL: all are running. */
 static struct promotion *find_place(struct dr_cluster *c)
 {
     struct promotion *place = NULL;
@@ -62,7 +62,7 @@ static struct promotion *find_place(struct dr_cluster *c)
     return place;
 }
 
-/* One that runs keeps its place, so its number is there until it is closed. */
+/* A running promotion keeps its slot until it is closed. */
 static struct promotion *find_record(struct dr_cluster *c, uint64_t number)
 {
     unsigned i = 0;
@@ -286,7 +286,7 @@ void dr_promotions_enter(struct dr_cluster *c, uint64_t number, enum promotion_p
     (void)pthread_mutex_lock(&c->lock);
     find_record(c, number)->phase = phase;
     (void)pthread_mutex_unlock(&c->lock);
-    if (phase == PROMOTION_PROPOSING) { /* from here on a crash leaves something to tell */
+    if (phase == PROMOTION_PROPOSING) { /* so that a crash leaves a record */
         save(c);
     }
 }
@@ -340,7 +340,7 @@ static json_t *shape_record(const struct promotion *p)
     return j;
 }
 
-/* What this peer was not asked for, or does not remember, but knows to have happened. */
+/* A promotion that is known only from the catalog. */
 static json_t *shape_known(const struct dr_collection_info *info)
 {
     json_t *key = dr_shard_key_to_json(&info->default_key);

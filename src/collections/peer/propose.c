@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the way of an entry to the leader and back: propose here, or hand it to the leader's API,
- * then wait until it is applied here too.
- *
- * Repeated is only what certainly did not happen (DR_BUSY of the node, a connection that was never
- * made). An outcome nobody saw is told as such: the entry may still be committed. */
+/* Proposes an entry, here or through the leader's API, and waits until it is applied here. It is
+ * retried only if it certainly did not happen. Otherwise the caller is told that it may still be
+ * committed. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -127,7 +125,7 @@ enum dr_code dr_propose(struct dr_cluster *c, const char *entry, uint64_t timeou
         }
         uint32_t left = time_left(until);
         uint64_t pause = dr_backoff_ms(&backoff, tries, dr_random());
-        if (pause >= left) { /* a try in no time would only leave open what came of it */
+        if (pause >= left) { /* an attempt without time could only end as unknown */
             return dr_fail(err, DR_BUSY,
                            "Failed to propose operation: leader is not established within %" PRIu64
                            " seconds",

@@ -84,7 +84,7 @@ json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
 {
     struct dr_err err = {0};
     uint64_t points = 0;
-    /* A count that cannot be had is no reason to hide the collection. */
+    /* The collection is shown even if its points cannot be counted. */
     bool is_counted = dr_points_count_all(c, cat, info, &points, &err);
     const char *status = status_of(info);
     if (!is_counted && strcmp(status, "green") == 0) {

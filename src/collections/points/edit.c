@@ -4,8 +4,6 @@
 
 #include "collections/points/points.h"
 
-enum { PATH_DEPTH_MAX = 16 };
-
 /* Takes the reference of `value`. */
 static enum dr_code put(json_t *object, const char *key, json_t *value, struct dr_err *err)
 {
@@ -14,53 +12,26 @@ static enum dr_code put(json_t *object, const char *key, json_t *value, struct d
 
 /* --- payloads --- */
 
-static enum dr_code check_path(const char *path, struct dr_err *err)
-{
-    unsigned depth = 1;
-    for (const char *at = path; at != NULL && *at != '\0'; at++) {
-        depth += *at == '.';
-    }
-    if (path == NULL || path[0] == '\0' || path[0] == '.' || path[strlen(path) - 1] == '.' ||
-        strstr(path, "..") != NULL || strpbrk(path, "[]\"") != NULL || depth > PATH_DEPTH_MAX) {
-        return dr_fail(err, DR_INPUT,
-                       "a payload key is up to %d names joined by dots; array indexes and quotes "
-                       "are not supported",
-                       PATH_DEPTH_MAX);
-    }
-    return DR_OK;
-}
-
-/* The object at a dotted path, which is made where it is missing. NULL: memory is short. */
-static json_t *make_path(json_t *object, const char *path)
-{
-    while (object != NULL && *path != '\0') {
-        size_t length = strcspn(path, ".");
-        if (!json_is_object(json_object_getn(object, path, length)) &&
-            json_object_setn_new(object, path, length, json_object()) != 0) {
-            return NULL;
-        }
-        object = json_object_getn(object, path, length);
-        path += length + (path[length] == '.');
-    }
-    return object;
-}
-
 static enum dr_code merge_payload(const struct point_edit *e, bool is_overwrite, struct dr_err *err)
 {
+    struct payload_path path = {0};
     json_t *given = json_object_get(e->body, "payload");
+    json_t *payload = json_object_get(e->doc, "payload");
     const json_t *key = json_object_get(e->body, "key");
-    bool has_key = key != NULL && !json_is_null(key);
     if (!json_is_object(given)) {
         return dr_fail(err, DR_INPUT, "payload: expected an object");
     }
-    if (has_key && check_path(json_string_value(key), err) != DR_OK) {
+    if (key != NULL && !json_is_null(key) &&
+        dr_payload_path_parse(json_string_value(key), &path, err) != DR_OK) {
         return DR_INPUT;
     }
-    json_t *target = make_path(make_path(e->doc, "payload"), has_key ? json_string_value(key) : "");
-    if (is_overwrite) {
-        (void)json_object_clear(target);
+    size_t places = dr_payload_count(payload, path.step);
+    if (places > 1 && places * json_dumpb(given, NULL, 0, JSON_COMPACT) > POINT_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT,
+                       "payload: setting it in %zu places exceeds the %d bytes of a point", places,
+                       POINT_BYTES_MAX);
     }
-    return json_object_update(target, given) == 0 ? DR_OK : dr_fail_nomem(err);
+    return put(e->doc, "payload", dr_payload_set(payload, path.step, given, is_overwrite), err);
 }
 
 static enum dr_code set_payload(const struct point_edit *e, struct dr_err *err)
@@ -80,16 +51,20 @@ static enum dr_code delete_payload(const struct point_edit *e, struct dr_err *er
         return dr_fail(err, DR_INPUT, "keys: expected a list of payload keys");
     }
     for (size_t i = 0; i < json_array_size(keys); i++) {
-        const char *path = json_string_value(json_array_get(keys, i));
-        json_t *object = json_object_get(e->doc, "payload");
-        if (check_path(path, err) != DR_OK) {
+        struct payload_path path;
+        if (dr_payload_path_parse(json_string_value(json_array_get(keys, i)), &path, err) !=
+            DR_OK) {
             return DR_INPUT;
         }
-        for (const char *dot = strchr(path, '.'); dot != NULL; dot = strchr(path, '.')) {
-            object = json_object_getn(object, path, (size_t)(dot - path));
-            path = dot + 1;
+        const struct path_step *last = path.step;
+        while (last[1].kind != PATH_END) {
+            last++;
         }
-        (void)json_object_del(object, path);
+        if (last->kind == PATH_INDEX) { /* a repeated request would delete the next one too */
+            return dr_fail(err, DR_INPUT,
+                           "keys: one element of an array cannot be deleted; set the whole array");
+        }
+        dr_payload_delete(json_object_get(e->doc, "payload"), path.step);
     }
     return DR_OK;
 }

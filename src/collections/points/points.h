@@ -36,6 +36,9 @@ const struct dr_ring *dr_points_read_ring(const struct dr_collection_info *info,
 const struct dr_key_ring *dr_points_key_ring(const struct dr_collection_info *info,
                                              const struct dr_shard *s);
 bool dr_points_is_readable_on(const struct dr_shard *s, uint64_t peer_id); /* accepts NULL */
+/* False: the peer has no replica of that shard. */
+bool dr_points_replica_state(const struct dr_collection_info *info, uint32_t shard_id,
+                             uint64_t peer_id, enum dr_replica_state *out);
 /* An order of readable replicas to try: this peer first. Returns how many. */
 uint32_t dr_points_readers(const struct dr_cluster *c, const struct dr_shard *s,
                            uint64_t *peer_out);
@@ -46,6 +49,26 @@ enum dr_code dr_vectors_check(const struct dr_collection_info *info, const json_
                               struct dr_err *err);
 enum dr_code dr_vectors_check_name(const struct dr_collection_info *info, const char *name,
                                    struct dr_err *err);
+
+/* --- payload_path.c: pure. Results are new references, NULL when memory is short. --- */
+enum { PATH_STEPS_MAX = 16 };
+struct path_step {
+    enum { PATH_END, PATH_NAME, PATH_INDEX, PATH_ALL } kind;
+    const char *name; /* borrowed from the text, without a NUL */
+    size_t length, index;
+};
+struct payload_path {
+    struct path_step step[PATH_STEPS_MAX + 1];
+};
+enum dr_code dr_payload_path_parse(const char *text, struct payload_path *out, struct dr_err *err);
+/* Puts `fields` at the path, replacing values of the wrong type on the way. Changes `value`. */
+json_t *dr_payload_set(json_t *value, const struct path_step *step, json_t *fields,
+                       bool is_overwrite);
+size_t dr_payload_count(const json_t *value,
+                        const struct path_step *step); /* places it would set */
+void dr_payload_delete(json_t *value, const struct path_step *step);
+/* The part that with_payload asks for; the lists of keys may be NULL. Changes `payload`. */
+json_t *dr_payload_select(json_t *payload, const json_t *include, const json_t *exclude);
 
 /* --- change.c, edit.c: what a request asks for; pure --- */
 struct point_edit {
@@ -84,8 +107,9 @@ void dr_points_update_here(struct dr_cluster *c, const json_t *body,
  * equal in at least `agree` of them. NULL when memory is short. */
 json_t *dr_points_resolve(const json_t *answers, uint32_t agree);
 
-/* --- write.c --- */
-/* Writes ops, retrying when the catalog changes. Those with version 0 get a new one. */
+/* --- write*.c --- */
+/* Writes ops, retrying when the catalog changes. They all have a version, or all have 0 and get
+ * one. */
 void dr_points_write(struct dr_cluster *c, const struct dr_cluster_caller *who,
                      const char *collection, const json_t *shard_key, struct point_op *op,
                      size_t count, struct dr_cluster_reply *reply);
@@ -96,6 +120,9 @@ json_t *dr_points_write_body(const struct dr_collection_info *info, uint64_t ind
                              size_t count);
 /* "points/write" here. result: {"stale": true, "index"} or {"stale": false}. */
 void dr_points_write_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
+/* "points/write_parts" here: the same for several shards, "parts": [[shard id, points], ...]. */
+void dr_points_write_parts_here(struct dr_cluster *c, const json_t *body,
+                                struct dr_cluster_reply *reply);
 
 /* --- gather.c --- */
 /* Called once for each target with its part of the answer. */
@@ -156,7 +183,7 @@ void dr_compare_verify_here(struct dr_cluster *c, const json_t *body,
                             struct dr_cluster_reply *reply);
 void *dr_repair_main(void *cluster);
 
-/* --- transfer.c: the keeper's copying --- */
+/* --- transfer.c, heal.c, tidy.c: the keeper's work --- */
 void dr_transfer_step(struct dr_cluster *c, const struct dr_catalog *cat);
 void dr_transfer_fini(struct dr_cluster *c);
 /* Proposes "finish_transfer" or "abort_transfer". DR_NOT_FOUND: the transfer has ended. */

@@ -70,8 +70,7 @@ static bool is_named(const json_t *names, const char *name)
     return false;
 }
 
-/* The members of an object that were asked for. */
-static json_t *pick(json_t *from, const json_t *include, const json_t *exclude)
+static json_t *pick_vectors(json_t *from, const json_t *include)
 {
     if (!json_is_object(from)) {
         return json_incref(from);
@@ -81,7 +80,6 @@ static json_t *pick(json_t *from, const json_t *include, const json_t *exclude)
          at = json_object_iter_next(from, at)) {
         const char *name = json_object_iter_key(at);
         if ((include == NULL || is_named(include, name)) &&
-            (exclude == NULL || !is_named(exclude, name)) &&
             json_object_set(to, name, json_object_iter_value(at)) != 0) {
             json_decref(to);
             to = NULL;
@@ -107,12 +105,12 @@ static json_t *make_record(const struct read_verb *v, const json_t *item)
         json_t *payload = json_object_get(doc, "payload");
         dr_json_put(&record, "payload",
                     payload == NULL ? json_object()
-                                    : pick(payload, v->want.include, v->want.exclude));
+                                    : dr_payload_select(payload, v->want.include, v->want.exclude));
     }
     if (v->want.is_vector) {
         json_t *vector = json_object_get(doc, "vector");
         dr_json_put(&record, "vector",
-                    vector == NULL ? json_object() : pick(vector, v->want.vectors, NULL));
+                    vector == NULL ? json_object() : pick_vectors(vector, v->want.vectors));
     }
     if (s != NULL && s->has_key) {
         dr_json_put(&record, "shard_key", dr_shard_key_to_json(&s->key));

@@ -174,3 +174,16 @@ bool dr_points_is_readable_on(const struct dr_shard *s, uint64_t peer_id)
     }
     return false;
 }
+
+bool dr_points_replica_state(const struct dr_collection_info *info, uint32_t shard_id,
+                             uint64_t peer_id, enum dr_replica_state *out)
+{
+    const struct dr_shard *s = dr_collection_shard(info, shard_id);
+    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
+        if (s->replica[i].peer_id == peer_id) {
+            *out = s->replica[i].state;
+            return true;
+        }
+    }
+    return false;
+}

@@ -22,7 +22,7 @@ static const char layout[] =
 
 struct file {
     struct dr_sql sql;
-    sqlite3_stmt *put, *get, *page, *after, *hashes, *versions;
+    sqlite3_stmt *begin, *commit, *put, *get, *page, *after, *hashes, *versions;
     int64_t last_seq;
 };
 
@@ -35,7 +35,8 @@ static struct file *file_of(const struct shard_rows *r)
 
 static void close_file(struct file *f)
 {
-    sqlite3_stmt *all[] = {f->put, f->get, f->page, f->after, f->hashes, f->versions};
+    sqlite3_stmt *all[] = {f->begin, f->commit, f->put,    f->get,
+                           f->page,  f->after,  f->hashes, f->versions};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         (void)sqlite3_finalize(all[i]);
     }
@@ -49,6 +50,8 @@ static enum dr_code prepare_all(struct file *f, struct dr_err *err)
         sqlite3_stmt **out;
         const char *sql;
     } wanted[] = {
+        {&f->begin, "BEGIN IMMEDIATE"},
+        {&f->commit, "COMMIT"},
         {&f->put, "INSERT INTO points(id,hash,version,seq,doc) VALUES(?1,?2,?3,?4,?5)"
                   " ON CONFLICT(id) DO UPDATE SET version=excluded.version, seq=excluded.seq,"
                   " doc=excluded.doc WHERE excluded.version > points.version"},
@@ -68,17 +71,21 @@ static enum dr_code prepare_all(struct file *f, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code open_at(const char *path, struct file **out, struct dr_err *err)
+static enum dr_code open_at(const char *path, bool is_new, struct file **out, struct dr_err *err)
 {
     struct file *f = dr_calloc(1, sizeof *f);
     if (f == NULL) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = dr_sql_open(&f->sql, path, DR_SQL_CREATE, BUSY_MS, err);
+    if (rc == DR_OK && is_new) { /* nothing to roll back yet; saves three syncs on the way to WAL */
+        rc = dr_sql_exec(&f->sql, "PRAGMA journal_mode=MEMORY", err);
+    }
     if (rc == DR_OK) {
-        /* A small cache, since thousands of shards may be open. */
+        /* sync_rows or the journal makes commits durable. The cache is small because thousands of
+         * shards may be open. */
         rc = dr_sql_exec(
-            &f->sql, "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA cache_size=-512;",
+            &f->sql, "PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA cache_size=-512;",
             err);
     }
     if (rc == DR_OK) {
@@ -101,6 +108,16 @@ static enum dr_code open_at(const char *path, struct file **out, struct dr_err *
     return DR_OK;
 }
 
+/* SQLite syncs the folder itself when it begins a WAL there. */
+static enum dr_code make_folder(const struct shard_set *s, const char *folder, struct dr_err *err)
+{
+    if (access(folder, F_OK) == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_dir_make(folder, err);
+    return rc == DR_OK ? dr_dir_sync(s->dir, err) : rc;
+}
+
 static enum dr_code open_rows(struct shard_rows *r, bool is_create, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -111,25 +128,17 @@ static enum dr_code open_rows(struct shard_rows *r, bool is_create, struct dr_er
         rc = dr_fail_nomem(err);
         goto out;
     }
-    if (access(path, F_OK) != 0 && !is_create) {
+    bool is_new = access(path, F_OK) != 0;
+    if (is_new && !is_create) {
         goto out;
     }
-    rc = dr_dir_make(folder, err);
+    rc = make_folder(r->set, folder, err);
     if (rc == DR_OK) {
-        rc = open_at(path, &f, err);
+        rc = open_at(path, is_new, &f, err);
     }
-    if (rc == DR_OK) {
-        rc = dr_dir_sync(folder, err);
-    }
-    if (rc == DR_OK) {
-        r->own = f;
-        r->is_open = true;
-        f = NULL;
-    }
+    r->own = f;
+    r->is_open = rc == DR_OK;
 out:
-    if (f != NULL) {
-        close_file(f);
-    }
     dr_free(folder);
     dr_free(path);
     return rc;
@@ -189,7 +198,7 @@ static enum dr_code put_op(struct file *f, const struct point_op *op, struct dr_
     return rc;
 }
 
-/* Rows go, their numbers are not given again: a copy may have read up to them. */
+/* Sequence numbers of deleted rows are not reused: a copy may have read up to them. */
 static enum dr_code keep_seq(struct file *f, struct dr_err *err)
 {
     return dr_sql_execf(&f->sql, err,
@@ -201,9 +210,11 @@ static enum dr_code keep_seq(struct file *f, struct dr_err *err)
 static enum dr_code end_transaction(struct file *f, enum dr_code rc, struct dr_err *err)
 {
     if (rc == DR_OK) {
-        return dr_sql_commit(&f->sql, err);
+        rc = dr_sql_run(&f->sql, f->commit, err);
     }
-    dr_sql_rollback(&f->sql);
+    if (rc != DR_OK) {
+        dr_sql_rollback(&f->sql);
+    }
     return rc;
 }
 
@@ -212,7 +223,7 @@ static enum dr_code write_rows(struct shard_rows *r, const struct point_op *op, 
 {
     struct file *f = file_of(r);
     int64_t before = f->last_seq;
-    enum dr_code rc = dr_sql_begin(&f->sql, err);
+    enum dr_code rc = dr_sql_run(&f->sql, f->begin, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -226,10 +237,25 @@ static enum dr_code write_rows(struct shard_rows *r, const struct point_op *op, 
     return rc;
 }
 
+/* Syncs the WAL, as a commit does with synchronous=FULL. */
+static enum dr_code sync_rows(struct shard_rows *r, struct dr_err *err)
+{
+    struct file *f = file_of(r);
+    sqlite3_file *wal = NULL;
+    (void)pthread_mutex_lock(&r->lock);
+    int failure = sqlite3_file_control(f->sql.db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal);
+    if (failure == SQLITE_OK && wal->pMethods != NULL) { /* without a WAL, commits sync */
+        failure = wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL);
+    }
+    enum dr_code rc = failure == SQLITE_OK ? DR_OK : dr_sql_fail(&f->sql, failure, "syncing", err);
+    (void)pthread_mutex_unlock(&r->lock);
+    return rc;
+}
+
 static enum dr_code forget_keys(struct file *f, sqlite3_stmt *st, const struct point_key *key,
                                 uint32_t count, struct dr_err *err)
 {
-    enum dr_code rc = dr_sql_begin(&f->sql, err);
+    enum dr_code rc = dr_sql_run(&f->sql, f->begin, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -332,7 +358,7 @@ static enum dr_code set_ring(struct shard_rows *r, int64_t ring, int64_t before,
 {
     struct file *f = file_of(r);
     (void)pthread_mutex_lock(&r->lock);
-    enum dr_code rc = dr_sql_begin(&f->sql, err);
+    enum dr_code rc = dr_sql_run(&f->sql, f->begin, err);
     if (rc == DR_OK) {
         rc = keep_seq(f, err);
         if (rc == DR_OK) {
@@ -355,6 +381,7 @@ const struct shard_ops *dr_shard_file_ops(void)
         .close = close_rows,
         .remove = remove_rows,
         .write = write_rows,
+        .sync = sync_rows,
         .read = read_rows,
         .forget = forget_rows,
         .get_ring = get_ring,

@@ -126,8 +126,8 @@ static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, c
     return rc;
 }
 
-/* The row last: what has one has a table. A table that was left without a row is gone on with; its
- * rows carry versions. */
+/* The row is inserted last, so a row implies a table. A leftover table is reused, which is safe
+ * because its points have versions. */
 static enum dr_code create_shard(struct shard_rows *r, struct dr_sqldb *db, const char *name,
                                  struct dr_err *err)
 {
@@ -191,7 +191,7 @@ static void close_rows(struct shard_rows *r)
     r->is_open = false; /* connections are the pool's */
 }
 
-/* The row first: a table without one is nobody's. */
+/* The row is deleted first: a table without one is unused. */
 static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
 {
     char name[SHARD_TABLE_BYTES];
@@ -354,12 +354,12 @@ static enum dr_code write_rows(struct shard_rows *r, const struct point_op *op, 
     p->dialect = dr_sql_pool_dialect(r->set->pool);
     dr_shard_table_name(r->uuid, r->shard_id, p->name);
     enum dr_code rc = DR_BUSY;
-    /* A deadlock with somebody's own statements leaves nothing behind: once more. */
+    /* A deadlock with another client is rolled back, so the write is retried. */
     for (unsigned i = 0; rc == DR_BUSY && i < WRITE_TRIES; i++) {
         rc = write_once(r, p, op, count, err);
     }
     if (rc == DR_NOT_FOUND) {
-        r->is_open = false; /* the next one looks what is there */
+        r->is_open = false; /* the next user checks again whether it exists */
     }
     dr_free(p);
     return rc;
@@ -406,7 +406,7 @@ struct page {
     void *arg;
     bool goes_on;
     uint32_t rows;
-    struct point_key last; /* what the next page begins behind */
+    struct point_key last; /* the next page starts after this */
     int64_t last_seq;
     struct dr_str doc;
 };
@@ -483,7 +483,7 @@ static enum dr_code read_page(struct dr_sqldb *db, const char *name, const struc
     return rc;
 }
 
-/* Pages grow: who wants little gets it soon, who wants all does not ask often. */
+/* Pages grow, so short reads are quick and long ones need few queries. */
 static enum dr_code read_rows(struct shard_rows *r, const struct shard_query *q, point_row_fn *fn,
                               void *arg, struct dr_err *err)
 {

@@ -171,7 +171,7 @@ static enum dr_code claim(struct sql_pool *p, struct dr_sqldb *db, struct dr_err
                            "INSERT INTO drover_points_owner(one, peer_id, data_id) VALUES(1, ?, ?)",
                            param, 2, NULL, err);
     }
-    return rc == DR_EXISTS ? DR_OK : rc; /* another was faster; who, is looked at again */
+    return rc == DR_EXISTS ? DR_OK : rc; /* another client was faster; the owner is read again */
 }
 
 static enum dr_code judge_owner(const struct sql_pool *p, const struct owner *o, struct dr_err *err)
@@ -237,7 +237,7 @@ static enum dr_code connect_new(struct sql_pool *p, struct dr_sqldb **out, struc
     return DR_OK;
 }
 
-/* A place among the lent ones, with a spare connection if there is one. */
+/* Reserves a slot in the pool, with an idle connection if there is one. */
 static enum dr_code take_place(struct sql_pool *p, struct dr_sqldb **spare, struct dr_err *err)
 {
     struct timespec until = dr_mono_deadline(LEND_MS);
@@ -337,7 +337,7 @@ static bool add_limits(struct sql_pool *p, const char *url)
 {
     const char *options = strchr(url, '?');
     int base = (int)(options == NULL ? strlen(url) : (size_t)(options - url));
-    /* First, for the last of two counts. */
+    /* The defaults come first, because a later option overrides them. */
     p->url = dr_asprintf("%.*s?%s%s%s", base, url, limits,
                          options == NULL || options[1] == '\0' ? "" : "&",
                          options == NULL ? "" : options + 1);
@@ -388,7 +388,7 @@ static enum dr_code fill_pool(struct sql_pool *p, const struct shard_place *plac
     return load_mark(p, err);
 }
 
-/* What a database that is only away for now fails with. */
+/* The errors of a temporary outage. */
 static bool is_passing(enum dr_code rc)
 {
     return rc == DR_UNREACHABLE || rc == DR_BUSY || rc == DR_UNKNOWN;

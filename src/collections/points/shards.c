@@ -32,61 +32,6 @@ enum {
 
 static const char file_scheme[] = "sqlite:";
 
-/* --- keys --- */
-
-void dr_point_key_make(const struct dr_point_id *id, struct point_key *out)
-{
-    out->data[0] = (uint8_t)id->kind;
-    out->len = 1;
-    switch (id->kind) {
-    case DR_POINT_NUMBER:
-        for (unsigned i = 0; i < 8; i++) {
-            out->data[out->len++] = (uint8_t)(id->number >> (56 - 8 * i));
-        }
-        break;
-    case DR_POINT_UUID:
-        memcpy(out->data + 1, id->uuid, sizeof id->uuid);
-        out->len += sizeof id->uuid;
-        break;
-    case DR_POINT_TEXT: {
-        size_t len =
-            id->text_len < DR_POINT_TEXT_BYTES_MAX ? id->text_len : DR_POINT_TEXT_BYTES_MAX;
-        memcpy(out->data + 1, id->text, len);
-        out->len += len;
-        break;
-    }
-    }
-}
-
-json_t *dr_point_key_to_json(const uint8_t *data, size_t len)
-{
-    struct dr_point_id id;
-    memset(&id, 0, sizeof id);
-    assert(len > 0);
-    id.kind = (enum dr_point_kind)data[0];
-    switch (id.kind) {
-    case DR_POINT_NUMBER:
-        for (unsigned i = 1; i < len && i < 9; i++) {
-            id.number = id.number << 8 | data[i];
-        }
-        break;
-    case DR_POINT_UUID:
-        memcpy(id.uuid, data + 1, len - 1 < sizeof id.uuid ? len - 1 : sizeof id.uuid);
-        break;
-    case DR_POINT_TEXT:
-        id.text = (const char *)data + 1;
-        id.text_len = len - 1;
-        break;
-    }
-    return dr_point_id_to_json(&id);
-}
-
-int dr_point_key_compare(const struct point_key *a, const struct point_key *b)
-{
-    int order = memcmp(a->data, b->data, a->len < b->len ? a->len : b->len);
-    return order != 0 ? order : (a->len > b->len) - (a->len < b->len);
-}
-
 /* --- where they are --- */
 
 void dr_shard_table_name(const char *uuid, uint32_t shard_id, char buf[SHARD_TABLE_BYTES])
@@ -102,11 +47,16 @@ void dr_shard_table_name(const char *uuid, uint32_t shard_id, char buf[SHARD_TAB
     (void)snprintf(buf, SHARD_TABLE_BYTES, "drover_shard_%s_%u", hex, shard_id);
 }
 
+bool dr_shards_are_files(const char *store)
+{
+    return strncmp(store, file_scheme, strlen(file_scheme)) == 0;
+}
+
 bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,
                       char **table_out)
 {
     char name[SHARD_TABLE_BYTES];
-    if (strncmp(store, file_scheme, strlen(file_scheme)) == 0) {
+    if (dr_shards_are_files(store)) {
         *store_out = dr_asprintf("%s/%s/%u.db", store, uuid, shard_id);
         *table_out = dr_strdup("points");
     } else {
@@ -233,6 +183,7 @@ void dr_shards_fini(struct shard_set *s)
     if (s->dir != NULL) {
         (void)pthread_mutex_destroy(&s->lock);
     }
+    dr_journal_close(s->journal);
     dr_sql_pool_destroy(s->pool);
     dr_free(s->store);
     dr_free(s->dir);
@@ -260,8 +211,7 @@ static void close_idle(struct shard_set *s)
 
 /* The shard with one more reference, open or not. Only memory is touched under the set's lock: a
  * store that does not answer must not keep the others waiting. NULL: memory is short. */
-static struct shard_rows *hold(struct shard_set *s, const char *uuid, uint32_t shard_id,
-                               bool is_free_needed)
+static struct shard_rows *hold(struct shard_set *s, const char *uuid, uint32_t shard_id)
 {
     (void)pthread_mutex_lock(&s->lock);
     struct shard_rows **bucket = bucket_of(s, uuid, shard_id);
@@ -285,9 +235,7 @@ static struct shard_rows *hold(struct shard_set *s, const char *uuid, uint32_t s
             s->count++;
         }
     }
-    if (r != NULL && is_free_needed && r->refs > 0) {
-        r = NULL;
-    } else if (r != NULL) {
+    if (r != NULL) {
         r->refs++;
         r->used_at = ++s->uses;
     }
@@ -303,7 +251,7 @@ void dr_shards_give(struct shard_set *s, struct shard_rows *r)
     (void)pthread_mutex_lock(&s->lock);
     assert(r->refs > 0);
     r->refs--;
-    /* Nobody else has it, so is_open is still; what is not open is not worth keeping. */
+    /* Without references, is_open cannot change. Closed shards are not cached. */
     if (r->refs == 0 && !r->is_open) {
         struct shard_rows **at = bucket_of(s, r->uuid, r->shard_id);
         while (*at != r) {
@@ -321,7 +269,7 @@ enum dr_code dr_shards_take(struct shard_set *s, const char *uuid, uint32_t shar
 {
     enum dr_code rc = DR_OK;
     *out = NULL;
-    struct shard_rows *r = hold(s, uuid, shard_id, false);
+    struct shard_rows *r = hold(s, uuid, shard_id);
     if (r == NULL) {
         return dr_fail_nomem(err);
     }
@@ -339,7 +287,7 @@ enum dr_code dr_shards_take(struct shard_set *s, const char *uuid, uint32_t shar
     return rc;
 }
 
-/* Asked again every round while it fails, so said seldom. */
+/* The removal is retried every round, so the warning is rate-limited. */
 static void complain(struct shard_set *s, const struct dr_err *err)
 {
     dr_mono_ms now = dr_mono_now();
@@ -348,31 +296,35 @@ static void complain(struct shard_set *s, const struct dr_err *err)
     s->complained_at = is_due ? now : s->complained_at;
     (void)pthread_mutex_unlock(&s->lock);
     if (is_due) {
-        dr_log_err(s->log, DR_LOG_WARN, "a shard that is not needed here any more stays for now",
-                   err);
+        dr_log_err(s->log, DR_LOG_WARN, "cannot remove an unused shard, trying again later", err);
     }
 }
 
 bool dr_shards_remove(struct shard_set *s, const char *uuid, uint32_t shard_id)
 {
     struct dr_err err = {0};
-    struct shard_rows *r = hold(s, uuid, shard_id, true);
+    struct shard_rows *r = hold(s, uuid, shard_id);
     if (r == NULL) {
         return false;
     }
-    (void)pthread_mutex_lock(&r->lock); /* who comes now finds it closed, and gone */
-    enum dr_code rc = r->ops->remove(r, &err);
+    /* Counted under the shard's lock: whoever takes it later finds it closed. */
+    (void)pthread_mutex_lock(&r->lock);
+    (void)pthread_mutex_lock(&s->lock);
+    bool is_unused = r->refs == 1;
+    (void)pthread_mutex_unlock(&s->lock);
+    bool is_removed = is_unused && dr_journal_release(s->journal, r, &err) == DR_OK &&
+                      r->ops->remove(r, &err) == DR_OK;
     (void)pthread_mutex_unlock(&r->lock);
     dr_shards_give(s, r);
-    if (rc != DR_OK) {
+    if (is_unused && !is_removed) {
         complain(s, &err);
     }
-    return rc == DR_OK;
+    return is_removed;
 }
 
 /* --- one shard --- */
 
-enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
+enum dr_code dr_shard_stage(struct shard_rows *r, const struct point_op *op, size_t count,
                             shard_guard_fn *guard, void *arg, struct dr_err *err)
 {
     (void)pthread_mutex_lock(&r->lock);
@@ -385,6 +337,27 @@ enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, siz
     }
     (void)pthread_mutex_unlock(&r->lock);
     return rc;
+}
+
+enum dr_code dr_shards_commit(struct shard_set *s, const struct staged_write *write, uint32_t count,
+                              struct dr_err *err)
+{
+    if (s->ops->sync == NULL || dr_journal_append(s->journal, write, count)) {
+        return DR_OK;
+    }
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = s->ops->sync(write[i].rows, err);
+    }
+    return rc;
+}
+
+enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
+                            shard_guard_fn *guard, void *arg, struct dr_err *err)
+{
+    const struct staged_write write = {r, op, count};
+    enum dr_code rc = dr_shard_stage(r, op, count, guard, arg, err);
+    return rc == DR_OK ? dr_shards_commit(r->set, &write, 1, err) : rc;
 }
 
 enum dr_code dr_shard_walk(struct shard_rows *r, const struct point_key *from, point_row_fn *fn,
@@ -427,8 +400,8 @@ struct hash_page {
     const struct dr_ring *ring;
     uint64_t owned;
     /* Keys that belong elsewhere, for cleaning. */
-    struct point_key *strange;
-    uint32_t strange_count;
+    struct point_key *misplaced;
+    uint32_t misplaced_count;
     /* Counting only: hashes whose owners are looked up together, for the waits for memory overlap.
      */
     uint64_t hash[HASH_BATCH];
@@ -452,13 +425,13 @@ static bool take_hash(void *arg, const struct point_row *row)
     p->last.len = len;
     memcpy(p->last.data, row->key, len);
     p->rows++;
-    if (p->strange == NULL) {
+    if (p->misplaced == NULL) {
         p->hash[p->hash_count++] = row->hash;
         if (p->hash_count == HASH_BATCH) {
             count_owned(p);
         }
     } else if (dr_ring_owner(p->ring, row->hash) != p->shard_id) {
-        p->strange[p->strange_count++] = p->last;
+        p->misplaced[p->misplaced_count++] = p->last;
     }
     return true;
 }
@@ -467,7 +440,7 @@ static enum dr_code walk_hashes(struct shard_rows *r, struct hash_page *p, struc
 {
     const struct shard_query q = {.ask = SHARD_HASHES, .key = p->last, .limit = p->rows_max};
     p->rows = 0;
-    p->strange_count = 0;
+    p->misplaced_count = 0;
     return r->ops->read(r, &q, take_hash, p, err);
 }
 
@@ -488,7 +461,7 @@ enum dr_code dr_shard_count(struct shard_rows *r, const struct dr_ring *ring, ui
     return rc;
 }
 
-/* What the table was last clean for. */
+/* Identifies the ring that a table was cleaned for. */
 static int64_t sign_ring(const struct dr_key_ring *ring)
 {
     size_t bytes = (size_t)ring->shard_count * sizeof *ring->shard_id;
@@ -502,17 +475,20 @@ static enum dr_code clean_rows(struct shard_rows *r, const struct dr_key_ring *r
 {
     struct hash_page page = {.rows_max = CLEAN_ROWS, .shard_id = r->shard_id, .ring = ring->ring};
     enum dr_code rc = DR_OK;
-    page.strange = dr_calloc(CLEAN_ROWS, sizeof *page.strange);
-    if (page.strange == NULL) {
+    page.misplaced = dr_calloc(CLEAN_ROWS, sizeof *page.misplaced);
+    if (page.misplaced == NULL) {
         return dr_fail_nomem(err);
     }
     do {
         rc = walk_hashes(r, &page, err);
-        if (rc == DR_OK && page.strange_count > 0) {
-            rc = r->ops->forget(r, page.strange, page.strange_count, err);
+        if (rc == DR_OK && page.misplaced_count > 0) {
+            rc = dr_journal_release(r->set->journal, r, err);
+        }
+        if (rc == DR_OK && page.misplaced_count > 0) {
+            rc = r->ops->forget(r, page.misplaced, page.misplaced_count, err);
         }
     } while (rc == DR_OK && page.rows == page.rows_max);
-    dr_free(page.strange);
+    dr_free(page.misplaced);
     return rc;
 }
 

@@ -24,8 +24,7 @@ struct shard_rows {
     pthread_mutex_t lock; /* guards the next two; a write holds it from its guard to its end */
     bool is_open;
     void *own; /* the implementation's */
-    /* About to be given up by a move: nobody may read here what the new place may know better. Its
-     * setter holds the shard. */
+    /* Closed to readers, because a move is about to finish. Whoever sets it holds the shard. */
     atomic_bool is_closing;
     uint32_t refs; /* the next three: shards.lock */
     uint64_t used_at;
@@ -33,12 +32,14 @@ struct shard_rows {
 };
 enum { SHARD_BUCKETS = 1024 };
 struct sql_pool;
+struct journal;
 struct shard_set {
     pthread_mutex_t lock;
     const struct shard_ops *ops;
-    char *dir;             /* DIR/shards */
-    char *store;           /* as others are told: no user, no password */
-    struct sql_pool *pool; /* NULL: files */
+    char *dir;               /* DIR/shards */
+    char *store;             /* as others are told: no user, no password */
+    struct sql_pool *pool;   /* NULL: files */
+    struct journal *journal; /* NULL: every shard is synced by itself */
     struct dr_log *log;
     struct shard_rows *bucket[SHARD_BUCKETS];
     uint32_t count, open_max;
@@ -65,6 +66,12 @@ struct point_op {
     json_t *owned_id; /* keeps id.text alive */
     char *owned_doc;
 };
+/* Ops as [[id, version, document], ...]. NULL when memory is short. */
+json_t *dr_point_ops_to_json(const struct point_op *op, size_t count);
+/* The ops borrow from `list`. Free *out with dr_free, also after a failure. */
+DR_MUST enum dr_code dr_point_ops_from_json(const json_t *list, struct point_op **out,
+                                            struct dr_err *err);
+
 struct point_row {
     const uint8_t *key; /* borrowed until the callback returns */
     size_t key_len;
@@ -94,6 +101,7 @@ void dr_shards_give(struct shard_set *s, struct shard_rows *r); /* accepts NULL 
 /* Remove the table for good; nobody may need it any more. False: it is in use right now, or the
  * store does not answer. */
 bool dr_shards_remove(struct shard_set *s, const char *uuid, uint32_t shard_id);
+bool dr_shards_are_files(const char *store); /* as a peer has announced it */
 /* Where a shard is in the store that a peer has announced: what an application opens, and the table
  * in it. Both dr_free; false when memory is short. */
 bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, char **store_out,
@@ -103,6 +111,16 @@ bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, ch
 typedef enum dr_code shard_guard_fn(void *arg, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
                                     shard_guard_fn *guard, void *arg, struct dr_err *err);
+/* The same, but durable only after dr_shards_commit. */
+DR_MUST enum dr_code dr_shard_stage(struct shard_rows *r, const struct point_op *op, size_t count,
+                                    shard_guard_fn *guard, void *arg, struct dr_err *err);
+struct staged_write {
+    struct shard_rows *rows; /* held until the commit, so that it cannot be removed */
+    const struct point_op *op;
+    size_t count;
+};
+DR_MUST enum dr_code dr_shards_commit(struct shard_set *s, const struct staged_write *write,
+                                      uint32_t count, struct dr_err *err);
 /* Live points from `from` (NULL: the first) in the order of ids. */
 DR_MUST enum dr_code dr_shard_walk(struct shard_rows *r, const struct point_key *from,
                                    point_row_fn *fn, void *arg, struct dr_err *err);
@@ -143,10 +161,11 @@ struct shard_ops {
     enum dr_code (*open)(struct shard_rows *r, bool is_create, struct dr_err *err);
     void (*close)(struct shard_rows *r);
     enum dr_code (*remove)(struct shard_rows *r, struct dr_err *err);
-    /* All or nothing, and on disk when it returns DR_OK. DR_UNKNOWN: perhaps. */
+    /* All or nothing. DR_UNKNOWN: it may have happened. */
     enum dr_code (*write)(struct shard_rows *r, const struct point_op *op, size_t count,
                           struct dr_err *err);
-    /* Without it. */
+    /* Without the lock. `sync` makes earlier writes durable; NULL if `write` does that itself. */
+    enum dr_code (*sync)(struct shard_rows *r, struct dr_err *err);
     enum dr_code (*read)(struct shard_rows *r, const struct shard_query *q, point_row_fn *fn,
                          void *arg, struct dr_err *err);
     enum dr_code (*forget)(struct shard_rows *r, const struct point_key *key, uint32_t count,
@@ -159,6 +178,17 @@ struct shard_ops {
 const struct shard_ops *dr_shard_file_ops(void);
 const struct shard_ops *dr_shard_sql_ops(void);
 
+/* journal.c. The functions that take a journal accept NULL. */
+/* Replays what a crash left in `dir`. The caller must hold the folder's lock. */
+DR_MUST enum dr_code dr_journal_open(struct shard_set *s, const char *dir, struct dr_err *err);
+void dr_journal_close(struct journal *j);
+/* True: the writes are durable. False: the caller has to sync their shards. */
+bool dr_journal_append(struct journal *j, const struct staged_write *write, uint32_t count);
+/* Call before rows of the shard are dropped, or a replay would bring them back. */
+DR_MUST enum dr_code dr_journal_release(struct journal *j, const struct shard_rows *r,
+                                        struct dr_err *err);
+void dr_journal_trim(struct journal *j); /* empties it when it is large or old; blocks */
+
 /* shard_sql_pool.c: connections to the peer's database, lent for one call each. */
 enum dr_code dr_sql_pool_create(const struct shard_place *place, struct sql_pool **out,
                                 struct dr_err *err);
@@ -166,7 +196,7 @@ void dr_sql_pool_destroy(struct sql_pool *p); /* accepts NULL */
 enum dr_code dr_sql_pool_lend(struct sql_pool *p, struct dr_sqldb **out, struct dr_err *err);
 void dr_sql_pool_take_back(struct sql_pool *p, struct dr_sqldb *db); /* accepts NULL */
 enum dr_dialect dr_sql_pool_dialect(const struct sql_pool *p);
-/* The URL without what is nobody's business; dr_free; NULL when memory is short. */
+/* The URL without credentials (dr_free). NULL when memory is short. */
 char *dr_sql_pool_show(const struct sql_pool *p);
 bool dr_sql_pool_is_used(const char *dir); /* have this peer's points been put into a database? */
 /* The name of a shard's table. */

@@ -22,8 +22,6 @@ enum {
     PAGES_PER_STEP = 64,
     COPY_MS = 5000,
     FAILURES_MAX = 20, /* then the transfer is given up */
-    PROPOSE_MS = 5000,
-    HEALS_MAX = 4, /* at a time */
 };
 
 struct shard_copy {
@@ -65,8 +63,8 @@ static struct shard_copy *find_copy(struct dr_cluster *c, const char *uuid,
     return copy;
 }
 
-/* A move makes the new place the only one: from before that is agreed on, nobody reads here any
- * more, or a peer that has not heard of it yet would miss what was written there since. */
+/* Stops reads here before a move is committed. Otherwise a peer that has not applied it yet would
+ * miss later writes to the destination. */
 static enum dr_code close_source(struct dr_cluster *c, struct shard_copy *copy, struct dr_err *err)
 {
     if (copy->what.is_sync || copy->what.has_to_shard || copy->closing != NULL) {
@@ -259,24 +257,11 @@ static enum dr_code propose_state(struct dr_cluster *c, const struct dr_collecti
     return rc == DR_OK ? dr_propose_entry(c, entry, err) : rc;
 }
 
-static bool find_state(const struct dr_collection_info *info, uint32_t shard_id, uint64_t peer_id,
-                       enum dr_replica_state *out)
-{
-    const struct dr_shard *s = dr_collection_shard(info, shard_id);
-    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
-        if (s->replica[i].peer_id == peer_id) {
-            *out = s->replica[i].state;
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_recovering(const struct dr_collection_info *info, uint32_t shard_id,
                           uint64_t peer_id)
 {
     enum dr_replica_state state = DR_REPLICA_DEAD;
-    return find_state(info, shard_id, peer_id, &state) &&
+    return dr_points_replica_state(info, shard_id, peer_id, &state) &&
            (state == DR_REPLICA_RECOVERY || state == DR_REPLICA_PARTIAL_SNAPSHOT);
 }
 
@@ -296,7 +281,7 @@ static enum dr_code verify(struct dr_cluster *c, const struct dr_catalog *cat,
     return rc;
 }
 
-/* All is there: make it count, then send what was written until it did. */
+/* Activates the complete copy, then sends what was written meanwhile. */
 static enum dr_code finish(struct dr_cluster *c, const struct dr_catalog *cat,
                            const struct dr_collection_info *info, struct shard_copy *copy,
                            struct dr_err *err)
@@ -305,7 +290,7 @@ static enum dr_code finish(struct dr_cluster *c, const struct dr_catalog *cat,
     const struct dr_transfer *t = &copy->what;
     if (!t->has_to_shard && is_recovering(info, t->shard_id, t->to)) {
         enum dr_replica_state from = DR_REPLICA_RECOVERY;
-        (void)find_state(info, t->shard_id, t->to, &from);
+        (void)dr_points_replica_state(info, t->shard_id, t->to, &from);
         copy->verified.len = 0;
         return propose_state(c, info, t, &from, DR_REPLICA_PARTIAL, err); /* and one more pass */
     }
@@ -397,8 +382,8 @@ static bool may_be_emptied(struct dr_cluster *c, const char *collection, const c
     return may;
 }
 
-/* A question that came late must not empty what is being filled by now: look again, and if that
- * has happened, the replica is not whole and has to begin anew. */
+/* A late request has emptied a replica that was already being filled, so the copy must start over.
+ */
 static void give_up_emptied(struct dr_cluster *c, const char *collection, uint32_t shard_id)
 {
     struct dr_err err = {0};
@@ -467,11 +452,11 @@ static bool run_transfer(struct dr_cluster *c, const struct dr_catalog *cat,
         return false;
     }
     enum dr_code rc = DR_OK;
-    if (!find_state(info, t->shard_id, c->id, &state) ||
+    if (!dr_points_replica_state(info, t->shard_id, c->id, &state) ||
         (state != DR_REPLICA_ACTIVE && state != DR_REPLICA_ACTIVE_READ &&
          state != DR_REPLICA_RESHARDING && state != DR_REPLICA_RESHARDING_SCALE_DOWN)) {
         copy->failures = FAILURES_MAX;
-        rc = dr_fail(&err, DR_CONFLICT, "this peer's replica is no whole copy any more");
+        rc = dr_fail(&err, DR_CONFLICT, "this peer's replica is no longer a whole copy");
     }
     if (rc == DR_OK) {
         rc = empty_destination(c, cat, info, copy, &err);
@@ -505,162 +490,4 @@ void dr_transfer_step(struct dr_cluster *c, const struct dr_catalog *cat)
     if (is_more) {
         dr_keeper_wake(c);
     }
-}
-
-/* --- healing --- */
-
-static bool is_in_transfer(const struct dr_collection_info *info, uint32_t shard_id)
-{
-    for (uint32_t i = 0; i < info->transfer_count; i++) {
-        if (info->transfer[i].shard_id == shard_id) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A dead replica here and a whole one elsewhere: ask to be filled. */
-static bool heal_shard(struct dr_cluster *c, const struct dr_catalog *cat,
-                       const struct dr_collection_info *info, const struct dr_shard *s)
-{
-    struct proposal p;
-    struct dr_err err = {0};
-    char *entry = NULL;
-    uint64_t from = 0;
-    bool is_dead = false;
-    for (uint32_t i = 0; i < s->replica_count; i++) {
-        if (s->replica[i].peer_id == c->id) {
-            is_dead = s->replica[i].state == DR_REPLICA_DEAD;
-        } else if (s->replica[i].state == DR_REPLICA_ACTIVE && from == 0) {
-            from = s->replica[i].peer_id;
-        }
-    }
-    if (!is_dead || from == 0 || is_in_transfer(info, s->id)) {
-        return false;
-    }
-    json_t *body =
-        json_pack("{s:{s:I, s:I, s:I}}", "replicate_shard", "shard_id", (json_int_t)s->id,
-                  "from_peer_id", (json_int_t)from, "to_peer_id", (json_int_t)c->id);
-    enum dr_code rc = body == NULL
-                          ? dr_fail_nomem(&err)
-                          : dr_entry_cluster(cat, info->name, body, dr_random(), &entry, &err);
-    json_decref(body);
-    if (rc == DR_OK) {
-        rc = dr_propose(c, entry, PROPOSE_MS, &p, &err);
-        dr_free(entry);
-    }
-    if (rc != DR_OK) {
-        dr_log_err(c->log, DR_LOG_WARN, "a dead replica could not ask to be filled", &err);
-        return false;
-    }
-    json_decref(p.result.value);
-    dr_log(c->log, DR_LOG_INFO, "a dead replica asks to be filled",
-           "collection=%s shard=%u from=%llu said=%s", info->name, s->id, (unsigned long long)from,
-           p.result.code == DR_OK ? "yes" : p.result.message);
-    return true;
-}
-
-bool dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat)
-{
-    uint32_t asked = 0;
-    for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
-        const struct dr_collection_info *info = dr_catalog_collection_at(cat, i);
-        for (uint32_t k = 0; k < info->transfer_count; k++) {
-            asked += info->transfer[k].to == c->id;
-        }
-    }
-    for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
-        const struct dr_collection_info *info = dr_catalog_collection_at(cat, i);
-        for (uint32_t k = 0; info->resharding == NULL && k < info->shard_count; k++) {
-            enum dr_replica_state state = DR_REPLICA_ACTIVE;
-            if (!find_state(info, info->shard[k].id, c->id, &state) || state != DR_REPLICA_DEAD) {
-                continue;
-            }
-            if (asked >= HEALS_MAX || dr_cluster_is_stopping(c)) {
-                return true;
-            }
-            asked += heal_shard(c, cat, info, &info->shard[k]);
-        }
-    }
-    return false;
-}
-
-/* --- files
- * ------------------------------------------------------------------------------------------------
- */
-
-static bool is_here(const struct dr_cluster *c, const struct dr_collection_info *info,
-                    uint32_t shard_id)
-{
-    enum dr_replica_state state = DR_REPLICA_DEAD;
-    return info != NULL && find_state(info, shard_id, c->id, &state);
-}
-
-static const struct dr_collection_info *find_same(const struct dr_catalog *cat,
-                                                  const struct dr_collection_info *info)
-{
-    const struct dr_collection_info *other = cat == NULL ? NULL : dr_catalog_find(cat, info->name);
-    return other != NULL && strcmp(other->uuid, info->uuid) == 0 ? other : NULL;
-}
-
-static bool remove_gone(struct dr_cluster *c, const struct dr_collection_info *old,
-                        const struct dr_collection_info *new)
-{
-    bool is_done = true;
-    for (uint32_t i = 0; i < old->shard_count; i++) {
-        uint32_t id = old->shard[i].id;
-        if (is_here(c, old, id) && !is_here(c, new, id)) {
-            is_done = dr_shards_remove(&c->shards, old->uuid, id) && is_done;
-        }
-    }
-    return is_done;
-}
-
-static void clean_shards(struct dr_cluster *c, const struct dr_collection_info *info)
-{
-    for (uint32_t i = 0; i < info->shard_count; i++) {
-        const struct dr_shard *s = &info->shard[i];
-        const struct dr_key_ring *ring = dr_points_key_ring(info, s);
-        struct shard_rows *f = NULL;
-        struct dr_err err = {0};
-        if (ring == NULL || ring->next != NULL || !is_here(c, info, s->id)) {
-            continue;
-        }
-        enum dr_code rc = dr_shards_take(&c->shards, info->uuid, s->id, false, &f, &err);
-        if (rc == DR_OK && f != NULL) {
-            rc = dr_shard_clean(f, ring, &err);
-        }
-        dr_shards_give(&c->shards, f);
-        if (rc != DR_OK) {
-            dr_log_err(c->log, DR_LOG_WARN, "a shard's file could not be looked after", &err);
-        }
-    }
-}
-
-/* May there be rows that another shard has now? After a resharding; or nobody knows, at the start.
- */
-static bool is_unclean(const struct dr_collection_info *old, const struct dr_collection_info *new)
-{
-    return new->resharding == NULL && (old == NULL || old->resharding != NULL);
-}
-
-bool dr_transfer_tidy(struct dr_cluster *c, const struct dr_catalog *before,
-                      const struct dr_catalog *now)
-{
-    bool is_done = true;
-    for (uint32_t i = 0; before != NULL && i < dr_catalog_collection_count(before); i++) {
-        const struct dr_collection_info *old = dr_catalog_collection_at(before, i);
-        const struct dr_collection_info *new = find_same(now, old);
-        if (new == NULL || new->changed_at_index != old->changed_at_index) {
-            is_done = remove_gone(c, old, new) && is_done;
-        }
-    }
-    for (uint32_t i = 0; i < dr_catalog_collection_count(now); i++) {
-        const struct dr_collection_info *info = dr_catalog_collection_at(now, i);
-        const struct dr_collection_info *old = find_same(before, info);
-        if (is_unclean(old, info)) {
-            clean_shards(c, info);
-        }
-    }
-    return is_done;
 }

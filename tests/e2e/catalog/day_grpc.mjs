@@ -54,5 +54,10 @@ await assert.rejects(points.clearPayload({ ...c, points: { pointsSelectorOneOf: 
 await assert.rejects(points.query(c), /unimplemented.*Query/);
 // The client leaves shard 0 out of the message.
 await assert.rejects(collections.updateCollectionClusterSetup({ ...c, operation: one('dropReplica', { shardId: 0, peerId: 1n }) }), /Shard 0 must have/);
+
+const metadata = { 'drover.promote_to_custom_sharding': { kind: one('stringValue', 'first') } };
+await assert.rejects(collections.update({ ...c, metadata, params: { replicationFactor: 1 } }), /cannot be combined/);
+assert.equal((await collections.update({ ...c, metadata })).result, true);
+assert.equal((await get()).shardKey.key.value, 'first');
 await collections.delete(c);
 process.exit(0);

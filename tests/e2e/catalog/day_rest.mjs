@@ -27,6 +27,18 @@ await client.setPayload(c, { ...eu, payload: { b: null, c: 3 } });
 await client.setPayload(c, { ...eu, payload: { x: 1, y: 2 }, key: 'deep.er' });
 await client.deletePayload(c, { ...eu, keys: ['a', 'deep.er.x', 'not.there'] });
 await hasPayload({ b: null, c: 3, deep: { er: { y: 2 } } });
+await client.overwritePayload(c, { ...eu, payload: { list: [{ a: 1 }, { a: 2 }], tags: ['x'] } });
+await client.setPayload(c, { ...eu, payload: { b: 1, c: 1 }, key: 'list[]' });
+await client.setPayload(c, { ...eu, payload: { b: 2 }, key: 'list[1]' });
+await client.setPayload(c, { ...eu, payload: { d: 1 }, key: '"x.y"' });
+await client.deletePayload(c, { ...eu, keys: ['list[].c', 'list[0].a', 'list[7].b', 'tags[]'] });
+await hasPayload({ list: [{ b: 1 }, { a: 2, b: 2 }], tags: [], 'x.y': { d: 1 } });
+await hasPayload({ list: [{}, { a: 2 }], 'x.y': { d: 1 } }, { with_payload: ['list[].a', 'x.y'] });
+await hasPayload({ list: [{}, { a: 2 }], tags: [] }, { with_payload: { exclude: ['list[].b', '"x.y"'] } });
+for (const key of ['', 'a.', 'a[', 'a[-1]', '[0]', '"a', 'a[]b', `a${'[]'.repeat(16)}`]) {
+    await refused(client.setPayload(c, { ...eu, payload: {}, key }), 400, /payload key/);
+}
+await refused(client.setPayload(c, { ...eu, payload: { a: 'x'.repeat(600000) }, key: 'list[]' }), 400, /2 places/);
 await client.overwritePayload(c, { ...eu, payload: { only: true } });
 await client.updateVectors(c, { ...eu, points: [{ id: 1, vector: { image: [3, 4, 5] } }, { id: 1, vector: { text: [6, 7] } }] });
 await client.deleteVectors(c, { ...eu, vector: ['words'] });
@@ -54,6 +66,23 @@ await refused(client.batchUpdate(c, { operations: [{ delete: eu }, { delete_payl
 await refused(client.clearPayload(c, { filter: {} }), 400, /filters/);
 await refused(client.upsert(c, { ...eu, points: [{ id: 1, vector: {} }], update_mode: 'insert_only' }), 400, /update_mode/);
 await hasPayload({ both: 1 }, { shard_key: 'eu' }); // nothing that was refused has happened
+
+// Ids above 2^63-1, as text because JSON.parse would round them.
+const headers = { 'api-key': apiKey, 'content-type': 'application/json' };
+const answers = async (method, path, body, part) => {
+    const text = await (await fetch(`${url}/collections/${c}/points${path}`, { method, headers, body })).text();
+    assert.ok(text.includes(part), text);
+};
+const [large, largest] = [2n ** 63n, 2n ** 64n - 1n];
+await answers('PUT', '', `{"shard_key": "eu", "points": [{"id": ${large}, "vector": {}, "payload": null},
+    {"payload": {"id": "${large}"}, "id" : ${largest}, "vector": {}}]}`, 'completed');
+await answers('GET', `/${largest}`, undefined, `{"id":${largest},"payload":{"id":"${large}"}`);
+await answers('POST', '/scroll', `{"offset": ${large}, "limit": 1}`, `"next_page_offset":${largest},"points":[{"id":${large},`);
+await answers('POST', '', `{"ids": ["${large}"]}`, `"id":"${large}"`);
+await answers('POST', '', `{"ids": [${largest + 1n}]}`, 'too big');
+await answers('POST', '/delete', `{"shard_key": "eu", "points": [${large}, ${largest}]}`, 'completed');
+await answers('POST', '', `{"ids": [${large}, ${largest}]}`, '"result":[]');
+
 await refused(client.query(c, { query: [1, 2] }), 501, /queries/);
 await refused(client.createSnapshot(c), 501, /snapshots/);
 await client.deleteCollection(c);

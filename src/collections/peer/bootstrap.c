@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps --bootstrap from beginning a second cluster after the first peer has lost its folder.
+ *
+ * An emptied folder looks like a new one, so the other peers must be known from outside it: from
+ * --peers, or from the note DIR.peers that lies beside it. The check runs on the starting thread,
+ * and the keeper writes the note. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/backoff.h"
+#include "base/file.h"
+#include "collections/peer/peer.h"
+
+enum { WAIT_MS = 5000, ASK_AGAIN_MS = 100 };
+
+struct other_peers {
+    uint32_t count;
+    struct peer_call call[DR_PEERS_MAX];
+};
+
+void dr_bootstrap_note(struct dr_cluster *c, json_t *peers)
+{
+    struct dr_err err = {0};
+    if (c->note_path == NULL || peers == NULL || json_equal(peers, c->noted_peers)) {
+        return;
+    }
+    json_decref(c->noted_peers);
+    c->noted_peers = json_incref(peers);
+    if (json_array_size(peers) == 0) {
+        (void)unlink(c->note_path);
+        return;
+    }
+    json_t *note = json_pack("{s:s, s:O}", "raft", c->raft_listen, "peers", peers);
+    char *text = note == NULL ? NULL : dr_json_text(note);
+    enum dr_code rc = text == NULL ? dr_fail_nomem(&err)
+                                   : dr_file_replace(c->note_path, text, strlen(text), &err);
+    if (rc != DR_OK) {
+        dr_log_err(c->log, DR_LOG_WARN,
+                   "cannot note the other peers: add --peers, or leave --bootstrap out from now on",
+                   &err);
+    }
+    dr_free(text);
+    json_decref(note);
+}
+
+/* False: not a URL, or one too many. */
+static bool add_peer(const struct dr_cluster *c, const char *uri, size_t length,
+                     struct other_peers *others)
+{
+    while (length > 0 && uri[length - 1] == '/') {
+        length--;
+    }
+    if (others->count == DR_PEERS_MAX || length >= DR_URI_BYTES_MAX ||
+        (strncmp(uri, "http://", 7) != 0 && strncmp(uri, "https://", 8) != 0)) {
+        return false;
+    }
+    struct peer_call *call = &others->call[others->count];
+    memcpy(call->uri, uri, length);
+    call->uri[length] = '\0';
+    others->count += strcmp(call->uri, c->api_uri) != 0;
+    return true;
+}
+
+static enum dr_code read_option(const struct dr_cluster *c, const char *list,
+                                struct other_peers *others, struct dr_err *err)
+{
+    do {
+        size_t length = strcspn(list, ",");
+        if (!add_peer(c, list, length, others)) {
+            return dr_fail(
+                err, DR_USAGE,
+                "--peers takes up to %d URLs separated by commas, such as http://10.0.0.2:8350",
+                DR_PEERS_MAX);
+        }
+        list += length;
+    } while (*list++ == ',');
+    return DR_OK;
+}
+
+/* A note for another Raft address was left by another peer that used this path. */
+static enum dr_code read_note(const struct dr_cluster *c, struct other_peers *others,
+                              struct dr_err *err)
+{
+    json_t *note = NULL;
+    if (c->note_path == NULL || access(c->note_path, F_OK) != 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_json_load(c->note_path, &note, err);
+    const char *raft = json_string_value(json_object_get(note, "raft"));
+    const json_t *peers =
+        raft != NULL && strcmp(raft, c->raft_listen) == 0 ? json_object_get(note, "peers") : NULL;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(peers); i++) {
+        const char *uri = json_string_value(json_object_get(json_array_get(peers, i), "uri"));
+        if (uri == NULL || !add_peer(c, uri, strlen(uri), others)) {
+            rc = dr_fail(err, DR_INPUT, "%s: peers[%zu] has no valid URL", c->note_path, i);
+        }
+    }
+    json_decref(note);
+    return rc;
+}
+
+/* One peer with a log is enough to join. To begin a cluster, all must say that they have none. */
+static enum dr_code ask_others(struct dr_cluster *c, struct other_peers *others, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    json_t *body = json_object();
+    for (uint32_t i = 0; i < others->count; i++) {
+        others->call[i].name = "hello";
+        others->call[i].body = body;
+    }
+    dr_peers_ask(c, others->call, others->count, PEER_LOOK_MS);
+    for (uint32_t i = 0; i < others->count; i++) {
+        const struct peer_call *call = &others->call[i];
+        if (json_integer_value(json_object_get(call->reply.result, "term")) > 0) {
+            dr_log(c->log, DR_LOG_WARN,
+                   "the other peers have a cluster: rejoining it instead of starting a new one",
+                   "through=%s", call->uri);
+            c->join_uri = dr_strdup(call->uri);
+            rc = c->join_uri == NULL ? dr_fail_nomem(err) : DR_OK;
+            break;
+        }
+        if (dr_peers_judge(call, NULL) != DR_OK) {
+            rc = dr_fail(
+                err, DR_CONFLICT,
+                "--bootstrap: the data folder is empty, and %s may have this peer's cluster but "
+                "does not answer (%s). Start the other peers first, or %s%s to begin a new cluster",
+                call->uri, call->detail, c->note_path == NULL ? "leave --peers out" : "remove ",
+                c->note_path == NULL ? "" : c->note_path);
+        }
+    }
+    dr_peers_call_fini(others->call, others->count);
+    json_decref(body);
+    return rc;
+}
+
+static enum dr_code wait_for_others(struct dr_cluster *c, struct other_peers *others,
+                                    struct dr_err *err)
+{
+    dr_mono_ms until = dr_mono_now() + WAIT_MS;
+    enum dr_code rc = ask_others(c, others, err);
+    while (rc == DR_CONFLICT && dr_mono_now() < until) {
+        (void)dr_wait_ms(ASK_AGAIN_MS, NULL, NULL);
+        rc = ask_others(c, others, err);
+    }
+    return rc;
+}
+
+/* A note that exists is kept current even without --bootstrap. */
+static enum dr_code find_note(struct dr_cluster *c, const struct dr_cluster_config *config,
+                              struct dr_err *err)
+{
+    char *real = realpath(config->data_dir, NULL);
+    c->note_path = dr_asprintf("%s.peers", real == NULL ? config->data_dir : real);
+    free(real); /* libc's */
+    if (c->note_path == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (!config->is_bootstrap && access(c->note_path, F_OK) != 0) {
+        dr_free(c->note_path);
+        c->note_path = NULL;
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_bootstrap_check(struct dr_cluster *c, const struct dr_cluster_config *config,
+                                struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    struct other_peers *others = dr_calloc(1, sizeof *others);
+    if (others == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (config->peer_uris != NULL) {
+        rc = read_option(c, config->peer_uris, others, err);
+    } else if (config->data_dir != NULL) {
+        rc = find_note(c, config, err);
+    }
+    if (rc != DR_OK || !config->is_bootstrap || dr_node_has_log(c->dir)) {
+        goto out;
+    }
+    rc = read_note(c, others, err);
+    if (rc == DR_OK) {
+        rc = wait_for_others(c, others, err);
+    }
+out:
+    dr_free(others);
+    return rc;
+}

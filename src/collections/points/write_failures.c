@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Records replicas that missed a write as Dead. This must happen before the client is told of
+ * success, or a later read could find the old value there. Any thread. */
+#include "base/json_build.h"
+#include "collections/points/write_private.h"
+
+enum { DEAD_MS = 5000, DEAD_SETTLE_MS = 1000 };
+
+static bool has_missed(const struct shard_write *w, uint32_t replica)
+{
+    return !w->is_stale && w->confirmed > 0 && w->outcome[replica] == WRITE_FAILED;
+}
+
+/* Takes the entry. DR_STALE: the replica's state has changed meanwhile. */
+static enum dr_code propose_dead(struct write_round *round, char *entry, struct dr_err *err)
+{
+    struct proposal done;
+    enum dr_code rc = dr_propose(round->c, entry, DEAD_MS, &done, err);
+    dr_free(entry);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_decref(done.result.value);
+    round->dead_index = done.index;
+    if (done.result.code == DR_CONFLICT) {
+        return DR_STALE;
+    }
+    return done.result.code == DR_OK ? DR_OK
+                                     : dr_fail(err, done.result.code, "%s", done.result.message);
+}
+
+/* --- many replicas of one peer --- */
+
+static bool has_active_missed(const struct shard_write *w, uint64_t peer_id)
+{
+    for (uint32_t k = 0; k < w->shard->replica_count; k++) {
+        if (w->shard->replica[k].peer_id == peer_id) {
+            return has_missed(w, k) && w->shard->replica[k].state == DR_REPLICA_ACTIVE;
+        }
+    }
+    return false;
+}
+
+/* The entry skips replicas that it cannot change, so the parts are repeated with the new catalog.
+ */
+static enum dr_code record_peer(struct write_round *round, uint64_t peer_id, struct dr_err *err)
+{
+    char *entry = NULL;
+    const char *why = "";
+    enum dr_code rc = DR_OK;
+    json_t *ids = json_array();
+    for (uint32_t i = 0; i < round->count; i++) {
+        if (has_active_missed(&round->write[i], peer_id)) {
+            dr_json_push(&ids, json_integer(round->write[i].shard->id));
+            why = round->write[i].why;
+        }
+    }
+    if (json_array_size(ids) < 2) {
+        goto out;
+    }
+    rc = dr_entry_replicas_dead(round->r->cat, round->r->info->name, peer_id, ids, &entry, err);
+    if (rc == DR_OK) {
+        rc = propose_dead(round, entry, err);
+    }
+    for (uint32_t i = 0; i < round->count; i++) {
+        round->write[i].is_stale |= has_active_missed(&round->write[i], peer_id);
+    }
+    if (rc == DR_OK) {
+        dr_log(round->c->log, DR_LOG_WARN, "replicas failed a write and are dead now",
+               "collection=%s shards=%zu peer=%llu why=%s", round->r->info->name,
+               json_array_size(ids), (unsigned long long)peer_id, why);
+    }
+out:
+    json_decref(ids);
+    return rc == DR_STALE ? DR_OK : rc;
+}
+
+/* --- one replica --- */
+
+/* The transfer that fills this replica, or NULL. */
+static const struct dr_transfer *find_filling(const struct dr_collection_info *info,
+                                              uint32_t shard_id, uint64_t peer_id)
+{
+    for (uint32_t i = 0; i < info->transfer_count; i++) {
+        const struct dr_transfer *t = &info->transfer[i];
+        if (!t->has_to_shard && t->shard_id == shard_id && t->to == peer_id) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+static enum dr_code record_replica(struct write_round *round, const struct shard_write *w,
+                                   uint32_t replica, struct dr_err *err)
+{
+    char *entry = NULL;
+    const struct dr_collection_info *info = round->r->info;
+    const struct dr_replica *r = &w->shard->replica[replica];
+    const struct dr_transfer *filling = find_filling(info, w->shard->id, r->peer_id);
+    if (filling != NULL) { /* or it could become Active without this write */
+        enum dr_code ended = dr_transfer_end(round->c, info, "abort_transfer", filling, err);
+        return ended == DR_NOT_FOUND ? DR_STALE : ended;
+    }
+    enum dr_code rc = dr_entry_replica_state(round->r->cat, info->name, w->shard->id, r->peer_id,
+                                             DR_REPLICA_DEAD, &r->state, &entry, err);
+    if (rc == DR_OK) {
+        rc = propose_dead(round, entry, err);
+    }
+    if (rc == DR_OK) {
+        dr_log(round->c->log, DR_LOG_WARN, "a replica failed a write and is dead now",
+               "collection=%s shard=%u peer=%llu why=%s", info->name, w->shard->id,
+               (unsigned long long)r->peer_id, w->why);
+    }
+    return rc;
+}
+
+static enum dr_code record_part(struct write_round *round, struct shard_write *w,
+                                struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t k = 0; rc == DR_OK && k < w->shard->replica_count; k++) {
+        if (has_missed(w, k)) {
+            rc = record_replica(round, w, k, err);
+        }
+    }
+    w->is_stale |= rc == DR_STALE;
+    return rc == DR_STALE ? DR_OK : rc;
+}
+
+enum dr_code dr_write_record_failures(struct write_round *round, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    const struct dr_catalog *cat = round->r->cat;
+    bool may_group = round->count > 1 && dr_catalog_all_understand(cat, DR_CATALOG_FORMAT_FOLDERS);
+    for (uint32_t i = 0; rc == DR_OK && may_group && i < dr_catalog_peer_count(cat); i++) {
+        rc = record_peer(round, dr_catalog_peer_at(cat, i)->id, err);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < round->count; i++) {
+        rc = record_part(round, &round->write[i], err);
+    }
+    if (round->dead_index != 0) { /* or another peer may still read there */
+        (void)dr_peers_settle(round->c, round->dead_index, DEAD_SETTLE_MS);
+    }
+    return rc;
+}
