@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a front costs: bench_front.py BUILD [ROWS]
 
-One client inserts ROWS rows one by one, reads each by its key and counts them: through a front with 8 shards on
-4 nodes (databases of one other server), and on a plain table in the front's own database."""
+One client inserts ROWS rows one by one and reads each by its key, inserts 100,000 more in statements of 5,000, and
+then counts and searches all of them. It does so through a front with 8 shards on 4 nodes (databases of one other
+server), and on a plain table in the front's own database."""
 import os
 import pathlib
 import sys
@@ -16,6 +17,11 @@ from table_lib import Drover  # noqa: E402
 
 COLUMNS = "id BIGINT PRIMARY KEY, v VARCHAR(60)"
 NODES = ("n1", "n2", "n3", "n4")
+BULK_ROWS, BULK_STATEMENTS = 5000, 20
+SERIES = {"postgres": f"generate_series(1, {BULK_ROWS}) seq", "mariadb": f"seq_1_to_{BULK_ROWS}"}
+CITUS = """Citus, not measured here: 3.1 ms for a single insert; 9,000 inserts/s at 28.5 ms with 256 clients on a
+coordinator with two cores and two workers with one core each, on AWS (its manual, "Scaling Out Data Ingestion":
+github.com/citusdata/citus_docs, performance/performance_tuning.rst)"""
 
 
 def measure(link, statement, count):
@@ -24,7 +30,7 @@ def measure(link, statement, count):
         begin = time.perf_counter()
         link.query(statement.format(key=key))
         seconds.append(time.perf_counter() - begin)
-    return f"{count / sum(seconds):7.0f}/s, {latencies(seconds)}"
+    return seconds
 
 
 def compare(drover, gateway, server, rows):
@@ -33,14 +39,17 @@ def compare(drover, gateway, server, rows):
                 "--front", admin_url(gateway, "shop"))
     link = gateway.connect("shop", is_admin=True)
     link.query(f"CREATE TABLE plain ({COLUMNS})")
-    if gateway.kind == "postgres":
-        link.query("SET enable_partitionwise_aggregate = on")
+    bulk = f"INSERT INTO %s SELECT {rows} + {{key}} * {BULK_ROWS} + seq, 'x' FROM {SERIES[gateway.kind]}"
     for name, statement, count in (("insert", "INSERT INTO %s VALUES ({key}, 'x')", rows),
                                    ("read", "SELECT v FROM %s WHERE id = {key}", rows),
-                                   ("count", "SELECT count(*) FROM %s", 20)):
-        for table in ("plain", "front"):
-            print(f"{gateway.kind:8} {name:6} {table}: {measure(link, statement % table, count)}", flush=True)
-    if link.query("SELECT count(*) FROM front") != [(str(rows),)]:
+                                   ("bulk", bulk, BULK_STATEMENTS),
+                                   ("count", "SELECT count(*) FROM %s", 20),
+                                   ("search", "SELECT id FROM %s WHERE v = 'y'", 20)):
+        times = {table: measure(link, statement % table, count) for table in ("plain", "front")}
+        for table, seconds in times.items():
+            print(f"{gateway.kind:8} {name:6} {table}: {count / sum(seconds):6.0f}/s "
+                  f"({sum(times['plain']) / sum(seconds):.2f}), {latencies(seconds)}", flush=True)
+    if link.query("SELECT count(*) FROM front") != [(str(rows + BULK_ROWS * BULK_STATEMENTS),)]:
         sys.exit("bench_front: rows are missing")
 
 
@@ -56,6 +65,7 @@ def main():
             finally:
                 gateway.stop()
                 server.stop()
+    print(CITUS)
 
 
 if __name__ == "__main__":

@@ -77,6 +77,7 @@ class Table:
         self._fetch_map, self._connect = fetch_map, connect
         self._give_up_seconds, self._map_seconds = give_up_seconds, map_seconds
         self._map: Record = {}
+        self._nodes: list[Record] = []
         self._fetched_at = 0.0
         self._connections: dict[str, Any] = {}
 
@@ -141,6 +142,9 @@ class Table:
         if not self._map:
             self._fetched_at = time.monotonic()
             self._map = self._fetch_map()
+            if self._map["nodes"] != self._nodes:  # after a failover, a connection may lead to the former primary
+                self._nodes = self._map["nodes"]
+                self.close()
         if self._map["routing"] != "crc32-jump" or self._map["engine"] == "manticore":
             raise NotRoutable(f"send plain SQL to the table {self._map['name']} instead")
         return dict(self._map["shards"][shard_of(key, len(self._map["shards"]))])

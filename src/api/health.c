@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the requests about health: looking at it, acting on it, cleaning up, alerts, and the history
- * of rollbacks. The work is care/health.h's. */
+/* The routes for health, recovery, cleanup, alerts and rollback history. They call
+ * care/health.h. */
 #include <string.h>
 
 #include "api/api_private.h"
@@ -14,20 +14,20 @@ static const json_t *config_of(const struct dr_call *c)
     return c->api->serve->config == NULL ? NULL : c->api->serve->config->json;
 }
 
-/* Nodes are asked: as heavy as a survey, so as few at a time. */
+/* Asking the nodes costs as much as a survey, so the same limit applies. */
 static enum dr_code look(struct dr_call *c, struct dr_health_report *out, struct dr_err *err)
 {
     struct dr_health_rules rules;
     if (atomic_fetch_add(&c->api->plans, 1) >= DR_API_PLANS_MAX) {
         (void)atomic_fetch_sub(&c->api->plans, 1);
-        return dr_fail(err, DR_BUSY, "%d requests ask the nodes at the moment; come again",
+        return dr_fail(err, DR_BUSY, "%d requests are already querying the nodes; try again later",
                        DR_API_PLANS_MAX);
     }
     c->place = DR_AT_DATA;
     enum dr_code rc = dr_health_rules_of(config_of(c), &rules, err);
-    rc = rc == DR_OK
-             ? dr_health_look(c->api->serve->queue, c->api->serve->context, &rules, out, err)
-             : rc;
+    if (rc == DR_OK) {
+        rc = dr_health_look(c->api->serve->queue, c->api->serve->context, &rules, out, err);
+    }
     (void)atomic_fetch_sub(&c->api->plans, 1);
     return rc;
 }
@@ -48,9 +48,10 @@ enum dr_code dr_api_recover(struct dr_call *c, struct dr_err *err)
 {
     struct dr_health_report r = {0};
     enum dr_code rc = look(c, &r, err);
-    rc = rc == DR_OK ? dr_health_recover(c->api->serve->queue, c->api->serve->context, &r, c->who,
-                                         &c->reply, err)
-                     : rc;
+    if (rc == DR_OK) {
+        rc = dr_health_recover(c->api->serve->queue, c->api->serve->context, &r, c->who, &c->reply,
+                               err);
+    }
     dr_health_report_fini(&r);
     return rc;
 }
@@ -62,18 +63,19 @@ enum dr_code dr_api_alerts(struct dr_call *c, struct dr_err *err)
     struct dr_alert alert[DR_ALERT_COUNT];
     json_t *list = json_array();
     enum dr_code rc = list == NULL ? dr_fail_nomem(err) : look(c, &r, err);
-    rc = rc == DR_OK ? dr_alert_rules_parse(json_object_get(config_of(c), "alerts"), &rules, err)
-                     : rc;
+    if (rc == DR_OK) {
+        rc = dr_alert_rules_parse(json_object_get(config_of(c), "alerts"), &rules, err);
+    }
     if (rc == DR_OK) {
         dr_alerts_judge(&rules, &r, alert);
     }
     for (int i = 0; rc == DR_OK && i < DR_ALERT_COUNT; i++) {
-        json_t *one =
-            json_pack("{s:s, s:s, s:f, s:f, s:s}", "alert", alert[i].name, "state",
-                      alert[i].limit <= 0  ? "off"
-                      : alert[i].is_firing ? "firing"
-                                           : "quiet",
-                      "value", alert[i].value, "limit", alert[i].limit, "text", alert[i].text);
+        json_t *one = json_pack("{s:s, s:s, s:b, s:f, s:f, s:s}", "alert", alert[i].name, "state",
+                                alert[i].limit <= 0  ? "off"
+                                : alert[i].is_firing ? "firing"
+                                                     : "quiet",
+                                "unknown", (int)alert[i].is_unknown, "value", alert[i].value,
+                                "limit", alert[i].limit, "text", alert[i].text);
         rc = json_array_append_new(list, one) != 0 ? dr_fail_nomem(err) : DR_OK;
     }
     if (rc == DR_OK) {
@@ -122,14 +124,16 @@ static enum dr_code read_cleanup(struct dr_call *c, uint32_t *what, bool *is_dry
     enum dr_code rc = dr_jr_finish(&r);
     json_array_foreach((json_t *)list, i, item)
     {
-        rc = rc == DR_OK ? add_what(item, i, what, err) : rc;
+        if (rc == DR_OK) {
+            rc = add_what(item, i, what, err);
+        }
     }
     return rc == DR_OK && *what == 0
                ? dr_fail(err, DR_INPUT, "body.what: names nothing to clean up")
                : rc;
 }
 
-/* Looking at what would go is for operators; what goes here is gone for good. */
+/* Operators may do a dry run. A real cleanup cannot be undone and needs an admin. */
 enum dr_code dr_api_cleanup(struct dr_call *c, struct dr_err *err)
 {
     uint32_t what = 0;
@@ -137,7 +141,7 @@ enum dr_code dr_api_cleanup(struct dr_call *c, struct dr_err *err)
     struct dr_cleanup_ages ages;
     enum dr_code rc = read_cleanup(c, &what, &is_dry_run, err);
     if (rc == DR_OK && !is_dry_run) {
-        rc = dr_call_need(c, DR_ROLE_ADMIN, "a cleanup that is no dry run", err);
+        rc = dr_call_need(c, DR_ROLE_ADMIN, "a cleanup that is not a dry run", err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -175,7 +179,9 @@ static enum dr_code answer_runs(struct dr_call *c, int64_t op_id, struct dr_err 
     int64_t limit = RUNS_DEFAULT;
     uint32_t count = 0;
     enum dr_code rc = dr_call_query_i64(c, "before", 1, INT64_MAX, &before, err);
-    rc = rc == DR_OK ? dr_call_query_i64(c, "limit", 1, RUNS_MAX, &limit, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_call_query_i64(c, "limit", 1, RUNS_MAX, &limit, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the account of an operation: adding steps up by collection and node, and how that looks. */
+/* Sums an operation's steps by collection and node, and formats the result. */
 #include "care/account.h"
 
 #include <stdio.h>
@@ -48,7 +48,7 @@ static int compare_row(const struct dr_account_row *r, const struct dr_step_fact
     return order != 0 ? order : strcmp(r->node, f->node);
 }
 
-/* The place of the row, or where it would stand. True when it is there. */
+/* Finds the row's index, or where to insert it. True if the row exists. */
 static bool find_row(const struct dr_account *a, const struct dr_step_fact *f, uint32_t *at_out)
 {
     uint32_t from = 0;
@@ -118,7 +118,7 @@ static void add_numbers(struct dr_account_row *r, const struct dr_step_fact *f)
     if (f->kind == DR_STEP_ERASE) {
         r->steps++;
         r->steps_done += is_done;
-        /* A step that is done knows better than its estimate, which some stores make too low. */
+        /* Use a finished step's actual count, because some stores estimate too low. */
         r->total += is_done && f->done > f->estimated ? f->done : f->estimated;
         r->done += f->done > f->undone ? f->done - f->undone : 0;
         r->archive_bytes += f->archive_bytes;
@@ -158,7 +158,7 @@ static enum dr_code add_fact(struct dr_account *a, const struct dr_step_fact *f,
     return add_texts(&a->row[at], f, err);
 }
 
-/* A row without parts, which only totals can be, has nothing left to do. */
+/* A row without parts is complete. Only the totals can have none. */
 static enum dr_row_status status_of(const struct dr_account_row *r)
 {
     if (r->parts_stuck > 0) {
@@ -405,7 +405,7 @@ json_t *dr_account_json(const struct dr_account *a)
     int bad = set_counts(totals, &a->total);
     bad |= set_number(totals, "worked_ms", a->total.worked_ms);
     bad |= json_object_set_new(j, "rows", list_json(a, row_json));
-    bad |= json_object_set_new(j, "totals", totals); /* takes it in any case */
+    bad |= json_object_set_new(j, "totals", totals); /* takes the reference, even on failure */
     if (bad != 0) {
         json_decref(j);
         return NULL;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The account of an operation: how far each collection is on each node, from what the queue knows.
- *
- * Memory is by collection and node, however many steps there are. A plain value of its maker; any
- * thread may make one while the operation runs, and then it is as of about now. */
+/* An account shows an operation's progress by collection and node. Its size does not depend on the
+ * number of steps. Any thread may make one; for a running operation it is an approximate
+ * snapshot. */
 #ifndef DR_CARE_ACCOUNT_H
 #define DR_CARE_ACCOUNT_H
 
@@ -33,16 +32,17 @@ const char *dr_row_status_name(enum dr_row_status s);
 struct dr_account_row {
     char *collection; /* NULL in the totals */
     char *node;
-    enum dr_row_status status; /* completed: every erase and verify step is; failed: one is stuck */
-    uint64_t total;            /* items, as planned */
-    uint64_t done;             /* erased and not put back */
+    enum dr_row_status
+        status;     /* completed: all erase and verify steps are done; failed: one is stuck */
+    uint64_t total; /* items, as planned */
+    uint64_t done;  /* erased and not put back */
     uint64_t steps, steps_done; /* erase steps: the chunks */
     char *last;                 /* the chunk that was finished last, or NULL */
     char *error;                /* of the first quarantined step, or NULL */
-    dr_wall_ms updated_at;      /* when a step moved last; 0: none has */
+    dr_wall_ms updated_at;      /* the last change of a step; 0: none */
     uint64_t worked_ms;         /* time that steps have taken, added up */
     uint64_t archive_bytes;
-    /* What the status is made of. */
+    /* The counts that decide the status. */
     uint64_t parts, parts_done, parts_idle, parts_stuck;
     dr_wall_ms last_at;
 };
@@ -61,8 +61,7 @@ DR_MUST enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_accou
                                         struct dr_err *err);
 void dr_account_destroy(struct dr_account *a); /* accepts NULL */
 
-/* A table for people, at most `rows_max` rows (0: all), quarantined ones in any case, and a line of
- * totals. */
+/* Prints at most `rows_max` rows (0: all), plus all quarantined rows and the totals. */
 void dr_account_print(const struct dr_account *a, uint32_t rows_max, struct dr_str *out);
 /* {"rows": [...], "totals": {...}}; NULL when memory is short. */
 json_t *dr_account_json(const struct dr_account *a);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The thresholds: read from the configuration, held against a report of health, and written as
- * rules for Prometheus. Sending is alerts_send.c's. Pure; any thread. */
+/* Parses alert thresholds, compares them with a health report, and writes them as Prometheus rules.
+ * Pure; any thread. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,7 +13,7 @@ enum { COUNT_MAX = 1000000000 };
 static const double rate_default = 0.05;
 static const uint64_t half_hour_ms = 30ULL * 60 * 1000;
 static const uint64_t hour_ms = 60ULL * 60 * 1000;
-static const uint64_t rollbacks_min = 2; /* below it a rate says nothing */
+static const uint64_t rollbacks_min = 2; /* a rate of fewer is meaningless */
 
 void dr_alert_rules_default(struct dr_alert_rules *r)
 {
@@ -93,6 +93,15 @@ static struct dr_alert judge_finding(const char *name, const struct dr_health_re
     return alert;
 }
 
+static void doubt_unless_firing(struct dr_alert *alert)
+{
+    if (!alert->is_firing && alert->limit > 0) {
+        alert->is_unknown = true;
+        dr_copy_text(alert->text, sizeof alert->text,
+                     "the nodes of sharded tables were not checked");
+    }
+}
+
 void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_report *r,
                      struct dr_alert alert[DR_ALERT_COUNT])
 {
@@ -118,18 +127,22 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
                    "could not be undone at once (limit %.1f %%)",
                    n->rollbacks_failed, n->rollbacks, rules->rollback_failure_rate * 100);
     (void)snprintf(alert[1].text, sizeof alert[1].text,
-                   "the longest an operation has not moved: %s (limit %s)",
+                   "longest time without progress: %s (limit %s)",
                    idle_ms == 0 ? "none is stuck" : dr_human_ms(idle_ms, idle, sizeof idle),
                    dr_human_ms(rules->stuck_ms, limit, sizeof limit));
     (void)snprintf(alert[2].text, sizeof alert[2].text,
                    "%" PRIu64 " resources are left over (limit %" PRIu64 ")", r->orphans,
                    rules->orphans);
     (void)snprintf(alert[3].text, sizeof alert[3].text,
-                   "%" PRIu64 " steps wait or run (limit %" PRIu64 ")", n->depth,
+                   "%" PRIu64 " steps are waiting or running (limit %" PRIu64 ")", n->depth,
                    rules->queue_depth);
     (void)snprintf(alert[4].text, sizeof alert[4].text,
                    "%" PRIu64 " operations failed within the last hour (limit %" PRIu64 ")",
                    n->failed_last_hour, rules->failed_last_hour);
+    if (r->lacks_tables) {
+        doubt_unless_firing(&alert[2]);
+        doubt_unless_firing(&alert[6]);
+    }
 }
 
 /* --- Prometheus --------------------------------------------------------------------------------
@@ -169,7 +182,7 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
         add_rule(out, "DroverRollbackFailureRate", expr, "critical", text);
     }
     if (rules->stuck_ms > 0) {
-        (void)snprintf(text, sizeof text, "An operation has not moved for %s",
+        (void)snprintf(text, sizeof text, "An operation has made no progress for %s",
                        dr_human_ms(rules->stuck_ms, ms, sizeof ms));
         add_rule(out, "DroverStuckOperations", "drover_stuck_operations > 0", "critical", text);
     }
@@ -180,7 +193,7 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
     }
     if (rules->queue_depth > 0) {
         (void)snprintf(expr, sizeof expr, "drover_queue_depth > %" PRIu64, rules->queue_depth);
-        add_rule(out, "DroverQueueDepth", expr, "warning", "Many steps wait in the queue");
+        add_rule(out, "DroverQueueDepth", expr, "warning", "Many steps are waiting in the queue");
     }
     if (rules->failed_last_hour > 0) {
         (void)snprintf(expr, sizeof expr, "drover_failed_last_hour > %" PRIu64,

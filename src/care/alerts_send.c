@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sends alerts and remembers what was sent. One thread per alerter.
- *
- * Each way has its own memory of what it said, so that one that fails is tried again without the
- * other one saying everything twice. */
+/* Sends alerts and remembers what was sent. One thread per alerter. Each hook has its own record,
+ * so retrying one does not repeat alerts on the other. */
 #include <string.h>
 #include <unistd.h>
 
@@ -18,7 +16,7 @@ enum channel { BY_WEBHOOK, BY_COMMAND, CHANNELS };
 static const char *const channel_name[CHANNELS] = {"webhook", "command"};
 
 struct said {
-    bool is_firing; /* what was said last */
+    bool is_firing; /* the state that was sent last */
     dr_wall_ms at;  /* 0: nothing yet */
 };
 
@@ -37,7 +35,7 @@ struct dr_alerter {
     struct memory memory[DR_ALERT_COUNT];
 };
 
-/* --- what was said -----------------------------------------------------------------------------
+/* --- what was sent -----------------------------------------------------------------------------
  */
 
 static struct memory *remember(struct dr_alerter *a, const char *name)
@@ -74,7 +72,7 @@ static void load_one(struct dr_alerter *a, const char *name, const json_t *j)
     }
 }
 
-/* A file that cannot be read only means that something may be said twice. */
+/* If the file is unreadable, the only effect is that an alert may be sent twice. */
 static void load_memory(struct dr_alerter *a)
 {
     struct dr_err err = {0};
@@ -88,7 +86,7 @@ static void load_memory(struct dr_alerter *a)
             load_one(a, name, one);
         }
     } else if (rc != DR_NOT_FOUND) {
-        dr_log_err(a->log, DR_LOG_WARN, "what was alerted is not known any more", &err);
+        dr_log_err(a->log, DR_LOG_WARN, "cannot read the record of sent alerts", &err);
     }
     json_decref(j);
 }
@@ -121,13 +119,13 @@ static void save_memory(struct dr_alerter *a)
     enum dr_code rc =
         text == NULL ? dr_fail_nomem(&err) : dr_file_replace(a->path, text, strlen(text), &err);
     if (rc != DR_OK) {
-        dr_log_err(a->log, DR_LOG_WARN, "what was alerted cannot be written down", &err);
+        dr_log_err(a->log, DR_LOG_WARN, "cannot save the record of sent alerts", &err);
     }
     dr_free(text);
     json_decref(j);
 }
 
-/* --- saying ------------------------------------------------------------------------------------
+/* --- sending -----------------------------------------------------------------------------------
  */
 
 static char *alert_text(const struct dr_alerter *a, const struct dr_alert *alert, dr_wall_ms now)
@@ -151,7 +149,7 @@ static bool must_say(const struct dr_alerter *a, const struct said *s, bool is_f
     return is_firing && a->rules.repeat_ms > 0 && now - s->at >= (dr_wall_ms)a->rules.repeat_ms;
 }
 
-/* False: this way does not work at the moment. */
+/* False if the hook failed. */
 static bool say(struct dr_alerter *a, enum channel by, const struct dr_alert *alert, dr_wall_ms now)
 {
     struct dr_err err = {0};
@@ -171,7 +169,7 @@ static bool say(struct dr_alerter *a, enum channel by, const struct dr_alert *al
         break;
     }
     if (rc != DR_OK) {
-        dr_log(a->log, DR_LOG_WARN, "an alert could not be sent, trying again at the next look",
+        dr_log(a->log, DR_LOG_WARN, "an alert could not be sent, trying again at the next check",
                "alert=%s by=%s why=%s", alert->name, channel_name[by], err.msg);
     }
     dr_free(text);
@@ -184,7 +182,8 @@ static bool say_all(struct dr_alerter *a, enum channel by, const struct dr_alert
     bool is_changed = false;
     for (int i = 0; i < DR_ALERT_COUNT; i++) {
         struct memory *m = remember(a, alert[i].name);
-        if (m == NULL || !must_say(a, &m->said[by], alert[i].is_firing, now)) {
+        if (m == NULL || alert[i].is_unknown ||
+            !must_say(a, &m->said[by], alert[i].is_firing, now)) {
             continue;
         }
         if (!say(a, by, &alert[i], now)) {
@@ -207,7 +206,7 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
     dr_alerts_judge(&a->rules, r, alert);
     for (int i = 0; i < DR_ALERT_COUNT; i++) {
         struct memory *m = remember(a, alert[i].name);
-        if (m == NULL || (m->since != 0) == alert[i].is_firing) {
+        if (m == NULL || alert[i].is_unknown || (m->since != 0) == alert[i].is_firing) {
             continue;
         }
         m->since = alert[i].is_firing ? now : 0;

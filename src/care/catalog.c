@@ -138,7 +138,7 @@ static enum dr_code look_at_folder(const char *dir, uint64_t *id_out, struct dr_
         return dr_fail_nomem(err);
     }
     if (access(path, F_OK) != 0) {
-        goto out; /* or it cannot be looked at: then the peer's start says why */
+        goto out; /* or unreadable, which the peer reports when it starts */
     }
     rc = dr_json_load(path, &peer, err);
     if (rc != DR_OK) {
@@ -147,7 +147,7 @@ static enum dr_code look_at_folder(const char *dir, uint64_t *id_out, struct dr_
     json_int_t id = json_integer_value(json_object_get(peer, "id"));
     const char *raft = json_string_value(json_object_get(peer, "raft"));
     *id_out = id > 0 ? (uint64_t)id : 0;
-    /* What a peer without a listener writes there; all else is an address that others know. */
+    /* A peer without a listener stores this value in place of its address. */
     if (raft != NULL && strcmp(raft, "embedded") != 0) {
         rc = dr_fail(err, DR_REFUSED,
                      "the catalog in %s belongs to a peer of a cluster (%s): run drover serve and "
@@ -174,7 +174,7 @@ static enum dr_code start_peer(struct dr_port *p, struct dr_err *err)
     return rc;
 }
 
-/* The peer's port, started when it does not run; what failed is tried again by the next call. */
+/* Returns the peer's port, starting the peer if needed. The next call retries a failed start. */
 static enum dr_code take_inner(struct dr_port *p, struct dr_catalog_port *out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -254,7 +254,7 @@ void dr_port_destroy(struct dr_port *p)
     dr_free(p);
 }
 
-#else /* no peer can be made in this build, so only dr_port_create has anything to say */
+#else /* this build has no peer, so dr_port_create only reports that */
 
 enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_port **out,
                             struct dr_err *err)

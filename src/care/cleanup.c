@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the removing of what is left over, and the listing of it beforehand. Both go the same way,
- * so that a dry run lists what the real one does: what may go is decided first, by the same looks,
- * and only the last step of each differs.
- *
- * The order matters: what is forgotten first (traces, ended operations) does not depend on what the
- * same run ends or expires later. */
+/* Lists and removes leftovers. A dry run takes the same path as a real run, except for the removal
+ * itself. The parts are ordered so that none depends on what an earlier part of the same run
+ * removed. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -28,7 +25,7 @@ struct sweep {
     const char *by;
     dr_wall_ms now;
     uint64_t cleaned;
-    json_t *items, *errors, *left; /* of the part at hand */
+    json_t *items, *errors, *left; /* of the current part */
 };
 
 void dr_cleanup_ages_default(struct dr_cleanup_ages *a)
@@ -123,7 +120,7 @@ struct ids {
     uint32_t count, room;
 };
 
-/* Collected first: turning one back moves the pages. */
+/* Collect them first, because a rollback would shift the pages. */
 static enum dr_code collect(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct ids *l = arg;
@@ -153,15 +150,14 @@ static enum dr_code turn_back(struct sweep *w, const struct dr_op *op, struct dr
     }
     if (op->is_irreversible || op->is_past_no_return || op->is_archive_expired) {
         return add_error(w->left, op->group,
-                         "it has failed and cannot be rolled back any more: remedy the cause and "
+                         "it has failed and cannot be rolled back any more: fix the cause and "
                          "retry it, or stop it",
                          err);
     }
-    /* To put rows back that somebody wanted gone is a decision; undoing a half-made change is not.
-     */
+    /* Restoring deleted rows is the user's decision. A half-made change can always be undone. */
     if (!op->is_atomic) {
         return add_error(w->left, op->group,
-                         "it has failed: remedy the cause and retry it, or roll it back", err);
+                         "it has failed: fix the cause and retry it, or roll it back", err);
     }
     if (!w->is_dry_run && dr_queue_wish(w->queue, op->id, DR_WISH_ROLLBACK, w->by,
                                         "cleanup: failed and left alone", &failure) != DR_OK) {
@@ -173,7 +169,7 @@ static enum dr_code turn_back(struct sweep *w, const struct dr_op *op, struct dr
                err);
 }
 
-/* Did it fail, rather than a person change their mind? */
+/* True if a failure started the rollback, not a user. */
 static enum dr_code was_failed(struct sweep *w, const struct dr_op *op, bool *out,
                                struct dr_err *err)
 {
@@ -272,7 +268,7 @@ static bool has_archive(const struct sweep *w, int64_t op_id)
     return access(path, F_OK) == 0;
 }
 
-/* The queue first: from then on a rollback is refused, so that none finds half of its files. */
+/* Update the queue first, so that no rollback can start on a half-deleted archive. */
 static enum dr_code clean_archive(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct sweep *w = arg;
@@ -310,7 +306,7 @@ static const struct part {
     const char *name;
     enum dr_code (*run)(struct sweep *w, struct dr_err *err);
     enum dr_cleanup_what what;
-    bool is_counted; /* it counts by itself; else by items */
+    bool is_counted; /* the part keeps its own count; otherwise items are counted */
 } parts[] = {
     {"state", clean_state, DR_CLEAN_STATE, true},
     {"queue", clean_queue, DR_CLEAN_QUEUE, true},
@@ -386,7 +382,9 @@ enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context
             rc = run_part(&w, &parts[i], actions, errors, &total, err);
         }
     }
-    rc = rc == DR_OK ? note(&w, total, err) : rc;
+    if (rc == DR_OK) {
+        rc = note(&w, total, err);
+    }
     if (rc == DR_OK) {
         *out =
             json_pack("{s:s, s:b, s:O, s:I, s:O}", "timestamp", dr_wall_text(w.now, at, sizeof at),

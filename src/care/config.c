@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the reading of the configuration file. */
+/* Reads and checks the configuration file. */
 #include "care/config.h"
 
 #include <stdio.h>
@@ -110,8 +110,9 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     if (rc == DR_OK && level != NULL) {
         c->is_log_level_given = dr_log_level_parse(level, &c->log_level);
         if (!c->is_log_level_given) {
-            rc = dr_fail(err, DR_INPUT, "%s.log_level: error, warn, info or debug, not \"%.40s\"",
-                         name, level);
+            rc = dr_fail(err, DR_INPUT,
+                         "%s.log_level: must be error, warn, info or debug, not \"%.40s\"", name,
+                         level);
         }
     }
     if (rc == DR_OK && c->rules.defaults != NULL) {
@@ -137,7 +138,7 @@ enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err
         return dr_fail(err, DR_NOT_FOUND, "%s: there is no such configuration file", path);
     }
     if (rc != DR_OK && rc != DR_NOMEM) {
-        return DR_INPUT; /* also when it may not be read: the file is what is wrong */
+        return DR_INPUT; /* an unreadable file is an input error too */
     }
     return rc == DR_OK ? read_config(c, path, err) : rc;
 }

@@ -23,6 +23,6 @@ struct dr_config {
 
 /* Fills the zeroed *c. DR_INPUT names the file and the key; DR_NOT_FOUND when there is no file. */
 DR_MUST enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err);
-void dr_config_fini(struct dr_config *c); /* fine on a zeroed one */
+void dr_config_fini(struct dr_config *c); /* accepts a zeroed struct */
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the look at the queue: what is stuck, failed, waiting for a person, dead. What the nodes say
- * is tables/health's, how it is told health_findings.c's. Changes nothing. */
+/* Checks the queue for stuck and failed operations and dead workers. tables/health checks the
+ * nodes, and health_findings.c formats the report. Changes nothing. */
 #include <stdio.h>
 #include <string.h>
 
@@ -34,11 +34,11 @@ struct ops_look {
     uint64_t stuck_count, ownerless_count, failed_count, rollback_count, quarantine_count;
 };
 
-/* What the steps that somebody holds or waits with tell. */
+/* A summary of an operation's leased and waiting steps. */
 struct held {
-    bool is_failing; /* one was tried and failed */
-    bool is_worked;  /* one is leased by a worker that was not told "not now" */
-    bool is_told;    /* one was told "not now": no failure was counted */
+    bool is_failing; /* a step has failed */
+    bool is_worked;  /* a step is leased and not braked */
+    bool is_told;    /* a step is braked, which is not a failure */
     int64_t step_id;
     const char *error;
 };
@@ -60,8 +60,8 @@ static enum dr_code read_held(struct ops_look *l, const struct dr_op *op, struct
         }
         for (uint32_t n = 0; n < count; n++) {
             const struct dr_step *s = &l->step[n];
-            /* Being told "not now" leaves one try behind however often it happens; what has
-             * failed for long enough to be looked at here has failed more often. */
+            /* Braking counts as one try, however often it happens. A step that has been failing for
+             * this long has more tries. */
             bool is_told = s->tries <= 1 && s->last_error[0] != '\0';
             out->is_failing |= s->tries > 1;
             out->is_told |= is_told;
@@ -74,8 +74,8 @@ static enum dr_code read_held(struct ops_look *l, const struct dr_op *op, struct
     return DR_OK;
 }
 
-/* Waiting for hours is what quiet hours, brakes and hold times are for; what fails again and again
- * or is held by a worker without moving is not. */
+/* Quiet hours, brakes and holds may last for hours. Only repeated failures and leases without
+ * progress count as stuck. */
 static bool is_braked(const struct dr_op *op, const struct held *h)
 {
     if (strncmp(op->waiting, "quiet hours", strlen("quiet hours")) == 0) {
@@ -101,7 +101,9 @@ enum dr_code dr_last_touched(struct dr_queue *q, const struct dr_op *op, dr_wall
     struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
     enum dr_code rc = page == NULL ? dr_fail_nomem(err) : DR_OK;
     do {
-        rc = rc == DR_OK ? dr_queue_audits(q, op->id, after, page, DR_PAGE, &count, err) : rc;
+        if (rc == DR_OK) {
+            rc = dr_queue_audits(q, op->id, after, page, DR_PAGE, &count, err);
+        }
         for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
             after = page[i].id;
             *out = later(*out, page[i].at);
@@ -136,8 +138,12 @@ static enum dr_code look_if_stuck(struct ops_look *l, const struct dr_op *op, st
         return DR_OK;
     }
     enum dr_code rc = dr_last_touched(l->queue, op, &since, err);
-    rc = rc == DR_OK ? dr_queue_can_move(l->queue, op->id, &can_move, err) : rc;
-    rc = rc == DR_OK ? read_held(l, op, &held, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_queue_can_move(l->queue, op->id, &can_move, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_held(l, op, &held, err);
+    }
     if (rc != DR_OK || l->now - since < (dr_wall_ms)l->rules->stuck_ms) {
         return rc;
     }
@@ -244,18 +250,18 @@ static enum dr_code tell_ops(struct ops_look *l, struct dr_health_report *r, str
     rc = rc != DR_OK
              ? rc
              : dr_finding_add(r, "failed_operations", true, l->failed_count, take(&l->failed),
-                              "remedy the cause, then drover quarantine retry OPERATION, or "
-                              "drover rollback OPERATION",
+                              "fix the cause, then drover quarantine retry OPERATION, or drover "
+                              "rollback OPERATION",
                               err);
     rc = rc != DR_OK
              ? rc
              : dr_finding_add(r, "rollback_failures", true, l->rollback_count, take(&l->rollbacks),
-                              "remedy the cause, then drover quarantine retry OPERATION", err);
+                              "fix the cause, then drover quarantine retry OPERATION", err);
     return rc != DR_OK
                ? rc
                : dr_finding_add(r, "quarantine", false, l->quarantine_count, take(&l->quarantine),
-                                "drover quarantine list shows the steps; remedy the cause, "
-                                "then drover quarantine retry OPERATION",
+                                "drover quarantine list shows the steps; fix the cause, then "
+                                "drover quarantine retry OPERATION",
                                 err);
 }
 
@@ -276,7 +282,9 @@ static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules
     bool is_short = l.step == NULL || l.stuck == NULL || l.ownerless == NULL || l.failed == NULL ||
                     l.rollbacks == NULL || l.quarantine == NULL;
     enum dr_code rc = is_short ? dr_fail_nomem(err) : dr_each_op(q, look_at_op, &l, err);
-    rc = rc == DR_OK ? tell_ops(&l, r, err) : rc;
+    if (rc == DR_OK) {
+        rc = tell_ops(&l, r, err);
+    }
     json_decref(l.stuck);
     json_decref(l.ownerless);
     json_decref(l.failed);
@@ -289,7 +297,7 @@ static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules
 /* --- workers, numbers --------------------------------------------------------------------------
  */
 
-/* A worker that died while there was nothing to do hurts nobody. */
+/* A dead worker is harmless if there is no work. */
 static enum dr_code look_at_workers(struct dr_queue *q, const struct dr_health_rules *rules,
                                     struct dr_health_report *r, struct dr_err *err)
 {
@@ -318,7 +326,7 @@ static enum dr_code look_at_workers(struct dr_queue *q, const struct dr_health_r
         return rc;
     }
     return dr_finding_add(r, "dead_workers", r->numbers.depth > 0, dead, list,
-                          "start drover serve again; it takes over what the dead one held", err);
+                          "start drover serve again; it takes over the dead worker's steps", err);
 }
 
 static enum dr_code look_at_numbers(const struct dr_health_rules *rules, struct dr_health_report *r,
@@ -326,12 +334,12 @@ static enum dr_code look_at_numbers(const struct dr_health_rules *rules, struct 
 {
     const struct dr_queue_facts *n = &r->numbers;
     bool is_deep = rules->queue_depth > 0 && n->depth > rules->queue_depth;
-    enum dr_code rc = dr_finding_add(
-        r, "high_queue_depth", false, is_deep ? n->depth : 0,
-        json_pack("[{s:I, s:I}]", "depth", (json_int_t)n->depth, "threshold",
-                  (json_int_t)rules->queue_depth),
-        "more threads or more steps per node at once (drover tune --per-node), if the nodes allow",
-        err);
+    enum dr_code rc = dr_finding_add(r, "high_queue_depth", false, is_deep ? n->depth : 0,
+                                     json_pack("[{s:I, s:I}]", "depth", (json_int_t)n->depth,
+                                               "threshold", (json_int_t)rules->queue_depth),
+                                     "use more threads or more steps per node (drover tune "
+                                     "--per-node), if the nodes can take it",
+                                     err);
     return rc != DR_OK ? rc
                        : dr_finding_add(
                              r, "cleanup_failing", false, n->cleanups_failing,
@@ -346,9 +354,15 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
 {
     *out = (struct dr_health_report){.at = dr_wall_now()};
     enum dr_code rc = dr_queue_numbers(q, out->at, out->at - day_ms, &out->numbers, err);
-    rc = rc == DR_OK ? look_at_ops(q, rules, out, err) : rc;
-    rc = rc == DR_OK ? look_at_workers(q, rules, out, err) : rc;
-    rc = rc == DR_OK ? look_at_numbers(rules, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = look_at_ops(q, rules, out, err);
+    }
+    if (rc == DR_OK) {
+        rc = look_at_workers(q, rules, out, err);
+    }
+    if (rc == DR_OK) {
+        rc = look_at_numbers(rules, out, err);
+    }
     if (rc == DR_OK) {
         rc = dr_findings_of_tables(q, rules->asks_nodes ? context : NULL, rules->node_wait_ms, out,
                                    err);

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Health of everything drover does in a data folder: what is stuck, failed, left over or dead, what
- * to do about it, and doing it. Requirement 2; what the reference did not look at (see its facts,
- * 6.1) is looked at here.
- *
- * Looking reads the queue and asks the nodes of the tables; it changes nothing. */
+/* Health checks, recovery, cleanup and alerts for a data folder. A check reads the queue and asks
+ * the nodes of sharded tables; it changes nothing. */
 #ifndef DR_CARE_HEALTH_H
 #define DR_CARE_HEALTH_H
 
@@ -19,11 +16,11 @@
 #include "obs/log.h"
 
 struct dr_health_rules {
-    uint64_t stuck_ms;    /* no progress for so long though not paused, braked or held: 1,800,000 */
-    uint64_t queue_depth; /* steps waiting: 1000 */
-    uint64_t dead_ms;     /* a worker silent for so long is dead: 30,000 */
-    bool asks_nodes;      /* look at the nodes of sharded tables as well */
-    uint32_t node_wait_ms; /* all nodes together; those that did not answer are told */
+    uint64_t stuck_ms; /* no progress for this long though not paused, braked or held: 1,800,000 */
+    uint64_t queue_depth;  /* steps waiting: 1000 */
+    uint64_t dead_ms;      /* a worker silent for this long is dead: 30,000 */
+    bool asks_nodes;       /* look at the nodes of sharded tables as well */
+    uint32_t node_wait_ms; /* for all nodes together; late ones are reported */
 };
 void dr_health_rules_default(struct dr_health_rules *r);
 /* The same with what the configuration file's object (may be NULL) says under "alerts" and "tend";
@@ -39,11 +36,12 @@ struct dr_finding {
                       "locked_tables" "non_primary_clusters" */
     bool is_issue; /* else a warning */
     uint64_t count;
-    json_t *details;  /* array: what exactly; owned */
+    json_t *details;  /* an owned array of the affected things */
     char advice[256]; /* one line: what to do */
 };
 struct dr_health_report {
-    bool is_healthy; /* no issue; warnings may be there */
+    bool is_healthy;   /* no issues, but possibly warnings */
+    bool lacks_tables; /* the catalog could not be read, so no node was asked */
     dr_wall_ms at;
     struct dr_finding *finding;
     uint32_t count, room;
@@ -57,17 +55,15 @@ DR_MUST enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context 
                                     struct dr_health_report *out, struct dr_err *err);
 void dr_health_report_fini(struct dr_health_report *r);
 /* {"overall_status": "healthy"|"unhealthy", "timestamp", "checks": {...}, "issues":
- * [{"type","count", "details"}], "warnings": [...], "recommendations": [...]}, as the requirement
- * names them. */
+ * [{"type","count", "details"}], "warnings": [...], "recommendations": [...]} */
 json_t *dr_health_json(const struct dr_health_report *r);
 void dr_health_print(const struct dr_health_report *r, struct dr_str *out);
 
-/* Act on a report, by class: dead leases are swept, quarantined steps whose error can heal are put
- * back (at most three times by recovery), failed rollbacks are put back, failing cleanups are tried
- * again, orphans cleaned. Never touches a paused operation, never starts a planned one, never
- * deletes what is not on record as left over. What was done and what needs a person: {"timestamp",
- * "actions_taken": [...], "recovered": [...], "failed": [{"what","error"}], "needs_a_person":
- * [...]}. In the audit. Needs the ownership of the folder (the caller's). */
+/* Repairs what a report found: releases dead leases, retries quarantined steps with temporary
+ * errors (at most three times), failed rollbacks and failed cleanups, and removes recorded orphans.
+ * Never touches a paused or planned operation. Returns {"timestamp", "actions_taken": [...],
+ * "recovered": [...], "failed": [{"what","error"}], "needs_a_person": [...]} and writes to the
+ * audit. The caller must own the data folder. */
 DR_MUST enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *context,
                                        const struct dr_health_report *r, const char *by,
                                        json_t **out, struct dr_err *err);
@@ -82,10 +78,10 @@ enum dr_cleanup_what {
     DR_CLEAN_QUEUE = 4, /* ended operations with their steps */
     DR_CLEAN_STATE = 8, /* old audit lines, heartbeats, rollback history, records of tables that are
                            gone, status entries */
-    DR_CLEAN_ARCHIVES = 16, /* archives whose time is over */
+    DR_CLEAN_ARCHIVES = 16, /* expired archives */
     DR_CLEAN_ALL = 31
 };
-struct dr_cleanup_ages { /* ms; the requirement's defaults: 1 h, 24 h, 7 d, 30 d */
+struct dr_cleanup_ages { /* ms; defaults: 1 h, 24 h, 7 d, 30 d */
     uint64_t clusters, groups, queue, state;
 };
 void dr_cleanup_ages_default(struct dr_cleanup_ages *a);
@@ -115,9 +111,9 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
     uint64_t lost_copies;      /* 1; shards that lack a copy, likewise */
     const char *webhook;       /* URL: POST of the JSON below; NULL: none */
     const char *command;       /* program run with the JSON on standard input; NULL: none */
-    uint64_t repeat_ms;        /* said again while it lasts: 3,600,000 */
+    uint64_t repeat_ms;        /* interval between repeats: 3,600,000 */
 };
-/* From the configuration's "alerts" object; DR_INPUT with the key. The texts borrow. */
+/* From the configuration's "alerts" object; DR_INPUT with the key. The strings are borrowed. */
 DR_MUST enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out,
                                           struct dr_err *err);
 void dr_alert_rules_default(struct dr_alert_rules *r);
@@ -125,17 +121,18 @@ enum { DR_ALERT_COUNT = 7 };
 struct dr_alert {
     const char *name; /* "rollback_failure_rate" ... */
     bool is_firing;
+    bool is_unknown; /* the report cannot tell; the alert keeps its last state */
     double value, limit;
     char text[256];
 };
-/* Pure: a report against the rules. */
+/* Compares a report with the rules. Pure. */
 void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_report *r,
                      struct dr_alert alert[DR_ALERT_COUNT]);
-/* Keeps what was said (in memory and in DIR/alerts.json, so that a restart does not say it twice)
- * and sends what is new, over, or to be repeated:
+/* Records what was sent (in memory and in DIR/alerts.json, so that a restart does not repeat it)
+ * and sends new, resolved and repeated alerts:
  * {"alert","state":"firing"|"resolved","value","limit", "text","at","host","data"}. A hook that
- * fails or takes longer than 10 s is logged and tried again at the next look; it never holds up the
- * work. */
+ * fails or takes longer than 10 s is logged and tried again at the next check; it never holds up
+ * the work. */
 struct dr_alerter;
 DR_MUST enum dr_code dr_alerter_create(const char *data_dir, const struct dr_alert_rules *rules,
                                        struct dr_log *log, struct dr_alerter **out,
@@ -159,8 +156,8 @@ struct dr_scheduler_config {
 struct dr_scheduler;
 DR_MUST enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c,
                                         struct dr_scheduler **out, struct dr_err *err);
-void dr_scheduler_stop(struct dr_scheduler *t); /* waits for the look at hand; accepts NULL */
-/* Is what stands under "tend" and "alerts" right? DR_INPUT with the key. */
+void dr_scheduler_stop(struct dr_scheduler *t); /* waits for the running check; accepts NULL */
+/* Validates the sections "tend" and "alerts". DR_INPUT names the key. */
 DR_MUST enum dr_code dr_scheduler_check(const json_t *config, struct dr_err *err);
 
 #endif

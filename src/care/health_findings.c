@@ -46,6 +46,7 @@ static enum dr_code tell_catalog(struct dr_health_report *r, struct dr_err *err)
 {
     json_t *list = json_pack("[{s:s, s:s}]", "node", "catalog", "why", err->msg);
     dr_err_clear(err);
+    r->lacks_tables = true;
     r->orphans = r->numbers.cleanups_due;
     return dr_finding_add(r, "unreachable_nodes", false, 1, list,
                           "the catalog of sharded tables does not answer; see drover serve's log",
@@ -69,15 +70,18 @@ enum dr_code dr_findings_of_tables(struct dr_queue *q, const struct dr_context *
     const struct dr_finding found[] = {
         {"unreachable_nodes", false, json_array_size(h.silent), h.silent,
          "see whether these nodes run; for one that is dead, drover table node down NODE lets "
-         "writes and operations go on without it"},
+         "writes and operations go on without it; after promoting a standby, run drover table node "
+         "failover NODE"},
         {"locked_tables", true, json_array_size(h.locked), h.locked,
          "a stopped operation blocks other changes and may log every write: drover run OPERATION "
          "finishes it, drover rollback OPERATION takes it back"},
+        {"locked_tables", false, json_array_size(h.foreign), h.foreign,
+         "another peer is probably changing the table; run drover status on the other peers"},
         {"table_mismatch", true, json_array_size(h.missing), h.missing,
          "look at the node first; a table without a lost shard's other copies needs a restore"},
         {"non_primary_clusters", true, json_array_size(h.clusters), h.clusters,
-         "drover health --recover revives the survivor of a crashed pair; otherwise bring the "
-         "members back, or restart the cluster from its newest copy"},
+         "drover health --recover repairs clusters and wrappers; bring back a node that does not "
+         "answer, or run drover table node down NODE"},
         {"under_replicated", false, json_array_size(h.few), h.few,
          "bring the missing nodes back, or rebalance the table without them"},
         {"orphaned_resources", false, r->orphans, h.orphans,

@@ -5,8 +5,8 @@
 
 #include "care/health.h"
 
-/* When anybody, drover included, last did something about the operation: one that was resumed a
- * minute ago is not stuck since yesterday. */
+/* The time of the last action on the operation, so that one that was just resumed is not reported
+ * as stuck. */
 DR_MUST enum dr_code dr_last_touched(struct dr_queue *q, const struct dr_op *op, dr_wall_ms *out,
                                      struct dr_err *err);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns acting on a report: what can heal by being tried again is tried again, a bounded number of
- * times; everything else is named to a person. What is paused, held or planned is left alone. */
+/* Retries temporary failures a limited number of times, and reports all other findings. Paused,
+ * held and planned operations are left alone. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/operation/steer.h"
-#include "tables/health/health.h"
+#include "tables/health/manticore.h"
 
 enum { RETRIES_MAX = 3, STEPS_MAX = 256 };
 
@@ -49,8 +49,7 @@ static void note_of(int64_t step_id, char *buf, size_t buf_bytes)
     (void)snprintf(buf, buf_bytes, "recovery: step %" PRId64 " put back", step_id);
 }
 
-/* How often recovery has put this step back: it is in the audit, so that a restart does not forget
- * it. */
+/* How often recovery has retried this step. Counted from the audit, so it survives a restart. */
 static enum dr_code count_retries(struct recovery *v, int64_t op_id, int64_t step_id, unsigned *out,
                                   struct dr_err *err)
 {
@@ -62,7 +61,9 @@ static enum dr_code count_retries(struct recovery *v, int64_t op_id, int64_t ste
     struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
     enum dr_code rc = page == NULL ? dr_fail_nomem(err) : DR_OK;
     do {
-        rc = rc == DR_OK ? dr_queue_audits(v->queue, op_id, after, page, DR_PAGE, &count, err) : rc;
+        if (rc == DR_OK) {
+            rc = dr_queue_audits(v->queue, op_id, after, page, DR_PAGE, &count, err);
+        }
         for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
             after = page[i].id;
             *out += strcmp(page[i].what, note) == 0;
@@ -72,8 +73,8 @@ static enum dr_code count_retries(struct recovery *v, int64_t op_id, int64_t ste
     return rc;
 }
 
-/* The queue keeps no code of a failure, but how it went: what cannot heal goes to quarantine at its
- * first failure, what can only after it was tried again. */
+/* The queue does not store error codes, but the number of tries shows the class: a permanent error
+ * is quarantined at once, a temporary one only after retries. */
 static bool can_heal(const struct dr_step *s)
 {
     return s->status == DR_S_UNDO_FAILED || s->tries > 0;
@@ -94,9 +95,11 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
     if (rc == DR_OK && retries >= RETRIES_MAX) {
         return ask_person(v, what, s->last_error, err);
     }
-    /* The note first: a crash in between costs one of the tries, never gives one too many. */
+    /* Write the audit entry first, so that a crash can lose a try but never add one. */
     note_of(s->id, note, sizeof note);
-    rc = rc == DR_OK ? dr_queue_audit(v->queue, s->op_id, v->by, note, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_queue_audit(v->queue, s->op_id, v->by, note, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -106,7 +109,7 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
     return count == 0 ? DR_OK : add(v->recovered, json_string(what), err);
 }
 
-/* Is somebody working on it, or would be if it could move? */
+/* True if the operation is meant to be making progress. */
 static bool is_wanted(const struct dr_op *op)
 {
     return op->wish == DR_WISH_RUN || op->wish == DR_WISH_ROLLBACK;
@@ -134,12 +137,14 @@ static enum dr_code heal_op(struct recovery *v, int64_t op_id, struct dr_err *er
 {
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_queue_op(v->queue, op_id, op, err);
-    if (rc == DR_NOT_FOUND) { /* forgotten since the look */
+    if (rc == DR_NOT_FOUND) { /* removed since the check */
         dr_err_clear(err);
         rc = DR_OK;
-    } else if (rc == DR_OK && is_wanted(op)) { /* the wish of now, not of the look */
+    } else if (rc == DR_OK && is_wanted(op)) { /* the wish may have changed since the check */
         rc = put_steps_back(v, op, DR_S_FAILED, err);
-        rc = rc == DR_OK ? put_steps_back(v, op, DR_S_UNDO_FAILED, err) : rc;
+        if (rc == DR_OK) {
+            rc = put_steps_back(v, op, DR_S_UNDO_FAILED, err);
+        }
     }
     dr_free(op);
     return rc;
@@ -149,11 +154,12 @@ static enum dr_code heal_ops(struct recovery *v, const struct dr_finding *f, str
 {
     size_t i;
     json_t *one;
-    enum dr_code rc = act(v, "quarantined steps that can heal were put back", err);
+    enum dr_code rc = act(v, "quarantined steps with temporary errors were queued again", err);
     json_array_foreach(f->details, i, one)
     {
-        rc = rc == DR_OK ? heal_op(v, json_integer_value(json_object_get(one, "operation")), err)
-                         : rc;
+        if (rc == DR_OK) {
+            rc = heal_op(v, json_integer_value(json_object_get(one, "operation")), err);
+        }
     }
     return rc;
 }
@@ -208,16 +214,18 @@ static enum dr_code clean(struct recovery *v, struct dr_err *err)
 
 static enum dr_code revive(struct recovery *v, const struct dr_finding *f, struct dr_err *err)
 {
-    size_t before = json_array_size(v->recovered);
-    enum dr_code rc = dr_table_revive_clusters(v->queue, v->context, v->recovered, v->failed, err);
-    size_t count = json_array_size(v->recovered) - before;
-    if (rc == DR_OK && count > 0) {
-        rc = act(v, "clusters were made primary again", err);
+    size_t first = json_array_size(v->recovered);
+    size_t failures = json_array_size(v->failed);
+    enum dr_code rc = dr_table_repair_clusters(v->context, v->recovered, v->failed, err);
+    for (size_t i = first; rc == DR_OK && i < json_array_size(v->recovered); i++) {
+        rc = act(v, json_string_value(json_array_get(v->recovered, i)), err);
     }
-    return rc == DR_OK && count < f->count ? ask_person(v, f->type, f->advice, err) : rc;
+    return rc == DR_OK && json_array_size(v->failed) > failures
+               ? ask_person(v, f->type, f->advice, err)
+               : rc;
 }
 
-/* What a finding of this type is answered with. */
+/* Chooses the remedy for a type of finding. */
 static const struct answer {
     const char *type;
     enum { HEAL_OPS, CLEAN, SWEEP, REVIVE, TELL } how;
@@ -279,7 +287,9 @@ enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *cont
     bool is_short =
         v.actions == NULL || v.recovered == NULL || v.failed == NULL || v.person == NULL;
     enum dr_code rc = is_short ? dr_fail_nomem(err) : dr_queue_own(q, err);
-    rc = rc == DR_OK ? answer_all(&v, r, err) : rc;
+    if (rc == DR_OK) {
+        rc = answer_all(&v, r, err);
+    }
     if (rc == DR_OK && json_array_size(v.recovered) > 0) {
         (void)snprintf(what, sizeof what, "recovery: %zu recovered, %zu failed",
                        json_array_size(v.recovered), json_array_size(v.failed));

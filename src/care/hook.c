@@ -36,7 +36,9 @@ enum dr_code dr_hook_post(const char *url, const char *text, struct dr_err *err)
                                       .content_type = "application/json",
                                       .is_once = true};
     enum dr_code rc = dr_http_create(&config, &h, err);
-    rc = rc == DR_OK ? dr_http_start(h, &r, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_http_start(h, &r, err);
+    }
     dr_mono_ms until = dr_mono_now() + HOOK_MS + 500;
     while (rc == DR_OK && !has && dr_mono_now() < until) {
         rc = dr_http_wait(h, 200, &answer, &has, err);
@@ -76,7 +78,7 @@ static bool has_ended(void *arg)
     return got == c->pid || (got < 0 && errno != EINTR);
 }
 
-/* Not longer than HOOK_MS; then the program and what it started are killed. */
+/* Waits up to HOOK_MS, then kills the program and its children. */
 static enum dr_code await(pid_t pid, const char *name, struct dr_err *err)
 {
     struct child c = {.pid = pid};
@@ -95,7 +97,7 @@ static enum dr_code await(pid_t pid, const char *name, struct dr_err *err)
     return DR_OK;
 }
 
-/* In place: blanks become ends. There is no quoting, as there is no shell. */
+/* Splits at spaces, in place. There is no shell and no quoting. */
 static void split_words(char *text, char **word, int max)
 {
     int count = 0;
@@ -113,7 +115,7 @@ static void split_words(char *text, char **word, int max)
     word[count] = NULL;
 }
 
-/* The text as a file without a name: a program that does not read it blocks nobody. */
+/* Uses an anonymous file, because a pipe would block if the program did not read it. */
 static int make_input(const char *text)
 {
     size_t bytes = strlen(text);
@@ -135,7 +137,7 @@ static int start_program(char *const *word, int input, pid_t *pid_out)
     (void)sigfillset(&all);
     (void)posix_spawn_file_actions_init(&files);
     (void)posix_spawnattr_init(&how);
-    /* Everything else is opened O_CLOEXEC here; what a library opened is closed by number. */
+    /* Our descriptors are O_CLOEXEC, but those of libraries must be closed explicitly. */
     int bad = posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
     bad |= posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
     bad |= posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);

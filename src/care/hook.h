@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The two ways of telling somebody outside: a POST, or a program's standard input. Any thread. */
+/* Sends JSON to a webhook or to a program's standard input. Any thread. */
 #ifndef DR_CARE_HOOK_H
 #define DR_CARE_HOOK_H
 

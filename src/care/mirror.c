@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the mirror's thread: finds the operations that ask for status records, makes their accounts
- * and publishes what changed.
- *
- * A *mark* is a number made of an operation's own counts: an account is made only when it moved,
- * and that the final one was written is noted in the audit with it, so that a new owner neither
- * repeats the whole history nor leaves a gap. */
+/* The thread that publishes status records. A *mark* is a number derived from an operation's
+ * counts; its account is rebuilt only when the mark changes. The final mark is saved in the audit,
+ * so the next owner knows which records still need writing. */
 #include "care/mirror.h"
 
 #include <inttypes.h>
@@ -25,7 +22,7 @@
 
 enum {
     INTERVAL_MS = 5000,
-    INTERVAL_TIMES = 50, /* a look may take a fiftieth of the time at most */
+    INTERVAL_TIMES = 50, /* polling takes at most 2% of the time */
     EVENT_MS = 200,      /* how often the queue is asked whether something ended */
     RETRY_FIRST_MS = 1000,
     RETRY_MAX_MS = 60000,
@@ -39,7 +36,7 @@ static const char note_by[] = "drover";
 struct tracked {
     int64_t id;
     bool is_wanted;   /* its request asks for records */
-    bool is_approved; /* a mere plan changes nothing, not even records */
+    bool is_approved; /* an unapproved plan writes no records */
     bool is_resting;
     bool is_forced; /* an older operation wrote over our records */
     bool has_state;
@@ -58,7 +55,7 @@ struct dr_mirror {
     /* All below belongs to the thread. */
     struct tracked *op; /* by id */
     size_t count, room;
-    size_t sorted; /* so many of them were known before the look at hand */
+    size_t sorted; /* the count before the current poll */
     uint64_t version;
     dr_mono_ms asked_at;
 };
@@ -110,7 +107,7 @@ static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
         const char *target = text_at(j, "database", op->target);
         w->url = dr_strdup(text_at(j, "status_store", own));
         rc = w->url == NULL ? dr_fail_nomem(err) : DR_OK;
-        if (rc == DR_OK) { /* with the ends, so that "a" + "bc" is not "ab" + "c" */
+        if (rc == DR_OK) { /* including the NULs, so that "a" + "bc" is not "ab" + "c" */
             w->place = dr_fnv1a(DR_FNV_START, w->url, strlen(w->url) + 1);
             w->place = dr_fnv1a(w->place, database, strlen(database) + 1);
             w->place = dr_fnv1a(w->place, target, strlen(target) + 1);
@@ -132,8 +129,8 @@ static const char *note_text(uint64_t mark, char *buf, size_t buf_bytes)
     return buf;
 }
 
-/* Did an earlier owner write the final records of just this ending? When that cannot be told they
- * are written again. */
+/* True if an earlier owner wrote the final records for this mark. If in doubt, they are written
+ * again. */
 static bool was_written(struct dr_mirror *m, int64_t op_id, uint64_t mark)
 {
     char note[NOTE_BYTES];
@@ -203,7 +200,7 @@ static enum dr_code track(struct dr_mirror *m, const struct dr_op *op, struct tr
     return DR_OK;
 }
 
-/* One that cannot be read now is looked at again by the next look. */
+/* An unreadable operation is retried at the next poll. */
 static enum dr_code look_at(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct dr_mirror *m = arg;
@@ -248,7 +245,7 @@ static enum dr_code publish_state(const struct wish_of_request *w, const char *s
     return rc;
 }
 
-/* *did_out: something was written over what stood there. */
+/* Sets *did_out if records were overwritten. */
 static enum dr_code write_state(struct tracked *t, const struct wish_of_request *w,
                                 const struct dr_account *a, bool *did_out, struct dr_err *err)
 {
@@ -262,7 +259,7 @@ static enum dr_code write_state(struct tracked *t, const struct wish_of_request 
     if (*did_out) {
         rc = publish_state(w, state, err);
     }
-    t->has_state = rc == DR_OK; /* after a failure nobody knows what stands there */
+    t->has_state = rc == DR_OK; /* after a failure their content is unknown */
     t->state = hash;
     dr_free(state);
     return rc;
@@ -276,25 +273,29 @@ static enum dr_code bring_up(struct dr_mirror *m, struct tracked *t, bool *did_o
     struct dr_account *a = NULL;
     char note[NOTE_BYTES];
     *did_out = false;
-    /* The mark before the account: what happens between the two makes another look. */
+    /* Read the mark before the account, so that a change in between causes another update. */
     enum dr_code rc = dr_queue_op(m->config.queue, t->id, &op, err);
     if (rc == DR_NOT_FOUND) { /* forgotten by a cleanup */
         t->is_wanted = false;
         return DR_OK;
     }
-    rc = rc == DR_OK ? read_wish(m, &op, &w, err) : rc;
+    if (rc == DR_OK) {
+        rc = read_wish(m, &op, &w, err);
+    }
     if (rc != DR_OK || w.url == NULL) {
         goto out;
     }
     rc = dr_account_make(m->config.queue, t->id, &a, err);
-    rc = rc == DR_OK ? write_state(t, &w, a, did_out, err) : rc;
+    if (rc == DR_OK) {
+        rc = write_state(t, &w, a, did_out, err);
+    }
     if (rc == DR_OK) {
         t->mark = mark_of(&op);
         t->written = t->mark;
         t->is_forced = false;
     }
     if (rc == DR_OK && op.ended_at != 0) {
-        /* Not being able to note it only means that the next owner writes them once more. */
+        /* If this fails, the next owner just writes the records again. */
         struct dr_err ignored = {0};
         if (!was_written(m, t->id, t->mark)) {
             enum dr_code noted = dr_queue_audit(m->config.queue, t->id, note_by,
@@ -332,7 +333,7 @@ static bool is_due(const struct tracked *t)
     return t->is_wanted && t->is_approved && (t->is_forced || t->mark != t->written);
 }
 
-/* Older ones first; what they write over, the newer ones then write again. */
+/* Oldest first, so that newer operations overwrite shared records. */
 static void write_due(struct dr_mirror *m, bool is_last)
 {
     for (size_t i = 0; i < m->count; i++) {
@@ -370,7 +371,7 @@ static void look(struct dr_mirror *m, bool is_last)
 /* --- the thread --------------------------------------------------------------------------------
  */
 
-/* Has an operation come to rest, or a new one come in? */
+/* True if an operation has stopped running or a new one has arrived. */
 static bool has_news(struct dr_mirror *m)
 {
     struct dr_op op;
@@ -410,7 +411,7 @@ static bool is_time_over(void *arg)
     return has_news(m);
 }
 
-/* Until the next look or the first retry, whichever is sooner. */
+/* Until the next poll or the first retry, whichever is sooner. */
 static uint64_t wait_of(const struct dr_mirror *m, uint64_t took_ms)
 {
     uint64_t wait_ms = m->config.interval_ms;
@@ -454,8 +455,8 @@ enum dr_code dr_mirror_start(const struct dr_mirror_config *c, struct dr_mirror 
     if (pthread_create(&m->thread, NULL, mirror_main, m) != 0) {
         dr_free(m);
         return dr_fail(err, DR_NOMEM,
-                       "no thread for the status records; raise the limit of "
-                       "processes (ulimit -u)");
+                       "cannot start a thread for the status records; raise the limit of processes "
+                       "(ulimit -u)");
     }
     *out = m;
     return DR_OK;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compares resting operations with those seen before, and keeps an outbox for each hook. */
+/* Compares inactive operations with those seen before, and keeps an outbox for each hook. */
 #include "care/notify.h"
 
 #include <pthread.h>
@@ -39,7 +39,7 @@ struct dr_notifier {
     struct hook hook[HOOKS];
     char *path;
     dr_wall_ms since; /* earlier endings have been dealt with */
-    json_t *seen;     /* the ids of the events that were true at the last look */
+    json_t *seen;     /* the ids of the events that were true at the last poll */
     bool is_unsaved;
     atomic_bool is_stopping;
     pthread_t thread;

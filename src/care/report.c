@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the report of an operation, as JSON, as text and as a file. */
+/* Builds an operation's report as JSON, as text or as a file. */
 #include "care/report.h"
 
 #include <errno.h>
@@ -13,7 +13,9 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "care/account.h"
+#include "engine/archive/archive.h"
 #include "engine/operation/certificate.h"
+#include "engine/operation/conflicts.h"
 #include "engine/operation/job.h"
 #include "engine/operation/show.h"
 #include "obs/log.h"
@@ -56,7 +58,7 @@ static int set_took(json_t *j, uint64_t ms)
     return bad | set_text(j, "time", dr_report_hms(ms, text, sizeof text));
 }
 
-/* The operation's own time: until now while it has not ended. */
+/* The duration so far, or until the operation ended. */
 static uint64_t took_of(const struct dr_op *op)
 {
     dr_wall_ms upto = op->ended_at != 0 ? op->ended_at : dr_wall_now();
@@ -94,11 +96,11 @@ static int set_account(json_t *j, const struct dr_account *a)
     return bad;
 }
 
-/* The segments' folder and what the queue vouches for in it; NULL when nothing is kept. */
+/* The segments' folder and their size according to the queue; NULL when nothing is kept. */
 static const char *archive_of(const struct dr_queue *q, const struct dr_op *op,
                               const struct dr_account *a, char *path, size_t path_bytes)
 {
-    (void)snprintf(path, path_bytes, "%s/archive/op-%lld", dr_queue_data_dir(q), (long long)op->id);
+    (void)snprintf(path, path_bytes, DR_ARCHIVE_FOLDER, dr_queue_data_dir(q), op->id);
     bool is_kept = !op->is_irreversible && !op->is_archive_expired && a->total.archive_bytes > 0;
     return is_kept ? path : NULL;
 }
@@ -125,6 +127,8 @@ struct sources {
     struct dr_account *account;
     json_t *summary;     /* NULL: none is stored */
     json_t *certificate; /* NULL: it has none */
+    json_t *conflicts;   /* NULL: none are listed */
+    json_t *notes;       /* of the plan and of its steps */
     uint64_t late;
 };
 
@@ -132,7 +136,9 @@ static void drop_sources(struct sources *s)
 {
     dr_account_destroy(s->account);
     json_decref(s->summary);
+    json_decref(s->notes);
     json_decref(s->certificate);
+    json_decref(s->conflicts);
 }
 
 static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sources *s,
@@ -147,10 +153,17 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
         rc = dr_job_read_summary(q, op_id, &s->summary, err);
     }
     if (rc == DR_OK) {
+        s->notes = notes_of(s->summary);
+        rc = s->notes == NULL ? dr_fail_nomem(err) : dr_queue_notes(q, op_id, s->notes, err);
+    }
+    if (rc == DR_OK) {
         rc = dr_queue_late(q, op_id, &s->late, err);
     }
     if (rc == DR_OK) {
         rc = dr_certificate_read(dr_queue_data_dir(q), op_id, &s->certificate, err);
+    }
+    if (rc == DR_OK && s->op.items_conflict > 0) {
+        rc = dr_conflicts_read(dr_queue_data_dir(q), op_id, &s->conflicts, err);
     }
     if (rc != DR_OK) {
         drop_sources(s);
@@ -179,10 +192,13 @@ static int fill_op(json_t *j, const struct dr_queue *q, const struct sources *s)
     bad |= set_number(j, "late", s->late);
     bad |= set_account(j, s->account);
     bad |= set_archive(j, q, op, s->account);
+    if (s->conflicts != NULL) {
+        bad |= json_object_set(j, "conflict_list", s->conflicts);
+    }
     if (s->certificate != NULL) {
         bad |= json_object_set(j, "certificate", s->certificate);
     }
-    return bad | json_object_set_new(j, "notes", notes_of(s->summary));
+    return bad | json_object_set(j, "notes", s->notes);
 }
 
 enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
@@ -226,22 +242,6 @@ static void print_head(const struct dr_op *op, struct dr_str *out)
                 dr_human_count(op->items_conflict, c, sizeof c));
 }
 
-static enum dr_code print_notes(const json_t *summary, struct dr_str *out, struct dr_err *err)
-{
-    size_t i;
-    const json_t *note;
-    json_t *notes = notes_of(summary);
-    if (notes == NULL) {
-        return dr_fail_nomem(err);
-    }
-    json_array_foreach(notes, i, note)
-    {
-        dr_str_addf(out, "note:      %s\n", json_string_value(note));
-    }
-    json_decref(notes);
-    return DR_OK;
-}
-
 enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,
                             struct dr_str *out, struct dr_err *err)
 {
@@ -257,10 +257,14 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
         dr_str_addf(out, "archive:   %s, %s\n", path,
                     dr_human_bytes(s.account->total.archive_bytes, bytes, sizeof bytes));
     }
-    rc = print_notes(s.summary, out, err);
+    for (size_t i = 0; i < json_array_size(s.notes); i++) {
+        dr_str_addf(out, "note:      %s\n", json_string_value(json_array_get(s.notes, i)));
+    }
     dr_str_addc(out, '\n');
     if (s.certificate != NULL) {
         (void)dr_certificate_print(dr_queue_data_dir(q), op_id, out);
+    } else if (s.conflicts != NULL) {
+        dr_conflicts_print(s.conflicts, DR_CONFLICTS_SHOWN_MAX, out);
     } else if (s.account->row_count > 0 || s.account->total.steps > 0) {
         dr_account_print(s.account, rows_max, out);
     } else { /* commands and copies: nothing that is counted by collection */
@@ -317,7 +321,9 @@ enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **
     json_t *summary = NULL;
     *out = NULL;
     enum dr_code rc = dr_plan_to_json(p, false, &summary, err);
-    rc = rc == DR_OK ? dr_account_of_plan(p, &a, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_account_of_plan(p, &a, err);
+    }
     if (rc == DR_OK) {
         json_t *j = json_object();
         if (fill_plan(j, summary, a, took_ms) != 0) {
@@ -344,7 +350,7 @@ enum dr_code dr_report_check(const char *path, struct dr_err *err)
     }
     /* A rename would put a plain file in the place of a device or a pipe. */
     if (stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
-        return dr_fail(err, DR_INPUT, "--report %s: that is no plain file", path);
+        return dr_fail(err, DR_INPUT, "--report %s: not a regular file", path);
     }
     const char *slash = strrchr(path, '/');
     size_t length = slash == NULL ? 0 : (size_t)(slash - path);

@@ -13,7 +13,7 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 
-/* As JSON, see README.md; the queue is only read. Release with json_decref. */
+/* As JSON, see docs/operations.md. Only reads the queue. Release with json_decref. */
 DR_MUST enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out,
                                   struct dr_err *err);
 /* Of a dry run that took `took_ms`. */
@@ -24,13 +24,14 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms);
 /* For people, at most `rows_max` rows of the table (0: all). */
 DR_MUST enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,
                                     struct dr_str *out, struct dr_err *err);
-/* Can a report be written there? Asked before the work, which may take days. DR_INPUT if not. */
+/* Checks that the file can be written, before work that may take days. DR_INPUT if not. */
 DR_MUST enum dr_code dr_report_check(const char *path, struct dr_err *err);
-/* Write it whole or not at all: beside, then renamed over. */
+/* Writes the file atomically. */
 DR_MUST enum dr_code dr_report_write(const char *path, const json_t *report, struct dr_err *err);
-/* The report's JSON as text, in the order of its fields. Shortness of memory sticks in *out. */
+/* The report's JSON as text, in the order of its fields. An allocation failure is recorded in
+ * *out. */
 void dr_report_print(const json_t *report, struct dr_str *out);
-/* "1h 02m 05s", hours without end; returns buf. */
+/* Formats as "1h 02m 05s", with any number of hours. Returns buf. */
 char *dr_report_hms(uint64_t ms, char *buf, size_t buf_bytes);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the schedule of a daemon: one thread that looks at health, recovers what it can, alerts and
- * cleans up, each at its time. A failed round is logged and comes again at its next time; work is
- * never held up by it. */
+/* The daemon's thread for health checks, recovery, alerts and cleanup. A failed task is logged and
+ * runs again at its next time. It never blocks the workers. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -12,8 +11,9 @@
 #include "base/mem.h"
 #include "care/health.h"
 #include "obs/metrics.h"
+#include "tables/health/manticore.h"
 
-enum { SLICE_MS = 500, MINUTE_MS = 60 * 1000, OFF = -1 };
+enum { SLICE_MS = 500, QUORUM_MS = 2000, MINUTE_MS = 60 * 1000, OFF = -1 };
 
 static const char by_drover[] = "drover";
 
@@ -31,7 +31,7 @@ struct schedule {
     struct dr_cleanup_ages ages;
 };
 
-enum round { HEALTH, CLUSTERS, DAILY, WEEKLY, ROUNDS };
+enum round { HEALTH, QUORUM, CLUSTERS, DAILY, WEEKLY, ROUNDS };
 
 struct dr_scheduler {
     struct dr_scheduler_config config;
@@ -40,28 +40,28 @@ struct dr_scheduler {
     struct dr_alerter *alerter;
     pthread_t thread;
     atomic_bool is_stopping;
-    dr_mono_ms next_mono[ROUNDS]; /* HEALTH, CLUSTERS */
+    dr_mono_ms next_mono[ROUNDS]; /* HEALTH, QUORUM, CLUSTERS */
     dr_wall_ms next_wall[ROUNDS]; /* DAILY, WEEKLY */
 };
 
 static const struct dr_metric_family health_issues = {
     .name = "drover_health_issues",
-    .help = "Issues that the last look at health found.",
+    .help = "Issues found by the last health check.",
     .type = DR_METRIC_GAUGE,
 };
 static const struct dr_metric_family health_warnings = {
     .name = "drover_health_warnings",
-    .help = "Warnings of the last look at health.",
+    .help = "Warnings from the last health check.",
     .type = DR_METRIC_GAUGE,
 };
 static const struct dr_metric_family health_looked = {
     .name = "drover_health_look_time_seconds",
-    .help = "When health was looked at last, in seconds since 1970.",
+    .help = "Time of the last health check, in seconds since 1970.",
     .type = DR_METRIC_GAUGE,
 };
 static const struct dr_metric_family orphans = {
     .name = "drover_orphans",
-    .help = "Resources that were left over at the last look at health.",
+    .help = "Leftover resources found by the last health check.",
     .type = DR_METRIC_GAUGE,
 };
 static const struct dr_metric_family alert_firing = {
@@ -107,7 +107,7 @@ static enum dr_code parse_time(const char *key, const char *text, bool has_day, 
         has_day ? out->week_day != OFF && parse_clock(text + 4, out) : parse_clock(text, out);
     return is_fine
                ? DR_OK
-               : dr_fail(err, DR_INPUT, "tend.%s: \"%.40s\" is no time; write \"%s\" or \"off\"",
+               : dr_fail(err, DR_INPUT, "tend.%s: \"%.40s\" is not a time; write \"%s\" or \"off\"",
                          key, text, has_day ? "sun 03:00" : "02:00");
 }
 
@@ -154,10 +154,14 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
         rc = dr_jr_finish(&r);
     }
     if (rc == DR_OK && out->node_wait_ms > MINUTE_MS) {
-        rc = dr_fail(err, DR_INPUT, "tend.node_wait: at most a minute");
+        rc = dr_fail(err, DR_INPUT, "tend.node_wait: must be at most a minute");
     }
-    rc = rc == DR_OK ? parse_ages(ages, &out->ages, err) : rc;
-    rc = rc == DR_OK ? parse_time("daily_at", daily, false, &out->daily, err) : rc;
+    if (rc == DR_OK) {
+        rc = parse_ages(ages, &out->ages, err);
+    }
+    if (rc == DR_OK) {
+        rc = parse_time("daily_at", daily, false, &out->daily, err);
+    }
     return rc == DR_OK ? parse_time("weekly_at", weekly, true, &out->weekly, err) : rc;
 }
 
@@ -168,7 +172,9 @@ enum dr_code dr_health_rules_of(const json_t *config, struct dr_health_rules *ou
     struct dr_alert_rules alerts;
     dr_health_rules_default(out);
     enum dr_code rc = parse_schedule(config, &schedule, err);
-    rc = rc == DR_OK ? dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -197,8 +203,8 @@ enum dr_code dr_scheduler_check(const json_t *config, struct dr_err *err)
 /* --- times -------------------------------------------------------------------------------------
  */
 
-/* The next time it is so late, after `now`; 0: never. In local time, so summer time may make a day
- * longer or shorter, but never skip one. */
+/* The next occurrence after `now`, or 0 for never. Uses local time, so daylight saving changes a
+ * day's length but never skips a day. */
 static dr_wall_ms next_time(const struct at_time *at, dr_wall_ms now)
 {
     struct tm t;
@@ -230,6 +236,9 @@ static void plan_round(struct dr_scheduler *t, enum round round)
     case HEALTH:
         t->next_mono[HEALTH] = mono + (dr_mono_ms)t->schedule.health_ms;
         return;
+    case QUORUM:
+        t->next_mono[QUORUM] = mono + QUORUM_MS;
+        return;
     case CLUSTERS:
         t->next_mono[CLUSTERS] = mono + (dr_mono_ms)t->schedule.clusters_ms;
         return;
@@ -249,6 +258,9 @@ static bool is_due(const struct dr_scheduler *t, enum round round)
     switch (round) {
     case HEALTH:
         return t->schedule.health_ms > 0 && dr_mono_now() >= t->next_mono[HEALTH];
+    case QUORUM:
+        return t->config.recovers && t->schedule.recovers && t->schedule.asks_nodes &&
+               dr_mono_now() >= t->next_mono[QUORUM];
     case CLUSTERS:
         return t->schedule.clusters_ms > 0 && dr_mono_now() >= t->next_mono[CLUSTERS];
     case DAILY:
@@ -276,14 +288,18 @@ static void count(struct dr_scheduler *t, const struct dr_health_report *r)
     dr_metric_set(dr_metrics_get(m, &health_issues, NULL), issues);
     dr_metric_set(dr_metrics_get(m, &health_warnings, NULL), r->count - issues);
     dr_metric_set(dr_metrics_get(m, &health_looked, NULL), (double)r->at / 1000);
-    dr_metric_set(dr_metrics_get(m, &orphans, NULL), (double)r->orphans);
+    if (!r->lacks_tables) {
+        dr_metric_set(dr_metrics_get(m, &orphans, NULL), (double)r->orphans);
+    }
     if (dr_alert_rules_parse(json_object_get(t->config.config, "alerts"), &rules, &ignored) !=
         DR_OK) {
         return;
     }
     dr_alerts_judge(&rules, r, alert);
     for (int i = 0; i < DR_ALERT_COUNT; i++) {
-        dr_metric_set(dr_metrics_get(m, &alert_firing, &alert[i].name), alert[i].is_firing);
+        if (!alert[i].is_unknown) {
+            dr_metric_set(dr_metrics_get(m, &alert_firing, &alert[i].name), alert[i].is_firing);
+        }
     }
 }
 
@@ -301,7 +317,7 @@ static void recover(struct dr_scheduler *t, const struct dr_health_report *r)
     struct dr_err err = {0};
     json_t *did = NULL;
     if (dr_health_recover(t->config.queue, t->config.context, r, by_drover, &did, &err) != DR_OK) {
-        dr_log_err(t->config.log, DR_LOG_WARN, "recovery did not work", &err);
+        dr_log_err(t->config.log, DR_LOG_WARN, "recovery failed", &err);
         return;
     }
     size_t recovered = json_array_size(json_object_get(did, "recovered"));
@@ -318,7 +334,7 @@ static void look(struct dr_scheduler *t)
     struct dr_err err = {0};
     struct dr_health_report r = {0};
     if (dr_health_look(t->config.queue, t->config.context, &t->rules, &r, &err) != DR_OK) {
-        dr_log_err(t->config.log, DR_LOG_WARN, "health cannot be looked at", &err);
+        dr_log_err(t->config.log, DR_LOG_WARN, "the health check failed", &err);
         return;
     }
     log_report(t, &r);
@@ -336,7 +352,7 @@ static void clean(struct dr_scheduler *t, uint32_t what)
     json_t *did = NULL;
     if (dr_cleanup_run(t->config.queue, t->config.context, what, &t->schedule.ages, false,
                        by_drover, &did, &err) != DR_OK) {
-        dr_log_err(t->config.log, DR_LOG_WARN, "cleanup did not work", &err);
+        dr_log_err(t->config.log, DR_LOG_WARN, "cleanup failed", &err);
         return;
     }
     json_int_t cleaned = json_integer_value(json_object_get(did, "resources_cleaned"));
@@ -348,11 +364,23 @@ static void clean(struct dr_scheduler *t, uint32_t what)
     json_decref(did);
 }
 
+static void restore_quorums(struct dr_scheduler *t)
+{
+    size_t count = dr_table_watch_clusters(t->config.context);
+    if (count > 0) {
+        dr_log(t->config.log, DR_LOG_WARN, "quorum restored after a node stopped", "clusters=%zu",
+               count);
+    }
+}
+
 static void do_round(struct dr_scheduler *t, enum round round)
 {
     switch (round) {
     case HEALTH:
         look(t);
+        return;
+    case QUORUM:
+        restore_quorums(t);
         return;
     case CLUSTERS:
         clean(t, DR_CLEAN_CLUSTERS);
@@ -405,11 +433,16 @@ static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
     struct dr_alert_rules alerts;
     const json_t *config = t->config.config;
     enum dr_code rc = parse_schedule(config, &t->schedule, err);
-    rc = rc == DR_OK ? dr_health_rules_of(config, &t->rules, err) : rc;
-    rc = rc == DR_OK ? dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err) : rc;
-    rc = rc == DR_OK ? dr_alerter_create(dr_queue_data_dir(t->config.queue), &alerts, t->config.log,
-                                         &t->alerter, err)
-                     : rc;
+    if (rc == DR_OK) {
+        rc = dr_health_rules_of(config, &t->rules, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_alerter_create(dr_queue_data_dir(t->config.queue), &alerts, t->config.log,
+                               &t->alerter, err);
+    }
     for (int r = 0; rc == DR_OK && r < ROUNDS; r++) {
         plan_round(t, (enum round)r);
     }
@@ -428,8 +461,9 @@ enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_s
     enum dr_code rc = prepare(t, err);
     bool is_wanted = rc == DR_OK && t->schedule.is_enabled;
     if (is_wanted && pthread_create(&t->thread, NULL, scheduler_main, t) != 0) {
-        rc = dr_fail(err, DR_NOMEM,
-                     "no thread to tend the data folder; raise the limit of processes (ulimit -u)");
+        rc = dr_fail(
+            err, DR_NOMEM,
+            "cannot start a thread for health checks; raise the limit of processes (ulimit -u)");
     }
     if (rc != DR_OK || !is_wanted) { /* switched off: *out stays NULL */
         dr_alerter_destroy(t->alerter);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a daemon is given to serve with. The command line prepares it and main knows who serves, so
- * that neither folder has to include the other. */
+/* The daemon's settings. The command line fills them in and main passes them to the API, so that
+ * neither folder includes the other. */
 #ifndef DR_CARE_SERVE_H
 #define DR_CARE_SERVE_H
 
@@ -29,12 +29,12 @@ struct dr_serve {
     uint32_t threads;                 /* of the pool; 0: its default */
     const struct dr_context *context; /* for stores that need the catalog; may be NULL */
     const atomic_bool *ask_stop;
-    enum dr_place *place; /* whom the running call talks to */
+    enum dr_place *place; /* what the current call is accessing */
     /* The catalog; NULL: none in this build, or none is wanted. */
     struct dr_cluster *cluster;
-    const char *peer_token;     /* what other peers show on /internal; NULL: nobody can */
+    const char *peer_token;     /* authenticates peers on /internal; NULL: none */
     const char *grpc_listen;    /* as listen; NULL: no gRPC */
-    struct dr_metrics *metrics; /* NULL: serving makes its own */
+    struct dr_metrics *metrics; /* NULL: the daemon creates its own */
 };
 
 /* Serve and work until asked to stop (then DR_OK), or until something fails. Blocks. */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the archive verbs: list, verify, expire. What a segment is, archive/ knows; which segments
- * there must be, the queue knows. */
+/* The commands archive list, verify and expire. They compare the segment files with the queue. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -35,7 +34,7 @@ static void note_damage(struct segments *s, const char *path, const struct dr_er
     }
 }
 
-/* Is this the archive's own trouble (told and counted) or ours (ends the command)? */
+/* True for damage to the archive, which is reported and counted. Other errors end the command. */
 static bool is_damage(enum dr_code rc)
 {
     return rc == DR_CORRUPT || rc == DR_NOT_FOUND || rc == DR_UNSUPPORTED;
@@ -203,7 +202,7 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
         c->place = DR_AT_ARCHIVE;
         return dr_fail(err, DR_CORRUPT,
                        "%llu of %llu segments of operation %lld are damaged or missing, the first "
-                       "is %s; bring the files back from a backup before a rollback",
+                       "is %s; restore the files from a backup before a rollback",
                        (unsigned long long)s.damaged, (unsigned long long)s.files, (long long)op.id,
                        s.first_damage);
     }
@@ -224,8 +223,8 @@ struct expiry {
     uint64_t count, bytes;
 };
 
-/* First nobody may roll back any more, then the files go: a crash between the two leaves files that
- * the next expire removes, never a rollback without its files. */
+/* Forbid rollbacks first, then delete the files. A crash in between only leaves files for the next
+ * expire. */
 static enum dr_code expire_op(struct expiry *x, const struct dr_op *op, struct dr_err *err)
 {
     uint64_t bytes = 0;
@@ -260,7 +259,7 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
     enum dr_code rc = dr_cli_op(x->c, &op, err);
     if (rc == DR_OK && !dr_op_status_is_final(op.status)) {
         rc = dr_fail(err, DR_REFUSED,
-                     "operation %lld is %s; its archive can go only after it has ended",
+                     "operation %lld is %s; its archive can be removed only after it has ended",
                      (long long)op.id, dr_op_status_name(op.status));
     }
     if (rc == DR_OK && op.archive_until > x->now && !op.is_archive_expired) {
@@ -287,7 +286,9 @@ enum dr_code dr_cli_archive_expire(struct dr_cli *c, int *exit_out, struct dr_er
     enum dr_code rc;
     if (is_due) {
         rc = dr_cli_queue(c, true, err);
-        rc = rc == DR_OK ? dr_each_op(c->queue, expire_if_due, &x, err) : rc;
+        if (rc == DR_OK) {
+            rc = dr_each_op(c->queue, expire_if_due, &x, err);
+        }
     } else {
         rc = expire_one(&x, err);
     }

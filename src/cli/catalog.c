@@ -1,40 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what stores need of this process: the catalog of sharded tables in the data folder. It is
- * opened when a job or an operation needs it, by the process that owns the folder. */
+/* Opens the catalog of sharded tables when a job or operation needs it. Only the owner of the data
+ * folder may do so; others can read the files that mirror it. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "care/catalog.h"
 #include "cli/cli_private.h"
+#include "tables/record.h"
 
 enum { PATH_BYTES = 4096 };
-
-/* A catalog nobody has written to yet, for plans in a place where there is no data folder: a dry
- * run makes none. */
-static enum dr_code read_nothing(void *arg, const char *table, json_t **out, struct dr_err *err)
-{
-    (void)arg;
-    *out = NULL;
-    return dr_fail(err, DR_NOT_FOUND, "there is no sharded table \"%s\"", table);
-}
-
-static enum dr_code list_nothing(void *arg, json_t **out, struct dr_err *err)
-{
-    (void)arg;
-    *out = json_array();
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
-static enum dr_code change_nothing(void *arg, const json_t *entry, struct dr_err *err)
-{
-    (void)arg;
-    (void)entry;
-    return dr_fail(err, DR_INTERNAL, "a dry run changes no catalog");
-}
-
-static const struct dr_catalog_port empty_catalog = {
-    .read = read_nothing, .list = list_nothing, .change = change_nothing};
 
 static bool has_catalog(const struct dr_cli *c)
 {
@@ -44,13 +19,52 @@ static bool has_catalog(const struct dr_cli *c)
     return length > 0 && (size_t)length < sizeof path && stat(path, &info) == 0;
 }
 
+static enum dr_code list_files(void *arg, json_t **out, struct dr_err *err)
+{
+    const struct dr_cli *c = arg;
+    if (!has_catalog(c)) {
+        *out = json_array();
+        return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    return dr_port_read_files_with_secrets(c->data_dir, out, err);
+}
+
+static enum dr_code read_file(void *arg, const char *table, json_t **out, struct dr_err *err)
+{
+    json_t *all = NULL;
+    enum dr_code rc = list_files(arg, &all, err);
+    *out = json_incref((json_t *)dr_record_find(all, "name", table));
+    json_decref(all);
+    if (rc == DR_OK && *out == NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "there is no sharded table \"%s\"", table);
+    }
+    return rc;
+}
+
+static enum dr_code change_nothing(void *arg, const json_t *entry, struct dr_err *err)
+{
+    (void)arg;
+    (void)entry;
+    return dr_fail(err, DR_INTERNAL, "only the owner of the data folder can change the catalog");
+}
+
+void dr_cli_view_catalog(struct dr_cli *c)
+{
+    c->view = (struct dr_catalog_port){.arg = c,
+                                       .data_dir = c->data_dir,
+                                       .read = read_file,
+                                       .list = list_files,
+                                       .change = change_nothing};
+    c->context.catalog = &c->view;
+}
+
 enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_err *err)
 {
-    if (c->context.catalog != NULL && c->context.catalog != &empty_catalog) {
+    if (c->context.catalog != NULL && c->context.catalog != &c->view) {
         return DR_OK;
     }
     if (is_looking && !has_catalog(c)) {
-        c->context.catalog = &empty_catalog;
+        dr_cli_view_catalog(c);
         return DR_OK;
     }
     enum dr_code rc = dr_cli_queue(c, false, err);

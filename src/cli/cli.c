@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the way from argv to a verb and from its result to the exit code. */
+/* Finds and runs the command in argv, and turns its result into an exit code. */
 #include "cli/cli.h"
 
 #include <stdio.h>
@@ -18,7 +18,7 @@ static const struct dr_option *options_of_words(void *arg, const char *const *wo
     return command != NULL ? command->options : NULL;
 }
 
-/* What else may be left out of a build, by the names of its options. */
+/* The optional parts of a build, named like their CMake options. */
 static const char built_parts[] = ""
 #ifdef DROVER_API
                                   " api"
@@ -118,8 +118,7 @@ static enum dr_code choose_command(struct dr_cli *c, struct dr_err *err)
     }
     if (c->word_count > c->command->words_max) {
         return dr_fail(err, DR_USAGE,
-                       "drover %s does not know what to do with \"%.60s\"; see "
-                       "drover help %s",
+                       "drover %s: unexpected argument \"%.60s\"; see drover help %s",
                        c->command->name, c->word[c->command->words_max], c->command->name);
     }
     return DR_OK;
@@ -130,8 +129,7 @@ static bool is_version_asked(int argc, const char *const *argv)
     return argc == 2 && (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "-V") == 0);
 }
 
-/* Output that did not get out is a failure like any other: a full disk must not look like success.
- */
+/* A failed write to standard output fails the command: a full disk must not look like success. */
 static enum dr_exit flush_output(enum dr_exit code)
 {
     bool is_lost = fflush(stdout) != 0 || ferror(stdout) != 0;
@@ -157,7 +155,7 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     struct dr_args args;
     int exit_code = DR_EXIT_DONE;
     static const char *const version_argv[] = {"drover", "version"};
-    struct dr_cli c = {.args = &args, .stop = stop, .serve = serve, .log_fd = -1};
+    struct dr_cli c = {.args = &args, .stop = stop, .serve = serve, .log_fd = -1, .turn_fd = -1};
 
     if (is_version_asked(argc, argv)) {
         argv = version_argv;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The command line: verbs over requests, plans, the queue and the worker pool.
- *
- * Data goes to standard output, talk to standard error. Nothing here survives a call: everything
- * that must last is in the data folder. */
+/* The command line. Data goes to standard output and messages to standard error. All lasting state
+ * is in the data folder. */
 #ifndef DR_CLI_CLI_H
 #define DR_CLI_CLI_H
 
@@ -12,7 +10,7 @@
 #include "care/serve.h"
 
 /* Shared with main's signal handler. While `is_graceful` is false the handler ends the process at
- * once; while it is true somebody looks at `is_asked`, and the handler only sets that. */
+ * once; while it is true the command polls `is_asked`, and the handler only sets that. */
 struct dr_cli_stop {
     atomic_bool is_asked;
     atomic_bool is_graceful;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the verbs share: the context of one invocation and the ways to prepare, run and show an
- * operation. One thread; the pool has its own. */
+/* What the commands share: the context of one invocation and the functions that prepare, run and
+ * show an operation. One thread; the pool has its own. */
 #ifndef DR_CLI_CLI_PRIVATE_H
 #define DR_CLI_CLI_PRIVATE_H
 
@@ -27,13 +27,14 @@
 #include "engine/runner.h"
 #include "obs/log.h"
 #include "store/store.h"
+#include "tables/port.h"
 
-struct dr_port; /* tables/port.h */
+struct dr_port; /* care/catalog.h */
 
 struct dr_cli {
     const struct dr_args *args;
     const struct dr_command *command;
-    const char *const *word; /* behind the command's name */
+    const char *const *word; /* after the command's name */
     uint32_t word_count;
     struct dr_cli_stop *stop;
     dr_serve_fn *serve; /* NULL: this build has no API */
@@ -41,29 +42,31 @@ struct dr_cli {
     bool is_dry_run;      /* by --dry-run, or by the configuration file of a kind */
     const char *data_dir; /* it may not exist yet */
     char *state_dir;      /* owns data_dir when that is the user's state folder */
-    enum dr_place place;  /* whom the running call talks to */
+    enum dr_place place;  /* what the current call is accessing */
     struct dr_config config;
     enum dr_log_level log_level; /* the configuration's or the command line's */
     bool is_log_level_given;
     struct dr_log *log; /* NULL until dr_cli_log */
     int log_fd;
-    struct dr_queue *queue; /* NULL until dr_cli_queue */
-    struct dr_port *port;   /* NULL until dr_cli_open_catalog */
+    struct dr_queue *queue;      /* NULL until dr_cli_queue */
+    struct dr_port *port;        /* NULL until dr_cli_open_catalog */
+    struct dr_catalog_port view; /* set by dr_cli_view_catalog */
     struct dr_context context;
     struct dr_owner owner; /* of the data folder, when last looked up */
+    int turn_fd;           /* DIR/turn.lock while this process holds it, or -1 */
     bool is_following;     /* the owner does the work of this run */
     char who[DR_NAME_BYTES];
 };
 
 /* --- context.c -------------------------------------------------------------------------------- */
-/* Reads options, environment and configuration; makes nothing. */
+/* Reads options, environment and configuration; creates nothing. */
 DR_MUST enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err);
 void dr_cli_fini(struct dr_cli *c);
-/* Open the data folder's queue once; `must_exist` for verbs that only look or steer. */
+/* Open the data folder's queue once; `must_exist` for commands that only read or steer. */
 DR_MUST enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err);
 /* Create the log with `level` unless the operator named one. */
 DR_MUST enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err *err);
-/* Talk on standard error, nothing with --quiet. */
+/* Prints a message on standard error, unless --quiet is given. */
 void dr_cli_say(const struct dr_cli *c, const char *fmt, ...) DR_PRINTF(2, 3);
 /* Print to standard output and release. A NULL (memory was short) is DR_NOMEM. */
 DR_MUST enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err);
@@ -75,9 +78,11 @@ DR_MUST enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out,
 DR_MUST enum dr_code dr_cli_op(struct dr_cli *c, struct dr_op *op, struct dr_err *err);
 
 /* --- catalog.c -------------------------------------------------------------------------------- */
-/* Have the catalog of sharded tables in c->context: opens and owns the data folder. `is_looking` (a
- * dry run): a folder that is not there is an empty catalog and stays away. */
+/* Opens and locks the data folder, and puts its catalog of tables in c->context. With `is_looking`
+ * (a dry run), a missing folder counts as an empty catalog and is not created. */
 DR_MUST enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_err *err);
+/* Puts a read-only catalog in c->context, which needs no lock and creates nothing. */
+void dr_cli_view_catalog(struct dr_cli *c);
 void dr_cli_close_catalog(struct dr_cli *c);
 
 /* --- health_cmd.c ----------------------------------------------------------------------------- */
@@ -115,15 +120,18 @@ DR_MUST enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char 
                                       struct dr_prepared *out, struct dr_err *err);
 /* The idempotency key on the command line, or NULL. */
 const char *dr_cli_idempotency_key(const struct dr_cli *c);
-/* Plan, approve, store and work on a job; the verb `run` and the short forms. Takes `job`. */
+/* Plan, approve, store and work on a job; the command `run` and the short forms. Takes `job`. */
 DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                                     struct dr_err *err);
 
 /* --- owner.c ---------------------------------------------------------------------------------- */
-/* A crash between the end of an operation and its status records is made good when somebody looks
- * again. Whoever owns the data folder now does it otherwise. */
+/* Writes the final status records if a crash prevented that. If another process owns the data
+ * folder, that process writes them. */
 void dr_cli_catch_up_records(struct dr_cli *c);
-/* Become the one who works here; somebody else is named. */
+/* Closes the catalog and the queue, and gives up ownership. */
+void dr_cli_close_folder(struct dr_cli *c);
+/* Takes ownership of the data folder. Waits up to five minutes for a check, cleanup or dry run, and
+ * not at all for another owner. The error names the current owner. */
 DR_MUST enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err);
 /* The same, but sets c->is_following instead of failing when the owner will do the work: a daemon,
  * or the run that waits in the pause of `op` (NULL: a new operation). */
@@ -131,14 +139,14 @@ DR_MUST enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op
                                         struct dr_err *err);
 
 /* --- follow.c --------------------------------------------------------------------------------- */
-/* From here on Ctrl-C means: end the batch at hand. */
+/* From here on, Ctrl-C finishes the current batch before exiting. */
 void dr_cli_become_graceful(struct dr_cli *c);
 /* Run the pool as owner until the operation ends (0: until nothing is left, or for ever), showing
  * progress. DR_STOPPED when the operator interrupted it. */
 DR_MUST enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever,
                                  struct dr_err *err);
-/* Look on while somebody else works on the operation, until it ended or nobody works any more
- * (*ended_out tells). With `waits_in_pause`, a pause by a person is not an end. */
+/* Follows an operation that another process runs, until it ends (*ended_out) or that process exits.
+ * With `waits_in_pause`, a pause by a user does not count as an end. */
 DR_MUST enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
                                    bool *ended_out, struct dr_err *err);
 /* Say how it ended (summary, or the status as JSON) and give the exit code. */
@@ -148,8 +156,8 @@ DR_MUST enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_un
 /* --- report_cmd.c ----------------------------------------------------------------------------- */
 /* Whether the file of --report can be written; asked before anything is done. */
 DR_MUST enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err);
-/* Write the file of --report, if one is wanted: of a dry run, and of an operation that ended with
- * `rc` and `exit_code`, which a failure to write does not hide. */
+/* These write the --report file, if any, for a dry run or a finished operation. A write error does
+ * not replace a failing `rc` or `exit_code`. */
 DR_MUST enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan,
                                         uint64_t took_ms, struct dr_err *err);
 DR_MUST enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc,
@@ -162,12 +170,12 @@ DR_MUST enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, st
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id);
 /* Strategies, warnings and sums by shard into the log, if there is one already. */
 void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan);
-/* What the log is told about a run; op_id 0: a dry run. */
+/* Logs the start and end of a run. op_id is 0 for a dry run. */
 void dr_cli_log_begin(struct dr_cli *c, const char *kind, const char *target, int64_t op_id);
 void dr_cli_log_end(struct dr_cli *c, int64_t op_id, const char *status, dr_mono_ms begin);
 
-/* Print all operations once, behind the text `before`; *moving_out (may be NULL) says whether one
- * of them is not at rest. In watch.c. */
+/* Print all operations once, after the text `before`; *moving_out (may be NULL) says whether one of
+ * them is active. In watch.c. */
 DR_MUST enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving_out,
                                       struct dr_err *err);
 
@@ -228,8 +236,8 @@ bool dr_cli_has_kind_config(const struct dr_cli *c);
 /* --- hide.c ----------------------------------------------------------------------------------- */
 /* Overwrite a word of the command line, so that the process list no longer shows it. */
 void dr_cli_hide_word(const char *word);
-/* The same for every URL among the options that may carry a password. What they say must have been
- * copied: call it when the job is made. */
+/* The same for every URL among the options that may carry a password. Call it after they have been
+ * copied into the job. */
 void dr_cli_hide_urls(const struct dr_args *a);
 
 /* --- unit_warning.c --------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns `drover collection ...`: requests to a daemon that has the catalog, and how its answers look
- * on a terminal. Nothing here opens a data folder. */
+/* The `drover collection` commands. They call a daemon and print its answers, and never open a data
+ * folder. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,7 +43,7 @@ static enum dr_code ask(struct dr_cli *c, const char *method, const char *behind
     return rc;
 }
 
-/* 12 is a number, "12" in quotes a text, and anything else is the text it is. */
+/* 12 is a number. "12" in quotes, and anything else, is a string. */
 static json_t *key_of(const char *text)
 {
     uint64_t number = 0;
@@ -119,7 +119,7 @@ static enum dr_code add_number(const struct dr_cli *c, const char *option, const
         return DR_OK;
     }
     if (n == 0 || n > UINT32_MAX) {
-        return dr_fail(err, DR_USAGE, "--%s is a number from 1 to %u", option, UINT32_MAX);
+        return dr_fail(err, DR_USAGE, "--%s must be a number from 1 to %u", option, UINT32_MAX);
     }
     return json_object_set_new(body, key, json_integer((json_int_t)n)) != 0 ? dr_fail_nomem(err)
                                                                             : DR_OK;
@@ -139,7 +139,7 @@ static enum dr_code fill_create(const struct dr_cli *c, json_t *body, struct dr_
     }
     if (rc == DR_OK && method != NULL) {
         if (strcmp(method, "auto") != 0 && strcmp(method, "custom") != 0) {
-            return dr_fail(err, DR_USAGE, "--sharding-method is auto or custom, not \"%.40s\"",
+            return dr_fail(err, DR_USAGE, "--sharding-method must be auto or custom, not \"%.40s\"",
                            method);
         }
         rc = json_object_set_new(body, "sharding_method", json_string(method)) != 0
@@ -199,7 +199,7 @@ static void print_show(const char *name, const json_t *info, const json_t *clust
     print_shards(json_object_get(cluster, "remote_shards"), "peer", own);
     size_t moving = json_array_size(json_object_get(cluster, "shard_transfers"));
     if (moving > 0) {
-        (void)printf("  %zu transfers are going on\n", moving);
+        (void)printf("  %zu transfers are in progress\n", moving);
     }
 }
 
@@ -237,8 +237,8 @@ enum dr_code dr_cli_collection_delete(struct dr_cli *c, int *exit_out, struct dr
     json_t *result = NULL;
     (void)exit_out;
     enum dr_code rc = dr_cli_confirm(
-        c, "This deletes the collection with all its points, on every peer, for good.", c->word[0],
-        err);
+        c, "This permanently deletes the collection with all its points, on every peer.",
+        c->word[0], err);
     if (rc == DR_OK) {
         rc = ask(c, "DELETE", "", NULL, &result, err);
     }
@@ -363,8 +363,8 @@ static enum dr_code drop_key(struct dr_cli *c, const char *key, struct dr_err *e
 {
     json_t *result = NULL;
     bool is_promoted = dr_args_has(c->args, "confirm-drop-promoted");
-    enum dr_code rc = dr_cli_confirm(
-        c, "This deletes the shard key with all points under it, for good.", key, err);
+    enum dr_code rc =
+        dr_cli_confirm(c, "This permanently deletes the shard key with all its points.", key, err);
     if (rc != DR_OK) {
         return rc;
     }

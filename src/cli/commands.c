@@ -15,13 +15,12 @@ enum { WORDS_SHOWN_BYTES = 128, COMMANDS_MAX = 128 };
 static const struct dr_option global_options[] = {
     {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or the state folder)",
      .type = DR_OPT_TEXT},
-    {"config", "FILE", "configuration (default DIR/drover.json when it is there)",
+    {"config", "FILE", "configuration file (default drover.json in the data folder)",
      .type = DR_OPT_TEXT},
     {"json", NULL, "print JSON on standard output", .type = DR_OPT_FLAG},
-    {"quiet", NULL, "no progress and no talk, only errors and what was asked for",
-     .type = DR_OPT_FLAG},
-    {"yes", NULL, "do not ask for the target's name", .type = DR_OPT_FLAG},
-    {"log-format", "human|json", "how log lines look (default human)", .type = DR_OPT_TEXT},
+    {"quiet", NULL, "print only results, warnings and errors", .type = DR_OPT_FLAG},
+    {"yes", NULL, "do not ask for confirmation", .type = DR_OPT_FLAG},
+    {"log-format", "human|json", "format of the log (default human)", .type = DR_OPT_TEXT},
     {"log-level", "LEVEL", "error, warn, info or debug", .type = DR_OPT_TEXT},
     {"help", NULL, "explain the command instead of running it", .type = DR_OPT_FLAG},
     {0},
@@ -29,17 +28,17 @@ static const struct dr_option global_options[] = {
 
 /* clang-format off */
 #define OPT_UNDO_SPEED \
-    {"rate", "N", "items a second to put back (default: no limit)", DR_OPT_U64, \
+    {"rate", "N", "restore at most N items per second (default: no limit)", DR_OPT_U64, \
      .key = "tuning.rate"}, \
-    {"throttled", NULL, "keep the operation's rate, rests and quiet hours while rolling back", \
+    {"throttled", NULL, "keep the operation's rate, sleep ratio and quiet hours while rolling back", \
      DR_OPT_FLAG, .key = "tuning.throttle_rollback"}
 #define OPT_REASON \
-    {"reason", "TEXT", "why; shown by status and explain, kept in the audit", \
+    {"reason", "TEXT", "the reason, for status, explain and the audit log", \
      .type = DR_OPT_TEXT}
 #define OPT_REMOTE \
     {"server", "URL", "the daemon's API (default http://127.0.0.1:8350)", .type = DR_OPT_TEXT}, \
-    {"token-file", "FILE", "the token's file (default $DROVER_TOKEN)", .type = DR_OPT_TEXT}, \
-    {"timeout", "DURATION", "how long the cluster may take (default 10s)", \
+    {"token-file", "FILE", "read the token from this file (default $DROVER_TOKEN)", .type = DR_OPT_TEXT}, \
+    {"timeout", "DURATION", "how long to wait for the cluster (default 10s)", \
      .type = DR_OPT_DURATION}
 /* clang-format on */
 
@@ -67,29 +66,32 @@ static const struct dr_option submit_options[] = {
     {0},
 };
 static const struct dr_option work_options[] = {
-    {"forever", NULL, "wait for new operations instead of ending", .type = DR_OPT_FLAG},
+    {"forever", NULL, "wait for new operations instead of exiting", .type = DR_OPT_FLAG},
     {0},
 };
 static const struct dr_option serve_options[] = {
-    {"listen", "ADDR:PORT", "where to answer (default " DR_SERVE_LISTEN ")", .type = DR_OPT_TEXT},
-    {"tokens", "FILE", "who may do what; without it only loopback addresses are served",
+    {"listen", "ADDR:PORT", "address of the HTTP API (default " DR_SERVE_LISTEN ")",
      .type = DR_OPT_TEXT},
-    {"threads", "N", "steps worked on at the same time", .type = DR_OPT_U64},
-    {"raft-listen", "ADDR:PORT", "be a peer of a cluster: where the others reach its Raft",
+    {"tokens", "FILE", "the API's tokens and roles; required except on loopback",
+     .type = DR_OPT_TEXT},
+    {"threads", "N", "number of concurrent steps", .type = DR_OPT_U64},
+    {"raft-listen", "ADDR:PORT", "run as a peer of a cluster, with Raft at this address",
      .type = DR_OPT_TEXT},
     {"raft-secret-file", "FILE",
-     "what a peer has to know to be heard by this one, its first line (default "
+     "the secret that all peers share for Raft, on the first line (default "
      "$DROVER_RAFT_SECRET)",
      .type = DR_OPT_TEXT},
-    {"raft-open", NULL, "believe whoever reaches --raft-listen, with no secret and off loopback",
-     .type = DR_OPT_FLAG},
-    {"raft-id", "N", "this peer's number, the same for ever (default 1)", .type = DR_OPT_U64},
-    {"bootstrap", NULL, "begin a cluster; only for its first peer", .type = DR_OPT_FLAG},
-    {"join", "URL", "become a member of the cluster that this peer's API belongs to",
+    {"raft-open", NULL, "allow --raft-listen on a network without a secret", .type = DR_OPT_FLAG},
+    {"raft-id", "N", "this peer's number, which cannot be changed later (default 1)",
+     .type = DR_OPT_U64},
+    {"bootstrap", NULL, "start a new cluster; only for its first peer", .type = DR_OPT_FLAG},
+    {"peers", "URL,...",
+     "with --bootstrap: begin a cluster only if these peers answer and have none",
      .type = DR_OPT_TEXT},
+    {"join", "URL", "join the cluster of the peer at this URL", .type = DR_OPT_TEXT},
     {"api-uri", "URI", "how other peers reach this API (default http:// and --listen)",
      .type = DR_OPT_TEXT},
-    {"peer-token-file", "FILE", "the secret that peers show each other, its first line",
+    {"peer-token-file", "FILE", "read the token for requests between peers from this file",
      .type = DR_OPT_TEXT},
     {"points-store", "URL",
      "the database of this peer's points: mysql://... or postgres://..., with ?password_env=NAME "
@@ -102,18 +104,19 @@ static const struct dr_option serve_options[] = {
     {"tls-ca", "FILE",
      "trust other peers' certificates from this authority instead of the system's",
      .type = DR_OPT_TEXT},
-    {"no-catalog", NULL, "serve no catalog of collections", .type = DR_OPT_FLAG},
+    {"no-catalog", NULL, "turn off the catalog of collections", .type = DR_OPT_FLAG},
     {0},
 };
 
 static const struct dr_option remote_options[] = {OPT_REMOTE, {0}};
 static const struct dr_option collection_create_options[] = {
-    {"shard-number", "N", "shards: of all (auto), of each key (custom)", .type = DR_OPT_U64},
+    {"shard-number", "N", "number of shards; with custom sharding, per key", .type = DR_OPT_U64},
     {"sharding-method", "auto|custom", "default auto", .type = DR_OPT_TEXT},
     {"replication-factor", "N", "replicas of a shard (default 1)", .type = DR_OPT_U64},
     {"write-consistency", "N", "replicas that must confirm a write (default 1)",
      .type = DR_OPT_U64},
-    {"vectors", "JSON", "kept as given, {\"size\": 4, \"distance\": \"Dot\"}", .type = DR_OPT_TEXT},
+    {"vectors", "JSON", "the vectors' settings, such as {\"size\": 4, \"distance\": \"Dot\"}",
+     .type = DR_OPT_TEXT},
     OPT_REMOTE,
     {0},
 };
@@ -128,10 +131,10 @@ static const struct dr_option collection_route_options[] = {
     {0},
 };
 static const struct dr_option collection_keys_options[] = {
-    {"create", "K", "make this shard key", .type = DR_OPT_TEXT},
+    {"create", "K", "create this shard key", .type = DR_OPT_TEXT},
     {"shards", "N", "shards of the new key", .type = DR_OPT_U64},
     {"drop", "K", "drop this shard key with its points", .type = DR_OPT_TEXT},
-    {"confirm-drop-promoted", NULL, "also when it is the key of the promotion",
+    {"confirm-drop-promoted", NULL, "allow dropping the key that the promotion created",
      .type = DR_OPT_FLAG},
     OPT_REMOTE,
     {0},
@@ -144,7 +147,7 @@ static const struct dr_option table_look_options[] = {
 };
 static const struct dr_option reason_options[] = {OPT_REASON, {0}};
 static const struct dr_option stop_options[] = {
-    {"now", NULL, "end the batch at hand and undo what was done", .type = DR_OPT_FLAG},
+    {"now", NULL, "also roll back what was done", .type = DR_OPT_FLAG},
     OPT_UNDO_SPEED,
     OPT_REASON,
     {0},
@@ -156,34 +159,31 @@ static const struct dr_option tune_options[] = {
     {0},
 };
 static const struct dr_option steps_options[] = {
-    {"status", "S", "only steps of this status, as failed", .type = DR_OPT_TEXT},
+    {"status", "S", "only steps with this status, such as failed", .type = DR_OPT_TEXT},
     {"limit", "N", "at most N steps (default 100, 0 for all)", .type = DR_OPT_U64},
     {0},
 };
 static const struct dr_option cleanup_options[] = {
     {"dry-run", NULL, "only say what would be removed", .type = DR_OPT_FLAG},
-    {"older-than", "AGE", "forget operations that ended this long ago (default 30d)",
+    {"older-than", "AGE", "remove operations that ended this long ago (default 30d)",
      .type = DR_OPT_DURATION},
-    {"clusters", NULL, "what moves and creations left on nodes, older than 1h",
-     .type = DR_OPT_FLAG},
-    {"groups", NULL, "failed operations, older than 1d: rolled back, then forgotten",
+    {"clusters", NULL, "leftovers of moves and creations, older than 1h", .type = DR_OPT_FLAG},
+    {"groups", NULL, "roll back and remove failed table operations, older than 1d",
      .type = DR_OPT_FLAG},
     {"queue", NULL, "ended operations and their steps, older than 7d", .type = DR_OPT_FLAG},
-    {"state", NULL, "audit, history and records of what is gone, older than 30d",
-     .type = DR_OPT_FLAG},
-    {"archives", NULL, "archives whose time is over", .type = DR_OPT_FLAG},
+    {"state", NULL, "audit and history of removed operations, older than 30d", .type = DR_OPT_FLAG},
+    {"archives", NULL, "expired archives", .type = DR_OPT_FLAG},
     {"all", NULL, "all five", .type = DR_OPT_FLAG},
     {0},
 };
 static const struct dr_option rollback_options[] = {
-    {"to", "STEP", "only what comes behind this step; it may run on from there",
-     .type = DR_OPT_U64},
+    {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64},
     OPT_UNDO_SPEED,
     OPT_REASON,
     {0},
 };
 static const struct dr_option health_options[] = {
-    {"recover", NULL, "act on what is found, and say what needs a person", .type = DR_OPT_FLAG},
+    {"recover", NULL, "repair what can be repaired automatically", .type = DR_OPT_FLAG},
     {0},
 };
 static const struct dr_option alert_options[] = {
@@ -191,155 +191,160 @@ static const struct dr_option alert_options[] = {
     {0},
 };
 static const struct dr_option expire_options[] = {
-    {"due", NULL, "all archives whose time is over", .type = DR_OPT_FLAG},
+    {"due", NULL, "all expired archives", .type = DR_OPT_FLAG},
     {0},
 };
 
 static const struct dr_command start_commands[] = {
     {"plan", "JOB", 1, 1, "show what a job would do",
      "Reads the database, chooses a strategy for every collection and prints steps, estimates and "
-     "the undo. Touches nothing, not even a data folder, unless --save is given. JOB is a JSON "
-     "file, - reads standard input.",
+     "the undo. Changes nothing unless --save is given. JOB is a JSON file, or - for standard "
+     "input.",
      plan_options, .action = dr_cli_plan},
-    {"run", "JOB|OP", 1, 1, "work on a job, or go on with an operation",
-     "With a job file: plans it, asks for the target's name, stores the plan durably and works on "
-     "it here until it ends. With the number of an operation: goes on where it was, also after a "
-     "crash, a pause or a stop. Ctrl-C ends the batch at hand and keeps everything. A pause keeps "
-     "it waiting until resume. If a daemon owns the data folder, the daemon does the work and this "
-     "command follows it.",
+    {"run", "JOB|OP", 1, 1, "run a job, or continue an operation",
+     "Given a job file, plans it, asks for confirmation, stores the plan and runs it. Given the "
+     "number of an operation, continues it after a crash, a pause or a stop. Ctrl-C finishes the "
+     "current batch and saves the position. While the operation is paused, the command waits. If a "
+     "daemon owns the data folder, the daemon does the work and this command follows it.",
      run_options, .action = dr_cli_run},
-    {"submit", "JOB", 1, 1, "store an approved job without working on it",
-     "A running drover work picks it up, by priority and age; otherwise start one, or work on this "
-     "operation alone with drover run OP.",
+    {"submit", "JOB", 1, 1, "queue a job and return",
+     "A daemon or drover work runs queued operations by priority and age. drover run OP runs only "
+     "this one.",
      submit_options, .action = dr_cli_submit},
-    {"work", "", 0, 0, "work on everything that is waiting",
-     "Owns the data folder until nothing is left to do, or with --forever until it is told to end.",
-     work_options, .action = dr_cli_work},
-    {"serve", "", 0, 0, "work as a daemon with an HTTP API",
-     "Owns the data folder, works on everything that is waiting and answers HTTP requests: jobs, "
-     "operations, /kinds, /metrics, /healthz, /readyz (docs/openapi.json). Ends "
-     "after the batch at hand on SIGTERM or Ctrl-C. The tokens file has a line ROLE:TOKEN or "
-     "ROLE:NAME:TOKEN each, with the roles read, operate and admin; nobody else may read it. Also "
-     "keeps the catalog of collections (docs/catalog.md): alone, or as a peer with --raft-listen.",
+    {"work", "", 0, 0, "run all queued operations",
+     "Works until nothing is left to do or, with --forever, until it is interrupted.", work_options,
+     .action = dr_cli_work},
+    {"serve", "", 0, 0, "run as a daemon with an HTTP API and a web page",
+     "Runs all queued operations and serves the HTTP API (docs/http-api.md). SIGTERM or Ctrl-C "
+     "ends it after the current batch. Each line of the tokens file is ROLE:TOKEN or "
+     "ROLE:NAME:TOKEN, with the role read, operate or admin; the file must be readable only by its "
+     "owner. The daemon also keeps the catalog of collections (docs/catalog.md), alone or, with "
+     "--raft-listen, in a cluster.",
      serve_options, .action = dr_cli_serve},
     {"collection list", "", 0, 0, "list the collections of a daemon's catalog",
      "Asks the daemon at --server.", remote_options, .action = dr_cli_collection_list},
     {"collection create", "NAME", 1, 1, "create a collection",
-     "With auto sharding all shards are made at once, with custom sharding when a key is made.",
+     "With auto sharding the shards are created at once. With custom sharding they are created "
+     "with each key.",
      collection_create_options, .action = dr_cli_collection_create},
     {"collection show", "NAME", 1, 1, "show a collection, its shards and where they are",
-     "With --json also the promotions.", remote_options, .action = dr_cli_collection_show},
+     "--json includes the history of promotions.", remote_options,
+     .action = dr_cli_collection_show},
     {"collection delete", "NAME", 1, 1, "delete a collection with all its points",
      "Asks for the name first. There is no undo.", remote_options,
      .action = dr_cli_collection_delete},
-    {"collection promote", "NAME", 1, 1, "turn auto sharding into custom sharding, for good",
+    {"collection promote", "NAME", 1, 1, "change from auto to custom sharding, permanently",
      "All shards get the default shard key; no point moves. Asks for the name first. Repeating it "
-     "with the same key changes nothing. docs/promotion-rollback.md says what a way back takes.",
+     "with the same key changes nothing. It can be reversed only by hand "
+     "(docs/promotion-rollback.md).",
      collection_promote_options, .action = dr_cli_collection_promote},
     {"collection route", "NAME ID...", 2, DR_ARGS_WORDS_MAX,
-     "say which shard and peers hold these ids",
-     "An id is a number, a UUID or a text. - reads ids from standard input, one per line.",
+     "show which shard and peers hold these ids",
+     "An id is a number, a UUID or a string. - reads ids from standard input, one per line.",
      collection_route_options, .action = dr_cli_collection_route},
-    {"collection keys", "NAME", 1, 1, "list, make or drop shard keys",
-     "A key of digits is a number: 12. The text of the same digits is written with quotes: "
-     "'\"12\"'. --drop asks for the key first.",
+    {"collection keys", "NAME", 1, 1, "list, create or drop shard keys",
+     "A key such as 12 is a number. To make it a string, write '\"12\"'. --drop asks for "
+     "confirmation.",
      collection_keys_options, .action = dr_cli_collection_keys},
 };
 
 /* The help lists these after the short forms of the kinds. */
 static const struct dr_command other_commands[] = {
     {"table status", "[NAME]", 0, 1, "list sharded tables, or show where a table's shards are",
-     "As of the last change that this data folder, or the daemon at --server, knows.",
+     "Reads the catalog in the data folder, or at the daemon that --server names.",
      table_look_options, .action = dr_cli_table_status},
-    {"table route", "NAME ID...", 2, DR_ARGS_WORDS_MAX, "say which shard and nodes hold these rows",
-     "The first node is to be written first, then the others; a refused write means that the shard "
-     "moved: ask again. - reads ids from standard input, one per line.",
+    {"table route", "NAME ID...", 2, DR_ARGS_WORDS_MAX,
+     "show which shard and nodes hold these rows",
+     "Write to the nodes in the order shown. If a node refuses, the shard has moved: ask again. - "
+     "reads ids from standard input, one per line.",
      table_look_options, .action = dr_cli_table_route},
-    {"status", "[OP]", 0, 1, "list operations, or show one", "Without OP: newest first.",
-     no_options, .action = dr_cli_status},
-    {"watch", "[OP]", 0, 1, "follow operations until they rest",
-     "With OP: a progress line until the operation ends or waits for a person; the exit code is "
-     "that of its ending. Without: a table of all, renewed until nothing moves.",
+    {"status", "[OP]", 0, 1, "list operations, or show one",
+     "Without OP, lists all operations, newest first.", no_options, .action = dr_cli_status},
+    {"watch", "[OP]", 0, 1, "follow the progress of operations",
+     "Shows progress until OP ends or needs attention, and exits with its result. Without OP, "
+     "shows a table of all operations until none is active.",
      no_options, .action = dr_cli_watch},
-    {"explain", "OP", 1, 1, "say what it does now, why not faster, and what comes next",
-     "In sentences: steps at work, limits, pauses and who asked for them, retries, quarantined "
-     "steps with the remedy, and until when it can be undone.",
+    {"explain", "OP", 1, 1, "show what an operation is doing or waiting for",
+     "Describes the running steps, limits, pauses, retries and quarantined steps, and says how "
+     "long a rollback remains possible.",
      no_options, .action = dr_cli_explain},
-    {"report", "OP", 1, 1, "what was done to which collection on which node",
-     "A table of collections and nodes with chunks, items and errors, how long it took, what is "
-     "kept for undo and what the plan warned of. With --json the same as run --report writes.",
+    {"report", "OP", 1, 1, "show the results by collection and node",
+     "Shows chunks, items, errors, the duration, the archive and the plan's warnings. --json "
+     "prints what run --report writes.",
      no_options, .action = dr_cli_report},
-    {"pause", "OP", 1, 1, "let it rest after the batch at hand",
-     "Takes effect within one batch or one second. drover resume OP goes on.", reason_options,
+    {"pause", "OP", 1, 1, "pause after the current batch",
+     "Takes effect within one batch or one second. Continue with drover resume OP.", reason_options,
      .action = dr_cli_pause},
-    {"resume", "OP", 1, 1, "go on after a pause or a stop",
-     "The owner of the data folder goes on; if there is none, drover run OP does.", reason_options,
-     .action = dr_cli_resume},
-    {"stop", "OP", 1, 1, "end it; keep what is done, or undo it with --now",
-     "Finishes the batch at hand, keeps what is erased and cancels the rest; drover run OP may "
-     "still go on. With --now everything done so far is put back, as with rollback.",
+    {"resume", "OP", 1, 1, "continue after a pause or a stop",
+     "The process that owns the data folder continues the work. If there is none, use drover run "
+     "OP.",
+     reason_options, .action = dr_cli_resume},
+    {"stop", "OP", 1, 1, "stop an operation; with --now, also roll it back",
+     "Finishes the current batch and cancels the remaining steps. What was deleted stays deleted, "
+     "and drover run OP can still continue. --now restores everything, like rollback.",
      stop_options, .action = dr_cli_stop_op},
     {"rollback", "OP", 1, 1, "put everything back",
-     "Stops the operation and puts back every item from the archive, last batch first. Works here "
-     "if nobody owns the data folder, else follows the owner. An item that is there again and "
-     "differs is left alone and counted as a conflict. With --to only a part goes back, and drover "
-     "run OP goes on from there.",
+     "Stops the operation and restores every item from the archive, last batch first. If another "
+     "process owns the data folder, it does the work and this command follows it. An item that "
+     "exists again with other content is kept and counted as a conflict. After a partial rollback "
+     "with --to, drover run OP continues from that step.",
      rollback_options, .action = dr_cli_rollback},
-    {"rollbacks", "[OP]", 0, 1, "the history of rollbacks, newest first",
-     "Who or what began each, how much it undid in what time, and what could not be undone.",
-     no_options, .action = dr_cli_rollbacks},
-    {"health", "", 0, 0, "what is stuck, failed, left over or dead, and what to do",
-     "Looks at the queue, the workers and the nodes of sharded tables. Exit code 13 when there is "
-     "an "
-     "issue. With --recover it acts (docs/health.md).",
+    {"rollbacks", "[OP]", 0, 1, "list past rollbacks, newest first",
+     "Shows who started each one, how much it undid, how long it took and what failed.", no_options,
+     .action = dr_cli_rollbacks},
+    {"health", "", 0, 0, "find problems and suggest remedies",
+     "Checks the queue, the workers and the nodes of sharded tables (docs/health.md). Exits with "
+     "13 if there is an issue.",
      health_options, .action = dr_cli_health},
-    {"alerts check", "", 0, 0, "compare with the thresholds, and send what is new or over",
-     "Thresholds, webhook and command hook stand in the configuration under \"alerts\". Exit code "
-     "13 while one fires. For a timer; drover serve does it by itself.",
+    {"alerts check", "", 0, 0, "send new and resolved alerts",
+     "Uses the thresholds and hooks under \"alerts\" in the configuration. Exits with 13 while an "
+     "alert is firing. Run it from cron if you do not use drover serve.",
      alert_options, .action = dr_cli_alerts_check},
     {"alerts rules", "", 0, 0, "print alert rules for Prometheus",
-     "With the same thresholds, over the metrics of drover serve.", no_options,
+     "The rules apply the configured thresholds to the metrics of drover serve.", no_options,
      .action = dr_cli_alerts_rules},
     {"tune", "OP", 1, 1, "read or change speed, batches and quiet hours",
-     "Without options prints the tuning. With options changes it; a running operation obeys within "
-     "a second. --quiet-hours replaces all windows; an empty one removes them.",
+     "Without options, prints the tuning. A change takes effect within a second. --quiet-hours "
+     "replaces all windows; an empty one removes them.",
      tune_options, .action = dr_cli_tune},
-    {"steps", "OP", 1, 1, "list the steps of an operation", "In the order of their numbers.",
-     steps_options, .action = dr_cli_steps},
+    {"steps", "OP", 1, 1, "list the steps of an operation",
+     "Shows each step's status, node and counts, in order.", steps_options, .action = dr_cli_steps},
     {"quarantine list", "[OP]", 0, 1, "list steps that keep failing",
-     "With their last error. Nothing else of the operation is held up by them until a later stage.",
+     "Shows each step's last error. Other steps of the same stage continue; later stages wait.",
      no_options, .action = dr_cli_quarantine_list},
-    {"quarantine retry", "OP [STEP]", 1, 2, "put quarantined steps back",
-     "All of the operation, or one step. drover run OP or drover rollback OP then goes on.",
+    {"quarantine retry", "OP [STEP]", 1, 2, "retry quarantined steps",
+     "Queues one step again, or all of the operation's. Continue with drover run OP or drover "
+     "rollback OP.",
      no_options, .action = dr_cli_quarantine_retry},
-    {"cleanup", "", 0, 0, "remove leftovers and forget old operations",
-     "Removes what operations made in the database and could not remove themselves (temporary "
-     "indexes), then forgets operations that ended long ago and have no archive left. With one of "
-     "the named parts only those, by records of ownership and never by names.",
+    {"cleanup", "", 0, 0, "remove leftovers and old operations",
+     "Removes what operations left in a database, such as temporary indexes, and then old "
+     "operations whose archives are gone. Options such as --clusters choose other parts "
+     "(docs/health.md). It removes only what drover has recorded as its own.",
      cleanup_options, .action = dr_cli_cleanup},
-    {"archive list", "[OP]", 0, 1, "list what is kept for undo",
-     "Bytes, frames and items of every operation, and until when they are kept.", no_options,
+    {"archive list", "[OP]", 0, 1, "list the archives",
+     "Shows each archive's size, frames, items and expiry date.", no_options,
      .action = dr_cli_archive_list},
     {"archive verify", "OP", 1, 1, "check every checksum of an archive",
-     "Reads every segment; exit code 7 names the first damaged or missing file.", no_options,
+     "Reads every segment. If one is damaged or missing, names it and exits with 7.", no_options,
      .action = dr_cli_archive_verify},
     {"archive restore", "OP", 1, 1, "the same as rollback", "See drover help rollback.",
      rollback_options, .action = dr_cli_rollback},
-    {"archive expire", "[OP]", 0, 1, "remove archives; their operations cannot be undone any more",
-     "OP, or with --due all whose time is over. Only operations that have ended; before its time "
-     "the target's name is asked for.",
+    {"archive expire", "[OP]", 0, 1, "delete archives, which rules out their rollback",
+     "Deletes the archive of OP, or with --due all expired ones. The operation must have ended. "
+     "Deleting an archive early needs confirmation.",
      expire_options, .action = dr_cli_archive_expire},
-    {"audit", "[OP]", 0, 1, "who did what, and when", "Of one operation or all, oldest first.",
-     no_options, .action = dr_cli_audit},
-    {"help", "[COMMAND]", 0, 3, "explain a command", "Without COMMAND: all of them in a line each.",
+    {"audit", "[OP]", 0, 1, "show who did what, and when",
+     "Lists the audit log of one operation or of all, oldest first.", no_options,
+     .action = dr_cli_audit},
+    {"help", "[COMMAND]", 0, 3, "explain a command", "Without COMMAND, lists all commands.",
      no_options, .action = dr_cli_help},
-    {"manual", "[GROUP]", 0, 1, "print the manual page", "As roff: drover manual | man -l -",
-     no_options, .action = dr_cli_manual},
+    {"manual", "[GROUP]", 0, 1, "print the manual page",
+     "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual},
     {"completion", "bash|zsh|fish", 1, 1, "print a completion script for a shell",
      "For bash: drover completion bash >/etc/bash_completion.d/drover", no_options,
      .action = dr_cli_completion},
-    {"version", "", 0, 0, "print the version and the stores built in", "Also drover --version.",
-     no_options, .action = dr_cli_version},
+    {"version", "", 0, 0, "print the version and the stores built in",
+     "The same as drover --version.", no_options, .action = dr_cli_version},
 };
 
 static struct dr_command commands[COMMANDS_MAX];
@@ -448,7 +453,7 @@ const struct dr_command *dr_command_find(const char *const *word, uint32_t word_
     return NULL;
 }
 
-/* "archive" alone, or with a second word nobody knows: list the second words. */
+/* Lists the subcommands of a group such as "archive". */
 static bool list_second_words(const char *first, char *buf, size_t buf_bytes)
 {
     size_t used = 0;

@@ -34,7 +34,7 @@ const struct dr_option *dr_global_options(void);
  * they name none. */
 const struct dr_command *dr_command_find(const char *const *word, uint32_t word_count,
                                          uint32_t *used_out);
-/* Why no command was found: the nearest one, or the second words there are. Always DR_USAGE. */
+/* Reports an unknown command, with the nearest name or the group's subcommands. Always DR_USAGE. */
 enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, struct dr_err *err);
 
 #endif

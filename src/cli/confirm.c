@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the question before anything is erased or put back. Typing the target's name, not "yes",
- * makes the operator read it (the habit of cloud consoles for deletions). */
+/* Asks for confirmation before anything is erased or restored. Having to type the target's name
+ * instead of "yes" makes the operator read it. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -17,12 +17,11 @@ enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *targ
         return DR_OK;
     }
     if (isatty(STDIN_FILENO) == 0) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s There is no terminal to ask on; say --yes if that is what you want",
+        return dr_fail(err, DR_REFUSED, "%s There is no terminal to ask on; pass --yes to confirm",
                        what);
     }
     (void)fflush(stdout);
-    /* Asked even with --quiet: a question nobody sees is a hang. */
+    /* Prompt even with --quiet, or the command would appear to hang. */
     (void)fprintf(stderr, "%s Type %s to go on: ", what, target);
     if (fgets(answer, sizeof answer, stdin) == NULL) {
         (void)fputc('\n', stderr);
@@ -90,7 +89,7 @@ static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, json_t 
     return rc == DR_OK && *out == NULL && will_ask(c) ? scope_of_stored_job(c, op, out, err) : rc;
 }
 
-/* A kind without a store of the user's changes structure, so its size is told in steps. */
+/* Kinds with a fixed store change structure, so their size is given in steps. */
 static void describe(const struct dr_op *op, const char *target, char *buf, size_t buf_bytes)
 {
     char count[32];
@@ -102,7 +101,7 @@ static void describe(const struct dr_op *op, const char *target, char *buf, size
     } else {
         (void)snprintf(buf, buf_bytes, "This %s %s %s of %s%s.", say->does,
                        dr_human_count(op->items_estimated, count, sizeof count), say->items, target,
-                       op->is_irreversible ? ", without an archive and for ever" : "");
+                       op->is_irreversible ? ", permanently and without an archive" : "");
     }
 }
 

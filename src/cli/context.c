@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the context of one invocation: data folder, configuration, log, queue handle, who asks.
- * Nothing is made on disk before a verb asks for the queue or the log. */
+/* Sets up one invocation: data folder, configuration, log, queue and user. Nothing is created on
+ * disk until a command needs the queue or the log. Main thread. */
 #include <fcntl.h>
 #include <pwd.h>
 #include <stdarg.h>
@@ -15,6 +15,8 @@
 #include "cli/cli_private.h"
 
 enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60 };
+
+static const char service_dir[] = "/var/lib/drover";
 
 static void note_who(struct dr_cli *c)
 {
@@ -74,7 +76,6 @@ static enum dr_code read_log_options(struct dr_cli *c, struct dr_err *err)
 static const char *default_data_dir(struct dr_cli *c)
 {
     static const char here[] = "./drover-data";
-    static const char service[] = "/var/lib/drover";
     const char *named = getenv("DROVER_DATA");
     const char *state = getenv("XDG_STATE_HOME");
     const char *home = getenv("HOME");
@@ -86,8 +87,8 @@ static const char *default_data_dir(struct dr_cli *c)
         return here;
     }
     /* Only for its owner: files that root made there would lock the service out. */
-    if (stat(service, &status) == 0 && status.st_uid == geteuid()) {
-        return service;
+    if (stat(service_dir, &status) == 0 && status.st_uid == geteuid()) {
+        return service_dir;
     }
     if (state != NULL && state[0] == '/') {
         c->state_dir = dr_asprintf("%s/drover", state);
@@ -106,7 +107,8 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
     c->is_quiet = dr_args_has(c->args, "quiet");
     c->is_yes = dr_args_has(c->args, "yes");
     c->is_dry_run = dr_args_has(c->args, "dry-run");
-    c->data_dir = dr_args_text(c->args, "data", default_data_dir(c));
+    c->data_dir =
+        dr_args_has(c->args, "data") ? dr_args_text(c->args, "data", NULL) : default_data_dir(c);
     if (c->data_dir == NULL) {
         return dr_fail_nomem(err);
     }
@@ -120,9 +122,7 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
 
 void dr_cli_fini(struct dr_cli *c)
 {
-    dr_cli_close_catalog(c);
-    dr_queue_close(c->queue);
-    c->queue = NULL;
+    dr_cli_close_folder(c);
     dr_log_destroy(c->log);
     c->log = NULL;
     if (c->log_fd >= 0) {
@@ -142,10 +142,13 @@ enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
     }
     enum dr_code rc = dr_queue_open(c->data_dir, must_exist, &c->queue, err);
     if (rc == DR_NOT_FOUND && must_exist) {
+        const bool has_service = c->state_dir != NULL && access(service_dir, F_OK) == 0;
         return dr_fail(err, DR_NOT_FOUND,
                        "no operations in %s: nothing was run there yet; name another folder with "
-                       "--data DIR or $DROVER_DATA",
-                       c->data_dir);
+                       "--data DIR or $DROVER_DATA%s",
+                       c->data_dir,
+                       has_service ? ". For the service's operations, use sudo -u drover drover"
+                                   : "");
     }
     if (rc == DR_NOT_FOUND) {
         /* A parent that refuses new folders (as /proc does) looks like a missing one. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the verbs that steer: pause, resume, stop, rollback, tune. They set wishes, which the owner
- * of the data folder obeys; an undo that nobody would do is done here. */
+/* The commands pause, resume, stop, rollback and tune. They store a wish for the owner of the data
+ * folder. If there is no owner, a rollback runs in this process. */
 #include <stdio.h>
 #include <string.h>
 
@@ -55,10 +55,10 @@ static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const cha
 enum dr_code dr_cli_pause(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     (void)exit_out;
-    return wish_and_show(c, DR_WISH_PAUSE, "it rests after the batch at hand", err);
+    return wish_and_show(c, DR_WISH_PAUSE, "it pauses after the current batch", err);
 }
 
-/* Resuming a plan nobody approved must not go around the question that run asks. */
+/* Resuming an unapproved plan needs the same confirmation as running it. */
 enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
@@ -70,7 +70,7 @@ enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (rc == DR_OK) {
         rc = dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, reason_of(c), err);
     }
-    return rc == DR_OK ? show_after(c, op.id, "it goes on", "run", err) : rc;
+    return rc == DR_OK ? show_after(c, op.id, "it continues", "run", err) : rc;
 }
 
 /* Stores --rate and --throttled. Called after the wish, so that a refused rollback changes nothing
@@ -98,8 +98,7 @@ static void say_if_owner_is_busy(struct dr_cli *c, int64_t op_id)
     }
 }
 
-/* Work on the undo here, or look on while the owner does it; if the owner dies meanwhile, take
- * over. */
+/* Runs the rollback here, or follows the owner and takes over if the owner dies. */
 static enum dr_code undo_to_the_end(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
     bool is_ended = false;
@@ -150,11 +149,11 @@ enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (dr_args_has(c->args, "rate") || dr_args_has(c->args, "throttled")) {
         return dr_fail(err, DR_USAGE, "--rate and --throttled are for the rollback of stop --now");
     }
-    return wish_and_show(c, DR_WISH_STOP, "it ends after the batch at hand, what is done stays",
+    return wish_and_show(c, DR_WISH_STOP, "it stops after the current batch and keeps what is done",
                          err);
 }
 
-/* Only what comes behind a step goes back. */
+/* Undoes only the steps after a given one. */
 static enum dr_code undo_part(struct dr_cli *c, int64_t to, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
@@ -171,7 +170,7 @@ static enum dr_code undo_part(struct dr_cli *c, int64_t to, int *exit_out, struc
     if (rc == DR_OK) {
         rc = dr_cli_conclude(c, op.id, true, exit_out, err);
     }
-    if (rc == DR_OK && *exit_out == DR_EXIT_EARLY) { /* stopped is what was asked for */
+    if (rc == DR_OK && *exit_out == DR_EXIT_EARLY) { /* a partial rollback ends as stopped */
         *exit_out = DR_EXIT_DONE;
     }
     return rc;
@@ -184,7 +183,7 @@ enum dr_code dr_cli_rollback(struct dr_cli *c, int *exit_out, struct dr_err *err
         return to > 0 && to < INT64_MAX
                    ? undo_part(c, (int64_t)to, exit_out, err)
                    : dr_fail(err, DR_USAGE,
-                             "--to: the number of a step; drover steps OP lists them");
+                             "--to: expected the number of a step; drover steps OP lists them");
     }
     return undo(c, "", exit_out, err);
 }

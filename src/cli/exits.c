@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the mapping from result codes and endings to exit codes. Pure. */
+/* Maps result codes and final statuses to exit codes. Pure. */
 #include "cli/exits.h"
 
-/* SQLite's "cannot open" and a missing parent folder are, for our own files, all the same to the
- * operator: that place cannot be written. */
+/* For drover's own files, SQLite's "cannot open" and a missing parent folder both mean that the
+ * location is not writable. */
 static enum dr_exit exit_of_data(enum dr_code code)
 {
     switch (code) {

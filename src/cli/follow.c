@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the foreground: runs the pool or looks on, shows progress, says how it ended. The pool calls
- * its tick on this thread, so nothing here is shared. */
+/* Runs the pool or follows another process, and shows progress and the result. The pool calls its
+ * tick on this thread, so nothing here is shared. */
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -30,9 +30,9 @@ struct watcher {
     int64_t op_id; /* 0: nothing to show */
     bool is_shown; /* not --quiet, and an operation to show */
     bool is_terminal;
-    bool is_line_open; /* the cursor stands behind a progress line */
+    bool is_line_open; /* the cursor is at the end of a progress line */
     bool is_paused;    /* and the pause has been reported */
-    bool is_seen;      /* op holds something */
+    bool is_seen;      /* op has been read */
     struct dr_progress progress;
     uint64_t version;
     dr_mono_ms looked_at, line_at;
@@ -65,7 +65,7 @@ static void show_line(struct watcher *w, dr_mono_ms now)
     const char *text = dr_progress_line(
         &w->progress, now, w->is_terminal ? terminal_width() : WIDTH_MAX, line, sizeof line);
     if (w->is_terminal) {
-        /* Erase what a longer line before left behind. */
+        /* Erase the rest of a longer previous line. */
         (void)fprintf(stderr, "\r%s\033[K", text);
         w->is_line_open = true;
     } else if (now - w->line_at >= PLAIN_LINE_MS) {
@@ -83,8 +83,8 @@ static void close_line(struct watcher *w)
     }
 }
 
-/* Read the operation if anything changed. A failing read is told by the caller's own calls later;
- * progress is not worth ending a run for. */
+/* Reads the operation if anything changed. Errors are ignored, because the progress display must
+ * not end a run. */
 static bool refresh(struct watcher *w, dr_mono_ms now)
 {
     uint64_t version = 0;
@@ -145,6 +145,8 @@ static void on_tick(void *arg)
     }
     dr_show_progress_of(&w->op, &done, &total);
     dr_progress_feed(&w->progress, now, done, total);
+    w->progress.share = w->op.scanned;
+    w->progress.left_ms = w->op.scan_left_ms;
     if (w->op.waiting[0] != '\0') {
         dr_progress_wait(&w->progress, w->op.waiting);
     } else if (w->progress.reason[0] != '\0') {
@@ -153,8 +155,7 @@ static void on_tick(void *arg)
     show_line(w, now);
 }
 
-/* From here on Ctrl-C means: end the batch at hand. A reader of our output that went away must not
- * kill work half way either. */
+/* From here on, Ctrl-C finishes the current batch, and a closed pipe does not kill the work. */
 void dr_cli_become_graceful(struct dr_cli *c)
 {
     (void)signal(SIGPIPE, SIG_IGN);
@@ -193,7 +194,7 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
         .tick_arg = w,
     };
     if (dr_mirror_start(&mirrored, &mirror, &own) != DR_OK) {
-        dr_log_err(c->log, DR_LOG_WARN, "nobody keeps status records", &own);
+        dr_log_err(c->log, DR_LOG_WARN, "status records will not be written", &own);
     }
     struct dr_notifier *notifier = dr_notifier_start(c->queue, c->config.json, c->log);
     enum dr_code rc = dr_pool_run(&pool, err);
@@ -233,7 +234,7 @@ enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struc
     c->place = DR_AT_DATA;
     enum dr_code rc = dr_cli_log(c, op_id != 0 ? DR_LOG_WARN : DR_LOG_INFO, err);
     if (rc == DR_OK) {
-        rc = dr_cli_open_catalog(c, false, err); /* it costs nothing before somebody asks it */
+        rc = dr_cli_open_catalog(c, false, err); /* opened lazily */
     }
     if (rc != DR_OK) {
         return rc;
@@ -285,7 +286,7 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
     close_line(&w);
     if (atomic_load(&c->stop->is_asked)) {
         rc = dr_fail(err, DR_STOPPED,
-                     "no longer looking on; the operation itself goes on: drover status %lld",
+                     "stopped watching; the operation continues: drover status %lld",
                      (long long)op_id);
     }
     return rc;

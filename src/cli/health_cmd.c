@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the verbs that look after everything at once: health, alerts, the history of rollbacks, and
- * the parts of cleanup that have names. */
+/* The commands health, alerts and rollbacks, and the named parts of cleanup. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,19 +8,17 @@
 #include "care/health.h"
 #include "cli/cli_private.h"
 
-enum { RUNS_PAGE = 64, WHEN_BYTES = 40, HOLDER_BYTES = 256 };
+enum { RUNS_PAGE = 64, WHEN_BYTES = 40 };
 
-/* Look at the tables as well, where the catalog can be had: whoever else owns the folder looks for
- * himself. */
+/* The catalog's files are up to date while another process owns the folder. After a crash they may
+ * not be, so the catalog itself is opened when possible. */
 static const struct dr_context *context_of(struct dr_cli *c)
 {
-    char holder[HOLDER_BYTES];
     struct dr_err ignored = {0};
-    if (dr_queue_is_owned(c->queue, holder, sizeof holder) && strcmp(holder, "this process") != 0) {
-        dr_cli_say(c, "the nodes of sharded tables are not asked: %s works here", holder);
-        return NULL;
+    if (dr_cli_open_catalog(c, true, &ignored) != DR_OK) {
+        dr_cli_view_catalog(c);
     }
-    return dr_cli_open_catalog(c, true, &ignored) == DR_OK ? &c->context : NULL;
+    return &c->context;
 }
 
 static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, struct dr_err *err)
@@ -53,10 +50,21 @@ static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, 
     }
     json_array_foreach(json_object_get(done, "needs_a_person"), i, one)
     {
-        (void)printf("needs a person: %s\n", json_string_value(one));
+        (void)printf("needs a person: %s: %s\n", json_string_value(json_object_get(one, "what")),
+                     json_string_value(json_object_get(one, "why")));
     }
     json_decref(done);
     return DR_OK;
+}
+
+static bool has_broken_clusters(const struct dr_health_report *r)
+{
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (strcmp(r->finding[i].type, "non_primary_clusters") == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -81,6 +89,11 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
     }
     if (rc == DR_OK && recovers) {
         rc = recover(c, &report, err);
+        if (rc == DR_OK && has_broken_clusters(&report)) { /* applications may still get errors */
+            dr_health_report_fini(&report);
+            rc = dr_health_look(c->queue, &c->context, &rules, &report, err);
+            *exit_out = has_broken_clusters(&report) ? DR_EXIT_UNHEALTHY : *exit_out;
+        }
     } else if (rc == DR_OK && !report.is_healthy) {
         *exit_out = DR_EXIT_UNHEALTHY;
     }
@@ -120,12 +133,14 @@ static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, b
         const struct dr_alert *a = &alert[i];
         *any_out = *any_out || a->is_firing;
         if (!c->is_json) {
-            (void)printf("%-8s %-24s %s\n", a->is_firing ? "FIRING" : "ok", a->name, a->text);
+            const char *calm = a->is_unknown ? "unknown" : "ok";
+            (void)printf("%-8s %-24s %s\n", a->is_firing ? "FIRING" : calm, a->name, a->text);
             continue;
         }
-        if (json_array_append_new(list, json_pack("{s:s,s:b,s:f,s:f,s:s}", "alert", a->name,
-                                                  "firing", a->is_firing ? 1 : 0, "value", a->value,
-                                                  "limit", a->limit, "text", a->text)) != 0) {
+        if (json_array_append_new(list, json_pack("{s:s,s:b,s:b,s:f,s:f,s:s}", "alert", a->name,
+                                                  "firing", a->is_firing ? 1 : 0, "unknown",
+                                                  a->is_unknown ? 1 : 0, "value", a->value, "limit",
+                                                  a->limit, "text", a->text)) != 0) {
             json_decref(list);
             list = NULL;
         }
@@ -137,7 +152,7 @@ static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, b
     return DR_OK;
 }
 
-/* Once, for a timer: looks, sends what is new or over, and says how it stands. */
+/* Checks once, sends new and resolved alerts, and prints their state. */
 enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_alert_rules rules;
@@ -148,12 +163,17 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
     bool any = false;
     enum dr_code rc = rules_of(c, &rules, err);
     dr_health_rules_default(&looked);
-    rc = rc == DR_OK ? dr_cli_queue(c, true, err) : rc;
-    rc = rc == DR_OK ? dr_cli_log(c, DR_LOG_WARN, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_cli_queue(c, true, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_cli_log(c, DR_LOG_WARN, err);
+    }
     if (rc == DR_OK) {
         looked.stuck_ms = rules.stuck_ms > 0 ? rules.stuck_ms : looked.stuck_ms;
         rc = dr_health_look(c->queue, context_of(c), &looked, &report, err);
     }
+    dr_cli_close_folder(c); /* a hook may run drover */
     if (rc == DR_OK && !dr_args_has(c->args, "dry-run")) {
         rc = dr_alerter_create(c->data_dir, &rules, c->log, &alerter, err);
     }
@@ -285,6 +305,9 @@ enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out
     enum dr_code rc = dr_cli_queue(c, true, err);
     if (rc == DR_OK && !is_dry_run) {
         rc = dr_cli_own(c, err);
+    }
+    if (rc == DR_OK && !is_dry_run) { /* removing needs the catalog itself, not its files */
+        rc = dr_cli_open_catalog(c, true, err);
     }
     if (rc == DR_OK) {
         rc = dr_cleanup_run(c->queue, context_of(c), what, &ages, is_dry_run, c->who, &done, err);

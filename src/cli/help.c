@@ -44,7 +44,7 @@ bool dr_help_group(const char *first, struct dr_str *out)
         }
     }
     if (is_group) {
-        dr_str_addf(out, "\ndrover help %s WORD explains one.\n", first);
+        dr_str_addf(out, "\ndrover help %s COMMAND describes a command.\n", first);
     }
     return is_group;
 }
@@ -53,18 +53,19 @@ void dr_help_overview(struct dr_str *out)
 {
     uint32_t count;
     const struct dr_command *c = dr_command_table(&count);
-    dr_str_add(out, "usage: drover COMMAND [WORDS] [OPTIONS]\n\n"
-                    "Deletes sharded data at walking pace: plans, archives, erases in small "
-                    "batches, and can\nbe paused, explained and rolled back at any moment.\n\n");
+    dr_str_add(
+        out,
+        "usage: drover COMMAND [ARGUMENTS] [OPTIONS]\n\nDeletes and moves sharded data in small "
+        "batches. An operation can be paused,\nresumed and rolled back, even after a crash.\n\n");
     for (uint32_t i = 0; i < count; i++) {
         add_line(&c[i], out);
     }
     dr_str_add(out, "\noptions of all commands:\n");
     add_options(dr_global_options(), out);
-    dr_str_add(out, "\ndrover help COMMAND explains one, drover manual | man -l - everything.\n");
+    dr_str_add(out, "\nFor details, run drover help COMMAND or drover manual | man -l -\n");
 }
 
-/* Fill `text` into lines of at most 78 columns, indented by two. */
+/* Wraps `text` into lines of at most 78 columns, indented by two. */
 static void add_filled(const char *text, struct dr_str *out)
 {
     size_t column = 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Everything the program says about itself, made from the table of commands. Pure. */
+/* Help, manual pages and completions, generated from the table of commands. Pure. */
 #ifndef DR_CLI_HELP_H
 #define DR_CLI_HELP_H
 

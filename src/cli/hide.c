@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what others on this machine may see of the command line: URLs with passwords are overwritten
- * as soon as they have been copied. argv belongs to the program and may be changed (C17 5.1.2.2.1).
- */
+/* Hides passwords from the process list by overwriting their URLs once they have been copied. argv
+ * belongs to the program and may be changed (C17 5.1.2.2.1). */
 #include <stdint.h>
 #include <string.h>
 

@@ -20,8 +20,9 @@ static const struct {
     const char *name;
     const char *text;
 } files[] = {
-    {"DIR/queue.db", "operations, steps, undo, audit; SQLite"},
-    {"DIR/owner.lock", "locked by the process that works; says which one"},
+    {"DIR/queue.db", "SQLite database of operations, steps and the audit log"},
+    {"DIR/owner.lock", "locked by the process that owns the folder, and contains its name"},
+    {"DIR/turn.lock", "locked by a check, cleanup or dry run, for which other commands wait"},
     {"DIR/archive/op-N/", "what operation N erased, a checksummed segment per step"},
     {"DIR/cluster/", "the catalog of drover serve: Raft log, snapshots, collections"},
     {"DIR/drover.json", "configuration, unless --config names another file"},
@@ -32,22 +33,28 @@ static const struct {
     const char *text;
 } environment[] = {
     {"DROVER_DATA", "the data folder when --data is not given"},
-    {"DROVER_TOKEN", "the token of drover collection when --token-file is not given"},
+    {"DROVER_TOKEN", "the token for a daemon when --token-file is not given"},
+    {"DROVER_CA_FILE", "the certificate authorities to trust for an https:// daemon"},
+    {"DROVER_RAFT_SECRET", "the peers' secret when --raft-secret-file is not given"},
+    {"DROVER_SECRET", "the token server's master secret when --secret-file is not given"},
 };
 
 static const struct {
     const char *name;
     const char *text;
 } config_keys[] = {
-    {"protect", "names nobody may erase, patterns with * and ?, beside the built-in ones"},
-    {"threads", "workers of the pool"},
+    {"protect", "further names that no job may erase, as patterns with * and ?"},
+    {"threads", "number of concurrent steps"},
     {"log_level", "error, warn, info or debug"},
     {"log_file", "append the log here instead of writing it to standard error"},
-    {"defaults", "tuning beneath a job's own, as {\"rate\": 5000}"},
+    {"defaults", "default tuning for jobs, such as {\"rate\": 5000}"},
+    {"notify", "a webhook or command to call when an operation ends or needs attention"},
+    {"alerts", "the thresholds and hooks of alerts"},
+    {"tend", "when drover serve checks health and cleans up"},
 };
 
-/* Text for roff: a backslash and a leading dot or quote mean something there, and a plain dash may
- * be set as a hyphen that nobody can copy into a shell. */
+/* Escapes backslashes and a leading dot or quote for roff. Dashes are escaped too, so that they can
+ * be copied into a shell. */
 static void add_roff(const char *text, struct dr_str *out)
 {
     if (text[0] == '.' || text[0] == '\'') {
@@ -159,18 +166,18 @@ static void add_roff_route_sections(struct dr_str *out)
 void dr_help_manual(struct dr_str *out)
 {
     dr_str_addf(out,
-                ".TH DROVER 1 \"\" \"drover %s\" \"User Commands\"\n"
-                ".SH NAME\ndrover \\- delete sharded data at walking pace\n"
-                ".SH SYNOPSIS\n.B drover\n\\fICOMMAND\\fR [\\fIWORDS\\fR] [\\fIOPTIONS\\fR]\n",
+                ".TH DROVER 1 \"\" \"drover %s\" \"User Commands\"\n.SH NAME\ndrover \\- delete "
+                "and move sharded data safely\n.SH SYNOPSIS\n.B drover\n\\fICOMMAND\\fR "
+                "[\\fIARGUMENTS\\fR] [\\fIOPTIONS\\fR]\n",
                 DROVER_VERSION);
     add_roff_examples(NULL, out);
     dr_str_add(out, ".SH DESCRIPTION\n");
     add_roff("drover plans a deletion, queues every step durably together with its undo, and works "
              "through it in small batches. What is erased is archived first. An operation can be "
              "paused, resumed, stopped, explained and rolled back at any moment, also after a "
-             "crash. One process at a time owns a data folder and works; any other may submit, "
-             "look and steer. JOB is a JSON file or - for standard input, OP the number of an "
-             "operation. Data goes to standard output, talk to standard error.\n",
+             "crash. One process at a time owns a data folder and does the work; others can "
+             "submit, watch and steer. JOB is a JSON file or - for standard input, OP the number "
+             "of an operation. Data goes to standard output and messages to standard error.\n",
              out);
     (void)add_roff_commands(NULL, out);
     dr_str_add(out, ".SH OPTIONS OF ALL COMMANDS\n");

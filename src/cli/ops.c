@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the verbs that only look: status of one operation, its steps, the audit, explain. */
+/* The read-only commands status, steps, audit and explain. */
 #include <stdio.h>
 #include <string.h>
 
@@ -29,7 +29,7 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
     dr_str_init(&out);
     dr_show_op(&op, &out);
     rc = dr_cli_put_text(&out, err);
-    /* After a crash the last owner's steps still look like work. */
+    /* After a crash, the last owner's steps still appear to be running. */
     if (rc == DR_OK && !dr_op_status_is_resting(op.status) &&
         !dr_queue_is_owned(c->queue, holder, sizeof holder)) {
         dr_cli_say(c, "nobody works on this data folder; start: drover %s %lld",
@@ -60,7 +60,7 @@ static enum dr_code parse_status(const struct dr_cli *c, enum dr_step_status *ou
             used += wrote > 0 ? (size_t)wrote : 0;
         }
     }
-    return dr_fail(err, DR_USAGE, "--status is one of %s, not \"%.40s\"", known, text);
+    return dr_fail(err, DR_USAGE, "--status must be one of %s, not \"%.40s\"", known, text);
 }
 
 struct step_list {

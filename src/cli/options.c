@@ -50,9 +50,9 @@ unsigned dr_suggest_score(const char *word, const char *candidate)
     unsigned distance = dr_suggest_distance(word, candidate);
     size_t length = strlen(word);
     if (length >= 3 && strncmp(word, candidate, length) == 0) {
-        return 1; /* a beginning, as "quar" of "quarantine" */
+        return 1; /* a prefix, such as "quar" for "quarantine" */
     }
-    /* Of a short word nearly nothing may be wrong, or everything would be near everything. */
+    /* Allow fewer typos in a short word, or it would match everything. */
     unsigned allowed = length <= 3 ? 1 : length <= 6 ? 2 : DR_SUGGEST_DISTANCE_MAX;
     return distance <= allowed ? distance : UINT32_MAX;
 }

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command line as words and options. Pure: no file, no environment, no allocation; everything
- * handed out borrows argv and the tables.
- *
- * Options may stand anywhere, before and after the command: `--name VALUE`, `--name=VALUE`, flags
- * without a value; `--` ends them, `-` alone is a word (standard input), `-h` is --help,
- * `-v` and `-vv` are --verbose where a command has that. */
+ * handed out borrows argv and the tables. Options may appear anywhere, before and after the
+ * command: `--name VALUE`, `--name=VALUE`, flags without a value; `--` ends them, `-` alone is a
+ * word (standard input), `-h` is --help, `-v` and `-vv` are --verbose where a command has that. */
 #ifndef DR_CLI_OPTIONS_H
 #define DR_CLI_OPTIONS_H
 
@@ -35,8 +33,8 @@ struct dr_args {
 typedef const struct dr_option *(*dr_options_of)(void *arg, const char *const *word,
                                                  uint32_t word_count);
 
-/* Take argv[1..] apart. DR_USAGE names the mistake and, for an unknown option, the nearest one.
- * Values are checked against their type. */
+/* Parses argv[1..]. DR_USAGE names the mistake and, for an unknown option, the nearest one. Values
+ * are checked against their type. */
 DR_MUST enum dr_code dr_args_parse(int argc, const char *const *argv,
                                    const struct dr_option *global, dr_options_of options_of,
                                    void *arg, struct dr_args *out, struct dr_err *err);
@@ -49,13 +47,13 @@ bool dr_args_has(const struct dr_args *a, const char *name);
 const char *dr_args_text(const struct dr_args *a, const char *name, const char *absent);
 uint64_t dr_args_u64(const struct dr_args *a, const char *name, uint64_t absent);
 int64_t dr_args_i64(const struct dr_args *a, const char *name, int64_t absent);
-/* The n-th value of an option that may be given more than once; NULL behind the last. */
+/* The n-th value of an option that may be given more than once; NULL after the last. */
 const char *dr_args_nth(const struct dr_args *a, const char *name, uint32_t n);
 
 /* Optimal string alignment distance (a swap of neighbours counts one). Words of 64 bytes and more
  * are far from everything. */
 unsigned dr_suggest_distance(const char *a, const char *b);
-/* Is `candidate` near enough to `word` to be what was meant? Lower is nearer; UINT32_MAX: no. */
+/* Scores `candidate` as a correction of `word`. Lower is closer; UINT32_MAX is too far. */
 unsigned dr_suggest_score(const char *word, const char *candidate);
 
 #endif

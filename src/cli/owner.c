@@ -1,13 +1,74 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decides who does the work: this process, or the owner of the data folder. Main thread. */
+/* Decides who does the work: this process, or the owner of the data folder. Main thread.
+ *
+ * Cron starts checks, cleanups and jobs in the same minute. Each takes DIR/turn.lock before it asks
+ * for the folder. A short command keeps that lock while it owns the folder, so the others wait for
+ * it. A job releases the lock at once, so the others are refused without waiting. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/backoff.h"
+#include "base/file.h"
+#include "base/mem.h"
 #include "care/mirror.h"
 #include "cli/cli_private.h"
 #include "engine/operation/paths.h"
 
+enum { TURN_MS_MAX = 5 * 60 * 1000, TURN_SILENT_MS = 1000, TURN_PAUSE_MS = 20 };
+
+static bool is_short_command(const struct dr_cli *c)
+{
+    return c->is_dry_run || c->command->action == dr_cli_plan ||
+           c->command->action == dr_cli_health || c->command->action == dr_cli_alerts_check ||
+           c->command->action == dr_cli_cleanup;
+}
+
+/* It may fail to get the lock: owner.lock alone keeps two owners apart. */
+static void await_turn(struct dr_cli *c)
+{
+    char self[DR_NAME_BYTES];
+    char holder[DR_NAME_BYTES];
+    bool is_announced = false;
+    const dr_mono_ms begin = dr_mono_now();
+    char *path = dr_asprintf("%s/turn.lock", c->data_dir);
+    (void)snprintf(self, sizeof self, "drover %s (pid %ld)", c->command->name, (long)getpid());
+    while (path != NULL && dr_mono_now() - begin < TURN_MS_MAX &&
+           dr_file_lock(path, self, &c->turn_fd, holder, sizeof holder, NULL) == DR_BUSY) {
+        if (!is_announced && dr_mono_now() - begin >= TURN_SILENT_MS) {
+            dr_cli_say(c, "waiting for %s to finish", holder);
+            is_announced = true;
+        }
+        (void)dr_wait_ms(TURN_PAUSE_MS, NULL, NULL);
+    }
+    dr_free(path);
+}
+
+static void end_turn(struct dr_cli *c)
+{
+    if (c->turn_fd >= 0) {
+        (void)close(c->turn_fd);
+        c->turn_fd = -1;
+    }
+}
+
+void dr_cli_close_folder(struct dr_cli *c)
+{
+    dr_cli_close_catalog(c);
+    dr_queue_close(c->queue);
+    c->queue = NULL;
+    end_turn(c);
+}
+
 enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
 {
     c->place = DR_AT_DATA;
+    if (c->turn_fd < 0) {
+        await_turn(c);
+    }
     enum dr_code rc = dr_queue_own(c->queue, err);
+    if (rc != DR_OK || !is_short_command(c)) {
+        end_turn(c);
+    }
     if (rc != DR_BUSY) {
         return rc;
     }

@@ -27,8 +27,8 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
         return json_array_append_new(q->list, dr_show_step_json(s)) != 0 ? dr_fail_nomem(err)
                                                                          : DR_OK;
     }
-    (void)printf("op %lld step %lld (%s, %u failures) on %s: %s\n    %s\n    remedy the cause, "
-                 "then: drover quarantine retry %lld %lld\n",
+    (void)printf("op %lld step %lld (%s, %u failures) on %s: %s\n    %s\n    fix the cause, then: "
+                 "drover quarantine retry %lld %lld\n",
                  (long long)s->op_id, (long long)s->id, dr_step_status_name(s->status), s->tries,
                  s->node, s->title, s->last_error, (long long)s->op_id, (long long)s->id);
     return DR_OK;
@@ -135,7 +135,8 @@ static void list_cleanup(const struct dr_cleanup *one, bool is_due)
                  one->last_error[0] != '\0' ? "; last error: " : "", one->last_error);
 }
 
-/* All that is due. Records that failed stay, so a full page of successes is the sign of more. */
+/* Runs all due cleanups. Failed records remain, so only a full page of successes means there may be
+ * more. */
 static enum dr_code do_cleanups(struct dr_cli *c, bool is_dry_run, struct tally *t,
                                 struct dr_err *err)
 {
@@ -168,20 +169,18 @@ static enum dr_code do_cleanups(struct dr_cli *c, bool is_dry_run, struct tally 
     return rc;
 }
 
-/* The owner cleans up by itself; two at once would only fail at each other's heels. */
+/* The owner cleans up by itself, and a second cleanup would conflict with it. */
 static enum dr_code may_clean(struct dr_cli *c, bool is_dry_run, bool *may_out, struct dr_err *err)
 {
     *may_out = true;
     if (is_dry_run) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_own(c->queue, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_open_catalog(c, false,
-                                 err); /* leftovers of sharded tables are found by the catalog */
-    }
+    /* Leftovers of sharded tables are found through the catalog. */
+    enum dr_code rc = dr_cli_open_catalog(c, false, err);
     if (rc == DR_BUSY) {
-        dr_cli_say(c, "leftovers in the database are the owner's: %s", err->msg);
+        dr_cli_say(c, "leftovers in the database are left to the owner of the data folder (%s)",
+                   c->owner.holder);
         dr_err_clear(err);
         *may_out = false;
         return DR_OK;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns --rehearse: the rollback test mode on the command line. */
+/* Runs --rehearse, which tests a plan's rollback, and prints the result. */
 #include <stdio.h>
 
 #include "cli/cli_private.h"

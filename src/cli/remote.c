@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the way from the command line to a daemon: address, token, one request, and what its answer
- * means for the exit code. */
+/* Sends one request to a daemon, and maps its response to a result code. */
 #include "cli/remote_private.h"
 
 #include <stdio.h>
@@ -54,7 +53,7 @@ enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *pat
     (void)body;
     *result_out = NULL;
     return dr_fail(err, DR_UNSUPPORTED,
-                   "this build sends no HTTP requests; configure it with -DDROVER_RAFT=ON");
+                   "this build cannot send HTTP requests; configure it with -DDROVER_RAFT=ON");
 }
 #else
 
@@ -123,7 +122,7 @@ static enum dr_code code_of(uint32_t status, const char *text)
     }
 }
 
-/* The envelope's error, or ours, or the first bytes. */
+/* The error text from either error format, or else the start of the body. */
 static enum dr_code fail_answer(const struct dr_http_answer *a, const json_t *json,
                                 struct dr_err *err)
 {
@@ -147,7 +146,8 @@ static enum dr_code read_answer(const char *url, const struct dr_http_answer *a,
                        url, a->detail);
     }
     if (a->failure != DR_HTTP_NONE) {
-        return dr_fail(err, DR_UNKNOWN, "%s: %s; whether it was done is not known: look first", url,
+        return dr_fail(err, DR_UNKNOWN,
+                       "%s: %s; the outcome is not known, so check before you retry", url,
                        a->detail);
     }
     enum dr_code rc = a->body == NULL ? DR_INPUT
@@ -223,7 +223,7 @@ enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *pat
         rc = send_one(&request, result_out, err);
     }
     if (rc == DR_INPUT || rc == DR_REFUSED || rc == DR_NOT_FOUND || rc == DR_EXISTS) {
-        c->place = DR_AT_NOTHING; /* an answer, no failure of the daemon */
+        c->place = DR_AT_NOTHING; /* the daemon itself is working */
     }
     if (authorization != NULL) {
         explicit_bzero(authorization, strlen(authorization));

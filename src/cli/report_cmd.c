@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the reports of the command line: --report FILE, drover report, the table at the end of a
- * run, and what the log is told about a run's begin and end. */
+/* Reports: --report FILE, drover report, the table after a run, and the log lines at its start and
+ * end. */
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -8,6 +8,7 @@
 #include "care/report.h"
 #include "cli/cli_private.h"
 #include "engine/operation/certificate.h"
+#include "engine/operation/conflicts.h"
 #include "engine/operation/job.h"
 
 enum { ROWS_SHOWN = 60, HMS_BYTES = 40 };
@@ -29,7 +30,9 @@ enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan, ui
         return DR_OK;
     }
     enum dr_code rc = dr_report_plan(plan, took_ms, &report, err);
-    rc = rc == DR_OK ? dr_report_write(path, report, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_report_write(path, report, err);
+    }
     json_decref(report);
     return rc;
 }
@@ -79,7 +82,7 @@ enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc, 
         *err = own;
         return wrote;
     }
-    /* How the work ended is the more important answer. */
+    /* The operation's own failure takes precedence. */
     (void)fprintf(stderr, "drover: %s\n", own.msg);
     c->place = place;
     return rc;
@@ -121,9 +124,14 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
         return;
     }
     dr_str_init(&out);
-    /* The line about the ending follows in any case; the table is not worth a failure. */
-    if (!dr_certificate_print(dr_queue_data_dir(c->queue), op_id, &out) &&
-        dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
+    /* Errors are ignored here, because the final status line follows anyway. */
+    json_t *conflicts = NULL;
+    if (dr_conflicts_read(dr_queue_data_dir(c->queue), op_id, &conflicts, &err) == DR_OK &&
+        conflicts != NULL) {
+        dr_conflicts_print(conflicts, ROWS_SHOWN, &out);
+        json_decref(conflicts);
+    } else if (!dr_certificate_print(dr_queue_data_dir(c->queue), op_id, &out) &&
+               dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
         dr_account_print(a, ROWS_SHOWN, &out);
     }
     json_t *summary = NULL;
@@ -172,7 +180,7 @@ static long long number_of(const json_t *object, const char *key)
     return (long long)json_integer_value(json_object_get(object, key));
 }
 
-/* What was measured: each chunk for those who asked for more, the sum of each shard in any case. */
+/* Logs the size of each shard and, at debug level, of each chunk. */
 static void log_chunks(struct dr_cli *c, const json_t *chunks)
 {
     size_t i;
@@ -203,7 +211,7 @@ void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan)
         return;
     }
     log_parts(c, plan);
-    /* With all steps only when somebody reads them: there may be a million. */
+    /* Lists the steps only if they will be logged, since there may be a million. */
     bool is_detailed = dr_log_is_on(c->log, DR_LOG_DEBUG);
     if (dr_plan_to_json(plan, is_detailed, &summary, &err) != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "the plan is not logged", &err);

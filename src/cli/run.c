@@ -27,8 +27,8 @@ static enum dr_code load_job(struct dr_cli *c, const char *path, json_t **out, s
     *out = NULL;
     c->place = DR_AT_NOTHING;
     enum dr_code rc = dr_json_load(path, out, err);
-    /* A file the operator names is input: its absence is no missing operation, and its
-     * permissions are no unreachable store. */
+    /* A missing or unreadable job file is an input error, not a missing operation or an unreachable
+     * store. */
     if (rc == DR_NOT_FOUND) {
         rc = dr_fail(err, DR_INPUT, "%s: there is no such job file", path);
     } else if (rc == DR_DENIED || rc == DR_READONLY || rc == DR_IO) {
@@ -320,7 +320,7 @@ static enum dr_code follow_owner(struct dr_cli *c, int64_t op_id, struct dr_err 
     return rc;
 }
 
-/* See it through to its end, say how it ended, and leave the report in any case. */
+/* Runs the operation to its end, prints the result, and always writes the report. */
 static enum dr_code work_on(struct dr_cli *c, int64_t op_id, int *exit_out, struct dr_err *err)
 {
     enum dr_code rc =
@@ -335,7 +335,7 @@ static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, 
                                  struct dr_err *err)
 {
     struct dr_err ignored = {0};
-    /* A dry run goes on where no log can be written: it makes no folder for one either. */
+    /* A dry run continues without a log, and creates no folder for one. */
     if (dr_cli_log(c, DR_LOG_WARN, &ignored) == DR_OK) {
         dr_cli_log_begin(c, p->request->kind->name, dr_request_target(p->request), 0);
     }
@@ -407,7 +407,9 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         }
     }
     enum dr_code rc = dr_cli_check_report(c, err);
-    rc = rc == DR_OK ? dr_cli_op(c, &op, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_cli_op(c, &op, err);
+    }
     if (rc == DR_OK && is_over(&op)) {
         dr_cli_catch_up_records(c);
         rc = dr_cli_conclude(c, op.id, false, exit_out, err);
@@ -420,10 +422,11 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         rc = dr_cli_own_or_join(c, &op, err);
     }
     if (rc == DR_OK) {
-        rc = dr_queue_op(c->queue, op.id, &op, err); /* it may have moved while we asked */
+        rc = dr_queue_op(c->queue, op.id, &op,
+                         err); /* its state may have changed during the prompt */
     }
     if (rc == DR_OK && op.wish == DR_WISH_ROLLBACK) {
-        dr_cli_say(c, "operation %lld is being rolled back (asked by %s); going on with that",
+        dr_cli_say(c, "operation %lld is being rolled back (asked by %s); continuing the rollback",
                    (long long)op.id, op.wish_by);
     } else if (rc == DR_OK && op.wish != DR_WISH_RUN) {
         rc = dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, "drover run", err);

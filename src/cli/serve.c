@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the verb serve: its options, the catalog's peer beside the pool, and the order in which they
- * begin and end: the peer runs before the first request and after the last. */
+/* The command serve. Checks its options, and runs the catalog's peer from before the first request
+ * until after the last. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,12 +12,13 @@
 #ifdef DROVER_RAFT
 #include "collections/peer/cluster.h"
 #endif
+#include "tables/identity.h"
 
 enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512, PEM_BYTES_MAX = 1 << 20 };
 
-/* Options that only a catalog has a use for. */
+/* Options that need the catalog. */
 static const char *const catalog_options[] = {
-    "raft-listen", "raft-secret-file", "raft-open",   "raft-id", "bootstrap",
+    "raft-listen", "raft-secret-file", "raft-open",   "raft-id", "bootstrap",   "peers",
     "join",        "peer-token-file",  "grpc-listen", "api-uri", "points-store"};
 
 static void forget(char *secret)
@@ -39,7 +40,7 @@ static const char *given_of(const struct dr_args *a, const char *const *names, s
 }
 
 #ifdef DROVER_RAFT
-static const uint64_t raft_id_max = UINT64_C(1) << 53; /* what every client's numbers hold */
+static const uint64_t raft_id_max = UINT64_C(1) << 53; /* exact in every client's number type */
 
 static bool ends_with_port_0(const char *listen)
 {
@@ -66,7 +67,10 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
     }
     if (dr_args_has(a, "bootstrap") && dr_args_has(a, "join")) {
         return dr_fail(err, DR_USAGE,
-                       "--bootstrap begins a cluster and --join enters one: give one of them");
+                       "--bootstrap starts a cluster and --join joins one: give only one of them");
+    }
+    if (dr_args_has(a, "peers") && !dr_args_has(a, "bootstrap")) {
+        return dr_fail(err, DR_USAGE, "--peers is only used together with --bootstrap");
     }
     if (dr_args_has(a, "raft-open") && dr_args_has(a, "raft-secret-file")) {
         return dr_fail(err, DR_USAGE,
@@ -74,13 +78,13 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
                        "--raft-secret-file out");
     }
     if (id == 0 || id > raft_id_max) {
-        return dr_fail(err, DR_USAGE, "--raft-id is a number from 1 to %llu",
+        return dr_fail(err, DR_USAGE, "--raft-id must be a number from 1 to %llu",
                        (unsigned long long)raft_id_max);
     }
     if (raft != NULL && dr_args_has(a, "tokens") && !dr_args_has(a, "peer-token-file")) {
         return dr_fail(err, DR_USAGE,
-                       "--tokens with --raft-listen needs --peer-token-file: without it no other "
-                       "peer could ask this one");
+                       "--tokens with --raft-listen needs --peer-token-file: other peers "
+                       "authenticate with it");
     }
     if (raft != NULL && !dr_args_has(a, "api-uri") &&
         (ends_with_port_0(listen) || is_any_address(listen))) {
@@ -92,7 +96,7 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
     return DR_OK;
 }
 
-/* From the file, else from the environment, else none: only with a listener to protect. */
+/* Reads the Raft secret from the file or the environment, if there is a Raft listener. */
 static enum dr_code read_raft_secret(const struct dr_args *a, char **out, struct dr_err *err)
 {
     const char *file = dr_args_text(a, "raft-secret-file", NULL);
@@ -176,6 +180,8 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
         .ca_file = dr_args_text(a, "tls-ca", NULL),
         .api_uri = dr_args_text(a, "api-uri", uri),
         .is_bootstrap = raft == NULL || dr_args_has(a, "bootstrap"), /* alone: a cluster of one */
+        .peer_uris = dr_args_text(a, "peers", NULL),
+        .data_dir = c->data_dir,
         .join_uri = dr_args_text(a, "join", NULL),
         .peer_token = peer_token,
         .points_store = points_store,
@@ -233,10 +239,10 @@ static enum dr_code check_options(const struct dr_cli *c, uint64_t threads, stru
                        "--forever works on the data folder without one)");
     }
     if (threads > SERVE_THREADS_MAX) {
-        return dr_fail(err, DR_USAGE, "--threads is at most %d", SERVE_THREADS_MAX);
+        return dr_fail(err, DR_USAGE, "--threads must be at most %d", SERVE_THREADS_MAX);
     }
     if (dr_args_has(c->args, "no-catalog") && given != NULL) {
-        return dr_fail(err, DR_USAGE, "--%s makes no sense with --no-catalog", given);
+        return dr_fail(err, DR_USAGE, "--%s cannot be used with --no-catalog", given);
     }
     return check_peer_options(c->args, err);
 }
@@ -312,6 +318,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (cluster != NULL) {
         dr_cluster_port(cluster, &port);
         port.data_dir = c->data_dir;
+        (void)dr_identity_of(&port); /* marks a peer's folder before anyone can copy it */
         c->context.catalog = &port;
     }
     const struct dr_serve serve = {

@@ -96,7 +96,7 @@ static enum dr_code build_job(const struct dr_cli *c, struct dr_draft *d, struct
     return form->finish != NULL ? form->finish(d, err) : DR_OK;
 }
 
-/* The file's log: opened before anything happens, so that nothing is missing from it. */
+/* Opens the log that the configuration file names, before there is anything to log. */
 static enum dr_code open_log(struct dr_cli *c, const struct dr_draft *d, struct dr_err *err)
 {
     if (d->is_log_level_given && !dr_args_has(c->args, "log-level")) {
@@ -109,7 +109,7 @@ static enum dr_code open_log(struct dr_cli *c, const struct dr_draft *d, struct 
     const char *before = c->config.log_file;
     c->config.log_file = d->log_file;
     enum dr_code rc = dr_cli_log(c, DR_LOG_INFO, err);
-    c->config.log_file = before; /* the name goes with the file that said it */
+    c->config.log_file = before; /* the name is freed with the configuration */
     return rc;
 }
 

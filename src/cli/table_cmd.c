@@ -14,7 +14,7 @@ static const char *text_in(const json_t *o, const char *key)
     return text == NULL ? "" : text;
 }
 
-/* A list, or how long it is where a daemon says only that. */
+/* The length of a list, which a daemon may send as just a number. */
 static long long how_many(const json_t *t, const char *key)
 {
     const json_t *list = json_object_get(t, key);
@@ -76,7 +76,7 @@ static const json_t *find(const json_t *list, const char *name)
     return NULL;
 }
 
-/* A daemon tells everything about one table, and few things about each of all. */
+/* A daemon returns full details for one table, but only summaries in the list. */
 static enum dr_code read_there(struct dr_cli *c, json_t **out, struct dr_err *err)
 {
     struct dr_str path;
@@ -154,8 +154,7 @@ enum dr_code dr_cli_table_status(struct dr_cli *c, int *exit_out, struct dr_err 
     return rc;
 }
 
-/* What an application asks: where does this row live? From the files of the data folder, or from a
- * daemon. */
+/* Prints where rows live, according to the data folder or a daemon. */
 static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out,
                                struct dr_err *err)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the tables of operations: status and watch without a number, and watching one. */
+/* The command watch, and the table of operations that it shares with status. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -34,7 +34,7 @@ struct table {
     struct dr_str text;
     json_t *list; /* NULL: text */
     dr_wall_ms now;
-    bool is_moving; /* some operation is not at rest */
+    bool is_moving; /* some operation is active */
 };
 
 static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_err *err)

@@ -10,7 +10,7 @@
 #include "base/str.h"
 
 enum { NAME_BYTES_MAX = 120, MEMBERS_MAX = 1000 };
-enum { CLUSTER = 1, TABLE = 2, COLUMNS = 4, AT = 8, NODE = 16, SIZE = 32 };
+enum { CLUSTER = 1, TABLE = 2, COLUMNS = 4, AT = 8, NODE = 16, SIZE = 32, ASIDE = 64, NOTE = 128 };
 
 static const struct {
     const char *name;
@@ -31,12 +31,18 @@ static const struct {
     [DR_MC_DELETE_CLUSTER] = {"delete-cluster", CLUSTER, "DELETE CLUSTER %c"},
     [DR_MC_EXIT_CLUSTER] = {"exit-cluster", CLUSTER, "EXIT CLUSTER %c"},
     [DR_MC_BOOTSTRAP] = {"bootstrap", CLUSTER, "SET CLUSTER %c GLOBAL 'pc.bootstrap' = 1"},
+    [DR_MC_ALTER_TABLE] = {"alter-table", TABLE, "ALTER TABLE %t%o"},
     [DR_MC_WAIT_SYNCED] = {"wait-synced", CLUSTER | SIZE, ""},
     [DR_MC_WAIT_UNUSED] = {"wait-unused", TABLE, ""},
     [DR_MC_SAME_COUNT] = {"same-count", TABLE | NODE, ""},
     [DR_MC_DROP_SHARD] = {"drop-shard", TABLE, ""},
     [DR_MC_WITHDRAW] = {"withdraw", TABLE, ""},
     [DR_MC_LEAVE] = {"leave", CLUSTER | TABLE, ""},
+    [DR_MC_WAIT_TURN] = {"wait-turn", 0, ""},
+    [DR_MC_REVIVE] = {"revive", CLUSTER, ""},
+    [DR_MC_MERGE] = {"merge", TABLE | NODE | ASIDE, ""},
+    [DR_MC_SET_ASIDE] = {"set-aside", TABLE | NODE | ASIDE, ""},
+    [DR_MC_NOTE] = {"note", TABLE | NOTE, ""},
 };
 enum { VERB_COUNT = sizeof verbs / sizeof verbs[0] };
 
@@ -53,7 +59,8 @@ json_t *dr_manticore_encode(const struct dr_manticore_command *c)
         put_text(j, "options", c->options) && put_text(j, "at", c->at) &&
         put_text(j, "node", c->node) &&
         (c->size == 0 || json_object_set_new(j, "size", json_integer((json_int_t)c->size)) == 0) &&
-        put_text(j, "without", c->without) &&
+        put_text(j, "without", c->without) && put_text(j, "aside", c->aside) &&
+        put_text(j, "key", c->key) && put_text(j, "value", c->value) &&
         (!c->is_only_empty || json_object_set_new(j, "only_empty", json_true()) == 0)) {
         return j;
     }
@@ -127,6 +134,9 @@ enum dr_code dr_manticore_decode(const json_t *j, struct dr_arena *a,
     out->at = read_text(&r, a, "at", (needs & AT) != 0, is_address);
     out->node = read_text(&r, a, "node", (needs & NODE) != 0, is_address);
     out->without = read_text(&r, a, "without", false, NULL);
+    out->aside = read_text(&r, a, "aside", (needs & ASIDE) != 0, is_table_name);
+    out->key = read_text(&r, a, "key", (needs & NOTE) != 0, NULL);
+    out->value = read_text(&r, a, "value", (needs & NOTE) != 0, NULL);
     (void)dr_jr_u64(&r, "size", (needs & SIZE) != 0, 1, MEMBERS_MAX, &out->size);
     (void)dr_jr_bool(&r, "only_empty", false, &out->is_only_empty);
     return dr_jr_finish(&r);

@@ -7,6 +7,11 @@
 #include "base/json.h"
 #include "base/mem.h"
 
+/* Begins the name of every cluster that drover makes. */
+#define DR_MC_CLUSTER_PREFIX "drover_"
+/* "system.TABLE" with this ending holds a node's notes about a sharded table. */
+#define DR_MC_NOTES_SUFFIX "_drover"
+
 enum dr_manticore_verb {
     DR_MC_CREATE_TABLE,
     DR_MC_CREATE_WRAPPER,
@@ -21,25 +26,33 @@ enum dr_manticore_verb {
     DR_MC_DELETE_CLUSTER,
     DR_MC_EXIT_CLUSTER,
     DR_MC_BOOTSTRAP,
+    DR_MC_ALTER_TABLE,
     DR_MC_WAIT_SYNCED, /* these have no statement of their own */
     DR_MC_WAIT_UNUSED,
     DR_MC_SAME_COUNT,
     DR_MC_DROP_SHARD,
     DR_MC_WITHDRAW,
     DR_MC_LEAVE,
+    DR_MC_WAIT_TURN,
+    DR_MC_REVIVE,
+    DR_MC_MERGE,
+    DR_MC_SET_ASIDE,
+    DR_MC_NOTE,
 };
 
 /* Fields that a verb does not use are NULL or 0. */
 struct dr_manticore_command {
     enum dr_manticore_verb verb;
     const char *cluster;
-    const char *table;   /* "users", or a shard: "system.users_s0" */
-    const char *columns; /* of a table to create, as the user wrote them */
-    const char *options; /* what follows the columns: key='value' ... */
-    const char *at;      /* the binary address of the member to join */
-    const char *node;    /* the SQL address of another node that has the table */
-    uint64_t size;       /* members to wait for */
-    const char *without; /* a member that must have left the view */
+    const char *table;       /* "users", or a shard: "system.users_s0" */
+    const char *columns;     /* of a table to create, as the user wrote them */
+    const char *options;     /* what follows the columns: key='value' ... */
+    const char *at;          /* the binary address of the member to join, or of any peer */
+    const char *node;        /* the SQL address of another node that has the table */
+    uint64_t size;           /* members to wait for */
+    const char *without;     /* a member that must have left the view */
+    const char *aside;       /* the table that keeps the rows that differ */
+    const char *key, *value; /* of a note */
     bool is_only_empty;
 };
 

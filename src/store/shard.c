@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shards through a handle: names are checked here, once for all adapters, for they become parts of
- * statements; source and targets must be of one adapter. What is done is the adapter's. */
+/* Dispatches shard calls to the adapter. Names are validated here for all adapters, because they go
+ * into statements. Source and targets must use the same adapter. */
 #include "store/shard.h"
 
 #include <assert.h>
@@ -8,9 +8,9 @@
 
 #include "store/store_private.h"
 
-enum { OWNER_BYTES_MAX = 64, TABLE_BYTES_MAX = 64 };
+enum { OWNER_BYTES_MAX = 64, TABLE_BYTES_MAX = 64, LOOKS_MAX = 4 };
 
-/* Names that begin so are drover's own: logs, held tables and records. */
+/* This prefix is reserved for drover's logs, held tables and records. */
 static const char reserved[] = "drover_";
 
 bool dr_shard_is_supported(const struct dr_store *s)
@@ -55,8 +55,8 @@ enum dr_code dr_shard_check_name(const char *name, struct dr_err *err)
     if (!is_name(name, DR_SHARD_NAME_BYTES_MAX) ||
         strncmp(name, reserved, sizeof reserved - 1) == 0) {
         return dr_fail(err, DR_INPUT,
-                       "\"%.64s\" is no name for a shard: letters, digits and _, at most %d, not "
-                       "beginning with a digit or %s",
+                       "\"%.64s\" is not a valid name for a shard: letters, digits and _, at most "
+                       "%d, not beginning with a digit or %s",
                        name == NULL ? "" : name, DR_SHARD_NAME_BYTES_MAX, reserved);
     }
     return DR_OK;
@@ -73,8 +73,8 @@ enum dr_code dr_shard_check_id(const struct dr_store *s, const struct dr_shard_i
         return rc;
     }
     if (!is_name(id->table, TABLE_BYTES_MAX)) {
-        return dr_fail(err, DR_INPUT, "shard %s: \"%.80s\" is no name for a table", id->name,
-                       id->table == NULL ? "" : id->table);
+        return dr_fail(err, DR_INPUT, "shard %s: \"%.80s\" is not a valid name for a table",
+                       id->name, id->table == NULL ? "" : id->table);
     }
     if (!is_uuid_like(id->owner) || !is_uuid_like(id->operation)) {
         return dr_fail(err, DR_INPUT, "shard %s: owner and operation have to be uuids", id->name);
@@ -156,7 +156,7 @@ enum dr_code dr_shard_hold(struct dr_store *s, const struct dr_shard_id *id, boo
     return wrap_shard(s, id, is_on ? "hold" : "unhold", rc, err);
 }
 
-/* The targets' own halves, when they are handles of the source's adapter. */
+/* Collects the targets' adapter handles, which must be of the source's adapter. */
 static enum dr_code take_targets(struct dr_store *source, struct dr_store *const *target,
                                  uint32_t target_count, const struct dr_shard_id *id, void **impl,
                                  struct dr_err *err)
@@ -257,6 +257,12 @@ enum dr_code dr_shard_facts(struct dr_store *s, const struct dr_shard_id *id,
         return rc;
     }
     rc = s->ops->shard->facts(s->impl, id, out, err);
+    /* Another step may drop or rename a table after it was found and before it is counted. */
+    for (int looks = 1; rc == DR_NOT_FOUND && looks < LOOKS_MAX; looks++) {
+        *out = (struct dr_shard_facts){0};
+        dr_err_clear(err);
+        rc = s->ops->shard->facts(s->impl, id, out, err);
+    }
     return wrap_shard(s, id, "look at", rc, err);
 }
 

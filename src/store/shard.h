@@ -53,6 +53,7 @@ struct dr_shard_id {
     const char *table;     /* sharded table it belongs to: "users" */
     const char *owner;     /* uuid of the sharded table */
     const char *operation; /* uuid of the operation that acts */
+    uint32_t lock_ms;      /* how long it may keep writers waiting; 0: DR_SHARD_FENCE_WAIT_MS */
 };
 
 /* Equal contents have equal digests on nodes of the same kind; order of rows does not matter. */

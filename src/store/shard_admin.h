@@ -7,6 +7,14 @@
 
 #include "store/shard.h"
 
+/* --- hosts.c --- */
+
+/* Opens a node of any engine. Of several hosts ("postgres://a,b:5433/shop") it opens the primary;
+ * DR_UNREACHABLE unless exactly one takes writes. On success *current_url_out (optional; dr_free)
+ * is the URL with the hosts that answer, the primary first. */
+DR_MUST enum dr_code dr_shard_open(const char *url, struct dr_store **out, char **current_url_out,
+                                   struct dr_err *err);
+
 /* --- owner.c: the node's table drover_owners, with one row per sharded table --- */
 
 /* An object that gives the catalog of each owner. */
@@ -17,6 +25,11 @@ DR_MUST enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id
 /* Tells writers that maps older than `version` are out of date. The table must be claimed. */
 DR_MUST enum dr_code dr_shard_publish(struct dr_store *s, const struct dr_shard_id *id,
                                       int64_t version, struct dr_err *err);
+/* Whether two handles reach one and the same copy of a shard, whatever their URLs. May change the
+ * time in the record at `a` by a millisecond. */
+DR_MUST enum dr_code dr_shard_is_same_copy(struct dr_store *a, struct dr_store *b,
+                                           const struct dr_shard_id *id, bool *out,
+                                           struct dr_err *err);
 
 /* --- shape.c --- */
 
@@ -48,8 +61,8 @@ struct dr_front {
     json_t *node_urls;     /* of all nodes that may get a shard */
     bool is_original;      /* the only front of an empty table: it may number rows */
 };
-/* Makes the front with the columns of shard 0, which `model` holds. DR_EXISTS: the name is taken.
- */
+/* Makes the front with the columns of shard 0, which `model` holds (NULL: it does not answer).
+ * DR_EXISTS: the name is taken. */
 DR_MUST enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f,
                                    struct dr_store *model, struct dr_err *err);
 /* Leaves alone a table of that name that is not this front. Never touches rows. */

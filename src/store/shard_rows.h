@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rows of a range by key and hash, so that two copies are told apart row by row: which keys
- * differ, and are all of them in the log of what has changed and was not followed yet? Adapters
- * fill them; keys are bytes that only have to be written the same way on every side. */
+/* Compares two copies of a range row by row, by key and hash, to find out whether every difference
+ * is still waiting in the change log. Adapters supply the rows; any encoding of keys will do if all
+ * sides use the same. */
 #ifndef DR_STORE_SHARD_ROWS_H
 #define DR_STORE_SHARD_ROWS_H
 
@@ -25,7 +25,7 @@ struct dr_shard_rows {
     struct dr_arena *arena; /* the caller's; keys are copied into it */
     struct dr_shard_row *row;
     size_t count, room;
-    bool is_truncated; /* a log: an entry says that all rows went */
+    bool is_truncated; /* the log records a TRUNCATE */
 };
 
 DR_MUST enum dr_code dr_shard_rows_add(struct dr_shard_rows *r, const void *key, size_t key_bytes,

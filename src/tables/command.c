@@ -24,6 +24,7 @@ enum {
     HAS_EMPTY = 256,      /* "only_empty" */
     HAS_URL = 512,        /* "url", "command" */
     HAS_STATEMENT = 1024, /* "statement", "fence_ms" */
+    HAS_LOCK = 2048,      /* "fence_ms", optional */
 };
 
 static const struct {
@@ -33,8 +34,8 @@ static const struct {
     [DR_TC_CATALOG] = {"catalog", HAS_ENTRY},
     [DR_TC_ENSURE] = {"ensure", HAS_SHARD | HAS_COLUMNS},
     [DR_TC_DROP] = {"drop", HAS_SHARD | HAS_EMPTY},
-    [DR_TC_CAPTURE] = {"capture", HAS_SHARD},
-    [DR_TC_UNCAPTURE] = {"uncapture", HAS_SHARD},
+    [DR_TC_CAPTURE] = {"capture", HAS_SHARD | HAS_LOCK},
+    [DR_TC_UNCAPTURE] = {"uncapture", HAS_SHARD | HAS_LOCK},
     [DR_TC_COPY] = {"copy", HAS_SHARD | HAS_MOVE},
     [DR_TC_FOLLOW] = {"follow", HAS_SHARD | HAS_MOVE | HAS_LEFT},
     [DR_TC_VERIFY] = {"verify", HAS_SHARD | HAS_MOVE},
@@ -43,7 +44,7 @@ static const struct {
     [DR_TC_HOLD] = {"hold", HAS_SHARD},
     [DR_TC_UNHOLD] = {"unhold", HAS_SHARD},
     [DR_TC_HOLD_UNTIL] = {"hold-until", HAS_UNTIL},
-    [DR_TC_RETIRE] = {"retire", HAS_SHARD | HAS_RETIRE},
+    [DR_TC_RETIRE] = {"retire", HAS_SHARD | HAS_RETIRE | HAS_LOCK},
     [DR_TC_CLEAN] = {"clean", HAS_SHARD | HAS_URL},
     [DR_TC_GIVE_UP] = {"give-up", 0},
     [DR_TC_EXEC] = {"exec", HAS_SHARD | HAS_STATEMENT},
@@ -144,6 +145,9 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
     }
     if ((has & HAS_STATEMENT) != 0) {
         put(&j, "statement", json_string(c->statement));
+        put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
+    }
+    if ((has & HAS_LOCK) != 0 && c->fence_ms > 0) {
         put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
     }
     if ((has & HAS_EMPTY) != 0 && c->is_only_empty) {
@@ -287,9 +291,13 @@ static void read_fields(struct dr_jr *r, unsigned has, struct dr_table_command *
     if ((has & HAS_EMPTY) != 0) {
         (void)dr_jr_bool(r, "only_empty", false, &c->is_only_empty);
     }
+    if ((has & HAS_LOCK) != 0) {
+        (void)dr_jr_u64(r, "fence_ms", false, 1, FENCE_MS_MAX, &c->fence_ms);
+    }
+    c->shard.lock_ms = (uint32_t)c->fence_ms;
 }
 
-/* An entry has to be one of a table's; what it may say beyond that is the catalog's to judge. */
+/* Checks only that the entry is about a table. The catalog validates the rest. */
 static void check_entry(struct dr_jr *r, const struct dr_table_command *c)
 {
     static const char *const needed[] = {"op", "name", "uuid", "operation"};

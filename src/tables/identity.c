@@ -2,12 +2,16 @@
 /* An identity is "INODE-BIRTH", followed by "+peer" for a peer of a cluster. */
 #include "tables/identity.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "base/file.h"
+#include "base/str.h"
 #include "store/shard_admin.h"
 #include "tables/record.h"
 
@@ -22,6 +26,36 @@ static bool is_peer(const char *data_dir)
     return has_address;
 }
 
+#define ORIGIN "%s/cluster/origin.json"
+
+/* A peer notes the identity of its folder inside it. In a copy, the note names another folder. */
+static bool is_original(const char *data_dir, const char *identity)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, ORIGIN, data_dir);
+    json_t *note = json_load_file(path, 0, NULL);
+    if (note == NULL) {
+        char text[2 * DR_IDENTITY_BYTES];
+        (void)snprintf(text, sizeof text, "{\"folder\": \"%s\"}\n", identity);
+        enum dr_code written = dr_file_replace(path, text, strlen(text), NULL);
+        (void)written; /* the next call tries again */
+        return true;
+    }
+    bool is_same = strcmp(dr_record_text(note, "folder"), identity) == 0;
+    json_decref(note);
+    return is_same;
+}
+
+enum dr_code dr_identity_adopt(const struct dr_catalog_port *port, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    if (port->data_dir == NULL) {
+        return DR_OK;
+    }
+    (void)snprintf(path, sizeof path, ORIGIN, port->data_dir);
+    return unlink(path) == 0 || errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "remove", path);
+}
+
 struct dr_identity dr_identity_of(const struct dr_catalog_port *port)
 {
     struct dr_identity self = {""};
@@ -31,12 +65,20 @@ struct dr_identity dr_identity_of(const struct dr_catalog_port *port)
         if ((folder.stx_mask & STATX_BTIME) == 0) {
             folder.stx_btime = (struct statx_timestamp){0};
         }
-        (void)snprintf(self.text, sizeof self.text, "%llx-%llx.%x%s",
+        (void)snprintf(self.text, sizeof self.text, "%llx-%llx.%x",
                        (unsigned long long)folder.stx_ino,
-                       (unsigned long long)folder.stx_btime.tv_sec, folder.stx_btime.tv_nsec,
-                       is_peer(port->data_dir) ? "+peer" : "");
+                       (unsigned long long)folder.stx_btime.tv_sec, folder.stx_btime.tv_nsec);
+        if (is_peer(port->data_dir) && is_original(port->data_dir, self.text)) {
+            size_t used = strlen(self.text);
+            dr_copy_text(self.text + used, sizeof self.text - used, "+peer");
+        }
     }
     return self;
+}
+
+bool dr_identity_is_peer(const struct dr_identity *self)
+{
+    return strchr(self->text, '+') != NULL;
 }
 
 bool dr_identity_owns(const struct dr_identity *self, const char *claim, bool is_listed)
@@ -44,7 +86,7 @@ bool dr_identity_owns(const struct dr_identity *self, const char *claim, bool is
     size_t own = strcspn(self->text, "+");
     size_t other = strcspn(claim, "+");
     return (own == other && strncmp(self->text, claim, own) == 0) ||
-           (is_listed && self->text[own] == '+' && claim[other] == '+');
+           (is_listed && dr_identity_is_peer(self) && claim[other] == '+');
 }
 
 enum dr_code dr_identity_check(const struct dr_identity *self, struct dr_store *node,
@@ -62,5 +104,26 @@ enum dr_code dr_identity_check(const struct dr_identity *self, struct dr_store *
                      id->table, id->table);
     }
     json_decref(owners);
+    return rc;
+}
+
+enum dr_code dr_identity_is_holder(const json_t *record, struct dr_store *node,
+                                   const struct dr_shard_id *id, bool *out, struct dr_err *err)
+{
+    const json_t *holders = json_object_get(dr_record_shard(record, id->name), "holders");
+    enum dr_code rc = DR_OK;
+    *out = false;
+    if (strcmp(dr_record_text(record, "uuid"), id->owner) != 0) {
+        return DR_OK;
+    }
+    for (size_t i = 0; rc == DR_OK && !*out && i < json_array_size(holders); i++) {
+        struct dr_store *holder = NULL;
+        const char *name = json_string_value(json_array_get(holders, i));
+        rc = dr_shard_open(dr_record_node_url(record, name), &holder, NULL, err);
+        if (rc == DR_OK) {
+            rc = dr_shard_is_same_copy(node, holder, id, out, err);
+        }
+        dr_store_close(holder);
+    }
     return rc;
 }

@@ -98,5 +98,10 @@ const char *dr_table_name_of_url(struct dr_arena *a, const char *url)
     while (!is_file && bytes > 0 && from[bytes - 1] == '/') {
         bytes--;
     }
+    size_t first = strcspn(from, ",/?");
+    if (!is_file && from[first] == ',') { /* the standbys are left out */
+        size_t hosts = strcspn(from, "/?");
+        return dr_arena_printf(a, "%.*s%.*s", (int)first, from, (int)(bytes - hosts), from + hosts);
+    }
     return dr_arena_printf(a, "%.*s", (int)bytes, from);
 }

@@ -11,7 +11,8 @@
 #include "base/backoff.h"
 #include "base/mem.h"
 #include "engine/step/step.h"
-#include "store/shard.h"
+#include "store/shard_admin.h"
+#include "tables/manticore/copies.h"
 #include "tables/port.h"
 #include "tables/record.h"
 #include "tables/runner/runner.h"
@@ -122,37 +123,34 @@ static enum dr_code print_shards(struct dr_store *s, const char *node, const jso
             .name = r->name, .table = r->table, .owner = r->owner, .operation = r->operation};
         rc = dr_shard_facts(s, &id, &facts, err);
         bool is_in_use = dr_record_is_holder(catalog, r->name, node);
-        rc = rc == DR_OK ? add_text(lines, node, "shard", shard_json(r, &facts, is_in_use), err)
-                         : rc;
+        if (rc == DR_OK) {
+            rc = add_text(lines, node, "shard", shard_json(r, &facts, is_in_use), err);
+        }
     }
     dr_arena_destroy(a);
     return rc;
 }
 
-/* A Manticore node: every cluster with its tables, and every table. */
+/* A Manticore node: every table, and the size of the cluster that it is in. A rollback may put a
+ * shard into a cluster of another name. */
 static enum dr_code print_clusters(struct dr_store *s, const char *node, json_t *lines,
                                    struct dr_err *err)
 {
     json_t *facts = NULL;
-    const char *name;
-    json_t *one;
     enum dr_code rc = dr_shard_node_facts(s, "{}", &facts, err);
-    if (rc == DR_OK) {
-        json_object_foreach(json_object_get(facts, "clusters"), name, one)
-        {
-            json_t *kept = json_pack("{s:s, s:O?, s:O?}", "name", name, "nodes",
-                                     json_object_get(one, "nodes_set"), "tables",
-                                     json_object_get(one, "tables"));
-            rc = rc == DR_OK ? add_text(lines, node, "cluster", kept, err) : rc;
-        }
-    }
     static const char *const lists[] = {"tables", "system_tables"};
     for (size_t n = 0; rc == DR_OK && n < sizeof lists / sizeof lists[0]; n++) {
         const json_t *list = json_object_get(facts, lists[n]);
         for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
             const char *table = json_string_value(json_array_get(list, i));
-            rc = add_text(lines, node, lists[n],
-                          json_pack("{s:s}", "name", table == NULL ? "" : table), err);
+            const json_t *cluster = json_object_get(json_object_get(facts, "clusters"),
+                                                    dr_copies_cluster(facts, table));
+            if (json_object_get(json_object_get(facts, "notes"), table) == NULL) {
+                rc = add_text(lines, node, lists[n],
+                              json_pack("{s:s, s:O*}", "name", table, "members",
+                                        json_object_get(cluster, "size")),
+                              err);
+            }
         }
     }
     json_decref(facts);
@@ -167,7 +165,7 @@ static enum dr_code print_node(const json_t *node, bool is_manticore, const json
     if (!json_is_true(json_object_get(node, "is_alive"))) {
         return DR_OK; /* the plan does not touch it either */
     }
-    enum dr_code rc = dr_store_open(dr_record_text(node, "url"), &s, err);
+    enum dr_code rc = dr_shard_open(dr_record_text(node, "url"), &s, NULL, err);
     if (rc == DR_OK) {
         rc = is_manticore ? print_clusters(s, name, lines, err)
                           : print_shards(s, name, catalog, lines, err);
@@ -187,7 +185,9 @@ static enum dr_code print_fleet(struct stage *t, json_t *lines, struct dr_err *e
     enum dr_code rc = dr_json_parse("the survey's facts", text, strlen(text), &extra, err);
     bool is_manticore = strcmp(dr_record_text(extra, "engine"), "manticore") == 0;
     const json_t *nodes = json_object_get(extra, "nodes");
-    rc = rc == DR_OK ? print_catalog(t, lines, &record, err) : rc;
+    if (rc == DR_OK) {
+        rc = print_catalog(t, lines, &record, err);
+    }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         rc = print_node(json_array_get(nodes, i), is_manticore, record, lines, err);
     }
@@ -220,7 +220,9 @@ static enum dr_code print_store(struct stage *t, json_t *lines, struct dr_err *e
     struct dr_survey *survey = NULL;
     const struct dr_request *r = t->p->request;
     enum dr_code rc = dr_store_open(r->store_url, &s, err);
-    rc = rc == DR_OK ? dr_store_survey(s, r->database, NULL, &survey, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_store_survey(s, r->database, NULL, &survey, err);
+    }
     for (uint32_t i = 0; rc == DR_OK && i < survey->collection_count; i++) {
         rc = print_collection(&survey->collection[i], lines, err);
     }
@@ -296,12 +298,20 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
     struct dr_step_report report = {0};
     enum dr_code rc = dr_session_open(t->context, dr_runner_find(l->store_url, l->query),
                                       l->store_url, &env.session, err);
-    rc = rc == DR_OK ? dr_layout_create(&env.layout, err) : rc;
-    rc = rc == DR_OK ? dr_batch_create(&env.batch, err) : rc;
-    rc = rc == DR_OK ? dr_step_begin(&env, l, &run, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_layout_create(&env.layout, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_batch_create(&env.batch, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_step_begin(&env, l, &run, err);
+    }
     while (rc == DR_OK && !report.is_done) {
         rc = dr_step_batch(run, &budget, &report, err);
-        rc = rc == DR_OK ? dr_queue_save(t->queue, l, LEASE_MS, true, err) : rc;
+        if (rc == DR_OK) {
+            rc = dr_queue_save(t->queue, l, LEASE_MS, true, err);
+        }
     }
     dr_step_end(run);
     dr_batch_destroy(env.batch);
@@ -445,7 +455,9 @@ static enum dr_code go_forward(struct stage *t, struct dr_err *why, struct dr_er
     uint32_t last_stage = 0;
     bool go_on = true;
     enum dr_code rc = find_last_stage(t, &last_stage, err);
-    rc = rc == DR_OK ? take_print(t, &t->after_all, err) : rc;
+    if (rc == DR_OK) {
+        rc = take_print(t, &t->after_all, err);
+    }
     while (rc == DR_OK && go_on) {
         rc = one_forward(t, last_stage, &go_on, why, err);
     }
@@ -536,7 +548,9 @@ static enum dr_code go_back(struct stage *t, struct dr_err *why, struct dr_err *
     while (rc == DR_OK && go_on) {
         rc = one_back(t, &go_on, why, err);
     }
-    rc = rc == DR_OK ? dr_queue_op(t->queue, t->op_id, op, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_queue_op(t->queue, t->op_id, op, err);
+    }
     if (rc == DR_OK && op->status != DR_O_ROLLED_BACK && why->code == DR_OK) {
         rc = dr_fail(err, DR_CONFLICT,
                      "operation %" PRId64 " is %s after the rehearsal; see drover "
@@ -555,8 +569,12 @@ static enum dr_code put_on_stage(struct stage *t, struct dr_err *err)
     enum dr_place ignored = DR_AT_NOTHING;
     const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = t->by};
     enum dr_code rc = dr_queue_own(t->queue, err);
-    rc = rc == DR_OK ? dr_job_store(t->queue, t->p, &put, &t->op_id, NULL, &ignored, err) : rc;
-    rc = rc == DR_OK ? dr_queue_audit(t->queue, t->op_id, t->by, reason, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_job_store(t->queue, t->p, &put, &t->op_id, NULL, &ignored, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_audit(t->queue, t->op_id, t->by, reason, err);
+    }
     return rc == DR_OK ? dr_queue_wish(t->queue, t->op_id, DR_WISH_RUN, t->by, reason, err) : rc;
 }
 

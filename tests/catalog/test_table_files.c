@@ -160,6 +160,37 @@ static void a_write_that_fails_leaves_the_old_file(void **state)
     assert_int_equal(system(command), 0);
 }
 
+static void a_replayed_log_does_not_bring_back_a_dropped_table(void **state)
+{
+    (void)state;
+    char path[160];
+    (void)snprintf(folder, sizeof folder, "/tmp/drover-table-XXXXXX");
+    assert_non_null(mkdtemp(folder));
+    (void)snprintf(path, sizeof path, "%s/tables/t.json", folder);
+    /* Twice with one UUID, as a rehearsal does. */
+    for (int round = 0; round < 2; round++) {
+        struct dr_catalog *empty = dr_catalog_ref(w.c);
+        must(RESERVE("t", U1, OP1));
+        write_files(empty);
+        assert_int_equal(access(path, F_OK), 0);
+        struct dr_catalog *made = dr_catalog_ref(w.c);
+        must(MOVE("table_release", "t", U1, OP1));
+        write_files(made);
+
+        assert_int_equal(dr_catalog_write_files(folder, NULL, empty, NULL), DR_OK);
+        assert_int_equal(dr_catalog_write_files(folder, empty, made, NULL), DR_OK);
+
+        assert_int_not_equal(access(path, F_OK), 0);
+        dr_catalog_unref(made);
+        dr_catalog_unref(empty);
+    }
+    write_files(NULL); /* a snapshot after the drop leaves nothing of it */
+    (void)snprintf(path, sizeof path, "%s/tables", folder);
+    assert_int_equal(rmdir(path), 0);
+    (void)snprintf(path, sizeof path, "rm -r %s", folder);
+    assert_int_equal(system(path), 0);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -167,6 +198,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(each_table_has_a_file_for_its_owner_alone),
         T(a_write_that_fails_leaves_the_old_file),
+        T(a_replayed_log_does_not_bring_back_a_dropped_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

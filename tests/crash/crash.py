@@ -14,6 +14,7 @@ lanes beside each other, each with a folder of its own: a run mostly waits.
 import argparse
 import contextlib
 import copy
+import itertools
 import os
 import queue
 import random
@@ -225,25 +226,34 @@ def learn_points(bench, kind):
     return points, took
 
 
-def at_point(bench, kind, point, nth, in_rollback):
+def killed_at(trial, args, point, endings):
+    """Runs a command with "POINT@N" armed. Only the first passing of a point is certain to come."""
+    code, out = trial.finish(trial.start(args, {"DROVER_FAULT": f"{point}=kill"}))
+    if code == -signal.SIGKILL:
+        return True
+    if code not in endings:
+        raise Failed(f"{args[0]}: exit {code}: {out}")
+    if point.endswith("@1"):
+        raise Failed(f"{args[0]}: the armed point did not kill")
+    return False
+
+
+def at_points(bench, kind, in_run, in_rollback):
+    """One trial; either point may be None. Returns the number of kills."""
     trial = bench.trial(kind)
-    fault = {"DROVER_FAULT": f"{point}@{nth}=kill"}
-    if in_rollback:
-        trial.run_whole()
-        code, out = trial.finish(trial.start(trial.rollback_args(), fault))
-        if code not in (-signal.SIGKILL, 0, 10):
-            raise Failed(f"rollback: exit {code}: {out}")
-        was_killed = code == -signal.SIGKILL
-    else:
-        code, out = trial.finish(trial.start(["run", trial.job, "--yes"], fault))
-        if code not in (-signal.SIGKILL, 0):
-            raise Failed(f"run: exit {code}: {out}")
-        was_killed = code == -signal.SIGKILL
-        trial.go_on(trial.run_args, (0,))
+    kills = 0
+    if in_run:
+        if killed_at(trial, ["run", trial.job, "--yes"], in_run, (0,)):
+            kills += 1
+            trial.go_on(trial.run_args, (0,))
         trial.check_gone()
+    else:
+        trial.run_whole()
+    if in_rollback:
+        kills += killed_at(trial, trial.rollback_args(), in_rollback, (0, 10))
     trial.go_on(trial.rollback_args, (0, 10))
     trial.check_back()
-    return was_killed
+    return kills
 
 
 def at_random(bench, rng, took):
@@ -300,26 +310,23 @@ def in_lanes(lanes, work):
         list(pool.map(work, lanes))
 
 
-def kill_at_points(lanes, kind, points, only, nths):
-    """Every named point, in the run and in the rollback. Returns passed, failed, kills."""
+def kill_at_points(lanes, kind, points, only, nths, paired=False):
+    """Every named point, in the run and in the rollback; if `paired`, one of each in the same trial.
+    Returns passed, failed, kills."""
     todo, tally = queue.SimpleQueue(), Tally()
-    for in_rollback in (False, True):
-        for point in sorted(points[in_rollback]):
-            for nth in nths if not only or only == point else ():
-                todo.put((point, nth, in_rollback))
+    runs, rollbacks = ([f"{point}@{nth}" for point in sorted(found) if not only or only == point for nth in nths]
+                       for found in points)
+    for pair in itertools.zip_longest(runs, rollbacks if paired else [None] * len(runs) + rollbacks):
+        todo.put(pair)
 
     def work(bench):
         with contextlib.suppress(queue.Empty):
             while True:
-                point, nth, in_rollback = todo.get_nowait()
+                in_run, in_rollback = todo.get_nowait()
                 try:
-                    killed = at_point(bench, kind, point, nth, in_rollback)
-                    if nth == 1 and not killed:
-                        raise Failed("the armed point did not kill")
-                    tally.add(killed)
+                    tally.add(at_points(bench, kind, in_run, in_rollback))
                 except Failed as e:
-                    where = "rollback" if in_rollback else "run"
-                    tally.add(complaint=f"at {point}@{nth} in the {where} of {kind}: {e}")
+                    tally.add(complaint=f"{kind}, run killed at {in_run}, rollback at {in_rollback}: {e}")
 
     in_lanes(lanes, work)
     return tally.counts()

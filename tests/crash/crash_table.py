@@ -336,7 +336,7 @@ def main():
     p.add_argument("build")
     p.add_argument("--matrix", choices=("small", "full"), default="small")
     p.add_argument("--seconds", type=float)
-    p.add_argument("--seed", type=int, default=int(time.time()))
+    p.add_argument("--seed", type=int, default=1)
     p.add_argument("--kind", choices=KINDS)
     p.add_argument("--only", default="")
     args = p.parse_args()

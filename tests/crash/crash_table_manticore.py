@@ -25,6 +25,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "e2e"), str(HERE.parent / "support")]
+from table_manticore_care import take_aside  # noqa: E402
 from table_manticore_lib import Case, Nodes, must  # noqa: E402
 from table_lib import BLOCKED, DONE, EARLY, ROLLED_BACK, Failed  # noqa: E402
 
@@ -58,7 +59,7 @@ CHANGE = r"^(CREATE|DROP|JOIN|ALTER|EXIT|DELETE CLUSTER|SET CLUSTER)\b"
 READ = r"^(SELECT|SHOW|DESC)\b"
 SHARDS, ROWS, LANES = 3, 40, 2
 SHARDS_TO_ADD = 4  # so that with rf 1 one of them moves
-SMALL_SECONDS = 40
+SMALL_SECONDS, TRIED_MIN = 25, 10
 READS_MAX = {"small": 1, "full": 25}  # disturbed questions of each sort for each change
 PRINT = threading.Lock()
 
@@ -94,6 +95,7 @@ class Trial:
         self.change, self.nodes, self.seed = CHANGES[change], nodes, seed
         self.case = Case(bench.build, nodes, bench.top)
         self.drover, self.op, self.before = self.case.drover, 1, []
+        self.is_hasty = True  # a short wait rolls it back
         self.nursery = Nursery(nodes)
 
     def prepare(self):
@@ -104,7 +106,7 @@ class Trial:
         self.case.create(SHARDS_TO_ADD if c["what"] == "add" else SHARDS, c["rf"], c["numbers"]).fill(ROWS)
         self.before = self.case.layout()
         if c["what"] != "drop":
-            self.case.write(count=2, seed=self.seed, avoid=(4,) if c["what"] == "give up" else (), pause=0.01)
+            self.case.write(count=2, seed=self.seed, avoid=(4,) if c["what"] == "give up" else (), pause=0.03)
         if c["what"] == "give up":
             self.nursery.given_up.add(4)
             self.case.node(4).die()
@@ -112,11 +114,12 @@ class Trial:
     def args(self):
         c = self.change
         hold = "1h" if c.get("undo") else "0s"
+        give_up = ("--give-up", "1s" if self.is_hasty and not c.get("undo") else "60s")
         if c["what"] == "create":
-            return self.case.create_args(SHARDS, c["rf"], c["numbers"], "--give-up", "1s")
+            return self.case.create_args(SHARDS, c["rf"], c["numbers"], *give_up)
         if c["what"] == "drop":
-            return self.case.drop_args("--give-up", "1s", hold=hold)
-        return self.case.rebalance_args("--give-up", "1s", add=c.get("add", ()), remove=c.get("remove", ()), hold=hold)
+            return self.case.drop_args(*give_up, hold=hold)
+        return self.case.rebalance_args(*give_up, add=c.get("add", ()), remove=c.get("remove", ()), hold=hold)
 
     def forward_to_hold(self):
         run = self.drover.start(*self.args())
@@ -134,6 +137,7 @@ class Trial:
 
     def go_on(self):
         if self.drover.last_op() < self.op:  # it died before anything was stored
+            self.is_hasty = False
             self.drover.must(*self.args())
         if self.change.get("undo"):
             self.drover.run("rollback", self.op, "--yes", "--quiet")
@@ -150,6 +154,13 @@ class Trial:
         self.wait_for_nodes()
         if what == "give up" and ended == "done":
             self.case.until(self.is_clean)
+            take_aside(self.case)
+        elif what == "give up" and any(n.get("down") for n in self.case.record()["nodes"]):  # a rollback leaves it down
+            must(self.case.layout() == [[h for h in row if h != "n4"] for row in self.before], "not as before")
+            self.case.node_is("up", 4)
+            take_aside(self.case)
+            self.case.check_all()
+            return
         gone = what == "drop" and ended == "done" or what == "create" and ended == "rolled back"
         if gone:
             must(not self.drover.tables(), "the table is in the catalog")
@@ -207,6 +218,7 @@ class Bench:
     def learn(self, nodes, change):
         """An undisturbed run: each node's statements, how many questions it was asked, the points."""
         trial = Trial(self, nodes, change, 1)
+        trial.is_hasty = False
         log = os.path.join(trial.case.dir, "points")
         reads = {}
 
@@ -315,7 +327,7 @@ class Bench:
             return
         with self.lock:
             counts = self.count.setdefault((change, fault[0]), [0] * 5)
-            if time.monotonic() > self.until:
+            if time.monotonic() > self.until and sum(n[0] for n in self.count.values()) >= TRIED_MIN:
                 self.left_out += 1
                 return
             counts[0] += 1
@@ -364,7 +376,7 @@ class Bench:
 def pattern_of(sql):
     """This very statement, whenever and on whichever lane its names are made."""
     text = re.escape(sql)
-    text = re.sub(r"(temp_move_\w+?_)[0-9a-f]{13}", r"\1[0-9a-f]{13}", text)
+    text = re.sub(r"drover_[0-9a-f_]{19}", r"drover_[0-9a-f_]{19}", text)
     return "^" + re.sub(r"(127\\\.0\\\.0\\\.1:)\d+", r"\1\\d+", text) + "$"  # another lane has other ports
 
 
@@ -394,11 +406,9 @@ def main():
     p.add_argument("build")
     p.add_argument("--matrix", choices=("small", "full"), default="small")
     p.add_argument("--seconds", type=float)
-    p.add_argument("--seed", type=int, default=int(time.time()))
+    p.add_argument("--seed", type=int, default=1)
     p.add_argument("--only", default="")
     args = p.parse_args()
-    if os.environ.pop("DROVER_TEST_MANTICORE_NODES", None):
-        print("crash: real nodes are not made to die on command; on stand-ins")
     args.seconds = args.seconds or (SMALL_SECONDS if args.matrix == "small" else float("inf"))
     print(f"crash: tables of Manticore, {args.matrix} matrix, seed {args.seed}", flush=True)
     bench = Bench(args)

@@ -136,11 +136,11 @@ def rehearse(case):
 
 
 class Daemon:
-    def __init__(self, case):
+    def __init__(self, case, *options, drover=None):
         with socket.create_server(("127.0.0.1", 0)) as s:
             self.port = s.getsockname()[1]
         self.url = f"http://127.0.0.1:{self.port}"
-        self.process = case.drover.start("serve", "--listen", f"127.0.0.1:{self.port}")
+        self.process = (drover or case.drover).start("serve", "--listen", f"127.0.0.1:{self.port}", *options)
         case.until(self.answers, 20)
 
     def answers(self):

@@ -12,6 +12,8 @@ from shard_nodes import Server
 sys.path.append(str(HERE.parents[1] / "clients"))
 import drover_table  # noqa: E402
 
+SPIDER = ("--plugin-load-add=ha_spider", "--spider-conn-recycle-mode=1")
+
 
 class Connection:
     """As much of the DB-API as the client needs, over the tests' own wire clients."""
@@ -72,36 +74,35 @@ def admin_url(server, database):
 
 
 def start_gateway(kind, folder, databases):
-    return Server(kind, folder, databases, *(["--plugin-load-add=ha_spider"] if kind == "mariadb" else []))
+    return Server(kind, folder, databases, *(SPIDER if kind == "mariadb" else []))
 
 
 class Application(threading.Thread):
-    """Inserts a row and reads it back, again and again. It never repeats a statement."""
+    """Writes a row and reads it back, about 40 times a second. It never repeats a call."""
 
-    def __init__(self, link, first_key):
+    def __init__(self, write, read, first_key):
         super().__init__(daemon=True)
-        self.link, self.key = link, first_key
-        self.acknowledged, self.errors, self.seconds = set(), [], []
+        self.write, self.read, self.key = write, read, first_key
+        self.acknowledged, self.missed, self.errors, self.seconds = set(), [], {}, []
         self.is_ending = threading.Event()
         self.start()
 
     def run(self):
-        while not self.is_ending.wait(0.01):
+        while not self.is_ending.wait(0.02):
             self.key += 1
             begin = time.monotonic()
             try:
-                self.link.query(f"INSERT INTO users (id, v) VALUES ({self.key}, 'x')")
+                self.write(self.key)
                 self.acknowledged.add(self.key)
-                if self.link.query(f"SELECT v FROM users WHERE id = {self.key}") != [("x",)]:
-                    self.errors.append(f"row {self.key} cannot be read back")
+                if self.read(self.key) != [("x",)]:
+                    self.missed.append(self.key)
             except Exception as error:
-                self.errors.append(str(error))
+                self.errors[self.key] = str(error)
             self.seconds.append(time.monotonic() - begin)
 
     def stop(self):
         self.is_ending.set()
         self.join()
-        self.link.close()
 
 
 def latencies(seconds):

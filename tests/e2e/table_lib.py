@@ -199,12 +199,12 @@ class Case:
 
     # --- going on --------------------------------------------------------------------------------
 
-    def until(self, what, seconds=30):
+    def until(self, what, seconds=30, pause=0.02):
         until = time.monotonic() + seconds
         while not what():
             if time.monotonic() > until:
                 raise Failed(f"waited {seconds} s in vain")
-            time.sleep(0.02)
+            time.sleep(pause)
 
     def settle(self, op, tries=12, is_patient=False):
         """Go on until the operation has ended, as a person or a supervisor would. `is_patient`: None

@@ -2,61 +2,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sharded tables over their life: table_life.py BUILD [--long] [ENGINE [CASE]]
 
---long runs each case on every engine that it fits, and the fronts for about two minutes each."""
+--long runs each case on every engine that it fits, and the live scenarios for about three minutes each."""
 import concurrent.futures
 import contextlib
 import os
 import shutil
+import socket
+import subprocess
 import sys
 import tempfile
 import time
 
+import table_cron as cron
 from table import Daemon, one_case
-from table_apps import Application, admin_url, client, drover_table, latencies, put, start_gateway
-from table_lib import BLOCKED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY, Drover, Failed
-from table_moves import holds, layout, must
+from table_apps import admin_url, client, drover_table, put
+from table_lib import BLOCKED, INPUT_OR_REFUSED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY, Drover
+from table_live import live_with_fronts, live_with_the_client
+from table_moves import holds, must
+from table_standby import postgres_program
+from table_steps import ADD_AGE, IS_LONG, YES, dead, fails, kill_at, leave_held
 from shard_nodes import KINDS, Nodes
 
-IS_LONG = "--long" in sys.argv
 BUILD, *CHOSEN = (word for word in sys.argv[1:] if word != "--long")
-YES = ("--yes", "--quiet")
-ADD_AGE = ("table", "exec", "users", "--do", "ALTER TABLE {shard} ADD COLUMN age INT DEFAULT 7",
-           "--undo", "ALTER TABLE {shard} DROP COLUMN age", *YES)
-
-
-def fails(what, *args):
-    try:
-        what(*args)
-    except Exception as error:
-        return error
-    raise Failed(f"it did not fail: {args}")
-
-
-def leave_held(case, *args):
-    """Runs a job up to its hold and returns the operation."""
-    op = case.drover.last_op() + 1
-    run = case.drover.start(*args)
-    try:
-        case.until(lambda: "held until" in case.drover.run("explain", op)[1], 300)
-    finally:
-        run.terminate()
-        case.drover.finish(run)
-    return op
-
-
-def kill_at(case, point, *args):
-    code, out = case.drover.run(*args, env={"DROVER_FAULT": f"{point}=kill"})
-    must(code < 0 or code > 100, f"not killed at {point}: exit {code}: {out[-400:]}")
-    return case.drover.last_op()
-
-
-@contextlib.contextmanager
-def dead(node):
-    node.die()
-    try:
-        yield
-    finally:
-        node.come_back()
 
 
 # --- whose it is ---------------------------------------------------------------------------------
@@ -88,16 +55,102 @@ def a_copy_needs_to_adopt(case):
     case.check_all()
 
 
+def one_database_under_two_urls_loses_nothing(case):
+    case.create(1, 1, (1,)).fill(20)
+    node = case.nodes.all[0]
+    alias = "alias=" + (node.url.replace("/n1.db", "/./n1.db") if case.kind == "sqlite" else node.url + "0")
+    case.drover.must(*case.create_args(1, 1, (), "--node", alias, table="orders"))
+    node.ask("UPDATE drover_shards SET created_at = 0")
+    must(case.drover.json("cleanup", "--clusters")["resources_cleaned"] == 0, "it cleaned something")
+    case.check_healthy()
+    case.drover.must(*case.rebalance_args("--add", alias, remove=(1,)), wanted=(REFUSED, ROLLED_BACK))
+    case.drover.must(*case.rebalance_args("--add", alias))  # it gets no shard
+    case.drover.must("cleanup", "--clusters")
+    case.drover.must(*case.rebalance_args("--remove", "alias"))
+    case.check_rows()
+
+
+def peers_share_their_tables(case):
+    def start(drover, number, *options):
+        daemon = Daemon(case, "--raft-listen", addresses[number], "--raft-id", number, *options, drover=drover)
+        stack.callback(daemon.stop)
+        case.until(lambda: drover.run("table", "status", "--server", daemon.url)[0] == 0, 120, pause=0.1)
+        return daemon
+
+    with socket.create_server(("127.0.0.1", 0)) as a, socket.create_server(("127.0.0.1", 0)) as b:
+        addresses = {n: f"127.0.0.1:{s.getsockname()[1]}" for n, s in ((1, a), (2, b))}
+    second, copy = (Drover(BUILD, case.drover.data + suffix) for suffix in "23")
+    with contextlib.ExitStack() as stack:
+        start(case.drover, 1, "--bootstrap")
+        case.create(2, 1, (1,)).fill(20)
+    shutil.copytree(case.drover.data, copy.data)
+    with contextlib.ExitStack() as stack:
+        start(copy, 1)
+        copy.must("table", "drop", "users", "--hold", "0s", *YES, wanted=INPUT_OR_REFUSED, says="table adopt")
+    with contextlib.ExitStack() as stack:
+        start(second, 2, "--join", start(case.drover, 1).url)
+        case.until(second.tables, 120, pause=0.1)
+        second.must(*case.rebalance_args(add=(2,)))
+        case.until(lambda: case.drover.table("users")["state"] == "ready", 120)
+        case.drover.must(*case.rebalance_args(remove=(2,)))
+        case.check_all()
+        leave_held(case, "table", "drop", "users", "--hold", "1h", *YES)
+        case.until(lambda: "warning locked_tables" in second.must("health"), 120, pause=0.1)
+
+
+# --- dumps and long transactions ------------------------------------------------------------------
+
+@contextlib.contextmanager
+def dumping(node):
+    """Runs the database's dump program, which stalls inside the shard because nobody reads its output."""
+    server = node.server
+    command = [postgres_program("pg_dump"), admin_url(server, node.database)] if node.kind == "postgres" else [
+        "mariadb-dump", "--no-defaults", "--single-transaction", "--skip-extended-insert", "-h127.0.0.1",
+        f"-P{server.port}", "-uroot", f"-p{server.password}", node.database]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as dump:
+        must(any(b"base-" in line for line in dump.stdout), "the dump has no rows")
+        yield
+        must(dump.poll() is None, "the dump ended too early")
+        dump.communicate()
+        must(dump.returncode == 0, "the dump failed")
+
+
 def a_dump_does_not_keep_the_fence_up(case):
-    case.create(1, 2, (1, 2)).fill(20)
-    with contextlib.closing(case.nodes.all[1].connect()) as dump, contextlib.closing(client(case)) as table:
-        dump.query("BEGIN; LOCK TABLE users_s0 IN ACCESS SHARE MODE")  # as pg_dump does
-        op = leave_held(case, *case.rebalance_args(add=(3,), remove=(1,), hold="1h"))
-        put(case, table, 100, "moved")
-        case.drover.must("rollback", op, *YES)
-        put(case, table, 101, "back")
-    case.base.update({100: "moved", 101: "back"})
+    def write(key):
+        put(case, table, key, "during the dump")
+        case.base[key] = "during the dump"
+
+    case.create(1, 2, (1, 2)).fill(8000)
+    op = kill_at(case, "fleet.cutover.switched", *case.rebalance_args(add=(3,), remove=(1,), hold="1h"))
+    with contextlib.closing(client(case)) as table:
+        with dumping(case.nodes.all[1]):  # of the holder that stays, and is fenced now
+            leave_held(case, "run", op, *YES, op=op)
+            write(10000)
+            kill_at(case, "fleet.cutback.followed", "rollback", op, *YES)
+            refusal = fails(case.nodes.all[1].ask, "DELETE FROM users_s0 WHERE id = 1")
+            must("shard moved" in str(refusal), f"the fence did not go up again: {refusal}")
+            rollback = case.drover.start("rollback", op, *YES)
+            write(10001)
+        case.drover.finish(rollback)
+    must(case.settle(op) == "rolled back", "it was not rolled back")
     case.drover.must(*case.rebalance_args(add=(3,), remove=(1,)))
+    case.check_all()
+
+
+def many_shards_move_in_parallel(case):
+    """An open transaction stalls the moves from n1 to n3. Those from n2 to n4 do not wait for them."""
+    share = 16 if IS_LONG else 4
+    case.create(4 * share, 1, (1, 2)).fill(500)
+    with contextlib.closing(case.nodes.all[0].connect()) as writer:
+        writer.query("BEGIN")
+        writer.query("UPDATE users_s0 SET n = 1")
+        run = case.drover.start(*case.rebalance_args(add=(3, 4)))
+        case.until(lambda: holds(case, 4) == share, 600, pause=0.2)
+        percent = case.drover.json("status", 2)["progress_percentage"]
+        must(holds(case, 3) == 0 and 25 < percent < 75, f"{percent}% are done")
+    must(case.drover.finish(run, 600)[0] == 0, "the rebalance failed")
+    must([holds(case, n) for n in (1, 2, 3, 4)] == [share] * 4, "the nodes are not level")
+    must(case.drover.json("status", 2)["progress_percentage"] == 100, "it is not complete")
     case.check_all()
 
 
@@ -129,6 +182,18 @@ def a_node_dies_and_comes_back(case):
     case.check_all()
     asleep.close()
     awake.close()
+
+
+def an_unfinished_copy_refuses_an_old_map(case):
+    case.create(1, 1, (1,)).fill(20)
+    with contextlib.closing(client(case)) as table:
+        put(case, table, 1, "before")
+        case.drover.must(*case.rebalance_args(add=(2,), remove=(1,)))
+        op = kill_at(case, "fleet.copy", *case.rebalance_args(add=(1,), remove=(2,)))
+        put(case, table, 1, "old map")
+    case.base[1] = "old map"
+    must(case.settle(op) == "done", "the move did not end")
+    case.check_all()
 
 
 def a_move_ends_without(case, role, point, ending):
@@ -262,79 +327,18 @@ def a_change_is_all_or_nothing(case):
     case.check_all()
 
 
-# --- fronts --------------------------------------------------------------------------------------
-
-def change_under_load(case, apps):
-    def let_them_work():
-        goals = [len(app.seconds) + (1500 if IS_LONG else 5) for app in apps]
-        case.until(lambda: all(len(app.seconds) >= goal for app, goal in zip(apps, goals)), 300)
-
-    let_them_work()
-    before = layout(case)
-    op = leave_held(case, *case.rebalance_args(add=(4,), hold="1h"))
-    must(layout(case) != before, "nothing has moved")
-    drop_age = (*ADD_AGE[:3], "--do", ADD_AGE[6], "--undo", ADD_AGE[4], "--on-fronts", "first", *YES)
-    for args in (("rollback", op, *YES), ADD_AGE, drop_age, ADD_AGE, case.rebalance_args(add=(4,), remove=(1,))):
-        let_them_work()
-        case.drover.must(*args)
-    let_them_work()
-
-
-def use_fronts(case, gateway):
-    def ask(database, query):
-        with contextlib.closing(gateway.connect(database, is_admin=True)) as link:
-            return link.query(query)
-
-    fronts = [word for name in ("f1", "f2") for word in ("--front", f"{name}={admin_url(gateway, name)}")]
-    case.drover.must(*case.create_args(3, 2, (1, 2), *fronts), wanted=REFUSED)
-    ask("f2", "CREATE TABLE users (id INT)")
-    case.drover.must(*case.create_args(3, 1, (1, 2), *fronts), wanted=ROLLED_BACK)
-    ask("f2", "DROP TABLE users")
-    case.drover.must(*case.create_args(3, 1, (1, 2), *fronts))
-    case.drover.must("table", "route", "users", 1, wanted=REFUSED)
-    apps = [Application(gateway.connect(f"f{n}", is_admin=True), n * 1000000) for n in (1, 2)]
-    try:
-        change_under_load(case, apps)
-    finally:
-        for app in apps:
-            app.stop()
-    must(not any(app.errors for app in apps), f"the application saw {[app.errors[:2] for app in apps]}")
-    print(f"     an insert and a read: {latencies(apps[0].seconds + apps[1].seconds)}")
-    with dead(case.nodes.all[3]):
-        case.drover.must("table", "node", "down", "n4", *YES)
-    case.drover.must("table", "node", "up", "n4", *YES)
-    case.drover.must("table", "node", "down", "f2", *YES)  # so that it misses the next move
-    replace = ("--front", admin_url(gateway, "f3"), "--remove", "f1")
-    op = kill_at(case, "fleet.cutover.switched", *case.rebalance_args(*replace, remove=(4,)))
-    must(case.settle(op) == "done", "the move was not resumed")
-    case.drover.must("table", "node", "up", "f2", *YES)
-    for name in ("f2", "f3"):
-        rows = sorted(int(row[0]) for row in ask(name, "SELECT id FROM users WHERE age = 7"))
-        must(rows == sorted(apps[0].acknowledged | apps[1].acknowledged), f"{name} has other rows")
-    case.check_healthy()
-    case.drover.must("table", "drop", "users", "--hold", "0s", *YES)
-    for name in ("f1", "f2", "f3"):
-        ask(name, "CREATE TABLE users (id INT)")
-        must(not ask(name, "SELECT 1 FROM " + ("mysql.servers" if case.kind == "mariadb" else "pg_foreign_server")),
-             f"{name} still has a server")
-    case.check_nodes()
-
-
-def fronts_hide_every_change(case):
-    gateway = start_gateway(case.kind, os.path.join(os.path.dirname(case.dir), "gateway"), ("f1", "f2", "f3"))
-    try:
-        use_fronts(case, gateway)
-    finally:
-        gateway.stop()
-
-
+SERVERS = ("mariadb", "postgres")
 ANY = KINDS if IS_LONG else ("sqlite",)
 CASES = [(what.__name__, what, kinds) for what, kinds in (
     (another_folder_cleans_nothing, ANY), (a_copy_needs_to_adopt, ANY),
-    (a_dump_does_not_keep_the_fence_up, ("postgres",)), (a_node_dies_and_comes_back, (*ANY, "postgres")),
+    (one_database_under_two_urls_loses_nothing, ANY), (peers_share_their_tables, ("sqlite",)),
+    (many_shards_move_in_parallel, ANY), (live_with_the_client, ANY), (an_unfinished_copy_refuses_an_old_map, ANY),
+    (a_dump_does_not_keep_the_fence_up, SERVERS), (a_node_dies_and_comes_back, (*ANY, "postgres")),
     (a_stopped_move_is_reported_and_kept, ANY), (a_hold_is_prolonged_and_ended, ANY),
     (two_writers_of_one_row_agree, KINDS), (a_move_brings_everything, KINDS), (a_change_is_all_or_nothing, KINDS),
-    (the_last_rows_are_kept, ANY), (fronts_hide_every_change, ("mariadb", "postgres")))]
+    (cron.commands_wait_for_maintenance, ("mariadb",)), (cron.health_sees_a_lost_shard_beside_a_job, ("mariadb",)),
+    (cron.an_alert_outlasts_a_job, ANY), (cron.an_alert_can_run_drover, ANY),
+    (the_last_rows_are_kept, ANY), (live_with_fronts, SERVERS))]
 CASES += [(f"a_move_ends_without a {role} node: {ending} at {point}",
            lambda case, args=(role, point, ending): a_move_ends_without(case, *args), ANY)
           for role in ("leaving", "staying", "coming")

@@ -7,6 +7,7 @@ After each case every acknowledged row is found through every node's wrapper and
 shard's cluster is primary and synced with exactly the catalog's holders, nothing else lies on any
 node, and drover health is content."""
 import os
+import re
 import shutil
 import sys
 import tempfile
@@ -14,8 +15,10 @@ import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
+import table_manticore_care
 from table_manticore_lib import Case, Nodes, must
 from table_lib import DONE, EARLY, INPUT_OR_REFUSED, REFUSED, ROLLED_BACK, UNHEALTHY, Failed
+from manticore_real import is_available
 
 SHARDS = 3
 DELAY_MS = 1200
@@ -27,6 +30,12 @@ LONG = {f"{name} rf {rf}" for name, rfs in {
     "there and back again": (1,), "a creation that fails": (1,), "pause and resume": (1,), "stop": (2,),
     "stop --now": (1,), "roll back before the switch": (1,), "the new node killed": (2,), "an old node killed": (1,),
     "a node killed in a rollback": (1,), "give up a dead node": (3,)}.items() for rf in rfs} | {"long join"}
+LONG |= {"make rf 1", "make rf 2", "rehearse rf 3", "drop and undo rf 1",
+         "drover killed rf 1", "the new node killed rf 1", "remove a node rf 2", *table_manticore_care.LONG}
+# These need the hooks or the statement log of the stand-in.
+STANDIN_ONLY = ("a creation that fails", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
+                "source lost")
+SESSIONS = "SELECT * FROM @@system.sessions LIMIT 1000"
 SLOW_JOIN = f"delay={DELAY_MS}:1:^JOIN CLUSTER"
 
 
@@ -57,6 +66,7 @@ def refusals(case):
     case.node(2).ask("DROP TABLE users_x")
     code, out = case.drover.run(*case.create_args(SHARDS, 4, (1, 2, 3)))
     must(code in INPUT_OR_REFUSED, f"more copies than nodes: exit {code}: {out[-300:]}")
+    case.drover.must(*case.create_args(1, 1, (1,), table="Select"), wanted=ROLLED_BACK, says="reserved keyword")
     must(not case.drover.tables(), "a refused table is in the catalog")
     case.check_all()
 
@@ -74,12 +84,59 @@ def creation_that_fails(case, rf):
     case.check_all()
 
 
+def creation_that_fails_at_a_folder(case):
+    """The table that makes a cluster's folder does not outlive the rollback."""
+    case.node(3).hook("fail:1:^DROP TABLE IF EXISTS drover_")
+    case.drover.must(*case.create_args(SHARDS, 2, (1, 2, 3)), wanted=ROLLED_BACK)
+    case.node(3).hook()
+    case.check_all()
+
+
 def two_tables(case):
-    """Clusters of one table are no business of another's."""
+    """Tables share the cluster of a set of nodes, and are moved and dropped independently."""
     ready(case, 2)
-    case.drover.must(*case.create_args(2, 2, (1, 2, 3), table="other"))
+    case.drover.must(*case.create_args(16, 2, (1, 2, 3), table="other"))
+    case.drover.must(*case.rebalance_args(remove=(3,)))
+    case.one_cluster_per_set()
+    case.check_while_writing()
     case.drover.must("table", "drop", "other", "--hold", "0s", "--yes", "--quiet")
     case.written_more()
+    case.check_all()
+
+
+def rehearse(case, rf):
+    """The undo of each step restores the state before it."""
+    case.drover.must(*case.create_args(2, rf, (1, 2, 3), "--rehearse"))
+    case.check_all()
+    case.create(2, rf).fill()
+    case.drover.must(*case.rebalance_args("--rehearse", add=(4,), remove=(1,)))
+    case.drover.must(*case.drop_args("--rehearse"))
+    case.check_all()
+
+
+def too_large_for_the_fence(case):
+    """It gets a cluster of its own, which it can enter without a lock."""
+    case.create(3, 2).fill(2000).write()
+    case.drover.must(*case.rebalance_args("--fence-ms", 10, remove=(3,)))
+    must(len(case.node(1).clusters()) > 1, "a large shard was locked")
+    case.check_all()
+
+
+def released_layout(case):
+    """Earlier versions gave each shard a cluster named like it, and wrote no notes."""
+    case.create(1, 2, (1, 2)).fill()
+    first, second = case.nodes.all[:2]
+    name, = first.clusters()
+    first.ask(f"DELETE CLUSTER {name}")
+    for node in (first, second):
+        node.ask("DROP TABLE system.users_drover")
+        shutil.rmtree(os.path.join(node.folder, name))
+        os.mkdir(os.path.join(node.folder, "users_s0"))
+    first.ask("CREATE CLUSTER users_s0 'users_s0' as path")
+    first.ask("ALTER CLUSTER users_s0 ADD system.users_s0")
+    second.ask(f"JOIN CLUSTER users_s0 AT '{first.binary}' 'users_s0' as path")
+    case.write().drover.must("health")
+    case.drover.must(*case.rebalance_args(add=(3,), remove=(1,)))
     case.check_all()
 
 
@@ -97,9 +154,9 @@ def unusual_name(case, name, rf):
 
 
 def unfit_nodes(case):
-    for settings, part in (({"version": "26.0.9"}, "26.1.0"), ({"replication_ports": 11}, "12 replication ports")):
+    for settings, part in (({"version": "26.0.9"}, "26.1.0"), ({"replication_ports": 3}, "4 replication ports")):
         case.node(2).configure(**settings)
-        code, out = case.drover.run(*case.create_args(6, 2, (1, 2)))
+        code, out = case.drover.run(*case.create_args(6, 2, (1, 2, 3)))
         must(code != DONE and part in out and not case.met("CREATE"), f"{settings}: exit {code}: {out[-300:]}")
 
 
@@ -235,23 +292,6 @@ def what_health_sees(case):
     must(code not in (DONE,), f"moved what is not there: exit {code}: {out[-300:]}")
 
 
-def recover_after_a_crash(case, rf):
-    """The survivor of two goes on. The survivor of three may have missed writes, and does not."""
-    case.create(1, rf, range(1, rf + 1)).fill()
-    for node in case.nodes.all[1:rf]:
-        node.die()
-    case.until(lambda: case.node(1).clusters()["users_s0"]["status"] == "non-primary")
-    code, out = case.drover.run("health")
-    must(code == UNHEALTHY and "non_primary_clusters" in out, f"exit {code}: {out[-400:]}")
-    _, out = case.drover.run("health", "--recover")
-    must(case.met("pc.bootstrap") == (rf == 2), f"recovery: {out[-600:]}")
-    if rf == 2:
-        case.node(1).ask("INSERT INTO users (id, v) VALUES (999, 'alone')")
-        case.base[999] = "alone"
-        case.node(2).start()
-        case.check_all()
-
-
 def most_are_dead(case):
     """Two of three holders could be at work together elsewhere: the third is not to go on alone."""
     case.create(SHARDS, 3, (1, 2, 3)).fill()
@@ -263,21 +303,8 @@ def most_are_dead(case):
     case.node(2).start()
     case.node(3).start()
     must(case.layout() == before, "the map has changed")
-    heal_all(case)
+    case.until(lambda: case.drover.run("health", "--recover")[0] == DONE)
     case.check_all()
-
-
-def heal_all(case):
-    """All nodes of a cluster were away or alone: one is told to go on, as Manticore's manual says."""
-    def is_whole():
-        states = [(node, name, c) for node in case.nodes.all for name, c in node.clusters().items()]
-        bad = [(node, name) for node, name, c in states if c["status"] != "primary"]
-        names = {name for _, name, c in states if c["status"] == "primary"}
-        for node, name in bad:
-            if name not in names and node.number == 1:
-                node.ask(f"SET CLUSTER {name} GLOBAL 'pc.bootstrap' = 1")
-        return not bad
-    case.until(is_whole)
 
 
 # --- control -------------------------------------------------------------------------------------
@@ -288,12 +315,9 @@ def begin_slowly(case, rf, hold="0s"):
     case.node(4).hook(SLOW_JOIN)
     before = case.layout()
     run = case.drover.start(*case.rebalance_args(add=(4,), hold=hold))
-    case.until(lambda: case.met("JOIN CLUSTER") and joining(case))
+    case.until(lambda: any("JOIN CLUSTER" in row[-1] for row in case.node(4).ask(SESSIONS).rows) or
+               case.node(4).clusters())
     return run, before
-
-
-def joining(case):
-    return any("JOIN CLUSTER" in sql for sql in case.node(4).changes())
 
 
 def steps_of(case):
@@ -305,12 +329,12 @@ def pause_and_resume(case, rf):
     run, before = begin_slowly(case, rf)
     case.drover.must("pause", 2)
     case.until(lambda: case.drover.status(2) == "paused" and not steps_of(case)["leased"])
-    done = steps_of(case)
+    done, layout = steps_of(case), case.layout()
     changes = [node.changes() for node in case.nodes.all]
     case.written_more(30)
     must(steps_of(case) == done, "it goes on while it is paused")
     must([node.changes() for node in case.nodes.all] == changes, "nodes are changed while it is paused")
-    must(case.layout() == before, "it switches while it is paused")
+    must(case.layout() == layout, "it switches while it is paused")
     case.drover.must("resume", 2)
     code, out = case.drover.finish(run)
     must(code == DONE and case.layout() != before, f"exit {code}: {out[-300:]}")
@@ -413,7 +437,7 @@ def node_killed(case, rf, number):
 def node_killed_in_a_rollback(case, rf):
     run, before = begin_slowly(case, rf, hold="1h")
     case.until_held(2)
-    case.node(4).hook(f"exit_before:1:{'EXIT CLUSTER'}")
+    case.node(4).hook("exit_before:1:^DROP TABLE IF EXISTS system")
     back = case.drover.start("rollback", 2, "--yes", "--quiet")
     case.until(case.node(4).is_dead)
     case.node(4).start()
@@ -425,11 +449,12 @@ def node_killed_in_a_rollback(case, rf):
 
 # --- all of it -----------------------------------------------------------------------------------
 
-def cases(is_real):
-    """name -> what it does; where nodes are real ones, only what kills none and needs no hooks."""
-    out = {}
+def cases():
+    """name -> what it does"""
+    out = dict(table_manticore_care.CASES)
     for rf in (1, 2, 3):
         out[f"make rf {rf}"] = lambda c, rf=rf: make(c, rf)
+        out[f"rehearse rf {rf}"] = lambda c, rf=rf: rehearse(c, rf)
         out[f"add a node rf {rf}"] = lambda c, rf=rf: add_a_node(c, rf)
         out[f"remove a node rf {rf}"] = lambda c, rf=rf: remove_a_node(c, rf)
         out[f"drop and undo rf {rf}"] = lambda c, rf=rf: drop_and_undo(c, rf)
@@ -440,8 +465,9 @@ def cases(is_real):
     out["two tables"] = two_tables
     out["refusals"] = refusals
     out["roll back too late"] = roll_back_too_late
-    if is_real:
-        return out
+    out["too large for the fence"] = too_large_for_the_fence
+    out["a creation that fails at a folder"] = creation_that_fails_at_a_folder
+    out["released layout"] = released_layout
     for rf in (1, 2):
         out[f"a creation that fails rf {rf}"] = lambda c, rf=rf: creation_that_fails(c, rf)
         out[f"pause and resume rf {rf}"] = lambda c, rf=rf: pause_and_resume(c, rf)
@@ -455,10 +481,8 @@ def cases(is_real):
     out["give up a dead node rf 2"] = lambda c: give_up_a_dead_node(c, 2)
     out["give up a dead node rf 3"] = lambda c: give_up_a_dead_node(c, 3)
     out["give up two dead nodes"] = give_up_two_dead_nodes
-    out["name: reserved, with a capital"] = lambda c: unusual_name(c, "Select", 1)
+    out["name: a keyword, with a capital"] = lambda c: unusual_name(c, "Cluster", 1)
     out["name: long"] = lambda c: unusual_name(c, "Long" * 10, 2)
-    out["recover rf 2"] = lambda c: recover_after_a_crash(c, 2)
-    out["recover rf 3"] = lambda c: recover_after_a_crash(c, 3)
     out["unfit nodes"] = unfit_nodes
     out["long join"] = lambda c: long_join(c, False)
     out["long join undone"] = lambda c: long_join(c, True)
@@ -488,27 +512,26 @@ def one(build, nodes, top, name, what):
 def main():
     build, only = sys.argv[1], ([a for a in sys.argv[2:] if a and a != "--long"] + [""])[0]
     is_long = "--long" in sys.argv or only != ""
-    is_real = bool(os.environ.get("DROVER_TEST_MANTICORE_NODES"))
+    is_real = is_available()
     print(f"table_manticore: on {'real nodes' if is_real else 'stand-ins'}", flush=True)
-    chosen = [(n, w) for n, w in cases(is_real).items() if only in n and (is_long or n not in LONG)]
+    chosen = [(n, w) for n, w in cases().items() if re.search(only, n) and (is_long or n not in LONG)]
     top = tempfile.mkdtemp(prefix="drover-manticore.")
     lanes = []
     try:
-        for i in range(1 if is_real else LANES):
-            os.makedirs(os.path.join(top, str(i)))
-            lanes.append(Nodes(os.path.join(top, str(i))))
+        for i in range(LANES):
+            lanes.append([Nodes(os.path.join(top, f"{i}{real}"), is_real=real) for real in (False, True)])
         queue = list(reversed(chosen))
 
-        def work(nodes):
+        def work(lane):
             good = []
             while queue:
                 name, what = queue.pop()
-                good.append(one(build, nodes, top, name, what))
+                good.append(one(build, lane[is_real and not name.startswith(STANDIN_ONLY)], top, name, what))
             return good
         with ThreadPoolExecutor(len(lanes)) as pool:
             good = [g for lane in pool.map(work, lanes) for g in lane]
     finally:
-        for nodes in lanes:
+        for nodes in sum(lanes, []):
             nodes.stop()
         shutil.rmtree(top, ignore_errors=True)
     print(f"{good.count(True)} passed, {good.count(False)} failed")

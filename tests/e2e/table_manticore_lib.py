@@ -10,11 +10,12 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "support")]
+sys.path.append(str(HERE.parent / "released"))
 from manticore_nodes import TROUBLE, Crowd, Nodes, Reader, audit_node, audit_rows  # noqa: E402
 from table_lib import BLOCKED, DONE, ENDED, Drover, Failed  # noqa: E402
 
 COLUMNS = "id bigint, v string"
-HEAL_S = 15  # for clusters to notice what came back
+HEAL_S = 30  # for clusters to notice what came back
 
 
 def must(truth, what):
@@ -74,8 +75,8 @@ class Case:
             self.base.update((k, f"base-{k}") for k in keys)
         return self
 
-    def write(self, count=2, seed=1, avoid=(), pause=0.004):
-        self.crowd = Crowd(self.nodes, self.TABLE, count, seed, pause=pause)
+    def write(self, count=2, seed=1, avoid=(), pause=0.015, replaces=True):
+        self.crowd = Crowd(self.nodes, self.TABLE, count, seed, pause=pause, replaces=replaces)
         self.crowd.avoided.update(avoid)
         self.crowd.start()
         return self
@@ -153,15 +154,31 @@ class Case:
     # --- going on --------------------------------------------------------------------------------
 
     @staticmethod
-    def until(what, seconds=30):
+    def until(what, seconds=90):
         until = time.monotonic() + seconds
         while not what():
             if time.monotonic() > until:
                 raise Failed(f"waited {seconds} s in vain")
             time.sleep(0.02)
 
+    def node_is(self, state, number):
+        self.drover.must("table", "node", state, self.node(number).name, "--yes", "--quiet")
+
+    def one_cluster_per_set(self):
+        for node in self.nodes.all:
+            sets = [frozenset(c["members"]) for c in node.clusters().values()]
+            must(len(sets) == len(set(sets)), f"{node.name} has several clusters for one set of nodes")
+
     def until_held(self, op):
-        self.until(lambda: "held until" in self.drover.run("explain", op)[1], 40)
+        def is_held():
+            time.sleep(0.1)
+            out = self.drover.run("explain", op)[1]
+            must("is rolled back" not in out, f"it failed before its hold: {out[-900:]}")
+            return "held until" in out
+        try:
+            self.until(is_held)
+        except Failed as e:
+            raise Failed(f"{e}: {self.drover.run('explain', op)[1][-900:]}") from e
 
     def met(self, pattern):
         """A node of the table was asked for a change like this."""

@@ -35,7 +35,6 @@ struct nodes {
     char binary[MT_NODES][MT_TEXT];
     char data[MT_NODES][MT_TEXT];
     struct dr_store *store[MT_NODES];
-    bool is_real;
 };
 
 static DR_UNUSED void nodes_note(struct nodes *n, const char *line)
@@ -49,7 +48,6 @@ static DR_UNUSED void nodes_note(struct nodes *n, const char *line)
     } else if (sscanf(line, "DATA%d=%159s", &k, value) == 2 && k >= 1 && k <= MT_NODES) {
         memcpy(n->data[k - 1], value, sizeof value);
     }
-    n->is_real = n->is_real || strncmp(line, "REAL=1", 6) == 0;
 }
 
 /* Run "manticore_server.sh WORDS"; reads the facts it prints. */
@@ -126,8 +124,8 @@ static DR_UNUSED int nodes_start(void **state)
     assert_non_null(n);
     (void)snprintf(n->folder, sizeof n->folder, "/tmp/drover-manticore-XXXXXX");
     assert_non_null(mkdtemp(n->folder));
-    (void)snprintf(words, sizeof words, "start %d %s --owner %d", MT_NODES, n->folder,
-                   (int)getpid());
+    (void)snprintf(words, sizeof words, "start %d %s --owner %d %s", MT_NODES, n->folder,
+                   (int)getpid(), *state == NULL ? "" : (const char *)*state);
     nodes_control(n, words);
     for (int k = 0; k < MT_NODES; k++) {
         store_open(n, k);
@@ -245,23 +243,6 @@ static DR_UNUSED long count_of(struct nodes *n, int k, const char *table)
     (void)snprintf(sql, sizeof sql, "SELECT count(*) FROM %s", table);
     (void)plain_ask(n, k, buf, sizeof buf, sql);
     return buf[0] == '!' ? -1 : strtol(buf, NULL, 10);
-}
-
-/* The wrapper's parts as the node shows them. */
-static DR_UNUSED void show_wrapper(struct nodes *n, int k, char *buf, size_t bytes)
-{
-    MYSQL *m = plain_open(n->sql[k]);
-    assert_non_null(m);
-    buf[0] = '\0';
-    if (mysql_query(m, "SHOW CREATE TABLE users OPTION force=1") == 0) {
-        MYSQL_RES *r = mysql_store_result(m);
-        MYSQL_ROW row = r == NULL ? NULL : mysql_fetch_row(r);
-        (void)snprintf(buf, bytes, "%s", row == NULL ? "" : row[1]);
-        if (r != NULL) {
-            mysql_free_result(r);
-        }
-    }
-    mysql_close(m);
 }
 
 static DR_UNUSED void must_sql(struct nodes *n, int k, const char *sql)

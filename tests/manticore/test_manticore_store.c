@@ -24,9 +24,18 @@ static void make_pair(struct nodes *n)
     }
 }
 
+static void wait_rows(struct nodes *n, int k, long rows)
+{
+    dr_mono_ms end = dr_mono_now() + 60000;
+    while (count_of(n, k, SHARD) != rows) {
+        assert_true(dr_mono_now() < end);
+        (void)dr_wait_ms(20, NULL, NULL);
+    }
+}
+
 static void wait_status(struct nodes *n, int k, const char *status)
 {
-    dr_mono_ms end = dr_mono_now() + 10000;
+    dr_mono_ms end = dr_mono_now() + 60000;
     for (;;) {
         json_t *j = facts_of(n, k);
         const char *now = json_string_value(
@@ -91,7 +100,7 @@ static void everything_can_be_repeated(void **state)
     make_pair(n);
     make_pair(n);
     must_sql(n, 1, "INSERT INTO users (id, name) VALUES (1, 'a')");
-    assert_int_equal(count_of(n, 0, SHARD), 1);
+    wait_rows(n, 0, 1);
     FAILS(DR_EXISTS, "other columns", n, 0, "CREATE TABLE " SHARD " (id bigint, age int)");
     FAILS(DR_EXISTS, "other columns or parts", n, 0, WRAPPER "local='" SHARD "'");
     MUST(n, 0, "ALTER CLUSTER users_s0 UPDATE nodes");
@@ -111,11 +120,9 @@ static void everything_can_be_repeated(void **state)
     assert_int_equal(json_object_size(json_object_get(j, "clusters")), 0);
     assert_int_equal(json_array_size(json_object_get(j, "system_tables")), 0);
     json_decref(j);
-    if (!n->is_real) {
-        char path[MT_TEXT + 16];
-        (void)snprintf(path, sizeof path, "%s/users_s0", n->data[0]);
-        assert_int_not_equal(access(path, F_OK), 0);
-    }
+    char path[MT_TEXT + 16];
+    (void)snprintf(path, sizeof path, "%s/users_s0", n->data[0]);
+    assert_int_not_equal(access(path, F_OK), 0);
 }
 
 /* Each statement of a creation and its undoing loses its reply before and after it was done. */
@@ -139,9 +146,6 @@ static void a_lost_reply_is_unknown_and_the_repetition_settles_it(void **state)
          "\",\"only_empty\":true}"},
         {0, "^DELETE", "DELETE CLUSTER users_s0"},
     };
-    if (n->is_real) {
-        skip();
-    }
     for (int after = 0; after < 2; after++) {
         for (size_t i = 0; i < sizeof step / sizeof step[0]; i++) {
             nodes_hook(n, step[i].node, after ? "drop_after" : "drop_before", step[i].match);
@@ -155,9 +159,6 @@ static void an_error_is_never_taken_for_already_so(void **state)
 {
     struct nodes *n = *state;
     make_pair(n);
-    if (n->is_real) {
-        skip();
-    }
     nodes_hook(n, 0, "fail", "^ALTER");
     FAILS(DR_INPUT, "on demand", n, 0, "ALTER CLUSTER users_s0 DROP " SHARD);
     FAILS(DR_CONFLICT, "in cluster users_s0", n, 0,
@@ -356,9 +357,6 @@ static void a_dead_node_is_replaced_and_cleaned_later(void **state)
     struct dr_health health;
     struct dr_err e;
     make_pair(n);
-    if (n->is_real) {
-        skip();
-    }
     must_sql(n, 1, "INSERT INTO users (id, name) VALUES (1, 'a')");
     nodes_tell(n, "crash", 0, "");
     FAILS(DR_UNREACHABLE, "connect", n, 0, "DELETE CLUSTER users_s0");
@@ -393,9 +391,6 @@ static void a_cluster_deleted_meanwhile_is_left_all_the_same(void **state)
 {
     struct nodes *n = *state;
     make_pair(n);
-    if (n->is_real) {
-        skip();
-    }
     MUST(n, 2, "JOIN CLUSTER users_s0 AT '%s' 'users_s0' as path", n->binary[0]);
     nodes_tell(n, "crash", 2, "");
     until_done(n, 0, "ALTER CLUSTER users_s0 UPDATE nodes");
@@ -420,9 +415,6 @@ static void statements_on_the_old_wrapper_are_waited_for(void **state)
     struct nodes *n = *state;
     pthread_t thread;
     make_pair(n);
-    if (n->is_real) {
-        skip();
-    }
     MUST(n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
     nodes_hook(n, 0, "delay=3500", "^INSERT");
     assert_int_equal(pthread_create(&thread, NULL, write_slowly, n), 0);
@@ -492,6 +484,7 @@ static void the_survey_tells_what_a_plan_needs(void **state)
     struct nodes *n = *state;
     make_pair(n);
     must_sql(n, 0, "INSERT INTO users (id, name) VALUES (1, 'a')");
+    wait_rows(n, 1, 1);
     json_t *j = facts_of(n, 1);
     const json_t *c = json_object_get(json_object_get(j, "clusters"), "users_s0");
     assert_string_equal(json_string_value(json_object_get(c, "status")), "primary");
@@ -520,11 +513,9 @@ static void a_check_changes_nothing_and_tells_what_is_missing(void **state)
     assert_int_equal(dr_store_check(s, "n", "DROP TABEL t", true, &e), DR_REFUSED);
     assert_int_equal(dr_store_check(s, "n", "CREATE TABLE " SHARD " (id bigint)", true, &e), DR_OK);
     assert_int_equal(count_of(n, 0, SHARD), -1);
-    if (!n->is_real) {
-        nodes_tell(n, "crash", 0, "");
-        assert_int_equal(dr_store_check(s, "n", "DELETE CLUSTER c", true, &e), DR_UNREACHABLE);
-        assert_int_equal(dr_store_check(s, "n", "DELETE CLUSTER c", false, &e), DR_OK);
-    }
+    nodes_tell(n, "crash", 0, "");
+    assert_int_equal(dr_store_check(s, "n", "DELETE CLUSTER c", true, &e), DR_UNREACHABLE);
+    assert_int_equal(dr_store_check(s, "n", "DELETE CLUSTER c", false, &e), DR_OK);
 }
 
 static void urls_are_taken_apart(void **state)
@@ -555,20 +546,22 @@ static void urls_are_taken_apart(void **state)
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, nodes_start, nodes_stop)
+#define WITH_HOOKS(f)                                                                              \
+    cmocka_unit_test_prestate_setup_teardown(f, nodes_start, nodes_stop, (void *)"--standin")
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_its_own_vocabulary_is_sent),
         TEST(everything_can_be_repeated),
-        TEST(a_lost_reply_is_unknown_and_the_repetition_settles_it),
-        TEST(an_error_is_never_taken_for_already_so),
+        WITH_HOOKS(a_lost_reply_is_unknown_and_the_repetition_settles_it),
+        WITH_HOOKS(an_error_is_never_taken_for_already_so),
         TEST(no_last_good_copy_goes),
         TEST(a_single_copy_moves_while_rows_are_written),
         TEST(a_move_goes_back_while_rows_are_written),
         TEST(a_dead_node_is_replaced_and_cleaned_later),
         TEST(a_cluster_deleted_meanwhile_is_left_all_the_same),
-        TEST(statements_on_the_old_wrapper_are_waited_for),
+        WITH_HOOKS(statements_on_the_old_wrapper_are_waited_for),
         TEST(pages_of_rows_are_all_compared),
         TEST(a_row_on_its_way_is_no_difference),
         TEST(the_survey_tells_what_a_plan_needs),

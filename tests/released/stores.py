@@ -281,7 +281,7 @@ class Manticore(Store):
         self.close()
         addresses = [f"127.0.0.1:{port}" for port in free_ports(6)]
         for number in (1, 2, 3):
-            node = manticore_nodes.Node(number, addresses.pop(), str(folder / f"n{number}"))
+            node = manticore_nodes.Node(number, addresses.pop(), str(folder / f"n{number}"), options=["--restored"])
             node.binary = addresses.pop()
             self.nodes[node.name] = node
 

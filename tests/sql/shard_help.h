@@ -153,12 +153,15 @@ static DR_UNUSED void drop_both(int k, const struct dr_shard_id *id)
         MUST(k, dr_shard_drop(store[k][p], id, false, &err));
         MUST(k, dr_shard_drop(store[k][p], id, true, &err));
         assert_int_equal(
-            sql_number(db[k][p], k == PG ? "SELECT count(*) FROM pg_class c WHERE relname LIKE "
-                                           "'drover\\_%' AND relname NOT LIKE 'drover\\_shards%' "
-                                           "AND relpersistence = 'p'"
-                                         : "SELECT COUNT(*) FROM information_schema.TABLES WHERE "
-                                           "TABLE_SCHEMA = DATABASE() AND TABLE_NAME LIKE "
-                                           "'drover\\\\_%' AND TABLE_NAME <> 'drover_shards'"),
+            sql_number(
+                db[k][p],
+                k == PG
+                    ? "SELECT count(*) FROM pg_class c WHERE relname LIKE "
+                      "'drover\\_%' AND relname NOT LIKE 'drover\\_shards%' "
+                      "AND relpersistence = 'p'"
+                    : "SELECT COUNT(*) FROM information_schema.TABLES WHERE "
+                      "TABLE_SCHEMA = DATABASE() AND TABLE_NAME LIKE "
+                      "'drover\\\\_%' AND TABLE_NAME NOT IN ('drover_shards', 'drover_fences')"),
             0);
     }
 }

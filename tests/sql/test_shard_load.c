@@ -103,20 +103,6 @@ struct killer {
     atomic_uint kills;
 };
 
-static enum dr_code take_session(void *arg, const struct dr_value *v, uint32_t count,
-                                 struct dr_err *e)
-{
-    int64_t *to = arg;
-    (void)e;
-    for (int i = 0; count == 1 && i < 16; i++) {
-        if (to[i] == 0) {
-            to[i] = v[0].i;
-            break;
-        }
-    }
-    return DR_OK;
-}
-
 /* On a busy machine a call takes longer than the next kill is away: one has to get through between
  * two of them, or the move would never end. */
 static bool has_passed(void *arg)
@@ -125,34 +111,31 @@ static bool has_passed(void *arg)
     return atomic_load(&is_over) || atomic_load(&passed) != *before;
 }
 
-/* All sessions of the ordinary user are drover's; the writers come as another one. */
+/* A session ends some time after it was told to. Waiting for that keeps the last kill from hitting
+ * the checks that follow the move. */
+static bool kill_session(int k, struct dr_sqldb *c)
+{
+    const int64_t id = sql_number(
+        c, k == PG ? "SELECT pid::bigint FROM pg_stat_activity WHERE usename = 'drover' "
+                     "ORDER BY random() LIMIT 1"
+                   : "SELECT ID FROM information_schema.PROCESSLIST WHERE USER = 'drover' "
+                     "ORDER BY RAND() LIMIT 1");
+    return id != INT64_MIN && sql_kill(c, k == PG, id);
+}
+
+/* The writers come as another user, so their sessions are spared. */
 static int kill_on(void *arg)
 {
     struct killer *x = arg;
     struct dr_sqldb *c = sql_open(server[x->k].admin_url);
     uint32_t ms = 20;
     while (!atomic_load(&is_over)) {
-        int64_t session[16] = {0};
         unsigned before = atomic_load(&passed);
         ms = ms * 7 % 131 + 40;
         (void)dr_wait_ms(ms, NULL, NULL);
         while (!dr_wait_ms(1000, has_passed, &before)) {
         }
-        enum dr_code rc = dr_sqldb_query(
-            c,
-            x->k == PG
-                ? "SELECT pid::bigint FROM pg_stat_activity WHERE usename = 'drover' ORDER "
-                  "BY random() LIMIT 1"
-                : "SELECT ID FROM information_schema.PROCESSLIST WHERE USER = 'drover' ORDER "
-                  "BY RAND() LIMIT 1",
-            NULL, 0, take_session, session, NULL);
-        for (int i = 0; rc == DR_OK && i < 16 && session[i] != 0; i++) {
-            char sql[96];
-            (void)snprintf(sql, sizeof sql,
-                           x->k == PG ? "SELECT pg_terminate_backend(%lld)" : "KILL %lld",
-                           (long long)session[i]);
-            atomic_fetch_add(&x->kills, dr_sqldb_exec(c, sql, NULL, 0, NULL, NULL) == DR_OK);
-        }
+        atomic_fetch_add(&x->kills, kill_session(x->k, c));
     }
     dr_sqldb_close(c);
     return 0;
@@ -275,6 +258,10 @@ static void move_with(int k, bool is_killing)
     atomic_store(&is_over, true);
     if (is_killing) {
         (void)thrd_join(thread[WRITERS], NULL);
+        for (int place = 0; place < PLACES; place++) { /* the test's own sessions were hit too */
+            dr_sqldb_close(db[k][place]);
+            db[k][place] = sql_open(url[k][place]);
+        }
     }
     check_writers(k, w);
     UNTIL_DONE(k, dr_shard_drop(store[k][SOURCE], &id, true, &err));

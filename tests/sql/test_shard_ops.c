@@ -722,6 +722,47 @@ static void records_tell_what_is_here(void **state)
     }
 }
 
+struct look {
+    struct dr_store *store;
+    struct dr_shard_id id;
+    struct dr_shard_facts facts;
+};
+
+static int read_facts(void *arg)
+{
+    struct look *l = arg;
+    return (int)dr_shard_facts(l->store, &l->id, &l->facts, NULL);
+}
+
+static void a_log_that_is_dropped_while_it_is_counted_is_gone(void **state)
+{
+    static const char *const waiting[KINDS] = {
+        "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for table%'",
+        "SELECT count(*) FROM pg_locks WHERE NOT granted"};
+    (void)state;
+    for (int k = 0; k < KINDS; k++) {
+        struct look l = {.store = store[k][SOURCE], .id = id_of("t_gone")};
+        thrd_t reader;
+        int rc = DR_INTERNAL;
+        ensure_both(k, &l.id, plain);
+        MUST(k, dr_shard_capture(l.store, &l.id, true, &err));
+        sql_do(db[k][SOURCE], "BEGIN");
+        sql_do(db[k][SOURCE],
+               k == PG ? "LOCK TABLE drover_log_t_gone" : "LOCK TABLES drover_log_t_gone WRITE");
+        assert_int_equal(thrd_create(&reader, read_facts, &l), thrd_success);
+        const dr_mono_ms until = dr_mono_now() + 60000;
+        while (sql_number(db[k][TARGET], waiting[k]) == 0) {
+            assert_true(dr_mono_now() < until);
+        }
+        sql_do(db[k][SOURCE], "DROP TABLE drover_log_t_gone");
+        sql_do(db[k][SOURCE], k == PG ? "COMMIT" : "UNLOCK TABLES");
+        assert_int_equal(thrd_join(reader, &rc), thrd_success);
+        assert_int_equal(rc, DR_OK);
+        assert_true(l.facts.exists && !l.facts.is_captured);
+        drop_both(k, &l.id);
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -742,6 +783,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(budgets_are_kept_and_several_targets_served),
         cmocka_unit_test(without_local_the_rows_arrive_as_well),
         cmocka_unit_test(records_tell_what_is_here),
+        cmocka_unit_test(a_log_that_is_dropped_while_it_is_counted_is_gone),
     };
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);

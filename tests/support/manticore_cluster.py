@@ -2,6 +2,7 @@
 """Clusters of a Manticore stand-in: membership with quorum, and changes that all members make in one
 order. The lowest live member of the view gives the order; it holds the cluster's turn meanwhile."""
 import os
+import pathlib
 import threading
 import time
 import uuid
@@ -11,13 +12,14 @@ from manticore_wire import Gone, Result, SqlError, ask_peer
 MONITOR_S = 0.05
 MISSES_MAX = 3
 NAME_MAX = 32
+SEND_S = 0.03  # what ALTER CLUSTER ADD takes to send a table
 TROUBLE = (OSError, Gone)
 
 
 def new_cluster(name, path):
     return {"name": name, "path": path, "tables": [], "nodes_set": [], "view": [], "last": [],
             "status": "disconnected", "state": "closed", "seqno": 0, "uuid": str(uuid.uuid4()),
-            "conf": 0, "done": [], "misses": {}}
+            "conf": 0, "replicated": 0, "done": [], "misses": {}}
 
 
 KEPT = ("name", "path", "tables", "nodes_set", "view", "last", "seqno", "uuid")
@@ -48,11 +50,15 @@ class Clusters:
     def note(self):
         self.node.note({"c": "clusters", "clusters": self.saved()})
 
-    def start(self):
-        """Clusters of one alone come up by themselves; others look for their peers."""
-        for c in self.all.values():
-            if c["last"] == [self.node.id] and c["view"] == []:
+    def start(self, is_restored):
+        """A member that finds no peer needs recovery. One that finds only such peers starts a new cluster alone."""
+        for name, c in self.all.items():
+            peers = set(c["nodes_set"] + c["last"]) - {self.node.id}
+            found = {(self.try_ask(p, {"op": "ping", "name": name}) or {}).get("status") for p in peers} - {None}
+            if not peers or found == {"recovery-required"} or is_restored and c["last"] == [self.node.id]:
                 self.set_view(c, [self.node.id])
+            elif not found and not is_restored:
+                c["status"] = "recovery-required"
         self.ports_taken = 2 * len(self.all)
         threading.Thread(target=self.monitor, daemon=True).start()
 
@@ -70,8 +76,9 @@ class Clusters:
                           ("nodes_set", ",".join(c["nodes_set"])),
                           ("nodes_view", ",".join("%s,%s:replication" % (v, v) for v in c["view"])),
                           ("indexes_count", len(c["tables"])), ("indexes", ",".join(c["tables"])),
-                          ("sst_total", 0), ("sst_stage", "-"), ("sst_stage_total", 0),
-                          ("sst_tables", 0), ("sst_table", "-"), ("last_committed", c["seqno"])]
+                          ("replicated", c["replicated"]),
+                          ("sst_total", "-"), ("sst_stage", "-"), ("sst_stage_total", "-"),
+                          ("sst_tables", "-"), ("sst_table", "-"), ("last_committed", c["seqno"])]
                 if c["status"] == "recovery-required":
                     values.append(("last_error", "cluster '%s' is not known to its peers" % name))
                 if name == sorted(self.all)[0]:
@@ -291,13 +298,16 @@ class Clusters:
             c = self.find(name)
             kind, value = body["kind"], 0
             if kind == "write":
+                if body["statement"]["table"] not in c["tables"]:
+                    raise SqlError("table '%s' doesn't belong to cluster '%s'" % (body["statement"]["table"], name))
                 value = node.apply_write(body["statement"])
             elif kind == "add":
                 for table, content in body["tables"].items():
                     if table in c["tables"]:
                         raise SqlError("table '%s' is already part of cluster '%s'" % (table, name))
                 for table, content in body["tables"].items():
-                    node.put_table(table, dict(content, rows=dict(content["rows"])))
+                    if body["from"] != node.id:
+                        node.put_table(table, dict(content, rows=dict(content["rows"])))
                     c["tables"].append(table)
             elif kind == "drop":
                 for table in body["tables"]:
@@ -335,6 +345,9 @@ class Clusters:
                 raise SqlError("duplicate cluster path '%s' of cluster '%s'"
                                % (path or "", other["name"]))
 
+    def cache(self, path):
+        return pathlib.Path(self.node.data_dir, path or "", "galera.cache")
+
     def open(self, name, path):
         """A new cluster takes two ports until the node restarts."""
         self.check_path(path, name)
@@ -343,6 +356,7 @@ class Clusters:
         if 0 < self.node.replication_ports < self.ports_taken + 2:
             raise SqlError("cluster '%s': no replication ports available" % name)
         self.ports_taken += 2
+        self.cache(path).touch()
         return new_cluster(name, path)
 
     def do_create(self, s):
@@ -358,10 +372,15 @@ class Clusters:
         with self.node.lock:
             if name in self.all:
                 raise SqlError("cluster '%s' already exists" % name)
+            self.check_path(s["path"], name)
+            self.cache(s["path"]).unlink(missing_ok=True)
+        at = [a for a in (s.get("at") or s.get("nodes") or "").split(",") if a]
+        if not any("status" in (self.try_ask(a, {"op": "ping", "name": name}) or {}) for a in at):
+            raise SqlError("cluster '%s', failed to fetch donor user from any node" % name)
+        with self.node.lock:
             c = self.open(name, s["path"])
             c["state"] = "joining"
             self.all[name] = c
-        at = [a for a in (s.get("at") or s.get("nodes") or "").split(",") if a]
         trouble = None
         for address in at:
             try:
@@ -384,8 +403,7 @@ class Clusters:
         if s["what"] == "drop":
             with self.node.lock:
                 for table in s["tables"]:
-                    c = self.all.get(s["name"])
-                    if c is None or table not in c["tables"]:
+                    if self.of_table(table) is None or table not in self.find(s["name"])["tables"]:
                         raise SqlError("table '%s' is not in cluster '%s'" % (table, s["name"]))
             self.replicate(s["name"], {"kind": "drop", "tables": s["tables"]})
             return
@@ -401,20 +419,16 @@ class Clusters:
                 if table not in node.tables or node.tables[table]["type"] != "rt":
                     raise SqlError("unknown or wrong type of table '%s'" % table)
             self.need_ready(s["name"])
-            for table in s["tables"]:
-                node.wait_not_busy(table)
-            node.busy.update(s["tables"])
             contents = {t: dict(node.tables[t], rows=dict(node.tables[t]["rows"]))
                         for t in s["tables"]}
-        try:
-            self.replicate(s["name"], {"kind": "add", "tables": contents})
-        finally:
-            with node.lock:
-                node.busy.difference_update(s["tables"])
-                node.freed.notify_all()
+            has_peers = len(self.find(s["name"])["view"]) > 1
+        time.sleep(SEND_S if has_peers else 0)  # what is written meanwhile stays on this node only
+        self.replicate(s["name"], {"kind": "add", "tables": contents, "from": node.id})
 
     def do_exit(self, s):
         with self.node.lock:
+            if self.find(s["name"])["status"] != "primary":
+                raise SqlError("can not exit cluster '%s': cluster is not primary" % s["name"])
             c = self.need_ready(s["name"])
             c["is_leaving"] = True
         try:

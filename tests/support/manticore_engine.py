@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What one node of a Manticore stand-in keeps: tables with their journal on disk, and statements on
 them. Clusters are in manticore_cluster.py."""
+import copy
 import json
 import os
 import threading
@@ -78,10 +79,10 @@ class Node:
     def __init__(self, sql_address, binary_address, data_dir, is_synced=True):
         self.sql_address, self.id, self.data_dir = sql_address, binary_address, data_dir
         self.lock = threading.RLock()
-        self.freed = threading.Condition(self.lock)
-        self.tables, self.busy = {}, set()
+        self.tables, self.locked = {}, {}  # locked: the table of each session's thread
         self.sessions, self.turn, self.last_id = {}, 0, int(time.time() * 1e6)
         self.version, self.replication_ports = VERSION, 0  # 0: no listener limits them
+        self.rows_looked_up = 0  # by conditions on the id, before any LIMIT
         self.disk = Disk(data_dir, is_synced)
         self.clusters = Clusters(self)
         self.load()
@@ -153,11 +154,60 @@ class Node:
     def do_show_warnings(self, s):
         return Result(["Level", "Code", "Message"], [])
 
+    def need_unlocked(self, name):
+        if name in self.locked.values():
+            raise SqlError("table '%s' is locked" % name)
+
+    def do_lock(self, s):
+        with self.lock:
+            if self.clusters.of_table(s["table"]) is not None:
+                raise SqlError("Table %s is member of a cluster; not suitable for lock" % s["table"])
+            self.locked[threading.get_ident()] = s["table"]
+        return Result()
+
+    def do_unlock(self, s):
+        with self.lock:
+            self.locked.pop(threading.get_ident(), None)
+        return Result()
+
+    def do_flush(self, s):
+        """The id index of the new disk chunk misses its lowest negative id. A real node scans small chunks."""
+        with self.lock:
+            table = self.find(s["table"])
+            table["missed"] = min((key for key in table["rows"] if key < 0), default=None)
+        return Result()
+
+    def do_files(self, s):
+        self.find(s["table"])
+        return Result(["id", "file", "normalized", "size"], [[1, "meta", "meta", 571]])
+
     def do_alter_table(self, s):
-        table = self.find(s["table"])
-        if self.clusters.of_table(s["table"]) is not None:
-            raise SqlError("ALTER TABLE is not supported for a table in a cluster '%s'" % s["table"])
-        raise SqlError("ALTER TABLE of '%s' (%s) is not supported" % (s["table"], table["type"]))
+        with self.lock:
+            table = self.find(s["table"])
+            names = [column[0] for column in table["columns"]]
+            if self.clusters.of_table(s["table"]) is not None or table["type"] != "rt":
+                raise SqlError("table %s: ALTER is not supported for tables in cluster" % s["table"])
+            if "add" in s:
+                if s["add"][0] in names:
+                    raise SqlError("'%s' attribute already in schema" % s["add"][0])
+                table["columns"].append(s["add"])
+                for row in table["rows"].values():
+                    row[s["add"][0]] = 0 if s["add"][1] in NUMBERS else ""
+            elif "drop" in s:
+                if s["drop"] not in names:
+                    raise SqlError("attribute '%s' does not exist" % s["drop"])
+                del table["columns"][names.index(s["drop"])]
+            else:
+                table["options"] = [o for o in table["options"] if o[0] != s["set"][0]] + [s["set"]]
+            self.put_table(s["table"], table)
+        return Result()
+
+    def make_folder(self, name):
+        """It stays when the table is dropped."""
+        folder = os.path.join(self.data_dir, name)
+        os.makedirs(folder, exist_ok=True)
+        if os.listdir(folder):
+            raise SqlError("error adding table '%s': directory is not empty: %s" % (name, folder))
 
     def find(self, name):
         if name not in self.tables:
@@ -171,13 +221,21 @@ class Node:
                 if s["if_not_exists"]:
                     return Result()
                 raise SqlError("CREATE TABLE failed: table '%s' already exists" % name)
+            if s["like"]:
+                s = dict(s, **copy.deepcopy({k: self.find(s["like"])[k] for k in ("columns", "options")}))
+            for local in s["locals"]:
+                if local not in self.tables:
+                    raise SqlError("no such local table '%s'" % local)
+                if self.tables[local]["options"] != s["options"]:
+                    raise SqlError("local table '%s' is incompatible with shard table '%s'" % (local, name))
             if s["type"] == "rt":
+                self.make_folder(name)
                 table = new_table(s["columns"], s["options"])
             elif s["type"] in ("shard", "distributed"):
                 names = list(s["locals"]) + [parse_agent(a)["name"] for a in s["agents"]]
                 numbers = [target_number(n) for n in names] if s["type"] == "shard" else []
                 if len(set(numbers)) != len(numbers):
-                    raise SqlError("CREATE TABLE failed: duplicate shard number in table '%s'" % name)
+                    raise SqlError("CREATE TABLE failed: duplicate shard suffix in table '%s'" % name)
                 if not names:
                     raise SqlError("CREATE TABLE failed: table '%s' has no shards" % name)
                 table = {"type": s["type"], "columns": s["columns"], "options": s["options"],
@@ -193,10 +251,10 @@ class Node:
             if name not in self.tables:
                 if s["if_exists"]:
                     return Result()
-                raise SqlError("DROP TABLE failed: unknown local table '%s'" % name)
+                raise SqlError("DROP TABLE failed: unknown table '%s'" % name)
             table = self.tables[name]
             if table["type"] == "shard" and not s["force"]:
-                raise SqlError("DROP TABLE failed: '%s' is a sharded table; use OPTION force=1" % name)
+                raise SqlError("can not drop table '%s' because it contains system table" % name)
             cluster = self.clusters.of_table(name)
             if cluster is not None:
                 raise SqlError("DROP TABLE failed: unable to drop a cluster table '%s'" % name)
@@ -230,7 +288,7 @@ class Node:
             properties = {"text": "indexed stored"}
             shown = {"int": "uint", "integer": "uint", "multi": "mva", "multi64": "mva64"}
             return Result(["Field", "Type", "Properties"],
-                          [[n, shown.get(k, k), properties.get(k, "")] for n, k, _ in table["columns"]])
+                          [[n, shown.get(k, k), more or properties.get(k, "")] for n, k, more in table["columns"]])
 
     def do_show_create(self, s):
         with self.lock:
@@ -268,7 +326,7 @@ class Node:
             rows = []
             for number, one in sorted(self.sessions.items()):
                 row = [number, "mysql", one["state"], one["host"], number, 0,
-                       "%.6f" % (time.monotonic() - one["since"]), one["last"]]
+                       "%dus ago" % (1e6 * (time.monotonic() - one["since"])), one["last"]]
                 rows.append(row)
         names = ["id", "proto", "state", "host", "connid", "killed", "last cmd time", "last cmd"]
         rows = [r for r in rows if row_matches(dict(zip(names, r)), s["where"])]
@@ -276,18 +334,11 @@ class Node:
 
     # --- rows -------------------------------------------------------------------------------------
 
-    def wait_not_busy(self, name):
-        """A table that ALTER CLUSTER ADD is sending takes no writes meanwhile."""
-        deadline = time.monotonic() + 10
-        while name in self.busy:
-            if not self.freed.wait(max(0.01, deadline - time.monotonic())):
-                raise SqlError("table '%s' is locked" % name)
-
     def write(self, s, from_peer):
         """One change of rows of a real table: through its cluster where it is in one."""
         name, said = s["table"], s.get("cluster")
         with self.lock:
-            self.wait_not_busy(name)
+            self.need_unlocked(name)
             self.find(name)
             cluster = self.clusters.of_table(name)
             if said is not None and cluster != said:
@@ -297,7 +348,9 @@ class Node:
                                % (name, cluster, cluster, name))
             if cluster is None:
                 return Result(affected=self.apply_write(s))
-        return Result(affected=self.clusters.replicate(cluster, {"kind": "write", "statement": s}))
+        affected = self.clusters.replicate(cluster, {"kind": "write", "statement": s})
+        self.clusters.all.get(cluster, {"replicated": 0})["replicated"] += 1
+        return Result(affected=affected)
 
     def apply_write(self, s):
         with self.lock:
@@ -332,12 +385,13 @@ class Node:
         put = {}
         for values in s["rows"]:
             if len(values) != len(names):
-                raise SqlError("column count does not match value count")
+                raise SqlError("P01: wrong number of values here")
             row = {n: ("" if k in ("string", "text", "json") else 0) for n, k in kinds.items()}
             for name, value in zip(names, values):
                 if name not in kinds:
                     raise SqlError("unknown column: '%s'" % name)
                 row[name] = typed(kinds[name], value, name)
+            row["id"] -= 2**64 * (row["id"] >= 2**63)
             put[row["id"]] = row
         return put
 
@@ -388,7 +442,7 @@ class Node:
     def targets(self, table):
         """Parts of a wrapper in the order of the number behind _s."""
         if table["type"] != "shard":
-            raise SqlError("INSERT, UPDATE and DELETE are not supported for a distributed table")
+            raise SqlError("a distributed table does not support INSERT")
         found = [(target_number(n), {"local": n}) for n in table["locals"]]
         for text in table["agents"]:
             agent = parse_agent(text)
@@ -444,12 +498,17 @@ class Node:
         warnings = 0
         if table["type"] == "rt":
             rows = self.local_rows(s["table"], s["where"])
+            if any(term[0] == "id" for term in s["where"]):
+                self.rows_looked_up += len(rows)
+                rows = [row for row in rows if s["is_scan"] or row["id"] != table.get("missed")]
         else:
             rows = []
             for target in self.targets(table):
                 part = self.rows_of(target, s["where"])
                 warnings += part is None
                 rows += part or []
+            if warnings == len(self.targets(table)):
+                raise SqlError("table %s: remote query error" % s["table"])
         columns = [c[0] for c in table["columns"]]
         if "id" not in columns:
             columns.insert(0, "id")

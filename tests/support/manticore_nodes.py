@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Manticore nodes for tests of sharded tables: stand-ins, or the real ones that
-DROVER_TEST_MANTICORE_NODES names; writers that go through the wrappers; and an audit that compares
+"""Manticore nodes for tests of sharded tables: stand-ins or real servers;
+writers that go through the wrappers; and an audit that compares
 all nodes with drover's catalog, cluster by cluster and row by row."""
 import os
 import pathlib
@@ -19,22 +19,22 @@ HERE = pathlib.Path(__file__).resolve().parent
 TROUBLE = (SqlError, Gone, OSError)
 PAGE = 500  # below the 1000 rows that one answer has at most
 REPLICATION = re.compile(r":replication$")
-START_S, STATEMENT_S = 10, 20
+START_S, STATEMENT_S = 60, 30
 BASE_MAX = 1000000  # ids of writers begin here
 
 
 class Node:
     """One node. `binary` is what peers call it."""
 
-    def __init__(self, number, sql, folder):
+    def __init__(self, number, sql, folder, is_real=False, options=()):
         self.number, self.name, self.sql, self.folder = number, f"n{number}", sql, folder
-        self.process, self.log, self.is_real = None, None, folder is None
-        self.binary = None if self.is_real else f"127.0.0.1:{free_port()}"
+        self.process, self.is_real, self.options = None, is_real, options
+        self.binary = f"127.0.0.1:{free_port()}"
         self.lock = threading.Lock()
 
     @property
     def option(self):
-        return f"{self.name}=manticore://{self.sql}?read_timeout=10"
+        return f"{self.name}=manticore://{self.sql}?read_timeout=30"
 
     def start(self):
         with self.lock:
@@ -42,7 +42,8 @@ class Node:
                 return self
             with open(self.folder + ".log", "ab") as log:
                 self.process = subprocess.Popen(
-                    [sys.executable, HERE / "manticore_standin.py", "--sql", self.sql, "--binary", self.binary,
+                    [sys.executable, HERE / ("manticore_real.py" if self.is_real else "manticore_standin.py"),
+                     "--sql", self.sql, "--binary", self.binary, *self.options,
                      "--data-dir", self.folder, "--no-sync", "--watch", str(os.getpid())],
                     stdin=subprocess.DEVNULL, stdout=log, stderr=log)
             until = time.monotonic() + START_S
@@ -65,7 +66,7 @@ class Node:
             self.process.wait()
 
     def is_dead(self):
-        return not self.is_real and self.process.poll() is not None
+        return self.process.poll() is not None
 
     def ask(self, sql, timeout=STATEMENT_S):
         client = Client(self.sql, timeout)
@@ -90,6 +91,10 @@ class Node:
     def reads(self):
         """How many questions it was asked so far."""
         return ask_peer(self.binary, {"op": "hook", "is_look": True}, 5.0)["reads"]
+
+    def rows_looked_up(self):
+        """How many rows have matched conditions on the id. A real node does not tell."""
+        return 0 if self.is_real else ask_peer(self.binary, {"op": "hook", "is_look": True}, 5.0)["rows_looked_up"]
 
     def is_hook_met(self):
         return ask_peer(self.binary, {"op": "hook", "is_look": True}, 5.0)["waiting"] == 0
@@ -134,77 +139,41 @@ class Node:
         return None if result.warnings else int(result.rows[0][0])
 
     def folders(self):
-        """Folders of clusters below the data folder."""
-        return {e.name for e in os.scandir(self.folder) if e.is_dir()} if not self.is_real else None
-
-    def settings(self):
-        return {(row[0], row[1]) for row in self.ask("SHOW SETTINGS").rows}
+        """The folders that hold a cluster's cache."""
+        return {cache.parent.name for cache in pathlib.Path(self.folder).glob("*/galera.cache")}
 
 
 class Nodes:
-    """n1 to nN."""
+    """n1 to nN. wipe() starts them."""
     kind = "manticore"
 
-    def __init__(self, top, count=4):
-        given = [n for n in os.environ.get("DROVER_TEST_MANTICORE_NODES", "").split(",") if n]
-        self.is_real = bool(given)
-        self.all = []
-        if given and len(given) < count:
-            raise RuntimeError(f"DROVER_TEST_MANTICORE_NODES names fewer than {count} nodes")
-        for i in range(1, count + 1):
-            folder = None if given else os.path.join(top, f"n{i}")
-            self.all.append(Node(i, given[i - 1] if given else f"127.0.0.1:{free_port()}", folder))
-        for node in self.all:
-            if given:
-                node.binary = binary_of(node)
-            else:
-                os.makedirs(node.folder)
-                node.start()
+    def __init__(self, top, count=4, is_real=False):
+        self.is_real = is_real
+        self.all = [Node(i, f"127.0.0.1:{free_port()}", os.path.join(top, f"n{i}"), is_real)
+                    for i in range(1, count + 1)]
 
     def by_name(self, name):
         return next(n for n in self.all if n.name == name)
 
     def wipe(self):
-        """As on the first day. A stand-in that was in trouble is started anew."""
+        """Leaves all nodes running and empty."""
         for node in self.all:
-            if self.is_real:
-                wipe_real(node)
-                continue
-            if node.is_dead() or node.tables() or node.tables(True) or node.clusters() or node.folders():
+            if node.process and (node.is_dead() or node.tables() or node.tables(True) or node.clusters() or
+                                 node.folders()):
                 node.die()
                 shutil.rmtree(node.folder)
-                os.makedirs(node.folder)
         for node in self.all:
+            os.makedirs(node.folder, exist_ok=True)
+            node.start()
             if not self.is_real:
-                node.start()
                 node.hook()
                 node.configure()
                 node.changes(clear=True)
 
     def stop(self):
         for node in self.all:
-            if not node.is_real and node.process is not None:
+            if node.process is not None:
                 node.die()
-
-
-def binary_of(node):
-    for key, value in sorted(node.settings()):
-        if key.startswith("searchd.listen") and ":mysql" not in value and ":http" not in value:
-            return value if ":" in value else f"127.0.0.1:{value}"
-    raise RuntimeError(f"{node.sql} names no binary listener")
-
-
-def wipe_real(node):
-    """Only what these tests make."""
-    for name in node.tables():
-        if re.match(r"users|other", name):
-            node.ask(f"DROP TABLE IF EXISTS {name} OPTION force=1")
-    for name in node.clusters():
-        if re.match(r"(users|other)_s\d+$|temp_move_(users|other)_", name):
-            node.ask(f"DELETE CLUSTER {name}")
-    for name in node.tables(True):
-        if re.match(r"system\.(users|other)_s\d+$", name):
-            node.ask(f"DROP TABLE IF EXISTS {name}")
 
 
 # --- writers -------------------------------------------------------------------------------------
@@ -224,10 +193,10 @@ class Writer(threading.Thread):
         self.last_trouble = ""
 
     def run(self):
-        serial = 0
+        serial, share = 0, 0.3 * self.crowd.replaces
         while not self.crowd.ending.is_set():
             serial += 1
-            old = self.random.choice(list(self.values)) if self.values and self.random.random() < 0.3 else None
+            old = self.random.choice(list(self.values)) if self.values and self.random.random() < share else None
             key = old or self.crowd.first + serial * self.crowd.count + self.number
             self.finish(key, f"w{self.number}-{serial}", old is not None)
             time.sleep(self.crowd.pause)
@@ -302,9 +271,9 @@ class Reader(threading.Thread):
 class Crowd:
     """Writers at work, from start() to stop()."""
 
-    def __init__(self, nodes, table, count=2, seed=1, first=BASE_MAX, pause=0.004):
+    def __init__(self, nodes, table, count=2, seed=1, first=BASE_MAX, pause=0.004, replaces=True):
         self.nodes, self.table, self.count, self.seed = nodes, table, count, seed
-        self.first, self.pause, self.avoided = first, pause, set()
+        self.first, self.pause, self.replaces, self.avoided = first, pause, replaces, set()
         self.ending, self.hurry = threading.Event(), threading.Event()
         self.writers = [Writer(self, i) for i in range(count)]
 
@@ -361,7 +330,7 @@ def audit_rows(nodes, record, wanted, loose):
     """Every row through every wrapper, and in every copy of its shard."""
     out, shards = [], record["shards"]
     counts = set()
-    for node in (nodes.by_name(n["name"]) for n in record["nodes"]):
+    for node in (nodes.by_name(n["name"]) for n in record["nodes"] if not n.get("down")):
         have = node.rows(record["name"])
         counts.add(node.count(record["name"]))
         out += differences(f"{record['name']} through {node.name}", have, wanted, loose)
@@ -378,37 +347,31 @@ def audit_rows(nodes, record, wanted, loose):
 
 def audit_node(node, records, nodes):
     """What lies on a node, against what the catalog says should: `records` are all tables of it."""
-    wrappers, copies, clusters = set(), set(), {}
+    wrappers, copies, replicated = set(), set(), {}
     for record in records:
         if any(n["name"] == node.name for n in record["nodes"]):
             wrappers.add(record["name"])
+            copies.add(f"system.{record['name']}_drover")
         for shard in record["shards"]:
             if node.name not in shard["holders"]:
                 continue
             copies.add("system." + shard["table"])
-            if record["rf"] > 1:
+            if len(shard["holders"]) > 1:
                 members = {nodes.by_name(h).binary for h in shard["holders"]}
-                clusters[shard["table"]] = {"status": "primary", "node_state": "synced", "members": members,
-                                            "tables": {"system." + shard["table"]}}
-    out = []
+                replicated["system." + shard["table"]] = ("primary", "synced", members)
+    out, clusters = [], node.clusters()
+    states = {table: (c["status"], c["node_state"], c["members"])
+              for name, c in clusters.items() for table in c["tables"] or [f"nothing in {name}"]}
     for what, have, wanted in (("wrappers", node.tables(), wrappers), ("shards", node.tables(True), copies),
-                               ("clusters", node.clusters(), clusters)):
-        if node.is_real:
-            have = only_ours(have)
+                               ("clusters", states, replicated)):
         if have != wanted:
             out.append(f"{node.name}: {what} are {describe(have)}, the catalog says {describe(wanted)}")
-    if not node.is_real and node.folders() != set(clusters):
+    if node.folders() != set(clusters):
         out.append(f"{node.name}: folders {node.folders()}, clusters {set(clusters)}")
     for record in records:
         if record["name"] in wrappers:
             out += audit_wrapper(node, record, nodes)
     return out
-
-
-def only_ours(have):
-    """Of a real node, which may have other things."""
-    kept = [k for k in have if re.search(r"(^|_|\.)(users|other)(_s|$)", k)]
-    return {k: have[k] for k in kept} if isinstance(have, dict) else set(kept)
 
 
 def describe(what):

@@ -1,12 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Manticore nodes for tests: stand-ins on free loopback ports in a folder of their own, or the real
-# ones that DROVER_TEST_MANTICORE_NODES names ("host:9306,host:9306,...").
+# Manticore nodes for tests, on free loopback ports: real ones if searchd is on PATH, else stand-ins.
 #
-#   manticore_server.sh start N DIR [--owner PID]
+#   manticore_server.sh start N DIR [--owner PID [--standin]]
 #       Make DIR, start N nodes and print for each k of 1..N (also into DIR/env):
 #         NODEk=host:port of SQL   BINARYk=host:port of the binary port   DATAk=data_dir   PIDk=...
-#       and REAL=1 when the nodes are real ones (then only `query` does anything else).
+#       Hooks need --standin.
 #       With --owner the nodes stop when that process ends.
 #   manticore_server.sh crash|halt|again DIR K    kill at once / stop orderly / start once more
 #   manticore_server.sh hook DIR K [TEXT]         trouble on demand; without a text: forget all of it
@@ -36,40 +35,27 @@ launch() { # DIR K
     local dir=$1 k=$2 owner
     owner=$(fact "$dir" OWNER)
     : >"$dir/n$k.log"
-    setsid python3 "$standin" --sql "$(fact "$dir" "NODE$k")" --binary "$(fact "$dir" "BINARY$k")" \
+    setsid python3 "$(fact "$dir" PROGRAM)" --sql "$(fact "$dir" "NODE$k")" --binary "$(fact "$dir" "BINARY$k")" \
         --data-dir "$(fact "$dir" "DATA$k")" --no-sync --watch "${owner:-0}" \
         >"$dir/n$k.log" 2>&1 </dev/null &
     echo "PID$k=$!" >>"$dir/env"
     print_mark $! >"$dir/n$k.mark"
     for _ in $(seq 1 1200); do
-        grep -q ready "$dir/n$k.log" && return
+        grep -q 'accepting connections' "$dir/n$k.log" && return
         sleep 0.05
     done
     cat "$dir/n$k.log" >&2
     die "node $k did not start"
 }
 
-start_real() { # N DIR
-    local k=0 node
-    echo "REAL=1" >"$2/env"
-    for node in ${DROVER_TEST_MANTICORE_NODES//,/ }; do
-        k=$((k + 1))
-        [ "$k" -le "$1" ] || break
-        echo "NODE$k=$node" >>"$2/env"
-    done
-    [ "$k" -ge "$1" ] || die "DROVER_TEST_MANTICORE_NODES names fewer than $1 nodes"
-}
-
 start() { # N DIR [--owner PID]
     local count=$1 dir=$2 owner=0 k ports
     [ "${3:-}" = --owner ] && owner=$4
     mkdir -p "$dir"
-    if [ -n "${DROVER_TEST_MANTICORE_NODES:-}" ]; then
-        start_real "$count" "$dir"
-        cat "$dir/env"
-        return
+    printf 'OWNER=%s\nPROGRAM=%s\n' "$owner" "$standin" >"$dir/env"
+    if [ "${5:-}" != --standin ] && command -v searchd >/dev/null; then
+        echo "PROGRAM=$here/manticore_real.py" >>"$dir/env"
     fi
-    echo "OWNER=$owner" >"$dir/env"
     read -r -a ports <<<"$(free_ports $((2 * count)))"
     for k in $(seq 1 "$count"); do
         {

@@ -7,9 +7,10 @@ from manticore_wire import SqlError
 
 TOKEN = re.compile(r"""\s*(?:
     (?P<text>'(?:[^'\\]|\\.)*')
+  | (?P<hint>/\*\+.*?\*/)
   | (?P<quoted>`[^`]*`)
   | (?P<number>-?\d+(?:\.\d+)?)
-  | (?P<word>@@[A-Za-z0-9_.]+|[A-Za-z_][A-Za-z0-9_]*)
+  | (?P<word>@@?[A-Za-z0-9_.]+|[A-Za-z_][A-Za-z0-9_]*)
   | (?P<op><=|>=|<>|!=|[=<>(),*:.;\[\]])
 )""", re.X)
 COLUMN_TYPES = {"bigint", "int", "integer", "uint", "string", "text", "float", "bool", "json",
@@ -85,7 +86,7 @@ class Tokens:
             cluster, first = first, self.name()
         if self.accept("."):
             if first.lower() != "system":
-                raise SqlError("P01: syntax error, unknown database '%s'" % first)
+                raise SqlError("P03: unexpected db '%s', only 'system' allowed" % first)
             first = "system." + self.name()
         return cluster, first.lower()
 
@@ -122,6 +123,9 @@ def parse_create_table(t):
     out["cluster"], out["table"] = t.table()
     if out["cluster"] is not None:
         t.fail()
+    if out["table"] in RESERVED:
+        raise SqlError("CREATE TABLE failed: '%s' is a reserved keyword" % out["table"])
+    out["like"] = t.table()[1] if t.accept("LIKE") else None
     out["columns"] = parse_columns(t) if t.peek("(") else []
     out["type"], out["locals"], out["agents"], out["options"] = "rt", [], [], []
     while not t.is_end():
@@ -154,6 +158,10 @@ def parse_where(t):
                 values.append(t.literal())
             t.need(")")
             terms.append([name, "in", values])
+        elif t.accept("BETWEEN"):
+            terms.append([name, ">=", t.literal()])
+            t.need("AND")
+            terms.append([name, "<=", t.literal()])
         else:
             op = t.take("op")
             if op not in ("=", "<", ">", "<=", ">=", "<>", "!="):
@@ -166,6 +174,9 @@ def parse_where(t):
 
 def parse_select(t):
     out = {"do": "select", "items": [], "order": None, "limit": 20, "offset": 0, "max_matches": 1000}
+    out["is_scan"] = t.items[-1][1] == "/*+ NO_DocidIndex(id) */"
+    if out["is_scan"]:
+        t.items.pop()
     while True:
         if t.accept("*"):
             out["items"].append("*")
@@ -189,6 +200,8 @@ def parse_select(t):
         out["do"] = "sessions"
     else:
         out["cluster"], out["table"] = t.table()
+        if t.accept(".", "@FILES"):
+            out["do"] = "files"
     out["where"] = parse_where(t)
     if t.accept("ORDER", "BY"):
         name = t.name().lower()
@@ -292,6 +305,20 @@ def parse_drop(t):
     return out
 
 
+def parse_alter(t):
+    out = {"do": "alter_table", "table": t.table()[1]}
+    if t.accept("ADD", "COLUMN"):
+        out["add"] = [t.name().lower(), t.name().lower(), ""]
+    elif t.accept("DROP", "COLUMN"):
+        out["drop"] = t.name().lower()
+    else:
+        key = t.name().lower()
+        t.need("=")
+        out["set"] = [key, t.take("text")]
+    t.finish()
+    return out
+
+
 def parse_show(t):
     if t.accept("STATUS"):
         like = t.take("text") if t.accept("LIKE") else "%"
@@ -323,6 +350,8 @@ def parse_show(t):
 
 def parse(sql):
     t = Tokens(sql)
+    if t.accept("FLUSH", "RAMCHUNK"):
+        return {"do": "flush", "table": t.table()[1]}
     for words, verb in ((("CREATE", "CLUSTER"), "create_cluster"), (("JOIN", "CLUSTER"), "join_cluster"),
                         (("ALTER", "CLUSTER"), "alter_cluster"), (("EXIT", "CLUSTER"), "exit_cluster"),
                         (("DELETE", "CLUSTER"), "delete_cluster"), (("SET", "CLUSTER"), "set_cluster")):
@@ -350,7 +379,11 @@ def parse(sql):
     if t.accept("DESC") or t.accept("DESCRIBE"):
         return {"do": "desc", "table": t.table()[1]}
     if t.accept("ALTER", "TABLE"):
-        return {"do": "alter_table", "table": t.table()[1]}
+        return parse_alter(t)
+    if t.accept("LOCK", "TABLES"):
+        return {"do": "lock", "table": t.table()[1]}
+    if t.accept("UNLOCK", "TABLES"):
+        return {"do": "unlock"}
     if t.accept("SET"):
         return {"do": "nothing"}
     return t.fail()

@@ -58,6 +58,8 @@ class Hooks:
     def meet(self, sql):
         """Actions that are due with this statement."""
         due = []
+        if sql.startswith("JOIN CLUSTER drover_none "):  # meant to fail; it only empties a folder
+            return due
         with self.lock:
             self.counts["statements"] += 1
             self.counts["reads"] += READ.match(sql) is not None
@@ -106,6 +108,7 @@ class Session(socketserver.BaseRequestHandler):
         finally:
             with node.lock:
                 node.sessions.pop(number, None)
+                node.do_unlock(None)
 
     def serve_one(self, packets, node, hooks, session):
         data = packets.read()
@@ -122,7 +125,7 @@ class Session(socketserver.BaseRequestHandler):
         try:
             reply = self.answer(node, hooks.meet(sql), sql)
         finally:
-            session.update(state="net_idle", since=time.monotonic())
+            session.update(state="net_idle", since=time.monotonic(), last=sql.split(" ")[0].lower())
         if reply:
             packets.write(*reply)
         return bool(reply)
@@ -175,9 +178,10 @@ class Peer(socketserver.BaseRequestHandler):
                 hooks.add(m["text"])
             elif not m.get("is_look"):
                 hooks.clear()
-            return dict(hooks.counts, waiting=hooks.count_waiting())
+            return dict(hooks.counts, waiting=hooks.count_waiting(), rows_looked_up=node.rows_looked_up)
         if m["op"] == "configure":
             node.version, node.replication_ports = m.get("version", VERSION), m.get("replication_ports", 0)
+            node.clusters.ports_taken = 2 * len(node.clusters.all)
             return {}
         if m["op"] == "log":
             return {"log": hooks.take_log(m.get("clear", False))}
@@ -204,24 +208,29 @@ def serve(address, handler, node, hooks):
     return server
 
 
-def main():
+def options():
     words = argparse.ArgumentParser(description=__doc__)
     words.add_argument("--sql", required=True)
     words.add_argument("--binary", required=True)
     words.add_argument("--data-dir", required=True)
     words.add_argument("--no-sync", action="store_true")
     words.add_argument("--watch", type=int, default=0, help="end when this process is gone")
-    asked = words.parse_args()
+    words.add_argument("--restored", action="store_true", help="wait for the peers, for a saved state of running nodes")
+    return words.parse_args()
+
+
+def main():
+    asked = options()
     os.makedirs(asked.data_dir, exist_ok=True)
     node = Node(asked.sql, asked.binary, os.path.abspath(asked.data_dir), not asked.no_sync)
     hooks = Hooks(os.environ.get("MANTICORE_STANDIN_HOOKS", ""))
     serve(asked.binary, Peer, node, hooks)
+    node.clusters.start(asked.restored)
     serve(asked.sql, Session, node, hooks)
-    node.clusters.start()
     stopping = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stopping.set())
-    print("ready", flush=True)
+    print("accepting connections", flush=True)
     while not stopping.wait(0.5):
         if asked.watch and not os.path.exists("/proc/%d" % asked.watch):
             break

@@ -15,7 +15,7 @@ from tcp_proxy import TcpProxy  # noqa: E402
 
 KINDS = ("sqlite", "mariadb", "postgres")
 # These stay on a node; everything else of drover has to go.
-BOOKKEEPING = {"drover_shards", "drover_pass", "drover_owners", "drover_changes"}
+BOOKKEEPING = {"drover_shards", "drover_pass", "drover_owners", "drover_changes", "drover_fences"}
 COLUMNS = {
     "sqlite": "id INTEGER PRIMARY KEY, v TEXT, n INTEGER NOT NULL DEFAULT 0",
     "mariadb": "id BIGINT PRIMARY KEY, v VARCHAR(60), n INT NOT NULL DEFAULT 0",

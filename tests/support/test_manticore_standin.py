@@ -1,41 +1,35 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The stand-in's own test: each fact of a real Manticore node that it models, and the ways to lose rows
-that a careful plan must avoid: they must really lose rows here, or tests against it prove nothing."""
+that a careful plan must avoid: they must really lose rows here, or tests against it prove nothing.
+
+With searchd on PATH the same facts are checked on real servers, except where a test needs the stand-in's hooks."""
 import os
 import signal
-import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 # pylint: disable=wrong-import-position
+from manticore_nodes import Node
+from manticore_real import is_available
 from manticore_sql import route
 from manticore_wire import Client, Gone, SqlError, ask_peer, free_port
 
 
-class Machine:
-    def __init__(self, folder):
-        self.sql, self.binary = ("127.0.0.1:%d" % free_port() for _ in range(2))
-        self.folder, self.process, self.conn = folder, None, None
-        os.makedirs(folder)
-
-    def start(self):
-        self.process = subprocess.Popen(
-            [sys.executable, os.path.join(HERE, "manticore_standin.py"), "--sql", self.sql, "--binary",
-             self.binary, "--data-dir", self.folder, "--no-sync", "--watch", str(os.getpid())],
-            stdout=subprocess.PIPE)
-        assert self.process.stdout.readline() == b"ready\n"
+class Machine(Node):
+    def __init__(self, folder, is_real):
+        super().__init__(0, "127.0.0.1:%d" % free_port(), folder, is_real)
         self.conn = None
-        return self
+        os.makedirs(folder)
 
     def kill(self, number=signal.SIGKILL):
         self.process.send_signal(number)
         self.process.wait()
-        self.process.stdout.close()
         if self.conn is not None:
             self.conn.close()
             self.conn = None
@@ -82,10 +76,10 @@ class Case(unittest.TestCase):
                 m.kill()
         self.temporary.cleanup()
 
-    def nodes(self, count):
+    def nodes(self, count, has_hooks=False):
         for _ in range(count):
             folder = os.path.join(self.temporary.name, "n%d" % len(self.machines))
-            self.machines.append(Machine(folder).start())
+            self.machines.append(Machine(folder, is_available() and not has_hooks).start())
         return self.machines[-count:]
 
     def fails(self, machine, sql, text, number=1064):
@@ -94,7 +88,7 @@ class Case(unittest.TestCase):
         self.assertIn(text, caught.exception.text)
         self.assertEqual(caught.exception.number, number)
 
-    def until(self, check, what, seconds=10):
+    def until(self, check, what, seconds=60):
         deadline = time.monotonic() + seconds
         while not check():
             self.assertLess(time.monotonic(), deadline, "never: " + what)
@@ -111,7 +105,7 @@ class Case(unittest.TestCase):
         machine.q("CREATE TABLE IF NOT EXISTS %s (id bigint, name string)" % name)
 
     def wrapper(self, machine, agents, name="t"):
-        clauses = " ".join("agent='%s[retry_count=2,ha_strategy=noerrors]'" % a for a in agents)
+        clauses = " ".join("agent='%s[retry_count=2,ha_strategy=roundrobin]'" % a for a in agents)
         machine.q("CREATE TABLE `%s` (id bigint, name string) type='shard' %s" % (name, clauses))
 
 
@@ -132,20 +126,20 @@ class Tables(Case):
         self.shard(n)
         self.assertEqual(n.rows("SHOW TABLES"), [])
         self.assertEqual(n.rows("SHOW TABLES FROM system"), [["system.t_s0", "rt"]])
-        self.fails(n, "CREATE TABLE other.t_s0 (id bigint)", "unknown database")
+        self.fails(n, "CREATE TABLE other.t_s0 (id bigint)", "only 'system' allowed")
 
     def test_missing_table_and_syntax(self):
         n, = self.nodes(1)
         self.fails(n, "DESC nothing", "no such table", 1146)
         self.fails(n, "SHOW CREATE TABLE nothing", "no such table", 1146)
-        self.fails(n, "DROP TABLE nothing", "unknown local table")
+        self.fails(n, "DROP TABLE nothing", "unknown table")
         n.q("DROP TABLE IF EXISTS nothing")
         self.fails(n, "SHOW CLUSTERS", "syntax error")
         self.fails(n, "CREATE CLUSTER IF NOT EXISTS c", "syntax error")
         self.fails(n, "SELECT DISTINCT id FROM t", "syntax error")
         self.shard(n)
         self.fails(n, "CREATE TABLE system.t_s0 (id bigint)", "already exists")
-        self.fails(n, "INSERT INTO system.t_s0 (id, name) VALUES (1, 'a'), (1)", "column count")
+        self.fails(n, "INSERT INTO system.t_s0 (id, name) VALUES (1, 'a'), (1)", "wrong number of values")
         n.q("INSERT INTO system.t_s0 (id, name) VALUES (1, 'a')")
         self.fails(n, "INSERT INTO system.t_s0 (id, name) VALUES (1, 'b')", "duplicate id '1'")
 
@@ -155,6 +149,15 @@ class Tables(Case):
         n.q("INSERT INTO system.t_s0 (id) VALUES " + ",".join("(%d)" % i for i in range(1, 31)))
         self.assertEqual(len(n.rows("SELECT id FROM system.t_s0")), 20)
         self.assertEqual(len(n.rows("SELECT id FROM system.t_s0 LIMIT 1000")), 30)
+
+    def test_id_index_misses_a_large_id(self):
+        n, = self.nodes(1)
+        self.shard(n)
+        n.q("INSERT INTO system.t_s0 (id) VALUES " + ",".join("(%d)" % i for i in [2**64 - 5, *range(1, 9999)]))
+        n.q("FLUSH RAMCHUNK system.t_s0")
+        for where in ("= -5", "BETWEEN -9 AND -1"):
+            sql = "SELECT id FROM system.t_s0 WHERE id " + where
+            self.assertEqual([n.rows(sql), n.rows(sql + " /*+ NO_DocidIndex(id) */")], [[], [["-5"]]])
 
     def test_routing_vector(self):
         where = [route(i, 3) for i in range(1, 10)]
@@ -175,7 +178,8 @@ class Tables(Case):
         names = n.q("SELECT * FROM @@system.sessions").columns
         self.assertEqual(names[2:3] + names[6:], ["state", "last cmd time", "last cmd"])
         lasts = [r[7] for r in n.rows("SELECT * FROM @@system.sessions LIMIT 100")]
-        self.assertIn("SELECT id FROM system.t_s0", lasts)
+        self.assertIn("SELECT * FROM @@system.sessions LIMIT 100", lasts)
+        self.assertIn("select", lasts)  # of a statement that has ended, only the kind is left
         other.close()
 
 
@@ -202,14 +206,14 @@ class Wrappers(Case):
     def test_missing_local_part_is_an_error(self):
         a, = self.nodes(1)
         self.shard(a, "system.t_s0")
-        a.q("CREATE TABLE t (id bigint) type='shard' local='system.t_s0'")
+        a.q("CREATE TABLE t (id bigint, name string) type='shard' local='system.t_s0'")
         a.q("DROP TABLE system.t_s0")
         self.fails(a, "SELECT count(*) FROM t", "unknown local table")
 
     def test_drop_needs_force(self):  # defect 5
         a, = self.nodes(1)
         self.wrapper(a, [a.binary + ":system.t_s0"])
-        self.fails(a, "DROP TABLE IF EXISTS t", "force=1")
+        self.fails(a, "DROP TABLE IF EXISTS t", "can not drop")
         a.q("DROP TABLE IF EXISTS t OPTION force=1")
         self.assertEqual(a.rows("SHOW TABLES"), [])
 
@@ -219,14 +223,14 @@ class Wrappers(Case):
         self.wrapper(a, agents)
         self.assertIn("shards='2' rf='2'", a.rows("SHOW CREATE TABLE t")[0][1])
         text = a.rows("SHOW CREATE TABLE t OPTION force=1")[0][1]
-        self.assertIn("agent='%s[retry_count=2,ha_strategy=noerrors]'" % agents[0], text)
+        self.assertIn("agent='%s[retry_count=2,ha_strategy=roundrobin]'" % agents[0], text)
         self.fails(a, "CREATE TABLE d (id bigint) type='shard' agent='%s' agent='%s'"
-                   % (agents[0], agents[0]), "duplicate shard number")
+                   % (agents[0], agents[0]), "duplicate shard suffix")
 
     def test_distributed_refuses_writes(self):
         a, = self.nodes(1)
         a.q("CREATE TABLE d (id bigint) type='distributed' agent='%s:x'" % a.binary)
-        self.fails(a, "INSERT INTO d (id) VALUES (1)", "not supported")
+        self.fails(a, "INSERT INTO d (id) VALUES (1)", "does not support")
 
 
 class Membership(Case):
@@ -237,7 +241,7 @@ class Membership(Case):
         self.fails(a, "CREATE CLUSTER c", "already exists")
         self.fails(a, "CREATE CLUSTER other", "path")
         self.fails(b, "JOIN CLUSTER c AT '%s' 'c' as path" % a.binary, "cannot access directory")
-        self.fails(b, "JOIN CLUSTER none AT '%s'" % a.binary, "unknown cluster")
+        self.fails(b, "JOIN CLUSTER none AT '%s'" % a.binary, "failed to fetch donor")
         self.fails(b, "JOIN CLUSTER c AT '127.0.0.1:1'", "failed to fetch donor")
         self.assertEqual(a.status("c", "nodes_set"), "")
         b.q("JOIN CLUSTER c AT '%s'" % a.binary)
@@ -246,7 +250,7 @@ class Membership(Case):
         self.assertEqual(view(b, "c"), sorted([a.binary, b.binary]))
         self.assertEqual(b.status("c", "status") + b.status("c", "node_state"), "primarysynced")
 
-    def test_writes_are_replicated_at_once(self):
+    def test_writes_are_replicated(self):
         machines = self.nodes(3)
         self.pair(machines)
         a, b, c = machines
@@ -256,15 +260,15 @@ class Membership(Case):
         self.assertEqual([m.count("system.t_s0") for m in machines], [1, 1, 1])
         c.q("INSERT INTO c:system.t_s0 (id, name) VALUES (2, 'b')")
         b.q("DELETE FROM c:system.t_s0 WHERE id = 1")
-        self.assertEqual([m.rows("SELECT id FROM system.t_s0") for m in machines], [[["2"]]] * 3)
+        self.until(lambda: [m.rows("SELECT id FROM system.t_s0") for m in machines] == [[["2"]]] * 3, "replicated")
         self.fails(a, "INSERT INTO system.t_s0 (id) VALUES (3)", "use 'c:system.t_s0'")
         self.fails(a, "DROP TABLE IF EXISTS system.t_s0", "unable to drop a cluster table")
         self.fails(a, "ALTER CLUSTER x ADD system.t_s0", "is already part of cluster")
         self.fails(a, "ALTER CLUSTER c ADD system.nothing", "unknown or wrong type of table")
-        self.fails(a, "ALTER CLUSTER x DROP system.t_s0", "is not in cluster")
+        self.fails(a, "ALTER CLUSTER x DROP system.t_s0", "unknown cluster")
         self.fails(a, "ALTER TABLE system.t_s0 ADD COLUMN x int", "not supported")
         b.q("ALTER CLUSTER c DROP system.t_s0")
-        self.assertEqual(c.status("c", "indexes"), "")
+        self.until(lambda: c.status("c", "indexes") == "", "dropped everywhere")
         self.assertEqual([m.count("system.t_s0") for m in machines], [1, 1, 1])
         b.q("DELETE CLUSTER c")
         self.assertEqual([m.status("c", "status") for m in machines], [None] * 3)
@@ -304,12 +308,12 @@ class Membership(Case):
         self.assertEqual(view(a, "c"), sorted([a.binary, b.binary]))
         self.assertEqual(a.status("c", "size"), "1")
         self.fails(a, "INSERT INTO c:system.t_s0 (id) VALUES (1)", "cluster 'c' is not ready, ")
-        self.fails(a, "EXIT CLUSTER c", "is not ready")
+        self.fails(a, "EXIT CLUSTER c", "is not primary")
         a.q("SET CLUSTER c GLOBAL 'pc.bootstrap' = 1")
-        self.assertEqual(a.status("c", "status"), "primary")
+        self.until(lambda: a.status("c", "status") == "primary", "primary")
         a.q("INSERT INTO c:system.t_s0 (id) VALUES (1)")
         b.start()
-        self.until(lambda: b.status("c", "status") == "primary", "back")
+        self.until(lambda: b.status("c", "node_state") == "synced", "back")
         self.assertEqual(b.count("system.t_s0"), 1)
 
     def test_three_lose_one_and_it_returns(self):
@@ -328,7 +332,7 @@ class Membership(Case):
         a.q("ALTER CLUSTER c UPDATE nodes")
 
     def test_a_change_that_the_dead_one_had_begun_reaches_all(self):
-        a, b, c = sorted(self.nodes(3), key=lambda m: m.binary)
+        a, b, c = sorted(self.nodes(3, has_hooks=True), key=lambda m: m.binary)
         self.pair([a, b, c])
         self.shard(a)
         a.q("ALTER CLUSTER c ADD system.t_s0")
@@ -372,7 +376,7 @@ class Membership(Case):
         c.start()
         self.until(lambda: c.status("c", "status") == "recovery-required", "recovery-required")
         self.fails(c, "DROP TABLE system.t_s0", "unable to drop a cluster table")
-        self.fails(c, "EXIT CLUSTER c", "is not ready")
+        self.fails(c, "EXIT CLUSTER c", "is not primary")
         self.fails(c, "ALTER CLUSTER c DROP system.t_s0", "is not ready")
         c.q("DELETE CLUSTER c")
         c.q("DROP TABLE system.t_s0")
@@ -393,11 +397,11 @@ class Losses(Case):
         d.path("x")
         d.q("JOIN CLUSTER x AT '%s' 'x' as path" % s.binary)
         s.q("INSERT INTO t (id, name) VALUES (2, 'while in the cluster')")
-        self.assertEqual(d.count("system.t_s0"), 2)
+        self.until(lambda: d.count("system.t_s0") == 2, "replicated")
         s.q("ALTER CLUSTER x DROP system.t_s0")
         s.q("INSERT INTO t (id, name) VALUES (3, 'acknowledged')")
         s.q("DROP TABLE system.t_s0")
-        self.assertEqual(d.q("SELECT count(*) FROM t").warnings, 1)  # rows are silently missing
+        self.fails(d, "SELECT count(*) FROM t", "remote query error")
         s.q("DELETE CLUSTER x")
         self.assertEqual(d.rows("SELECT id FROM system.t_s0 ORDER BY id ASC"), [["1"], ["2"]])
 
@@ -409,28 +413,69 @@ class Losses(Case):
         a.q("ALTER CLUSTER c ADD system.t_s0")
         self.wrapper(a, ["%s:system.t_s0|%s:system.t_s0" % (a.binary, b.binary)])
         a.q("ALTER CLUSTER c DROP system.t_s0")
-        for i in range(1, 7):
+        for i in range(1, 61):
             a.q("INSERT INTO t (id, name) VALUES (%d, 'acknowledged')" % i)
         a.q("ALTER CLUSTER c ADD system.t_s0")
-        self.assertLess(b.count("system.t_s0"), 6)
+        self.assertLess(b.count("system.t_s0"), 60)
         self.assertEqual(a.count("system.t_s0"), b.count("system.t_s0"))
+
+    def test_writes_during_an_add_stay_on_one_node(self):
+        a, b = self.nodes(2)
+        self.pair([a, b])
+        self.shard(a)
+
+        def diverges():
+            adding = threading.Thread(target=a.ask, args=["ALTER CLUSTER c ADD system.t_s0"])
+            adding.start()
+            with self.assertRaises(SqlError):  # once the table is in the cluster
+                while True:
+                    a.q("INSERT INTO system.t_s0 (name) VALUES ('acknowledged')")
+            adding.join()
+            a.q("ALTER CLUSTER c DROP system.t_s0")
+            return b.count("system.t_s0") < a.count("system.t_s0")
+        self.until(diverges, "the copies differ")
+
+    def test_a_power_loss_splits_a_cluster(self):
+        a, b = self.nodes(2)
+        self.pair([a, b])
+        for step in (a.kill, b.kill, a.start, b.start):
+            step()
+        self.until(lambda: b.status("c", "status") == "primary", "the second one goes on alone")
+        self.assertEqual([a.status("c", "status"), view(a, "c"), view(b, "c")], ["recovery-required", [], [b.binary]])
 
 
 class Limits(Case):
+    def test_folders_locks_and_settings(self):
+        a, b = self.nodes(2)
+        for sql in ("CREATE TABLE c (x int)", "DROP TABLE c", "CREATE CLUSTER c 'c' as path", "DELETE CLUSTER c"):
+            a.q(sql)
+        self.assertEqual(a.folders(), {"c"})
+        self.fails(a, "CREATE TABLE c (x int)", "directory is not empty")
+        self.fails(a, "JOIN CLUSTER none AT '%s' 'c' as path" % b.binary, "failed to fetch donor")
+        self.assertEqual(a.folders(), set())
+        a.q("CREATE TABLE system.t_s0 (id bigint, name text) html_strip='1'")
+        self.fails(a, "CREATE TABLE t (id bigint, name text) type='shard' local='system.t_s0'", "incompatible")
+        self.fails(a, "SHOW TABLE system.t_s0 SETTINGS", "syntax error")
+        a.q("CREATE TABLE alike LIKE system.t_s0")
+        self.assertIn("html_strip='1'", a.rows("SHOW CREATE TABLE alike")[0][1])
+        a.q("LOCK TABLES system.t_s0 READ")
+        self.fails(a, "INSERT INTO system.t_s0 (id) VALUES (1)", "is locked")
+
     def test_names(self):
         n, = self.nodes(1)
         n.q("CREATE TABLE system.T_s0 (id bigint, `order` int)")
         self.fails(n, "SHOW CREATE TABLE system.t_s0", "syntax error")
         self.assertEqual([r[:2] for r in n.rows("DESC system.t_s0")], [["id", "bigint"], ["order", "uint"]])
-        self.fails(n, "DROP TABLE order", "syntax error")
+        self.fails(n, "SELECT id FROM order", "syntax error")
+        self.fails(n, "CREATE TABLE `order` (id bigint, x int)", "reserved keyword")
         self.fails(n, 'DROP TABLE "order"', "syntax error")
-        n.q("CREATE TABLE t (id bigint) type='shard' local='system.T_s0'")
-        self.fails(n, "SELECT id FROM t", "unknown local table")
-        self.fails(n, "CREATE CLUSTER " + "c" * 33, "must reinit")
-        n.q("CREATE CLUSTER " + "c" * 32)
+        other, = self.nodes(1)
+        self.pair([n, other], "c" * 32)
+        with self.assertRaisesRegex((SqlError, TimeoutError), "must reinit|timed out"):  # a real JOIN hangs first
+            self.pair([n, other], "c" * 33)
 
     def test_deleted_clusters_keep_their_ports(self):
-        n, = self.nodes(1)
+        n, = self.nodes(1, has_hooks=True)
         ask_peer(n.binary, {"op": "configure", "replication_ports": 11})
         for _ in range(5):
             n.q("CREATE CLUSTER c")
@@ -448,7 +493,7 @@ class Limits(Case):
         self.until(lambda: not ask_peer(machine.binary, {"op": "hook", "is_look": True})["waiting"], "held")
 
     def test_join_goes_on_unseen_without_its_client(self):
-        a, b = self.nodes(2)
+        a, b = self.nodes(2, has_hooks=True)
         a.q("CREATE CLUSTER c")
         self.abandon(b, "JOIN CLUSTER c AT '%s'" % a.binary)
         self.assertIsNone(b.status("c", "status"))
@@ -456,7 +501,7 @@ class Limits(Case):
         self.until(lambda: b.status("c", "status") == "primary", "joined")
 
     def test_deleting_on_two_nodes_at_once(self):
-        a, b = self.nodes(2)
+        a, b = self.nodes(2, has_hooks=True)
         self.pair([a, b])
         self.pair([a, b], "d")
         self.abandon(a, "DELETE CLUSTER c")
@@ -465,7 +510,7 @@ class Limits(Case):
 
 class Trouble(Case):
     def test_hooks(self):
-        a, = self.nodes(1)
+        a, = self.nodes(1, has_hooks=True)
         self.shard(a)
         ask_peer(a.binary, {"op": "hook", "text": "fail:1:^INSERT"})
         self.fails(a, "INSERT INTO system.t_s0 (id) VALUES (1)", "on demand")

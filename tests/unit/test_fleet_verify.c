@@ -239,7 +239,7 @@ static dr_mono_ms turn_and_measure(const char *verb, unsigned fence_ms)
     (void)dr_wait_ms(20, NULL, NULL);
     dr_mono_ms begun = dr_mono_now();
     enum dr_code rc = DR_BUSY;
-    for (int i = 0; rc == DR_BUSY && i < 20; i++) {
+    for (int i = 0; rc == DR_BUSY && i < 100; i++) {
         rc = try_command("n0", turn_text(verb, "\"n0\"", "\"n1\"", fence_ms));
     }
     dr_mono_ms took = dr_mono_now() - begun;
@@ -273,12 +273,14 @@ static void a_big_shard_is_switched_within_a_short_fence(void **state)
     for (int i = 0; i < 2; i++) {
         must(dr_shard_digest(s, &users_s0, &unused, &err));
     }
-    print_message("both digests: %lld ms\n", (long long)(dr_mono_now() - begun));
+    const unsigned digests_ms = (unsigned)(dr_mono_now() - begun);
+    print_message("both digests: %u ms\n", digests_ms);
+    const unsigned fence_ms = 100 + digests_ms / 4; /* short for this machine */
     dr_store_close(s);
-    (void)turn_and_measure("cutover", 100);
+    (void)turn_and_measure("cutover", fence_ms);
     assert_string_equal(holders_now(), "n1");
     wait_for_writes(30);
-    (void)turn_and_measure("cutback", 100);
+    (void)turn_and_measure("cutback", fence_ms);
     assert_string_equal(holders_now(), "n0");
     wait_for_writes(30);
     stop_writers();

@@ -507,6 +507,74 @@ static void a_look_survives_every_lack_of_memory(void **state)
     free_town(t);
 }
 
+/* --- operations that run during a check ------------------------------------------------------- */
+
+/* Shard 1 moves from n1 to n0 after the nodes have answered. */
+static enum dr_code list_after_a_move(void *arg, json_t **out, struct dr_err *err)
+{
+    struct town *t = arg;
+    make_shard(t, 0, "users_s1", "users", TABLE_UUID, MOVE_UUID);
+    on_node(t, 1, "DROP TABLE users_s1; DELETE FROM drover_shards");
+    assert_int_equal(json_array_clear(t->tables), 0);
+    add_table(t, "users", "ready", "", "n0", "n0");
+    t->port.list = list_tables;
+    return list_tables(t, out, err);
+}
+
+static enum dr_code list_before_a_move(void *arg, json_t **out, struct dr_err *err)
+{
+    struct town *t = arg;
+    t->port.list = list_after_a_move;
+    return list_tables(t, out, err);
+}
+
+static void test_a_move_during_the_check_is_not_a_lost_shard(void **state)
+{
+    (void)state;
+    struct town *t = make_town();
+    add_table(t, "users", "ready", "", "n0", "n1");
+    make_shard(t, 0, "users_s0", "users", TABLE_UUID, CREATE_UUID);
+    make_shard(t, 1, "users_s1", "users", TABLE_UUID, CREATE_UUID);
+    t->port.list = list_before_a_move;
+
+    struct dr_health_report report = look(t->r, &t->world);
+
+    assert_true(t->port.list == list_tables);
+    assert_int_equal(report.count, 0);
+    on_node(t, 0, "DROP TABLE users_s1");
+    assert_int_equal(count_found(t->r, &t->world, "table_mismatch"), 1);
+    dr_health_report_fini(&report);
+    free_town(t);
+}
+
+static enum dr_code read_locked_table(void *arg, const char *table, json_t **out,
+                                      struct dr_err *err)
+{
+    enum dr_code rc = read_table(arg, table, out, err);
+    assert_int_equal(json_object_set_new(*out, "operation", json_string(MOVE_UUID)), 0);
+    return rc;
+}
+
+static void test_cleanup_leaves_a_table_that_another_peer_has_just_locked(void **state)
+{
+    static const char copies[] = "SELECT count(*) FROM sqlite_master WHERE name = 'users_s1'";
+    (void)state;
+    struct town *t = make_town();
+    add_table(t, "users", "ready", "", "n0", "n1");
+    make_shard(t, 1, "users_s1", "users", TABLE_UUID, CREATE_UUID);
+    make_shard(t, 0, "users_s1", "users", TABLE_UUID, OTHER_UUID);
+    age_records(t);
+
+    t->port.read = read_locked_table;
+    json_decref(clean(t->r, &t->world, DR_CLEAN_CLUSTERS, false));
+    assert_int_equal(ask_node_int(t, 0, copies), 1);
+
+    t->port.read = read_table;
+    json_decref(clean(t->r, &t->world, DR_CLEAN_CLUSTERS, false));
+    assert_int_equal(ask_node_int(t, 0, copies), 0);
+    free_town(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -531,6 +599,8 @@ int main(void)
         cmocka_unit_test(traces_of_what_is_gone_are_forgotten_and_those_of_others_kept),
         cmocka_unit_test(only_the_owner_cleans_up_and_anybody_may_look),
         cmocka_unit_test(a_look_survives_every_lack_of_memory),
+        cmocka_unit_test(test_a_move_during_the_check_is_not_a_lost_shard),
+        cmocka_unit_test(test_cleanup_leaves_a_table_that_another_peer_has_just_locked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,7 +16,7 @@
 #include "base/str.h"
 #include "engine/plan/plan.h"
 #include "engine/request/request.h"
-#include "store/manticore_command.h"
+#include "tables/manticore/command.h"
 
 #define OPERATION "5f2a9c3e-1111-4222-8333-444455556666"
 
@@ -29,8 +29,7 @@ struct scene {
     struct dr_str job;
 };
 
-/* A node of the survey: state is one of "alive", "dead", "new", or "unsaid": dead, and its URL does
- * not tell what its peers call it. */
+/* A node of the survey. Its state is "alive", "dead" or "new". */
 struct seen {
     const char *name;
     const char *state;
@@ -41,14 +40,12 @@ static void add_nodes(struct dr_str *out, const struct seen *seen, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const char *n = seen[i].name;
-        bool is_unsaid = strcmp(seen[i].state, "unsaid") == 0;
-        bool is_dead = is_unsaid || strcmp(seen[i].state, "dead") == 0;
+        bool is_dead = strcmp(seen[i].state, "dead") == 0;
         dr_str_addf(out,
-                    "%s{\"name\":\"%s\",\"url\":\"manticore://ann:secret@%s:9306%s%s%s\","
+                    "%s{\"name\":\"%s\",\"url\":\"manticore://ann:secret@%s:9306\","
                     "\"is_alive\":%s,\"why\":\"no answer\",\"is_new\":%s,\"shards\":[],"
                     "\"manticore\":",
-                    i > 0 ? "," : "", n, n, is_unsaid ? "" : "?binary=", is_unsaid ? "" : n,
-                    is_unsaid ? "" : ":9312", is_dead ? "false" : "true",
+                    i > 0 ? "," : "", n, n, is_dead ? "false" : "true",
                     strcmp(seen[i].state, "new") == 0 ? "true" : "false");
         if (is_dead) {
             dr_str_add(out, "null}");
@@ -117,48 +114,27 @@ static void done(struct scene *s)
     *s = (struct scene){0};
 }
 
-/* What repeats is said shorter: entries of the catalog by their names, wrappers by their parts. */
-static void add_short(struct dr_str *out, const char *text)
+/* Shows a catalog entry by its name, and a command without the fields that all of them have. */
+static void add_commands(struct dr_str *out, const char *text)
 {
-    static const char wrapper[] = "CREATE TABLE `users` (id bigint, name text) type='shard'";
+    static const char *const common[] = {"table", "shard", "uuid", "operation", "fence_ms"};
+    struct dr_copies_command c;
+    json_t *j = NULL;
     const char *op = strstr(text, "\"op\":\"");
     if (op != NULL) {
         dr_str_addf(out, "%.*s", (int)strcspn(op + 6, "\""), op + 6);
         return;
     }
-    while (*text != '\0') {
-        if (strncmp(text, wrapper, sizeof wrapper - 1) == 0) {
-            dr_str_add(out, "WRAPPER");
-            text += sizeof wrapper - 1;
-        } else {
-            dr_str_add(out, *text == '\n' ? " & " : *text == '"' ? "'" : "");
-            dr_str_addn(out, text, *text != '\n' && *text != '"');
-            text++;
-        }
+    assert_int_equal(dr_copies_decode(text, &j, &c, NULL) == DR_OK, dr_copies_is_command(text));
+    for (size_t i = 0; i < sizeof common / sizeof common[0]; i++) {
+        (void)json_object_del(j, common[i]);
     }
-}
-
-/* Decodes each command and shows the statement that it stands for, where it has one. */
-static void add_commands(struct dr_str *out, const char *text)
-{
-    struct dr_arena *a = dr_arena_create(4096);
-    while (strncmp(text, "{\"manticore\"", 12) == 0) {
-        struct dr_manticore_command c;
-        struct dr_err err;
-        size_t bytes = strcspn(text, "\n");
-        json_t *j = json_loadb(text, bytes, 0, NULL);
-        assert_int_equal(dr_manticore_decode(j, a, &c, &err), DR_OK);
-        json_decref(j);
-        const char *sql = dr_manticore_statement(&c, a);
-        if (c.verb == DR_MC_PUBLISH) {
-            sql = dr_arena_printf(a, "{'manticore':'publish','create':'%s'}", sql);
-        }
-        add_short(out, sql[0] != '\0' ? sql : dr_arena_printf(a, "%.*s", (int)bytes, text));
-        dr_str_add(out, text[bytes] == '\n' ? " & " : "");
-        text += bytes + (text[bytes] == '\n');
+    char *rest = j == NULL ? dr_strdup(text) : dr_json_text_in_order(j);
+    for (const char *at = rest; *at != '\0'; at++) {
+        dr_str_addn(out, at, *at != '"');
     }
-    add_short(out, text);
-    dr_arena_destroy(a);
+    dr_free(rest);
+    json_decref(j);
 }
 
 /* One line per step: "number stage node: query | undo". */
@@ -270,9 +246,6 @@ static void refuse(struct scene *s, const char *job, enum dr_code code, const ch
 #define ADD(n) ",\"add\":[{\"url\":\"manticore://" n ":9306\",\"name\":\"" n "\"}]}"
 #define REMOVE(n) ",\"remove\":[\"" n "\"]}"
 
-/* The eleven rows that upstream prints for three nodes, two shards, rf 2, in the order of the
- * stages and with clusters named like the shards; what waits for a JOIN there is a later stage
- * here. */
 static void creation_has_the_golden_rows(void **state)
 {
     (void)state;
@@ -280,7 +253,7 @@ static void creation_has_the_golden_rows(void **state)
     create_job(&s, 3, 2, 2);
     set_survey(&s, three, 3, NULL, 0);
     expect(&s, dr_str_text(&s.job), "create 3n S2 R2");
-    assert_int_equal(dr_plan_no_return(s.plan), 13); /* open: from then on it is dropped */
+    assert_int_equal(dr_plan_no_return(s.plan), 6); /* open: from then on it is dropped */
     done(&s);
 }
 
@@ -311,37 +284,6 @@ static void survivors_make_the_copies_of_a_dead_node(void **state)
     const struct seen dead[] = {{"n1", "dead", ""}, {"n2", "alive", ""}, {"n3", "alive", ""}};
     set_survey(&s, dead, 3, "n1 n3;n1 n2", 2);
     expect(&s, REBALANCE REMOVE("n1"), "3n S2 R2, n1 dead");
-    done(&s);
-}
-
-/* A wrong address would be waited for in vain, and stand in the wrapper that a rollback publishes.
- */
-static void a_dead_node_is_called_what_its_peers_call_it(void **state)
-{
-    (void)state;
-    struct scene s = {0};
-    const struct seen dead[] = {
-        {"n1", "unsaid", ""},
-        {"n2", "alive", ""},
-        {"n3", "alive",
-         ",\"clusters\":{\"users_s0\":{\"nodes_set\":[\"n3:9312\",\"rack7:19312\"],"
-         "\"nodes_view\":[\"n3:9312\"]}}"}};
-    unsigned told = 0, guessed = 0;
-    struct dr_plan_iter *it = NULL;
-    struct dr_plan_step step;
-    bool has = false;
-    set_survey(&s, dead, 3, "n1 n3;n1 n2", 2);
-    assert_int_equal(make(&s, REBALANCE REMOVE("n1")), DR_OK);
-    assert_int_equal(dr_plan_begin(s.plan, &it, &s.err), DR_OK);
-    while (dr_plan_next(it, &step, &has, &s.err) == DR_OK && has) {
-        const char *undo = step.rollback_query == NULL ? "" : step.rollback_query;
-        told += strstr(step.query, "\"without\":\"rack7:19312\"") != NULL;
-        told += strstr(undo, "rack7:19312:system.users_s0|n3:9312:system.users_s0") != NULL;
-        guessed += strstr(step.query, "n1:9312") != NULL || strstr(undo, "n1:9312") != NULL;
-    }
-    dr_plan_end(it);
-    assert_int_equal(told, 4); /* two clusters go on without it, two wrappers can come back */
-    assert_int_equal(guessed, 0);
     done(&s);
 }
 
@@ -390,7 +332,7 @@ static void what_could_lose_rows_is_refused(void **state)
                                     {"n4", "alive", ""},
                                     {"n5", "alive", ""}};
     set_survey(&s, two_dead, 5, "n1 n2 n3", 3);
-    refuse(&s, REBALANCE ",\"remove\":[\"n1\",\"n2\"]}", DR_REFUSED, "at work together elsewhere");
+    refuse(&s, REBALANCE ",\"remove\":[\"n1\",\"n2\"]}", DR_REFUSED, "may still have a quorum");
     const struct seen dead[] = {{"n1", "dead", ""}, {"n2", "alive", ""}};
     set_survey(&s, dead, 2, "n1;n2", 1);
     refuse(&s, REBALANCE REMOVE("n1"), DR_REFUSED, "shard 0");
@@ -408,7 +350,7 @@ static void what_is_there_already_is_not_made_over(void **state)
         const char *facts, *part;
     } bad[] = {{",\"tables\":[\"users\"]", "a table users already"},
                {",\"system_tables\":[\"system.users_s1\"]", "system.users_s1 already"},
-               {",\"clusters\":{\"users_s1\":{}}", "DELETE CLUSTER users_s1"}};
+               {",\"system_tables\":[\"system.USERS_s0\"]", "system.users_s0 already"}};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct scene s = {0};
         const struct seen seen[] = {
@@ -473,7 +415,6 @@ int main(void)
         cmocka_unit_test(creation_without_copies_needs_no_clusters),
         cmocka_unit_test(a_single_copy_moves_within_a_cluster_of_its_own),
         cmocka_unit_test(survivors_make_the_copies_of_a_dead_node),
-        cmocka_unit_test(a_dead_node_is_called_what_its_peers_call_it),
         cmocka_unit_test(a_new_node_joins_and_no_good_copy_goes_first),
         cmocka_unit_test(three_copies_lose_a_member_in_good_order),
         cmocka_unit_test(a_drop_first_closes_then_holds_then_removes),

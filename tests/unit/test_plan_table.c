@@ -232,7 +232,7 @@ static void the_texts_for_people_hide_passwords(void **state)
     assert_int_equal(dr_plan_print(s.plan, true, 0, &out, &s.err), DR_OK);
     assert_null(strstr(dr_str_text(&out), "secret"));
     assert_non_null(strstr(dr_str_text(&out), "shard 0: "));
-    assert_non_null(strstr(dr_str_text(&out), "rolls the whole back"));
+    assert_non_null(strstr(dr_str_text(&out), "rolls the whole operation back"));
     dr_str_fini(&out);
     assert_int_equal(dr_plan_to_json(s.plan, true, &j, &s.err), DR_OK);
     char *text = dr_json_text(j);

@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Commands on one node. Each looks at the live state first: what is so already is done, and only
- * what is not is sent. An error of the node is never taken for "already so". */
-#include <errno.h>
+/* Runs commands on one node. Each reads the live state first and sends only what is still needed.
+ * An error is never taken to mean that the work was already done. */
 #include <pthread.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "store/manticore/manticore_private.h"
 
-enum { BLOCK_BYTES = 16 * 1024 };
+enum { BLOCK_BYTES = 16 * 1024, JOIN_WAIT_MS = 10000 };
 
-/* DELETE CLUSTER on two nodes at once deadlocks them. A plan orders its own steps; this lock covers
- * separate operations and the plans in older queues. */
+/* DELETE CLUSTER on two nodes at once deadlocks them, and plans in older queues do not prevent it.
+ */
 static pthread_mutex_t deleting = PTHREAD_MUTEX_INITIALIZER;
 
 enum dr_code mt_send(struct mt_store *s, const struct dr_manticore_command *c, struct dr_arena *a,
@@ -22,8 +19,15 @@ enum dr_code mt_send(struct mt_store *s, const struct dr_manticore_command *c, s
     if (sql == NULL) {
         return dr_fail_nomem(err);
     }
+    if (c->verb == DR_MC_JOIN_CLUSTER) { /* mt_wait_turn follows a longer one */
+        return mt_begin_change(s, sql, JOIN_WAIT_MS, err);
+    }
     if (c->verb != DR_MC_DELETE_CLUSTER) {
-        return mt_change(s, sql, err);
+        enum dr_code rc = mt_change(s, sql, err);
+        if (rc == DR_OK && c->verb == DR_MC_DROP_TABLE) {
+            mt_folder_remove(s, c->table, a);
+        }
+        return rc;
     }
     (void)pthread_mutex_lock(&deleting);
     enum dr_code rc = mt_change(s, sql, err);
@@ -36,8 +40,8 @@ static enum dr_code fail_state(const struct mt_store *s, const struct mt_cluster
 {
     if (strcmp(c->status, "recovery-required") == 0) {
         return dr_fail(err, DR_CONFLICT,
-                       "Manticore node %s: cluster %s needs recovery; if its other members deleted "
-                       "it while this node was away, run DELETE CLUSTER %s on this node",
+                       "Manticore node %s: cluster %s needs drover health --recover; if its other "
+                       "members deleted it, run DELETE CLUSTER %s on this node",
                        s->shown, c->name, c->name);
     }
     return dr_fail(err, DR_BUSY, "Manticore node %s: cluster %s is not ready: %s, %s", s->shown,
@@ -104,62 +108,6 @@ static enum dr_code drop_table(struct mt_store *s, const struct dr_manticore_com
     return rc != DR_OK || there == NULL ? rc : mt_send(s, c, a, err);
 }
 
-/* --- the folder of a cluster -------------------------------------------------------------------
- */
-
-/* Where the node's data folder is reachable from here the cluster's folder is made, as the owner of
- * the data folder. Elsewhere the node says what is missing, and fail_path says what to do. */
-static enum dr_code make_path(struct mt_store *s, const char *path, struct dr_arena *a,
-                              const char **folder, struct dr_err *err)
-{
-    const char *data_dir, *binary;
-    struct stat facts;
-    *folder = NULL;
-    enum dr_code rc = mt_settings(s, a, &data_dir, &binary, err);
-    if (rc != DR_OK || data_dir[0] != '/') {
-        return rc;
-    }
-    char *whole = dr_arena_printf(a, "%s/%s", data_dir, path);
-    *folder = whole;
-    if (whole == NULL) {
-        return dr_fail_nomem(err);
-    }
-    if (stat(data_dir, &facts) != 0 || !S_ISDIR(facts.st_mode) || access(data_dir, W_OK) != 0) {
-        return DR_OK;
-    }
-    if (mkdir(whole, facts.st_mode & 0777) != 0) {
-        return errno == EEXIST ? DR_OK : dr_fail_errno(err, errno, "make the folder", whole);
-    }
-    if (geteuid() != facts.st_uid && chown(whole, facts.st_uid, facts.st_gid) != 0) {
-        return dr_fail_errno(err, errno, "give away the folder", whole);
-    }
-    return DR_OK;
-}
-
-/* An empty folder of a cluster that is gone is of no use; anything in it keeps it. */
-static void remove_path(struct mt_store *s, const char *path, struct dr_arena *a)
-{
-    const char *data_dir, *binary;
-    if (mt_settings(s, a, &data_dir, &binary, NULL) == DR_OK && data_dir[0] == '/') {
-        char *whole = dr_arena_printf(a, "%s/%s", data_dir, path);
-        if (whole != NULL) {
-            (void)rmdir(whole);
-        }
-    }
-}
-
-static enum dr_code fail_path(const struct mt_store *s, const struct dr_manticore_command *c,
-                              const char *folder, struct dr_err *err)
-{
-    return dr_fail(
-        err, DR_INPUT,
-        "Manticore node %s needs the folder %s%s before it can %s cluster %s: run "
-        "\"mkdir %s%s\" on host %s as the user of searchd",
-        s->shown, folder == NULL ? "DATA_DIR/" : "", folder == NULL ? c->cluster : folder,
-        c->verb == DR_MC_JOIN_CLUSTER ? "join" : "make", c->cluster,
-        folder == NULL ? "DATA_DIR/" : "", folder == NULL ? c->cluster : folder, s->host);
-}
-
 /* --- clusters ----------------------------------------------------------------------------------
  */
 
@@ -185,17 +133,19 @@ static enum dr_code make_cluster(struct mt_store *s, const struct dr_manticore_c
                                  struct dr_arena *a, struct dr_err *err)
 {
     struct mt_cluster *there = NULL;
-    const char *folder = NULL;
     enum dr_code rc = mt_cluster_read(s, c->cluster, a, &there, err);
     if (rc == DR_OK && there != NULL) {
         return compare_cluster(s, c, there, err);
     }
     if (rc == DR_OK) {
-        rc = make_path(s, c->cluster, a, &folder, err);
+        rc = mt_folder_make(s, c->cluster, a, err);
     }
-    rc = rc == DR_OK ? mt_send(s, c, a, err) : rc;
-    if (rc == DR_INPUT && err != NULL && strstr(err->msg, "cannot access directory") != NULL) {
-        return fail_path(s, c, folder, err);
+    if (rc == DR_OK) {
+        rc = mt_send(s, c, a, err);
+    }
+    if (rc == DR_INPUT && strstr(err->msg, "cannot access directory") != NULL) {
+        dr_wrap(err, "make the folder DATA_DIR/%s on %s as the user of searchd", c->cluster,
+                s->host);
     }
     return rc;
 }
@@ -216,7 +166,15 @@ static enum dr_code alter_tables(struct mt_store *s, const struct dr_manticore_c
     if (mt_list_has(there->tables, c->table) == is_add) {
         return DR_OK;
     }
-    return mt_cluster_is_ready(there) ? mt_send(s, c, a, err) : fail_state(s, there, err);
+    if (!mt_cluster_is_ready(there)) {
+        return fail_state(s, there, err);
+    }
+    if (!is_add || there->size < 2) {
+        return mt_send(s, c, a, err);
+    }
+    /* The other members would never get what is written while the files are sent. */
+    const char *sql = dr_manticore_statement(c, a);
+    return sql == NULL ? dr_fail_nomem(err) : mt_change_locked(s, c->table, sql, err);
 }
 
 static enum dr_code delete_cluster(struct mt_store *s, const struct dr_manticore_command *c,
@@ -228,28 +186,32 @@ static enum dr_code delete_cluster(struct mt_store *s, const struct dr_manticore
         rc = mt_send(s, c, a, err);
     }
     if (rc == DR_OK) {
-        remove_path(s, c->cluster, a);
+        mt_folder_sweep(s, c, a);
     }
     return rc;
 }
 
-enum dr_code mt_exit_cluster(struct mt_store *s, const char *cluster, struct dr_arena *a,
-                             struct dr_err *err)
+enum dr_code mt_exit_cluster(struct mt_store *s, const struct dr_manticore_command *c,
+                             struct dr_arena *a, struct dr_err *err)
 {
     struct mt_cluster *there = NULL;
-    enum dr_code rc = mt_cluster_read(s, cluster, a, &there, err);
+    enum dr_code rc = mt_cluster_read(s, c->cluster, a, &there, err);
     if (rc == DR_OK && there != NULL) {
-        /* Deleted elsewhere meanwhile: then only this node has it, and only DELETE is allowed. */
-        bool is_orphan = strcmp(there->status, "recovery-required") == 0;
-        const struct dr_manticore_command c = {
-            .verb = is_orphan ? DR_MC_DELETE_CLUSTER : DR_MC_EXIT_CLUSTER, .cluster = cluster};
+        /* A cluster that did not start allows only DELETE, which goes to every node in the view. */
+        bool is_orphan =
+            strcmp(there->status, "recovery-required") == 0 && there->nodes_view[0] == '\0';
+        const struct dr_manticore_command end = {
+            .verb = is_orphan ? DR_MC_DELETE_CLUSTER : DR_MC_EXIT_CLUSTER, .cluster = c->cluster};
         if (!is_orphan && !mt_cluster_is_ready(there)) {
-            return fail_state(s, there, err);
+            return dr_fail(err, DR_BUSY,
+                           "Manticore node %s cannot leave cluster %s, which is %s, %s there; if "
+                           "that lasts, restart the node",
+                           s->shown, c->cluster, there->status, there->node_state);
         }
-        rc = mt_send(s, &c, a, err);
+        rc = mt_send(s, &end, a, err);
     }
     if (rc == DR_OK) {
-        remove_path(s, cluster, a);
+        mt_folder_sweep(s, c, a);
     }
     return rc;
 }
@@ -281,12 +243,47 @@ static enum dr_code bootstrap(struct mt_store *s, const struct dr_manticore_comm
                                                            : mt_send(s, c, a, err);
 }
 
+/* A cluster without a quorum keeps its last primary view. If at most half of that view is missing,
+ * the missing members had no quorum either, so this one has every acknowledged write. */
+static enum dr_code revive(struct mt_store *s, const struct dr_manticore_command *c,
+                           struct dr_arena *a, struct dr_err *err)
+{
+    struct mt_cluster *there = NULL;
+    uint64_t members = 0;
+    uint64_t stopped = 0;
+    enum dr_code rc = need_cluster(s, c->cluster, false, a, &there, err);
+    if (rc != DR_OK || strcmp(there->status, "non-primary") != 0) {
+        return rc;
+    }
+    char *rest = dr_arena_strdup(a, there->nodes_view);
+    if (rest == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (const char *address; (address = strsep(&rest, ",")) != NULL;) {
+        if (strstr(address, ":replication") == NULL) {
+            members++;
+            stopped += mt_is_stopped(s, address);
+        }
+    }
+    if (strcmp(there->node_state, "joining") == 0 || there->size + stopped != members ||
+        2 * stopped > members) {
+        return dr_fail(
+            err, DR_BUSY,
+            "Manticore node %s: cluster %s has no quorum, and its missing members may be running "
+            "or have newer rows; bring them back, or run drover table node down NODE",
+            s->shown, c->cluster);
+    }
+    const struct dr_manticore_command start = {.verb = DR_MC_BOOTSTRAP, .cluster = c->cluster};
+    return mt_send(s, &start, a, err);
+}
+
 static enum dr_code run_one(struct mt_store *s, const struct dr_manticore_command *c,
                             struct dr_arena *a, struct dr_err *err)
 {
     /* A bootstrap does not wait: it may be what the running statement needs. */
-    if (c->cluster != NULL && c->verb != DR_MC_BOOTSTRAP && c->verb != DR_MC_WAIT_SYNCED) {
-        enum dr_code rc = mt_wait_turn(s, err);
+    if (c->cluster != NULL && c->verb != DR_MC_BOOTSTRAP && c->verb != DR_MC_REVIVE &&
+        c->verb != DR_MC_WAIT_SYNCED) {
+        enum dr_code rc = mt_wait_turn(s, a, err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -309,7 +306,7 @@ static enum dr_code run_one(struct mt_store *s, const struct dr_manticore_comman
     case DR_MC_DELETE_CLUSTER:
         return delete_cluster(s, c, a, err);
     case DR_MC_EXIT_CLUSTER:
-        return mt_exit_cluster(s, c->cluster, a, err);
+        return mt_exit_cluster(s, c, a, err);
     case DR_MC_BOOTSTRAP:
         return bootstrap(s, c, a, err);
     case DR_MC_WAIT_SYNCED:
@@ -324,10 +321,21 @@ static enum dr_code run_one(struct mt_store *s, const struct dr_manticore_comman
         return mt_publish(s, c, a, err);
     case DR_MC_WITHDRAW:
         return mt_withdraw(s, c, a, err);
+    case DR_MC_ALTER_TABLE:
+        return mt_send(s, c, a, err);
+    case DR_MC_WAIT_TURN:
+        return mt_wait_turn(s, a, err);
+    case DR_MC_REVIVE:
+        return revive(s, c, a, err);
+    case DR_MC_MERGE:
+    case DR_MC_SET_ASIDE:
+        return mt_merge(s, c, a, err);
+    case DR_MC_NOTE:
+        return mt_note(s, c, a, err);
     case DR_MC_LEAVE:
         return mt_leave(s, c, a, err);
     }
-    return dr_fail(err, DR_INTERNAL, "a Manticore command of no kind");
+    return dr_fail(err, DR_INTERNAL, "unknown Manticore command");
 }
 
 /* What a command works on and cannot do without. */
@@ -349,13 +357,6 @@ static enum dr_code check_there(struct mt_store *s, const struct dr_manticore_co
         }
     }
     return rc;
-}
-
-static enum dr_code note_nothing(void *arg, const char *const *cell, const char *const *name,
-                                 uint32_t count, struct dr_err *err)
-{
-    (void)arg, (void)cell, (void)name, (void)count, (void)err;
-    return DR_OK;
 }
 
 /* A step has one command per line. Moves *text behind the next one. */
@@ -396,8 +397,10 @@ static enum dr_code for_each(struct mt_store *s, const char *text, bool is_check
         if (!is_check) {
             rc = run_one(s, &c, a, err);
         } else if (is_now) {
-            rc = mt_ask(s, "SHOW STATUS LIKE 'uptime'", note_nothing, NULL, err);
-            rc = rc == DR_OK ? check_there(s, &c, a, err) : rc;
+            rc = mt_ask(s, "SHOW STATUS LIKE 'uptime'", NULL, NULL, err);
+            if (rc == DR_OK) {
+                rc = check_there(s, &c, a, err);
+            }
         }
     }
     if (rc == DR_OK && count == 0) {

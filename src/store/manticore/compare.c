@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Are two copies of a shard equal, while rows are written to them? Both are read side by side in
+/* Compares two copies of a shard while rows are written to them. Both are read side by side in
  * pages by id; rows that differ are looked at again one by one, since a change may be on its way to
  * the other copy. Only a row that stays as it is on both, and differs, is a difference. */
 #include <inttypes.h>
@@ -8,16 +8,18 @@
 
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "store/manticore/manticore_private.h"
 
 enum {
-    SETTLE_MS = 1500, /* a difference that lasts so long unchanged is one */
+    SETTLE_MS = 1500, /* a difference counts once it has lasted this long */
     WAIT_MS = 4000,   /* rows that change all the time are waited for so long */
     STEP_MS = 20,
     DOUBTS_MAX = 20000, /* more rows than that are not on their way */
-    SQL_BYTES = 320,
-    PAGES = 16, /* the node scans the whole table for each page, so their number is fixed */
+    SQL_BYTES = 512,
+    PAGES = 16,             /* the node scans its RAM chunk for each page, so pages are large */
     PAGE_ROWS_MAX = 250000, /* the node holds a page in memory */
+    GROWTH_MAX = 16,        /* of a range of ids, from one page to the next */
 };
 
 struct row {
@@ -28,6 +30,12 @@ struct row {
 struct page {
     struct row *row;
     uint32_t count, room, at;
+};
+
+/* Ids, with both ends. A node sorts all rows in the range to return a page of them, so a range
+ * should hold about one page. Its width affects only the speed. */
+struct range {
+    int64_t first, last;
 };
 
 /* A row that was not the same on both, as it was seen last. */
@@ -45,24 +53,35 @@ struct compare {
     struct doubt *doubt;
     uint32_t doubts, room;
     uint64_t rows[2];
+    mt_differs_fn differs;
+    void *arg;
 };
 
-/* FNV-1a over names and values. */
-static uint64_t hash_text(uint64_t h, const char *text)
+/* Ids from 2^63 are shown as negative. The id index of a disk chunk misses some of those rows. */
+static const char *hint_for(int64_t first_id)
 {
-    for (const char *p = text;; p++) {
-        h = (h ^ (uint8_t)*p) * 0x100000001b3U;
-        if (*p == '\0') {
-            return h;
-        }
-    }
+    return first_id < 0 ? " /*+ NO_DocidIndex(id) */" : "";
+}
+
+enum dr_code mt_ask_row(struct mt_store *s, const char *table, int64_t id, mt_row_fn row, void *arg,
+                        struct dr_err *err)
+{
+    char sql[SQL_BYTES];
+    (void)snprintf(sql, sizeof sql, "SELECT * FROM %s WHERE id = %" PRId64 " LIMIT 1%s", table, id,
+                   hint_for(id));
+    return mt_ask(s, sql, row, arg, err);
+}
+
+static uint64_t hash_text(uint64_t hash, const char *text)
+{
+    return dr_fnv1a(hash, text, strlen(text) + 1);
 }
 
 static enum dr_code note_row(void *arg, const char *const *cell, const char *const *name,
                              uint32_t count, struct dr_err *err)
 {
     struct page *p = arg;
-    struct row row = {.hash = 0xcbf29ce484222325U};
+    struct row row = {.hash = DR_FNV_START};
     bool has_id = false;
     for (uint32_t i = 0; i < count; i++) {
         row.hash = hash_text(hash_text(row.hash, name[i]), cell[i] == NULL ? "\1" : cell[i]);
@@ -70,7 +89,7 @@ static enum dr_code note_row(void *arg, const char *const *cell, const char *con
                             dr_parse_i64(cell[i], &row.id));
     }
     if (!has_id || p->count == p->room) {
-        return dr_fail(err, DR_UNSUPPORTED, "a row without an id that is a number");
+        return dr_fail(err, DR_UNSUPPORTED, "copies can be compared only if their ids are numbers");
     }
     row.hash += row.hash == 0;
     p->row[p->count++] = row;
@@ -79,22 +98,25 @@ static enum dr_code note_row(void *arg, const char *const *cell, const char *con
 
 /* --- one pass over both ------------------------------------------------------------------------
  */
-static enum dr_code read_page(struct compare *c, int side, const int64_t *after, struct dr_err *err)
+static enum dr_code read_page(struct compare *c, int side, struct range ids, struct dr_err *err)
 {
-    char sql[SQL_BYTES], where[64] = "";
-    if (after != NULL) {
-        (void)snprintf(where, sizeof where, " WHERE id > %" PRId64, *after);
+    char sql[SQL_BYTES], where[80] = "";
+    if (ids.first > INT64_MIN) {
+        (void)snprintf(where, sizeof where, " WHERE id BETWEEN %" PRId64 " AND %" PRId64, ids.first,
+                       ids.last);
     }
     (void)snprintf(sql, sizeof sql,
-                   "SELECT * FROM %s%s ORDER BY id ASC LIMIT %u OPTION max_matches=%u", c->table,
-                   where, c->page[side]->room, c->page[side]->room);
+                   "SELECT * FROM %s%s ORDER BY id ASC LIMIT %u OPTION max_matches=%u%s", c->table,
+                   where, c->page[side]->room, c->page[side]->room,
+                   where[0] == '\0' ? "" : hint_for(ids.first));
     c->page[side]->count = c->page[side]->at = 0;
     return mt_ask(c->store[side], sql, note_row, c->page[side], err);
 }
 
-static enum dr_code add_doubt(struct compare *c, int64_t id, uint64_t ours, uint64_t theirs,
+static enum dr_code add_doubt(void *arg, int64_t id, uint64_t ours, uint64_t theirs,
                               struct dr_err *err)
 {
+    struct compare *c = arg;
     if (c->doubts == DOUBTS_MAX) {
         return dr_fail(err, DR_CONFLICT,
                        "copies of %s differ in more than %d rows between %s and %s", c->table,
@@ -136,7 +158,7 @@ static enum dr_code merge_pages(struct compare *c, int64_t bound, struct dr_err 
         bool is_theirs = theirs != NULL && (ours == NULL || theirs->id <= ours->id);
         uint64_t our_hash = is_ours ? ours->hash : 0, their_hash = is_theirs ? theirs->hash : 0;
         if (our_hash != their_hash) {
-            rc = add_doubt(c, is_ours ? ours->id : theirs->id, our_hash, their_hash, err);
+            rc = c->differs(c->arg, is_ours ? ours->id : theirs->id, our_hash, their_hash, err);
         }
         c->page[0]->at += is_ours;
         c->page[1]->at += is_theirs;
@@ -146,32 +168,49 @@ static enum dr_code merge_pages(struct compare *c, int64_t bound, struct dr_err 
     return rc;
 }
 
+/* The part of `asked` in which both pages are complete. */
+static struct range covered(const struct compare *c, struct range asked)
+{
+    for (int side = 0; side < 2; side++) {
+        const struct page *p = c->page[side];
+        /* A page may be cut short even if the node gave fewer rows than were asked for. */
+        if (p->count >= MT_PAGE_ROWS && p->row[p->count - 1].id < asked.last) {
+            asked.last = p->row[p->count - 1].id;
+        }
+    }
+    return asked;
+}
+
+/* The range behind `done` that fills a page if its ids are as dense as those just merged. */
+static struct range next_range(const struct compare *c, struct range done)
+{
+    const struct page *p = c->page[c->page[1]->at > c->page[0]->at];
+    int64_t first = p->at >= MT_PAGE_ROWS ? p->row[0].id : done.first;
+    double growth = p->at > p->room / GROWTH_MAX ? (double)p->room / p->at : GROWTH_MAX;
+    double width = ((double)((uint64_t)done.last - (uint64_t)first) + 1) * growth;
+    struct range next = {.first = done.last + 1};
+    if (width >= (double)INT64_MAX ||
+        __builtin_add_overflow(done.last, (int64_t)width, &next.last)) {
+        next.last = INT64_MAX;
+    }
+    return next;
+}
+
 static enum dr_code read_both(struct compare *c, struct dr_err *err)
 {
-    int64_t bound = 0;
-    bool is_end = false;
-    enum dr_code rc = DR_OK;
-    for (bool is_first = true; rc == DR_OK && !is_end; is_first = false) {
-        const int64_t *after = is_first ? NULL : &bound;
-        rc = read_page(c, 0, after, err);
-        rc = rc == DR_OK ? read_page(c, 1, after, err) : rc;
-        if (rc != DR_OK) {
+    for (struct range ids = {INT64_MIN, INT64_MAX};; ids = next_range(c, ids)) {
+        enum dr_code rc = read_page(c, 0, ids, err);
+        if (rc == DR_OK) {
+            rc = read_page(c, 1, ids, err);
+        }
+        if (rc == DR_OK) {
+            ids = covered(c, ids);
+            rc = merge_pages(c, ids.last, err);
+        }
+        if (rc != DR_OK || ids.last == INT64_MAX) {
             return rc;
         }
-        /* What lies behind the end of a full page may be on the next one. */
-        int64_t next = INT64_MAX;
-        is_end = true;
-        for (int side = 0; side < 2; side++) {
-            const struct page *p = c->page[side];
-            if (p->count >= MT_PAGE_ROWS) { /* even if the node gave fewer than asked for */
-                is_end = false;
-                next = p->row[p->count - 1].id < next ? p->row[p->count - 1].id : next;
-            }
-        }
-        rc = merge_pages(c, next, err);
-        bound = next;
     }
-    return rc;
 }
 
 /* --- rows in doubt -----------------------------------------------------------------------------
@@ -179,11 +218,8 @@ static enum dr_code read_both(struct compare *c, struct dr_err *err)
 static enum dr_code read_row(struct compare *c, int side, int64_t id, uint64_t *hash,
                              struct dr_err *err)
 {
-    char sql[SQL_BYTES];
-    (void)snprintf(sql, sizeof sql, "SELECT * FROM %s WHERE id = %" PRId64 " LIMIT 1", c->table,
-                   id);
     c->page[side]->count = 0;
-    enum dr_code rc = mt_ask(c->store[side], sql, note_row, c->page[side], err);
+    enum dr_code rc = mt_ask_row(c->store[side], c->table, id, note_row, c->page[side], err);
     *hash = rc == DR_OK && c->page[side]->count > 0 ? c->page[side]->row[0].hash : 0;
     return rc;
 }
@@ -193,8 +229,12 @@ static enum dr_code look_again(struct compare *c, struct doubt *d, bool *is_same
 {
     uint64_t before, theirs = 0, after = 0;
     enum dr_code rc = read_row(c, 0, d->id, &before, err);
-    rc = rc == DR_OK ? read_row(c, 1, d->id, &theirs, err) : rc;
-    rc = rc == DR_OK ? read_row(c, 0, d->id, &after, err) : rc;
+    if (rc == DR_OK) {
+        rc = read_row(c, 1, d->id, &theirs, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_row(c, 0, d->id, &after, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -256,21 +296,38 @@ static struct page *make_page(struct dr_arena *a, uint64_t table_rows)
     return p->row == NULL ? NULL : p;
 }
 
+static enum dr_code find_differences(struct compare *c, struct dr_err *err)
+{
+    uint64_t rows = 0;
+    enum dr_code rc = mt_count_rows(c->store[0], c->table, &rows, err);
+    for (int side = 0; rc == DR_OK && side < 2; side++) {
+        c->page[side] = make_page(c->arena, rows);
+        rc = c->page[side] == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    return rc == DR_OK ? read_both(c, err) : rc;
+}
+
+enum dr_code mt_each_difference(struct mt_store *s, struct mt_store *other, const char *table,
+                                struct dr_arena *a, mt_differs_fn differs, void *arg,
+                                struct dr_err *err)
+{
+    struct compare work = {
+        .store = {s, other}, .table = table, .arena = a, .differs = differs, .arg = arg};
+    return find_differences(&work, err);
+}
+
 enum dr_code mt_same_count(struct mt_store *s, const struct dr_manticore_command *c,
                            struct dr_arena *a, struct dr_err *err)
 {
-    struct compare work = {.store = {s, NULL}, .table = c->table, .arena = a};
+    struct compare work = {
+        .store = {s, NULL}, .table = c->table, .arena = a, .differs = add_doubt, .arg = &work};
     enum dr_code rc = mt_open_other(s, c->node, &work.store[1], err);
-    uint64_t rows = 0;
     if (rc == DR_OK) {
-        rc = mt_count_rows(s, c->table, &rows, err);
+        rc = find_differences(&work, err);
     }
-    for (int side = 0; rc == DR_OK && side < 2; side++) {
-        work.page[side] = make_page(a, rows);
-        rc = work.page[side] == NULL ? dr_fail_nomem(err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = settle_doubts(&work, err);
     }
-    rc = rc == DR_OK ? read_both(&work, err) : rc;
-    rc = rc == DR_OK ? settle_doubts(&work, err) : rc;
     mt_close(work.store[1]);
     return rc;
 }

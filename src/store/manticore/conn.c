@@ -4,6 +4,7 @@
 #include <errmsg.h>
 #include <errno.h>
 #include <netdb.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -245,6 +246,13 @@ static const struct {
     enum dr_code code;
 } texts[] = {
     {"cannot access directory", DR_INPUT},
+    {"no replication ports", DR_REFUSED},
+    {"duplicate id", DR_EXISTS},
+    {"already a part of cluster", DR_BUSY}, /* on a member that has yet to apply a DROP */
+    {"nodes not ready", DR_BUSY},
+    {"can not exit", DR_BUSY},
+    {"is exiting", DR_BUSY},
+    {"error in node state", DR_BUSY},
     {"is not ready", DR_BUSY},
     {"donor", DR_BUSY},
     {"transaction aborted", DR_BUSY},
@@ -290,18 +298,21 @@ static enum dr_code fail_statement(struct mt_store *s, const char *sql, bool is_
 {
     unsigned number = mysql_errno(s->mysql);
     const char *text = mysql_error(s->mysql);
+    int shown = strstr(sql, " VALUES ") == NULL ? 160 : (int)strcspn(sql, "("); /* no rows */
     if (is_loss(number)) {
-        enum dr_code rc = dr_fail(err, is_change ? DR_UNKNOWN : DR_UNREACHABLE,
-                                  "Manticore node %s: \"%.160s\": the answer did not come: %s%s",
-                                  s->shown, sql, text, is_change ? "; it may have been done" : "");
+        enum dr_code rc =
+            dr_fail(err, is_change ? DR_UNKNOWN : DR_UNREACHABLE,
+                    "Manticore node %s: \"%.*s\": the answer did not come: %s%s", s->shown, shown,
+                    sql, text, is_change ? "; it may have been done" : "");
         disconnect(s);
         return rc;
     }
-    return dr_fail(err, code_of(number, text), "Manticore node %s: \"%.160s\": %s", s->shown, sql,
-                   text);
+    enum dr_code rc = code_of(number, text);
+    return dr_fail(err, rc, "Manticore node %s: \"%.*s\": %s%s", s->shown, shown, sql, text,
+                   rc == DR_REFUSED ? "; a restart frees the ports of deleted clusters" : "");
 }
 
-/* Between statements the node has nothing to say: what can be read is its farewell. */
+/* A node sends nothing between statements, so a readable socket has been closed. */
 static bool is_alive(struct mt_store *s)
 {
     char byte;
@@ -332,21 +343,34 @@ static enum dr_code read_rows(MYSQL_RES *result, mt_row_fn row, void *arg, struc
     return rc;
 }
 
-static enum dr_code run(struct mt_store *s, const char *sql, bool is_change, mt_row_fn row,
-                        void *arg, struct dr_err *err)
+static enum dr_code send_statement(struct mt_store *s, const char *sql, bool is_change,
+                                   struct dr_err *err)
 {
-    enum dr_code rc = is_alive(s) ? DR_OK : reconnect(s, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (!is_alive(s)) {
+        enum dr_code rc =
+            s->holds_lock
+                ? dr_fail(err, DR_UNREACHABLE, "Manticore node %s closed the connection", s->shown)
+                : reconnect(s, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
     }
-    if (mysql_real_query(s->mysql, sql, strlen(sql)) != 0) {
+    return mysql_send_query(s->mysql, sql, strlen(sql)) == 0
+               ? DR_OK
+               : fail_statement(s, sql, is_change, err);
+}
+
+static enum dr_code read_reply(struct mt_store *s, const char *sql, bool is_change, mt_row_fn row,
+                               void *arg, struct dr_err *err)
+{
+    if (mysql_read_query_result(s->mysql) != 0) {
         return fail_statement(s, sql, is_change, err);
     }
     MYSQL_RES *result = mysql_use_result(s->mysql); /* row by row: a page can be large */
     if (result == NULL) {
         return mysql_field_count(s->mysql) == 0 ? DR_OK : fail_statement(s, sql, is_change, err);
     }
-    rc = read_rows(result, row, arg, err);
+    enum dr_code rc = read_rows(result, row, arg, err);
     bool is_cut = mysql_errno(s->mysql) != 0;
     mysql_free_result(result);
     s->warnings = mysql_warning_count(s->mysql);
@@ -356,18 +380,62 @@ static enum dr_code run(struct mt_store *s, const char *sql, bool is_change, mt_
 enum dr_code mt_ask(struct mt_store *s, const char *sql, mt_row_fn row, void *arg,
                     struct dr_err *err)
 {
-    return run(s, sql, false, row, arg, err);
+    enum dr_code rc = send_statement(s, sql, false, err);
+    return rc == DR_OK ? read_reply(s, sql, false, row, arg, err) : rc;
 }
 
-/* The fault points: before anything is sent, and when it is done but nobody knows yet. */
-enum dr_code mt_change(struct mt_store *s, const char *sql, struct dr_err *err)
+enum dr_code mt_begin_change(struct mt_store *s, const char *sql, int wait_ms, struct dr_err *err)
 {
     enum dr_code rc = dr_fault_pass("manticore.change", err);
-    rc = rc == DR_OK ? run(s, sql, true, NULL, NULL, err) : rc;
+    if (rc == DR_OK) {
+        rc = send_statement(s, sql, true, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    struct pollfd reply = {.fd = (int)mysql_get_socket(s->mysql), .events = POLLIN};
+    if ((unsigned)wait_ms < s->read_s * 1000 && poll(&reply, 1, wait_ms) == 0) {
+        disconnect(s);
+        return dr_fail(err, DR_UNKNOWN, "Manticore node %s is still running %.120s", s->shown, sql);
+    }
+    rc = read_reply(s, sql, true, NULL, NULL, err);
     if (rc == DR_OK && dr_fault_pass("manticore.change.done", err) != DR_OK) {
         rc = dr_fail(err, DR_UNKNOWN, "fault point: the answer to \"%.160s\" was lost", sql);
     }
     return rc;
+}
+
+enum dr_code mt_change(struct mt_store *s, const char *sql, struct dr_err *err)
+{
+    return mt_begin_change(s, sql, INT32_MAX, err);
+}
+
+enum dr_code mt_change_locked(struct mt_store *s, const char *table, const char *sql,
+                              struct dr_err *err)
+{
+    char lock[MT_SHOWN_BYTES];
+    (void)snprintf(lock, sizeof lock, "LOCK TABLES %s READ", table);
+    enum dr_code rc = mt_ask(s, lock, NULL, NULL, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    s->holds_lock = true;
+    rc = mt_change(s, sql, err);
+    if (mt_ask(s, "UNLOCK TABLES", NULL, NULL, NULL) != DR_OK) {
+        disconnect(s);
+    }
+    s->holds_lock = false;
+    return rc;
+}
+
+void mt_add_literal(struct dr_str *sql, const char *text)
+{
+    dr_str_addc(sql, '\'');
+    for (; *text != '\0'; text++) {
+        dr_str_add(sql, *text == '\'' || *text == '\\' ? "\\" : "");
+        dr_str_addc(sql, *text);
+    }
+    dr_str_addc(sql, '\'');
 }
 
 static enum dr_code note_number(void *arg, const char *const *cell, const char *const *name,
@@ -375,7 +443,7 @@ static enum dr_code note_number(void *arg, const char *const *cell, const char *
 {
     (void)name;
     if (count != 1 || cell[0] == NULL || !dr_parse_u64(cell[0], arg)) {
-        return dr_fail(err, DR_INTERNAL, "the node answers a question for a number with no number");
+        return dr_fail(err, DR_INTERNAL, "the node's answer is not a number");
     }
     return DR_OK;
 }

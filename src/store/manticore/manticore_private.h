@@ -29,6 +29,7 @@ struct mt_store {
     unsigned connect_s, read_s;
     unsigned warnings; /* of the last question: parts of its answer are missing */
     char *binary;      /* address for peers as the URL says, or NULL: asked of the node */
+    bool holds_lock;   /* a new connection would not have it, so none is made */
     char shown[MT_SHOWN_BYTES];
 };
 
@@ -80,6 +81,15 @@ DR_MUST enum dr_code mt_ask(struct mt_store *s, const char *sql, mt_row_fn row, 
                             struct dr_err *err);
 /* A change: a lost reply is DR_UNKNOWN. */
 DR_MUST enum dr_code mt_change(struct mt_store *s, const char *sql, struct dr_err *err);
+/* The same, but stops waiting for the reply after `wait_ms`. The statement runs on. */
+DR_MUST enum dr_code mt_begin_change(struct mt_store *s, const char *sql, int wait_ms,
+                                     struct dr_err *err);
+/* A change during which `table` refuses writes. The lock ends with the statement, even if drover
+ * dies. */
+DR_MUST enum dr_code mt_change_locked(struct mt_store *s, const char *table, const char *sql,
+                                      struct dr_err *err);
+/* Appends `text` as a string literal. */
+void mt_add_literal(struct dr_str *sql, const char *text);
 /* One number. A partial answer (a dead agent) is DR_BUSY: it would count too few. */
 DR_MUST enum dr_code mt_ask_number(struct mt_store *s, const char *sql, uint64_t *out,
                                    struct dr_err *err);
@@ -89,7 +99,9 @@ DR_MUST enum dr_code mt_ask_number(struct mt_store *s, const char *sql, uint64_t
 struct mt_cluster {
     const char *name;
     const char *status, *node_state, *nodes_set, *nodes_view, *tables, *last_error; /* "": none */
+    const char *sst_stage, *sst_total; /* of a transfer of tables; "-" without one */
     uint64_t size;
+    uint64_t replicated; /* writes that this member took since it started */
 };
 /* NULL when the node knows no such cluster. */
 DR_MUST enum dr_code mt_cluster_read(struct mt_store *s, const char *name, struct dr_arena *a,
@@ -113,8 +125,38 @@ DR_MUST enum dr_code mt_replication_ports(struct mt_store *s, uint32_t *out, str
 DR_MUST enum dr_code mt_check_version(struct mt_store *s, struct dr_err *err);
 DR_MUST enum dr_code mt_count_rows(struct mt_store *s, const char *table, uint64_t *out,
                                    struct dr_err *err);
-DR_MUST enum dr_code mt_table_names(struct mt_store *s, bool is_system, json_t *into,
+/* Appends the names to `into`. `type` is "shard" for wrappers, or NULL for all. */
+DR_MUST enum dr_code mt_table_names(struct mt_store *s, bool is_system, const char *type,
+                                    json_t *into, struct dr_err *err);
+
+/* --- folder.c: the folders under a node's data_dir --- */
+
+DR_MUST enum dr_code mt_folder_make(struct mt_store *s, const char *cluster, struct dr_arena *a,
                                     struct dr_err *err);
+/* Both do what they can. The first frees the files of a cluster that the node has left. */
+void mt_folder_sweep(struct mt_store *s, const struct dr_manticore_command *c, struct dr_arena *a);
+void mt_folder_remove(struct mt_store *s, const char *name, struct dr_arena *a);
+
+/* --- rows.c: the rows that drover writes --- */
+
+DR_MUST enum dr_code mt_note(struct mt_store *s, const struct dr_manticore_command *c,
+                             struct dr_arena *a, struct dr_err *err);
+DR_MUST enum dr_code mt_notes_read(struct mt_store *s, const char *table, struct dr_arena *a,
+                                   json_t *into, struct dr_err *err);
+DR_MUST enum dr_code mt_merge(struct mt_store *s, const struct dr_manticore_command *c,
+                              struct dr_arena *a, struct dr_err *err);
+
+/* --- compare.c --- */
+
+/* Calls `row` for the row with this id, if there is one. */
+DR_MUST enum dr_code mt_ask_row(struct mt_store *s, const char *table, int64_t id, mt_row_fn row,
+                                void *arg, struct dr_err *err);
+/* Gets the hashes of a row on both nodes; 0 where the row is missing. */
+typedef enum dr_code (*mt_differs_fn)(void *arg, int64_t id, uint64_t ours, uint64_t theirs,
+                                      struct dr_err *err);
+DR_MUST enum dr_code mt_each_difference(struct mt_store *s, struct mt_store *other,
+                                        const char *table, struct dr_arena *a,
+                                        mt_differs_fn differs, void *arg, struct dr_err *err);
 
 /* --- command.c, wait.c, survey.c ---------------------------------------------------------------
  */
@@ -138,12 +180,12 @@ DR_MUST enum dr_code mt_drop_shard(struct mt_store *s, const struct dr_manticore
 DR_MUST enum dr_code mt_leave(struct mt_store *s, const struct dr_manticore_command *c,
                               struct dr_arena *a, struct dr_err *err);
 /* EXIT CLUSTER, or what takes its place where a node came back to a cluster that is no more. */
-DR_MUST enum dr_code mt_exit_cluster(struct mt_store *s, const char *cluster, struct dr_arena *a,
-                                     struct dr_err *err);
+DR_MUST enum dr_code mt_exit_cluster(struct mt_store *s, const struct dr_manticore_command *c,
+                                     struct dr_arena *a, struct dr_err *err);
 DR_MUST enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err);
 /* DR_BRAKED while a statement that changes a cluster runs on the node. */
-DR_MUST enum dr_code mt_wait_turn(struct mt_store *s, struct dr_err *err);
+DR_MUST enum dr_code mt_wait_turn(struct mt_store *s, struct dr_arena *a, struct dr_err *err);
 DR_MUST enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err);
 DR_MUST enum dr_code mt_same_count(struct mt_store *s, const struct dr_manticore_command *c,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Commands that no single statement says: put a wrapper in the place of another, take a shard's
- * copy away where, and only where, another copy is known to be good. */
+/* Commands of several statements: replacing a wrapper, and dropping a copy of a shard after
+ * checking that another one is good. */
 #include <string.h>
 
 #include "store/manticore/manticore_private.h"
@@ -50,7 +50,9 @@ enum dr_code mt_publish(struct mt_store *s, const struct dr_manticore_command *c
         if (rc == DR_OK && mt_tables_equal(there, &wanted)) {
             return DR_OK;
         }
-        rc = rc == DR_OK ? drop_wrapper(s, c->table, a, err) : rc;
+        if (rc == DR_OK) {
+            rc = drop_wrapper(s, c->table, a, err);
+        }
     }
     return rc == DR_OK ? mt_send(s, c, a, err) : rc;
 }
@@ -78,7 +80,9 @@ static enum dr_code look_at_other(struct mt_store *s, struct mt_store *other, co
     struct mt_cluster *there = NULL;
     uint64_t ours = 0, theirs = 0;
     enum dr_code rc = mt_count_rows(other, table, &theirs, err);
-    rc = rc == DR_OK ? mt_count_rows(s, table, &ours, err) : rc;
+    if (rc == DR_OK) {
+        rc = mt_count_rows(s, table, &ours, err);
+    }
     if (rc == DR_OK && ours > 0 && theirs == 0) {
         return dr_fail(err, DR_REFUSED,
                        "Manticore node %s keeps its copy of %s: it has %llu rows, the copy on %s "
@@ -157,12 +161,16 @@ enum dr_code mt_leave(struct mt_store *s, const struct dr_manticore_command *c, 
                        "\"leave\" needs \"node\", a member that stays, or \"only_empty\"");
     }
     enum dr_code rc = mt_cluster_read(s, c->cluster, a, &there, err);
-    rc = rc == DR_OK ? mt_table_read(s, c->table, a, &table, err) : rc;
+    if (rc == DR_OK) {
+        rc = mt_table_read(s, c->table, a, &table, err);
+    }
     /* Before leaving, too: once outside this copy grows old. */
     if (rc == DR_OK && there != NULL && table != NULL && mt_list_has(there->tables, c->table) &&
         c->node != NULL) {
         rc = need_other_copy(s, c->node, c->table, c->cluster, a, err);
     }
-    rc = rc == DR_OK ? mt_exit_cluster(s, c->cluster, a, err) : rc;
+    if (rc == DR_OK) {
+        rc = mt_exit_cluster(s, c, a, err);
+    }
     return rc == DR_OK ? drop_copy(s, c, c->node == NULL ? NULL : c->cluster, a, err) : rc;
 }

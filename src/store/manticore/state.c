@@ -7,7 +7,7 @@
 
 #include "store/manticore/manticore_private.h"
 
-enum { PREFIX_BYTES = 8, SQL_BYTES = 512, COUNTERS = 6 };
+enum { PREFIX_BYTES = 8, SQL_BYTES = 512, TEXTS = 8, COUNTERS = 10 };
 enum { MAJOR_MIN = 26, MINOR_MIN = 1 }; /* the first release with type='shard' */
 
 struct clusters {
@@ -42,15 +42,19 @@ static struct mt_cluster *find_or_add(struct clusters *all, const char *name, si
         return NULL;
     }
     struct mt_cluster *c = &all->cluster[all->count++];
-    *c = (struct mt_cluster){copy, "", "", "", "", "", "", 0};
+    *c = (struct mt_cluster){copy, "", "", "", "", "", "", "-", "-", 0, 0};
     return c;
 }
 
 static enum dr_code set_counter(struct clusters *all, struct mt_cluster *c, size_t which,
                                 const char *value, struct dr_err *err)
 {
-    const char **to[COUNTERS] = {&c->node_state, &c->nodes_set,  &c->nodes_view,
-                                 &c->tables,     &c->last_error, &c->status};
+    if (which >= TEXTS) {
+        (void)dr_parse_u64(value, which == TEXTS ? &c->size : &c->replicated);
+        return DR_OK;
+    }
+    const char **to[TEXTS] = {&c->node_state, &c->nodes_set, &c->nodes_view, &c->tables,
+                              &c->last_error, &c->status,    &c->sst_stage,  &c->sst_total};
     *to[which] = dr_arena_strdup(all->arena, value);
     return *to[which] == NULL ? dr_fail_nomem(err) : DR_OK;
 }
@@ -59,8 +63,9 @@ static enum dr_code set_counter(struct clusters *all, struct mt_cluster *c, size
 static enum dr_code note_counter(void *arg, const char *const *cell, const char *const *name,
                                  uint32_t count, struct dr_err *err)
 {
-    static const char *const ends[COUNTERS] = {"_node_state", "_nodes_set",  "_nodes_view",
-                                               "_indexes",    "_last_error", "_status"};
+    static const char *const ends[COUNTERS] = {
+        "_node_state", "_nodes_set", "_nodes_view", "_indexes", "_last_error",
+        "_status",     "_sst_stage", "_sst_total",  "_size",    "_replicated"};
     struct clusters *all = arg;
     (void)name;
     if (count < 2 || cell[0] == NULL || strncmp(cell[0], "cluster_", PREFIX_BYTES) != 0) {
@@ -69,8 +74,8 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
     const char *from = cell[0] + PREFIX_BYTES;
     const char *value = cell[1] == NULL ? "" : cell[1];
     size_t bytes = strlen(from);
-    for (size_t i = 0; i <= COUNTERS; i++) {
-        const char *end = i < COUNTERS ? ends[i] : "_size";
+    for (size_t i = 0; i < COUNTERS; i++) {
+        const char *end = ends[i];
         size_t end_bytes = strlen(end);
         if (bytes <= end_bytes || strcmp(from + bytes - end_bytes, end) != 0) {
             continue;
@@ -83,10 +88,6 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
         struct mt_cluster *c = find_or_add(all, from, name_bytes);
         if (c == NULL) {
             return dr_fail_nomem(err);
-        }
-        if (i == COUNTERS) {
-            (void)dr_parse_u64(value, &c->size);
-            return DR_OK;
         }
         return set_counter(all, c, i, value, err);
     }
@@ -108,7 +109,7 @@ enum dr_code mt_clusters_read(struct mt_store *s, struct dr_arena *a, struct mt_
     if (rc != DR_OK) {
         return rc;
     }
-    /* A counter of Galera that happens to end alike makes no cluster: only one with a state is. */
+    /* Some of Galera's counters have the same endings. Only a name with a state is a cluster. */
     for (uint32_t i = 0; i < all.count; i++) {
         if (all.cluster[i].node_state[0] != '\0') {
             all.cluster[(*count_out)++] = all.cluster[i];
@@ -258,7 +259,7 @@ static enum dr_code note_listen(struct settings *t, const char *value, struct dr
     if (t->binary[0] != '\0' || strspn(port, "0123456789") != strlen(port) || *port == '\0') {
         return DR_OK;
     }
-    t->binary = last == NULL ? dr_arena_printf(t->arena, "127.0.0.1:%s", value)
+    t->binary = last == NULL ? dr_arena_printf(t->arena, "0.0.0.0:%s", value)
                              : dr_arena_strdup(t->arena, value);
     return t->binary == NULL ? dr_fail_nomem(err) : DR_OK;
 }
@@ -287,7 +288,7 @@ enum dr_code mt_settings(struct mt_store *s, struct dr_arena *a, const char **da
     struct settings t = {.arena = a, .data_dir = "", .binary = ""};
     enum dr_code rc = mt_ask(s, "SHOW SETTINGS", note_setting, &t, err);
     *data_dir = t.data_dir;
-    /* A listener on all addresses is no address to join: the host by which we know the node is. */
+    /* For a listener on all addresses, peers get the host of the node's URL. */
     if (rc == DR_OK && strncmp(t.binary, "0.0.0.0:", 8) == 0) {
         t.binary = dr_arena_printf(a, "%s:%s", s->host, t.binary + 8);
     }
@@ -353,16 +354,26 @@ enum dr_code mt_count_rows(struct mt_store *s, const char *table, uint64_t *out,
     return mt_ask_number(s, sql, out, err);
 }
 
+struct listing {
+    const char *type;
+    json_t *names;
+};
+
 static enum dr_code note_table(void *arg, const char *const *cell, const char *const *name,
                                uint32_t count, struct dr_err *err)
 {
+    const struct listing *l = arg;
     (void)name;
-    return count > 0 && cell[0] != NULL && json_array_append_new(arg, json_string(cell[0])) != 0
-               ? dr_fail_nomem(err)
-               : DR_OK;
+    if (count < 2 || cell[0] == NULL || cell[1] == NULL ||
+        (l->type != NULL && strcmp(cell[1], l->type) != 0)) {
+        return DR_OK;
+    }
+    return json_array_append_new(l->names, json_string(cell[0])) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
-enum dr_code mt_table_names(struct mt_store *s, bool is_system, json_t *into, struct dr_err *err)
+enum dr_code mt_table_names(struct mt_store *s, bool is_system, const char *type, json_t *into,
+                            struct dr_err *err)
 {
-    return mt_ask(s, is_system ? "SHOW TABLES FROM system" : "SHOW TABLES", note_table, into, err);
+    struct listing l = {.type = type, .names = into};
+    return mt_ask(s, is_system ? "SHOW TABLES FROM system" : "SHOW TABLES", note_table, &l, err);
 }

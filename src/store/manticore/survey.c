@@ -3,12 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "store/manticore/manticore_private.h"
 
 enum { HEALTH_VALID_MS = 2000, HEALTH_WAIT_MS = 500, BLOCK_BYTES = 16 * 1024 };
 
 /* A node is fit for work when it answers and is not copying whole tables. A cluster without quorum
- * is told but stops nothing: the very steps that heal it run on this node. */
+ * is reported but stops nothing, because the steps that repair it run on this node. */
 enum dr_code mt_health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)
 {
     struct mt_store *s = impl;
@@ -23,8 +24,10 @@ enum dr_code mt_health(void *impl, const char *node, struct dr_health *out, stru
             strcmp(all[i].node_state, "joining") == 0 || strcmp(all[i].node_state, "donor") == 0;
         if (is_moving || (out->is_ok && !mt_cluster_is_ready(&all[i]))) {
             out->is_ok = out->is_ok && !is_moving;
-            (void)snprintf(out->reason, sizeof out->reason, "%.80s: cluster %.60s is %.30s, %.30s",
-                           s->shown, all[i].name, all[i].status, all[i].node_state);
+            (void)snprintf(out->reason, sizeof out->reason,
+                           "%.80s: cluster %.32s is %.20s, %.10s; transfer %.4s%% (%.30s)",
+                           s->shown, all[i].name, all[i].status, all[i].node_state,
+                           all[i].sst_total, all[i].sst_stage);
         }
     }
     out->wait_hint_ms = out->is_ok ? 0 : HEALTH_WAIT_MS;
@@ -53,26 +56,18 @@ static json_t *addresses(const char *list)
 
 static enum dr_code set(json_t *object, const char *key, json_t *value, struct dr_err *err)
 {
-    return object == NULL || json_object_set_new(object, key, value) != 0 ? dr_fail_nomem(err)
-                                                                          : DR_OK;
+    return json_object_set_new(object, key, value) != 0 ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code add_cluster(json_t *clusters, const struct mt_cluster *c, struct dr_err *err)
 {
-    json_t *j = json_object();
-    enum dr_code rc = set(j, "status", json_string(c->status), err);
-    rc = rc == DR_OK ? set(j, "node_state", json_string(c->node_state), err) : rc;
-    rc = rc == DR_OK ? set(j, "size", json_integer((json_int_t)c->size), err) : rc;
-    rc = rc == DR_OK ? set(j, "nodes_set", addresses(c->nodes_set), err) : rc;
-    rc = rc == DR_OK ? set(j, "nodes_view", addresses(c->nodes_view), err) : rc;
-    rc = rc == DR_OK ? set(j, "tables", addresses(c->tables), err) : rc;
-    if (rc == DR_OK && c->last_error[0] != '\0') {
-        rc = set(j, "last_error", json_string(c->last_error), err);
-    }
-    if (rc != DR_OK) {
-        json_decref(j);
-        return rc;
-    }
+    json_t *j =
+        json_pack("{s:s,s:s,s:I,s:b,s:s*}", "status", c->status, "node_state", c->node_state,
+                  "size", (json_int_t)c->size, "took_writes", c->replicated > 0, "last_error",
+                  c->last_error[0] == '\0' ? NULL : c->last_error);
+    dr_json_put(&j, "nodes_set", addresses(c->nodes_set));
+    dr_json_put(&j, "nodes_view", addresses(c->nodes_view));
+    dr_json_put(&j, "tables", addresses(c->tables));
     return set(clusters, c->name, j, err);
 }
 
@@ -105,8 +100,9 @@ static enum dr_code add_shards(struct mt_store *s, const char *table, const json
         if (rc != DR_OK) {
             return rc;
         }
-        json_t *j = json_pack("{s:s,s:b,s:b,s:b,s:I,s:i}", "name", shard, "exists", 1, "owned", 1,
-                              "held", 0, "rows", (json_int_t)rows, "bytes", 0);
+        json_t *j =
+            json_pack("{s:s+,s:b,s:b,s:b,s:I,s:i}", "name", table, shard + strlen(table), "exists",
+                      1, "owned", 1, "held", 0, "rows", (json_int_t)rows, "bytes", 0);
         if (j == NULL || json_array_append_new(into, j) != 0) {
             return dr_fail_nomem(err);
         }
@@ -114,37 +110,198 @@ static enum dr_code add_shards(struct mt_store *s, const char *table, const json
     return DR_OK;
 }
 
-static enum dr_code gather(struct mt_store *s, const char *table, struct dr_arena *a, json_t *facts,
-                           struct dr_err *err)
+/* One request for facts. README.md lists its keys. */
+struct inquiry {
+    struct mt_store *store;
+    struct dr_arena *arena;
+    const json_t *request;
+    json_t *facts;
+};
+
+static const char *asked(const struct inquiry *q, const char *key)
+{
+    return json_string_value(json_object_get(q->request, key));
+}
+
+static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
+{
+    const char *data_dir = NULL;
+    const char *binary = NULL;
+    uint32_t ports = 0;
+    enum dr_code rc = mt_replication_ports(q->store, &ports, err);
+    if (rc == DR_OK) {
+        rc = mt_settings(q->store, q->arena, &data_dir, &binary, err);
+    }
+    if (rc == DR_OK &&
+        json_object_update_new(
+            q->facts, json_pack("{s:s,s:s,s:s,s:I,s:{},s:{},s:{},s:[],s:[],s:[]}", "data_dir",
+                                data_dir, "binary", binary, "sql", q->store->shown,
+                                "replication_ports", (json_int_t)ports, "clusters", "wrappers",
+                                "notes", "tables", "system_tables", "shards")) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc;
+}
+
+static enum dr_code gather_clusters(const struct inquiry *q, struct dr_err *err)
 {
     struct mt_cluster *all = NULL;
     uint32_t count = 0;
-    const char *data_dir, *binary;
-    uint32_t ports = 0;
-    enum dr_code rc = mt_replication_ports(s, &ports, err);
-    if (rc == DR_OK &&
-        json_object_update_new(facts, json_pack("{s:{},s:[],s:[],s:[],s:I}", "clusters", "tables",
-                                                "system_tables", "shards", "replication_ports",
-                                                (json_int_t)ports)) != 0) {
-        return dr_fail_nomem(err);
-    }
-    rc = rc == DR_OK ? mt_clusters_read(s, a, &all, &count, err) : rc;
+    enum dr_code rc = mt_clusters_read(q->store, q->arena, &all, &count, err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = add_cluster(json_object_get(facts, "clusters"), &all[i], err);
+        rc = add_cluster(json_object_get(q->facts, "clusters"), &all[i], err);
     }
-    json_t *system = json_object_get(facts, "system_tables");
-    rc = rc == DR_OK ? mt_table_names(s, false, json_object_get(facts, "tables"), err) : rc;
-    rc = rc == DR_OK ? mt_table_names(s, true, system, err) : rc;
-    if (rc == DR_OK && table != NULL) {
-        rc = add_shards(s, table, system, json_object_get(facts, "shards"), err);
-    }
-    rc = rc == DR_OK ? mt_settings(s, a, &data_dir, &binary, err) : rc;
-    rc = rc == DR_OK ? set(facts, "data_dir", json_string(data_dir), err) : rc;
-    rc = rc == DR_OK ? set(facts, "binary", json_string(binary), err) : rc;
-    return rc == DR_OK ? set(facts, "sql", json_string(s->shown), err) : rc;
+    return rc;
 }
 
-/* `spec`: the request's JSON; only its "table" counts. The facts are the survey's extra. */
+static enum dr_code gather_tables(const struct inquiry *q, struct dr_err *err)
+{
+    json_t *system = json_object_get(q->facts, "system_tables");
+    const char *table = asked(q, "table");
+    enum dr_code rc =
+        mt_table_names(q->store, false, NULL, json_object_get(q->facts, "tables"), err);
+    if (rc == DR_OK) {
+        rc = mt_table_names(q->store, true, NULL, system, err);
+    }
+    return rc == DR_OK && table != NULL
+               ? add_shards(q->store, table, system, json_object_get(q->facts, "shards"), err)
+               : rc;
+}
+
+static enum dr_code gather_wrappers(const struct inquiry *q, struct dr_err *err)
+{
+    json_t *names = json_array();
+    const char *only = asked(q, "only");
+    enum dr_code rc = mt_table_names(q->store, false, "shard", names, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        const struct mt_table *wrapper = NULL;
+        if (only == NULL || strcasecmp(name, only) == 0) {
+            rc = mt_table_read(q->store, name, q->arena, &wrapper, err);
+        }
+        if (rc == DR_OK && wrapper != NULL) {
+            json_t *parts = json_array();
+            for (uint32_t k = 0; k < wrapper->part_count; k++) {
+                dr_json_push(&parts, json_string(wrapper->part[k]));
+            }
+            rc = set(json_object_get(q->facts, "wrappers"), name, parts, err);
+        }
+    }
+    json_decref(names);
+    return rc;
+}
+
+static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
+{
+    const json_t *tables = json_object_get(q->facts, "system_tables");
+    const char *only = asked(q, "only");
+    const char *pattern =
+        dr_arena_printf(q->arena, "system.%s" DR_MC_NOTES_SUFFIX, only == NULL ? "*" : only);
+    enum dr_code rc = pattern == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
+        const char *name = json_string_value(json_array_get(tables, i));
+        if (!dr_glob_match(pattern, name)) {
+            continue;
+        }
+        json_t *notes = json_object();
+        rc = set(json_object_get(q->facts, "notes"), name, notes, err);
+        if (rc == DR_OK) {
+            rc = mt_notes_read(q->store, name, q->arena, notes, err);
+        }
+        if (rc == DR_NOT_FOUND) { /* dropped since it was listed */
+            rc = DR_OK;
+        }
+    }
+    return rc;
+}
+
+static enum dr_code add_file_size(void *arg, const char *const *cell, const char *const *name,
+                                  uint32_t count, struct dr_err *err)
+{
+    uint64_t bytes = 0;
+    (void)name, (void)err;
+    if (count > 0 && cell[count - 1] != NULL && dr_parse_u64(cell[count - 1], &bytes)) {
+        *(uint64_t *)arg += bytes;
+    }
+    return DR_OK;
+}
+
+static enum dr_code gather_size(const struct inquiry *q, const char *shard, struct dr_err *err)
+{
+    uint64_t rows = 0;
+    uint64_t bytes = 0;
+    const char *sql =
+        dr_arena_printf(q->arena, "SELECT * FROM %s.@files LIMIT %d", shard, MT_PAGE_ROWS);
+    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_count_rows(q->store, shard, &rows, err);
+    if (rc == DR_OK) {
+        rc = mt_ask(q->store, sql, add_file_size, &bytes, err);
+    }
+    if (rc == DR_OK) {
+        rc = set(q->facts, "rows", json_integer((json_int_t)rows), err);
+    }
+    return rc == DR_OK ? set(q->facts, "bytes", json_integer((json_int_t)bytes), err) : rc;
+}
+
+/* The node prints one column per line, and does not quote reserved words. */
+static json_t *quoted_columns(const char *columns)
+{
+    struct dr_str out;
+    dr_str_init(&out);
+    while (!mt_is_blank(columns)) {
+        const char *name = columns + strspn(columns, "\n `");
+        const char *rest = name + strcspn(name, " ");
+        columns = rest + strcspn(rest, "\n");
+        dr_str_addf(&out, "`%.*s`%.*s", (int)strcspn(name, " `"), name, (int)(columns - rest),
+                    rest);
+    }
+    json_t *text = out.is_short ? NULL : json_string(dr_str_text(&out));
+    dr_str_fini(&out);
+    return text;
+}
+
+/* A node shows the definition of a shard only by way of an empty table that is made like it. */
+static enum dr_code gather_definition(const struct inquiry *q, const char *shard,
+                                      struct dr_err *err)
+{
+    const struct dr_manticore_command drop = {.verb = DR_MC_DROP_TABLE,
+                                              .table = DR_MC_CLUSTER_PREFIX "definition"};
+    const struct mt_table *like = NULL;
+    const char *sql = dr_arena_printf(q->arena, "CREATE TABLE %s LIKE %s", drop.table, shard);
+    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_send(q->store, &drop, q->arena, err);
+    if (rc == DR_OK) {
+        rc = mt_change(q->store, sql, err);
+    }
+    if (rc == DR_OK) {
+        rc = mt_table_read(q->store, drop.table, q->arena, &like, err);
+    }
+    if (rc != DR_OK || like == NULL) {
+        return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "%s was dropped meanwhile", drop.table);
+    }
+    rc = set(q->facts, "columns", quoted_columns(like->columns), err);
+    if (rc == DR_OK) {
+        rc = set(q->facts, "options", json_string(like->options), err);
+    }
+    return rc == DR_OK ? mt_send(q->store, &drop, q->arena, err) : rc;
+}
+
+static enum dr_code gather(const struct inquiry *q, struct dr_err *err)
+{
+    static enum dr_code (*const parts[])(const struct inquiry *, struct dr_err *) = {
+        gather_settings, gather_clusters, gather_tables, gather_wrappers, gather_notes};
+    if (asked(q, "size_of") != NULL) {
+        return gather_size(q, asked(q, "size_of"), err);
+    }
+    if (asked(q, "definition_of") != NULL) {
+        return gather_definition(q, asked(q, "definition_of"), err);
+    }
+    enum dr_code rc = mt_check_version(q->store, err);
+    for (size_t i = 0; rc == DR_OK && i < sizeof parts / sizeof parts[0]; i++) {
+        rc = parts[i](q, err);
+    }
+    return rc;
+}
+
+/* The facts are the survey's extra. */
 enum dr_code mt_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                             struct dr_err *err)
 {
@@ -153,11 +310,7 @@ enum dr_code mt_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     char *text = NULL;
     enum dr_code rc = dr_json_parse("request", spec, strlen(spec), &request, err);
     if (rc == DR_OK) {
-        rc = mt_check_version(s, err);
-    }
-    if (rc == DR_OK) {
-        const char *table = json_string_value(json_object_get(request, "table"));
-        rc = gather(s, table, survey->arena, facts, err);
+        rc = gather(&(struct inquiry){s, survey->arena, request, facts}, err);
     }
     if (rc != DR_OK) {
         goto out;

@@ -8,7 +8,10 @@
 #include "base/clock.h"
 #include "store/manticore/manticore_private.h"
 
-enum { WAIT_MS = 2000, STEP_MS = 20, TURN_STEP_MS = 100 };
+enum { WAIT_MS = 2000, STEP_MS = 20, TURN_STEP_MS = 100, HTTP_WAIT_MS = 10000 };
+
+/* Stands for the statement of a busy HTTP session, which the node does not show. */
+static const char http_request[] = "an HTTP request";
 
 static const char list_sessions[] = "SELECT * FROM @@system.sessions LIMIT 100000";
 
@@ -90,7 +93,7 @@ static const char *running_statement(const char *const *cell, const char *const 
     return is_idle ? "" : cell_of(cell, name, count, "last cmd");
 }
 
-/* "0.000123", "573us", "4ms" or "2s". */
+/* "0.000123", "573us", "4ms", "2s" or "1m 5s". */
 static double seconds_of(const char *text)
 {
     double n = 0;
@@ -99,15 +102,36 @@ static double seconds_of(const char *text)
     if (got < 1) {
         return 0;
     }
+    if (strcmp(unit, "m") == 0 || strcmp(unit, "h") == 0) {
+        return n * (unit[0] == 'm' ? 60 : 3600);
+    }
     return strcmp(unit, "us") == 0 ? n / 1e6 : strcmp(unit, "ms") == 0 ? n / 1e3 : n;
+}
+
+/* What the session is running, if that may use the table; else NULL. */
+static const char *possible_use(const char *const *cell, const char *const *name, uint32_t count,
+                                const char *table)
+{
+    const char *text = running_statement(cell, name, count);
+    if (strcmp(text, list_sessions) == 0) { /* a table may be named "sessions" */
+        return NULL;
+    }
+    if (strncmp(cell_of(cell, name, count, "proto"), "http", 4) == 0) {
+        return strcmp(cell_of(cell, name, count, "state"), "net_idle") == 0 ? NULL : http_request;
+    }
+    /* A write that another node's wrapper has sent. The time of one that has ended lacks the "ago".
+     */
+    bool is_forwarded = strcmp(text, "shard_write") == 0 &&
+                        strstr(cell_of(cell, name, count, "last cmd time"), "ago") != NULL;
+    return is_forwarded || names_table(text, table) || names_table(text, "COMMIT") ? text : NULL;
 }
 
 static enum dr_code note_session(void *arg, const char *const *cell, const char *const *name,
                                  uint32_t count, struct dr_err *err)
 {
     struct sessions *all = arg;
-    const char *text = running_statement(cell, name, count);
-    if (!names_table(text, all->table)) {
+    const char *text = possible_use(cell, name, count, all->table);
+    if (text == NULL) {
         return DR_OK;
     }
     if (all->count == all->room) {
@@ -157,23 +181,28 @@ enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_comman
                             struct dr_arena *a, struct dr_err *err)
 {
     struct sessions first;
-    dr_mono_ms end = dr_mono_now() + WAIT_MS;
+    dr_mono_ms start = dr_mono_now();
     enum dr_code rc = read_sessions(s, c->table, a, &first, err);
-    uint32_t left = first.count;
-    while (rc == DR_OK && left > 0) {
+    while (rc == DR_OK && first.count > 0) {
         struct sessions now;
-        if (dr_mono_now() >= end) {
-            return dr_fail(err, DR_BUSY,
-                           "Manticore node %s: %u statements on the former %s still run", s->shown,
-                           left, c->table);
-        }
+        uint32_t statements = 0;
+        uint32_t requests = 0;
         (void)dr_wait_ms(STEP_MS, NULL, NULL);
         rc = read_sessions(s, c->table, a, &now, err);
-        left = 0;
         for (uint32_t i = 0; rc == DR_OK && i < first.count; i++) {
             struct session *one = &first.session[i];
             one->is_past = one->is_past || !still_runs(one, &now);
-            left += !one->is_past;
+            *(strcmp(one->text, http_request) == 0 ? &requests : &statements) += !one->is_past;
+        }
+        if (statements + requests == 0) {
+            break;
+        }
+        /* An HTTP session has to be seen idle between two requests, which takes more looks. */
+        if (dr_mono_now() >= start + (statements > 0 ? WAIT_MS : HTTP_WAIT_MS)) {
+            return dr_fail(
+                err, DR_BUSY,
+                "Manticore node %s: %u statements on the former %s and %u HTTP requests still run",
+                s->shown, statements, c->table, requests);
         }
     }
     return rc;
@@ -184,8 +213,9 @@ enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_comman
 static enum dr_code note_cluster_change(void *arg, const char *const *cell, const char *const *name,
                                         uint32_t count, struct dr_err *err)
 {
-    static const char *const changes[] = {"CREATE CLUSTER ", "JOIN CLUSTER ", "ALTER CLUSTER ",
-                                          "EXIT CLUSTER ", "DELETE CLUSTER "};
+    static const char *const changes[] = {"CREATE CLUSTER ", "JOIN CLUSTER ",
+                                          "ALTER CLUSTER ",  "EXIT CLUSTER ",
+                                          "DELETE CLUSTER ", "ALTER TABLE system."};
     const struct mt_store *s = arg;
     const char *text = running_statement(cell, name, count);
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
@@ -197,13 +227,31 @@ static enum dr_code note_cluster_change(void *arg, const char *const *cell, cons
     return DR_OK;
 }
 
+static void add_progress(struct mt_store *s, struct dr_arena *a, struct dr_err *err)
+{
+    struct mt_cluster *all = NULL;
+    uint32_t count = 0;
+    if (mt_clusters_read(s, a, &all, &count, NULL) != DR_OK) {
+        return;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (strcmp(all[i].sst_stage, "-") != 0) {
+            dr_wrap(err, "%.4s%% (%.30s)", all[i].sst_total, all[i].sst_stage);
+        }
+    }
+}
+
 /* Such a statement goes on after its client has left, and only the sessions show it. */
-enum dr_code mt_wait_turn(struct mt_store *s, struct dr_err *err)
+enum dr_code mt_wait_turn(struct mt_store *s, struct dr_arena *a, struct dr_err *err)
 {
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
     for (;;) {
         enum dr_code rc = mt_ask(s, list_sessions, note_cluster_change, s, err);
-        if (rc != DR_BRAKED || dr_mono_now() >= end) {
+        if (rc != DR_BRAKED) {
+            return rc;
+        }
+        if (dr_mono_now() >= end) {
+            add_progress(s, a, err);
             return rc;
         }
         dr_err_clear(err);

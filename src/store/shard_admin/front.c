@@ -3,6 +3,7 @@
  * hashes of the front and of the node's URL. */
 #include <string.h>
 
+#include "obs/log.h"
 #include "store/shard_admin/front_private.h"
 
 #include <xxhash.h>
@@ -35,6 +36,20 @@ static bool lists(const json_t *list, const char *name)
     return false;
 }
 
+static void add_server(struct adm_script *x, const char *name, const char *node_url)
+{
+    struct dr_sqldb_url url = {0};
+    const struct dr_url_part hosts = dr_url_split(node_url, true).hosts;
+    struct dr_url_part rest = hosts;
+    char *first = adm_url_at(node_url, dr_url_next(&rest, ','), "");
+    x->rc = first == NULL ? dr_fail_nomem(x->err) : dr_sqldb_url_parse(first, &url, x->err);
+    if (x->rc == DR_OK) {
+        engine_of(x)->add_server(x, name, &url, hosts);
+    }
+    dr_sqldb_url_fini(&url);
+    dr_free(first);
+}
+
 /* The names of the servers at `urls`; with `adds`, makes those that are missing. Anyone may read a
  * name, so the password is not part of its hash. */
 static const json_t *find_servers(struct adm_script *x, const json_t *urls, bool adds)
@@ -43,21 +58,15 @@ static const json_t *find_servers(struct adm_script *x, const json_t *urls, bool
     json_t *known = adds ? adm_query(x, engine_of(x)->list_servers) : NULL;
     json_t *names = adm_keep(x, json_array());
     for (size_t i = 0; x->rc == DR_OK && i < json_array_size(urls); i++) {
-        struct dr_sqldb_url url;
-        char address[1024];
-        x->rc = dr_sqldb_url_parse(adm_at(urls, i), &url, x->err);
-        if (x->rc == DR_OK) {
-            json_t *name = adm_keep(
-                x, json_sprintf("%s%016llx", prefix,
-                                hash_of(dr_sqldb_url_show(&url, address, sizeof address))));
-            if (json_array_append(names, name) != 0) {
-                x->rc = dr_fail_nomem(x->err);
-            } else if (adds && !lists(known, json_string_value(name))) {
-                engine_of(x)->add_server(x, json_string_value(name), &url);
-                (void)json_array_append(known, name);
-            }
+        char shown[4096];
+        unsigned long long hash = hash_of(dr_url_redact(adm_at(urls, i), shown, sizeof shown));
+        json_t *name = adm_keep(x, json_sprintf("%s%016llx", prefix, hash));
+        if (json_array_append(names, name) != 0) {
+            x->rc = dr_fail_nomem(x->err);
+        } else if (adds && !lists(known, json_string_value(name))) {
+            add_server(x, json_string_value(name), adm_at(urls, i));
+            (void)json_array_append(known, name);
         }
-        dr_sqldb_url_fini(&url);
     }
     return names;
 }
@@ -80,6 +89,10 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
 {
     struct adm_script x = adm_begin(s, &f->id, err);
     if (adm_is_stamped(&x) || x.rc != DR_OK) {
+        return adm_end(&x);
+    }
+    if (model == NULL) {
+        x.rc = dr_fail(err, DR_UNREACHABLE, "the node of %s_s0 does not answer", f->id.table);
         return adm_end(&x);
     }
     struct dr_shard_id first = f->id;
@@ -108,7 +121,7 @@ enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f, struct 
 {
     struct adm_script x = adm_begin(s, &f->id, err);
     if (adm_is_stamped(&x)) {
-        adm_run(&x, "DROP TABLE \"%s\"", f->id.name);
+        adm_exec(&x, adm_fill(&x, engine_of(&x)->drop));
     }
     bool is_gone = x.rc == DR_OK;
     drop_servers_except(&x, NULL);

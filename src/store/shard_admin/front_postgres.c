@@ -7,6 +7,9 @@
 #include <text/store/shard_admin/postgres_front.sql.h>
 
 #define PARTITION "drover_part_"
+#define KEY_GUARD "drover_key_"
+
+enum { DEFAULT_PORT = 5432 };
 
 static void prepare(struct adm_script *x)
 {
@@ -18,9 +21,29 @@ static const char *option(struct adm_script *x, const char *name, const char *va
     return value == NULL ? "" : adm_format(x, ", %s %s", name, adm_literal(x, value));
 }
 
+/* With several hosts, libpq tries one after the other until it finds the primary. */
+static const char *address(struct adm_script *x, const struct dr_sqldb_url *url,
+                           struct dr_url_part rest)
+{
+    const char *hosts = url->socket != NULL ? url->socket : url->host;
+    const char *ports = adm_format(x, "%u", url->port);
+    (void)dr_url_next(&rest, ',');
+    const char *wanted = rest.at == NULL ? NULL : "read-write";
+    while (rest.at != NULL) {
+        struct dr_url_part host = {"", 0};
+        uint32_t port = DEFAULT_PORT;
+        (void)dr_url_address(dr_url_next(&rest, ','), &host, &port); /* checked by the survey */
+        hosts = adm_format(x, "%s,%.*s", hosts, (int)host.len, host.at);
+        ports = adm_format(x, "%s,%u", ports, port);
+    }
+    return adm_format(x, "port '%s'%s%s", ports, option(x, "host", hosts),
+                      option(x, "target_session_attrs", wanted));
+}
+
 /* The mapping is for PUBLIC, so that grants on the front decide who may use it. Only the server's
  * owner can read the password. */
-static void add_server(struct adm_script *x, const char *name, const struct dr_sqldb_url *url)
+static void add_server(struct adm_script *x, const char *name, const struct dr_sqldb_url *url,
+                       struct dr_url_part hosts)
 {
     static const char *const tls[] = {
         [DR_SQL_TLS_OFF] = "disable",
@@ -31,10 +54,9 @@ static void add_server(struct adm_script *x, const char *name, const struct dr_s
     };
     adm_exec(x, "BEGIN");
     adm_run(x,
-            "CREATE SERVER %s FOREIGN DATA WRAPPER postgres_fdw OPTIONS (port '%u', "
-            "connect_timeout '%u', sslmode '%s', batch_size '100', fetch_size '1000'%s%s%s)",
-            name, url->port, url->connect_s, tls[url->tls],
-            option(x, "host", url->socket != NULL ? url->socket : url->host),
+            "CREATE SERVER %s FOREIGN DATA WRAPPER postgres_fdw OPTIONS (%s, connect_timeout '%u', "
+            "sslmode '%s', async_capable 'true', batch_size '1000', fetch_size '1000'%s%s)",
+            name, address(x, url, hosts), url->connect_s, tls[url->tls],
             option(x, "dbname", url->database), option(x, "sslrootcert", url->tls_ca));
     adm_run(x, "CREATE USER MAPPING FOR PUBLIC SERVER %s OPTIONS (user %s%s)", name,
             adm_literal(x, url->user == NULL ? "" : url->user),
@@ -54,6 +76,28 @@ static void add_partition(struct adm_script *x, const json_t *servers, size_t sh
             adm_literal(x, schema), table, shard);
 }
 
+/* postgres_fdw would leave a row with a new key in its old shard, where no query by key finds it. A
+ * trigger for each row would keep every UPDATE from being sent to the nodes whole. */
+static void guard_key(struct adm_script *x)
+{
+    const char *table = x->id->name;
+    const char *key = adm_text(
+        x,
+        "SELECT quote_ident(attname) FROM pg_partitioned_table JOIN pg_attribute ON (attrelid, "
+        "attnum) = (partrelid, partattrs[0]) WHERE partrelid = '\"%s\"'::regclass",
+        table);
+    adm_run(x,
+            "CREATE OR REPLACE FUNCTION \"" KEY_GUARD
+            "%s\"() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE feature_not_supported USING "
+            "MESSAGE = 'the shard key cannot be updated; leave it out of SET, or delete the row "
+            "and insert it again'; END$$",
+            table);
+    adm_run(x,
+            "CREATE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION \"" KEY_GUARD
+            "%s\"()",
+            key, table, table);
+}
+
 static void make(struct adm_script *x, struct adm_script *model, const json_t *servers)
 {
     const char *schema = adm_text(model, "SELECT current_schema()");
@@ -69,6 +113,7 @@ static void make(struct adm_script *x, struct adm_script *model, const json_t *s
     adm_exec(x, "BEGIN");
     adm_run(x, "CREATE TABLE \"%s\" %s", x->id->name, shape);
     adm_run(x, "COMMENT ON TABLE \"%s\" IS '" DR_SHARD_STAMP "%s'", x->id->name, x->id->owner);
+    guard_key(x);
     for (size_t shard = 0; shard < json_array_size(servers); shard++) {
         add_partition(x, servers, shard, schema);
     }
@@ -113,6 +158,8 @@ const struct adm_front adm_front_postgres = {
                      "= '\"{shard}\"'::regclass",
     .list_servers = "SELECT srvname FROM pg_foreign_server",
     .drop_server = " CASCADE",
+    .drop = "DO $$BEGIN DROP TABLE \"{shard}\"; DROP FUNCTION IF EXISTS \"" KEY_GUARD
+            "{shard}\"(); END$$",
     .unlock = "ROLLBACK",
     .prepare = prepare,
     .add_server = add_server,

@@ -3,6 +3,7 @@
 #ifndef DR_STORE_SHARD_ADMIN_FRONT_PRIVATE_H
 #define DR_STORE_SHARD_ADMIN_FRONT_PRIVATE_H
 
+#include "base/url.h"
 #include "store/shard_script.h"
 #include "store/sqldb_url.h"
 
@@ -11,13 +12,19 @@ struct adm_front {
     const char *has_numbering; /* a query on {shard} that gives a row if it numbers its rows */
     const char *list_servers;  /* a query for the names of all servers */
     const char *drop_server;   /* what follows DROP SERVER name */
+    const char *drop;          /* drops the front {shard} */
     const char *unlock;
     void (*prepare)(struct adm_script *x);
-    void (*add_server)(struct adm_script *x, const char *name, const struct dr_sqldb_url *url);
+    /* `url` has only the first of the node's `hosts`. */
+    void (*add_server)(struct adm_script *x, const char *name, const struct dr_sqldb_url *url,
+                       struct dr_url_part hosts);
     void (*make)(struct adm_script *x, struct adm_script *model, const json_t *servers);
     void (*lock)(struct adm_script *x, uint32_t wait_ms);
     void (*point)(struct adm_script *x, const json_t *servers);
 };
 extern const struct adm_front adm_front_postgres, adm_front_spider;
+
+/* The URL with only this host, and with `option` unless that is "". Release it with dr_free. */
+char *adm_url_at(const char *url, struct dr_url_part host, const char *option);
 
 #endif

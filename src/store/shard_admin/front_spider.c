@@ -20,8 +20,10 @@ static const char *option(struct adm_script *x, const char *name, const char *va
     return value == NULL ? "" : adm_format(x, ", %s %s", name, adm_literal(x, value));
 }
 
-static void add_server(struct adm_script *x, const char *name, const struct dr_sqldb_url *url)
+static void add_server(struct adm_script *x, const char *name, const struct dr_sqldb_url *url,
+                       struct dr_url_part hosts)
 {
+    (void)hosts; /* Spider knows one address, which `table node failover` changes */
     if (url->tls >= DR_SQL_TLS_REQUIRE) {
         x->rc = dr_fail(x->err, DR_REFUSED,
                         "a node's URL requires TLS, but a Spider front connects without it");
@@ -73,7 +75,8 @@ static void make(struct adm_script *x, struct adm_script *model, const json_t *s
 static void lock(struct adm_script *x, uint32_t wait_ms)
 {
     adm_exec(x, "SET SESSION spider_local_lock_table = 1");
-    adm_run(x, "LOCK TABLES \"%s\" WRITE WAIT %u", x->id->name, (wait_ms + 999) / 1000);
+    adm_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR LOCK TABLES \"%s\" WRITE",
+            wait_ms / 1000, wait_ms % 1000, x->id->name);
 }
 
 static void point(struct adm_script *x, const json_t *servers)
@@ -95,6 +98,7 @@ const struct adm_front adm_front_spider = {
                      "TABLE_NAME = '{shard}' AND INSTR(EXTRA, 'auto_increment')",
     .list_servers = "SELECT Server_name FROM mysql.servers",
     .drop_server = "",
+    .drop = "DROP TABLE \"{shard}\"",
     .unlock = "UNLOCK TABLES",
     .prepare = prepare,
     .add_server = add_server,

@@ -54,3 +54,34 @@ enum dr_code dr_shard_publish(struct dr_store *s, const struct dr_shard_id *id, 
     adm_exec(&x, "COMMIT");
     return adm_end(&x);
 }
+
+static const char *made_at(struct adm_script *x)
+{
+    if (json_array_size(adm_comment(x, "drover_shards")) == 0) {
+        return "";
+    }
+    return adm_text(x,
+                    "SELECT created_at FROM drover_shards WHERE name = '%s' AND role = 'shard' AND "
+                    "owner = '%s'",
+                    x->id->name, x->id->owner);
+}
+
+enum dr_code dr_shard_is_same_copy(struct dr_store *a, struct dr_store *b,
+                                   const struct dr_shard_id *id, bool *out, struct dr_err *err)
+{
+    struct adm_script x = adm_begin(a, id, err);
+    struct adm_script y = adm_begin(b, id, err);
+    const char *before = made_at(&y);
+    *out = before[0] != '\0' && strcmp(before, made_at(&x)) == 0;
+    if (*out) { /* two copies may have been made in the same millisecond */
+        adm_exec(&x, "BEGIN");
+        adm_run(&x,
+                "UPDATE drover_shards SET created_at = created_at + 1 WHERE name = '%s' AND role = "
+                "'shard'",
+                id->name);
+        adm_exec(&x, "COMMIT");
+        *out = strcmp(before, made_at(&y)) != 0;
+    }
+    enum dr_code rc = adm_end(&y);
+    return adm_end(&x) == DR_OK ? rc : x.rc;
+}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Copying a shard in batches of its key's order. The last key of a batch is found first, so that
- * the rows themselves pass through without being looked at. */
+/* Copies a shard in batches, in key order. A batch's last key is found first, so its rows can be
+ * streamed without being parsed. */
 #include <assert.h>
 #include <string.h>
 
@@ -42,7 +42,7 @@ enum dr_code sh_cursor_write(const struct sh_table *t, char *const *text, struct
     enum dr_code rc = list == NULL ? dr_fail_nomem(err) : DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
         if (json_array_append_new(list, json_string(text[i])) != 0) {
-            rc = dr_fail(err, DR_UNSUPPORTED, "a key of %s is no UTF-8 text", t->quoted);
+            rc = dr_fail(err, DR_UNSUPPORTED, "a key of %s is not UTF-8 text", t->quoted);
         }
     }
     if (rc == DR_OK && (out = dr_json_text(list)) == NULL) {
@@ -92,7 +92,7 @@ enum dr_code sh_find_bound(struct sa_store *s, const struct sh_table *t, char *c
     enum dr_code rc = DR_OK;
     assert(rows_max > 0);
     dr_str_init(&sql);
-    /* Names of their own: "a"::text would be called "a", and sorted by. */
+    /* Without an alias, "a"::text would be named "a", and ORDER BY would sort the text. */
     dr_str_add(&sql, "SELECT ");
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_addf(&sql, "%s%s AS drover_k%u", i > 0 ? ", " : "", t->key[i]->key_text, i);
@@ -105,8 +105,12 @@ enum dr_code sh_find_bound(struct sa_store *s, const struct sh_table *t, char *c
     }
     dr_str_addf(&sql, " ORDER BY %s LIMIT 1 OFFSET %llu", t->keys,
                 (unsigned long long)(rows_max - 1));
-    rc = rc == DR_OK && sql.is_short ? dr_fail_nomem(err) : rc;
-    rc = rc == DR_OK ? sh_rows(s->db, take_bound, &b, err, "%s", sql.data) : rc;
+    if (rc == DR_OK && sql.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_rows(s->db, take_bound, &b, err, "%s", sql.data);
+    }
     *found_out = b.is_found;
     dr_str_fini(&sql);
     return rc;
@@ -141,8 +145,8 @@ static enum dr_code make_range(struct batch *b, struct dr_err *err)
     return sh_add_range(&b->range, b->m->source, &b->m->table, &b->at, err);
 }
 
-/* PostgreSQL: COPY straight into the table where nothing is in the way, else into a table beside
- * it. MariaDB replaces rows by itself. */
+/* PostgreSQL copies straight into the shard, or into a staging table if rows conflict. MariaDB
+ * replaces rows by itself. */
 static enum dr_code choose_places(struct batch *b, bool is_all_staged, const char **into,
                                   bool *staged, struct dr_err *err)
 {
@@ -182,8 +186,12 @@ static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t byt
                 m->source->is_pg ? "ONLY " : "", m->table.quoted,
                 m->source->is_pg ? "" : " FORCE INDEX (PRIMARY)", dr_str_text(&b->range),
                 m->table.keys);
-    rc = rc == DR_OK && select.is_short ? dr_fail_nomem(err) : rc;
-    rc = rc == DR_OK ? sh_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err) : rc;
+    if (rc == DR_OK && select.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err);
+    }
     for (uint32_t i = 0; rc == DR_OK && !piped->is_over && i < m->target_count; i++) {
         rc = staged[i] ? sh_stage_apply(m, m->target[i], true, err) : DR_OK;
     }
@@ -217,8 +225,8 @@ static void note_pace(struct sa_store *s, const struct dr_sqldb_piped *piped, dr
     }
 }
 
-/* Until a batch fits: too many bytes halve it, a value in the way of another key's has it go
- * through the table beside. */
+/* Retries a batch with half the rows if it is too large, and through the staging table if a unique
+ * value conflicts. */
 static enum dr_code copy_batch(struct batch *b, const struct dr_budget *budget, uint64_t rows,
                                struct dr_sqldb_piped *piped, struct dr_err *err)
 {
@@ -228,12 +236,16 @@ static enum dr_code copy_batch(struct batch *b, const struct dr_budget *budget, 
         uint64_t bytes_max = rows == 1 ? UINT64_MAX : budget->bytes_max;
         *piped = (struct dr_sqldb_piped){0};
         rc = round == 0 ? DR_OK : sh_move_again(b->m, err);
-        rc = rc == DR_OK
-                 ? sh_find_bound(b->m->source, &b->m->table, b->at.has_after ? b->at.after : NULL,
-                                 rows, b->at.upto, &b->at.has_upto, err)
-                 : rc;
-        rc = rc == DR_OK ? make_range(b, err) : rc;
-        rc = rc == DR_OK ? pass_batch(b, is_staged, bytes_max, piped, err) : rc;
+        if (rc == DR_OK) {
+            rc = sh_find_bound(b->m->source, &b->m->table, b->at.has_after ? b->at.after : NULL,
+                               rows, b->at.upto, &b->at.has_upto, err);
+        }
+        if (rc == DR_OK) {
+            rc = make_range(b, err);
+        }
+        if (rc == DR_OK) {
+            rc = pass_batch(b, is_staged, bytes_max, piped, err);
+        }
         if (rc == DR_EXISTS && !is_staged && b->m->source->is_pg) {
             is_staged = true;
         } else if (rc == DR_OK && piped->is_over && rows > 1) {
@@ -258,13 +270,19 @@ enum dr_code sh_copy(void *source, void *const *target, uint32_t target_count,
     dr_mono_ms begun = dr_mono_now();
     dr_str_init(&b.range);
     enum dr_code rc = sh_move_begin(&m, source, target, target_count, id, true, err);
-    rc = rc == DR_OK ? sh_cursor_read(cursor, &m.table, b.at.after, &b.at.has_after, err) : rc;
-    rc = rc == DR_OK ? copy_batch(&b, budget, sh_plan_rows(s, id, budget), &piped, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_cursor_read(cursor, &m.table, b.at.after, &b.at.has_after, err);
+    }
+    if (rc == DR_OK) {
+        rc = copy_batch(&b, budget, sh_plan_rows(s, id, budget), &piped, err);
+    }
     bool is_end = rc == DR_OK && !b.at.has_upto;
     if (is_end && s->is_pg) {
         rc = sh_sync_numbers(&m, err);
     }
-    rc = rc == DR_OK ? sh_move_commit(&m, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_move_commit(&m, err);
+    }
     if (rc == DR_OK && is_end && !s->is_pg) {
         rc = sh_sync_numbers(&m, err);
     }

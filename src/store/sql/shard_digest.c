@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The digest of a shard, computed by the server: a hash of each whole row, put together so that
- * their order does not matter. Taken in pieces of the key's order, so that no statement is silent
- * for longer than a connection may be.
+/* Has the server compute a shard's digest: the hashes of all rows, combined so that their order
+ * does not matter. It is taken in key ranges to stay within the read timeout.
  *
- * Not CRC32: the xor of CRCs does not see two values that have changed places. */
+ * CRC32 would not do, because the XOR of CRCs misses two swapped values. */
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -86,7 +85,9 @@ static enum dr_code sum_range(struct sa_store *s, const struct sh_table *t, bool
     dr_str_init(&sql);
     add_hashes(&sql, s, t, is_hashed);
     enum dr_code rc = sh_add_range(&sql, s, t, range, err);
-    rc = rc == DR_OK ? sh_rows(s->db, take_sum, sum, err, "%s", sql.data) : rc;
+    if (rc == DR_OK) {
+        rc = sh_rows(s->db, take_sum, sum, err, "%s", sql.data);
+    }
     dr_str_fini(&sql);
     return rc;
 }
@@ -101,12 +102,18 @@ enum dr_code sh_digest(void *impl, const struct dr_shard_id *id, struct dr_shard
     struct sh_range piece = {.has_upto = true};
     struct dr_arena *a = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
-    rc = rc == DR_OK ? sh_need(s, id, SH_SHARD, false, a, &shard, err) : rc;
-    rc = rc == DR_OK ? sh_table_load(s, id->name, a, &t, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_need(s, id, SH_SHARD, false, a, &shard, err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_table_load(s, id->name, a, &t, err);
+    }
     while (rc == DR_OK && piece.has_upto) {
         rc = sh_find_bound(s, &t, piece.has_after ? piece.after : NULL, PIECE_ROWS, piece.upto,
                            &piece.has_upto, err);
-        rc = rc == DR_OK ? sum_range(s, &t, false, &piece, &sum, err) : rc;
+        if (rc == DR_OK) {
+            rc = sum_range(s, &t, false, &piece, &sum, err);
+        }
         memcpy(piece.after, piece.upto, sizeof piece.after);
         piece.has_after = piece.has_upto;
     }
@@ -146,8 +153,7 @@ struct comparing {
     struct sh_range at;
 };
 
-/* Are there more rows than the source can have? No more of them are counted than that takes: where
- * the source was emptied, the target's rows are many. */
+/* Checks whether a target has more rows than the source, without counting all of them. */
 static enum dr_code count_range(struct side *x)
 {
     struct dr_str sql;
@@ -157,8 +163,12 @@ static enum dr_code count_range(struct side *x)
                 x->table.quoted, x->s->is_pg ? "" : " FORCE INDEX (PRIMARY)");
     enum dr_code rc = sh_add_range(&sql, x->s, &x->table, x->at, &x->err);
     dr_str_addf(&sql, " LIMIT %" PRIu64 ") x", x->rows_max + 1);
-    rc = rc == DR_OK && sql.is_short ? dr_fail_nomem(&x->err) : rc;
-    rc = rc == DR_OK ? sh_number(x->s->db, &rows, &x->err, "%s", sql.data) : rc;
+    if (rc == DR_OK && sql.is_short) {
+        rc = dr_fail_nomem(&x->err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_number(x->s->db, &rows, &x->err, "%s", sql.data);
+    }
     x->is_over = (uint64_t)rows > x->rows_max;
     dr_str_fini(&sql);
     return rc;
@@ -169,7 +179,9 @@ static enum dr_code load_side(struct side *x)
     x->sum.is_pg = x->s->is_pg;
     x->arena = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = x->arena == NULL ? dr_fail_nomem(&x->err) : DR_OK;
-    rc = rc == DR_OK ? sh_need(x->s, x->id, SH_SHARD, false, x->arena, &x->shard, &x->err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_need(x->s, x->id, SH_SHARD, false, x->arena, &x->shard, &x->err);
+    }
     return rc == DR_OK ? sh_table_load(x->s, x->id->name, x->arena, &x->table, &x->err) : rc;
 }
 
@@ -199,7 +211,7 @@ static void load_targets(struct comparing *c)
     }
 }
 
-/* Where there is no thread to be had it is done here, one after the other. */
+/* Runs in this thread if no other can be started. */
 static void sum_all(struct comparing *c)
 {
     for (uint32_t i = 0; i < c->target_count; i++) {
@@ -252,10 +264,13 @@ static enum dr_code sum_next(struct comparing *c, const struct dr_budget *budget
     struct sh_range *at = &c->at;
     uint64_t rows_max = sh_plan_rows(x->s, x->id, budget);
     enum dr_code rc = load_side(x);
-    rc = rc == DR_OK ? sh_cursor_read(cursor, &x->table, at->after, &at->has_after, &x->err) : rc;
-    rc = rc == DR_OK ? sh_find_bound(x->s, &x->table, at->has_after ? at->after : NULL, rows_max,
-                                     at->upto, &at->has_upto, &x->err)
-                     : rc;
+    if (rc == DR_OK) {
+        rc = sh_cursor_read(cursor, &x->table, at->after, &at->has_after, &x->err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_find_bound(x->s, &x->table, at->has_after ? at->after : NULL, rows_max, at->upto,
+                           &at->has_upto, &x->err);
+    }
     for (uint32_t i = 0; i < c->target_count; i++) {
         c->target[i].rows_max = rows_max;
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Following captured changes: entries are taken by themselves, the rows of their keys are read
- * after that and put in place of what the targets have under these keys; only when the targets have
- * committed are the entries forgotten. Doing it twice does no harm. */
+/* Applies the change log. It takes some entries, then reads the current rows for their keys and
+ * replaces the targets' rows. Entries are deleted only after the targets have committed. Repeating
+ * a batch is harmless. */
 #include <string.h>
 
 #include "store/sql/shard_private.h"
@@ -20,34 +20,35 @@ struct taking {
 
 /* ---- what differs: how entries are taken ---- */
 
-/* PostgreSQL: they are deleted in a transaction that ends after the targets', and kept aside. They
- * have no numbers: a sequence would change what writers see as their lastval(). */
+/* PostgreSQL moves the entries to a temporary table, in a transaction that commits after the
+ * targets. Entries have no ids, because a sequence would change the writers' lastval(). */
 static enum dr_code take_postgres(struct taking *x, uint64_t entries_max, struct dr_err *err)
 {
     struct dr_sqldb *db = x->m->source->db;
     const char *name = x->m->id->name;
     int64_t truncates = 0;
     enum dr_code rc = dr_sqldb_begin(db, err);
-    rc = rc == DR_OK ? sh_exec(db, NULL, err,
-                               "CREATE TEMPORARY TABLE \"" SH_TAKEN "%s\" ON COMMIT DROP AS SELECT "
-                               "drover_kind, %s FROM %s LIMIT 0",
-                               name, x->m->table.keys, x->log)
-                     : rc;
-    rc = rc == DR_OK
-             ? sh_exec(db, &x->entries, err,
-                       "WITH gone AS (DELETE FROM %s WHERE ctid = ANY (ARRAY(SELECT ctid FROM %s "
-                       "ORDER BY drover_at LIMIT %llu)) RETURNING drover_kind, %s) INSERT INTO "
-                       "pg_temp.\"" SH_TAKEN "%s\" SELECT * FROM gone",
-                       x->log, x->log, (unsigned long long)entries_max, x->m->table.keys, name)
-             : rc;
-    rc = rc == DR_OK && x->entries > 0
-             ? sh_number(db, &truncates, err,
-                         "SELECT count(*) FROM pg_temp.\"" SH_TAKEN "%s\" WHERE drover_kind = 't'",
-                         name)
-             : rc;
-    rc = rc == DR_OK && x->entries > 0
-             ? sh_exec(db, NULL, err, "ANALYZE pg_temp.\"" SH_TAKEN "%s\"", name)
-             : rc;
+    if (rc == DR_OK) {
+        rc = sh_exec(db, NULL, err,
+                     "CREATE TEMPORARY TABLE \"" SH_TAKEN "%s\" ON COMMIT DROP AS SELECT "
+                     "drover_kind, %s FROM %s LIMIT 0",
+                     name, x->m->table.keys, x->log);
+    }
+    if (rc == DR_OK) {
+        rc = sh_exec(db, &x->entries, err,
+                     "WITH gone AS (DELETE FROM %s WHERE ctid = ANY (ARRAY(SELECT ctid FROM %s "
+                     "ORDER BY drover_at LIMIT %llu)) RETURNING drover_kind, %s) INSERT INTO "
+                     "pg_temp.\"" SH_TAKEN "%s\" SELECT * FROM gone",
+                     x->log, x->log, (unsigned long long)entries_max, x->m->table.keys, name);
+    }
+    if (rc == DR_OK && x->entries > 0) {
+        rc = sh_number(db, &truncates, err,
+                       "SELECT count(*) FROM pg_temp.\"" SH_TAKEN "%s\" WHERE drover_kind = 't'",
+                       name);
+    }
+    if (rc == DR_OK && x->entries > 0) {
+        rc = sh_exec(db, NULL, err, "ANALYZE pg_temp.\"" SH_TAKEN "%s\"", name);
+    }
     x->is_truncated = truncates > 0;
     return rc;
 }
@@ -77,8 +78,8 @@ static enum dr_code take_mariadb(struct taking *x, uint64_t entries_max, struct 
                    (unsigned long long)entries_max);
 }
 
-/* "(distinct keys) k". With names of their own they are never taken for the table's: a key that is
- * equal to another one may be written differently. */
+/* Appends "(distinct keys) k". Aliases keep these columns apart from the table's, where an equal
+ * key may be spelled differently. */
 static void add_taken_keys(struct dr_str *to, const struct taking *x, bool is_renamed)
 {
     const struct sh_table *t = &x->m->table;
@@ -110,11 +111,13 @@ static enum dr_code make_keys_table(struct sh_move *m, struct sa_store *to, stru
         rc = sh_exec(to->db, NULL, err, "DROP TEMPORARY TABLE IF EXISTS \"" SH_KEYS "%s\"",
                      m->id->name);
     }
-    rc = rc == DR_OK && keys.is_short ? dr_fail_nomem(err) : rc;
-    rc = rc == DR_OK
-             ? sh_exec(to->db, NULL, err, "CREATE TEMPORARY TABLE \"" SH_KEYS "%s\" (%s)%s",
-                       m->id->name, keys.data, to->is_pg ? " ON COMMIT DROP" : " ENGINE=InnoDB")
-             : rc;
+    if (rc == DR_OK && keys.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_exec(to->db, NULL, err, "CREATE TEMPORARY TABLE \"" SH_KEYS "%s\" (%s)%s",
+                     m->id->name, keys.data, to->is_pg ? " ON COMMIT DROP" : " ENGINE=InnoDB");
+    }
     dr_str_fini(&keys);
     return rc;
 }
@@ -138,14 +141,18 @@ static enum dr_code send_keys(struct taking *x, struct dr_err *err)
     }
     dr_str_add(&select, " FROM ");
     add_taken_keys(&select, x, false);
-    rc = rc == DR_OK && select.is_short ? dr_fail_nomem(err) : rc;
-    rc = rc == DR_OK ? sh_pipe(m, select.data, m->table.keys, into, UINT64_MAX, &piped, err) : rc;
+    if (rc == DR_OK && select.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_pipe(m, select.data, m->table.keys, into, UINT64_MAX, &piped, err);
+    }
     dr_str_fini(&select);
     return rc;
 }
 
-/* What the targets have under these keys goes. MariaDB is told to look keys up one by one: reading
- * all of the table it would wait for others' locks. */
+/* Deletes the target's rows with these keys. MariaDB is forced to use the index, because a scan
+ * would wait for unrelated locks. */
 static enum dr_code clear_target(struct taking *x, struct sa_store *to, struct dr_err *err)
 {
     struct sh_move *m = x->m;
@@ -195,9 +202,12 @@ static enum dr_code send_rows(struct taking *x, struct dr_err *err)
         dr_str_addf(&select, "%st.%s = k.drover_k%u", i > 0 ? " AND " : "", m->table.key[i]->quoted,
                     i);
     }
-    rc = rc == DR_OK && select.is_short ? dr_fail_nomem(err) : rc;
-    rc = rc == DR_OK ? sh_pipe(m, select.data, m->table.columns, into, x->bytes_max, &x->piped, err)
-                     : rc;
+    if (rc == DR_OK && select.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_pipe(m, select.data, m->table.columns, into, x->bytes_max, &x->piped, err);
+    }
     for (uint32_t i = 0;
          rc == DR_OK && !x->piped.is_over && m->source->is_pg && i < m->target_count; i++) {
         rc = sh_stage_apply(m, m->target[i], false, err);
@@ -220,8 +230,7 @@ static enum dr_code take_and_send(struct taking *x, uint64_t entries_max, struct
     return rc == DR_OK ? send_rows(x, err) : rc;
 }
 
-/* Sequences are part of the targets' transactions' work, though not undone with them; MariaDB's
- * counters are set behind them. */
+/* Commits. Sequences are advanced before that, and MariaDB's counters afterwards. */
 static enum dr_code finish(struct taking *x, bool is_drained, struct dr_err *err)
 {
     struct sh_move *m = x->m;
@@ -229,7 +238,9 @@ static enum dr_code finish(struct taking *x, bool is_drained, struct dr_err *err
     enum dr_code rc = DR_OK;
     if (m->source->is_pg) {
         rc = is_drained ? sh_sync_numbers(m, err) : DR_OK;
-        rc = rc == DR_OK ? sh_move_commit(m, err) : rc;
+        if (rc == DR_OK) {
+            rc = sh_move_commit(m, err);
+        }
         return rc == DR_OK ? dr_sqldb_commit(db, err) : rc;
     }
     rc = sh_move_commit(m, err);
@@ -249,7 +260,9 @@ static enum dr_code follow_batch(struct taking *x, const struct dr_budget *budge
     for (int round = 0; round < ROUNDS_MAX; round++) {
         enum dr_code rc = round == 0 ? DR_OK : sh_move_again(x->m, err);
         x->bytes_max = entries_max == 1 ? UINT64_MAX : budget->bytes_max;
-        rc = rc == DR_OK ? take_and_send(x, entries_max, err) : rc;
+        if (rc == DR_OK) {
+            rc = take_and_send(x, entries_max, err);
+        }
         if (rc != DR_OK || !x->piped.is_over) {
             return rc == DR_OK ? finish(x, x->entries < entries_max, err) : rc;
         }
@@ -269,13 +282,17 @@ enum dr_code sh_follow(void *source, void *const *target, uint32_t target_count,
     int64_t left = 0;
     dr_str_init(&x.ids);
     enum dr_code rc = sh_move_begin(&m, source, target, target_count, id, false, err);
-    rc = rc == DR_OK ? sh_need(s, id, SH_LOGGED, false, m.arena, &log, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_need(s, id, SH_LOGGED, false, m.arena, &log, err);
+    }
     x.log = rc == DR_OK ? log.quoted : "";
-    rc = rc == DR_OK ? follow_batch(&x, budget, err) : rc;
-    rc = rc == DR_OK
-             ? sh_number(s->db, &left, err, "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x",
-                         x.log, LEFT_EXACT_MAX)
-             : rc;
+    if (rc == DR_OK) {
+        rc = follow_batch(&x, budget, err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_number(s->db, &left, err, "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x",
+                       x.log, LEFT_EXACT_MAX);
+    }
     if (rc == DR_OK) {
         *applied_out = x.entries;
         *left_out = (uint64_t)left;

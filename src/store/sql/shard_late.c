@@ -67,7 +67,9 @@ static enum dr_code read_rows(struct sa_store *s, const struct sh_table *t,
     dr_str_addf(&sql, s->is_pg ? " FROM ONLY %s t" : " FROM %s FORCE INDEX (PRIMARY)", t->quoted);
     enum dr_code rc = sh_add_range(&sql, s, t, r, err);
     dr_str_addf(&sql, " LIMIT %d", DR_SHARD_ROWS_MAX + 1);
-    rc = rc == DR_OK ? take_all(s, &sql, x, err) : rc;
+    if (rc == DR_OK) {
+        rc = take_all(s, &sql, x, err);
+    }
     dr_str_fini(&sql);
     return rc;
 }
@@ -91,7 +93,9 @@ static enum dr_code read_log(struct sa_store *s, const struct dr_shard_id *id,
         dr_str_add(&sql, " OR drover_kind = 't'");
     }
     dr_str_addf(&sql, " LIMIT %d", LOG_ENTRIES_MAX);
-    rc = rc == DR_OK ? take_all(s, &sql, x, err) : rc;
+    if (rc == DR_OK) {
+        rc = take_all(s, &sql, x, err);
+    }
     dr_str_fini(&sql);
     return rc;
 }

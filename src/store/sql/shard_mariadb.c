@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* MariaDB's half of shards: what information_schema says of a table, and its triggers. */
+/* Reads a shard's definition and manages its triggers on MariaDB. */
 #include <stdio.h>
 #include <string.h>
 
@@ -25,9 +25,9 @@ static const char *const times[] = {"date", "time", "datetime", "timestamp"};
 static const char *const shorts[] = {"char", "varchar", "binary", "varbinary", "enum", "set"};
 static const char *const addresses[] = {"uuid", "inet6", "inet4"};
 
-/* How a value is read for the pipe, for a digest, and as text of a cursor. A FLOAT by itself is
- * printed with six digits only; as a DOUBLE with all that it has. Large values go into the digest
- * as their own, for a statement's texts may not be longer than max_allowed_packet. */
+/* Sets how a column is read for the pipe, a digest and a cursor. A FLOAT is read as a DOUBLE, or it
+ * would have only six digits. Large values are hashed separately to stay below max_allowed_packet.
+ */
 static enum dr_code describe(struct sh_table *t, struct sh_column *c, const char *type,
                              const char *charset, const char *collation, struct dr_err *err)
 {
@@ -118,7 +118,7 @@ enum dr_code sh_load_mariadb(struct sa_store *s, const char *table, struct sh_ta
                    schema, name, schema, name);
 }
 
-/* A key of names (ENUM) is sorted by numbers and compared by names: no walk can follow it. */
+/* An ENUM sorts by number but compares by name, so such a key cannot be walked in order. */
 enum dr_code sh_flaw_mariadb(struct sa_store *s, const char *table, struct dr_arena *a, char **out,
                              struct dr_err *err)
 {
@@ -129,7 +129,8 @@ enum dr_code sh_flaw_mariadb(struct sa_store *s, const char *table, struct dr_ar
     }
     return sh_text(
         s->db, a, out, err,
-        "SELECT CASE WHEN t.TABLE_TYPE <> 'BASE TABLE' THEN 'it is no plain table' WHEN t.ENGINE "
+        "SELECT CASE WHEN t.TABLE_TYPE <> 'BASE TABLE' THEN 'it is not a plain table' WHEN "
+        "t.ENGINE "
         "<> 'InnoDB' THEN 'its engine is not InnoDB' WHEN EXISTS (SELECT 1 FROM "
         "information_schema.REFERENTIAL_CONSTRAINTS f WHERE f.CONSTRAINT_SCHEMA = %s AND "
         "(f.TABLE_NAME = %s OR f.REFERENCED_TABLE_NAME = %s)) THEN 'it has a foreign key, and "
@@ -153,8 +154,8 @@ enum dr_code sh_flaw_mariadb(struct sa_store *s, const char *table, struct dr_ar
 static const char *const event_of[] = {"INSERT", "UPDATE", "DELETE"};
 enum { EVENTS = 3 };
 
-/* A trigger's name is one of its whole schema, so it cannot be the same on a held table and on the
- * one in use: the operation is hashed into it. They are found again by their table. */
+/* Trigger names are unique in a schema. The hash includes the operation, so that a held copy and a
+ * new one do not collide. Triggers are looked up by their table. */
 static void name_trigger(const struct dr_shard_id *id, enum sh_trigger what, int event, char *buf,
                          size_t bytes)
 {
@@ -212,9 +213,10 @@ static enum dr_code make_trigger(struct sa_store *s, const struct dr_shard_id *i
         add_capture_body(&text, log, t, event);
     } else {
         dr_str_addf(&text,
-                    "IF @drover_pass IS NULL OR @drover_pass <> '%s' THEN SIGNAL SQLSTATE '45000' "
-                    "SET MESSAGE_TEXT = '" SH_REFUSAL "'; END IF; ",
-                    id->owner);
+                    "IF NOT (@drover_pass <=> '%s') AND NOT EXISTS (SELECT 1 FROM " SH_FENCES
+                    " WHERE name = '%s' AND is_lifted LOCK IN SHARE MODE) THEN SIGNAL SQLSTATE "
+                    "'45000' SET MESSAGE_TEXT = '" SH_REFUSAL "'; END IF; ",
+                    id->owner, id->name);
     }
     dr_str_add(&text, "END");
     enum dr_code rc =
@@ -297,32 +299,20 @@ enum dr_code sh_trigger_set_mariadb(struct sa_store *s, const struct dr_shard_id
     struct dr_arena *a = dr_arena_create(8192);
     struct found before = {.a = a};
     char *place = a == NULL ? NULL : sh_place(s, a, "", table);
-    uint32_t wait_s = wait_ms < 1000 ? 1 : (wait_ms + 999) / 1000;
-    enum dr_code rc = place == NULL ? dr_fail_nomem(err) : DR_OK;
-    rc = rc == DR_OK ? sh_exec(s->db, NULL, err,
-                               "SET @drover_wait = @@lock_wait_timeout, SESSION "
-                               "lock_wait_timeout = %u",
-                               wait_s)
-                     : rc;
-    if (rc != DR_OK) {
-        goto out;
-    }
-    rc = sh_exec(s->db, NULL, err, "LOCK TABLES %s WRITE", place);
+    enum dr_code rc = place == NULL
+                          ? dr_fail_nomem(err)
+                          : sh_exec_within(s, wait_ms, err, "LOCK TABLES %s WRITE", place);
     if (rc == DR_OK) {
         rc = find_triggers(s, table, what, &before, err);
-        rc = rc == DR_OK ? change_triggers(s, id, place, what, is_on, t, &before, err) : rc;
+    }
+    if (rc == DR_OK) {
+        rc = change_triggers(s, id, place, what, is_on, t, &before, err);
         if (rc != DR_OK && is_on) {
             forget_made(s, table, what, a, &before);
         }
-        enum dr_code unlocked = sh_exec(s->db, NULL, rc == DR_OK ? err : NULL, "UNLOCK TABLES");
-        rc = rc == DR_OK ? unlocked : rc;
     }
-    /* On a new connection there is nothing to set back, and @drover_wait is NULL there. */
-    enum dr_code reset = sh_exec(s->db, NULL, NULL,
-                                 "SET SESSION lock_wait_timeout = COALESCE(@drover_wait, "
-                                 "@@lock_wait_timeout)");
-    (void)reset;
-out:
+    /* Also after a time-out, which may have come just as the lock was granted. */
+    enum dr_code unlocked = sh_exec(s->db, NULL, rc == DR_OK ? err : NULL, "UNLOCK TABLES");
     dr_arena_destroy(a);
-    return rc;
+    return rc == DR_OK ? unlocked : rc;
 }

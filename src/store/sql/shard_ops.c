@@ -93,8 +93,12 @@ static enum dr_code check_table(struct sa_store *s, const struct dr_shard_id *id
                        "the comment of %s is drover's own; take COMMENT out of the table's options",
                        now.quoted);
     }
-    rc = rc == DR_OK && s->is_pg ? sh_flaw_postgres(s, id->name, a, &flaw, err) : rc;
-    rc = rc == DR_OK && !s->is_pg ? sh_flaw_mariadb(s, id->name, a, &flaw, err) : rc;
+    if (rc == DR_OK && s->is_pg) {
+        rc = sh_flaw_postgres(s, id->name, a, &flaw, err);
+    }
+    if (rc == DR_OK && !s->is_pg) {
+        rc = sh_flaw_mariadb(s, id->name, a, &flaw, err);
+    }
     if (rc == DR_OK && flaw != NULL) {
         return dr_fail(err, DR_REFUSED, "%s cannot be a shard: %s", now.quoted, flaw);
     }
@@ -108,7 +112,9 @@ static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *
     char made_of[MADE_OF_BYTES];
     hash_columns(r->columns, r->extra, made_of);
     enum dr_code rc = sh_records_table(s, err);
-    rc = rc == DR_OK ? sh_look(s, id, SH_SHARD, s->is_pg, a, &t, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_look(s, id, SH_SHARD, s->is_pg, a, &t, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -132,7 +138,9 @@ static enum dr_code ensure_inside(struct sa_store *s, const struct dr_shard_id *
     if (is_made) {
         rc = run_definition(s, r->definition, 1, err);
     }
-    rc = rc == DR_OK ? check_table(s, id, a, err) : rc;
+    if (rc == DR_OK) {
+        rc = check_table(s, id, a, err);
+    }
     if (!s->is_pg && rc != DR_OK && rc != DR_UNKNOWN && rc != DR_UNREACHABLE) {
         enum dr_code undone =
             is_made ? sh_exec(s->db, NULL, NULL, "DROP TABLE IF EXISTS %s", t.quoted) : DR_OK;
@@ -152,12 +160,14 @@ enum dr_code sh_ensure(void *impl, const struct dr_shard_id *id, const char *col
     struct dr_arena *a = NULL;
     enum dr_code rc = begin_ddl(s, &a, err);
     if (rc == DR_OK && s->is_pg) {
-        /* Two that make the records' table at once would fail in odd ways. */
+        /* Two sessions cannot create drover_shards concurrently. */
         int64_t unused = 0;
         rc = sh_number(s->db, &unused, err,
                        "SELECT 1 FROM (SELECT pg_advisory_xact_lock(hashtext('drover_shards'))) x");
     }
-    rc = rc == DR_OK ? ensure_inside(s, id, &recipe, a, err) : rc;
+    if (rc == DR_OK) {
+        rc = ensure_inside(s, id, &recipe, a, err);
+    }
     return end_ddl(s, a, rc, err);
 }
 
@@ -187,7 +197,11 @@ enum dr_code sh_trigger_look(struct sa_store *s, const char *table, enum sh_trig
                        "EVENT_OBJECT_TABLE = '%s' AND LEFT(TRIGGER_NAME, 8) = 'drover_%c'",
                        schema, table, what == SH_CAPTURE ? 'c' : 'f');
     }
-    *all_out = n == (s->is_pg ? 2 : 3);
+    bool is_lifted = false;
+    if (rc == DR_OK && !s->is_pg && what == SH_FENCE && n > 0) {
+        rc = sh_fence_is_lifted(s, table, &is_lifted, err);
+    }
+    *all_out = n == (s->is_pg ? 2 : 3) && !is_lifted;
     *some_out = n > 0;
     dr_arena_destroy(a);
     return rc;
@@ -219,14 +233,16 @@ static enum dr_code create_log(struct sa_store *s, const struct dr_shard_id *id,
                      "CREATE TABLE %s (drover_at bigint NOT NULL, drover_kind \"char\" NOT NULL, "
                      "%s)",
                      log->quoted, keys.data);
-        rc = rc == DR_OK ? sh_exec(s->db, NULL, err, "CREATE INDEX ON %s (drover_at)", log->quoted)
-                         : rc;
-        rc = rc == DR_OK
-                 ? sh_exec(s->db, NULL, err, "ALTER TABLE %s REPLICA IDENTITY FULL", log->quoted)
-                 : rc;
-        rc = rc == DR_OK ? sh_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SH_STAMP "%s'",
-                                   log->quoted, id->owner)
-                         : rc;
+        if (rc == DR_OK) {
+            rc = sh_exec(s->db, NULL, err, "CREATE INDEX ON %s (drover_at)", log->quoted);
+        }
+        if (rc == DR_OK) {
+            rc = sh_exec(s->db, NULL, err, "ALTER TABLE %s REPLICA IDENTITY FULL", log->quoted);
+        }
+        if (rc == DR_OK) {
+            rc = sh_exec(s->db, NULL, err, "COMMENT ON TABLE %s IS '" SH_STAMP "%s'", log->quoted,
+                         id->owner);
+        }
     } else if (rc == DR_OK) {
         rc = sh_exec(s->db, NULL, err,
                      "CREATE TABLE %s (drover_id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY "
@@ -246,9 +262,15 @@ static enum dr_code capture_on(struct sa_store *s, const struct dr_shard_id *id,
     bool is_all = false;
     bool is_some = false;
     enum dr_code rc = sh_need(s, id, SH_SHARD, s->is_pg, a, &shard, err);
-    rc = rc == DR_OK ? sh_look(s, id, SH_LOGGED, false, a, &log, err) : rc;
-    rc = rc == DR_OK ? sh_table_load(s, id->name, a, &t, err) : rc;
-    rc = rc == DR_OK ? sh_trigger_look(s, id->name, SH_CAPTURE, &is_all, &is_some, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_look(s, id, SH_LOGGED, false, a, &log, err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_table_load(s, id->name, a, &t, err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_trigger_look(s, id->name, SH_CAPTURE, &is_all, &is_some, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -260,7 +282,7 @@ static enum dr_code capture_on(struct sa_store *s, const struct dr_shard_id *id,
         rc = create_log(s, id, &log, &t, err);
     }
     if (rc == DR_OK && !is_all) {
-        rc = sh_trigger_set(s, id, id->name, SH_CAPTURE, true, &t, DR_SHARD_FENCE_WAIT_MS, err);
+        rc = sh_trigger_set(s, id, id->name, SH_CAPTURE, true, &t, sh_lock_ms(id), err);
     }
     return rc;
 }
@@ -270,11 +292,13 @@ static enum dr_code capture_off(struct sa_store *s, const struct dr_shard_id *id
                                 struct dr_arena *a, struct dr_err *err)
 {
     struct sh_thing shard;
-    struct sh_thing log;
+    struct sh_thing log = {0};
     bool is_all = false;
     bool is_some = false;
     enum dr_code rc = sh_look(s, id, SH_SHARD, false, a, &shard, err);
-    rc = rc == DR_OK ? sh_look(s, id, SH_LOGGED, false, a, &log, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_look(s, id, SH_LOGGED, false, a, &log, err);
+    }
     if (rc != DR_OK || log.owner == NULL) {
         return rc;
     }
@@ -287,11 +311,12 @@ static enum dr_code capture_off(struct sa_store *s, const struct dr_shard_id *id
     if (rc == DR_OK && shard.exists && shard.is_ours) {
         rc = sh_trigger_look(s, id->name, SH_CAPTURE, &is_all, &is_some, err);
         if (rc == DR_OK && is_some) {
-            rc = sh_trigger_set(s, id, id->name, SH_CAPTURE, false, NULL, DR_SHARD_FENCE_WAIT_MS,
-                                err);
+            rc = sh_trigger_set(s, id, id->name, SH_CAPTURE, false, NULL, sh_lock_ms(id), err);
         }
     }
-    rc = rc == DR_OK && log.exists ? sh_exec(s->db, NULL, err, "DROP TABLE %s", log.quoted) : rc;
+    if (rc == DR_OK && log.exists) {
+        rc = sh_exec(s->db, NULL, err, "DROP TABLE %s", log.quoted);
+    }
     return rc == DR_OK ? sh_record_drop(s, id, SH_LOGGED, err) : rc;
 }
 
@@ -317,14 +342,21 @@ enum dr_code sh_fence(void *impl, const struct dr_shard_id *id, bool is_on, uint
     bool is_all = false;
     bool is_some = false;
     enum dr_code rc = begin_ddl(s, &a, err);
-    rc = rc == DR_OK ? sh_look(s, id, SH_SHARD, s->is_pg, a, &shard, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_look(s, id, SH_SHARD, s->is_pg, a, &shard, err);
+    }
     if (rc == DR_OK && !shard.exists && !is_on) {
         return end_ddl(s, a, DR_OK, err); /* nothing is there to be fenced */
     }
-    rc = rc == DR_OK ? sh_need(s, id, SH_SHARD, false, a, &shard, err) : rc;
-    rc = rc == DR_OK ? sh_trigger_look(s, id->name, SH_FENCE, &is_all, &is_some, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_need(s, id, SH_SHARD, false, a, &shard, err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_trigger_look(s, id->name, SH_FENCE, &is_all, &is_some, err);
+    }
     if (rc == DR_OK && (is_on ? !is_all : is_some)) {
-        rc = sh_trigger_set(s, id, id->name, SH_FENCE, is_on, NULL, wait_ms, err);
+        rc = s->is_pg ? sh_trigger_set(s, id, id->name, SH_FENCE, is_on, NULL, wait_ms, err)
+                      : sh_fence_mariadb(s, id, is_on, wait_ms, err);
     }
     return end_ddl(s, a, rc, err);
 }
@@ -348,41 +380,54 @@ static enum dr_code check_log_empty(struct sa_store *s, const struct sh_thing *l
 }
 
 static enum dr_code rename_table(struct sa_store *s, const struct sh_thing *from,
-                                 const struct sh_thing *to, struct dr_err *err)
+                                 const struct sh_thing *to, uint32_t wait_ms, struct dr_err *err)
 {
     /* Writers queue up behind a rename that waits, so it does not wait for a long reader. */
-    return s->is_pg ? sh_exec(s->db, NULL, err,
-                              "DO $$BEGIN LOCK TABLE ONLY %s IN SHARE ROW EXCLUSIVE MODE; SET "
-                              "LOCAL lock_timeout = %d; ALTER TABLE %s RENAME TO \"%s\"; END$$",
-                              from->quoted, SH_READERS_WAIT_MS, from->quoted, to->table)
-                    : sh_exec(s->db, NULL, err, "RENAME TABLE %s TO %s", from->quoted, to->quoted);
+    return s->is_pg
+               ? sh_exec(s->db, NULL, err,
+                         "DO $$BEGIN LOCK TABLE ONLY %s IN SHARE ROW EXCLUSIVE MODE; SET "
+                         "LOCAL lock_timeout = %d; ALTER TABLE %s RENAME TO \"%s\"; END$$",
+                         from->quoted, SH_READERS_WAIT_MS, from->quoted, to->table)
+               : sh_exec_within(s, wait_ms, err, "RENAME TABLE %s TO %s", from->quoted, to->quoted);
 }
 
-/* From one role to the other. A table out of use does not change: its capture ends. */
+/* Renames a shard out of use or back. A held table does not change, so its log is removed. */
 static enum dr_code hold_inside(struct sa_store *s, const struct dr_shard_id *id, bool is_on,
                                 struct dr_arena *a, struct dr_err *err)
 {
     struct sh_thing from;
-    struct sh_thing to;
+    struct sh_thing to = {0};
     struct sh_thing log;
     enum sh_role from_role = is_on ? SH_SHARD : SH_IS_HELD;
     enum sh_role to_role = is_on ? SH_IS_HELD : SH_SHARD;
     enum dr_code rc = sh_look(s, id, from_role, s->is_pg, a, &from, err);
-    rc = rc == DR_OK ? sh_look(s, id, to_role, s->is_pg, a, &to, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_look(s, id, to_role, s->is_pg, a, &to, err);
+    }
     if (rc == DR_OK && !from.exists && to.exists && to.is_ours) {
         return sh_record_drop(s, id, from_role, err); /* done already, perhaps not to its end */
     }
-    rc = rc == DR_OK ? sh_need(s, id, from_role, false, a, &from, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_need(s, id, from_role, false, a, &from, err);
+    }
     if (rc == DR_OK && (to.exists || (to.owner != NULL && !to.is_ours))) {
         return dr_fail(err, DR_EXISTS, "%s is there already; drop it first", to.quoted);
     }
     if (rc == DR_OK && is_on) {
         rc = sh_look(s, id, SH_LOGGED, false, a, &log, err);
-        rc = rc == DR_OK ? check_log_empty(s, &log, err) : rc;
-        rc = rc == DR_OK ? capture_off(s, id, a, err) : rc;
+        if (rc == DR_OK) {
+            rc = check_log_empty(s, &log, err);
+        }
+        if (rc == DR_OK) {
+            rc = capture_off(s, id, a, err);
+        }
     }
-    rc = rc == DR_OK ? sh_record_put(s, id, to_role, from.made_of, err) : rc;
-    rc = rc == DR_OK ? rename_table(s, &from, &to, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_record_put(s, id, to_role, from.made_of, err);
+    }
+    if (rc == DR_OK) {
+        rc = rename_table(s, &from, &to, sh_lock_ms(id), err);
+    }
     return rc == DR_OK ? sh_record_drop(s, id, from_role, err) : rc;
 }
 
@@ -391,7 +436,9 @@ enum dr_code sh_hold(void *impl, const struct dr_shard_id *id, bool is_on, struc
     struct sa_store *s = impl;
     struct dr_arena *a = NULL;
     enum dr_code rc = begin_ddl(s, &a, err);
-    rc = rc == DR_OK ? hold_inside(s, id, is_on, a, err) : rc;
+    if (rc == DR_OK) {
+        rc = hold_inside(s, id, is_on, a, err);
+    }
     return end_ddl(s, a, rc, err);
 }
 
@@ -404,7 +451,9 @@ static enum dr_code drop_inside(struct sa_store *s, const struct dr_shard_id *id
     struct sh_thing log = {0};
     enum sh_role role = is_held ? SH_IS_HELD : SH_SHARD;
     enum dr_code rc = sh_look(s, id, role, s->is_pg, a, &t, err);
-    rc = rc == DR_OK && !is_held ? sh_look(s, id, SH_LOGGED, s->is_pg, a, &log, err) : rc;
+    if (rc == DR_OK && !is_held) {
+        rc = sh_look(s, id, SH_LOGGED, s->is_pg, a, &log, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -416,9 +465,15 @@ static enum dr_code drop_inside(struct sa_store *s, const struct dr_shard_id *id
                        log.quoted);
     }
     rc = t.exists ? sh_exec(s->db, NULL, err, "DROP TABLE %s", t.quoted) : DR_OK;
-    rc = rc == DR_OK && log.exists ? sh_exec(s->db, NULL, err, "DROP TABLE %s", log.quoted) : rc;
-    rc = rc == DR_OK && s->is_pg ? sh_functions_drop(s, id, err) : rc;
-    rc = rc == DR_OK && !is_held ? sh_record_drop(s, id, SH_LOGGED, err) : rc;
+    if (rc == DR_OK && log.exists) {
+        rc = sh_exec(s->db, NULL, err, "DROP TABLE %s", log.quoted);
+    }
+    if (rc == DR_OK && s->is_pg) {
+        rc = sh_functions_drop(s, id, err);
+    }
+    if (rc == DR_OK && !is_held) {
+        rc = sh_record_drop(s, id, SH_LOGGED, err);
+    }
     return rc == DR_OK ? sh_record_drop(s, id, role, err) : rc;
 }
 
@@ -427,7 +482,9 @@ enum dr_code sh_drop(void *impl, const struct dr_shard_id *id, bool is_held, str
     struct sa_store *s = impl;
     struct dr_arena *a = NULL;
     enum dr_code rc = begin_ddl(s, &a, err);
-    rc = rc == DR_OK ? drop_inside(s, id, is_held, a, err) : rc;
+    if (rc == DR_OK) {
+        rc = drop_inside(s, id, is_held, a, err);
+    }
     return end_ddl(s, a, rc, err);
 }
 
@@ -448,23 +505,24 @@ static enum dr_code count_rows(struct sa_store *s, const struct sh_thing *t, str
                         t->quoted, ROWS_EXACT_MAX + 1);
     if (rc == DR_OK && s->is_pg) {
         rc = sh_number(s->db, &bytes, err, "SELECT pg_catalog.pg_total_relation_size(%s)", place);
-        rc = rc == DR_OK
-                 ? sh_number(s->db, &estimate, err,
-                             "SELECT reltuples::bigint FROM pg_catalog.pg_class WHERE oid = "
-                             "%s::regclass",
-                             place)
-                 : rc;
+        if (rc == DR_OK) {
+            rc = sh_number(s->db, &estimate, err,
+                           "SELECT reltuples::bigint FROM pg_catalog.pg_class WHERE oid = "
+                           "%s::regclass",
+                           place);
+        }
     } else if (rc == DR_OK) {
         rc = sh_number(s->db, &bytes, err,
                        "SELECT CAST(DATA_LENGTH + INDEX_LENGTH AS SIGNED) FROM "
                        "information_schema.TABLES WHERE TABLE_SCHEMA = %s AND TABLE_NAME = '%s'",
                        schema, t->table);
-        rc = rc == DR_OK ? sh_number(s->db, &estimate, err,
-                                     "SELECT CAST(TABLE_ROWS AS SIGNED) FROM "
-                                     "information_schema.TABLES WHERE TABLE_SCHEMA = %s AND "
-                                     "TABLE_NAME = '%s'",
-                                     schema, t->table)
-                         : rc;
+        if (rc == DR_OK) {
+            rc = sh_number(s->db, &estimate, err,
+                           "SELECT CAST(TABLE_ROWS AS SIGNED) FROM "
+                           "information_schema.TABLES WHERE TABLE_SCHEMA = %s AND "
+                           "TABLE_NAME = '%s'",
+                           schema, t->table);
+        }
     }
     out->rows = (uint64_t)(rows > ROWS_EXACT_MAX && estimate > rows ? estimate : rows);
     out->bytes = bytes > 0 ? (uint64_t)bytes : 0;
@@ -483,9 +541,15 @@ enum dr_code sh_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_
     int64_t left = 0;
     struct dr_arena *a = dr_arena_create(ARENA_BYTES);
     enum dr_code rc = a == NULL ? dr_fail_nomem(err) : DR_OK;
-    rc = rc == DR_OK ? sh_look(s, id, SH_SHARD, false, a, &shard, err) : rc;
-    rc = rc == DR_OK ? sh_look(s, id, SH_IS_HELD, false, a, &held, err) : rc;
-    rc = rc == DR_OK ? sh_look(s, id, SH_LOGGED, false, a, &log, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_look(s, id, SH_SHARD, false, a, &shard, err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_look(s, id, SH_IS_HELD, false, a, &held, err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_look(s, id, SH_LOGGED, false, a, &log, err);
+    }
     if (rc != DR_OK) {
         goto out;
     }
@@ -494,9 +558,12 @@ enum dr_code sh_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_
     out->is_held = held.exists && held.is_ours;
     if (shard.exists && shard.is_ours) {
         rc = sh_trigger_look(s, id->name, SH_FENCE, &out->is_fenced, &is_some, err);
-        rc = rc == DR_OK ? sh_trigger_look(s, id->name, SH_CAPTURE, &has_triggers, &is_some, err)
-                         : rc;
-        rc = rc == DR_OK ? count_rows(s, &shard, a, out, err) : rc;
+        if (rc == DR_OK) {
+            rc = sh_trigger_look(s, id->name, SH_CAPTURE, &has_triggers, &is_some, err);
+        }
+        if (rc == DR_OK) {
+            rc = count_rows(s, &shard, a, out, err);
+        }
         out->is_captured = has_triggers && log.exists && log.is_ours;
     }
     if (rc == DR_OK && log.exists && log.is_ours) {

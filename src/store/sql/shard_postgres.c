@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* PostgreSQL's half of shards: what its catalogs say of a table, and its triggers. */
+/* Reads a shard's definition and manages its triggers on PostgreSQL. */
 #include <string.h>
 
 #include "store/sql/shard_private.h"
 
-/* Objects that come with the server have smaller numbers: their binary forms hold no numbers that
- * are different elsewhere. */
+/* Built-in types have smaller OIDs, and their binary form is the same on every server. */
 #define FIRST_OWN_OID "16384"
 
 static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t count,
@@ -132,8 +131,8 @@ enum dr_code sh_flaw_postgres(struct sa_store *s, const char *table, struct dr_a
 static const char *const function_of[] = {"drover_capture_", "drover_fence_"};
 static const char *const trigger_of[] = {"drover_capture", "drover_fence"};
 
-/* Writers need no right on the log: the function has its owner's. Keys are compared as texts, for
- * an operator of their type may be out of reach here; one entry too many does no harm. */
+/* The function runs as its owner, so writers need no grant on the log. Keys are compared as text,
+ * because their type's operator may not be on the search path. An extra entry is harmless. */
 static void add_capture_body(struct dr_str *to, const struct dr_shard_id *id, const char *log,
                              const struct sh_table *t)
 {
@@ -158,7 +157,7 @@ static void add_capture_body(struct dr_str *to, const struct dr_shard_id *id, co
     dr_str_add(to, "); END IF; RETURN NULL; END $drover$");
 }
 
-/* Row triggers fire where rows of a replication arrive, too (ENABLE ALWAYS). */
+/* ENABLE ALWAYS makes the triggers fire for logical replication as well. */
 static void add_fence_body(struct dr_str *to, const struct dr_shard_id *id)
 {
     dr_str_addf(to,
@@ -250,18 +249,22 @@ enum dr_code sh_trigger_set_postgres(struct sa_store *s, const struct dr_shard_i
     char *place = a == NULL ? NULL : sh_place(s, a, "", table);
     enum dr_code rc = place == NULL ? dr_fail_nomem(err) : DR_OK;
     /* One lock for all that follows, taken within the time or not at all. */
-    rc = rc == DR_OK
-             ? sh_exec(s->db, NULL, err, "SET LOCAL lock_timeout = %u", wait_ms == 0 ? 1 : wait_ms)
-             : rc;
-    rc = rc == DR_OK
-             ? sh_exec(s->db, NULL, err, "LOCK TABLE ONLY %s IN SHARE ROW EXCLUSIVE MODE", place)
-             : rc;
+    if (rc == DR_OK) {
+        rc = sh_exec(s->db, NULL, err, "SET LOCAL lock_timeout = %u", wait_ms == 0 ? 1 : wait_ms);
+    }
+    if (rc == DR_OK) {
+        rc = sh_exec(s->db, NULL, err, "LOCK TABLE ONLY %s IN SHARE ROW EXCLUSIVE MODE", place);
+    }
     if (rc == DR_OK && is_on) {
         rc = make_function(s, id, what, t, a, err);
-        rc = rc == DR_OK ? make_triggers(s, id, place, what, a, err) : rc;
+        if (rc == DR_OK) {
+            rc = make_triggers(s, id, place, what, a, err);
+        }
     } else if (rc == DR_OK) {
         rc = remove_triggers(s, place, trigger_of[what], err);
-        rc = rc == DR_OK ? sh_functions_drop(s, id, err) : rc;
+        if (rc == DR_OK) {
+            rc = sh_functions_drop(s, id, err);
+        }
     }
     dr_arena_destroy(a);
     return rc;

@@ -8,6 +8,7 @@
 
 /* Names of what belongs to a shard: with DR_SHARD_NAME_BYTES_MAX they fit both servers. */
 #define SH_RECORDS "drover_shards"
+#define SH_FENCES "drover_fences"
 #define SH_LOG "drover_log_"
 #define SH_HELD "drover_held_"
 #define SH_KEYS "drover_keys_"   /* temporary */
@@ -23,6 +24,11 @@ enum { SH_READERS_WAIT_MS = 100 };
 /* ---- shard_run.c: statements put together from names that were checked ---- */
 enum dr_code sh_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_err *err, const char *fmt,
                      ...) DR_PRINTF(4, 5);
+/* MariaDB: a statement that may wait for a lock. DR_BUSY after `wait_ms`, which MySQL rounds up to
+ * seconds. */
+enum dr_code sh_exec_within(struct sa_store *s, uint32_t wait_ms, struct dr_err *err,
+                            const char *fmt, ...) DR_PRINTF(4, 5);
+uint32_t sh_lock_ms(const struct dr_shard_id *id);
 /* 0 without a row. */
 enum dr_code sh_number(struct dr_sqldb *db, int64_t *out, struct dr_err *err, const char *fmt, ...)
     DR_PRINTF(4, 5);
@@ -133,7 +139,7 @@ struct sh_range {
 enum dr_code sh_add_range(struct dr_str *to, const struct sa_store *s, const struct sh_table *t,
                           const struct sh_range *range, struct dr_err *err);
 
-/* ---- triggers: shard_capture.c, shard_fence.c over the two dialects ---- */
+/* ---- triggers ---- */
 enum sh_trigger { SH_CAPTURE, SH_FENCE };
 /* All of them there and switched on? *some_out: at least one, on or off. */
 enum dr_code sh_trigger_look(struct sa_store *s, const char *table, enum sh_trigger what,
@@ -150,6 +156,11 @@ enum dr_code sh_trigger_set_postgres(struct sa_store *s, const struct dr_shard_i
                                      const char *table, enum sh_trigger what, bool is_on,
                                      const struct sh_table *t, uint32_t wait_ms,
                                      struct dr_err *err);
+enum dr_code sh_fence_mariadb(struct sa_store *s, const struct dr_shard_id *id, bool is_on,
+                              uint32_t wait_ms, struct dr_err *err);
+/* MariaDB: whether the fence's triggers are there but let writers through. */
+enum dr_code sh_fence_is_lifted(struct sa_store *s, const char *table, bool *out,
+                                struct dr_err *err);
 /* Functions that no trigger uses any more. */
 enum dr_code sh_functions_drop(struct sa_store *s, const struct dr_shard_id *id,
                                struct dr_err *err);
@@ -165,8 +176,8 @@ struct sh_move {
     struct sh_thing shard; /* at the source */
     const char *operation; /* the targets' records have to name it; NULL: any */
 };
-/* Facts of the source, then a transaction on each target, which is locked and let through its
- * fence. */
+/* Reads the source's definition, then opens a transaction on each target that locks its record and
+ * may pass its fence. */
 enum dr_code sh_move_begin(struct sh_move *m, void *source, void *const *target,
                            uint32_t target_count, const struct dr_shard_id *id, bool is_copy,
                            struct dr_err *err);
@@ -176,10 +187,9 @@ void sh_move_end(struct sh_move *m); /* rolls back what is open */
 enum dr_code sh_pipe(struct sh_move *m, const char *select, const char *columns,
                      const char *const *into, uint64_t bytes_max, struct dr_sqldb_piped *out,
                      struct dr_err *err);
-/* Numbers that the source has given away are not given again by the targets. */
+/* Advances the targets' sequences and counters to those of the source. */
 enum dr_code sh_sync_numbers(struct sh_move *m, struct dr_err *err);
-/* PostgreSQL: make a temporary table of the target's columns, and put its rows in place of those
- * that are in their way. */
+/* PostgreSQL: create a staging table, and replace the target's conflicting rows with its rows. */
 enum dr_code sh_stage_make(struct sh_move *m, struct sa_store *to, struct dr_err *err);
 enum dr_code sh_stage_apply(struct sh_move *m, struct sa_store *to, bool is_own_keys,
                             struct dr_err *err);

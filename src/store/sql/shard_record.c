@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the node's table "drover_shards": what was made here, for whom. A name proves nothing: a
- * table is ours when it is on record by the same owner AND its comment says so, too, for a record
- * is written before its thing and may outlive it. */
+/* Keeps drover_shards, which records what drover created on a node. A record is written before its
+ * table and may outlive it, so a table is ours only if both the record and its comment name the
+ * owner. */
 #include <string.h>
 
 #include "store/sql/shard_private.h"
@@ -118,7 +118,9 @@ enum dr_code sh_look(struct sa_store *s, const struct dr_shard_id *id, enum sh_r
                      "'%s'%s",
                      records, id->name, role_name[role], is_locked ? " FOR UPDATE" : "");
     }
-    rc = rc == DR_OK ? look_at_table(s, a, id->owner, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = look_at_table(s, a, id->owner, out, err);
+    }
     out->is_ours = out->owner != NULL && strcmp(out->owner, id->owner) == 0 &&
                    (!out->exists || out->is_stamped);
     return rc;

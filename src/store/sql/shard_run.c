@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Statements put together from names and literals, and their simplest answers. Question marks are
- * parameters for store/sqldb.h: a user's text may come in through sh_sql only. */
+/* Formats and runs statements. store/sqldb.h treats question marks as parameters, so a user's text
+ * must go through sh_sql. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -32,6 +32,40 @@ enum dr_code sh_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_err *err
         sql == NULL ? dr_fail_nomem(err) : dr_sqldb_exec(db, sql, NULL, 0, affected, err);
     dr_free(sql);
     return rc;
+}
+
+enum dr_code sh_exec_within(struct sa_store *s, uint32_t wait_ms, struct dr_err *err,
+                            const char *fmt, ...)
+{
+    char enter[192];
+    const struct dr_sqldb_setting limit = {enter,
+                                           "SET SESSION lock_wait_timeout = @drover_table_wait, "
+                                           "innodb_lock_wait_timeout = @drover_row_wait"};
+    uint32_t ms = wait_ms == 0 ? 1 : wait_ms;
+    va_list ap;
+    va_start(ap, fmt);
+    char *sql = print_statement(fmt, ap);
+    va_end(ap);
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
+    (void)snprintf(
+        enter, sizeof enter,
+        "SET @drover_table_wait = @@lock_wait_timeout, @drover_row_wait = "
+        "@@innodb_lock_wait_timeout, SESSION lock_wait_timeout = %u, innodb_lock_wait_timeout = %u",
+        (ms + 999) / 1000, (ms + 999) / 1000);
+    enum dr_code rc =
+        s->info->is_mysql
+            ? dr_sqldb_run_with(s->db, &limit, sql, NULL, 0, NULL, NULL, NULL, err)
+            : sh_exec(s->db, NULL, err, "SET STATEMENT max_statement_time = %u.%03u FOR %s",
+                      ms / 1000, ms % 1000, sql);
+    dr_free(sql);
+    return rc;
+}
+
+uint32_t sh_lock_ms(const struct dr_shard_id *id)
+{
+    return id->lock_ms == 0 ? DR_SHARD_FENCE_WAIT_MS : id->lock_ms;
 }
 
 enum dr_code sh_rows(struct dr_sqldb *db, dr_sqldb_row_fn row, void *arg, struct dr_err *err,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Facts of a shard's table as copy, follow and digest need them, and texts made of them. They are
- * read anew for every batch: a definition may have changed. */
+/* Loads a shard's columns and keys, and builds SQL fragments from them. They are read again for
+ * every batch, because the definition may change. */
 #include <string.h>
 
 #include "store/sql/shard_private.h"
@@ -54,7 +54,9 @@ static enum dr_code make_lists(struct sh_table *t, struct dr_err *err)
         }
     }
     enum dr_code rc = keep_text(t->arena, &columns, &t->columns, err);
-    rc = rc == DR_OK ? keep_text(t->arena, &select, &t->select, err) : rc;
+    if (rc == DR_OK) {
+        rc = keep_text(t->arena, &select, &t->select, err);
+    }
     for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
         if (t->key[i] == NULL) {
             rc = dr_fail(err, DR_REFUSED, "%s: the primary key cannot be read", t->quoted);
@@ -62,7 +64,9 @@ static enum dr_code make_lists(struct sh_table *t, struct dr_err *err)
             dr_str_addf(&columns, "%s%s", i > 0 ? ", " : "", t->key[i]->quoted);
         }
     }
-    rc = rc == DR_OK ? keep_text(t->arena, &columns, &t->keys, err) : rc;
+    if (rc == DR_OK) {
+        rc = keep_text(t->arena, &columns, &t->keys, err);
+    }
     dr_str_fini(&columns);
     dr_str_fini(&select);
     return rc;
@@ -80,7 +84,9 @@ enum dr_code sh_table_load(struct sa_store *s, const char *table, struct dr_aren
     if (rc == DR_OK && out->column_count == 0) {
         rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s", out->quoted);
     }
-    rc = rc == DR_OK ? make_lists(out, err) : rc;
+    if (rc == DR_OK) {
+        rc = make_lists(out, err);
+    }
     if (rc == DR_OK && out->key_count == 0) {
         rc = dr_fail(err, DR_REFUSED, "%s has no primary key of at most %d columns", out->quoted,
                      SH_KEYS_MAX);
@@ -112,7 +118,7 @@ void sh_add_keys(struct dr_str *to, const struct sh_table *t, const char *prefix
     }
 }
 
-/* What comes out of a cursor goes into a statement: only what can be such a value does. */
+/* A cursor's text goes into a statement, so it is validated or escaped first. */
 static enum dr_code add_key_literal(struct dr_str *to, const struct sa_store *s,
                                     const struct sh_column *c, const char *text, struct dr_err *err)
 {
@@ -136,8 +142,8 @@ static enum dr_code add_key_literal(struct dr_str *to, const struct sa_store *s,
     return DR_OK;
 }
 
-/* (a > x OR (a = x AND b > y)): MariaDB makes ranges of its index of that, of a row comparison it
- * does not. */
+/* (a > x OR (a = x AND b > y)), because MariaDB does not use an index range for a row comparison.
+ */
 static enum dr_code add_nested(struct dr_str *to, const struct sa_store *s,
                                const struct sh_table *t, bool is_above, char *const *text,
                                struct dr_err *err)
@@ -153,7 +159,9 @@ static enum dr_code add_nested(struct dr_str *to, const struct sa_store *s,
             dr_str_add(to, " AND ");
         }
         dr_str_addf(to, "%s %s ", t->key[i]->quoted, is_above ? ">" : is_last ? "<=" : "<");
-        rc = rc == DR_OK ? add_key_literal(to, s, t->key[i], text[i], err) : rc;
+        if (rc == DR_OK) {
+            rc = add_key_literal(to, s, t->key[i], text[i], err);
+        }
         dr_str_addc(to, ')');
     }
     dr_str_addc(to, ')');

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Both sides of copy and follow. The targets' records are locked first and the source is read after
- * that: of two that work at once (a worker that was taken for dead, and the one in its place) the
- * later one reads later, so nothing old is ever written over something new. */
+/* What copy and follow share. The targets' records are locked before the source is read. If a
+ * worker that was presumed dead overlaps with its replacement, the later writer has therefore read
+ * the newer rows. */
 #include <assert.h>
 #include <string.h>
 
@@ -14,7 +14,9 @@ static enum dr_code begin_target(struct sh_move *m, struct sa_store *to, struct 
     struct sh_thing t;
     int64_t unused = 0;
     enum dr_code rc = dr_sqldb_begin(to->db, err);
-    rc = rc == DR_OK ? sh_need(to, m->id, SH_SHARD, true, m->arena, &t, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_need(to, m->id, SH_SHARD, true, m->arena, &t, err);
+    }
     if (rc != DR_OK) {
         dr_wrap(err, "target");
         return rc;
@@ -22,8 +24,7 @@ static enum dr_code begin_target(struct sh_move *m, struct sa_store *to, struct 
     bool is_fenced = false;
     bool is_some = false;
     bool is_other = m->operation != NULL && strcmp(t.operation, m->operation) != 0;
-    /* A copy may bring rows that are older than what is there: not to a shard that is written to.
-     */
+    /* A copy could overwrite newer rows, so it never goes to a shard that takes writes. */
     if (is_other) {
         rc = sh_trigger_look(to, m->id->name, SH_FENCE, &is_fenced, &is_some, err);
     }
@@ -69,8 +70,12 @@ enum dr_code sh_move_begin(struct sh_move *m, void *source, void *const *target,
         m->target[i] = target[i];
     }
     enum dr_code rc = m->arena == NULL ? dr_fail_nomem(err) : DR_OK;
-    rc = rc == DR_OK ? sh_need(m->source, id, SH_SHARD, false, m->arena, &m->shard, err) : rc;
-    rc = rc == DR_OK ? sh_table_load(m->source, id->name, m->arena, &m->table, err) : rc;
+    if (rc == DR_OK) {
+        rc = sh_need(m->source, id, SH_SHARD, false, m->arena, &m->shard, err);
+    }
+    if (rc == DR_OK) {
+        rc = sh_table_load(m->source, id->name, m->arena, &m->table, err);
+    }
     return rc == DR_OK ? begin_targets(m, err) : rc;
 }
 
@@ -181,8 +186,8 @@ static enum dr_code sync_counters(struct sh_move *m, struct dr_err *err)
                  ? dr_fail_nomem(err)
                  : sh_number(to->db, &there, err, COUNTER, schema, m->id->name);
         if (rc == DR_OK && there < next) {
-            rc = sh_exec(to->db, NULL, err, "ALTER TABLE %s AUTO_INCREMENT = %lld", place,
-                         (long long)next);
+            rc = sh_exec_within(to, sh_lock_ms(m->id), err, "ALTER TABLE %s AUTO_INCREMENT = %lld",
+                                place, (long long)next);
         }
     }
     return rc;
@@ -205,8 +210,8 @@ enum dr_code sh_stage_make(struct sh_move *m, struct sa_store *to, struct dr_err
                                    m->id->name, m->table.columns, place);
 }
 
-/* A row that has one of our unique values under another key is old: the source, which is unique,
- * does not have it any more, and the change that took it away is captured and comes later. */
+/* Deletes rows that have an incoming unique value under another key. They are outdated, and their
+ * change is still in the log. */
 static enum dr_code clear_unique(struct sh_move *m, struct sa_store *to, const char *place,
                                  const struct sh_unique *u, struct dr_err *err)
 {
@@ -237,8 +242,9 @@ enum dr_code sh_stage_apply(struct sh_move *m, struct sa_store *to, bool is_own_
     sh_add_join(&join, &m->table, "t", "k");
     enum dr_code rc = place == NULL || join.is_short ? dr_fail_nomem(err) : DR_OK;
     /* Without its size the planner would read the whole target for each handful of rows. */
-    rc = rc == DR_OK ? sh_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SH_ROWS "%s\"", m->id->name)
-                     : rc;
+    if (rc == DR_OK) {
+        rc = sh_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SH_ROWS "%s\"", m->id->name);
+    }
     if (rc == DR_OK) {
         rc = sh_exec(to->db, NULL, err, "DELETE FROM %s t USING pg_temp.\"%s%s\" k WHERE %s", place,
                      is_own_keys ? SH_ROWS : SH_KEYS, m->id->name, join.data);
@@ -252,9 +258,9 @@ enum dr_code sh_stage_apply(struct sh_move *m, struct sa_store *to, bool is_own_
                      "pg_temp.\"" SH_ROWS "%s\"",
                      place, m->table.columns, m->table.columns, m->id->name);
     }
-    rc = rc == DR_OK
-             ? sh_exec(to->db, NULL, err, "DROP TABLE pg_temp.\"" SH_ROWS "%s\"", m->id->name)
-             : rc;
+    if (rc == DR_OK) {
+        rc = sh_exec(to->db, NULL, err, "DROP TABLE pg_temp.\"" SH_ROWS "%s\"", m->id->name);
+    }
     dr_str_fini(&join);
     return rc;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns what drover makes for shards in a plain file and the records of it: making, dropping,
- * holding, facts. Who may touch what is decided by the records alone, never by names. Logs and
- * fences are in shard_capture.c, moving rows in shard_copy.c. */
+/* Creates, drops, holds and describes shards in an SQLite file. Ownership is decided by the
+ * records, never by names. Logs and fences are in shard_capture.c, and copying is in shard_copy.c.
+ */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -96,17 +96,33 @@ static enum dr_code look(struct sqs *x, struct dr_err *err)
     x->log = dr_arena_printf(x->a, SQS_LOG "%s", x->id->name);
     x->held = dr_arena_printf(x->a, SQS_HELD "%s", x->id->name);
     enum dr_code rc = x->log == NULL || x->held == NULL ? dr_fail_nomem(err) : DR_OK;
-    rc = rc == DR_OK ? has_named(x, "table", "drover_shards", &x->has_tables, err) : rc;
-    rc = rc == DR_OK ? has_named(x, "[tv]*[^r]", x->id->name, &x->has_table, err) : rc;
-    rc = rc == DR_OK ? has_named(x, "table", x->held, &x->has_held, err) : rc;
-    rc = rc == DR_OK ? has_named(x, "table", x->log, &x->has_log, err) : rc;
+    if (rc == DR_OK) {
+        rc = has_named(x, "table", "drover_shards", &x->has_tables, err);
+    }
+    if (rc == DR_OK) {
+        rc = has_named(x, "[tv]*[^r]", x->id->name, &x->has_table, err);
+    }
+    if (rc == DR_OK) {
+        rc = has_named(x, "table", x->held, &x->has_held, err);
+    }
+    if (rc == DR_OK) {
+        rc = has_named(x, "table", x->log, &x->has_log, err);
+    }
     if (rc == DR_OK && x->has_tables) {
         rc = read_record(x, "shard", &x->in_use, err);
-        rc = rc == DR_OK ? read_record(x, "held", &x->out_of_use, err) : rc;
-        rc = rc == DR_OK ? read_record(x, "log", &x->logged, err) : rc;
+        if (rc == DR_OK) {
+            rc = read_record(x, "held", &x->out_of_use, err);
+        }
+        if (rc == DR_OK) {
+            rc = read_record(x, "log", &x->logged, err);
+        }
     }
-    rc = rc == DR_OK ? has_triggers(x, SQS_FENCE, &x->is_fenced, err) : rc;
-    rc = rc == DR_OK ? has_triggers(x, SQS_LOG, &x->is_captured, err) : rc;
+    if (rc == DR_OK) {
+        rc = has_triggers(x, SQS_FENCE, &x->is_fenced, err);
+    }
+    if (rc == DR_OK) {
+        rc = has_triggers(x, SQS_LOG, &x->is_captured, err);
+    }
     x->is_captured = x->is_captured && x->has_log;
     return rc;
 }
@@ -141,8 +157,12 @@ enum dr_code sqs_begin_read(void *impl, const struct dr_shard_id *id, struct sqs
                             struct dr_err *err)
 {
     enum dr_code rc = start(impl, id, x, err);
-    rc = rc == DR_OK ? sq_begin_read(x->n, err) : rc;
-    rc = rc == DR_OK ? look(x, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_begin_read(x->n, err);
+    }
+    if (rc == DR_OK) {
+        rc = look(x, err);
+    }
     return rc == DR_OK ? DR_OK : give_up(x, rc);
 }
 
@@ -150,14 +170,20 @@ enum dr_code sqs_begin_write(void *impl, const struct dr_shard_id *id, bool with
                              struct sqs *x, struct dr_err *err)
 {
     enum dr_code rc = start(impl, id, x, err);
-    rc = rc == DR_OK ? sq_begin_write(x->n, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_begin_write(x->n, err);
+    }
     if (rc == DR_OK) {
         assert(x->n != NULL);
         x->n->writes++;
         rc = dr_fault_pass("store.sqlite.shard.begun", err);
     }
-    rc = rc == DR_OK && with_records ? dr_sql_exec(&x->n->sql, make_tables, err) : rc;
-    rc = rc == DR_OK ? look(x, err) : rc;
+    if (rc == DR_OK && with_records) {
+        rc = dr_sql_exec(&x->n->sql, make_tables, err);
+    }
+    if (rc == DR_OK) {
+        rc = look(x, err);
+    }
     return rc == DR_OK ? DR_OK : give_up(x, rc);
 }
 
@@ -309,7 +335,7 @@ static enum dr_code ask_int(struct sqs *x, const char *text, int64_t *out, struc
     return text == NULL ? dr_fail_nomem(err) : dr_sql_int(&x->n->sql, text, 0, out, err);
 }
 
-/* What cannot be moved safely is refused while there are no rows in it. */
+/* Refuses a table that could not be moved safely, while it is still empty. */
 static enum dr_code check_made(struct sqs *x, struct dr_err *err)
 {
     int64_t keys = 0;
@@ -319,12 +345,12 @@ static enum dr_code check_made(struct sqs *x, struct dr_err *err)
                 dr_arena_printf(x->a, "SELECT count(*) FROM pragma_table_xinfo('%s') WHERE pk > 0",
                                 x->id->name),
                 &keys, err);
-    rc = rc == DR_OK
-             ? ask_int(x,
-                       dr_arena_printf(x->a, "SELECT count(*) FROM pragma_foreign_key_list('%s')",
-                                       x->id->name),
-                       &references, err)
-             : rc;
+    if (rc == DR_OK) {
+        rc = ask_int(x,
+                     dr_arena_printf(x->a, "SELECT count(*) FROM pragma_foreign_key_list('%s')",
+                                     x->id->name),
+                     &references, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -360,7 +386,9 @@ static enum dr_code make(struct sqs *x, const char *columns, const char *extra,
                                  x->n->path, x->id->name);
     }
     enum dr_code rc = sqs_add_record(x, "shard", columns, extra, err);
-    rc = rc == DR_OK ? create_table(x, columns, extra, definition, err) : rc;
+    if (rc == DR_OK) {
+        rc = create_table(x, columns, extra, definition, err);
+    }
     return rc == DR_OK ? check_made(x, err) : rc;
 }
 
@@ -388,7 +416,9 @@ enum dr_code sqs_drop_capture(struct sqs *x, struct dr_err *err)
     }
     if (rc == DR_OK && x->logged.is_there) {
         rc = sqs_run(x, dr_arena_printf(x->a, "DROP TABLE IF EXISTS \"%s\"", x->log), err);
-        rc = rc == DR_OK ? sqs_drop_record(x, "log", err) : rc;
+        if (rc == DR_OK) {
+            rc = sqs_drop_record(x, "log", err);
+        }
     }
     return rc;
 }
@@ -530,16 +560,18 @@ static enum dr_code list_records(struct sq_node *n, struct dr_arena *a,
     room = room > RECORDS_MAX ? RECORDS_MAX : room;
     struct dr_shard_record *r =
         rc == DR_OK ? dr_arena_alloc(a, ((size_t)room + 1) * sizeof *r) : NULL;
-    rc = rc == DR_OK && r == NULL ? dr_fail_nomem(err) : rc;
-    rc = rc == DR_OK
-             ? sq_prepare(n,
-                          "SELECT name, role, \"table\", owner, operation, created_at, EXISTS("
-                          "SELECT 1 FROM sqlite_master m WHERE m.type = 'table' AND m.name = CASE "
-                          "role WHEN 'log' THEN '" SQS_LOG "' WHEN 'held' THEN '" SQS_HELD
-                          "' ELSE '' END || s.name COLLATE NOCASE) FROM drover_shards s ORDER BY "
-                          "name, role",
-                          &st, err)
-             : rc;
+    if (rc == DR_OK && r == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = sq_prepare(n,
+                        "SELECT name, role, \"table\", owner, operation, created_at, EXISTS("
+                        "SELECT 1 FROM sqlite_master m WHERE m.type = 'table' AND m.name = CASE "
+                        "role WHEN 'log' THEN '" SQS_LOG "' WHEN 'held' THEN '" SQS_HELD
+                        "' ELSE '' END || s.name COLLATE NOCASE) FROM drover_shards s ORDER BY "
+                        "name, role",
+                        &st, err);
+    }
     uint32_t count = 0;
     while (rc == DR_OK && (int64_t)count < room) {
         rc = dr_sql_step(&n->sql, st, &is_row, err);
@@ -563,7 +595,9 @@ enum dr_code sqs_records(void *impl, struct dr_arena *a, struct dr_shard_record 
         return DR_OK; /* a layout file holds no shards of ours */
     }
     enum dr_code rc = sq_node_find(s, "main", &n, err);
-    rc = rc == DR_OK ? sq_begin_read(n, err) : rc;
+    if (rc == DR_OK) {
+        rc = sq_begin_read(n, err);
+    }
     if (rc == DR_OK) {
         rc = list_records(n, a, out, count_out, err);
         sq_end_read(n);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the triggers of a shard: those that log the keys of what changes, and those that refuse
- * every write. Making them takes the file's write lock, so a writer either committed before and is
- * in the log or the copy, or meets the trigger. */
+/* The triggers that log changed keys or refuse writes. Creating them takes the file's write lock,
+ * so a writer either has committed before or meets the trigger. */
 #include <string.h>
 
 #include "store/sqlite/shard_private.h"
@@ -50,7 +49,8 @@ static void add_triggers(struct dr_str *out, const struct sqs *x, const char *ta
     dr_str_add(out, "; ");
     add_insert(out, x, shape);
     add_key(out, shape, quoted, "NEW.");
-    /* A changed key is two keys. Bytes count: a collation may take two keys for one. */
+    /* A changed key logs both values. They are compared as bytes, which a collation may call equal.
+     */
     dr_str_add(out, " WHERE ");
     for (uint32_t i = 0; i < shape->key_count; i++) {
         const char *name = quoted[shape->key[i]];
@@ -93,8 +93,8 @@ static enum dr_code add_unique(struct dr_str *out, struct sqs *x, const char *ta
     return rc;
 }
 
-/* REPLACE throws a row out that has the same value in a unique column, and tells no trigger of it:
- * such a row's key is noted beforehand. Where it stays after all, nothing is lost by looking. */
+/* REPLACE deletes a row with a conflicting unique value without firing a trigger, so that row's key
+ * is logged beforehand. An extra entry is harmless. */
 static enum dr_code add_thrown_out(struct dr_str *out, struct sqs *x, const char *table,
                                    const struct sqs_shape *shape, struct dr_err *err)
 {
@@ -141,7 +141,9 @@ static enum dr_code start_capture(struct sqs *x, struct dr_err *err)
     }
     dr_str_init(&text);
     rc = sqs_read_shape(x->n, name, x->a, &shape, err);
-    rc = rc == DR_OK ? sqs_add_record(x, "log", "", "", err) : rc;
+    if (rc == DR_OK) {
+        rc = sqs_add_record(x, "log", "", "", err);
+    }
     if (rc == DR_OK) {
         add_log_table(&text, x, &shape);
         add_triggers(&text, x, name, &shape, shape.quoted);
@@ -212,7 +214,7 @@ static enum dr_code stop_fence(struct sqs *x, struct dr_err *err)
     return rc == DR_OK ? drop_fence(x, err) : rc;
 }
 
-/* Taking a fence down that is not up must not wait for whoever kept it from being put up. */
+/* Reads only, so that removing a fence that was never set does not wait for a writer. */
 static enum dr_code look_for_fence(void *impl, const struct dr_shard_id *id, bool *is_up,
                                    struct dr_err *err)
 {
@@ -237,8 +239,7 @@ static void set_wait(struct sq_store *s, dr_mono_ms ms)
     }
 }
 
-/* The write lock is waited for no longer than `wait_ms`, nor is the end of readers in the way of
- * the commit. */
+/* Waits at most `wait_ms` in all, for the write lock and for readers that block the commit. */
 enum dr_code sqs_fence(void *impl, const struct dr_shard_id *id, bool is_on, uint32_t wait_ms,
                        struct dr_err *err)
 {

@@ -15,8 +15,8 @@ struct digest_sum {
     uint64_t sum_low, sum_high, xor_low, xor_high, rows;
 };
 
-/* A sum and an exclusive or of the rows' hashes do not know their order; two of each, of 64 bits,
- * because equal rows would cancel each other out in the one and not in the other. */
+/* Row hashes are combined by sum and by XOR, which ignore order. XOR alone would cancel equal rows.
+ */
 static enum dr_code add_row(struct sq_node *n, sqlite3_stmt *st, int first, struct dr_value *value,
                             uint32_t count, struct dr_str *row, struct digest_sum *out,
                             struct dr_err *err)
@@ -74,8 +74,12 @@ enum dr_code sqs_digest(void *impl, const struct dr_shard_id *id, struct dr_shar
         return rc;
     }
     rc = sqs_thing(&x, &name, err);
-    rc = rc == DR_OK ? sqs_read_shape(x.n, name, x.a, &shape, err) : rc;
-    rc = rc == DR_OK ? sum_rows(&x, &shape, &sum, err) : rc;
+    if (rc == DR_OK) {
+        rc = sqs_read_shape(x.n, name, x.a, &shape, err);
+    }
+    if (rc == DR_OK) {
+        rc = sum_rows(&x, &shape, &sum, err);
+    }
     if (rc == DR_OK) {
         out->rows = sum.rows;
         (void)snprintf(out->text, sizeof out->text,
@@ -154,7 +158,9 @@ static enum dr_code start_range(const struct comparing *c, struct sq_node *n, co
     dr_str_addf(&text, "SELECT %s, %s FROM %s", c->shape.key_columns, c->shape.columns, table);
     enum dr_code rc = print_range(c, c->shape.key_columns, is_open, &text, at, &count, err);
     dr_str_addf(&text, " ORDER BY %s", c->shape.key_columns);
-    rc = rc == DR_OK ? bind_range(n, &text, at, count, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = bind_range(n, &text, at, count, out, err);
+    }
     dr_str_fini(&text);
     return rc;
 }
@@ -186,9 +192,10 @@ static enum dr_code sum_source(struct comparing *c, struct dr_err *err)
             break;
         }
         rc = note_key(c, st, err);
-        rc = rc == DR_OK ? add_row(c->from.n, st, (int)c->shape.key_count, value,
-                                   c->shape.column_count, &row, &c->sum, err)
-                         : rc;
+        if (rc == DR_OK) {
+            rc = add_row(c->from.n, st, (int)c->shape.key_count, value, c->shape.column_count, &row,
+                         &c->sum, err);
+        }
         c->bytes += row.len;
         c->rows++;
     }
@@ -230,7 +237,9 @@ static enum dr_code open_target(const struct comparing *c, void *impl, struct sq
         return rc;
     }
     rc = sqs_thing(to, &name, err);
-    rc = rc == DR_OK ? sqs_read_shape(to->n, name, to->a, shape, err) : rc;
+    if (rc == DR_OK) {
+        rc = sqs_read_shape(to->n, name, to->a, shape, err);
+    }
     if (rc == DR_OK && (strcmp(shape->columns, c->shape.columns) != 0 ||
                         strcmp(shape->key_columns, c->shape.key_columns) != 0)) {
         rc = dr_fail(err, DR_CONFLICT, "%s: \"%s\" has other columns than in %s", to->n->path,
@@ -312,11 +321,13 @@ static enum dr_code take_rows(const struct comparing *c, struct sq_node *n, sqli
         dr_values_encode(value, keys, &text);
         size_t key_bytes = text.len;
         dr_values_encode(value + keys, columns, &text);
-        rc = rc == DR_OK && text.is_short ? dr_fail_nomem(err) : rc;
-        rc = rc == DR_OK
-                 ? dr_shard_rows_add(out, text.data, key_bytes,
-                                     XXH3_64bits(text.data + key_bytes, text.len - key_bytes), err)
-                 : rc;
+        if (rc == DR_OK && text.is_short) {
+            rc = dr_fail_nomem(err);
+        }
+        if (rc == DR_OK) {
+            rc = dr_shard_rows_add(out, text.data, key_bytes,
+                                   XXH3_64bits(text.data + key_bytes, text.len - key_bytes), err);
+        }
     }
     dr_str_fini(&text);
     return rc;
@@ -342,9 +353,15 @@ static enum dr_code read_log(const struct comparing *c, const char *table,
         dr_str_addf(&text, "%sk%u", i == 0 ? "" : ", ", i);
     }
     dr_str_addf(&text, " FROM \"%s\"", c->from.log);
-    rc = rc == DR_OK ? print_range(c, dr_str_text(&keys), c->is_end, &text, at, &count, err) : rc;
-    rc = rc == DR_OK ? bind_range(c->from.n, &text, at, count, &st, err) : rc;
-    rc = rc == DR_OK ? take_rows(c, c->from.n, st, 0, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = print_range(c, dr_str_text(&keys), c->is_end, &text, at, &count, err);
+    }
+    if (rc == DR_OK) {
+        rc = bind_range(c->from.n, &text, at, count, &st, err);
+    }
+    if (rc == DR_OK) {
+        rc = take_rows(c, c->from.n, st, 0, out, err);
+    }
     sq_done(st);
     dr_str_fini(&keys);
     dr_str_fini(&text);
@@ -356,7 +373,9 @@ static enum dr_code read_rows(const struct comparing *c, struct sq_node *n, cons
 {
     sqlite3_stmt *st = NULL;
     enum dr_code rc = start_range(c, n, table, c->is_end, &st, err);
-    rc = rc == DR_OK ? take_rows(c, n, st, c->shape.column_count, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = take_rows(c, n, st, c->shape.column_count, out, err);
+    }
     sq_done(st);
     return rc;
 }
@@ -401,8 +420,12 @@ enum dr_code sqs_compare(void *source, void *const *target, uint32_t target_coun
     }
     dr_str_init(&c.last);
     rc = sqs_thing(&c.from, &c.name, err);
-    rc = rc == DR_OK ? sqs_read_shape(c.from.n, c.name, c.from.a, &c.shape, err) : rc;
-    rc = rc == DR_OK ? sum_source(&c, err) : rc;
+    if (rc == DR_OK) {
+        rc = sqs_read_shape(c.from.n, c.name, c.from.a, &c.shape, err);
+    }
+    if (rc == DR_OK) {
+        rc = sum_source(&c, err);
+    }
     sq_end_read(c.from.n);
     for (uint32_t i = 0; rc == DR_OK && is_same && i < target_count; i++) {
         rc = compare_target(&c, target[i], &is_same, err);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns how rows of a shard travel from one file to others: the copy in the order of the primary
- * key, and the following of logged keys. Values are bound as they were read, so every type arrives
- * byte for byte; generated columns compute themselves. */
+/* Copies a shard's rows to other files in key order, and applies its log. Values are bound as they
+ * were read, so every type arrives unchanged. Generated columns are left out. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -139,7 +138,7 @@ static enum dr_code prepare_put(struct side *to, const struct sqs_shape *shape, 
     return rc;
 }
 
-/* A fence is for others: the row in drover_pass lets this transaction through it. */
+/* The row in drover_pass lets this transaction pass the fence. */
 static enum dr_code open_side(struct side *to, void *impl, const struct dr_shard_id *id,
                               const struct sqs_shape *shape, bool is_copy, struct dr_err *err)
 {
@@ -153,14 +152,15 @@ static enum dr_code open_side(struct side *to, void *impl, const struct dr_shard
     if (rc == DR_OK && name == to->x.held) {
         rc = dr_fail(err, DR_REFUSED, "%s: \"%s\" is held out of use", to->x.n->path, id->name);
     }
-    /* A copy may bring rows that are older than what is there: not to a shard that is written to.
-     */
+    /* A copy could overwrite newer rows, so it never goes to a shard that takes writes. */
     if (rc == DR_OK && is_copy && strcmp(to->x.in_use.operation, id->operation) != 0 &&
         !to->x.is_fenced) {
         rc = dr_fail(err, DR_REFUSED, "%s: \"%s\" was not made by this operation: it is in use",
                      to->x.n->path, id->name);
     }
-    rc = rc == DR_OK ? sqs_run(&to->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err) : rc;
+    if (rc == DR_OK) {
+        rc = sqs_run(&to->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)", err);
+    }
     return rc == DR_OK ? prepare_put(to, shape, name, err) : rc;
 }
 
@@ -171,7 +171,9 @@ static enum dr_code close_sides(struct side *to, uint32_t count, enum dr_code rc
         sq_done(to[i].put);
         sq_done(to[i].drop);
         if (to[i].is_open) {
-            rc = rc == DR_OK ? sqs_run(&to[i].x, "DELETE FROM drover_pass", err) : rc;
+            if (rc == DR_OK) {
+                rc = sqs_run(&to[i].x, "DELETE FROM drover_pass", err);
+            }
             rc = sqs_end(&to[i].x, rc, err);
         }
     }
@@ -215,7 +217,9 @@ static enum dr_code drop_row(struct side *to, uint32_t count, const struct dr_va
         for (uint32_t k = 0; rc == DR_OK && k < key_count; k++) {
             rc = sq_bind(to[i].x.n, to[i].drop, (int)k + 1, &key[k], err);
         }
-        rc = rc == DR_OK ? dr_sql_run(&to[i].x.n->sql, to[i].drop, err) : rc;
+        if (rc == DR_OK) {
+            rc = dr_sql_run(&to[i].x.n->sql, to[i].drop, err);
+        }
     }
     return rc;
 }
@@ -230,7 +234,7 @@ enum dr_code sqs_read_values(struct sq_node *n, sqlite3_stmt *st, int first, uin
     return rc;
 }
 
-/* SQLite lets several rows have the "same" key NULL: none of them could be told from another. */
+/* SQLite allows several rows with a NULL key, which could not be told apart. */
 enum dr_code sqs_check_key(const struct sq_node *n, const struct dr_shard_id *id,
                            const struct dr_value *key, uint32_t count, struct dr_err *err)
 {
@@ -282,8 +286,12 @@ static enum dr_code start_rows(struct copying *c, const struct dr_cursor *cursor
         dr_str_addc(&text, ')');
     }
     dr_str_addf(&text, " ORDER BY %s", c->shape.key_columns);
-    rc = rc == DR_OK && text.is_short ? dr_fail_nomem(err) : rc;
-    rc = rc == DR_OK ? sq_prepare(c->from.n, dr_str_text(&text), out, err) : rc;
+    if (rc == DR_OK && text.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    if (rc == DR_OK) {
+        rc = sq_prepare(c->from.n, dr_str_text(&text), out, err);
+    }
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         rc = sq_bind(c->from.n, *out, (int)i + 1, &at[i], err);
     }
@@ -302,7 +310,9 @@ enum dr_code sqs_note_key(const struct sqs *x, sqlite3_stmt *st, uint32_t key_co
 {
     struct dr_value key[DR_KEY_PARTS_MAX];
     enum dr_code rc = sqs_read_values(x->n, st, 0, key_count, key, err);
-    rc = rc == DR_OK ? sqs_check_key(x->n, x->id, key, key_count, err) : rc;
+    if (rc == DR_OK) {
+        rc = sqs_check_key(x->n, x->id, key, key_count, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -368,12 +378,20 @@ enum dr_code sqs_copy(void *source, void *const *target, uint32_t target_count,
     }
     dr_str_init(&c.last);
     rc = sqs_thing(&c.from, &name, err);
-    rc = rc == DR_OK ? sqs_read_shape(c.from.n, name, c.from.a, &c.shape, err) : rc;
-    rc = rc == DR_OK ? open_sides(c.to, target, target_count, id, &c.shape, true, err) : rc;
-    rc = rc == DR_OK ? copy_rows(&c, cursor, err) : rc;
+    if (rc == DR_OK) {
+        rc = sqs_read_shape(c.from.n, name, c.from.a, &c.shape, err);
+    }
+    if (rc == DR_OK) {
+        rc = open_sides(c.to, target, target_count, id, &c.shape, true, err);
+    }
+    if (rc == DR_OK) {
+        rc = copy_rows(&c, cursor, err);
+    }
     /* Reading ends before writing does: two copies that cross must not wait for each other. */
     sq_end_read(c.from.n);
-    rc = rc == DR_OK ? dr_fault_pass("store.sqlite.shard.copy.read", err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sqlite.shard.copy.read", err);
+    }
     rc = close_sides(c.to, target_count, rc, err);
     if (rc == DR_OK) {
         if (c.last.len > 0) {
@@ -423,7 +441,9 @@ static enum dr_code follow_key(struct following *f, sqlite3_stmt *find, const st
     for (uint32_t i = 0; rc == DR_OK && i < f->shape.key_count; i++) {
         rc = sq_bind(f->from.n, find, (int)i + 1, &key[i], err);
     }
-    rc = rc == DR_OK ? dr_sql_step(&f->from.n->sql, find, &is_row, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&f->from.n->sql, find, &is_row, err);
+    }
     if (rc == DR_OK) {
         rc = is_row ? put_row(f->to, f->to_count, find, 0, &f->shape, err)
                     : drop_row(f->to, f->to_count, key, f->shape.key_count, err);
@@ -450,7 +470,9 @@ static enum dr_code follow_entries(struct following *f, uint64_t max, dr_mono_ms
             break;
         }
         rc = sqs_read_values(f->from.n, st, 1, f->shape.key_count, key, err);
-        rc = rc == DR_OK ? follow_key(f, find, key, err) : rc;
+        if (rc == DR_OK) {
+            rc = follow_key(f, find, key, err);
+        }
         f->last = sqlite3_column_int64(st, 0);
         f->applied++;
         if (f->applied % CLOCK_EVERY_ROWS == 0 && dr_mono_now() >= until) {
@@ -461,8 +483,8 @@ static enum dr_code follow_entries(struct following *f, uint64_t max, dr_mono_ms
     return rc;
 }
 
-/* All writers of a file take turns, so a smaller id is never committed after a greater one that was
- * seen: here, and only here, a range names exactly the entries that were taken. */
+/* SQLite has one writer at a time, so ids commit in order and a range covers exactly the entries
+ * that were taken. */
 static enum dr_code forget_entries(void *source, const struct dr_shard_id *id, int64_t last,
                                    uint64_t *left_out, struct dr_err *err)
 {
@@ -506,18 +528,32 @@ enum dr_code sqs_follow(void *source, void *const *target, uint32_t target_count
         return rc;
     }
     rc = sqs_thing(&f.from, &name, err);
-    rc = rc == DR_OK ? check_log(&f.from, err) : rc;
-    rc = rc == DR_OK ? sqs_read_shape(f.from.n, name, f.from.a, &f.shape, err) : rc;
-    rc = rc == DR_OK ? open_sides(f.to, target, target_count, id, &f.shape, false, err) : rc;
-    rc = rc == DR_OK ? follow_entries(&f, budget->items_max, until, err) : rc;
+    if (rc == DR_OK) {
+        rc = check_log(&f.from, err);
+    }
+    if (rc == DR_OK) {
+        rc = sqs_read_shape(f.from.n, name, f.from.a, &f.shape, err);
+    }
+    if (rc == DR_OK) {
+        rc = open_sides(f.to, target, target_count, id, &f.shape, false, err);
+    }
+    if (rc == DR_OK) {
+        rc = follow_entries(&f, budget->items_max, until, err);
+    }
     sq_end_read(f.from.n);
-    rc = rc == DR_OK ? dr_fault_pass("store.sqlite.shard.follow.read", err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sqlite.shard.follow.read", err);
+    }
     rc = close_sides(f.to, target_count, rc, err);
     int64_t last = f.last;
     (void)sqs_end(&f.from, DR_STOPPED, NULL);
-    /* Died here: the entries are applied once more, which changes nothing. */
-    rc = rc == DR_OK ? dr_fault_pass("store.sqlite.shard.follow.applied", err) : rc;
-    rc = rc == DR_OK ? forget_entries(source, id, last, left_out, err) : rc;
+    /* After a crash here the entries are applied again, which is harmless. */
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sqlite.shard.follow.applied", err);
+    }
+    if (rc == DR_OK) {
+        rc = forget_entries(source, id, last, left_out, err);
+    }
     *applied_out = rc == DR_OK ? f.applied : 0;
     return rc;
 }

@@ -35,13 +35,13 @@ struct sqs {
     bool is_captured; /* log and all of its triggers */
 };
 
-/* Begin and look. On success sqs_end() has to follow. `with_records`: make the tables of records
- * where there are none. */
+/* Begins a transaction and reads the shard's state. On success, call sqs_end(). `with_records`
+ * creates drover's own tables if they are missing. */
 enum dr_code sqs_begin_read(void *impl, const struct dr_shard_id *id, struct sqs *x,
                             struct dr_err *err);
 enum dr_code sqs_begin_write(void *impl, const struct dr_shard_id *id, bool with_records,
                              struct sqs *x, struct dr_err *err);
-/* Commit when rc is DR_OK, else undo; frees. Returns what became of it. */
+/* Commits if rc is DR_OK, otherwise rolls back. Frees `x` and returns the outcome. */
 enum dr_code sqs_end(struct sqs *x, enum dr_code rc, struct dr_err *err);
 /* Run one statement put together in the arena; NULL: memory was short. */
 enum dr_code sqs_run(struct sqs *x, const char *text, struct dr_err *err);
@@ -50,7 +50,7 @@ enum dr_code sqs_thing(struct sqs *x, const char **name_out, struct dr_err *err)
 enum dr_code sqs_add_record(struct sqs *x, const char *role, const char *columns, const char *extra,
                             struct dr_err *err);
 enum dr_code sqs_drop_record(struct sqs *x, const char *role, struct dr_err *err);
-/* Triggers, log and its record go; whatever is missing is fine. */
+/* Drops whatever exists of the triggers, the log and its record. */
 enum dr_code sqs_drop_capture(struct sqs *x, struct dr_err *err);
 
 /* How rows of the shard are read, found and put, as of its table now; texts in the arena. */
@@ -89,7 +89,7 @@ enum dr_code sqs_copy(void *source, void *const *target, uint32_t target_count,
 enum dr_code sqs_follow(void *source, void *const *target, uint32_t target_count,
                         const struct dr_shard_id *id, const struct dr_budget *budget,
                         uint64_t *applied_out, uint64_t *left_out, struct dr_err *err);
-/* Also for what compares. Has the batch used up its budget? One row always goes. */
+/* Whether the batch has used up its budget. The first row is always allowed. */
 bool sqs_is_spent(const struct dr_budget *b, uint64_t rows, uint64_t bytes, dr_mono_ms until);
 /* The key that a row begins with, encoded, in place of the last one. */
 enum dr_code sqs_note_key(const struct sqs *x, sqlite3_stmt *st, uint32_t key_count,

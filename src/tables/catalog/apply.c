@@ -1,41 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Operations on sharded tables. Each may come twice, after a lost reply or a restart: what is so
- * already is done. In between the record belongs to one operation, whose uuid it carries, and the
- * entries of all others are refused: two rebalances cannot meet. */
+/* Applies the catalog entries of sharded tables. An entry may arrive twice, and the repeat changes
+ * nothing. While an operation holds a table, the entries of other operations are refused. */
 #include <string.h>
 
-#include "base/json_build.h"
 #include "base/str.h"
-#include "tables/catalog/table_private.h"
-#include "tables/record.h"
+#include "tables/catalog/apply_private.h"
 
-/* What every entry says. */
-struct head {
-    const char *name, *uuid, *operation;
-};
-
-static void read_head(struct dr_apply *a, struct head *h)
+void ta_read_head(struct dr_apply *a, struct ta_head *h)
 {
-    *h = (struct head){"", "", ""};
+    *h = (struct ta_head){"", "", ""};
     (void)dr_jr_string(&a->fields, "name", true, &h->name);
     (void)dr_jr_string(&a->fields, "uuid", true, &h->uuid);
     (void)dr_jr_string(&a->fields, "operation", true, &h->operation);
 }
 
 /* Ends the reading and checks that both UUIDs are valid. False: refused. */
-static bool end_head(struct dr_apply *a, const struct head *h)
+bool ta_end_head(struct dr_apply *a, const struct ta_head *h)
 {
     if (!dr_apply_fields_end(a)) {
         return false;
     }
     if (!dr_uuid_text_is_good(h->uuid) || !dr_uuid_text_is_good(h->operation)) {
-        (void)dr_apply_refuse(a, DR_INPUT, "entry.uuid, entry.operation: one of them is no uuid");
+        (void)dr_apply_refuse(a, DR_INPUT,
+                              "entry.uuid, entry.operation: one of them is not a UUID");
         return false;
     }
     return true;
 }
 
-static const struct dr_table *find_namesake(const struct dr_apply *a, const struct head *h)
+const struct dr_table *ta_find_namesake(const struct dr_apply *a, const struct ta_head *h)
 {
     const struct dr_table_info *info = dr_table_set_find(a->before, h->name);
     return info == NULL ? NULL : dr_table_of(info);
@@ -53,15 +46,16 @@ static enum dr_code refuse_held(struct dr_apply *a, const struct dr_table_info *
                            info->operation, info->what);
 }
 
-static bool is_owner(const struct dr_table_info *info, const struct head *h)
+bool ta_is_owner(const struct dr_table_info *info, const struct ta_head *h)
 {
     return strcmp(info->operation, h->operation) == 0;
 }
 
-/* The table that is meant; NULL: refused, for there is none or it is another one by now. */
-static const struct dr_table *find_table(struct dr_apply *a, const struct head *h)
+/* The entry's table. Refuses the entry and returns NULL if the table is missing, was replaced, or
+ * is held by another operation. */
+const struct dr_table *ta_find_table(struct dr_apply *a, const struct ta_head *h)
 {
-    const struct dr_table *t = find_namesake(a, h);
+    const struct dr_table *t = ta_find_namesake(a, h);
     if (t == NULL) {
         (void)dr_apply_refuse(a, DR_NOT_FOUND, "there is no sharded table `%.64s`", h->name);
         return NULL;
@@ -73,7 +67,7 @@ static const struct dr_table *find_table(struct dr_apply *a, const struct head *
                               t->info.name);
         return NULL;
     }
-    if (t->info.state != DR_TABLE_READY && !is_owner(&t->info, h)) {
+    if (t->info.state != DR_TABLE_READY && !ta_is_owner(&t->info, h)) {
         (void)refuse_held(a, &t->info);
         return NULL;
     }
@@ -97,7 +91,7 @@ static enum dr_code change_set(struct dr_apply *a, const char *name, struct dr_t
     return rc;
 }
 
-static enum dr_code finish(struct dr_apply *a, struct dr_table_draft *d)
+enum dr_code ta_finish(struct dr_apply *a, struct dr_table_draft *d)
 {
     struct dr_err why = {0};
     struct dr_table *made = NULL;
@@ -148,8 +142,8 @@ static bool is_same_lists(const struct dr_table_info *x, const struct dr_table_d
     return is_same;
 }
 
-/* The name is taken. By this very entry, that came before? */
-static enum dr_code judge_namesake(struct dr_apply *a, const struct head *h,
+/* The name is taken. That is fine only if this entry is a repeat. */
+static enum dr_code judge_namesake(struct dr_apply *a, const struct ta_head *h,
                                    const struct dr_table *t, const struct dr_table_draft *d)
 {
     const struct dr_table_info *info = &t->info;
@@ -241,13 +235,13 @@ static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_
 
 static enum dr_code apply_reserve(struct dr_apply *a)
 {
-    struct head h;
+    struct ta_head h;
     struct dr_table_draft d = {.arena = a->arena};
     const json_t *nodes = NULL;
     const json_t *placement = NULL;
     enum dr_code rc = DR_OK;
-    read_head(a, &h);
-    if (!read_table(a, &d, &nodes, &placement, &rc) || !end_head(a, &h) ||
+    ta_read_head(a, &h);
+    if (!read_table(a, &d, &nodes, &placement, &rc) || !ta_end_head(a, &h) ||
         !read_lists(a, &d, nodes, placement, &rc)) {
         return rc;
     }
@@ -257,7 +251,7 @@ static enum dr_code apply_reserve(struct dr_apply *a)
                                    i, d.shard[i].holder_count, d.info.rf);
         }
     }
-    const struct dr_table *there = find_namesake(a, &h);
+    const struct dr_table *there = ta_find_namesake(a, &h);
     if (there != NULL) {
         return judge_namesake(a, &h, there, &d);
     }
@@ -272,24 +266,23 @@ static enum dr_code apply_reserve(struct dr_apply *a)
     d.info.version = 1;
     d.creator = h.operation;
     dr_copy_text(d.info.uuid, sizeof d.info.uuid, h.uuid);
-    return finish(a, &d);
+    return ta_finish(a, &d);
 }
 
-/* Gone already, or another one has the name by now: then this one is gone too. NULL and no refusal:
- * so already. */
-static const struct dr_table *find_to_remove(struct dr_apply *a, const struct head *h)
+/* Returns NULL without a refusal if the table is already gone or was replaced. */
+static const struct dr_table *find_to_remove(struct dr_apply *a, const struct ta_head *h)
 {
-    const struct dr_table *t = find_namesake(a, h);
-    return t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ? NULL : find_table(a, h);
+    const struct dr_table *t = ta_find_namesake(a, h);
+    return t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ? NULL : ta_find_table(a, h);
 }
 
 /* A table that is ready can be taken back by the operation that made it, as long as no other one
  * has changed it since: what that operation knows about its shards would not be true any more. */
 static enum dr_code apply_release(struct dr_apply *a)
 {
-    struct head h;
-    read_head(a, &h);
-    const struct dr_table *t = end_head(a, &h) ? find_to_remove(a, &h) : NULL;
+    struct ta_head h;
+    ta_read_head(a, &h);
+    const struct dr_table *t = ta_end_head(a, &h) ? find_to_remove(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }
@@ -307,7 +300,7 @@ static enum dr_code apply_release(struct dr_apply *a)
 }
 
 /* To `state`, held by nobody or by this operation. */
-static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t, const struct head *h,
+static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t, const struct ta_head *h,
                               enum dr_table_state state, const char *what)
 {
     struct dr_table_draft d;
@@ -318,14 +311,14 @@ static enum dr_code set_state(struct dr_apply *a, const struct dr_table *t, cons
     d.info.state = state;
     d.info.operation = state == DR_TABLE_READY ? "" : h->operation;
     d.info.what = what;
-    return finish(a, &d);
+    return ta_finish(a, &d);
 }
 
 static enum dr_code apply_ready(struct dr_apply *a)
 {
-    struct head h;
-    read_head(a, &h);
-    const struct dr_table *t = end_head(a, &h) ? find_table(a, &h) : NULL;
+    struct ta_head h;
+    ta_read_head(a, &h);
+    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
     if (t == NULL || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
@@ -335,7 +328,7 @@ static enum dr_code apply_ready(struct dr_apply *a)
 
 /* --- changing --- */
 
-static uint32_t find_node(const struct dr_table_info *info, const char *name)
+uint32_t ta_find_node(const struct dr_table_info *info, const char *name)
 {
     for (uint32_t i = 0; i < info->node_count; i++) {
         if (strcmp(info->node[i].name, name) == 0) {
@@ -345,7 +338,7 @@ static uint32_t find_node(const struct dr_table_info *info, const char *name)
     return UINT32_MAX;
 }
 
-/* Does the change that goes on add and remove just these? */
+/* Whether the running change adds and removes exactly these nodes. */
 static bool is_same_change(const struct dr_table_info *info, const json_t *add,
                            const json_t *remove)
 {
@@ -359,13 +352,13 @@ static bool is_same_change(const struct dr_table_info *info, const json_t *add,
     for (size_t i = 0; is_same && i < coming; i++) {
         const char *name = json_string_value(json_object_get(json_array_get(add, i), "name"));
         const char *url = json_string_value(json_object_get(json_array_get(add, i), "url"));
-        uint32_t at = name == NULL || url == NULL ? UINT32_MAX : find_node(info, name);
+        uint32_t at = name == NULL || url == NULL ? UINT32_MAX : ta_find_node(info, name);
         is_same =
             at != UINT32_MAX && info->node[at].is_coming && strcmp(info->node[at].url, url) == 0;
     }
     for (size_t i = 0; is_same && i < leaving; i++) {
         const char *name = json_string_value(json_array_get(remove, i));
-        uint32_t at = name == NULL ? UINT32_MAX : find_node(info, name);
+        uint32_t at = name == NULL ? UINT32_MAX : ta_find_node(info, name);
         is_same = at != UINT32_MAX && info->node[at].is_leaving;
     }
     return is_same;
@@ -378,10 +371,10 @@ static bool mark_leaving(struct dr_apply *a, const struct dr_table *t, const jso
     size_t count = json_array_size(remove);
     for (size_t i = 0; i < count; i++) {
         const char *name = json_string_value(json_array_get(remove, i));
-        uint32_t at = name == NULL ? UINT32_MAX : find_node(&t->info, name);
+        uint32_t at = name == NULL ? UINT32_MAX : ta_find_node(&t->info, name);
         if (at == UINT32_MAX || d->node[at].is_leaving) {
             (void)dr_apply_refuse(a, DR_INPUT,
-                                  "entry.remove: \"%.128s\" is no node of table `%s`, or named "
+                                  "entry.remove: \"%.128s\" is not a node of table `%s`, or named "
                                   "twice",
                                   name == NULL ? "" : name, t->info.name);
             return false;
@@ -399,16 +392,16 @@ static bool mark_leaving(struct dr_apply *a, const struct dr_table *t, const jso
 
 static enum dr_code apply_begin(struct dr_apply *a)
 {
-    struct head h;
+    struct ta_head h;
     struct dr_table_draft d;
     const char *what = "";
     const json_t *add = NULL;
     const json_t *remove = NULL;
-    read_head(a, &h);
+    ta_read_head(a, &h);
     (void)dr_jr_string(&a->fields, "what", true, &what);
     (void)dr_jr_array(&a->fields, "add", true, DR_TABLE_NODES_MAX, &add);
     (void)dr_jr_array(&a->fields, "remove", true, DR_TABLE_NODES_MAX, &remove);
-    const struct dr_table *t = end_head(a, &h) ? find_table(a, &h) : NULL;
+    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }
@@ -431,7 +424,7 @@ static enum dr_code apply_begin(struct dr_apply *a)
     d.info.operation = h.operation;
     d.info.what = what;
     rc = dr_table_draft_sort(&d, NULL, a->err);
-    return rc == DR_OK ? finish(a, &d) : rc;
+    return rc == DR_OK ? ta_finish(a, &d) : rc;
 }
 
 /* Names -> numbers; false: refused. */
@@ -440,9 +433,9 @@ static bool read_holders(struct dr_apply *a, const struct dr_table_info *info, c
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        holder[i] = name == NULL ? UINT32_MAX : find_node(info, name);
+        holder[i] = name == NULL ? UINT32_MAX : ta_find_node(info, name);
         if (holder[i] == UINT32_MAX) {
-            (void)dr_apply_refuse(a, DR_INPUT, "entry.%s: \"%.128s\" is no node of table `%s`",
+            (void)dr_apply_refuse(a, DR_INPUT, "entry.%s: \"%.128s\" names no node of table `%s`",
                                   field, name == NULL ? "" : name, info->name);
             return false;
         }
@@ -472,7 +465,7 @@ static enum dr_code refuse_holders(struct dr_apply *a, const struct dr_table_inf
                            shard, info->name, names);
 }
 
-/* The numbers of both lists, into the arena; *is_refused tells. */
+/* Converts both lists to node numbers in the arena. A refusal is left in a->result. */
 static enum dr_code read_switch(struct dr_apply *a, const struct dr_table_info *info,
                                 const json_t *from, const json_t *to, uint32_t **from_out,
                                 uint32_t **to_out)
@@ -490,18 +483,18 @@ static enum dr_code read_switch(struct dr_apply *a, const struct dr_table_info *
 
 static enum dr_code apply_switch(struct dr_apply *a)
 {
-    struct head h;
+    struct ta_head h;
     struct dr_table_draft d;
     uint64_t shard = 0;
     const json_t *from = NULL;
     const json_t *to = NULL;
     uint32_t *from_holder = NULL;
     uint32_t *to_holder = NULL;
-    read_head(a, &h);
+    ta_read_head(a, &h);
     (void)dr_jr_u64(&a->fields, "shard", true, 0, DR_TABLE_SHARDS_MAX - 1, &shard);
     (void)dr_jr_array(&a->fields, "from", true, DR_TABLE_HOLDERS_MAX, &from);
     (void)dr_jr_array(&a->fields, "to", true, DR_TABLE_HOLDERS_MAX, &to);
-    const struct dr_table *t = end_head(a, &h) ? find_table(a, &h) : NULL;
+    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }
@@ -536,7 +529,7 @@ static enum dr_code apply_switch(struct dr_apply *a)
     d.shard[shard].holder = to_holder;
     d.shard[shard].holder_count = (uint32_t)json_array_size(to);
     d.info.version++;
-    return finish(a, &d);
+    return ta_finish(a, &d);
 }
 
 static bool is_holder(const struct dr_table_info *info, uint32_t node, uint32_t *shard_out)
@@ -554,11 +547,11 @@ static bool is_holder(const struct dr_table_info *info, uint32_t node, uint32_t 
 
 /* For taking back what this operation has done: NULL when it has done nothing here, because another
  * one holds the table or it is gone. */
-static const struct dr_table *find_to_undo(struct dr_apply *a, const struct head *h)
+static const struct dr_table *find_to_undo(struct dr_apply *a, const struct ta_head *h)
 {
-    const struct dr_table *t = find_namesake(a, h);
+    const struct dr_table *t = ta_find_namesake(a, h);
     bool is_another = t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ||
-                      (t->info.state != DR_TABLE_READY && !is_owner(&t->info, h));
+                      (t->info.state != DR_TABLE_READY && !ta_is_owner(&t->info, h));
     return is_another ? NULL : t;
 }
 
@@ -576,13 +569,13 @@ static bool has_down_node(const struct dr_table_info *info)
  * node that is down is not taken back, so new nodes may have to stay. */
 static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
 {
-    struct head h;
+    struct ta_head h;
     struct dr_table_draft d;
     bool *is_gone = NULL;
-    read_head(a, &h);
-    const struct dr_table *t = !end_head(a, &h) ? NULL
-                               : is_cancelled   ? find_to_undo(a, &h)
-                                                : find_table(a, &h);
+    ta_read_head(a, &h);
+    const struct dr_table *t = !ta_end_head(a, &h) ? NULL
+                               : is_cancelled      ? find_to_undo(a, &h)
+                                                   : ta_find_table(a, &h);
     if (t == NULL || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
@@ -612,7 +605,7 @@ static enum dr_code end_change(struct dr_apply *a, bool is_cancelled)
     d.info.state = DR_TABLE_READY;
     d.info.operation = d.info.what = "";
     rc = dr_table_draft_sort(&d, is_gone, a->err);
-    return rc == DR_OK ? finish(a, &d) : rc;
+    return rc == DR_OK ? ta_finish(a, &d) : rc;
 }
 
 static enum dr_code apply_end(struct dr_apply *a)
@@ -625,104 +618,13 @@ static enum dr_code apply_cancel(struct dr_apply *a)
     return end_change(a, true);
 }
 
-/* --- nodes that die, and holds --- */
-
-static enum dr_code remove_holder(struct dr_table_draft *d, uint32_t node, struct dr_err *err)
-{
-    for (uint32_t i = 0; i < d->info.shard_count; i++) {
-        struct dr_table_shard *s = &d->shard[i];
-        uint32_t count = 0;
-        uint32_t *rest = dr_arena_alloc(d->arena, s->holder_count * sizeof *rest);
-        if (rest == NULL) {
-            return dr_fail_nomem(err);
-        }
-        for (uint32_t k = 0; k < s->holder_count; k++) {
-            if (s->holder[k] != node) {
-                rest[count++] = s->holder[k];
-            }
-        }
-        if (count > 0) {
-            *s = (struct dr_table_shard){.holder_count = count, .holder = rest};
-        }
-    }
-    d->info.version++;
-    return DR_OK;
-}
-
-static enum dr_code set_down(struct dr_apply *a, bool is_down)
-{
-    struct head h;
-    struct dr_table_draft d;
-    const char *name = "";
-    read_head(a, &h);
-    (void)dr_jr_string(&a->fields, "node", true, &name);
-    if (!end_head(a, &h)) {
-        return DR_OK;
-    }
-    const struct dr_table *t = is_down ? find_namesake(a, &h) : find_table(a, &h);
-    uint32_t node = t == NULL ? UINT32_MAX : find_node(&t->info, name);
-    if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
-        t->info.node[node].is_down == is_down) {
-        return DR_OK;
-    }
-    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
-    if (rc == DR_OK) {
-        d.node[node].is_down = is_down;
-        rc = is_down ? remove_holder(&d, node, a->err) : DR_OK;
-    }
-    return rc == DR_OK ? finish(a, &d) : rc;
-}
-
-static enum dr_code apply_down(struct dr_apply *a)
-{
-    return set_down(a, true);
-}
-
-static enum dr_code apply_up(struct dr_apply *a)
-{
-    return set_down(a, false);
-}
-
-static enum dr_code apply_hold(struct dr_apply *a)
-{
-    struct head h;
-    struct dr_table_draft d;
-    int64_t from = 0;
-    int64_t until = 0;
-    read_head(a, &h);
-    (void)dr_jr_i64(&a->fields, "from", true, DR_HOLD_NONE, INT64_MAX, &from);
-    (void)dr_jr_i64(&a->fields, "until", true, DR_HOLD_OVER, INT64_MAX, &until);
-    const struct dr_table *t = end_head(a, &h) ? find_table(a, &h) : NULL;
-    if (t == NULL) {
-        return DR_OK;
-    }
-    json_t *options = json_loads(t->options[0] == '\0' ? "{}" : t->options, 0, NULL);
-    int64_t now = dr_record_hold(options, h.operation);
-    dr_json_put(&options, "hold",
-                json_pack("{s:s,s:I}", "operation", h.operation, "until", (json_int_t)until));
-    char *text = options == NULL ? NULL : dr_json_text(options);
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(a->err) : dr_table_draft_begin(&d, a->arena, t, 0, a->err);
-    if (rc == DR_OK && now != until) {
-        d.options = text;
-        rc = now == from && is_owner(&t->info, &h) && strlen(text) <= DR_TABLE_OPTIONS_BYTES_MAX
-                 ? finish(a, &d)
-                 : dr_apply_refuse(a, DR_CONFLICT,
-                                   "the hold of table `%s` has ended or was changed meanwhile",
-                                   t->info.name);
-    }
-    dr_free(text);
-    json_decref(options);
-    return rc;
-}
-
 /* --- dropping --- */
 
 static enum dr_code apply_drop(struct dr_apply *a)
 {
-    struct head h;
-    read_head(a, &h);
-    const struct dr_table *t = end_head(a, &h) ? find_table(a, &h) : NULL;
+    struct ta_head h;
+    ta_read_head(a, &h);
+    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
     if (t == NULL || t->info.state == DR_TABLE_DROPPING) {
         return DR_OK;
     }
@@ -732,9 +634,9 @@ static enum dr_code apply_drop(struct dr_apply *a)
 
 static enum dr_code apply_undrop(struct dr_apply *a)
 {
-    struct head h;
-    read_head(a, &h);
-    const struct dr_table *t = end_head(a, &h) ? find_to_undo(a, &h) : NULL;
+    struct ta_head h;
+    ta_read_head(a, &h);
+    const struct dr_table *t = ta_end_head(a, &h) ? find_to_undo(a, &h) : NULL;
     if (t == NULL || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
@@ -744,9 +646,9 @@ static enum dr_code apply_undrop(struct dr_apply *a)
 
 static enum dr_code apply_remove(struct dr_apply *a)
 {
-    struct head h;
-    read_head(a, &h);
-    const struct dr_table *t = end_head(a, &h) ? find_to_remove(a, &h) : NULL;
+    struct ta_head h;
+    ta_read_head(a, &h);
+    const struct dr_table *t = ta_end_head(a, &h) ? find_to_remove(a, &h) : NULL;
     if (t == NULL) {
         return DR_OK;
     }
@@ -755,13 +657,21 @@ static enum dr_code apply_remove(struct dr_apply *a)
 }
 
 static const struct dr_apply_named operations[] = {
-    {"table_begin", apply_begin},   {"table_cancel", apply_cancel},
-    {"table_down", apply_down},     {"table_drop", apply_drop},
-    {"table_end", apply_end},       {"table_hold", apply_hold},
-    {"table_ready", apply_ready},   {"table_release", apply_release},
-    {"table_remove", apply_remove}, {"table_reserve", apply_reserve},
-    {"table_switch", apply_switch}, {"table_undrop", apply_undrop},
-    {"table_up", apply_up},         {0},
+    {"table_begin", apply_begin},
+    {"table_cancel", apply_cancel},
+    {"table_down", ta_apply_down},
+    {"table_drop", apply_drop},
+    {"table_end", apply_end},
+    {"table_hold", ta_apply_hold},
+    {"table_ready", apply_ready},
+    {"table_release", apply_release},
+    {"table_remove", apply_remove},
+    {"table_reserve", apply_reserve},
+    {"table_switch", apply_switch},
+    {"table_undrop", apply_undrop},
+    {"table_up", ta_apply_up},
+    {"table_failover", ta_apply_failover},
+    {0},
 };
 
 static const struct dr_section section = {

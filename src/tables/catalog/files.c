@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns DIR/tables: one NAME.json for each sharded table, {"v", "log_index", "record", "urls"}. The
- * record is what may be shown; the URLs of the nodes, secrets and all, stand beside it, so the
- * files are for their owner alone (mode 0600).
+/* Writes DIR/tables/NAME.json for each sharded table: {"v", "log_index", "record", "urls"}. The
+ * URLs may hold passwords, so the files have mode 0600.
  *
- * The log is the truth, the files follow it; each carries the log index of its change, so that a
- * peer that replays its log does not turn files back to states they have left. */
+ * The files only mirror the log. Each carries the index of its change, so replaying the log does
+ * not set it back. A dropped table leaves UUID.dropped with that index, until a snapshot includes
+ * the drop. */
 #include <dirent.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -19,6 +20,7 @@
 enum { TABLE_FILE_FORMAT = 1, TABLE_FILE_BYTES_MAX = 64 * 1024 * 1024 };
 
 #define SUFFIX ".json"
+#define DROPPED ".dropped"
 
 static json_t *render_urls(const struct dr_table_info *t)
 {
@@ -59,6 +61,31 @@ static uint64_t index_of(const json_t *file)
     return index > 0 ? (uint64_t)index : 0;
 }
 
+static enum dr_code load_drop(const char *root, const struct dr_table_info *t, json_t **out,
+                              struct dr_err *err)
+{
+    char *path = dr_asprintf("%s/%s" DROPPED, root, t->uuid);
+    enum dr_code rc = path == NULL ? dr_fail_nomem(err) : load_file(path, out, err);
+    dr_free(path);
+    return rc;
+}
+
+static enum dr_code note_drop(const char *root, const struct dr_table_info *t, uint64_t index,
+                              struct dr_err *err)
+{
+    char text[64];
+    json_t *noted = NULL;
+    char *path = dr_asprintf("%s/%s" DROPPED, root, t->uuid);
+    enum dr_code rc = path == NULL ? dr_fail_nomem(err) : load_file(path, &noted, err);
+    if (rc == DR_OK && index_of(noted) < index) {
+        (void)snprintf(text, sizeof text, "{\"log_index\":%llu}", (unsigned long long)index);
+        rc = dr_file_replace(path, text, strlen(text), err);
+    }
+    json_decref(noted);
+    dr_free(path);
+    return rc;
+}
+
 static enum dr_code write_table(const char *root, const struct dr_table_info *t, uint64_t index,
                                 struct dr_err *err)
 {
@@ -68,6 +95,9 @@ static enum dr_code write_table(const char *root, const struct dr_table_info *t,
     char *path = dr_asprintf("%s/%s" SUFFIX, root, t->name);
     enum dr_code rc =
         wanted == NULL || path == NULL ? dr_fail_nomem(err) : load_file(path, &there, err);
+    if (rc == DR_OK && there == NULL) {
+        rc = load_drop(root, t, &there, err);
+    }
     if (rc != DR_OK || index_of(there) > index || json_equal(there, wanted)) {
         goto out;
     }
@@ -109,7 +139,7 @@ static enum dr_code drop_file(const char *root, const char *file, uint64_t index
     return rc;
 }
 
-/* Is it a table's file, or what a killed write left beside one? The name goes to `name`. */
+/* Recognizes a table's file or its temporary file, and copies the table's name to `name`. */
 static bool read_name(const char *file, char *name, bool *is_leftover)
 {
     const char *dot = strstr(file, SUFFIX);
@@ -124,7 +154,7 @@ static bool read_name(const char *file, char *name, bool *is_leftover)
     return dr_table_name_check(name, NULL) == DR_OK && (*is_leftover || strcmp(dot, SUFFIX) == 0);
 }
 
-/* Files of tables that the state does not know. What others put there stays. */
+/* Removes the files of unknown tables. Other files stay. */
 static enum dr_code drop_strangers(const char *root, const struct dr_table_set *after,
                                    uint64_t index, struct dr_err *err)
 {
@@ -136,10 +166,10 @@ static enum dr_code drop_strangers(const char *root, const struct dr_table_set *
     for (struct dirent *e = readdir(d); e != NULL && rc == DR_OK; e = readdir(d)) {
         char name[DR_TABLE_NAME_BYTES_MAX + 1];
         bool is_leftover = false;
-        if (!read_name(e->d_name, name, &is_leftover)) {
-            continue;
-        }
-        if (is_leftover || dr_table_set_find(after, name) == NULL) {
+        if (strstr(e->d_name, DROPPED) != NULL) {
+            rc = drop_file(root, e->d_name, index, err);
+        } else if (read_name(e->d_name, name, &is_leftover) &&
+                   (is_leftover || dr_table_set_find(after, name) == NULL)) {
             rc = drop_file(root, e->d_name, is_leftover ? UINT64_MAX : index, err);
         }
     }
@@ -156,7 +186,10 @@ static enum dr_code drop_missing(const char *root, const struct dr_table_set *be
         const struct dr_table_info *old = dr_table_set_at(before, i);
         if (dr_table_set_find(after, old->name) == NULL) {
             char *file = dr_asprintf("%s" SUFFIX, old->name);
-            rc = file == NULL ? dr_fail_nomem(err) : drop_file(root, file, index, err);
+            rc = file == NULL ? dr_fail_nomem(err) : note_drop(root, old, index, err);
+            if (rc == DR_OK) {
+                rc = drop_file(root, file, index, err);
+            }
             dr_free(file);
         }
     }
@@ -203,9 +236,21 @@ static int is_record(const struct dirent *e)
     return length > strlen(SUFFIX) && strcmp(e->d_name + length - strlen(SUFFIX), SUFFIX) == 0;
 }
 
-/* Behind the others in the list. A file that has just gone is no record any more. */
+static enum dr_code restore_urls(const json_t *file, const char *path, struct dr_err *err)
+{
+    const json_t *nodes = json_object_get(json_object_get(file, "record"), "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        json_t *url = json_array_get(json_object_get(file, "urls"), i);
+        if (!json_is_string(url) || json_object_set(json_array_get(nodes, i), "url", url) != 0) {
+            return dr_fail(err, DR_CORRUPT, "%s: the URL of a node is missing", path);
+        }
+    }
+    return DR_OK;
+}
+
+/* Appends the file's record to the list, unless the file has just been removed. */
 static enum dr_code add_record(json_t *list, const char *folder, const char *name,
-                               struct dr_err *err)
+                               bool with_secrets, struct dr_err *err)
 {
     struct dr_err why = {0};
     char *text = NULL;
@@ -227,6 +272,9 @@ static enum dr_code add_record(json_t *list, const char *folder, const char *nam
                      "%s: holds no table's record; the log writes it anew when this peer starts",
                      path);
     }
+    if (rc == DR_OK && with_secrets) {
+        rc = restore_urls(file, path, &why);
+    }
     if (rc == DR_OK && json_array_append(list, record) != 0) {
         rc = dr_fail_nomem(&why);
     }
@@ -240,7 +288,8 @@ out:
     return rc;
 }
 
-enum dr_code dr_port_read_files(const char *data_dir, json_t **out, struct dr_err *err)
+static enum dr_code read_files(const char *data_dir, bool with_secrets, json_t **out,
+                               struct dr_err *err)
 {
     struct dirent **entry = NULL;
     enum dr_code rc = DR_OK;
@@ -258,7 +307,7 @@ enum dr_code dr_port_read_files(const char *data_dir, json_t **out, struct dr_er
     }
     for (int i = 0; i < count; i++) {
         if (rc == DR_OK) {
-            rc = add_record(list, folder, entry[i]->d_name, err);
+            rc = add_record(list, folder, entry[i]->d_name, with_secrets, err);
         }
         free(entry[i]); /* scandir's */
     }
@@ -271,4 +320,14 @@ out:
     }
     *out = list;
     return DR_OK;
+}
+
+enum dr_code dr_port_read_files(const char *data_dir, json_t **out, struct dr_err *err)
+{
+    return read_files(data_dir, false, out, err);
+}
+
+enum dr_code dr_port_read_files_with_secrets(const char *data_dir, json_t **out, struct dr_err *err)
+{
+    return read_files(data_dir, true, out, err);
 }

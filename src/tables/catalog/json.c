@@ -171,7 +171,7 @@ static enum dr_code decode_nodes(struct dr_table_draft *d, const json_t *list, s
     return DR_OK;
 }
 
-/* An object with the same text as the one that was written? */
+/* Checks that the text is a JSON object in the form that drover writes. */
 static enum dr_code check_options(const char *text, struct dr_err *err)
 {
     json_t *j = NULL;
@@ -183,7 +183,7 @@ static enum dr_code check_options(const char *text, struct dr_err *err)
     }
     enum dr_code rc = dr_entry_parse(text, strlen(text), &j, err);
     if (rc == DR_OK && (!json_is_object(j) || json_object_size(j) == 0)) {
-        rc = dr_fail(err, DR_INPUT, "table.options: is no object");
+        rc = dr_fail(err, DR_INPUT, "table.options: is not an object");
     }
     if (rc == DR_OK) { /* the kept text must be the one that is written again */
         char *again = dr_json_text(j);

@@ -198,8 +198,8 @@ static enum dr_code keep_copies(struct change *c, const bool *is_alive, struct d
     return DR_OK;
 }
 
-/* The number of copies wanted: too many go from the fullest nodes (not the first holder), too few
- * come to the emptiest. Of equals the last: as Qdrant does. */
+/* Adjusts the number of copies. Extra ones leave the fullest nodes, except the first holder, and
+ * missing ones go to the emptiest. A tie goes to the last node, as in Qdrant. */
 static void settle_counts(struct change *c)
 {
     for (uint32_t s = 0; s < c->shards; s++) {
@@ -233,7 +233,7 @@ static void settle_counts(struct change *c)
     }
 }
 
-/* May the copy of `s` on `a` go to `b`, and for how much? COST_MAX: no. */
+/* The cost of moving the copy of `s` from `a` to `b`; COST_MAX if that is not allowed. */
 static int32_t cost_of(const struct change *c, uint32_t s, uint32_t a, uint32_t b)
 {
     uint8_t here = *cell(c, s, a);
@@ -263,9 +263,8 @@ static int32_t find_step(const struct change *c, uint32_t a, uint32_t b, uint32_
     return best;
 }
 
-/* Cheapest paths from `a` to all nodes (Bellman and Ford, with a line of nodes to look at again).
- * No cycle gains anything, since each step so far was a cheapest one; the number of looks is
- * bounded all the same. */
+/* Finds the cheapest paths from `a` to all nodes (Bellman-Ford with a queue). There are no negative
+ * cycles, because every earlier step was a cheapest one, but the loop is bounded anyway. */
 static void find_paths(struct change *c, uint32_t a)
 {
     uint32_t head = 0;
@@ -301,8 +300,7 @@ static void find_paths(struct change *c, uint32_t a)
     }
 }
 
-/* Is the path to `b` one on which each shard moves once? Otherwise the steps would not be the ones
- * that were looked at. */
+/* Whether each shard moves only once on the path to `b`. Otherwise its costs would not hold. */
 static bool is_plain_path(const struct change *c, uint32_t a, uint32_t b)
 {
     uint32_t steps = 0;
@@ -319,7 +317,7 @@ static bool is_plain_path(const struct change *c, uint32_t a, uint32_t b)
     return true;
 }
 
-/* Every shard on the path is another one, so the order of the steps does not matter. */
+/* The shards on the path are distinct, so the order of the steps does not matter. */
 static void walk_path(struct change *c, uint32_t a, uint32_t b)
 {
     for (uint32_t n = b; n != a; n = c->from_node[n]) {
@@ -479,8 +477,8 @@ static struct result measure(const struct change *c)
     return r;
 }
 
-/* What a limit of `most` costs at least: what is above it must go, what new nodes lack must come
- * from what goes anyway or from others. */
+/* A lower bound on the moves for a limit of `most`, from the copies above it and those that new
+ * nodes lack. */
 static uint64_t estimate(const struct change *c, uint32_t most)
 {
     uint64_t above = 0;
@@ -507,8 +505,8 @@ static void copy_layout(const struct change *c, uint8_t *on, uint32_t *load, uin
     memcpy(kept, from_kept, (size_t)c->shards * sizeof *kept);
 }
 
-/* Give new nodes their share with the fewest moves: for every limit of the fullest node there is a
- * cheapest layout, and the best of these is it. Where the limits are many, an estimate chooses. */
+/* Gives new nodes their share with the fewest moves. It finds the cheapest layout for each limit on
+ * the fullest node and takes the best. If there are many limits, an estimate chooses one. */
 static enum dr_code share_out(struct change *c, bool is_exact, struct dr_arena *a,
                               struct dr_err *err)
 {

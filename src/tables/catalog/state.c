@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Frozen tables, the set of them, and drafts: what a table keeps to, whoever made it. */
+/* Immutable tables, sets of them, and drafts with the rules that every table must satisfy. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -330,7 +330,7 @@ static enum dr_code check_shards(const struct dr_table_draft *d, struct dr_err *
         }
         for (uint32_t k = 0; k < s->holder_count; k++) {
             if (s->holder[k] >= d->info.node_count || d->node[s->holder[k]].is_front) {
-                return dr_fail(err, DR_INPUT, "shard %u: one of its holders is no node", i);
+                return dr_fail(err, DR_INPUT, "shard %u: one of its holders is not a node", i);
             }
             for (uint32_t other = 0; other < k; other++) {
                 if (s->holder[other] == s->holder[k]) {
@@ -343,7 +343,7 @@ static enum dr_code check_shards(const struct dr_table_draft *d, struct dr_err *
     return DR_OK;
 }
 
-/* Outside a change nothing comes or leaves, and nobody holds what is ready. */
+/* Nodes join or leave only during a change, and no operation holds a ready table. */
 static enum dr_code check_state(const struct dr_table_draft *d, struct dr_err *err)
 {
     static const char *const whats[] = {

@@ -25,6 +25,7 @@
  *  table_cancel  added nodes leave it (refused while one holds a shard)
  *  table_drop, table_undrop, table_remove
  *  table_down    {"node"}, in any state and by any operation; table_up {"node"}, when ready
+ *  table_failover {"node","url"}, in any state and by any operation
  *  table_hold    {"from","until"}: compare-and-set of the end of the operation's hold (record.h)
  * A node may have "front":true, and "what" may be "exec".
  *
@@ -100,6 +101,9 @@ DR_MUST enum dr_code dr_table_locate(const struct dr_table_info *t, const json_t
 /* Reads the records in DIR/cluster/tables without a peer and without a lock, as of the last change
  * applied there. An array without secrets; empty when there are no tables. */
 DR_MUST enum dr_code dr_port_read_files(const char *data_dir, json_t **out, struct dr_err *err);
+/* The same with the nodes' full URLs, for connecting to them. */
+DR_MUST enum dr_code dr_port_read_files_with_secrets(const char *data_dir, json_t **out,
+                                                     struct dr_err *err);
 /* The shard of a row: CRC-32 (zlib's) of the id's text, jump consistent hash over the shards (the
  * rule of Manticore's sharded tables, so that all engines agree; ids that are numbers in decimal).
  * Golden: 3 shards, ids 1..9: shard 0 gets 6 and 9, 1 gets 5 and 8, 2 the rest. */

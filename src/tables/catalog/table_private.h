@@ -57,7 +57,7 @@ DR_MUST enum dr_code dr_table_draft_begin(struct dr_table_draft *d, struct dr_ar
  * none) leave, they must hold nothing. */
 DR_MUST enum dr_code dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone,
                                          struct dr_err *err);
-/* What every table keeps to: DR_INPUT (DR_REFUSED: nodes of another engine) says what it breaks. */
+/* Validates a draft. DR_INPUT, or DR_REFUSED for nodes of another engine. */
 DR_MUST enum dr_code dr_table_draft_check(const struct dr_table_draft *d, struct dr_err *err);
 DR_MUST enum dr_code dr_table_draft_freeze(const struct dr_table_draft *d, struct dr_table **out,
                                            struct dr_err *err);

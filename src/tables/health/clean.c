@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "store/shard.h"
+#include "store/shard_admin.h"
 #include "tables/health/health_private.h"
 
 static enum dr_code add(json_t *list, json_t *one, struct dr_err *err)
@@ -24,8 +24,8 @@ static struct dr_shard_id id_of(const json_t *orphan)
                                 .operation = dr_record_text(orphan, "operation")};
 }
 
-/* Sets *why_left to "" when it may go. What holds rows goes only when it is known to be retired, or
- * to be one copy too many. */
+/* Sets *why_left to "" if the orphan may be dropped. One with rows must be known to be retired or
+ * redundant. */
 static enum dr_code decide(const struct dr_seen *seen, const json_t *orphan, struct dr_store *store,
                            char *why_left, size_t why_bytes, struct dr_err *err)
 {
@@ -49,9 +49,9 @@ static enum dr_code decide(const struct dr_seen *seen, const json_t *orphan, str
     return rc;
 }
 
-/* Once more before the act: an operation may have begun since the look. */
-static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t *orphan, bool *out,
-                                    struct dr_err *err)
+/* Checks again just before dropping, because an operation may have started since the survey. */
+static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t *orphan,
+                                    struct dr_store *store, bool *out, struct dr_err *err)
 {
     json_t *busy = NULL;
     json_t *table = NULL;
@@ -61,9 +61,17 @@ static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t
         dr_err_clear(err);
         rc = DR_OK;
     }
-    rc = rc == DR_OK ? dr_busy_read(w->queue, &busy, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_busy_read(w->queue, &busy, err);
+    }
     *out = rc == DR_OK && json_object_get(busy, dr_record_text(orphan, "operation")) == NULL &&
-           json_object_get(busy, dr_record_text(table, "operation")) == NULL;
+           dr_record_text(table, "operation")[0] == '\0'; /* it may run at another peer */
+    if (*out && strcmp(dr_record_text(orphan, "role"), "shard") == 0) {
+        const struct dr_shard_id id = id_of(orphan);
+        bool is_holder = false;
+        rc = dr_identity_is_holder(table, store, &id, &is_holder, err);
+        *out = !is_holder;
+    }
     json_decref(busy);
     json_decref(table);
     return rc;
@@ -86,10 +94,10 @@ static enum dr_code clean_orphan(const struct dr_table_sweep *w, const struct dr
     char why_left[DR_REASON_BYTES] = "";
     char what[2 * DR_NAME_BYTES];
     bool is_orphan = true;
-    enum dr_code did = dr_store_open(dr_record_text(orphan, "url"), &store, &failure);
+    enum dr_code did = dr_shard_open(dr_record_text(orphan, "url"), &store, NULL, &failure);
     did = did == DR_OK ? decide(seen, orphan, store, why_left, sizeof why_left, &failure) : did;
     if (did == DR_OK && why_left[0] == '\0' && !w->is_dry_run) {
-        did = is_still_orphan(w, orphan, &is_orphan, &failure);
+        did = is_still_orphan(w, orphan, store, &is_orphan, &failure);
         did = did == DR_OK && is_orphan ? remove_orphan(orphan, store, &failure) : did;
     }
     dr_store_close(store);

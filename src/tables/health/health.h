@@ -14,7 +14,8 @@ struct dr_table_health {
     json_t *missing;  /* the catalog says that it is there, the node or the queue that it is not */
     json_t *few;      /* shards with fewer live copies than there should be */
     json_t *locked;   /* tables that a stopped operation holds */
-    json_t *clusters; /* copies on Manticore that are not in a primary cluster */
+    json_t *foreign;  /* on a peer: tables that an operation of another queue holds */
+    json_t *clusters; /* what is wrong with Manticore's clusters and wrappers */
     json_t *orphans;
     bool is_catalog_silent; /* why the look failed; the only field set then */
 };
@@ -22,11 +23,6 @@ struct dr_table_health {
 DR_MUST enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *context,
                                           uint32_t wait_ms, struct dr_table_health *out,
                                           struct dr_err *err);
-
-/* Makes Manticore clusters primary where that cannot lose a write. Appends a text for each to
- * `revived`, or {"what", "error"} to `failed`. */
-DR_MUST enum dr_code dr_table_revive_clusters(struct dr_queue *q, const struct dr_context *context,
-                                              json_t *revived, json_t *failed, struct dr_err *err);
 
 struct dr_table_sweep {
     struct dr_queue *queue;

@@ -12,10 +12,11 @@
 /* Everything seen outside the queue. */
 struct dr_seen {
     struct dr_identity identity;
-    json_t *tables; /* of the catalog; with URLs */
+    json_t *tables;  /* of the catalog; with URLs */
+    json_t *earlier; /* the same before the nodes and the queue were asked */
     /* {"name","url","engine","answered","why","records":[{"name","table","owner","operation",
      * "role","created_at","exists"}],"owners":{uuid: catalog},
-     * "clusters":[names],"cluster_states":{name: as surveyed},"system_tables":[names]} */
+     * "clusters":[names],"facts":{as surveyed},"system_tables":[names]} */
     json_t *nodes;
     /* uuids of table operations in the queue that are not over: uuid -> number of the operation */
     json_t *busy;
@@ -29,6 +30,9 @@ struct dr_seen {
 DR_MUST enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context,
                                   uint32_t wait_ms, struct dr_seen *out, struct dr_err *err);
 void dr_seen_fini(struct dr_seen *s);
+/* False if the table's record changed during the look. What the nodes and the queue said may then
+ * be older than the record, and a difference means nothing. */
+bool dr_seen_is_steady(const struct dr_seen *s, const char *table);
 /* Asks the nodes of these tables; an array as struct dr_seen has it. */
 DR_MUST enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t **out,
                                   struct dr_err *err);
@@ -36,8 +40,5 @@ DR_MUST enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t
 DR_MUST enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err);
 /* Is this shard there, in use, and of this table? */
 bool dr_node_has_shard(const json_t *node, const json_t *table, const char *shard);
-/* Appends the copies of a Manticore shard that are not in a primary cluster but should be. */
-void dr_shard_list_unreplicated(const struct dr_seen *seen, const json_t *table,
-                                const json_t *shard, json_t *list);
 
 #endif

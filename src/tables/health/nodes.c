@@ -84,7 +84,7 @@ static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err 
     return rc;
 }
 
-/* Manticore keeps no records: its clusters and tables are what there is. */
+/* A Manticore node describes its own tables and clusters. */
 static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err *err)
 {
     json_t *facts = NULL;
@@ -101,7 +101,7 @@ static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err
         }
         json_t *tables = json_object_get(facts, "system_tables");
         if (json_object_set(said, "clusters", clusters) != 0 ||
-            json_object_set(said, "cluster_states", json_object_get(facts, "clusters")) != 0 ||
+            json_object_set(said, "facts", facts) != 0 ||
             (tables != NULL && json_object_set(said, "system_tables", tables) != 0)) {
             rc = dr_fail_nomem(err);
         }
@@ -116,10 +116,13 @@ static json_t *ask_node(const struct one_node *n)
     struct dr_err err = {0};
     struct dr_store *s = NULL;
     json_t *said = json_object();
-    enum dr_code rc = said == NULL ? dr_fail_nomem(&err) : dr_store_open(n->url, &s, &err);
-    if (rc == DR_OK) {
+    char *url = NULL;
+    enum dr_code rc = said == NULL ? dr_fail_nomem(&err) : dr_shard_open(n->url, &s, &url, &err);
+    if (rc == DR_OK && url != NULL) {
+        (void)json_object_set_new(said, "hosts_changed", json_boolean(strcmp(url, n->url) != 0));
         rc = n->is_manticore ? ask_clusters(s, said, &err) : ask_records(s, said, &err);
     }
+    dr_free(url);
     dr_store_close(s);
     if (said != NULL) {
         (void)json_object_set_new(said, "answered", json_boolean(rc == DR_OK));
@@ -283,7 +286,9 @@ enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t **out, 
     }
     json_t *list = json_array();
     enum dr_code rc = list == NULL ? dr_fail_nomem(err) : add_nodes(r, tables, err);
-    rc = rc == DR_OK ? start_threads(r, err) : rc;
+    if (rc == DR_OK) {
+        rc = start_threads(r, err);
+    }
     if (rc == DR_OK) {
         wait_for_all(r, wait_ms);
     }

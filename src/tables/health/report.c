@@ -3,9 +3,10 @@
 #include <string.h>
 
 #include "tables/health/health_private.h"
+#include "tables/manticore/copies.h"
 
 static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
-                          const json_t *table, const json_t *shard)
+                          const json_t *table, const json_t *shard, bool is_steady)
 {
     const json_t *holders = json_object_get(shard, "holders");
     const char *name = dr_record_text(shard, "table");
@@ -16,10 +17,11 @@ static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
         const char *holder = json_string_value(json_array_get(holders, i));
         const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
         const json_t *node = url == NULL ? NULL : dr_record_find(seen->nodes, "url", url);
-        if (!json_is_true(json_object_get(node, "answered"))) {
+        bool has_just_joined = node == NULL && !is_steady;
+        if (!dr_record_flag(node, "answered") && !has_just_joined) {
             continue;
         }
-        if (dr_node_has_shard(node, table, name)) {
+        if (!is_steady || dr_node_has_shard(node, table, name)) {
             live++;
         } else if (is_ready) {
             (void)json_array_append_new(h->missing, json_pack("{s:s, s:s, s:s, s:s}", "table",
@@ -28,7 +30,6 @@ static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
                                                               "the node has no such shard"));
         }
     }
-    dr_shard_list_unreplicated(seen, table, shard, h->clusters);
     if (live < wanted) {
         (void)json_array_append_new(h->few, json_pack("{s:s, s:s, s:I, s:I}", "table",
                                                       dr_record_text(table, "name"), "shard", name,
@@ -42,10 +43,11 @@ static void look_at_holder(const struct dr_seen *seen, struct dr_table_health *h
 {
     const char *operation = dr_record_text(table, "operation");
     if (operation[0] != '\0' && json_object_get(seen->busy, operation) == NULL) {
+        json_t *list = dr_identity_is_peer(&seen->identity) ? h->foreign : h->missing;
         (void)json_array_append_new(
-            h->missing, json_pack("{s:s, s:s, s:s, s:s}", "table", dr_record_text(table, "name"),
-                                  "state", dr_record_text(table, "state"), "operation", operation,
-                                  "why", "it is held by an operation that is not in this queue"));
+            list, json_pack("{s:s, s:s, s:s, s:s}", "table", dr_record_text(table, "name"), "state",
+                            dr_record_text(table, "state"), "operation", operation, "why",
+                            "it is held by an operation that is not in this queue"));
     }
 }
 
@@ -65,6 +67,23 @@ static void look_at_lock(struct dr_queue *q, const struct dr_seen *seen, struct 
     }
 }
 
+static void look_at_table(struct dr_queue *q, const struct dr_seen *seen, struct dr_table_health *h,
+                          const json_t *table)
+{
+    const json_t *shards = json_object_get(table, "shards");
+    const char *state = dr_record_text(table, "state");
+    bool is_steady = dr_seen_is_steady(seen, dr_record_text(table, "name"));
+    bool is_in_use = strcmp(state, "making") != 0 && strcmp(state, "dropping") != 0;
+    if (is_steady) {
+        dr_copies_diagnose(table, seen->nodes, h->clusters, h->orphans);
+        look_at_holder(seen, h, table);
+    }
+    look_at_lock(q, seen, h, table);
+    for (size_t s = 0; is_in_use && seen->nodes != NULL && s < json_array_size(shards); s++) {
+        look_at_shard(seen, h, table, json_array_get(shards, s), is_steady);
+    }
+}
+
 enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *context,
                                   uint32_t wait_ms, struct dr_table_health *out, struct dr_err *err)
 {
@@ -81,6 +100,7 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
                                     .few = json_array(),
                                     .clusters = json_array(),
                                     .locked = json_array(),
+                                    .foreign = json_array(),
                                     .orphans = json_incref(seen.orphans)};
     json_array_foreach(seen.nodes, i, one)
     {
@@ -88,18 +108,18 @@ enum dr_code dr_table_health_look(struct dr_queue *q, const struct dr_context *c
             (void)json_array_append_new(out->silent,
                                         json_pack("{s:s, s:s}", "node", dr_record_text(one, "name"),
                                                   "why", dr_record_text(one, "why")));
+        } else if (dr_record_flag(one, "hosts_changed")) {
+            const char *name = dr_record_text(one, "name");
+            json_t *why = json_sprintf(
+                "a host is gone, or another one is the primary: run drover table node failover %s",
+                name);
+            (void)json_array_append_new(out->silent,
+                                        json_pack("{s:s, s:o}", "node", name, "why", why));
         }
     }
     json_array_foreach(seen.tables, i, one)
     {
-        const json_t *shards = json_object_get(one, "shards");
-        bool is_comparable =
-            seen.nodes != NULL && strcmp(dr_record_text(one, "state"), "making") != 0;
-        look_at_holder(&seen, out, one);
-        look_at_lock(q, &seen, out, one);
-        for (size_t s = 0; is_comparable && s < json_array_size(shards); s++) {
-            look_at_shard(&seen, out, one, json_array_get(shards, s));
-        }
+        look_at_table(q, &seen, out, one);
     }
     json_array_foreach(out->orphans, i, one)
     {

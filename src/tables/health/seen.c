@@ -36,6 +36,13 @@ bool dr_node_has_shard(const json_t *node, const json_t *table, const char *shar
     return false;
 }
 
+bool dr_seen_is_steady(const struct dr_seen *s, const char *table)
+{
+    const json_t *before = dr_record_find(s->earlier, "name", table);
+    const json_t *after = dr_record_find(s->tables, "name", table);
+    return before == NULL ? after == NULL : json_equal(before, after) != 0;
+}
+
 /* --- the queue ---------------------------------------------------------------------------------
  */
 
@@ -49,7 +56,7 @@ static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *e
     struct busy *b = arg;
     char *text = NULL;
     json_t *j = NULL;
-    /* A stopped one may run on: what it made is its own until it is rolled back or forgotten. */
+    /* A stopped operation can be resumed, so it keeps what it created. */
     if (strncmp(op->kind, "table.", 6) != 0 || op->status == DR_O_DONE ||
         op->status == DR_O_ROLLED_BACK) {
         return DR_OK;
@@ -80,8 +87,8 @@ enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err)
     return rc;
 }
 
-/* "node shard" of every cleanup record that is open: those are no orphans, their removal stands in
- * the queue already. */
+/* Collects "node shard" of every open clean-up record. Their removal is queued, so they are not
+ * orphans. */
 static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
     uint32_t count = 0;
@@ -129,7 +136,7 @@ static bool is_placed(const json_t *table, const json_t *shard, const char *url)
     return false;
 }
 
-/* Do all nodes that shall hold the shard say that they do? Then another copy is one too many. */
+/* Whether every holder reports the shard, which makes any other copy redundant. */
 static bool is_held_elsewhere(const struct dr_seen *s, const json_t *table, const json_t *shard)
 {
     const json_t *holders = json_object_get(shard, "holders");
@@ -143,6 +150,26 @@ static bool is_held_elsewhere(const struct dr_seen *s, const json_t *table, cons
         }
     }
     return count > 0;
+}
+
+/* A front or another table may reach a holder's database by another URL. It then shows the same
+ * records, and clean.c makes sure before it drops anything. */
+static bool looks_like_holder(const struct dr_seen *s, const json_t *table, const json_t *shard,
+                              const json_t *node)
+{
+    const json_t *own =
+        dr_record_find(json_object_get(table, "nodes"), "url", dr_record_text(node, "url"));
+    if (own != NULL && !dr_record_flag(own, "front")) {
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(s->nodes); i++) {
+        const json_t *other = json_array_get(s->nodes, i);
+        if (is_placed(table, shard, dr_record_text(other, "url")) &&
+            json_equal(json_object_get(other, "records"), json_object_get(node, "records"))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool is_busy(const struct dr_seen *s, const char *operation)
@@ -164,7 +191,8 @@ static const char *why_orphan(const struct dr_seen *s, const json_t *node, const
     if (claim[0] == '\0' ? !is_same : !dr_identity_owns(&s->identity, claim, is_same)) {
         return NULL;
     }
-    if (is_busy(s, dr_record_text(record, "operation"))) {
+    if (is_busy(s, dr_record_text(record, "operation")) ||
+        !dr_seen_is_steady(s, dr_record_text(record, "table"))) {
         return NULL;
     }
     if (table == NULL) {
@@ -180,7 +208,8 @@ static const char *why_orphan(const struct dr_seen *s, const json_t *node, const
     if (strcmp(dr_record_text(record, "role"), "log") == 0) {
         return "a log of changes that nobody follows";
     }
-    if (shard != NULL && is_placed(table, shard, url) &&
+    if (shard != NULL &&
+        (is_placed(table, shard, url) || looks_like_holder(s, table, shard, node)) &&
         strcmp(dr_record_text(record, "role"), "held") != 0) {
         return NULL;
     }
@@ -282,7 +311,8 @@ static const char *why_cluster(const struct dr_seen *s, const char *url, const c
     }
     const json_t *known =
         split_shard(name, table, sizeof table) ? dr_record_find(s->tables, "name", table) : NULL;
-    if (known == NULL || dr_record_text(known, "operation")[0] != '\0') {
+    if (known == NULL || dr_record_text(known, "operation")[0] != '\0' ||
+        !dr_seen_is_steady(s, table)) {
         return NULL;
     }
     const json_t *shard = dr_record_shard(known, name);
@@ -323,7 +353,9 @@ static enum dr_code find_orphans(struct dr_queue *q, struct dr_seen *s, struct d
             continue;
         }
         rc = add_records(s, node, recorded, err);
-        rc = rc == DR_OK ? add_clusters(s, node, err) : rc;
+        if (rc == DR_OK) {
+            rc = add_clusters(s, node, err);
+        }
     }
     json_decref(recorded);
     return rc;
@@ -338,19 +370,24 @@ enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, 
     out->identity = dr_identity_of(port);
     enum dr_code rc = out->orphans == NULL ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && port != NULL) {
-        /* The nodes before the queue and the catalog: what an operation has made by then is on
-         * record there, and an operation that begins later is seen. */
+        rc = port->list(port->arg, &out->earlier, err);
+        is_silent = rc != DR_OK;
+    }
+    /* Ask the nodes first. Whatever they report was then made by an operation that the queue and
+     * the catalog already show. */
+    if (rc == DR_OK && port != NULL && wait_ms > 0) {
+        rc = dr_nodes_ask(out->earlier, wait_ms, &out->nodes, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_busy_read(q, &out->busy, err);
+    }
+    if (rc == DR_OK && port != NULL) {
         rc = port->list(port->arg, &out->tables, err);
         is_silent = rc != DR_OK;
-        if (rc == DR_OK && wait_ms > 0) {
-            rc = dr_nodes_ask(out->tables, wait_ms, &out->nodes, err);
-            json_decref(out->tables);
-            out->tables = NULL;
-            rc = rc == DR_OK ? port->list(port->arg, &out->tables, err) : rc;
-        }
     }
-    rc = rc == DR_OK ? dr_busy_read(q, &out->busy, err) : rc;
-    rc = rc == DR_OK ? find_orphans(q, out, err) : rc;
+    if (rc == DR_OK) {
+        rc = find_orphans(q, out, err);
+    }
     if (rc != DR_OK) {
         dr_seen_fini(out);
         out->is_catalog_silent = is_silent;
@@ -361,6 +398,7 @@ enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, 
 void dr_seen_fini(struct dr_seen *s)
 {
     json_decref(s->tables);
+    json_decref(s->earlier);
     json_decref(s->nodes);
     json_decref(s->busy);
     json_decref(s->orphans);

@@ -1,19 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Plans the jobs that move no rows: exec, hold, adopt, node down and node up. Pure. */
+/* Plans the jobs that move no rows: exec, hold, adopt, node down, up and failover. Pure. */
 #include <string.h>
 
-#include "tables/plan/plan_private.h"
+#include "tables/plan/manticore_private.h"
 #include "tables/record.h"
 
 enum { STAGE_FIRST = 1, STAGE_SECOND, STAGE_HOLD, STAGE_END };
 
-static enum dr_code check_sql(const struct tp_planner *p, struct dr_err *err)
+static bool is_manticore(const struct tp_planner *p)
 {
-    return strcmp(p->engine, "manticore") != 0
-               ? DR_OK
-               : dr_fail(err, DR_REFUSED,
-                         "%s is on Manticore; this command is for SQLite, MariaDB and PostgreSQL",
-                         p->table);
+    return strcmp(p->engine, "manticore") == 0;
 }
 
 /* Adds a step that follows the one before it and cannot be undone. */
@@ -81,15 +77,15 @@ enum dr_code tp_plan_exec(struct tp_planner *p, struct dr_err *err)
 {
     enum dr_code rc = tp_check_ready(p, err);
     if (rc == DR_OK) {
-        rc = check_sql(p, err);
-    }
-    if (rc == DR_OK) {
         rc = check_none_missing(p, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
     p->to = p->from;
+    if (is_manticore(p)) {
+        return mc_plan_exec(p, err);
+    }
     tp_add_first(p);
     (p->job->is_fronts_first ? change_fronts : change_shards)(p, STAGE_FIRST);
     (p->job->is_fronts_first ? change_shards : change_fronts)(p, STAGE_SECOND);
@@ -122,7 +118,7 @@ enum dr_code tp_plan_hold(struct tp_planner *p, struct dr_err *err)
 enum dr_code tp_plan_adopt(struct tp_planner *p, struct dr_err *err)
 {
     bool is_ready = strcmp(dr_record_text(p->record, "state"), "ready") == 0;
-    enum dr_code rc = p->record == NULL ? tp_check_exists(p, err) : check_sql(p, err);
+    enum dr_code rc = tp_check_exists(p, err);
     p->to = p->from;
     for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
         const char *name = p->node[n].name;
@@ -136,13 +132,27 @@ enum dr_code tp_plan_adopt(struct tp_planner *p, struct dr_err *err)
                                tp_shard_name(p, s), name);
             }
         }
-        add_final(p, name, tp_command(p, TP_WHOLE, .verb = DR_TC_ADOPT),
-                  tp_text(p, "record this data folder on %s", name));
+        if (!is_manticore(p)) {
+            add_final(p, name, tp_command(p, TP_WHOLE, .verb = DR_TC_ADOPT),
+                      tp_text(p, "record this data folder on %s", name));
+        } else if (p->plan->step_count == 0) {
+            mc_plan_adopt(p);
+        }
     }
     return rc == DR_OK && p->plan->step_count == 0 ? tp_check_alive(p, err) : rc;
 }
 
-/* --- node down and up --- */
+/* --- node down, up and failover --- */
+
+static void publish_map(struct tp_planner *p)
+{
+    for (uint32_t n = 0; n < p->node_count - p->front_count; n++) {
+        if (p->node[n].is_alive) {
+            add_final(p, p->node[n].name, tp_command(p, TP_WHOLE, .verb = DR_TC_PUBLISH),
+                      tp_text(p, "outdate older maps of %s on %s", p->table, p->node[n].name));
+        }
+    }
+}
 
 static enum dr_code plan_down(struct tp_planner *p, uint32_t node, struct dr_str *about,
                               struct dr_err *err)
@@ -163,17 +173,19 @@ static enum dr_code plan_down(struct tp_planner *p, uint32_t node, struct dr_str
     }
     dr_str_addf(about,
                 "%s: %u shards have no other copy that answers. New copies: drover table rebalance "
-                "%s; its writers must check the map's version (docs/sharded-tables.md)\n",
-                p->table, last_copies, p->table);
+                "%s%s\n",
+                p->table, last_copies, p->table,
+                is_manticore(p)
+                    ? ""
+                    : "; its writers must check the map's version (docs/sharded-tables.md)");
+    if (is_manticore(p)) {
+        mc_plan_down(p, node);
+        return DR_OK;
+    }
     add_final(p, DR_TABLE_CATALOG_NODE,
               tp_entry(p, "table_down", json_pack("{s:s}", "node", p->job->named)),
               tp_text(p, "take %s out of the map of %s", p->job->named, p->table));
-    for (uint32_t n = 0; n < p->node_count - p->front_count; n++) {
-        if (p->node[n].is_alive) {
-            add_final(p, p->node[n].name, tp_command(p, TP_WHOLE, .verb = DR_TC_PUBLISH),
-                      tp_text(p, "outdate older maps of %s on %s", p->table, p->node[n].name));
-        }
-    }
+    publish_map(p);
     return DR_OK;
 }
 
@@ -182,6 +194,10 @@ static enum dr_code plan_up(struct tp_planner *p, uint32_t node, struct dr_err *
     const char *name = p->node[node].name;
     if (!p->node[node].is_alive) {
         return dr_fail(err, DR_UNREACHABLE, "node %s does not answer: %s", name, p->node[node].why);
+    }
+    if (is_manticore(p)) {
+        mc_plan_up(p, node);
+        return tp_check_ready(p, err);
     }
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         uint32_t holder = tp_first_alive(p, s);
@@ -206,6 +222,58 @@ static enum dr_code plan_up(struct tp_planner *p, uint32_t node, struct dr_err *
     return tp_check_ready(p, err);
 }
 
+static enum dr_code plan_failover(struct tp_planner *p, uint32_t node, struct dr_err *err)
+{
+    const struct tp_node *to = &p->node[node];
+    const char *state = dr_record_text(p->record, "state");
+    bool is_in_use = strcmp(state, "ready") == 0 || strcmp(state, "changing") == 0;
+    if (strcmp(p->engine, "postgres") != 0 && strcmp(p->engine, "mysql") != 0) {
+        return dr_fail(err, DR_REFUSED, "%s: only PostgreSQL and MariaDB nodes have standbys",
+                       p->table);
+    }
+    if (!to->is_alive) {
+        return dr_fail(err, DR_UNREACHABLE, "node %s: %s", to->name, to->why);
+    }
+    for (uint32_t s = 0; is_in_use && s < p->from.shard_count; s++) {
+        if (tp_holds(&p->from, s, node) && !has_copy(p, s, node)) {
+            return dr_fail(err, DR_REFUSED,
+                           "node %s: the new primary lacks %s, so it is not an up-to-date standby",
+                           to->name, tp_shard_name(p, s));
+        }
+    }
+    add_final(
+        p, DR_TABLE_CATALOG_NODE,
+        tp_entry(p, "table_failover", json_pack("{s:s,s:s}", "node", to->name, "url", to->url)),
+        tp_text(p, "record the hosts of %s for %s", to->name, p->table));
+    int64_t recorded = (int64_t)p->plan->step_count;
+    if (p->front_count == 0) {
+        publish_map(p);
+    }
+    for (uint32_t n = p->node_count - p->front_count; is_in_use && n < p->node_count; n++) {
+        const char *name = p->node[n].name;
+        if (p->node[n].is_alive) {
+            tp_add_after(p, recorded,
+                         tp_step(0, name, tp_command(p, TP_WHOLE, .verb = DR_TC_FRONT), NULL,
+                                 tp_text(p, "bring %s on %s up to date", p->table, name)));
+        } else if (!p->node[n].is_down) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s does not answer and would miss the failover; first run: drover "
+                           "table node down %s",
+                           name, name);
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code read_table(struct dr_plan *plan, const json_t *survey, struct tp_planner *out,
+                               struct dr_err *err)
+{
+    *out = (struct tp_planner){.plan = plan,
+                               .job = plan->request->details,
+                               .table = dr_record_text(json_object_get(survey, "record"), "name")};
+    return tp_read_survey(out, survey, err);
+}
+
 enum dr_code tp_plan_node(struct dr_plan *plan, struct dr_err *err)
 {
     const struct dr_table_job *job = plan->request->details;
@@ -223,17 +291,20 @@ enum dr_code tp_plan_node(struct dr_plan *plan, struct dr_err *err)
     dr_str_init(&about);
     dr_str_addc(&about, '\n');
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
-        const json_t *survey = json_array_get(tables, i);
-        struct tp_planner p = {.plan = plan,
-                               .job = job,
-                               .table = dr_record_text(json_object_get(survey, "record"), "name")};
-        rc = tp_read_survey(&p, survey, err);
-        if (rc == DR_OK) {
-            rc = check_sql(&p, err);
-        }
+        struct tp_planner p;
+        rc = read_table(plan, json_array_get(tables, i), &p, err);
         uint32_t node = tp_find_node(&p, job->named);
-        if (rc == DR_OK && node != UINT32_MAX && p.node[node].is_down != goes_down) {
+        if (rc == DR_OK && node != UINT32_MAX && job->what == DR_TABLE_NODE_FAILOVER) {
+            rc = plan_failover(&p, node, err);
+        } else if (rc == DR_OK && node != UINT32_MAX && p.node[node].is_down != goes_down) {
             rc = goes_down ? plan_down(&p, node, &about, err) : plan_up(&p, node, err);
+        }
+    }
+    for (size_t i = 0; rc == DR_OK && goes_down && i < json_array_size(tables); i++) {
+        struct tp_planner p;
+        rc = read_table(plan, json_array_get(tables, i), &p, err);
+        if (rc == DR_OK && is_manticore(&p)) {
+            mc_plan_survivors(&p, tp_find_node(&p, job->named));
         }
     }
     plan->about = dr_plan_take_text(plan, &about);

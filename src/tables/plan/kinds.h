@@ -20,7 +20,8 @@ enum dr_table_what {
     DR_TABLE_HOLD,
     DR_TABLE_ADOPT,
     DR_TABLE_NODE_DOWN,
-    DR_TABLE_NODE_UP
+    DR_TABLE_NODE_UP,
+    DR_TABLE_NODE_FAILOVER
 };
 struct dr_table_job {
     enum dr_table_what what;
@@ -34,7 +35,7 @@ struct dr_table_job {
     uint32_t front_count; /* to add; the survey has them */
     const char *statement, *undo;
     bool is_fronts_first, skips_fronts;
-    const char *named; /* the node that goes down or up */
+    const char *named; /* the node that goes down, comes up or fails over */
     uint32_t hold_s, fence_ms, give_up_s;
     bool if_exists; /* drop: if_exists; create: if_not_exists */
 };

@@ -7,10 +7,10 @@
 /* clang-format off */
 #define OPT_TABLE_JOB(give_up_key) \
     DR_OPTIONS_DAEMON, \
-    {"give-up", "AGE", "a step that fails for so long rolls it all back", DR_OPT_DURATION, \
+    {"give-up", "AGE", "roll everything back if a step keeps failing this long", DR_OPT_DURATION, \
      .key = (give_up_key)}, \
     {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
-    {"rehearse", NULL, "do every step and undo it again, and compare", .type = DR_OPT_FLAG}, \
+    {"rehearse", NULL, "run and undo every step, and check that nothing changed", .type = DR_OPT_FLAG}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_IDEMPOTENCY, \
     {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS}, \
@@ -23,18 +23,17 @@
 /* clang-format on */
 
 static const struct dr_option create_options[] = {
-    {"columns", "DDL", "what stands between the parentheses of CREATE TABLE", DR_OPT_TEXT,
+    {"columns", "DDL", "the text between the parentheses of CREATE TABLE", DR_OPT_TEXT,
      .key = "columns", .is_required = true},
-    {"extra", "TEXT", "what stands behind them", DR_OPT_TEXT, .key = "extra"},
-    {"shards", "N", "into how many pieces, 1 to 3000", DR_OPT_U64, .key = "shards",
+    {"extra", "TEXT", "table options, after the parentheses", DR_OPT_TEXT, .key = "extra"},
+    {"shards", "N", "the number of shards, 1 to 3000", DR_OPT_U64, .key = "shards",
      .is_required = true},
-    {"rf", "N", "on how many nodes each piece is", DR_OPT_U64, .key = "rf", .is_required = true},
+    {"rf", "N", "the number of copies of each shard", DR_OPT_U64, .key = "rf", .is_required = true},
     {"node", "[NAME=]URL", "sqlite:, mysql://, postgres:// or manticore://; repeat it", DR_OPT_TEXT,
      .key = "nodes", .is_many = true, .is_required = true, .is_url = true},
     {"front", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
-    {"if-not-exists", NULL, "do nothing when the table is there", DR_OPT_FLAG,
-     .key = "if_not_exists"},
+    {"if-not-exists", NULL, "do nothing if the table exists", DR_OPT_FLAG, .key = "if_not_exists"},
     OPT_TABLE_JOB("timeout_s"),
     DR_OPTIONS_SPEED,
     {0},
@@ -47,8 +46,7 @@ static const struct dr_option rebalance_options[] = {
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
     {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
-    {"hold", "AGE", "keep what was replaced for so long (default 1h)", DR_OPT_DURATION,
-     .key = "hold_s"},
+    {"hold", "AGE", "keep the old copies this long (default 1h)", DR_OPT_DURATION, .key = "hold_s"},
     {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},
     OPT_TABLE_JOB("give_up_s"),
@@ -57,9 +55,9 @@ static const struct dr_option rebalance_options[] = {
 };
 
 static const struct dr_option drop_options[] = {
-    {"hold", "AGE", "keep it out of use for so long first (default 1d)", DR_OPT_DURATION,
+    {"hold", "AGE", "wait this long before dropping it (default 1d)", DR_OPT_DURATION,
      .key = "hold_s"},
-    {"if-exists", NULL, "do nothing when there is none", DR_OPT_FLAG, .key = "if_exists"},
+    {"if-exists", NULL, "do nothing if the table does not exist", DR_OPT_FLAG, .key = "if_exists"},
     OPT_TABLE_JOB("give_up_s"),
     DR_OPTIONS_SPEED,
     {0},
@@ -72,10 +70,11 @@ static const struct dr_option exec_options[] = {
      .is_required = true},
     {"on-fronts", "last|first|never", "when fronts get the statement (default last)", DR_OPT_TEXT,
      .key = "on_fronts"},
-    {"hold", "AGE", "allow a rollback for so long (default 0s)", DR_OPT_DURATION, .key = "hold_s"},
+    {"hold", "AGE", "allow a rollback for this long (default 0s)", DR_OPT_DURATION,
+     .key = "hold_s"},
     {"lock-ms", "MS", "how long one try waits for the table's lock (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},
-    {"give-up", "AGE", "a step that fails for so long rolls it all back", DR_OPT_DURATION,
+    {"give-up", "AGE", "roll everything back if a step keeps failing this long", DR_OPT_DURATION,
      .key = "give_up_s"},
     OPT_SMALL_JOB,
     DR_OPTIONS_REPORT,
@@ -85,6 +84,13 @@ static const struct dr_option exec_options[] = {
 static const struct dr_option hold_options[] = {
     {"for", "AGE", "how much longer, from now; 0s ends it", DR_OPT_DURATION, .key = "hold_s",
      .is_required = true},
+    OPT_SMALL_JOB,
+    {0},
+};
+
+static const struct dr_option failover_options[] = {
+    {"url", "URL", "the node's new URL (default: its hosts that answer)", DR_OPT_TEXT, .key = "url",
+     .is_url = true},
     OPT_SMALL_JOB,
     {0},
 };
@@ -120,8 +126,8 @@ static enum dr_code convert_nodes(struct dr_draft *d, struct dr_err *err)
 const struct dr_form dr_table_create_form = {
     .command = "table create",
     .summary = "make a sharded table on several nodes",
-    .help = "A table NAME_sN for each shard, on --rf nodes each. Any failure rolls the whole back "
-            "by itself. Needs --columns, --shards, --rf and --node; all nodes are of one kind "
+    .help = "Creates a table NAME_sN for each shard on --rf nodes. A failure rolls everything "
+            "back. Needs --columns, --shards, --rf and --node; all nodes are of one kind "
             "(docs/sharded-tables.md).",
     .options = create_options,
     .name_key = "table",
@@ -132,10 +138,10 @@ const struct dr_form dr_table_create_form = {
 const struct dr_form dr_table_rebalance_form = {
     .command = "table rebalance",
     .summary = "move shards to new nodes, off leaving ones, or level them",
-    .help =
-        "Each shard is copied while it is written to, followed, switched over within --fence-ms, "
-        "held and then dropped at its old place. Can be paused, stopped and rolled back until the "
-        "hold is over. A node that does not answer is given up only when --remove names it.",
+    .help = "Copies each shard while it is in use, switches to the new copy within --fence-ms, and "
+            "drops the old one after --hold. The operation can be paused, stopped and rolled back "
+            "until the "
+            "hold is over. A node that does not answer is given up only when --remove names it.",
     .options = rebalance_options,
     .name_key = "table",
     .is_detached = true,
@@ -195,5 +201,15 @@ const struct dr_form dr_table_up_form = {
     .help = "Also written: table node up NAME. Drops its outdated copies; drover table rebalance "
             "then gives it shards again.",
     .options = small_options,
+    .name_key = "node",
+};
+
+const struct dr_form dr_table_failover_form = {
+    .command = "table node-failover",
+    .summary = "follow a node to its new primary",
+    .help = "Also written: table node failover NAME. Run it after a standby was promoted. Maps and "
+            "fronts then name the new primary first and forget the hosts that do not answer, so a "
+            "former primary that comes back gets no writes. Use --url to add a standby.",
+    .options = failover_options,
     .name_key = "node",
 };

@@ -114,8 +114,7 @@ void tp_add_last(struct tp_planner *p, uint32_t stage);
 /* Waits for the job's hold_s, if any. */
 void tp_add_hold(struct tp_planner *p, uint32_t stage, const char *title);
 /* A dead node still has its copy when it comes back. The clean-up record holds the node's URL,
- * which the catalog will have forgotten, and `command` (may be NULL) for the node's own store. */
-void tp_add_give_up(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node,
-                    const char *command);
+ * which the catalog will have forgotten. */
+void tp_add_give_up(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node);
 
 #endif

@@ -395,6 +395,18 @@ static enum dr_code parse_node(struct dr_jr *jr, struct dr_request *r, struct dr
     return t->named == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
+static enum dr_code parse_failover(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const char *url = NULL;
+    jr->rc = parse_node(jr, r, err);
+    ((struct dr_table_job *)r->details)->what = DR_TABLE_NODE_FAILOVER;
+    if (dr_jr_string(jr, "url", false, &url) &&
+        (strlen(url) > NODE_URL_BYTES_MAX || dr_table_engine_of(url) == NULL)) {
+        return dr_fail(err, DR_INPUT, "%s.url: expected a mysql:// or postgres:// URL", jr->path);
+    }
+    return jr->rc;
+}
+
 static enum dr_code guard_table(const struct dr_request *r, struct dr_err *err)
 {
     const struct dr_table_job *t = r->details;
@@ -415,7 +427,7 @@ static enum dr_code guard_table(const struct dr_request *r, struct dr_err *err)
     return DR_OK;
 }
 
-/* The survey makes the ids: planning knows no random numbers. */
+/* The survey makes the ids, because planning must be deterministic. */
 static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *s,
                                   struct dr_err *err)
 {
@@ -436,7 +448,7 @@ static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *
 /* Their command lines, in options.c. */
 extern const struct dr_form dr_table_create_form, dr_table_rebalance_form, dr_table_drop_form,
     dr_table_exec_form, dr_table_hold_form, dr_table_adopt_form, dr_table_down_form,
-    dr_table_up_form;
+    dr_table_up_form, dr_table_failover_form;
 
 #define TABLE_KIND                                                                                 \
     .say = {"copy", "copies", "copied", "rows"}, .runner = &dr_table_runner,                       \
@@ -508,5 +520,13 @@ static const struct dr_kind up = {
     TABLE_KIND,
 };
 
-const struct dr_kind *const dr_tables_kinds[] = {&create, &rebalance, &drop, &exec, &hold,
-                                                 &adopt,  &down,      &up,   NULL};
+static const struct dr_kind failover = {
+    .name = "table.node-failover",
+    .summary = "Follow a node to the standby that has become its primary",
+    .form = &dr_table_failover_form,
+    .parse = parse_failover,
+    TABLE_KIND,
+};
+
+const struct dr_kind *const dr_tables_kinds[] = {&create, &rebalance, &drop, &exec,     &hold,
+                                                 &adopt,  &down,      &up,   &failover, NULL};

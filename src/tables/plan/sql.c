@@ -145,10 +145,12 @@ static void add_move(struct tp_planner *p, uint32_t shard, int64_t *last_switch)
     for (uint32_t i = 0; i < fresh->count; i++) {
         ensure[i] = chain(p, &m, ensure_step(p, shard, fresh->node[i]));
     }
-    int64_t capture = chain(p, &m,
-                            tp_step(STAGE_WORK, source, tp_command(p, shard, .verb = DR_TC_CAPTURE),
-                                    tp_command(p, shard, .verb = DR_TC_UNCAPTURE),
-                                    tp_text(p, "note changes of %s on %s", name, source)));
+    int64_t capture =
+        chain(p, &m,
+              tp_step(STAGE_WORK, source,
+                      tp_command(p, shard, .verb = DR_TC_CAPTURE, .fence_ms = p->job->fence_ms),
+                      tp_command(p, shard, .verb = DR_TC_UNCAPTURE, .fence_ms = p->job->fence_ms),
+                      tp_text(p, "note changes of %s on %s", name, source)));
     if (fresh->count > 0) {
         add_transfer(p, &m, DR_TC_COPY, tp_text(p, "copy %s from %s", name, source));
         add_transfer(p, &m, DR_TC_FOLLOW,
@@ -191,11 +193,12 @@ static void add_retire(struct tp_planner *p, uint32_t shard)
     if (tp_is_moved(p, shard)) {
         tp_add_command(p, STAGE_RETIRE, first,
                        tp_command(p, shard, .verb = DR_TC_RETIRE, .uncapture = first,
+                                  .fence_ms = p->job->fence_ms,
                                   .drop = tp_names(p, c.leaving.node, c.leaving.count)),
                        NULL, tp_text(p, "drop the replaced copies of shard %" PRIu32, shard));
     }
     for (uint32_t i = 0; i < c.dead.count; i++) {
-        tp_add_give_up(p, STAGE_RETIRE, shard, c.dead.node[i], NULL);
+        tp_add_give_up(p, STAGE_RETIRE, shard, c.dead.node[i]);
     }
     for (uint32_t n = 0; n < p->node_count; n++) {
         if (!may_have_leftover(p, shard, n)) {
@@ -206,7 +209,7 @@ static void add_retire(struct tp_planner *p, uint32_t shard)
                            tp_text(p, "drop what was left of shard %" PRIu32 " on %s", shard,
                                    p->node[n].name));
         } else {
-            tp_add_give_up(p, STAGE_RETIRE, shard, n, NULL);
+            tp_add_give_up(p, STAGE_RETIRE, shard, n);
         }
     }
 }
@@ -260,7 +263,7 @@ static void plan_drop(struct tp_planner *p)
         }
         for (uint32_t n = 0; n < p->node_count - p->front_count; n++) {
             if (p->node[n].is_down) {
-                tp_add_give_up(p, STAGE_RETIRE, s, n, NULL);
+                tp_add_give_up(p, STAGE_RETIRE, s, n);
             }
         }
     }

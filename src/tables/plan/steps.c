@@ -87,9 +87,6 @@ const char *tp_encode(struct tp_planner *p, uint32_t shard, struct dr_table_comm
                                    .table = p->table,
                                    .owner = p->uuid,
                                    .operation = p->operation};
-    if (c.verb == DR_TC_HOLD_UNTIL && strcmp(p->engine, "manticore") == 0) {
-        c.shard.name = NULL; /* its date is fixed */
-    }
     return dr_plan_json_text(p->plan, dr_table_command_encode(&c));
 }
 
@@ -210,8 +207,7 @@ void tp_add_hold(struct tp_planner *p, uint32_t stage, const char *title)
     }
 }
 
-void tp_add_give_up(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node,
-                    const char *command)
+void tp_add_give_up(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32_t node)
 {
     const struct dr_plan_step step = {
         .kind = DR_STEP_COMMAND,
@@ -219,8 +215,7 @@ void tp_add_give_up(struct tp_planner *p, uint32_t stage, uint32_t shard, uint32
         .query = tp_command(p, shard, .verb = DR_TC_GIVE_UP),
         .stage = stage,
         .is_estimate_known = true,
-        .cleanup =
-            tp_command(p, shard, .verb = DR_TC_CLEAN, .url = p->node[node].url, .command = command),
+        .cleanup = tp_command(p, shard, .verb = DR_TC_CLEAN, .url = p->node[node].url),
         .title = tp_text(p, "give up shard %" PRIu32 " on %s; cleaned when it is back", shard,
                          p->node[node].name)};
     tp_add_after(p, 0, step);

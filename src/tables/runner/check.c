@@ -3,6 +3,7 @@
  * changes nothing. */
 #include <string.h>
 
+#include "tables/manticore/copies.h"
 #include "tables/runner/fleet_private.h"
 
 /* Is what the command works on there? What is gone already need not be undone. */
@@ -61,7 +62,9 @@ static enum dr_code check_on(struct fl_fleet *f, const struct dr_table_command *
     struct dr_store *s = NULL;
     struct dr_shard_facts facts;
     enum dr_code rc = fl_open_node(f, c->shard.table, node, &s, err);
-    rc = rc == DR_OK ? fl_note(f, node, dr_shard_facts(s, &c->shard, &facts, err)) : rc;
+    if (rc == DR_OK) {
+        rc = fl_note(f, node, dr_shard_facts(s, &c->shard, &facts, err));
+    }
     return rc == DR_OK ? check_thing(c, &facts, node, err) : rc;
 }
 
@@ -140,7 +143,7 @@ static enum dr_code check_other(struct fl_fleet *f, const char *node, const char
 {
     struct dr_store *s = NULL;
     if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0) {
-        return dr_fail(err, DR_INPUT, "\"%.60s\" is no command for the catalog", text);
+        return dr_fail(err, DR_INPUT, "\"%.60s\" is not a command for the catalog", text);
     }
     enum dr_code rc = fl_open_node(f, NULL, node, &s, err);
     if (!is_now && (rc == DR_NOT_FOUND || rc == DR_UNREACHABLE)) {
@@ -150,13 +153,26 @@ static enum dr_code check_other(struct fl_fleet *f, const char *node, const char
     return rc == DR_OK ? fl_note(f, node, dr_store_check(s, FL_INNER_NODE, text, is_now, err)) : rc;
 }
 
+/* These commands look at the nodes when they run. */
+static enum dr_code check_copies(const char *text, struct dr_err *err)
+{
+    struct dr_copies_command c;
+    json_t *root = NULL;
+    enum dr_code rc = dr_copies_decode(text, &root, &c, err);
+    json_decref(root);
+    return rc;
+}
+
 enum dr_code fl_check(void *impl, const char *node, const char *text, bool is_now,
                       struct dr_err *err)
 {
     struct fl_fleet *f = impl;
     struct dr_table_command c;
+    if (dr_copies_is_command(text)) {
+        return check_copies(text, err);
+    }
     if (!dr_table_is_command(text)) {
-        return check_other(f, node, text, is_now, err);
+        return fl_creation_meets_down(f, node) ? DR_OK : check_other(f, node, text, is_now, err);
     }
     enum dr_code rc = dr_table_command_decode(text, &c, err);
     if (rc == DR_OK && c.shard.name != NULL) {

@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the one moment in which a shard changes its holders, there and back. The catalog decides
- * what is still to be done: before its switch everything is undone on a failure, behind it the step
- * only goes forward. Both directions may be repeated after a death at any line.
+/* Switches a shard to its new holders, and back. A failure before the catalog changes undoes
+ * everything; after that the step only goes forward. Both directions can be repeated after a crash
+ * at any line.
  *
- * Why no acknowledged write is lost: a writer writes to all holders of the map it read and is
- * acknowledged by the last. The old holders refuse writes from the fence on, so what is
- * acknowledged is in the source, or its key in the source's log, before the log is followed to its
- * end; the new holders are equal to the source before the catalog names them; and until the old
- * ones are out of use they stay fenced, whatever map a writer still has.
+ * No acknowledged write is lost, because a writer must reach all holders of its map. The old
+ * holders are fenced before the log is applied to its end, the new holders equal the source before
+ * the catalog names them, and holders that leave stay fenced.
  *
- * Reading all of a big shard would hold its writers for too long. It was compared range by range
- * before (verify.c), and what was written since is in the log: under the fence only its beginning
- * is looked at, for a TRUNCATE leaves no trace in some logs. */
+ * A large shard was compared beforehand (verify.c). Under the fence only its first row is checked,
+ * which detects a TRUNCATE that left no log entry. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -26,6 +23,7 @@ enum {
     AGREE_MS = 5000,
     AGREE_PAUSE_MS = 50,
     UNFENCE_WAIT_MS = 10000,
+    LOCK_MS_MIN = 50,
     ALL_MAX = 2 * DR_TABLE_NAMES_MAX,
 };
 
@@ -36,14 +34,14 @@ struct turn {
     struct fl_fleet *f;
     const struct dr_table_command *c;
     bool is_back;
-    const char *home;   /* of the step: the holder whose changes the copy was made by */
+    const char *home;   /* the step's node, from which the copy was made */
     const char *source; /* whose log is followed; NULL: nothing new is made, nothing is followed */
     bool is_source_first; /* it is the first holder afterwards as well: its log serves both ways */
     uint64_t rows_most;   /* of any node */
     uint32_t all_count;   /* nodes that answer, the source left out */
     const char *all[ALL_MAX];
     struct dr_table_names gone; /* leaving holders that do not answer */
-    dr_mono_ms until;
+    dr_mono_ms until;           /* when writers must be let in again; 0 while they are not held */
 };
 
 /* ---- the catalog ---- */
@@ -62,8 +60,8 @@ static bool are_holders(const json_t *holders, const struct dr_table_names *name
     return true;
 }
 
-/* Of those the shard goes back to, the ones that were there when the step was planned: a dead node
- * that comes back later has old rows and may not become a holder again. */
+/* The old holders that were alive at planning time. A dead one has outdated rows and must not
+ * become a holder again. */
 static struct dr_table_names living_of(const struct dr_table_command *c)
 {
     struct dr_table_names living = {0};
@@ -120,15 +118,15 @@ static json_t *make_entry(const struct dr_table_command *c, const struct dr_tabl
                      dr_table_names_json(from), "to", dr_table_names_json(to));
 }
 
-/* Refused by the catalog's state: whatever was asked for earlier has been decided by then. */
+/* After such a refusal, every earlier proposal has been decided too. */
 static bool is_decided(enum dr_code rc)
 {
     return rc == DR_CONFLICT || rc == DR_REFUSED || rc == DR_NOT_FOUND;
 }
 
-/* Where the shard is, and will stay: an earlier try may have asked for the switch and died before
- * the answer. A switch to where it is comes behind that one in the catalog's log and changes
- * nothing; only then may a fence be taken down. */
+/* Finds the shard's holders for certain. An earlier try may have proposed the switch and crashed.
+ * An entry that changes nothing is ordered after that proposal, and only then may a fence be
+ * removed. */
 static enum dr_code find_place(struct fl_fleet *f, const struct dr_table_command *c,
                                enum place *out, struct dr_err *err)
 {
@@ -142,9 +140,8 @@ static enum dr_code find_place(struct fl_fleet *f, const struct dr_table_command
     return rc == DR_OK || is_decided(rc) ? read_place(f, c, out, err) : rc;
 }
 
-/* Have the catalog name the others. *is_open_out: it may still happen, so the fences have to stay
- * up: a writer with the old map must not be acknowledged by nodes that are about to lose the shard.
- */
+/* Proposes the switch. *is_open_out means that its outcome is unknown. The fences must then stay,
+ * or nodes that are about to lose the shard could acknowledge writes. */
 static enum dr_code agree(struct turn *t, bool *is_open_out, struct dr_err *err)
 {
     const struct dr_table_command *c = t->c;
@@ -196,18 +193,31 @@ static enum dr_code fence(struct turn *t, const char *node, bool is_on, uint32_t
                        : rc;
 }
 
+/* While writers are held, a lock may be waited for only as long as the fence has left. */
+static struct dr_shard_id shard_in_time(const struct turn *t)
+{
+    struct dr_shard_id id = t->c->shard;
+    if (t->until != 0) {
+        dr_mono_ms left = t->until - dr_mono_now();
+        id.lock_ms = left < LOCK_MS_MIN ? LOCK_MS_MIN : (uint32_t)left;
+    }
+    return id;
+}
+
 static enum dr_code hold(struct turn *t, const char *node, bool is_on, struct dr_err *err)
 {
     struct dr_store *s = NULL;
     enum dr_code rc = open_node(t, node, &s, err);
-    return rc == DR_OK ? fl_note(t->f, node, dr_shard_hold(s, &t->c->shard, is_on, err)) : rc;
+    const struct dr_shard_id id = shard_in_time(t);
+    return rc == DR_OK ? fl_note(t->f, node, dr_shard_hold(s, &id, is_on, err)) : rc;
 }
 
 static enum dr_code capture(struct turn *t, const char *node, bool is_on, struct dr_err *err)
 {
     struct dr_store *s = NULL;
     enum dr_code rc = open_node(t, node, &s, err);
-    return rc == DR_OK ? fl_note(t->f, node, dr_shard_capture(s, &t->c->shard, is_on, err)) : rc;
+    const struct dr_shard_id id = shard_in_time(t);
+    return rc == DR_OK ? fl_note(t->f, node, dr_shard_capture(s, &id, is_on, err)) : rc;
 }
 
 static enum dr_code is_captured(struct turn *t, const char *node, bool *out, struct dr_err *err)
@@ -215,7 +225,9 @@ static enum dr_code is_captured(struct turn *t, const char *node, bool *out, str
     struct dr_store *s = NULL;
     struct dr_shard_facts facts = {0};
     enum dr_code rc = open_node(t, node, &s, err);
-    rc = rc == DR_OK ? fl_note(t->f, node, dr_shard_facts(s, &t->c->shard, &facts, err)) : rc;
+    if (rc == DR_OK) {
+        rc = fl_note(t->f, node, dr_shard_facts(s, &t->c->shard, &facts, err));
+    }
     *out = rc == DR_OK && facts.is_captured && facts.is_owned;
     t->rows_most = facts.rows > t->rows_most ? facts.rows : t->rows_most;
     return rc;
@@ -232,8 +244,8 @@ static bool is_gone(const struct turn *t, const char *node)
     return dr_table_names_has(&t->gone, node);
 }
 
-/* Meet all nodes, before the clock runs: connections are made, the dead are known. A leaving holder
- * that is dead takes no writes; all others have to answer. Nothing may come back to a dead one. */
+/* Connects to all nodes before writers are held. Only a leaving holder may be dead, and not on the
+ * way back. */
 static enum dr_code meet(struct turn *t, struct dr_err *err)
 {
     const struct dr_table_names *both[2] = {&t->c->from, &t->c->to};
@@ -326,14 +338,18 @@ static enum dr_code fence_all(struct turn *t, const struct dr_table_names *names
             continue;
         }
         rc = time_left(t, &left, err);
-        rc = rc == DR_OK ? fence(t, names->name[i], true, left, err) : rc;
-        rc = rc == DR_OK ? dr_fault_pass(point, err) : rc;
+        if (rc == DR_OK) {
+            rc = fence(t, names->name[i], true, left, err);
+        }
+        if (rc == DR_OK) {
+            rc = dr_fault_pass(point, err);
+        }
     }
     return rc;
 }
 
-/* Bring everything the source has logged to all others: to those that stay as well, for a writer
- * that was refused half-way has written to some of them only. */
+/* Applies the source's log to all other copies. Holders that stay need it too, because a refused
+ * writer may have reached only some of them. */
 static enum dr_code follow_to_end(struct turn *t, struct dr_err *err)
 {
     struct dr_store *source = NULL;
@@ -352,9 +368,10 @@ static enum dr_code follow_to_end(struct turn *t, struct dr_err *err)
         struct dr_budget budget = {.items_max = BATCH_ROWS, .bytes_max = BATCH_BYTES};
         rc = time_left(t, &left, err);
         budget.ms_max = left;
-        rc = rc == DR_OK ? dr_shard_follow(source, target, t->all_count, &t->c->shard, &budget,
-                                           &applied, &log_left, err)
-                         : rc;
+        if (rc == DR_OK) {
+            rc = dr_shard_follow(source, target, t->all_count, &t->c->shard, &budget, &applied,
+                                 &log_left, err);
+        }
     }
     return rc;
 }
@@ -367,8 +384,8 @@ static enum dr_code read_digest(struct turn *t, const char *node, struct dr_shar
     return rc == DR_OK ? fl_note(t->f, node, dr_shard_digest(s, &t->c->shard, out, err)) : rc;
 }
 
-/* A holder that stays and differs has missed, or alone has, writes that nobody was told are done:
- * it gets the source's rows, as far as the time allows. */
+/* A staying holder can differ only by unacknowledged writes. It gets the source's rows, as far as
+ * time allows. */
 static enum dr_code repair(struct turn *t, const char *node, struct dr_err *err)
 {
     struct dr_store *source = NULL;
@@ -376,7 +393,9 @@ static enum dr_code repair(struct turn *t, const char *node, struct dr_err *err)
     struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
     bool is_end = false;
     enum dr_code rc = cursor == NULL ? dr_fail_nomem(err) : open_node(t, t->source, &source, err);
-    rc = rc == DR_OK ? open_node(t, node, &target, err) : rc;
+    if (rc == DR_OK) {
+        rc = open_node(t, node, &target, err);
+    }
     while (rc == DR_OK && !is_end) {
         uint32_t left = 0;
         uint64_t rows = 0;
@@ -384,9 +403,10 @@ static enum dr_code repair(struct turn *t, const char *node, struct dr_err *err)
         struct dr_budget budget = {.items_max = BATCH_ROWS, .bytes_max = BATCH_BYTES};
         rc = time_left(t, &left, err);
         budget.ms_max = left;
-        rc = rc == DR_OK ? dr_shard_copy(source, &target, 1, &t->c->shard, &budget, cursor, &rows,
-                                         &bytes, &is_end, err)
-                         : rc;
+        if (rc == DR_OK) {
+            rc = dr_shard_copy(source, &target, 1, &t->c->shard, &budget, cursor, &rows, &bytes,
+                               &is_end, err);
+        }
     }
     dr_free(cursor);
     return rc;
@@ -405,7 +425,9 @@ static enum dr_code compare_one(struct turn *t, const char *node,
     enum dr_code rc = read_digest(t, node, &have, err);
     if (rc == DR_OK && !is_same(&have, wanted) && is_staying) {
         rc = repair(t, node, err);
-        rc = rc == DR_OK ? read_digest(t, node, &have, err) : rc;
+        if (rc == DR_OK) {
+            rc = read_digest(t, node, &have, err);
+        }
     }
     return rc != DR_OK || is_same(&have, wanted)
                ? rc
@@ -430,12 +452,17 @@ static enum dr_code compare_begin(struct turn *t, const char *node, struct dr_er
     struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
     enum dr_code rc = cursor == NULL ? dr_fail_nomem(err) : time_left(t, &left, err);
     budget.ms_max = left;
-    rc = rc == DR_OK ? open_node(t, t->source, &source, err) : rc;
-    rc = rc == DR_OK ? open_node(t, node, &target, err) : rc;
-    rc = rc == DR_OK ? fl_note(t->f, node,
-                               dr_shard_compare(source, &target, 1, &t->c->shard, &budget, cursor,
-                                                &seen, err))
-                     : rc;
+    if (rc == DR_OK) {
+        rc = open_node(t, t->source, &source, err);
+    }
+    if (rc == DR_OK) {
+        rc = open_node(t, node, &target, err);
+    }
+    if (rc == DR_OK) {
+        rc = fl_note(
+            t->f, node,
+            dr_shard_compare(source, &target, 1, &t->c->shard, &budget, cursor, &seen, err));
+    }
     dr_free(cursor);
     return rc != DR_OK || !seen.is_different
                ? rc
@@ -460,7 +487,9 @@ static enum dr_code compare(struct turn *t, const struct dr_table_names *names, 
         if (strcmp(node, t->source) != 0) {
             rc = is_big ? compare_begin(t, node, err) : compare_one(t, node, &wanted, err);
         }
-        rc = rc == DR_OK ? time_left(t, &left, err) : rc;
+        if (rc == DR_OK) {
+            rc = time_left(t, &left, err);
+        }
     }
     return rc;
 }
@@ -472,14 +501,21 @@ static enum dr_code pass(enum dr_code rc, const char *point, struct dr_err *err)
 
 /* ---- there ---- */
 
-/* Behind the switch: who stays takes writes again, who leaves is put out of use, still fenced. One
- * that is dead is out of use anyway; what it has is cleaned up when it comes back. */
+/* A writer with the old map is refused by a fenced holder that leaves. If there is none, or if this
+ * try did not set the fences, only the map's version can refuse it. */
+static bool needs_version(const struct turn *t)
+{
+    return t->until == 0 || t->gone.count > 0 || t->c->to.count != t->c->from.count ||
+           !has_new_holder(t->c);
+}
+
+/* After the switch, the new holders take writes, and the copies that leave are renamed with their
+ * fences up. A dead node's copy is cleaned up when it returns. */
 static enum dr_code settle(struct turn *t, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < t->c->to.count; i++) {
-        /* If no holder leaves, only the version tells a writer that its map lacks a copy. */
-        rc = fl_publish(t->f, &t->c->shard, t->c->to.name[i], err);
+        rc = needs_version(t) ? fl_publish(t->f, &t->c->shard, t->c->to.name[i], err) : DR_OK;
         if (rc == DR_OK) {
             rc = fence(t, t->c->to.name[i], false, UNFENCE_WAIT_MS, err);
         }
@@ -488,6 +524,7 @@ static enum dr_code settle(struct turn *t, struct dr_err *err)
     if (rc == DR_OK) {
         rc = fl_fronts_follow(t->f, t->c, err);
     }
+    t->until = 0;
     for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
         const char *node = t->c->from.name[i];
         if (is_leaving(t, node)) {
@@ -499,8 +536,8 @@ static enum dr_code settle(struct turn *t, struct dr_err *err)
     return rc;
 }
 
-/* Nothing has been switched: writes go on where they were. Says so in the message when it cannot be
- * done; the step is repeated or undone, and both take the fences down. */
+/* Calls the switch off and lets writes continue. If that fails, the step's retry or undo removes
+ * the fences. */
 static void let_go(struct turn *t, bool is_capture_ours, struct dr_err *err)
 {
     struct dr_err other;
@@ -511,6 +548,8 @@ static void let_go(struct turn *t, bool is_capture_ours, struct dr_err *err)
             rc = one == DR_OK ? rc : one;
         }
     }
+    fl_fronts_unlock(t->f);
+    t->until = 0;
     if (is_capture_ours) {
         enum dr_code one = capture(t, t->c->to.name[0], false, &other);
         rc = one == DR_OK ? rc : one;
@@ -523,9 +562,13 @@ static void let_go(struct turn *t, bool is_capture_ours, struct dr_err *err)
 static enum dr_code prepare(struct turn *t, bool *is_capture_ours, struct dr_err *err)
 {
     enum dr_code rc = fence_all(t, &t->c->from, "fleet.cutover.fenced", err);
-    rc = rc == DR_OK ? follow_to_end(t, err) : rc;
+    if (rc == DR_OK) {
+        rc = follow_to_end(t, err);
+    }
     rc = pass(rc, "fleet.cutover.followed", err);
-    rc = rc == DR_OK ? compare(t, &t->c->to, err) : rc;
+    if (rc == DR_OK) {
+        rc = compare(t, &t->c->to, err);
+    }
     rc = pass(rc, "fleet.cutover.compared", err);
     /* From here on the new first holder logs what comes, so that the way back loses nothing. */
     if (rc == DR_OK && !t->is_source_first) {
@@ -550,13 +593,17 @@ enum dr_code fl_cutover(struct fl_fleet *f, const struct dr_table_command *c, st
         return settle(&t, err);
     }
     rc = meet(&t, err);
-    rc = rc == DR_OK ? choose_source(&t, err) : rc;
+    if (rc == DR_OK) {
+        rc = choose_source(&t, err);
+    }
     if (rc != DR_OK) {
         let_go(&t, false, err); /* an earlier try may have died with the fences up */
         return rc;
     }
     rc = prepare(&t, &is_capture_ours, err);
-    rc = rc == DR_OK ? agree(&t, &is_open, err) : rc;
+    if (rc == DR_OK) {
+        rc = agree(&t, &is_open, err);
+    }
     if (rc != DR_OK) {
         if (!is_open) {
             let_go(&t, is_capture_ours, err);
@@ -570,19 +617,17 @@ enum dr_code fl_cutover(struct fl_fleet *f, const struct dr_table_command *c, st
 
 /* ---- and back ---- */
 
-/* Still fenced, so that nothing is missed: the log that copies are followed from is there again,
- * for an out of use table has none. Its step's undo takes it away, or the step that is done again
- * needs it. */
+/* A held table has no log. The old source gets its log back while it is still fenced, because the
+ * switch may be run again. */
 static enum dr_code restore_log(struct turn *t, struct dr_err *err)
 {
     bool is_home =
         dr_table_names_has(&t->c->from, t->home) && !dr_table_names_has(&t->c->dead, t->home);
-    enum dr_code rc = is_home ? capture(t, t->home, true, err) : DR_OK;
-    return pass(rc, "fleet.cutback.captured", err);
+    return is_home ? capture(t, t->home, true, err) : DR_OK;
 }
 
-/* In use and, at the end, open to writers again. One that was dead when the step was planned may
- * be so still: then the switch has never left it. */
+/* Renames an old copy back or, with `is_end`, removes its fence. A node that was dead at planning
+ * time is skipped if it still is. */
 static enum dr_code reopen(struct turn *t, const char *node, bool is_end, struct dr_err *err)
 {
     enum dr_code rc =
@@ -594,21 +639,27 @@ static enum dr_code reopen(struct turn *t, const char *node, bool is_end, struct
     return rc;
 }
 
-/* The catalog names the old holders: they take writes. The nodes that lose the shard stay fenced:
- * what a writer with the late map brings them would be lost. */
+/* Reopens the old holders once the catalog names them. Nodes that lose the shard stay fenced,
+ * because writes there would be lost. */
 static enum dr_code settle_back(struct turn *t, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
         rc = reopen(t, t->c->from.name[i], false, err);
     }
-    rc = rc == DR_OK ? restore_log(t, err) : rc;
+    if (rc == DR_OK) {
+        rc = pass(restore_log(t, err), "fleet.cutback.captured", err);
+    }
     for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
         rc = reopen(t, t->c->from.name[i], true, err);
         rc = pass(rc, "fleet.cutback.unfenced", err);
     }
     if (rc == DR_OK) {
         rc = fl_fronts_follow(t->f, t->c, err);
+    }
+    t->until = 0;
+    for (uint32_t i = 0; rc == DR_OK && i < t->c->to.count; i++) { /* as in retire.c */
+        rc = fl_publish(t->f, &t->c->shard, t->c->to.name[i], err);
     }
     /* The log that led back goes last: a dump may be reading it. */
     if (rc == DR_OK && strcmp(t->c->to.name[0], t->home) != 0) {
@@ -622,15 +673,20 @@ static void let_go_back(struct turn *t, struct dr_err *err)
 {
     struct dr_err other;
     enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; i < t->c->from.count; i++) {
-        if (is_leaving(t, t->c->from.name[i]) && !is_gone(t, t->c->from.name[i])) {
-            enum dr_code one = hold(t, t->c->from.name[i], true, &other);
-            rc = one == DR_OK || one == DR_NOT_FOUND ? rc : one;
-        }
-    }
     for (uint32_t i = 0; i < t->c->to.count; i++) {
         enum dr_code one = fence(t, t->c->to.name[i], false, UNFENCE_WAIT_MS, &other);
         rc = one == DR_OK ? rc : one;
+    }
+    fl_fronts_unlock(t->f);
+    t->until = 0;
+    for (uint32_t i = 0; i < t->c->from.count; i++) {
+        if (is_leaving(t, t->c->from.name[i]) && !is_gone(t, t->c->from.name[i])) {
+            enum dr_code one = capture(t, t->c->from.name[i], false, &other);
+            if (one == DR_OK) {
+                one = hold(t, t->c->from.name[i], true, &other);
+            }
+            rc = one == DR_OK || one == DR_NOT_FOUND ? rc : one;
+        }
     }
     if (rc != DR_OK) {
         dr_wrap(err, "writes may still be held, too (%.120s)", other.msg);
@@ -646,15 +702,25 @@ static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
         const char *node = t->c->from.name[i];
         if (is_leaving(t, node) && !is_gone(t, node)) {
             rc = hold(t, node, false, err);
-            rc = rc == DR_OK ? time_left(t, &left, err) : rc;
-            rc = rc == DR_OK ? fence(t, node, true, left, err) : rc; /* it was; to be sure */
+            if (rc == DR_OK) {
+                rc = time_left(t, &left, err);
+            }
+            if (rc == DR_OK) {
+                rc = fence(t, node, true, left, err); /* it was; to be sure */
+            }
             rc = pass(rc, "fleet.cutback.unheld", err);
         }
     }
-    rc = rc == DR_OK ? follow_to_end(t, err) : rc;
+    if (rc == DR_OK) {
+        rc = follow_to_end(t, err);
+    }
     rc = pass(rc, "fleet.cutback.followed", err);
-    rc = rc == DR_OK ? compare(t, &living, err) : rc;
-    return pass(rc, "fleet.cutback.compared", err);
+    if (rc == DR_OK) {
+        rc = compare(t, &living, err);
+    }
+    rc = pass(rc, "fleet.cutback.compared", err);
+    /* This may wait for a dump, so it is done while the switch can still be called off. */
+    return rc == DR_OK ? restore_log(t, err) : rc;
 }
 
 enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
@@ -672,9 +738,15 @@ enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, co
         return settle_back(&t, err);
     }
     rc = meet(&t, err);
-    rc = rc == DR_OK ? choose_source(&t, err) : rc;
-    rc = rc == DR_OK ? prepare_back(&t, err) : rc;
-    rc = rc == DR_OK ? agree(&t, &is_open, err) : rc;
+    if (rc == DR_OK) {
+        rc = choose_source(&t, err);
+    }
+    if (rc == DR_OK) {
+        rc = prepare_back(&t, err);
+    }
+    if (rc == DR_OK) {
+        rc = agree(&t, &is_open, err);
+    }
     if (rc != DR_OK) {
         if (!is_open) {
             let_go_back(&t, err);

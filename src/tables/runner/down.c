@@ -5,6 +5,7 @@
  * that node. */
 #include <string.h>
 
+#include "base/str.h"
 #include "tables/runner/fleet_private.h"
 
 static struct dr_table_names living(const json_t *record, const struct dr_table_names *names)
@@ -69,10 +70,7 @@ static enum dr_code stay(struct fl_fleet *f, const json_t *record, const struct 
     struct dr_table_command rest = *c;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < holders.count; i++) {
-        rc = fl_publish(f, &c->shard, holders.name[i], err);
-        if (rc == DR_OK) {
-            rc = fl_clean(f, c, holders.name[i], err);
-        }
+        rc = fl_clean(f, c, holders.name[i], err);
     }
     for (uint32_t i = 0; i < c->from.count; i++) {
         if (!dr_table_names_has(&holders, c->from.name[i]) &&
@@ -120,4 +118,42 @@ enum dr_code fl_run_without_down(struct fl_fleet *f, const struct dr_table_comma
     }
     json_decref(record);
     return rc;
+}
+
+/* --- creations on Manticore in older queues, whose steps are addressed to single nodes --- */
+
+/* Such a step does not name its table, so every table that is held by an operation must agree. */
+bool fl_creation_meets_down(struct fl_fleet *f, const char *node)
+{
+    json_t *all = NULL;
+    struct dr_err ignored = {0}; /* the command itself meets the same failure */
+    size_t held = 0;
+    size_t meeting = 0;
+    if (f->catalog->list(f->catalog->arg, &all, &ignored) != DR_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *record = json_array_get(all, i);
+        const char *state = dr_record_text(record, "state");
+        if (dr_record_node_url(record, node) != NULL && strcmp(state, "ready") != 0) {
+            held++;
+            meeting += strcmp(dr_record_text(record, "engine"), "manticore") == 0 &&
+                       strcmp(state, "making") == 0 && dr_record_is_down(record, node);
+        }
+    }
+    json_decref(all);
+    return held > 0 && meeting == held;
+}
+
+enum dr_code fl_create_without_down(const char *node, const char *text, struct dr_err *err)
+{
+    static const char *const undos[] = {"DELETE CLUSTER *", "ALTER CLUSTER * DROP *",
+                                        "{\"manticore\":*\"only_empty\":true}"};
+    for (size_t i = 0; i < sizeof undos / sizeof undos[0]; i++) {
+        if (dr_glob_match(undos[i], text)) {
+            return DR_OK;
+        }
+    }
+    return dr_fail(err, DR_REFUSED, "node %s is down; start the job again after the rollback",
+                   node);
 }

@@ -20,7 +20,7 @@ static void close_at(struct fl_fleet *f, uint32_t i)
     f->node[f->node_count] = (struct fl_node){0};
 }
 
-/* One command uses far fewer nodes than may be open, so it is none of those in use. */
+/* A command uses far fewer nodes than the limit, so the oldest one is not in use. */
 static void close_oldest(struct fl_fleet *f)
 {
     uint32_t oldest = 0;
@@ -41,7 +41,7 @@ void fl_close_node(struct fl_fleet *f, const char *node)
 
 enum dr_code fl_note(struct fl_fleet *f, const char *node, enum dr_code rc)
 {
-    if (rc == DR_UNREACHABLE || rc == DR_UNKNOWN) {
+    if (rc == DR_UNREACHABLE || rc == DR_UNKNOWN || rc == DR_READONLY) {
         fl_close_node(f, node);
     }
     return rc;
@@ -62,7 +62,7 @@ static enum dr_code open_url(struct fl_fleet *f, const char *node, const char *u
         close_oldest(f);
     }
     struct fl_node *n = &f->node[f->node_count];
-    enum dr_code rc = dr_store_open(url, &n->store, err);
+    enum dr_code rc = dr_shard_open(url, &n->store, NULL, err);
     if (rc != DR_OK) {
         dr_wrap(err, "node %s", node);
         return rc;
@@ -108,8 +108,7 @@ enum dr_code fl_read_record(struct fl_fleet *f, const char *table, json_t **out,
     return DR_OK;
 }
 
-/* The table whose record has such a node: names of nodes are made of their address, so records that
- * share one mean the same place. */
+/* Finds any table that has a node of this name. */
 static enum dr_code find_table_of(struct fl_fleet *f, const char *node, char **table_out,
                                   struct dr_err *err)
 {
@@ -177,6 +176,10 @@ static enum dr_code claim(struct fl_fleet *f, const char *table, struct dr_store
         if (rc != DR_OK && dr_code_retry(rc) == DR_RETRY_NEVER) {
             return DR_OK; /* nothing can be made there either, and the rollback must get through */
         }
+        json_int_t version = json_integer_value(json_object_get(f->seen.record, "version"));
+        if (rc == DR_OK && version > 1) { /* older maps may name a node that was wiped since */
+            rc = dr_shard_publish(store, &id, version, err);
+        }
     }
     if (rc == DR_OK) {
         dr_copy_text(n->owner, sizeof n->owner, uuid);
@@ -211,7 +214,10 @@ enum dr_code fl_publish(struct fl_fleet *f, const struct dr_shard_id *id, const 
     fl_forget_record(f);
     enum dr_code rc = fl_open_node(f, id->table, node, &s, err);
     json_int_t version = json_integer_value(json_object_get(f->seen.record, "version"));
-    return rc == DR_OK ? fl_note(f, node, dr_shard_publish(s, id, version, err)) : rc;
+    if (rc != DR_OK || !dr_shard_is_supported(s)) {
+        return rc;
+    }
+    return fl_note(f, node, dr_shard_publish(s, id, version, err));
 }
 
 /* ---- the handle ---- */
@@ -269,7 +275,13 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
         return DR_OK;
     }
     enum dr_code rc = fl_open_node(f, NULL, node, &store, err);
-    return rc == DR_OK ? fl_note(f, node, dr_store_health(store, FL_INNER_NODE, out, err)) : rc;
+    if (rc == DR_OK) {
+        rc = fl_note(f, node, dr_store_health(store, FL_INNER_NODE, out, err));
+    }
+    if (rc != DR_OK || !out->is_ok) { /* a failover may have given the node another URL */
+        fl_forget_record(f);
+    }
+    return rc;
 }
 
 const struct dr_runner dr_table_runner = {

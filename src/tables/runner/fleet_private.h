@@ -54,7 +54,7 @@ void fl_forget_record(struct fl_fleet *f);
  * With a table: DR_REFUSED if it is another catalog's there; claims it if it is nobody's. */
 enum dr_code fl_open_node(struct fl_fleet *f, const char *table, const char *node,
                           struct dr_store **out, struct dr_err *err);
-/* Note what a call to a node gave: a broken connection is not used again. Returns rc. */
+/* Closes the node if `rc` means that its connection is no longer usable. Returns rc. */
 enum dr_code fl_note(struct fl_fleet *f, const char *node, enum dr_code rc);
 void fl_close_node(struct fl_fleet *f, const char *node);
 
@@ -80,6 +80,9 @@ bool fl_meets_down(struct fl_fleet *f, const struct dr_table_command *c, const c
 /* Runs such a command without those nodes, or refuses it. */
 enum dr_code fl_run_without_down(struct fl_fleet *f, const struct dr_table_command *c,
                                  const char *node, struct dr_err *err);
+/* The same two for a command in Manticore's own terms. Its undo is skipped. */
+bool fl_creation_meets_down(struct fl_fleet *f, const char *node);
+enum dr_code fl_create_without_down(const char *node, const char *text, struct dr_err *err);
 
 /* ---- what the commands do ---- */
 /* DR_INPUT for a command that does not belong on this node. */
@@ -100,6 +103,9 @@ enum dr_code fl_cutback(struct fl_fleet *f, const struct dr_table_command *c, co
                         struct dr_err *err);
 enum dr_code fl_clean(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                       struct dr_err *err);
+/* Whether a copy that the map does not name is a holder's all the same, under another URL. */
+enum dr_code fl_is_in_use(struct dr_store *s, const struct dr_table_command *c,
+                          const json_t *record, bool *out, struct dr_err *err);
 enum dr_code fl_retire(struct fl_fleet *f, const struct dr_table_command *c, struct dr_err *err);
 
 #endif

@@ -49,7 +49,10 @@ static enum dr_code act(struct fl_fleet *f, const struct dr_shard_id *id, const 
     rc = front.urls == NULL || front.node_urls == NULL ? dr_fail_nomem(err)
                                                        : fl_open_node(f, id->table, node, &s, err);
     if (rc == DR_OK && action == MAKE) {
-        rc = fl_open_node(f, id->table, first_holder(record, 0), &model, err);
+        /* A front that is there already needs no model. */
+        if (fl_open_node(f, id->table, first_holder(record, 0), &model, err) != DR_OK) {
+            model = NULL;
+        }
     }
     if (rc != DR_OK) {
         goto out;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the ends of moves: dropping what was replaced, and cleaning up what an operation left on a
- * node. Both ask the catalog first: what it names as a holder is never dropped. */
+/* Drops replaced copies, and cleans up what an operation left on a node. A copy that the catalog
+ * names as a holder is never dropped. */
 #include <string.h>
 
 #include "base/fault.h"
@@ -19,17 +19,38 @@ static bool is_dropping(const json_t *record, const struct dr_table_command *c)
     return is_of(record, "state", "dropping") && is_of(record, "operation", c->shard.operation);
 }
 
-static const json_t *holders_of(const json_t *record, const char *shard)
+/* Is the thing on record there, and by this operation? */
+static enum dr_code is_made_by(struct dr_store *s, const struct dr_table_command *c, bool *out,
+                               struct dr_err *err)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(json_object_get(record, "shards"), i, one)
-    {
-        if (is_of(one, "table", shard)) {
-            return json_object_get(one, "holders");
-        }
+    struct dr_shard_record *r = NULL;
+    uint32_t count = 0;
+    struct dr_arena *a = dr_arena_create(4096);
+    *out = false;
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_shard_records(s, a, &r, &count, err);
+    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        *out = *out ||
+               (strcmp(r[i].name, c->shard.name) == 0 && strcmp(r[i].owner, c->shard.owner) == 0 &&
+                strcmp(r[i].operation, c->shard.operation) == 0 && strcmp(r[i].role, "log") != 0);
     }
-    return NULL;
+    dr_arena_destroy(a);
+    return rc;
+}
+
+enum dr_code fl_is_in_use(struct dr_store *s, const struct dr_table_command *c,
+                          const json_t *record, bool *out, struct dr_err *err)
+{
+    struct dr_shard_facts facts = {0};
+    bool is_new = false;
+    *out = false;
+    enum dr_code rc = is_made_by(s, c, &is_new, err);
+    if (rc != DR_OK || is_new || is_dropping(record, c)) {
+        return rc;
+    }
+    rc = dr_shard_facts(s, &c->shard, &facts, err);
+    return rc == DR_OK && facts.exists && facts.is_owned
+               ? dr_identity_is_holder(record, s, &c->shard, out, err)
+               : rc;
 }
 
 /* ---- retire ---- */
@@ -50,8 +71,8 @@ static enum dr_code check_retire(const json_t *record, const struct dr_table_com
     return DR_OK;
 }
 
-/* A holder that the catalog names has to be there, with its table: the copy that is dropped must
- * not be the last. All logs of the move go with this. */
+/* Removes the move's logs, and checks that a holder has the shard, so that the last copy is never
+ * dropped. */
 static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
                                const struct dr_table_command *c, struct dr_err *err)
 {
@@ -59,13 +80,16 @@ static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
     const json_t *holder;
     bool is_safe = false;
     enum dr_code rc = DR_OK;
-    json_array_foreach(holders_of(record, c->shard.name), i, holder)
+    json_array_foreach(json_object_get(dr_record_shard(record, c->shard.name), "holders"), i,
+                       holder)
     {
         struct dr_shard_facts facts = {0};
         struct dr_store *s = NULL;
         const char *node = json_string_value(holder);
         rc = fl_open_node(f, c->shard.table, node, &s, err);
-        rc = rc == DR_OK ? dr_shard_facts(s, &c->shard, &facts, err) : rc;
+        if (rc == DR_OK) {
+            rc = dr_shard_facts(s, &c->shard, &facts, err);
+        }
         if (rc == DR_OK && (facts.is_captured || facts.log_rows > 0)) {
             rc = dr_shard_capture(s, &c->shard, false, err);
         }
@@ -86,16 +110,37 @@ static enum dr_code close_logs(struct fl_fleet *f, const json_t *record,
                          c->shard.name);
 }
 
-/* Whatever form it has there. A node that was away during the cut over has it in use still. */
+/* Drops the copy whether it is held or not. A node that missed the switch has not renamed it. */
 static enum dr_code drop_all(struct dr_store *s, const struct dr_table_command *c,
-                             struct dr_err *err)
+                             const json_t *record, struct dr_err *err)
 {
     struct dr_shard_facts facts = {0};
+    bool is_in_use = false;
     enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
-    if (rc == DR_OK && facts.exists && facts.is_owned) {
+    bool has_copy = rc == DR_OK && facts.exists && facts.is_owned;
+    if (has_copy && !is_dropping(record, c)) {
+        rc = dr_identity_is_holder(record, s, &c->shard, &is_in_use, err);
+    }
+    if (rc == DR_OK && has_copy && !is_in_use) {
         rc = dr_shard_drop(s, &c->shard, false, err);
     }
     return rc == DR_OK ? dr_shard_drop(s, &c->shard, true, err) : rc;
+}
+
+/* The shard may move back here later. The version then keeps a writer that still has the old map
+ * from being acknowledged by the unfinished copy. */
+static enum dr_code retire_copy(struct fl_fleet *f, const struct dr_table_command *c,
+                                const json_t *record, const char *node, struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    enum dr_code rc = dr_fault_pass("fleet.retire.drop", err);
+    if (rc == DR_OK && !is_dropping(record, c)) {
+        rc = fl_publish(f, &c->shard, node, err);
+    }
+    if (rc == DR_OK) {
+        rc = fl_open_node(f, c->shard.table, node, &s, err);
+    }
+    return rc == DR_OK ? fl_note(f, node, drop_all(s, c, record, err)) : rc;
 }
 
 enum dr_code fl_retire(struct fl_fleet *f, const struct dr_table_command *c, struct dr_err *err)
@@ -103,43 +148,26 @@ enum dr_code fl_retire(struct fl_fleet *f, const struct dr_table_command *c, str
     json_t *record = NULL;
     struct dr_store *s = NULL;
     enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
-    rc = rc == DR_OK ? check_retire(record, c, err) : rc;
+    if (rc == DR_OK) {
+        rc = check_retire(record, c, err);
+    }
     if (rc == DR_OK && c->uncapture != NULL) {
         rc = fl_open_node(f, c->shard.table, c->uncapture, &s, err);
-        rc =
-            rc == DR_OK ? fl_note(f, c->uncapture, dr_shard_capture(s, &c->shard, false, err)) : rc;
+        if (rc == DR_OK) {
+            rc = fl_note(f, c->uncapture, dr_shard_capture(s, &c->shard, false, err));
+        }
     }
     if (rc == DR_OK && !is_dropping(record, c)) {
         rc = close_logs(f, record, c, err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < c->drop.count; i++) {
-        rc = dr_fault_pass("fleet.retire.drop", err);
-        rc = rc == DR_OK ? fl_open_node(f, c->shard.table, c->drop.name[i], &s, err) : rc;
-        rc = rc == DR_OK ? fl_note(f, c->drop.name[i], drop_all(s, c, err)) : rc;
+        rc = retire_copy(f, c, record, c->drop.name[i], err);
     }
     json_decref(record);
     return rc;
 }
 
 /* ---- clean ---- */
-
-/* Is the thing on record there, and by this operation? */
-static enum dr_code is_made_by(struct dr_store *s, const struct dr_table_command *c, bool *out,
-                               struct dr_err *err)
-{
-    struct dr_shard_record *r = NULL;
-    uint32_t count = 0;
-    struct dr_arena *a = dr_arena_create(4096);
-    *out = false;
-    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_shard_records(s, a, &r, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        *out = *out ||
-               (strcmp(r[i].name, c->shard.name) == 0 && strcmp(r[i].owner, c->shard.owner) == 0 &&
-                strcmp(r[i].operation, c->shard.operation) == 0 && strcmp(r[i].role, "log") != 0);
-    }
-    dr_arena_destroy(a);
-    return rc;
-}
 
 /* A holder that was down may have missed the rollback of a drop or of a switch. */
 static enum dr_code reopen(struct dr_store *s, const struct dr_table_command *c,
@@ -156,8 +184,8 @@ static enum dr_code reopen(struct dr_store *s, const struct dr_table_command *c,
     return rc == DR_OK ? dr_shard_capture(s, &c->shard, false, err) : rc;
 }
 
-/* A holder keeps its shard; what the operation put around it goes. Anybody else drops it, when it
- * is of this operation, or of none that still runs: then nobody can want it. */
+/* A holder keeps its shard and loses only the fence and log. Any other node drops its copy, unless
+ * another running operation may need it. */
 static enum dr_code clean_store(struct dr_store *s, const struct dr_table_command *c,
                                 const json_t *record, bool is_holder, struct dr_err *err)
 {
@@ -172,7 +200,7 @@ static enum dr_code clean_store(struct dr_store *s, const struct dr_table_comman
     if (rc != DR_OK || (!is_ours && !is_quiet)) {
         return rc;
     }
-    rc = drop_all(s, c, err);
+    rc = drop_all(s, c, record, err);
     return rc == DR_REFUSED ? DR_OK : rc; /* not this table's: none of our business */
 }
 
@@ -200,31 +228,50 @@ static bool is_held_at(const json_t *record, const struct dr_table_command *c)
     return false;
 }
 
+/* For a node that the catalog may have forgotten. */
+static enum dr_code clean_at_url(struct fl_fleet *f, const struct dr_table_command *c,
+                                 const json_t *record, struct dr_err *err)
+{
+    const struct dr_identity self = dr_identity_of(f->catalog);
+    struct dr_store *s = NULL;
+    bool is_claimed = false;
+    bool is_same = is_of(record, "uuid", c->shard.owner);
+    enum dr_code rc = dr_shard_open(c->url, &s, NULL, err);
+    if (rc == DR_OK) {
+        rc = dr_identity_check(&self, s, &c->shard, &is_claimed, err);
+    }
+    if (rc == DR_OK && is_claimed && is_same && dr_shard_is_supported(s)) {
+        rc = dr_shard_publish(s, &c->shard, json_integer_value(json_object_get(record, "version")),
+                              err);
+    }
+    if (rc == DR_OK) {
+        rc = clean_node(c, s, record, is_same && is_held_at(record, c), err);
+    }
+    dr_store_close(s);
+    return rc;
+}
+
+static enum dr_code clean_by_name(struct fl_fleet *f, const struct dr_table_command *c,
+                                  const json_t *record, const char *node, struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    bool is_holder =
+        is_of(record, "uuid", c->shard.owner) && dr_record_is_holder(record, c->shard.name, node);
+    enum dr_code rc = fl_publish(f, &c->shard, node, err);
+    if (rc == DR_OK) {
+        rc = fl_open_node(f, c->shard.table, node, &s, err);
+    }
+    return rc == DR_OK ? fl_note(f, node, clean_node(c, s, record, is_holder, err)) : rc;
+}
+
 enum dr_code fl_clean(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                       struct dr_err *err)
 {
     json_t *record = NULL;
-    struct dr_store *s = NULL;
     enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
-    rc = rc == DR_NOT_FOUND ? DR_OK : rc; /* the table is gone: nobody holds anything */
-    bool is_same = record != NULL && is_of(record, "uuid", c->shard.owner);
-    if (rc == DR_OK && c->url != NULL) {
-        const struct dr_identity self = dr_identity_of(f->catalog);
-        bool is_claimed = false;
-        rc = dr_store_open(c->url, &s, err);
-        if (rc == DR_OK) {
-            rc = dr_identity_check(&self, s, &c->shard, &is_claimed, err);
-        }
-        rc = rc == DR_OK ? clean_node(c, s, record, is_same && is_held_at(record, c), err) : rc;
-        dr_store_close(s);
-    } else if (rc == DR_OK) {
-        rc = fl_open_node(f, c->shard.table, node, &s, err);
-        rc = rc == DR_OK
-                 ? fl_note(f, node,
-                           clean_node(c, s, record,
-                                      is_same && dr_record_is_holder(record, c->shard.name, node),
-                                      err))
-                 : rc;
+    if (rc == DR_OK || rc == DR_NOT_FOUND) { /* a table that is gone has no holders */
+        rc = c->url != NULL ? clean_at_url(f, c, record, err)
+                            : clean_by_name(f, c, record, node, err);
     }
     json_decref(record);
     return rc;

@@ -8,6 +8,7 @@
 
 #include "base/fault.h"
 #include "store/command.h"
+#include "tables/manticore/copies.h"
 #include "tables/runner/fleet_private.h"
 
 /* Nobody may write between the look and the drop, so the shard is fenced for that moment. */
@@ -18,7 +19,9 @@ static enum dr_code drop_empty(struct dr_store *s, const struct dr_table_command
     enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
     if (rc == DR_OK && facts.exists && facts.is_owned) {
         rc = dr_shard_fence(s, &c->shard, true, DR_SHARD_FENCE_WAIT_MS, err);
-        rc = rc == DR_OK ? dr_shard_facts(s, &c->shard, &facts, err) : rc;
+        if (rc == DR_OK) {
+            rc = dr_shard_facts(s, &c->shard, &facts, err);
+        }
     }
     if (rc == DR_OK && facts.exists && facts.rows > 0) {
         enum dr_code undone = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, NULL);
@@ -103,8 +106,11 @@ static enum dr_code adopt(struct fl_fleet *f, const char *node, const struct dr_
 {
     json_t *record = NULL;
     struct dr_store *s = NULL;
+    enum dr_code rc = dr_identity_adopt(f->catalog, err);
     const struct dr_identity self = dr_identity_of(f->catalog);
-    enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
+    if (rc == DR_OK) {
+        rc = fl_read_record(f, c->shard.table, &record, err);
+    }
     json_decref(record);
     if (rc == DR_OK) { /* by the record just read, without asking whose the table is */
         rc = fl_open_node(f, NULL, node, &s, err);
@@ -122,7 +128,11 @@ static enum dr_code drop_unless_needed(struct fl_fleet *f, struct dr_store *s, c
     const char *first = json_string_value(json_array_get(holders, 0));
     bool is_needed = dr_record_is_holder(record, c->shard.name, node) ||
                      (first != NULL && dr_record_is_down(record, first));
-    return is_needed && !c->is_only_empty ? DR_OK : drop_ours(s, c, err);
+    if (c->is_only_empty) {
+        return drop_ours(s, c, err);
+    }
+    enum dr_code rc = is_needed ? DR_OK : fl_is_in_use(s, c, record, &is_needed, err);
+    return rc != DR_OK || is_needed ? rc : drop_ours(s, c, err);
 }
 
 static enum dr_code run_on_node(struct fl_fleet *f, const char *node,
@@ -238,16 +248,28 @@ enum dr_code fl_command(void *impl, const char *node, const char *text, struct d
     struct fl_fleet *f = impl;
     struct dr_table_command c;
     struct dr_store *store = NULL;
+    if (dr_copies_is_command(text)) {
+        return dr_copies_run(f->catalog, text, err);
+    }
     if (!dr_table_is_command(text)) {
+        if (fl_creation_meets_down(f, node)) {
+            return fl_create_without_down(node, text, err);
+        }
         enum dr_code rc = fl_open_node(f, NULL, node, &store, err);
         return rc == DR_OK ? fl_note(f, node, dr_store_command(store, FL_INNER_NODE, text, err))
                            : rc;
     }
     enum dr_code rc = dr_table_command_decode(text, &c, err);
-    rc = rc == DR_OK ? pass_verb(&c, "", err) : rc;
-    rc = rc == DR_OK ? run(f, node, &c, err) : rc;
+    if (rc == DR_OK) {
+        rc = pass_verb(&c, "", err);
+    }
+    if (rc == DR_OK) {
+        rc = run(f, node, &c, err);
+    }
     fl_fronts_unlock(f);
-    rc = rc == DR_OK ? lose_answer(&c, err) : rc;
+    if (rc == DR_OK) {
+        rc = lose_answer(&c, err);
+    }
     dr_table_command_fini(&c);
     if (rc == DR_NOT_FOUND) { /* the record may be older than what was asked for */
         fl_forget_record(f);
@@ -271,11 +293,15 @@ enum dr_code fl_copy(void *impl, const struct dr_step_env *env, struct dr_lease 
     if (rc == DR_OK && c.verb != DR_TC_COPY && c.verb != DR_TC_FOLLOW && c.verb != DR_TC_VERIFY) {
         rc = dr_fail(err, DR_INPUT, "\"%s\" is not a copy step", dr_table_verb_name(c.verb));
     }
-    rc = rc == DR_OK ? pass_verb(&c, "", err) : rc;
+    if (rc == DR_OK) {
+        rc = pass_verb(&c, "", err);
+    }
     if (rc == DR_OK && fl_meets_down(f, &c, c.source)) {
         rc = fl_run_without_down(f, &c, c.source, err);
     }
-    rc = rc == DR_OK ? fl_open_node(f, c.shard.table, c.source, &source, err) : rc;
+    if (rc == DR_OK) {
+        rc = fl_open_node(f, c.shard.table, c.source, &source, err);
+    }
     for (uint32_t i = 0; rc == DR_OK && i < c.to.count; i++) {
         rc = fl_open_node(f, c.shard.table, c.to.name[i], &target[i], err);
     }
@@ -292,7 +318,9 @@ enum dr_code fl_copy(void *impl, const struct dr_step_env *env, struct dr_lease 
         out->is_done = rc == DR_OK && left <= c.left_max;
     }
     out->read += out->items;
-    rc = rc == DR_OK ? lose_answer(&c, err) : rc;
+    if (rc == DR_OK) {
+        rc = lose_answer(&c, err);
+    }
     if (rc == DR_UNREACHABLE || rc == DR_UNKNOWN) { /* whichever it was */
         fl_close_node(f, c.source);
         for (uint32_t i = 0; i < c.to.count; i++) {

@@ -8,6 +8,7 @@
 #include "base/json_build.h"
 
 #include "obs/log.h"
+#include "tables/manticore/copies.h"
 #include "tables/runner/fleet_private.h"
 
 enum {
@@ -26,7 +27,7 @@ struct prober {
     const char *kind;
     const char *named; /* the node that the job is about, or "" */
     struct dr_identity identity;
-    bool is_create, is_foreign;
+    bool is_create, is_failover, is_foreign;
     json_t *record; /* NULL: there is none */
     json_t *nodes;
     const char *engine;
@@ -115,19 +116,31 @@ static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *in
     return rc;
 }
 
-/* Stores of another kind tell of themselves in their own words. */
+/* A Manticore node describes its own tables and clusters. */
 static enum dr_code ask_store(struct prober *p, struct dr_store *s, json_t *node,
                               struct dr_err *err)
 {
     json_t *facts = NULL;
     enum dr_code rc = dr_shard_node_facts(s, p->spec, &facts, err);
+    if (rc == DR_OK) {
+        bool is_adopt = strcmp(p->kind, "table.adopt") == 0;
+        rc = dr_copies_check_owner(is_adopt ? NULL : &p->identity, facts, p->table, p->uuid, err);
+        p->is_foreign = rc == DR_REFUSED;
+    }
     json_t *shards = json_object_get(facts, "shards");
     if (rc == DR_OK && json_is_array(shards)) {
         rc = json_object_set(node, "shards", shards) == 0 ? DR_OK : dr_fail_nomem(err);
     }
-    rc = rc == DR_OK ? set(node, p->engine, json_incref(facts), err) : rc;
+    if (rc == DR_OK) {
+        rc = set(node, p->engine, json_incref(facts), err);
+    }
     json_decref(facts);
     return rc;
+}
+
+static bool fails_over(const struct prober *p, const char *node)
+{
+    return p->is_failover && strcmp(node, p->named) == 0;
 }
 
 static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *node,
@@ -135,14 +148,16 @@ static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *no
 {
     const struct dr_shard_id id = {.table = p->table, .owner = p->uuid};
     bool is_claimed = false;
-    enum dr_code rc = dr_record_flag(node, "is_new") ? dr_shard_check_writable(s, err) : DR_OK;
+    bool is_promoted = fails_over(p, dr_record_text(node, "name"));
+    enum dr_code rc =
+        dr_record_flag(node, "is_new") || is_promoted ? dr_shard_check_writable(s, err) : DR_OK;
     if (rc == DR_OK && strcmp(p->kind, "table.adopt") != 0) {
         rc = dr_identity_check(&p->identity, s, &id, &is_claimed, err);
         p->is_foreign = rc == DR_REFUSED;
     }
     /* Counting rows takes time, and writes wait until a dead node is down. */
     if (rc != DR_OK || dr_record_flag(node, "is_front") ||
-        strcmp(p->kind, "table.node-down") == 0) {
+        strcmp(p->kind, "table.node-down") == 0 || (p->is_failover && !is_promoted)) {
         return rc;
     }
     return list_shards(p, s, json_object_get(node, "shards"), err);
@@ -151,11 +166,20 @@ static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *no
 static enum dr_code look_at(struct prober *p, const char *url, json_t *node, struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    enum dr_code rc = dr_store_open(url, &s, err);
+    char *current = NULL;
+    enum dr_code rc = dr_shard_open(url, &s, &current, err);
     if (rc != DR_OK) {
         return rc;
     }
-    rc = dr_shard_is_supported(s) ? look_at_sql(p, s, node, err) : ask_store(p, s, node, err);
+    if (fails_over(p, dr_record_text(node, "name"))) {
+        rc = set(node, "url", json_string(current), err);
+    } else if (dr_record_flag(node, "is_new") && strcmp(current, url) != 0) {
+        rc = dr_fail(err, DR_INPUT, "all of its hosts must answer, and the primary must be first");
+    }
+    if (rc == DR_OK) {
+        rc = dr_shard_is_supported(s) ? look_at_sql(p, s, node, err) : ask_store(p, s, node, err);
+    }
+    dr_free(current);
     dr_store_close(s);
     return rc;
 }
@@ -214,7 +238,7 @@ static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *
         const char *url = json_is_string(one) ? json_string_value(one) : dr_record_text(one, "url");
         const char *given = dr_record_text(one, "name");
         if (strchr(url, ':') == NULL) {
-            return dr_fail(err, DR_INPUT, "%s: \"%.64s\" is no URL of a node", key, url);
+            return dr_fail(err, DR_INPUT, "%s: \"%.64s\" is not the URL of a node", key, url);
         }
         const char *name = given[0] != '\0' ? given : dr_table_name_of_url(p->arena, url);
         bool is_front = strcmp(key, "fronts") == 0;
@@ -236,9 +260,13 @@ static enum dr_code probe_record(struct prober *p, struct dr_err *err)
     enum dr_code rc = DR_OK;
     json_array_foreach(json_object_get(p->record, "nodes"), i, one)
     {
-        rc = rc == DR_OK ? probe(p, dr_record_text(one, "name"), dr_record_text(one, "url"), false,
-                                 dr_record_flag(one, "front"), err)
-                         : rc;
+        const char *name = dr_record_text(one, "name");
+        bool is_given = fails_over(p, name) && json_object_get(p->request, "url") != NULL;
+        rc = probe(p, name, dr_record_text(is_given ? p->request : one, "url"), false,
+                   dr_record_flag(one, "front"), err);
+        if (rc != DR_OK) {
+            break;
+        }
     }
     return rc;
 }
@@ -368,6 +396,7 @@ static enum dr_code survey_job(struct fl_fleet *f, struct prober *p, json_t **ou
     p->kind = dr_record_text(p->request, "kind");
     p->named = dr_record_text(p->request, "node");
     p->is_create = strcmp(p->kind, "table.create") == 0;
+    p->is_failover = strcmp(p->kind, "table.node-failover") == 0;
     p->identity = dr_identity_of(f->catalog);
     take_uuid(p->request, "operation", p->operation);
     if (p->named[0] != '\0') {

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the comparison of a shard's copies before its writers are held: one range of keys after the
- * other, while they write. A range that differs is followed and compared again, and made smaller,
- * so that rows which are written all the time have their moment alone. A single row that still
- * differs is late when its key is in the log, for an entry is made in the transaction of its write
- * and is taken by nobody else; without an entry it is a difference. What was equal once and is
- * written later is in the log as well; the cut over follows it to its end.
+/* Compares a shard's copies range by range while writes continue. A range that differs is narrowed
+ * and compared again. A differing row whose key is in the log is only late, because the entry
+ * commits with the write. Without an entry it is a real difference.
  *
- * Only copies that nobody reads yet get the log here. A holder in use is written by its writers
- * themselves: a row brought there while they write could be older than theirs. */
+ * Only new copies get the log here. On a holder in use, a copied row could overwrite a newer write.
+ */
 #include <inttypes.h>
 #include <string.h>
 
@@ -60,8 +57,7 @@ static bool has_holders_in_use(const struct verify *v)
     return v->fresh_count < v->c->to.count;
 }
 
-/* Bring what is in the log, until little is left or time is up: while writers write it is never
- * empty for long. */
+/* Applies the log until little is left or time is up. Under writes it never stays empty. */
 static enum dr_code drain(struct verify *v, struct dr_err *err)
 {
     struct dr_budget budget = v->budget;
@@ -123,18 +119,19 @@ static enum dr_code find_culprit(struct verify *v, const char **node_out, bool *
     return rc;
 }
 
-/* Half a write of somebody who died between two holders: the cut over reads all of a small shard
- * and mends the holder. Behind the range with the new ones alone. */
+/* A writer died between two holders. The switch repairs that in a small shard, so only the new
+ * copies are compared for this range. */
 static enum dr_code leave_to_cutover(struct verify *v, const char *node, struct dr_err *err)
 {
     struct dr_shard_facts facts;
     enum dr_code rc = dr_shard_facts(v->source, &v->c->shard, &facts, err);
     if (rc == DR_OK && (facts.rows > FL_DIGEST_ROWS_MAX || v->fresh_count == 0)) {
-        return dr_fail(err, DR_CONFLICT,
-                       "shard %s: row contents differ: node %s, a holder that stays, has not what "
-                       "node %s has under the keys %s. A writer that died between the two? Write "
-                       "these rows once more to all holders",
-                       v->c->shard.name, node, v->c->source, v->seen.range);
+        return dr_fail(
+            err, DR_CONFLICT,
+            "shard %s: row contents differ: node %s, a holder that stays, does not have what "
+            "node %s has under the keys %s. A writer that died between the two? Write "
+            "these rows once more to all holders",
+            v->c->shard.name, node, v->c->source, v->seen.range);
     }
     return rc == DR_OK ? compare(v, v->fresh, v->fresh_count, err) : rc;
 }
@@ -150,16 +147,17 @@ static enum dr_code judge(struct verify *v, struct dr_err *err)
     if (!is_new) {
         return leave_to_cutover(v, node, err);
     }
-    return dr_fail(err, DR_CONFLICT,
-                   "shard %s: row contents differ: node %s has not what node %s has under the keys "
-                   "%s, and nothing of it is in the log. A TRUNCATE or a change of columns?",
-                   v->c->shard.name, node, v->c->source, v->seen.range);
+    return dr_fail(
+        err, DR_CONFLICT,
+        "shard %s: row contents differ: node %s does not have what node %s has under the keys "
+        "%s, and nothing of it is in the log. A TRUNCATE or a change of columns?",
+        v->c->shard.name, node, v->c->source, v->seen.range);
 }
 
 /* ---- one batch ---- */
 
-/* The range differs: look at less of it, so that its rows can be told one by one; give writers the
- * time to reach the next holder; bring what is late. */
+/* Narrows a differing range, applies the log now and then, and gives writers time to reach the next
+ * holder. */
 static enum dr_code look_closer(struct verify *v, struct dr_err *err)
 {
     uint64_t rows = v->seen.rows / SHRINK_BY;
@@ -185,8 +183,7 @@ static void go_on(struct verify *v, uint64_t items_max)
     v->budget.items_max = rows < left ? rows : left;
 }
 
-/* As many rows as the batch may have; at least one range, unless it became equal at the last look.
- */
+/* Compares ranges until the batch's budget is used. */
 static enum dr_code compare_some(struct verify *v, uint64_t items_max, struct dr_err *err)
 {
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)v->budget.ms_max;
@@ -194,12 +191,15 @@ static enum dr_code compare_some(struct verify *v, uint64_t items_max, struct dr
     enum dr_code rc = DR_OK;
     do {
         rc = compare(v, v->target, v->c->to.count, err);
-        rc = rc == DR_OK && is_first ? dr_fault_pass("fleet.verify.compared", err) : rc;
+        if (rc == DR_OK && is_first) {
+            rc = dr_fault_pass("fleet.verify.compared", err);
+        }
         is_first = false;
         while (rc == DR_OK && v->seen.is_different && v->tries < TRIES_MAX) {
             rc = look_closer(v, err);
-            rc = rc == DR_OK && v->tries < TRIES_MAX ? compare(v, v->target, v->c->to.count, err)
-                                                     : rc;
+            if (rc == DR_OK && v->tries < TRIES_MAX) {
+                rc = compare(v, v->target, v->c->to.count, err);
+            }
         }
         if (rc != DR_OK || v->seen.is_different) {
             return rc;
@@ -219,8 +219,12 @@ enum dr_code fl_verify(struct fl_fleet *f, const struct dr_table_command *c,
     uint64_t items_max = budget->items_max == 0 ? 1 : budget->items_max;
     v.budget.items_max = items_max;
     enum dr_code rc = find_fresh(&v, err);
-    rc = rc == DR_OK ? drain(&v, err) : rc;
-    rc = rc == DR_OK ? compare_some(&v, items_max, err) : rc;
+    if (rc == DR_OK) {
+        rc = drain(&v, err);
+    }
+    if (rc == DR_OK) {
+        rc = compare_some(&v, items_max, err);
+    }
     if (rc == DR_OK) {
         out->read = v.rows;
         /* The end of the log has to be short enough for the fence. */

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Applies the entries about dead nodes, failovers and holds. Pure. */
+#include <string.h>
+
+#include "base/json_build.h"
+#include "tables/catalog/apply_private.h"
+#include "tables/record.h"
+
+static enum dr_code remove_holder(struct dr_table_draft *d, uint32_t node, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < d->info.shard_count; i++) {
+        struct dr_table_shard *s = &d->shard[i];
+        uint32_t count = 0;
+        uint32_t *rest = dr_arena_alloc(d->arena, s->holder_count * sizeof *rest);
+        if (rest == NULL) {
+            return dr_fail_nomem(err);
+        }
+        for (uint32_t k = 0; k < s->holder_count; k++) {
+            if (s->holder[k] != node) {
+                rest[count++] = s->holder[k];
+            }
+        }
+        if (count > 0) {
+            *s = (struct dr_table_shard){.holder_count = count, .holder = rest};
+        }
+    }
+    d->info.version++;
+    return DR_OK;
+}
+
+static enum dr_code set_down(struct dr_apply *a, bool is_down)
+{
+    struct ta_head h;
+    struct dr_table_draft d;
+    const char *name = "";
+    ta_read_head(a, &h);
+    (void)dr_jr_string(&a->fields, "node", true, &name);
+    if (!ta_end_head(a, &h)) {
+        return DR_OK;
+    }
+    const struct dr_table *t = is_down ? ta_find_namesake(a, &h) : ta_find_table(a, &h);
+    uint32_t node = t == NULL ? UINT32_MAX : ta_find_node(&t->info, name);
+    if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
+        t->info.node[node].is_down == is_down) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
+    if (rc == DR_OK) {
+        d.node[node].is_down = is_down;
+        rc = is_down ? remove_holder(&d, node, a->err) : DR_OK;
+    }
+    return rc == DR_OK ? ta_finish(a, &d) : rc;
+}
+
+enum dr_code ta_apply_down(struct dr_apply *a)
+{
+    return set_down(a, true);
+}
+
+enum dr_code ta_apply_up(struct dr_apply *a)
+{
+    return set_down(a, false);
+}
+
+enum dr_code ta_apply_failover(struct dr_apply *a)
+{
+    struct ta_head h;
+    struct dr_table_draft d;
+    const char *name = "";
+    const char *url = "";
+    ta_read_head(a, &h);
+    (void)dr_jr_string(&a->fields, "node", true, &name);
+    (void)dr_jr_string(&a->fields, "url", true, &url);
+    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_namesake(a, &h) : NULL;
+    uint32_t node = t == NULL ? UINT32_MAX : ta_find_node(&t->info, name);
+    if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
+        strcmp(t->info.node[node].url, url) == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_table_draft_begin(&d, a->arena, t, 0, a->err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    d.node[node].url = url;
+    d.info.version++;
+    return ta_finish(a, &d);
+}
+
+enum dr_code ta_apply_hold(struct dr_apply *a)
+{
+    struct ta_head h;
+    struct dr_table_draft d;
+    int64_t from = 0;
+    int64_t until = 0;
+    ta_read_head(a, &h);
+    (void)dr_jr_i64(&a->fields, "from", true, DR_HOLD_NONE, INT64_MAX, &from);
+    (void)dr_jr_i64(&a->fields, "until", true, DR_HOLD_OVER, INT64_MAX, &until);
+    const struct dr_table *t = ta_end_head(a, &h) ? ta_find_table(a, &h) : NULL;
+    if (t == NULL) {
+        return DR_OK;
+    }
+    json_t *options = json_loads(t->options[0] == '\0' ? "{}" : t->options, 0, NULL);
+    int64_t now = dr_record_hold(options, h.operation);
+    dr_json_put(&options, "hold",
+                json_pack("{s:s,s:I}", "operation", h.operation, "until", (json_int_t)until));
+    char *text = options == NULL ? NULL : dr_json_text(options);
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(a->err) : dr_table_draft_begin(&d, a->arena, t, 0, a->err);
+    if (rc == DR_OK && now != until) {
+        d.options = text;
+        rc = now == from && ta_is_owner(&t->info, &h) && strlen(text) <= DR_TABLE_OPTIONS_BYTES_MAX
+                 ? ta_finish(a, &d)
+                 : dr_apply_refuse(a, DR_CONFLICT,
+                                   "the hold of table `%s` has ended or was changed meanwhile",
+                                   t->info.name);
+    }
+    dr_free(text);
+    json_decref(options);
+    return rc;
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files that apply entries share. */
+#ifndef DR_TABLES_CATALOG_APPLY_PRIVATE_H
+#define DR_TABLES_CATALOG_APPLY_PRIVATE_H
+
+#include "tables/catalog/table_private.h"
+
+/* The fields that every entry has. */
+struct ta_head {
+    const char *name, *uuid, *operation;
+};
+
+/* apply.c */
+void ta_read_head(struct dr_apply *a, struct ta_head *h);
+bool ta_end_head(struct dr_apply *a, const struct ta_head *h);
+const struct dr_table *ta_find_namesake(const struct dr_apply *a, const struct ta_head *h);
+bool ta_is_owner(const struct dr_table_info *info, const struct ta_head *h);
+const struct dr_table *ta_find_table(struct dr_apply *a, const struct ta_head *h);
+enum dr_code ta_finish(struct dr_apply *a, struct dr_table_draft *d);
+uint32_t ta_find_node(const struct dr_table_info *info, const char *name);
+
+/* apply_admin.c */
+enum dr_code ta_apply_down(struct dr_apply *a);
+enum dr_code ta_apply_up(struct dr_apply *a);
+enum dr_code ta_apply_hold(struct dr_apply *a);
+enum dr_code ta_apply_failover(struct dr_apply *a);
+
+#endif

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Recovery of the clusters and wrappers of tables on Manticore. */
+#ifndef DR_TABLES_HEALTH_MANTICORE_H
+#define DR_TABLES_HEALTH_MANTICORE_H
+
+#include "base/json.h"
+#include "engine/runner.h"
+
+/* Appends a text for each repair to `revived`, or {"what", "error"} to `failed`. Blocks. */
+DR_MUST enum dr_code dr_table_repair_clusters(const struct dr_context *context, json_t *revived,
+                                              json_t *failed, struct dr_err *err);
+/* Restores the quorums that a crashed node took away, and returns their number. Also withdraws
+ * the wrappers of nodes that are down. Blocks for the nodes. Failures are left to the next health
+ * check. */
+size_t dr_table_watch_clusters(const struct dr_context *context);
+
+#endif

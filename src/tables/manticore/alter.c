@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs a user's ALTER TABLE on a shard exactly once. The shard's definition is noted on the node
+ * first, so a repeated attempt can tell whether the statement has run. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "tables/manticore/site_private.h"
+
+/* "OPERATION HASH" */
+static struct ms_name fingerprint(const struct dr_copies_command *c, const json_t *definition)
+{
+    struct ms_name out;
+    const char *columns = dr_record_text(definition, "columns");
+    const char *options = dr_record_text(definition, "options");
+    uint64_t hash =
+        dr_fnv1a(dr_fnv1a(DR_FNV_START, columns, strlen(columns)), options, strlen(options));
+    (void)snprintf(out.text, sizeof out.text, "%.64s %016" PRIx64, c->operation, hash);
+    return out;
+}
+
+static struct ms_name key_of(size_t shard, bool is_undo)
+{
+    struct ms_name key;
+    (void)snprintf(key.text, sizeof key.text, "shard %zu before %s", shard,
+                   is_undo ? "undo" : "do");
+    return key;
+}
+
+static bool has_run(const struct dr_copies_command *c, const char *before, const char *now)
+{
+    return strncmp(before, c->operation, strlen(c->operation)) == 0 && strcmp(before, now) != 0;
+}
+
+static enum dr_code alter_once(struct ms_site *s, const struct dr_copies_command *c, size_t shard,
+                               struct dr_err *err)
+{
+    struct ms_node *n = ms_find(s, c->source);
+    json_t *definition = NULL;
+    enum dr_code rc = ms_ask(n, "definition_of", ms_shard(s, shard).text, &definition, err);
+    const struct ms_name now = fingerprint(c, definition);
+    json_decref(definition);
+    if (rc != DR_OK || has_run(c, ms_noted(s, n, key_of(shard, c->is_undo).text), now.text) ||
+        (c->is_undo && !has_run(c, ms_noted(s, n, key_of(shard, false).text), now.text))) {
+        return rc;
+    }
+    rc = ms_note(s, n, key_of(shard, c->is_undo).text, now.text, err);
+    return rc == DR_OK ? ms_send(n, err, .verb = DR_MC_ALTER_TABLE,
+                                 .table = ms_shard(s, shard).text, .options = c->change)
+                       : rc;
+}
+
+enum dr_code ms_alter(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+{
+    json_t *definition = NULL;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(c->shards); i++) {
+        rc = alter_once(s, c, ms_number_at(c->shards, i), err);
+    }
+    if (rc == DR_OK) {
+        rc = ms_ask(ms_find(s, c->source), "definition_of",
+                    ms_shard(s, ms_number_at(c->shards, 0)).text, &definition, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) { /* for all later wrappers */
+        if (ms_is_serving(&s->node[i])) {
+            rc = ms_note(s, &s->node[i], "columns", dr_record_text(definition, "columns"), err);
+        }
+    }
+    json_decref(definition);
+    return rc;
+}

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and writes wrappers: the tables that applications use, which send each id to its shard. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/str.h"
+#include "tables/manticore/site_private.h"
+
+enum { FAILURES_UNTIL_DEAD = 4 }; /* until then nodeads keeps choosing a dead mirror at random */
+
+const json_t *ms_wrapper(const struct ms_site *s, const struct ms_node *n)
+{
+    return json_object_get(json_object_get(n->facts, "wrappers"), s->table.text);
+}
+
+/* "local=system.t_s0" or "agent=a:9312:system.t_s0|b:9312:system.t_s0[options]"; "" if missing. */
+static const char *part_of(const struct ms_site *s, const struct ms_node *n, size_t shard)
+{
+    const json_t *parts = ms_wrapper(s, n);
+    const struct ms_name table = ms_shard(s, shard);
+    for (size_t i = 0; i < json_array_size(parts); i++) {
+        const char *part = json_string_value(json_array_get(parts, i));
+        const char *at = strstr(part, table.text);
+        if (at != NULL && strcspn(at, "|[") == strlen(table.text)) {
+            return part;
+        }
+    }
+    return "";
+}
+
+struct ms_set ms_routed(const struct ms_site *s, const struct ms_node *n, size_t shard,
+                        uint32_t *others_out)
+{
+    struct ms_set set = {0};
+    const char *part = part_of(s, n, shard);
+    *others_out = 0;
+    for (const char *at = strchr(part, '='); at != NULL; at = strchr(at, '|')) {
+        struct ms_node *found = NULL;
+        at++;
+        for (size_t i = 0; i < s->node_count; i++) {
+            size_t bytes = strlen(ms_binary(&s->node[i]));
+            if (part[0] == 'l'
+                    ? &s->node[i] == n
+                    : strncmp(at, ms_binary(&s->node[i]), bytes) == 0 && at[bytes] == ':') {
+                found = &s->node[i];
+            }
+        }
+        if (found != NULL && set.count < MS_SET_MAX) {
+            set.node[set.count++] = found;
+        } else {
+            ++*others_out;
+        }
+    }
+    return set;
+}
+
+const char *ms_altered_columns(const struct ms_site *s)
+{
+    for (size_t i = 0; i < s->node_count; i++) {
+        const char *columns = ms_noted(s, &s->node[i], "columns");
+        if (!s->node[i].is_down && columns[0] != '\0') {
+            return columns;
+        }
+    }
+    return "";
+}
+
+/* Leaving a shard out would send its ids to other shards. So a shard without a holder that answers
+ * is routed to a table that does not exist. */
+static void add_part(struct dr_str *out, const struct ms_site *s, const struct ms_node *n,
+                     size_t shard)
+{
+    const struct ms_name table = ms_shard(s, shard);
+    const struct ms_set holders =
+        s->only[shard] != NULL ? (struct ms_set){1, {s->only[shard]}} : ms_holders(s, shard);
+    uint32_t listed = 0;
+    /* A local part must have exactly the wrapper's settings, which an ALTER may have changed. */
+    if (holders.node[0] == n && json_integer_value(json_object_get(s->record, "rf")) == 1 &&
+        ms_altered_columns(s)[0] == '\0' && ms_has_copy(s, n, shard)) {
+        dr_str_addf(out, " local='%s'", table.text);
+        return;
+    }
+    dr_str_add(out, " agent='");
+    for (size_t i = 0; i < s->node_count; i++) {
+        if (ms_set_has(&holders, &s->node[i]) && ms_is_serving(&s->node[i])) {
+            dr_str_addf(out, "%s%s:%s", listed++ > 0 ? "|" : "", ms_binary(&s->node[i]),
+                        table.text);
+        }
+    }
+    if (listed == 0) {
+        dr_str_addf(out, "%s:system.drover_node_is_down_s%zu", ms_binary(n), shard);
+    }
+    /* With noerrors, or with fewer tries, a search can leave out a shard that has a live copy. */
+    if (listed > 1) {
+        dr_str_addf(out, "[retry_count=%u,ha_strategy=nodeads]",
+                    FAILURES_UNTIL_DEAD * (listed - 1) + 2);
+    }
+    dr_str_add(out, "'");
+}
+
+static enum dr_code publish(const struct ms_site *s, struct ms_node *n, struct dr_err *err)
+{
+    struct dr_str options;
+    const char *altered = ms_altered_columns(s);
+    const char *extra = dr_record_text(s->record, "extra");
+    dr_str_init(&options);
+    dr_str_add(&options, "type='shard'");
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
+        add_part(&options, s, n, shard);
+    }
+    dr_str_add(&options, extra[0] == '\0' ? "" : " ");
+    dr_str_add(&options, extra);
+    enum dr_code rc =
+        options.is_short
+            ? dr_fail_nomem(err)
+            : ms_send(n, err, .verb = DR_MC_PUBLISH, .table = s->table.text,
+                      .columns =
+                          altered[0] != '\0' ? altered : dr_record_text(s->record, "columns"),
+                      .options = dr_str_text(&options));
+    dr_str_fini(&options);
+    return rc;
+}
+
+enum dr_code ms_route(struct ms_site *s, bool adds_missing, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        if (ms_is_serving(&s->node[i]) && (adds_missing || ms_wrapper(s, &s->node[i]) != NULL)) {
+            rc = publish(s, &s->node[i], err);
+        }
+    }
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        if (s->node[i].facts != NULL) {
+            rc = ms_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text);
+        }
+    }
+    return rc;
+}

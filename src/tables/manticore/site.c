@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Opens the nodes of one table, reads their facts and checks whose table it is. */
+#include <ctype.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "tables/manticore/site_private.h"
+
+enum { LOCK_WAIT_MS = 2000, LOCK_STEP_MS = 20 };
+
+static struct ms_name lower_case(const char *text)
+{
+    struct ms_name name = {""};
+    for (size_t i = 0; text[i] != '\0' && i + 1 < sizeof name.text; i++) {
+        name.text[i] = (char)tolower((unsigned char)text[i]);
+    }
+    return name;
+}
+
+enum dr_code ms_init(struct ms_site *s, const struct dr_catalog_port *catalog, json_t *record,
+                     struct dr_err *err)
+{
+    const json_t *nodes = json_object_get(record, "nodes");
+    *s = (struct ms_site){.catalog = catalog,
+                          .identity = dr_identity_of(catalog),
+                          .record = record,
+                          .table = lower_case(dr_record_text(record, "name")),
+                          .shard_count = json_array_size(json_object_get(record, "shards"))};
+    s->node = dr_calloc(json_array_size(nodes) + 1, sizeof *s->node);
+    s->only = dr_calloc(s->shard_count + 1, sizeof(struct ms_node *));
+    if (record == NULL || s->node == NULL || s->only == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (; s->node_count < json_array_size(nodes); s->node_count++) {
+        const json_t *one = json_array_get(nodes, s->node_count);
+        s->node[s->node_count] = (struct ms_node){.name = dr_record_text(one, "name"),
+                                                  .url = dr_record_text(one, "url"),
+                                                  .is_down = dr_record_flag(one, "down")};
+    }
+    return DR_OK;
+}
+
+void ms_node_fini(struct ms_node *n)
+{
+    dr_store_close(n->store);
+    json_decref(n->facts);
+}
+
+void ms_fini(struct ms_site *s)
+{
+    for (size_t i = 0; i < s->node_count; i++) {
+        ms_node_fini(&s->node[i]);
+    }
+    dr_free(s->node);
+    dr_free(s->only);
+    json_decref(s->record);
+    *s = (struct ms_site){0};
+}
+
+enum dr_code ms_lock(const struct dr_catalog_port *catalog, int *fd_out, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    dr_mono_ms end = dr_mono_now() + LOCK_WAIT_MS;
+    *fd_out = -1;
+    if (catalog->data_dir == NULL) {
+        return DR_OK;
+    }
+    (void)snprintf(path, sizeof path, "%s/manticore.lock", catalog->data_dir);
+    while (dr_mono_now() < end) {
+        enum dr_code rc = dr_file_lock(path, "", fd_out, NULL, 0, err);
+        if (rc != DR_BUSY) {
+            return rc;
+        }
+        (void)dr_wait_ms(LOCK_STEP_MS, NULL, NULL);
+    }
+    return dr_fail(err, DR_BRAKED, "another step is changing Manticore's clusters");
+}
+
+/* --- talking to a node --- */
+
+static enum dr_code need_store(struct ms_node *n, struct dr_err *err)
+{
+    return n->store != NULL ? DR_OK : dr_store_open(n->url, &n->store, err);
+}
+
+enum dr_code ms_send_command(struct ms_node *n, const struct dr_manticore_command *c,
+                             struct dr_err *err)
+{
+    json_t *j = dr_manticore_encode(c);
+    char *text = j == NULL ? NULL : dr_json_text(j);
+    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : need_store(n, err);
+    if (rc == DR_OK) {
+        rc = dr_store_command(n->store, n->name, text, err);
+    }
+    dr_free(text);
+    json_decref(j);
+    return rc;
+}
+
+enum dr_code ms_ask(struct ms_node *n, const char *key, const char *table, json_t **out,
+                    struct dr_err *err)
+{
+    char spec[2 * MS_NAME_BYTES];
+    *out = NULL;
+    (void)snprintf(spec, sizeof spec, "{\"%s\":\"%s\"}", key, table);
+    enum dr_code rc = need_store(n, err);
+    return rc == DR_OK ? dr_shard_node_facts(n->store, spec, out, err) : rc;
+}
+
+enum dr_code ms_look(struct ms_site *s, struct ms_node *n, struct dr_err *err)
+{
+    json_decref(n->facts);
+    enum dr_code rc = ms_ask(n, "only", s->table.text, &n->facts, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    return dr_copies_check_owner(s->is_adopting ? NULL : &s->identity, n->facts,
+                                 dr_record_text(s->record, "name"),
+                                 dr_record_text(s->record, "uuid"), err);
+}
+
+enum dr_code ms_look_all(struct ms_site *s, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        rc = s->node[i].is_down ? DR_OK : ms_send(&s->node[i], err, .verb = DR_MC_WAIT_TURN);
+    }
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        rc = s->node[i].is_down ? DR_OK : ms_look(s, &s->node[i], err);
+    }
+    return rc;
+}
+
+enum dr_code ms_refresh(struct ms_site *s, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        rc = s->node[i].facts == NULL ? DR_OK : ms_look(s, &s->node[i], err);
+    }
+    return rc;
+}
+
+/* --- notes --- */
+
+struct ms_name ms_notes_table(const char *table)
+{
+    struct ms_name name;
+    (void)snprintf(name.text, sizeof name.text, "system.%.64s" DR_MC_NOTES_SUFFIX, table);
+    return lower_case(name.text);
+}
+
+const json_t *dr_copies_notes(const json_t *facts, const char *table)
+{
+    return json_object_get(json_object_get(facts, "notes"), ms_notes_table(table).text);
+}
+
+const char *ms_noted(const struct ms_site *s, const struct ms_node *n, const char *key)
+{
+    return dr_record_text(dr_copies_notes(n->facts, s->table.text), key);
+}
+
+enum dr_code ms_note(const struct ms_site *s, struct ms_node *n, const char *key, const char *value,
+                     struct dr_err *err)
+{
+    if (strcmp(ms_noted(s, n, key), value) == 0) {
+        return DR_OK;
+    }
+    return ms_send(n, err, .verb = DR_MC_NOTE, .table = ms_notes_table(s->table.text).text,
+                   .key = key, .value = value);
+}
+
+enum dr_code dr_copies_check_owner(const struct dr_identity *self, const json_t *facts,
+                                   const char *table, const char *uuid, struct dr_err *err)
+{
+    const char *noted = dr_record_text(dr_copies_notes(facts, table), "uuid");
+    const char *claim = dr_record_text(dr_copies_notes(facts, table), "catalog");
+    if (noted[0] != '\0' && strcmp(noted, uuid) != 0) {
+        return dr_fail(err, DR_REFUSED, "%s has another sharded table named %s",
+                       dr_record_text(facts, "sql"), table);
+    }
+    if (self != NULL && claim[0] != '\0' && !dr_identity_owns(self, claim, true)) {
+        return dr_fail(err, DR_REFUSED,
+                       "table %s belongs to another data folder; if that one is gone for good, run "
+                       "drover table adopt %s",
+                       table, table);
+    }
+    return DR_OK;
+}
+
+/* --- questions that need no node --- */
+
+struct ms_name ms_shard(const struct ms_site *s, size_t shard)
+{
+    struct ms_name name;
+    (void)snprintf(name.text, sizeof name.text, "system.%.64s_s%zu", s->table.text, shard);
+    return name;
+}
+
+bool ms_is_in_state(const struct ms_site *s, const char *state)
+{
+    return strcmp(dr_record_text(s->record, "state"), state) == 0;
+}
+
+bool ms_is_serving(const struct ms_node *n)
+{
+    return n->facts != NULL && !n->is_down;
+}
+
+bool ms_has_copy(const struct ms_site *s, const struct ms_node *n, size_t shard)
+{
+    return dr_record_lists(n->facts, "system_tables", ms_shard(s, shard).text);
+}
+
+const char *ms_binary(const struct ms_node *n)
+{
+    return dr_record_text(n->facts, "binary");
+}
+
+struct ms_node *ms_find(const struct ms_site *s, const char *name)
+{
+    for (size_t i = 0; name != NULL && i < s->node_count; i++) {
+        if (strcmp(s->node[i].name, name) == 0) {
+            return &s->node[i];
+        }
+    }
+    return NULL;
+}
+
+struct ms_set ms_set_of(const struct ms_site *s, const json_t *names)
+{
+    struct ms_set set = {0};
+    for (size_t i = 0; i < json_array_size(names) && set.count < MS_SET_MAX; i++) {
+        set.node[set.count] = ms_find(s, json_string_value(json_array_get(names, i)));
+        set.count += set.node[set.count] != NULL;
+    }
+    return set;
+}
+
+struct ms_set ms_holders(const struct ms_site *s, size_t shard)
+{
+    const json_t *entry = json_array_get(json_object_get(s->record, "shards"), shard);
+    return ms_set_of(s, json_object_get(entry, "holders"));
+}
+
+bool ms_set_has(const struct ms_set *set, const struct ms_node *n)
+{
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (set->node[i] == n) {
+            return true;
+        }
+    }
+    return false;
+}

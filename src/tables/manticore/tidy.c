@@ -1,0 +1,427 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands by which nodes enter and leave a table. Every copy that a step drops is dropped
+ * here. */
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/backoff.h"
+#include "base/clock.h"
+#include "base/url.h"
+#include "tables/catalog/table.h"
+#include "tables/manticore/site_private.h"
+
+enum { NOTICE_MS = 15000, NOTICE_STEP_MS = 200 }; /* Galera notices a death after about 6 s */
+
+enum dr_code ms_claim(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+{
+    const char *const notes[][2] = {
+        {"uuid", c->uuid}, {"catalog", s->identity.text}, {"columns", ms_altered_columns(s)}};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; i < s->node_count; i++) {
+        for (size_t k = 0;
+             rc == DR_OK && s->node[i].facts != NULL && k < sizeof notes / sizeof notes[0]; k++) {
+            rc = ms_note(s, &s->node[i], notes[k][0], notes[k][1], err);
+        }
+    }
+    return rc == DR_OK && !s->is_adopting && ms_is_in_state(s, "changing") ? ms_route(s, true, err)
+                                                                           : rc;
+}
+
+static enum dr_code withdraw(struct ms_node *n, const char *table, struct dr_err *err)
+{
+    return ms_send(n, err, .verb = DR_MC_WITHDRAW, .table = table);
+}
+
+static enum dr_code release(struct ms_site *s, struct ms_node *n, struct dr_err *err)
+{
+    enum dr_code rc = ms_wrapper(s, n) == NULL ? DR_OK : withdraw(n, s->table.text, err);
+    return rc == DR_OK ? ms_send(n, err, .verb = DR_MC_DROP_TABLE,
+                                 .table = ms_notes_table(s->table.text).text)
+                       : rc;
+}
+
+/* --- leaving a cluster that other tables share --- */
+
+const json_t *ms_record_of(const json_t *records, const char *shard, const json_t **entry_out)
+{
+    const char *dot = strchr(shard, '.');
+    for (size_t t = 0; dot != NULL && t < json_array_size(records); t++) {
+        const json_t *record = json_array_get(records, t);
+        const json_t *shards = json_object_get(record, "shards");
+        for (size_t i = 0; strcmp(dr_record_text(record, "engine"), "manticore") == 0 &&
+                           i < json_array_size(shards);
+             i++) {
+            *entry_out = json_array_get(shards, i);
+            if (strcasecmp(dr_record_text(*entry_out, "table"), dot + 1) == 0) {
+                return record;
+            }
+        }
+    }
+    *entry_out = NULL;
+    return NULL;
+}
+
+/* What the record calls the node at this URL, or NULL. */
+static const char *name_in(const json_t *record, const char *url)
+{
+    const json_t *nodes = json_object_get(record, "nodes");
+    const struct dr_url_part host = dr_url_split(url, true).hosts;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const struct dr_url_part other = dr_url_split(dr_record_text(node, "url"), true).hosts;
+        if (other.len == host.len && memcmp(other.at, host.at, host.len) == 0) {
+            return dr_record_text(node, "name");
+        }
+    }
+    return NULL;
+}
+
+/* Outside its cluster a copy would take writes that reach no other copy. */
+static enum dr_code take_out_of_use(const struct ms_site *s, const struct ms_node *n,
+                                    const json_t *records, const char *shard, bool is_primary,
+                                    struct dr_err *err)
+{
+    const json_t *entry = NULL;
+    const json_t *record = ms_record_of(records, shard, &entry);
+    const char *name = name_in(record, n->url);
+    bool is_shared = json_array_size(json_object_get(entry, "holders")) > 1;
+    if (name == NULL
+            ? is_primary
+            : is_shared && dr_record_is_holder(record, dr_record_text(entry, "table"), name)) {
+        return dr_fail(err, DR_BUSY,
+                       "%s cannot leave its cluster, because %s still needs it; see drover health",
+                       n->name, shard);
+    }
+    bool is_outdated = record != NULL && (name == NULL || dr_record_is_down(record, name));
+    return is_outdated ? ms_fence_table(s->catalog, record, name, n->url, err) : DR_OK;
+}
+
+static enum dr_code leave_cluster(struct ms_site *s, struct ms_node *n, size_t shard,
+                                  struct dr_err *err)
+{
+    const struct ms_name name = ms_cluster_of(s, n, shard);
+    const json_t *cluster = ms_cluster(n, name.text);
+    const json_t *tables = json_object_get(cluster, "tables");
+    json_t *records = NULL;
+    if (cluster == NULL) {
+        return DR_OK;
+    }
+    /* A node that starts while no peer has a working cluster becomes a cluster of its own. */
+    bool has_peers = ms_has_status(cluster, "primary") &&
+                     json_array_size(json_object_get(cluster, "nodes_view")) > 1;
+    enum dr_code rc = s->catalog->list(s->catalog->arg, &records, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
+        rc = take_out_of_use(s, n, records, json_string_value(json_array_get(tables, i)), has_peers,
+                             err);
+    }
+    json_decref(records);
+    if (rc == DR_OK) {
+        rc = ms_end_cluster(s, n, DR_MC_EXIT_CLUSTER, name.text, err);
+    }
+    return rc == DR_OK ? ms_look(s, n, err) : rc;
+}
+
+/* --- dropping copies --- */
+
+static enum dr_code drop_copy(struct ms_site *s, struct ms_node *n, size_t shard,
+                              bool is_only_empty, struct dr_err *err)
+{
+    enum dr_code rc = ms_send(n, err, .verb = DR_MC_DROP_SHARD, .table = ms_shard(s, shard).text,
+                              .is_only_empty = is_only_empty);
+    return rc == DR_CONFLICT ? DR_BUSY
+                             : rc; /* it has yet to learn that the shard left the cluster */
+}
+
+/* The key of the note that a shard went on from a copy that may have lacked rows of this node. */
+static struct ms_name doubt_key(const struct ms_node *gone, size_t shard)
+{
+    struct ms_name key;
+    const struct dr_url_part host = dr_url_split(gone->url, true).hosts;
+    (void)snprintf(key.text, sizeof key.text, "shard %zu may lack rows of %.*s", shard,
+                   (int)host.len, host.at);
+    return key;
+}
+
+static enum dr_code note_everywhere(struct ms_site *s, const char *key, const char *value,
+                                    struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        rc = ms_is_serving(&s->node[i]) ? ms_note(s, &s->node[i], key, value, err) : DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code save_rows_in_doubt(struct ms_site *s, struct ms_node *keeper, struct ms_node *n,
+                                       size_t shard, struct dr_err *err)
+{
+    const struct ms_name key = doubt_key(n, shard);
+    bool is_in_doubt = ms_noted(s, n, ms_stray_key(shard).text)[0] != '\0';
+    for (size_t i = 0; i < s->node_count; i++) {
+        is_in_doubt = is_in_doubt || ms_noted(s, &s->node[i], key.text)[0] != '\0';
+    }
+    if (!is_in_doubt) {
+        return DR_OK;
+    }
+    enum dr_code rc =
+        ms_send(keeper, err, .verb = DR_MC_SET_ASIDE, .table = ms_shard(s, shard).text,
+                .node = dr_record_text(n->facts, "sql"), .aside = ms_aside(s, shard).text);
+    if (rc == DR_OK) {
+        rc = ms_note(s, n, ms_stray_key(shard).text, "", err);
+    }
+    return rc == DR_OK ? note_everywhere(s, key.text, "", err) : rc;
+}
+
+enum dr_code ms_drop_spare(struct ms_site *s, struct ms_node *n, size_t shard, struct dr_err *err)
+{
+    const struct ms_set holders = ms_holders(s, shard);
+    struct ms_node *keeper = NULL;
+    for (uint32_t i = 0; i < holders.count; i++) {
+        if (ms_is_serving(holders.node[i]) && ms_has_copy(s, holders.node[i], shard)) {
+            keeper = holders.node[i];
+        }
+    }
+    if (keeper == NULL || ms_set_has(&holders, n) || !ms_has_copy(s, n, shard)) {
+        return DR_OK;
+    }
+    enum dr_code rc = holders.count == 1 && ms_in_sync(s, keeper, n, shard)
+                          ? ms_detach(s, keeper, shard, err)
+                          : leave_cluster(s, n, shard, err);
+    if (rc == DR_OK) {
+        rc = save_rows_in_doubt(s, keeper, n, shard, err);
+    }
+    return rc == DR_OK ? drop_copy(s, n, shard, false, err) : rc;
+}
+
+static enum dr_code drop_spares(struct ms_site *s, struct ms_node *n, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
+        rc = ms_drop_spare(s, n, shard, err);
+    }
+    return rc;
+}
+
+static bool is_ending(const struct ms_site *s)
+{
+    return ms_is_in_state(s, "making") || ms_is_in_state(s, "dropping");
+}
+
+enum dr_code ms_drop(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+{
+    enum dr_code rc =
+        is_ending(s) ? DR_OK : dr_fail(err, DR_REFUSED, "table %s is in use", c->table);
+    for (size_t k = 0; k < json_array_size(c->shards); k++) {
+        size_t shard = ms_number_at(c->shards, k);
+        const struct ms_set holders = ms_holders(s, shard);
+        for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+            struct ms_node *n = &s->node[i];
+            if (!ms_has_copy(s, n, shard) ||
+                (!ms_set_has(&holders, n) && ms_noted(s, n, "uuid")[0] == '\0')) {
+                continue;
+            }
+            rc = ms_detach(s, n, shard, err);
+            if (rc == DR_OK) {
+                rc = drop_copy(s, n, shard, c->is_undo, err);
+            }
+        }
+    }
+    return rc == DR_CONFLICT ? DR_BUSY : rc; /* two members raced to detach the shard */
+}
+
+static bool holds_any(const struct ms_site *s, const struct ms_node *n)
+{
+    bool holds = false;
+    for (size_t shard = 0; !holds && shard < s->shard_count; shard++) {
+        const struct ms_set holders = ms_holders(s, shard);
+        holds = ms_set_has(&holders, n);
+    }
+    return holds;
+}
+
+enum dr_code ms_tidy(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+{
+    enum dr_code rc = is_ending(s) ? DR_OK : ms_route(s, true, err);
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        rc = drop_spares(s, &s->node[i], err);
+    }
+    if (rc == DR_OK) {
+        rc = ms_prune(s, c->clusters, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(c->nodes); i++) {
+        struct ms_node *n = ms_find(s, json_string_value(json_array_get(c->nodes, i)));
+        if (n != NULL && ms_is_serving(n) && (is_ending(s) || !holds_any(s, n))) {
+            rc = release(s, n, err);
+        }
+    }
+    return rc;
+}
+
+/* --- nodes that die and return --- */
+
+/* A survivor that has restarted, or was in the minority, cannot prove that it has every write. */
+static enum dr_code note_doubts(struct ms_site *s, const struct ms_node *n, size_t shard,
+                                struct dr_err *err)
+{
+    const json_t *cluster = ms_cluster(n, ms_cluster_of(s, n, shard).text);
+    size_t size = (size_t)json_integer_value(json_object_get(cluster, "size"));
+    bool is_proven =
+        size > 0 && 2 * size >= json_array_size(json_object_get(cluster, "nodes_view"));
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && cluster != NULL && !is_proven && i < s->node_count; i++) {
+        if (s->node[i].is_down) {
+            rc = note_everywhere(s, doubt_key(&s->node[i], shard).text, "yes", err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code await_loss(struct ms_site *s, size_t shard, dr_mono_ms end, struct dr_err *err)
+{
+    struct ms_node *n = ms_holders(s, shard).node[0];
+    const struct ms_name cluster = ms_cluster_of(s, n, shard);
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && ms_has_status(ms_cluster(n, cluster.text), "primary") &&
+           ms_misses_member(s, n, cluster.text) && dr_mono_now() < end) {
+        (void)dr_wait_ms(NOTICE_STEP_MS, NULL, NULL);
+        rc = ms_refresh(s, err);
+    }
+    return rc == DR_OK ? note_doubts(s, n, shard, err) : rc;
+}
+
+enum dr_code ms_notice(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+{
+    dr_mono_ms end = dr_mono_now() + NOTICE_MS;
+    enum dr_code rc = DR_OK;
+    (void)c;
+    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
+        rc = await_loss(s, shard, end, err);
+    }
+    return rc;
+}
+
+/* A last copy leaves its cluster, which is then deleted. The dead node finds no cluster when it
+ * returns, so its copy refuses writes. */
+static enum dr_code go_on_without(struct ms_site *s, size_t shard, struct dr_err *err)
+{
+    const struct ms_set holders = ms_holders(s, shard);
+    struct ms_node *n = holders.node[0];
+    const struct ms_name cluster = ms_cluster_of(s, n, shard);
+    if (!ms_is_serving(n) || cluster.text[0] == '\0') {
+        return DR_OK;
+    }
+    bool is_alone = holders.count == 1;
+    for (size_t i = 0; i < s->node_count; i++) {
+        is_alone = is_alone && (&s->node[i] == n || s->node[i].is_down ||
+                                !ms_in_sync(s, n, &s->node[i], shard));
+    }
+    return is_alone ? ms_detach(s, n, shard, err) : ms_need_quorum(s, n, cluster.text, err);
+}
+
+/* Other nodes may be dead as well. Their turn comes with their own `table node down`. */
+enum dr_code ms_down(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+{
+    struct ms_node *gone = ms_find(s, c->source);
+    bool is_complete = true;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; i < s->node_count; i++) {
+        is_complete = is_complete && (s->node[i].facts != NULL || s->node[i].is_down);
+    }
+    if (gone != NULL && gone->facts != NULL) {
+        rc = withdraw(gone, s->table.text, err);
+    }
+    if (rc == DR_OK) {
+        rc = ms_route(s, !is_ending(s) && strcmp(dr_record_text(s->record, "what"), "exec") != 0,
+                      err);
+    }
+    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
+        rc = go_on_without(s, shard, err);
+        rc = rc == DR_BUSY && !is_complete ? DR_OK : rc;
+    }
+    return rc == DR_OK ? ms_prune(s, c->clusters, err) : rc;
+}
+
+/* The last holder came back empty. If it died during a move, another node still has the shard as it
+ * was when that move began. */
+static enum dr_code restore(struct ms_site *s, struct ms_node *n, size_t shard, struct dr_err *err)
+{
+    for (size_t i = 0; i < s->node_count; i++) {
+        if (ms_has_copy(s, &s->node[i], shard)) {
+            json_t *shards = json_pack("[i]", (int)shard);
+            s->only[shard] = &s->node[i];
+            enum dr_code rc = shards == NULL
+                                  ? dr_fail_nomem(err)
+                                  : ms_replicate(s, shards, &s->node[i],
+                                                 &(struct ms_set){2, {&s->node[i], n}}, 0, err);
+            json_decref(shards);
+            return rc == DR_OK ? ms_detach(s, n, shard, err) : rc;
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code ms_up(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+{
+    struct ms_node *n = ms_find(s, c->source);
+    enum dr_code rc = ms_fence(s, n, err);
+    if (rc == DR_OK) {
+        rc = drop_spares(s, n, err);
+    }
+    if (rc == DR_OK) {
+        rc = ms_refresh(s, err);
+    }
+    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
+        if (ms_holders(s, shard).node[0] == n) { /* a last copy */
+            rc = ms_has_copy(s, n, shard) ? leave_cluster(s, n, shard, err)
+                                          : restore(s, n, shard, err);
+        } else { /* in case the operation that took the node down did not get that far */
+            rc = go_on_without(s, shard, err);
+        }
+    }
+    if (rc == DR_OK) {
+        rc = ms_prune(s, c->clusters, err);
+    }
+    return rc == DR_OK ? ms_claim(s, c, err) : rc;
+}
+
+/* The site has no shards if the table was dropped. Then only the node's notes prove whose they are.
+ */
+static enum dr_code empty_node(struct ms_site *s, struct ms_node *n, struct dr_err *err)
+{
+    bool is_dropped = s->shard_count == 0;
+    if (is_dropped && ms_noted(s, n, "uuid")[0] == '\0') {
+        return DR_OK;
+    }
+    enum dr_code rc = ms_fence(s, n, err);
+    for (size_t shard = 0; rc == DR_OK && is_dropped && shard < DR_TABLE_SHARDS_MAX; shard++) {
+        rc = leave_cluster(s, n, shard, err);
+        if (rc == DR_OK && ms_has_copy(s, n, shard)) {
+            rc = drop_copy(s, n, shard, false, err);
+        }
+    }
+    if (rc == DR_OK) {
+        rc = drop_spares(s, n, err);
+    }
+    return rc == DR_OK ? release(s, n, err) : rc;
+}
+
+enum dr_code ms_evict(struct ms_site *s, const struct dr_copies_command *c, struct dr_err *err)
+{
+    struct ms_node n = {.name = "the removed node", .url = c->url};
+    if (name_in(s->record, c->url) != NULL) {
+        return ms_is_in_state(s, "ready")
+                   ? DR_OK
+                   : dr_fail(err, DR_BUSY, "table %s is being changed", c->table);
+    }
+    enum dr_code rc = ms_look(s, &n, err);
+    bool is_back = false; /* under another URL */
+    for (size_t i = 0; i < s->node_count; i++) {
+        is_back = is_back || strcmp(ms_binary(&s->node[i]), ms_binary(&n)) == 0;
+    }
+    if (rc == DR_OK && !is_back) {
+        rc = empty_node(s, &n, err);
+    }
+    ms_node_fini(&n);
+    return rc;
+}
