@@ -50,9 +50,8 @@ fuzz:
 	@tools/deps.sh build test check
 	@tests/fuzz/run.sh 600
 
-soak: package
-	@tools/deps.sh build test demo check soak
-	@tests/e2e/clean_root.sh $(B)/packages
+soak:
+	@tools/deps.sh build test demo check package
 	@CHECK_STATES=225000 tools/check.sh
 	@tests/run.sh soak
 

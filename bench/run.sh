@@ -45,3 +45,6 @@ python3 bench/bench_points.py build/bench/drover
 echo "== watching a large drop on the page"
 cmake --build build/bench --target drover-sample >/dev/null
 bench/bench_page.sh build/bench
+echo "== the installed program"
+cmake --build build/bench --target installed >/dev/null
+bench/bench_install.sh build/bench

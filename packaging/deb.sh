@@ -3,6 +3,7 @@
 # Make Debian packages of a build's target "installed": deb.sh BUILD OUTPUT
 set -eu
 umask 022
+unset DESTDIR # `make package install DESTDIR=...` means it for the second target
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$1" && pwd)
 mkdir -p "$2"
@@ -46,6 +47,7 @@ Description: $2
  drover deletes, moves and reshapes sharded data in small batches. It resumes
  after a crash and can put everything back.
 CONTROL
+    (cd "$1" && find usr -type f -exec md5sum {} + >DEBIAN/md5sums) # for dpkg --verify
     dpkg-deb --root-owner-group --build "$1" "$output"
 }
 

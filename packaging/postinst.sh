@@ -15,5 +15,5 @@ if [ -z "${2:-}" ]; then # the configuration may come to hold passwords
 fi
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
-    systemctl try-restart drover.service
+    deb-systemd-invoke try-restart drover.service
 fi

@@ -11,7 +11,7 @@ PATH=$PATH:/usr/sbin
 
 # shellcheck disable=SC2086
 if [ "$1" != --inside ]; then
-    if [ "${DROVER_TEST_ISOLATE:-1}" = 1 ] && [ -z "${DROVER_TEST_MONGODB_URI:-}${DROVER_TEST_MANTICORE_NODES:-}" ] &&
+    if [ "${DROVER_TEST_ISOLATE:-1}" = 1 ] && [ -z "${DROVER_TEST_MONGODB_URI:-}" ] &&
         unshare $namespaces ip link set lo up 2>/dev/null; then
         exec unshare $namespaces "$0" --inside "$@"
     fi
@@ -22,7 +22,7 @@ shift
 # A sync that waits for a busy disk makes Raft elect another leader. Tests kill processes, never the
 # machine, so memory keeps as much as a disk would. The working folder stays visible.
 put_in_memory() {
-    case ":$PATH:${HOME:-}:${TMPDIR:-}:${CCACHE_DIR:-}" in *":$1/"*) return ;; esac
+    case ":${PATH#"$here"/}:${HOME:-}:${TMPDIR:-}:${CCACHE_DIR:-}" in *":$1/"*) return ;; esac
     mount -t tmpfs tmpfs "$1"
     case $here in "$1"/*)
         mkdir -p "$here"

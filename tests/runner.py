@@ -9,7 +9,15 @@ from dataclasses import dataclass, field
 
 COUNTS = re.compile(r"^\[  PASSED  \]|(passed|checks), \d+ failed|^crash: \d+ kills")
 COMPLAINT = re.compile(r"^FAIL|\[ +(ERROR|LINE) +\]|error:|Sanitizer")
-TAIL_LINES = 60
+PASSED = re.compile(r"^ok |^\[ +(RUN|OK) +\]")
+TAIL_LINES, RECALLED_LINES = 60, 20
+
+
+def find_reasons(lines):
+    """The lines from the first complaint on, or else the last ones, without the cases that passed."""
+    lines = [line for line in lines if not PASSED.search(line)]
+    first = next((i for i, line in enumerate(lines) if COMPLAINT.search(line)), -RECALLED_LINES)
+    return lines[first:][:RECALLED_LINES]
 
 
 @dataclass(eq=False)
@@ -20,6 +28,7 @@ class Task:
     is_test: bool = True
     load: float = 1  # how much of a job it counts for
     has_passed: bool | None = None  # None until it has ended
+    reasons: list = field(default_factory=list)  # of a failure, repeated at the end of the run
 
     def start(self):
         self.log = tempfile.TemporaryFile()
@@ -37,6 +46,7 @@ class Task:
         else:
             earlier = list(filter(COMPLAINT.search, lines[:-TAIL_LINES]))
             shown = [f"exit {code}", *earlier[:TAIL_LINES], *lines[-TAIL_LINES:]]
+            self.reasons = find_reasons(lines)
         print(f"{'ok  ' if self.has_passed else 'FAIL'} {self.name:34} {time.monotonic() - self.begun:4.0f}s wall "
               f"{cpu_seconds:4.0f}s cpu ", "\n".join(shown), flush=True)
 
@@ -76,7 +86,7 @@ def run(tasks, jobs):
     passed = sum(task.is_test for task in tasks if task.has_passed)
     failed = [task for task in tasks if not task.has_passed]
     for task in failed:
-        print(f"FAIL {task.name}")
+        print(f"FAIL {task.name}", *task.reasons, sep="\n    ")
     print(f"in all: {time.monotonic() - begun:.0f}s wall, {cpu_seconds:.0f}s cpu")
     print(f"{passed} passed, {len(failed)} failed")
     return 0 if passed and not failed else 1

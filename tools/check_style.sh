@@ -26,6 +26,7 @@ LC_ALL=C awk '
     /(^|[^_a-zA-Z])(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|gets) *\(/ { complain(FNR, "a banned function") }
     /(^|[^_a-zA-Z0-9])(usleep|nanosleep|clock_nanosleep|sleep) *\(/ &&
         FILENAME !~ /\/base\/(backoff|fault)\.c$/ { complain(FNR, "only base/backoff.c sleeps") }
+    /rc = rc == DR_OK/ { complain(FNR, "write the condition as an if, or leave with goto out") }
     /^extern [^"(]*[;=]/ && !/^extern const / { complain(FNR, "no extern variables") }
     END { exit bad }' "$@" >&2 || fail=1
 for folder in src/*/; do

@@ -51,6 +51,7 @@ SHORT_FORMS = [
     ("table adopt t", {"kind": "table.adopt", "table": "t"}),
     ("table node-down a", {"kind": "table.node-down", "node": "a"}),
     ("table node-up a", {"kind": "table.node-up", "node": "a"}),
+    ("table node-failover a --url mysql://b/d", {"kind": "table.node-failover", "node": "a", "url": "mysql://b/d"}),
     ("mongodb drop --config drop.json", None),  # a dry run unless the file says otherwise
     ("sql purge --url sqlite:/a.db --table t", None),
     ("sql purge --url sqlite:/a.db --table t --where a=1 --key a --order-by b", None),

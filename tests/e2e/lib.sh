@@ -84,8 +84,9 @@ until_true() {
     done
 }
 status_is() { "$drover" status "$1" --json | grep -q "\"status\": *\"$2\""; }
+items_done() { "$drover" status "$1" --json | sed -n 's/.*"done": *\([0-9][0-9]*\).*/\1/p' | head -n 1; }
 done_at_least() { # done_at_least OP N
-    n=$("$drover" status "$1" --json | sed -n 's/.*"done": *\([0-9][0-9]*\).*/\1/p' | head -n 1)
+    n=$(items_done "$1")
     [ "${n:-0}" -ge "$2" ]
 }
 finish() {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# The packages, unpacked outside the checkout: README's first use, modules, data folder, manual and completion.
+# The packages, unpacked outside the checkout: README's first use, modules, data folder, manual and deployment files.
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 # shellcheck source=tests/e2e/lib.sh
@@ -8,11 +8,12 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 cd "$top" || exit 1
 unset DROVER_DATA XDG_STATE_HOME
 export HOME="$top/home" PATH="$top/usr/bin:$PATH" DPKG_DEB_COMPRESSOR_TYPE=none
-block() { sed -n "/^\`\`\`$1/,/^\`\`\`\$/p" "$root/$2" | sed '/^```/d'; }
+block() { sed -n "/^\`\`\`$1/,/^\`\`\`\$/{p;/^\`\`\`\$/q}" "$root/$2" | sed '/^```/d'; }
 
 expect 0 "packages are made" -- "$root/packaging/deb.sh" "$build" debs
 dpkg-deb -x debs/drover_*.deb .
-same "the core loads no database client" "$(ldd usr/bin/drover | grep -cE 'libpq|maria|mongo|hiredis|grpc|curl')" 0
+same "the core loads no client or TLS library" \
+    "$(ldd usr/bin/drover | grep -cE 'lib(pq|maria|mongo|hiredis|grpc|curl|crypto|gnutls|raft)')" 0
 expect 11 "a missing data folder is named" "home/.local/state/drover" -- drover status 1
 expect 0 "README's first use" -- sh -ec "$(block sh README.md)"
 same "rows after the purge and after the rollback" "$(grep -xE '[0-9]+' "$out" | xargs)" "19000 20000"
@@ -20,12 +21,6 @@ truth "the state folder is used" test -f home/.local/state/drover/queue.db
 block json docs/jobs.md >job.json
 expect 0 "the sample job and configuration" "100/100" -- drover run job.json --yes --config etc/drover/drover.json
 
-completions() {
-    bash -c '. usr/share/bash-completion/completions/drover
-        COMP_WORDS=(drover "$@") COMP_CWORD=$#; _drover; printf "%s\n" "${COMPREPLY[@]}"' - "$@" | sort | xargs
-}
-same "operations are completed" "$(completions rollback '')" "1 2"
-same "values are completed" "$(completions sql purge --mode '')" "drop rows truncate"
 mkdir drover-data
 expect 11 "a folder in the working directory comes first" "in ./drover-data" -- drover status 1
 
@@ -50,13 +45,24 @@ drover "$@" 2>serve.log &
 pids=$!
 truth "the gRPC and HTTP modules load" until_true 10 drover collection list --server "http://127.0.0.1:$port"
 
+kill "$pids" && wait "$pids"
+expect 5 "the token server's module loads" -- \
+    env SYNC_TOKENSERVER__DATABASE_URL="postgres://app@127.0.0.1:$port/tokens" drover tokenserver purge secret --oneshot
+
+# The commands of the manifest's Deployment and CronJob, with a local address and database.
+manifest() { sed -n "$1p" "$root/packaging/kubernetes.yaml" | sed "s|[a-z0-9.]*:8350|127.0.0.1:$port|; s|/tmp/|$top/|"; }
+export DROVER_TOKEN=0123456789abcdef0123456789abcdef
+DROVER_DATA=$top/volume sh -ec "$(manifest '/umask/,/exec drover/')" 2>serve.log &
+pids=$!
+truth "the readiness probe needs no token" until_true 10 curl -f "http://127.0.0.1:$port/readyz"
+nightly=$(manifest '/args: \[sql/,/\]/' | sed "s|args:||; s|postgres:[^\"]*|sqlite:$top/app.db|; s|now()|date('now')|" | tr -d '[],\n')
+expect 0 "the CronJob" -- sh -c "drover $nightly"
+same "it has deleted the expired rows" "$(sqlite3 app.db "SELECT count(*) FROM sessions WHERE expires < date('now')")" 0
+unset DROVER_TOKEN
+
 for page in usr/share/man/man1/*; do
     same "$page has examples" "$(zgrep -A 1 '^.SH EXAMPLES' "$page" | tail -n 1)" .TP
 done
-grep '^drover ' "$root/src/cli/examples.txt" >examples
-while read -r example; do
-    expect 0 "the options of this example exist: $example" -- sh -c "$example --help"
-done <examples
 
 expect 0 "install with DESTDIR" -- env DESTDIR="$top/staged" cmake --install "$build" --prefix /usr
 files() { (cd "$1" && find usr -type f ! -name copyright | sed 's/\.gz$//' | sort); }

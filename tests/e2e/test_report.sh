@@ -21,7 +21,7 @@ planned=$(field '[(x["collection"], x["node"], x["steps"], x["total"]) for x in 
 
 rm -f "$report"
 expect 4 "a report in a folder that is not there" 'report.*nowhere' -- "$drover" run "$top/drop" --yes --report "$top/nowhere/r.json"
-expect 4 "a report over a device" 'no plain file' -- "$drover" run "$top/drop" --yes --report /dev/null
+expect 4 "a report over a device" 'not a regular file' -- "$drover" run "$top/drop" --yes --report /dev/null
 truth "nothing was started" [ ! -e "$DROVER_DATA" ]
 
 expect 0 "a run with a report" 'COLLECTION +NODE +STATUS +CHUNKS +DELETED +ERROR' -- \

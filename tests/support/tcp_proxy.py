@@ -42,21 +42,24 @@ class TcpProxy:
         self.rules = []
         self.connections = 0
         self.lock = threading.Lock()
-        self.ending = threading.Event()
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=64)
         self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.accept, daemon=True).start()
+        self.acceptor = threading.Thread(target=self.accept, daemon=True)
+        self.acceptor.start()
 
     def set(self, *rules):
         with self.lock:
             self.rules = list(rules)
 
     def close(self):
-        self.ending.set()
+        """A thread left in accept() would take connections of the next listener that gets the same descriptor."""
+        if self.acceptor.is_alive():
+            self.listener.shutdown(socket.SHUT_RDWR)
+            self.acceptor.join()
         self.listener.close()
 
     def accept(self):
-        while not self.ending.is_set():
+        while True:
             try:
                 client, _ = self.listener.accept()
             except OSError:

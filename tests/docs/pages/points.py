@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One daemon."""
+from host import same
+
+
+def prepare(host):
+    host.daemon()
+
+
+def check(host):
+    same(host.request("POST", "/collections/books/points/count", {})["result"]["count"], 1)

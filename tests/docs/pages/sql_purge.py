@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+"""MariaDB in a zone west of UTC, with sessions that expire two hours before and after now."""
+import servers
+from host import same
+
+
+def prepare(host):
+    host.db = servers.mariadb(host, "db")
+    host.db.sql("""SET GLOBAL time_zone = '-08:00'; SET time_zone = '-08:00';
+        CREATE TABLE sessions (id INT PRIMARY KEY, expires DATETIME, KEY (expires));
+        INSERT INTO sessions SELECT seq, NOW() + INTERVAL IF(seq % 2, 2, -2) HOUR FROM seq_1_to_100;
+        CREATE TABLE old_log (id INT PRIMARY KEY); INSERT INTO old_log VALUES (1);""")
+
+
+def check(host):
+    same([host.db.number(f"SELECT count(*) FROM {table}") for table in ("sessions", "old_log_drover_hold")], [50, 1])

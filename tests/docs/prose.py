@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks the text around the examples: links, commands and options."""
+import re
+import subprocess
+
+from page import PATHS, ROOT, Page, code_in
+
+
+def broken_links(page):
+    for link in re.findall(r"\]\(([^):]+)\)", page.prose):
+        name, _, anchor = link.partition("#")
+        target = page.path.parent / name if name else page.path
+        if not target.exists() or (anchor and anchor not in Page(target).anchors()):
+            yield f"broken link: {link}"
+
+
+def read_commands(drover):
+    """Maps each command to its help text."""
+    overview = subprocess.check_output([drover, "help"], text=True)
+    names = re.findall(r"^  ([a-z][a-z-]*(?: [a-z][a-z-]*)?) ", overview, re.M)
+    return {name: subprocess.check_output([drover, "help", *name.split()], text=True) + overview for name in names}
+
+
+def unknown_words(page, commands):
+    for code in code_in(page.prose):
+        words = code.split()
+        if code.startswith(("--", "drover --")):
+            texts = commands.values()
+        elif code.startswith("drover "):
+            typed = "-".join(words[1:]) + "-"
+            texts = [text for name, text in commands.items()
+                     if typed.startswith(name.replace(" ", "-") + "-") or words[1:] == name.split()[:1]]
+        else:
+            continue
+        options = re.compile(r"--[a-z][\w-]*")
+        if not any(set(options.findall(code)) <= set(options.findall(text)) for text in texts):
+            yield f"unknown command or option: {code}"
+
+
+def problems(page, commands):
+    yield from broken_links(page)
+    yield from unknown_words(page, commands)
+    for line in re.findall(r"\n\n(?: {4}|\t).*|\n *(?:```|~~~).*", page.prose):
+        yield f"a code block needs a fence at the start of its line: {line.strip()}"
+    if page.path.parent == ROOT / "docs" and f"(docs/{page.path.name})" not in Page(PATHS["README"]).text:
+        yield "the README does not link to this page"

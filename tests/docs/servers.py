@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Starts test servers under the host names and default ports that the examples use."""
+import re
+import shlex
+
+from host import Shell
+from page import ROOT
+from sql_database import Database
+
+SUPPORT = shlex.quote(str(ROOT / "tests/support"))
+
+
+def postgres(host, name):
+    """Has the database shop, its owner app and the superuser admin, without passwords. sql() runs as app."""
+    host.run("printf 'local all all trust\nhost all all all trust\n' >hba.conf; chmod 644 hba.conf")
+    db = Database("postgres", host.top / f"postgres-{name}", ["-c", f"hba_file={host.top}/hba.conf"])
+    db.shell[-2:] = ["-Upostgres", "postgres"]
+    db.sql("CREATE ROLE app LOGIN IN ROLE pg_monitor; CREATE ROLE admin LOGIN SUPERUSER;"
+           "ALTER DATABASE drover RENAME TO shop; ALTER DATABASE shop OWNER TO app;")
+    db.shell[-2:] = ["-Uapp", "shop"]
+    host.publish(name, 5432, db.port)
+    return db
+
+
+def mariadb(host, name):
+    return name_mariadb(host, name, Database("mariadb", host.top / f"mariadb-{name}"), "shop")
+
+
+def name_mariadb(host, name, db, database):
+    """Adds the database, and the user app without a password. sql() runs there as root."""
+    db.shell[db.shell.index("-udrover")] = "-uroot"
+    db.sql(f"CREATE DATABASE {database}; CREATE USER app; GRANT ALL ON {database}.* TO app;"
+           "GRANT PROCESS, BINLOG MONITOR, SLAVE MONITOR ON *.* TO app;")
+    db.shell[-1] = database
+    host.publish(name, 3306, db.port)
+    return db
+
+
+def control(host, verb, db):
+    """The verbs of sql_server.sh: halt, crash, again."""
+    host.run(f"{SUPPORT}/sql_server.sh {verb} {db.folder}")
+
+
+def redis(host, name):
+    """Returns a function that runs lines of commands and returns the replies."""
+    port = 7000 + len(host.addresses)
+    server = Shell(f"redis-server --bind 127.0.0.1 --port {port} --save ''")
+    server.run_until("Redis", lambda: "Ready to accept" in server.output())
+    host.publish(name, 6379, port)
+    return lambda commands: host.run(f"redis-cli -p {port} <<<{shlex.quote(commands)}").split()
+
+
+def mongodb(host, name):
+    """A real cluster if mongod is on PATH, else the stand-in. Returns a function that runs mongo_tool.py."""
+    port = re.search(r"ROUTER=.*:(\d+)", host.run(f"{SUPPORT}/mongo_server.sh start {host.top}/mongodb-{name}"))[1]
+    host.publish(name, 27017, int(port))
+    return lambda *words: host.run(f"python3 -S {SUPPORT}/mongo_tool.py 127.0.0.1:{port} {shlex.join(words)}").strip()
