@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The purge with children on one database: cases.py PROGRAM mariadb|postgres|sqlite [--long] [PART_OF_NAME...]
 
---long prints the trees, uses smaller batches, and kills at the queue's fault points too."""
+--long prints the trees, draws more schemas, uses smaller batches, and kills at the queue's fault points too."""
 import json
 import os
 import pathlib
@@ -14,6 +14,7 @@ import time
 import traceback
 import urllib.request
 
+from drawn import Drawn
 from schema import Schema
 from shop import CHILDREN, Application, Site, SqlError, create_shop
 from tcp_proxy import Rule, TcpProxy
@@ -73,6 +74,34 @@ def test_schemas_end_as_after_plain_sql_and_come_back(site):
         site.purge(*schema.options, "--batch-max", str(batch if IS_LONG or name == "cycle" else 3 * batch))
         check_purged(site, schema)
         roll_back(site, schema.before)
+
+
+def purge_drawn(site, schema):
+    """Each direction is killed at a drawn batch, if it has that many."""
+    def run_with_kill(*words):
+        point = schema.random.choice(["family.changed", "family.committed", "archive.put.synced"])
+        process = site.start(*words, DROVER_FAULT=f"{point}@{schema.random.randint(1, 8)}=kill")
+        process.communicate(timeout=600)
+        if process.returncode != 0:
+            same(process.returncode, KILLED)
+            site.drover(*words)
+
+    run_with_kill("sql", "purge", "--url", site.url, "--yes", *schema.options, "--idempotency-key", "k")
+    if not schema.deleted:
+        return same(site.content(), schema.before)
+    check_purged(site, schema)
+    run_with_kill(*ROLLBACK)
+    check_restored(site, schema.before)
+
+
+def test_drawn_schemas_end_as_worked_out_and_come_back(site):
+    first = int(os.environ.get("SEED", time.time() if IS_LONG else 0))
+    for seed in range(first, first + (300 if IS_LONG else 4)):
+        site.reset()
+        try:
+            purge_drawn(site, Drawn(seed).load(site))
+        except AssertionError as error:
+            raise AssertionError(f"SEED={seed}") from error
 
 
 def test_kills_at_fault_points_change_nothing(site):
