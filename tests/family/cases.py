@@ -55,6 +55,15 @@ def check_restored(site, before):
     same((report["put_back"], report["conflicts"], report.get("certificate")), (report["erased"], 0, None))
 
 
+def follow_advice(site):
+    """Creates the indexes that the plan asks for, and returns their tables."""
+    tree = json.loads(site.purge(*LEFT, "--dry-run", "--json"))["layout"]["tree"]
+    advised = [line for line in tree if "advice" in line]
+    for line in advised:
+        site.sql(line["advice"])
+    return [line["table"] for line in advised]
+
+
 def interrupt(site, *options):
     """Leaves an operation that has collected its keys and erased nothing."""
     site.purge(*options, code=KILLED, DROVER_FAULT="family.changed=kill")
@@ -322,8 +331,7 @@ def mariadb_test_hidden_foreign_keys_never_cascade(site):
 def mariadb_test_hidden_columns_and_ignored_indexes_are_named(site):
     create_shop(site, 4)
     site.sql("ALTER TABLE items ALTER INDEX parent IGNORED")
-    tree = json.loads(site.purge(*LEFT, "--dry-run", "--json"))["layout"]["tree"]
-    site.sql(*(line["advice"] for line in tree if "advice" in line))
+    same(follow_advice(site), ["items"])
     site.as_root("CREATE DATABASE crm; CREATE TABLE crm.cards (u int, number int);"
                  "GRANT DELETE, SELECT (u) ON crm.cards TO drover")
     assert "crm.cards" in site.purge(*LEFT, "--relation", "crm.cards.u=users", code=DENIED)
@@ -421,6 +429,8 @@ def postgres_test_schemas_partitions_and_defaults(site):
              "CREATE TABLE other.a PARTITION OF other.log FOR VALUES IN (1);"
              "CREATE TABLE other.b PARTITION OF other.log DEFAULT;"
              "INSERT INTO other.log SELECT n % 2 + 1 FROM generate_series(1, 40) n")
+    same(follow_advice(site), ["other.log"])
+    same(follow_advice(site), [])
     check_set_default(site)
     same(site.numbers("SELECT u FROM other.log"), [1] * 20 + [2] * 20)
 

@@ -8,7 +8,7 @@
 #include "base/array.h"
 
 /* The columns of the dialect's queries. */
-enum { TABLE_NAME, TABLE_UNFIT, TABLE_ROW_TRIGGERS, TABLE_UPDATE_TRIGGERS };
+enum { TABLE_NAME, TABLE_UNFIT, TABLE_ROW_TRIGGERS, TABLE_UPDATE_TRIGGERS, TABLE_PARTITIONED };
 enum { COL_NAME, COL_TYPE, COL_NULLABLE, COL_GENERATED, COL_NUMBER, COL_STAMPED, COL_DEFAULT };
 enum { INDEX_NAME, INDEX_COLUMN, INDEX_UNIQUE, INDEX_COLLATION };
 
@@ -187,6 +187,7 @@ static struct fam_table *read_table(struct fam_model *m, const char *schema, con
         .unfit = v[TABLE_UNFIT].data,
         .has_row_triggers = is_true(&v[TABLE_ROW_TRIGGERS]),
         .has_update_triggers = is_true(&v[TABLE_UPDATE_TRIGGERS]),
+        .is_partitioned = is_true(&v[TABLE_PARTITIONED]),
     };
     t->stamp = fam_table_stamp(db, t); /* first, so that it is never newer than the columns */
     read_columns(db, t);

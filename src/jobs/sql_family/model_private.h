@@ -71,6 +71,7 @@ struct fam_table {
     const char *seed;  /* the condition that chooses rows of it, or NULL */
     uint64_t stamp;
     bool has_row_triggers, has_update_triggers;
+    bool is_partitioned; /* in PostgreSQL, which then cannot index it concurrently */
     bool is_kept, is_purged;
     bool is_cyclic;
     size_t component;                  /* shared by the tables of one cycle */

@@ -68,9 +68,10 @@ static const char *advice_of(struct fam_db *db, const struct fam_link *l)
     const struct fam_table *t = l->child;
     enum fam_engine engine = db->sql->engine;
     const char *name = fam_quote(db, fam_text(db, "%s_%s", t->name, names_of(db, &l->from, "_")));
+    bool is_concurrent = engine == FAM_POSTGRES && !t->is_partitioned;
     const char *sql =
-        fam_text(db, "CREATE INDEX %s%s ON %s (%s)", engine == FAM_POSTGRES ? "CONCURRENTLY " : "",
-                 name, engine == FAM_SQLITE ? fam_quote(db, t->name) : t->quoted, l->from.text);
+        fam_text(db, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
+                 engine == FAM_SQLITE ? fam_quote(db, t->name) : t->quoted, l->from.text);
     return engine == FAM_MARIADB ? with_backticks(db, sql) : sql;
 }
 

@@ -15,7 +15,7 @@ SELECT c.relname,
                  AND EXISTS (SELECT FROM pg_publication, pg_get_publication_tables(pubname::text) published
                              WHERE pubdelete AND published.relid = c.oid)
                 THEN 'it is published without a replica identity (ALTER TABLE ... REPLICA IDENTITY)' END,
-       events & 12 <> 0, events & 16 <> 0
+       events & 12 <> 0, events & 16 <> 0, c.relkind = 'p'
 FROM pg_class c,
 LATERAL (SELECT ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid) WHERE level > 0) parts) p,
 LATERAL (SELECT bit_or(tgtype) events FROM pg_trigger
