@@ -37,11 +37,9 @@
     {"timezone", "Z", "of the quiet hours: Europe/Berlin, UTC, +02:00 (default: local)", \
      DR_OPT_TEXT, .key = "tuning.timezone"}
 
-#define DR_OPTIONS_STORE \
+#define DR_OPTION_STORE \
     {"store", "URL", "the database, as sqlite:/srv/app/main.db", DR_OPT_TEXT, .key = "store", \
-     .is_required = true, .is_url = true}, \
-    {"database", "NAME", "the database (tenant) in it", DR_OPT_TEXT, .key = "database", \
-     .is_required = true}
+     .is_required = true, .is_url = true}
 
 #define DR_OPTIONS_REPORT \
     {"report", "FILE", "write a JSON report there at the end, however it ends", \

@@ -252,7 +252,8 @@ def test_a_tenant_goes_and_others_stay(site):
              "INSERT INTO projects VALUES (1, 42), (2, 42), (3, 0); INSERT INTO audit VALUES (42), (42), (0);"
              "INSERT INTO tasks VALUES (1, 42, 1), (2, 0, 2), (3, 42, 3); INSERT INTO files VALUES (1, 1), (2, 2)")
     before = site.content()
-    drop = ["tenant", "drop", "--store", site.url, "--database", site.database, "--yes", "--tenant-column"]
+    drop = ["tenant", "drop", "--store", site.url, "--yes", "--tenant-column"]
+    site.drover(*drop[:-1], code=USAGE)
     site.drover(*drop, "", code=USAGE)
     site.drover(*drop, "account=", code=INPUT)
     site.drover(*drop, "account=x' OR ''='", code=INPUT if site.server else 0)

@@ -3,7 +3,9 @@
 #include "engine/option_shared.h"
 
 static const struct dr_option options[] = {
-    DR_OPTIONS_STORE,
+    DR_OPTION_STORE,
+    {"database", "NAME", "the database (tenant) in it", DR_OPT_TEXT, .key = "database",
+     .is_required = true},
     {"collection", "NAME", "the collection to purge", DR_OPT_TEXT, .key = "collection",
      .is_required = true},
     {"filter", "JSON", "which rows, {\"expires_at\": {\"lt\": 1700000000}}", DR_OPT_JSON,

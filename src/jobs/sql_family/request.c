@@ -95,17 +95,20 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
             "%s.store: a tenant column needs a mysql://, mariadb://, postgres:// or sqlite: URL",
             jr->path);
     }
-    dr_request_read_name(jr, "database", r->arena, &r->database);
+    enum dr_code rc = dr_sql_purge_read_database(jr, r, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
     r->json = json_deep_copy(jr->object);
-    if (jr->rc != DR_OK || r->json == NULL) {
-        return jr->rc != DR_OK ? jr->rc : dr_fail_nomem(err);
+    if (r->json == NULL) {
+        return dr_fail_nomem(err);
     }
     json_t *tenant = json_object_get(r->json, "tenant");
     (void)snprintf(path, sizeof path, "%.460s.tenant", jr->path);
     dr_jr_init(&inner, tenant, path, err);
     dr_request_read_name(&inner, "column", r->arena, &column);
     (void)dr_jr_any(&inner, "value", true, &value);
-    enum dr_code rc = dr_jr_finish(&inner);
+    rc = dr_jr_finish(&inner);
     return rc == DR_OK ? normalise_value(tenant, "value", path, err) : rc;
 }
 

@@ -47,7 +47,7 @@ static enum dr_code default_database(const struct dr_jr *jr, struct dr_request *
                                : dr_request_check_name("job.store", r->database, err);
 }
 
-static enum dr_code read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+enum dr_code dr_sql_purge_read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     const char *name = NULL;
     if (dr_jr_string(jr, "database", false, &name)) {
@@ -288,7 +288,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
         rc = check_table(jr, p, err);
     }
     if (rc == DR_OK) {
-        rc = read_database(jr, r, err);
+        rc = dr_sql_purge_read_database(jr, r, err);
     }
     if (rc == DR_OK) {
         rc = dr_request_set_collection(r, &p->table, err);

@@ -11,13 +11,21 @@ static const struct dr_option options[] = {
     {"tenant-column", "COL=VALUE", "SQL: only the rows with this value, and their children",
      .type = DR_OPT_TEXT},
     DR_OPTIONS_FAMILY,
-    DR_OPTIONS_STORE,
+    DR_OPTION_STORE,
+    {"database", "NAME", "the database (PostgreSQL: the schema); optional with --tenant-column",
+     DR_OPT_TEXT, .key = "database"},
     DR_OPTIONS_ERASE,
     {0},
 };
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
+    if (json_object_get(d->given, "database") == NULL &&
+        json_object_get(d->given, "tenant-column") == NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "drover tenant drop needs --database or --tenant-column; see drover help "
+                       "tenant drop");
+    }
     return dr_sql_family_adopt(d, "tenant-column", err);
 }
 
