@@ -244,7 +244,7 @@ static enum dr_code tell_ops(struct ops_look *l, struct dr_health_report *r, str
     rc = rc != DR_OK
              ? rc
              : dr_finding_add(r, "owner_missing", true, l->ownerless_count, take(&l->ownerless),
-                              "nobody works on this data folder: start drover serve, or "
+                              "no process is working on this data folder: start drover serve, or "
                               "drover run OPERATION",
                               err);
     rc = rc != DR_OK

@@ -209,8 +209,7 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
     if (c->is_json) {
         return dr_cli_put_json(archive_json(&op, &s), err);
     }
-    (void)printf("operation %lld: %llu segments, %llu frames, %s items, %s: all checksums are "
-                 "right\n",
+    (void)printf("operation %lld: %llu segments, %llu frames, %s items, %s: all checksums match\n",
                  (long long)op.id, (unsigned long long)s.files, (unsigned long long)s.frames,
                  dr_human_count(s.items, items, sizeof items),
                  dr_human_bytes(s.bytes, bytes, sizeof bytes));

@@ -248,7 +248,7 @@ enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *er
         return rc;
     }
     if (list == NULL && before == 0) {
-        dr_cli_say(c, "nothing was ever rolled back");
+        dr_cli_say(c, "there have been no rollbacks");
     }
     return list != NULL ? dr_cli_put_json(list, err) : DR_OK;
 }

@@ -93,7 +93,7 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
         return rc;
     }
     if (count > 0 && !dr_queue_is_owned(c->queue, holder, sizeof holder)) {
-        dr_cli_say(c, "nobody works on this data folder; start: drover %s %lld",
+        dr_cli_say(c, "no process is working on this data folder; start: drover %s %lld",
                    op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", (long long)op.id);
     }
     if (c->is_json) {

@@ -264,7 +264,8 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return rc;
     }
     if (!dr_queue_is_owned(c->queue, holder, sizeof holder)) {
-        dr_cli_say(c, "nobody works on this data folder; start: drover run %lld", (long long)op_id);
+        dr_cli_say(c, "no process is working on this data folder; start: drover run %lld",
+                   (long long)op_id);
     }
     if (c->is_json) {
         return dr_cli_put_json(json_pack("{s:I}", "operation", (json_int_t)op_id), err);

@@ -19,7 +19,7 @@ static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *er
         rc = dr_cli_follow(c, op.id, false, &is_ended, err);
         if (rc == DR_OK && !is_ended && !is_told) {
             is_told = true;
-            dr_cli_say(c, "nobody works on this data folder; start: drover run %lld",
+            dr_cli_say(c, "no process is working on this data folder; start: drover run %lld",
                        (long long)op.id);
         }
     }

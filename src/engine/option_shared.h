@@ -15,7 +15,7 @@
      .key = "allow_scan"}
 
 #define DR_OPTIONS_SPEED \
-    {"rate", "N", "items a second over all nodes, 0 for no limit", DR_OPT_U64, \
+    {"rate", "N", "items per second over all nodes, 0 for no limit", DR_OPT_U64, \
      .key = "tuning.rate"}, \
     {"batch-min", "N", "minimum items per batch", DR_OPT_U64, \
      .key = "tuning.batch_items_min"}, \
@@ -62,9 +62,9 @@
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG}, \
     {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS, \
      .key = "archive_days"}, \
-    {"drift", "R", "how far the count may stray from the plan, 0.5 is 50%", DR_OPT_REAL, \
+    {"drift", "R", "pause when the count exceeds the plan by this share; 0.5 is 50%", DR_OPT_REAL, \
      .key = "drift"}, \
-    {"note", "TEXT", "why; kept with the operation", DR_OPT_TEXT, .key = "note"}, \
+    {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_GUARDS, \
     DR_OPTIONS_SPEED
 /* clang-format on */

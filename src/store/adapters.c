@@ -103,7 +103,8 @@ enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err
     scheme[length] = '\0';
     const struct dr_store_ops *ops = find_ops(scheme);
     if (ops == NULL) {
-        return dr_fail(err, DR_INPUT, "this build knows no store \"%s\"; it has: %s", scheme,
+        return dr_fail(err, DR_INPUT,
+                       "this build does not support the store \"%s\"; it supports: %s", scheme,
                        dr_store_schemes());
     }
     struct dr_store *s = dr_calloc(1, sizeof *s);

@@ -47,11 +47,10 @@ static enum dr_code check_range(const struct dr_store *s, const struct dr_range 
         return dr_fail(err, DR_INPUT, "%s: a chunk ends before it begins", r->collection);
     }
     if (r->access == DR_BY_KEYS && (r->spec == NULL || r->length == 0)) {
-        return dr_fail(err, DR_INPUT, "%s: a walk by keys without their description",
-                       r->collection);
+        return dr_fail(err, DR_INPUT, "%s: a walk by keys needs their description", r->collection);
     }
     if (r->access == DR_BY_INDEX && r->index == NULL) {
-        return dr_fail(err, DR_INPUT, "%s: a walk by index without the index's name",
+        return dr_fail(err, DR_INPUT, "%s: a walk by index needs the name of the index",
                        r->collection);
     }
     return DR_OK;

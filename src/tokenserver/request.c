@@ -304,7 +304,7 @@ static void watch_not_found(struct dr_tokenserver *t, struct dr_purge_node *n, u
     n->answers++;
     n->not_found += status == 404;
     if (n->answers == SUSPICIOUS_ANSWERS && n->not_found == SUSPICIOUS_ANSWERS) {
-        dr_log(t->log, DR_LOG_WARN, "node knows none of its users; is its URL right?",
+        dr_log(t->log, DR_LOG_WARN, "node does not know any of its users; is its URL right?",
                "node=%s answers=%u", n->url, n->answers);
     }
 }

@@ -76,7 +76,7 @@ truth "max_items needs more than operate" http 403 POST /operations/1/tune '{"ma
 expect 0 "resume from the command line" -- "$drover" resume 1
 truth "it goes on" until_true 5 is 1 running
 truth "explain over HTTP" http 200 GET /operations/1/explain
-truth "names the limit" has '3,000 items a second'
+truth "names the limit" has '3,000 items per second'
 truth "stop now" http 202 POST /operations/1/stop '{"now":true}'
 truth "it rolls back" until_true 30 is 1 'rolled back'
 same "all rows are back" "$(sums 'acme.%')" "$acme"

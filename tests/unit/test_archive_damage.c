@@ -138,7 +138,7 @@ static void damage_before_a_whole_frame_is_never_cut_off(void **state)
         memset(copy + from, rubbish == 0 ? 0x5a : 0, upto - from);
         store(copy, image.bytes);
         assert_int_equal(open_writer(0, &w, &err), DR_CORRUPT);
-        assert_has(err.msg, "a whole frame stands at offset");
+        assert_has(err.msg, "a whole frame follows at offset");
         assert_int_equal(dr_archive_check_image(copy, image.bytes, &err), DR_CORRUPT);
         assert_stored(copy, image.bytes);
     }

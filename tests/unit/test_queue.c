@@ -104,7 +104,7 @@ static void plans_that_cannot_work_are_refused_whole(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    expect_put_refused(r, DR_REFUSED, "without a single step");
+    expect_put_refused(r, DR_REFUSED, "has no steps");
     add_many(r, 2, "s1", 1);
     r->step[1].rollback_query = NULL;
     expect_put_refused(r, DR_REFUSED, "has no rollback command");

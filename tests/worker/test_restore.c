@@ -311,7 +311,7 @@ static void test_verify_fails_with_the_number_of_rows_left(void **state)
     put_row(&b, 2, "late");
     put_row(&b, 3, "late");
     MUST(&b, begin(&h));
-    expect_message(&b, one_batch(&h), DR_CONFLICT, ": 3 items are there");
+    expect_message(&b, one_batch(&h), DR_CONFLICT, ": 3 items remain");
     assert_false(h.report.is_done);
     dr_step_end(h.run);
     for (int id = 1; id <= 3; id++) {

@@ -296,7 +296,7 @@ static void test_max_items_stops_exactly_there_and_a_raise_goes_on(void **state)
     expect_status(&b, op, DR_O_PAUSED);
     assert_int_equal(rows_now(&b), 299);
     assert_int_equal(op_now(&b, op).items_done, 101);
-    assert_has(op_now(&b, op).wish_reason, "max_items reached: 101 items are gone");
+    assert_has(op_now(&b, op).wish_reason, "max_items reached: 101 items are deleted");
     tune(&b, op, "{\"max_items\": 250, \"batch_items_max\": 7}", 0);
     wish(&b, op, DR_WISH_RUN);
     run_op(&b, op);

@@ -138,7 +138,7 @@ enum dr_code dr_archive_verify(const char *path, uint64_t acked_bytes, uint64_t 
     if (rc == DR_NOT_FOUND && acked_bytes > 0) {
         rc = dr_fail(err, DR_CORRUPT,
                      "%s: is missing, but %" PRIu64
-                     " bytes of it were acknowledged; put the file back from a copy",
+                     " bytes of it were acknowledged; restore the file from a backup",
                      path, acked_bytes);
     }
     if (rc == DR_OK) {

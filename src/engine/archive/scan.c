@@ -167,15 +167,16 @@ static enum dr_code judge_tail(struct dr_archive_scan *scan, struct dr_err *err)
     if (at < scan->acked_bytes) {
         return dr_fail(err, DR_CORRUPT,
                        "%s: frame %" PRIu64 " at offset %" PRIu64 " is damaged, inside the %" PRIu64
-                       " bytes that were acknowledged; put the file back from a copy",
+                       " bytes that were acknowledged; restore the file from a backup",
                        path, scan->count, at, scan->acked_bytes);
     }
     uint64_t later = 0;
     enum dr_code rc = find_later_frame(scan, at, &later, err);
     if (rc == DR_OK && later != UINT64_MAX) {
         rc = dr_fail(err, DR_CORRUPT,
-                     "%s: frame %" PRIu64 " at offset %" PRIu64 " is damaged, and a whole frame "
-                     "stands at offset %" PRIu64 "; put the file back from a copy",
+                     "%s: frame %" PRIu64 " at offset %" PRIu64
+                     " is damaged, and a whole frame follows at offset %" PRIu64
+                     "; restore the file from a backup",
                      path, scan->count, at, later);
     }
     return rc;
@@ -215,7 +216,7 @@ static enum dr_code take_frame(struct dr_archive_scan *scan,
     if (frame.offset < scan->acked_bytes && scan->acked_bytes < end) {
         return dr_fail(err, DR_CORRUPT,
                        "%s: %" PRIu64 " bytes were acknowledged, but that is in the middle of the "
-                       "frame at offset %" PRIu64 "; put the file back from a copy",
+                       "frame at offset %" PRIu64 "; restore the file from a backup",
                        scan->source.path, scan->acked_bytes, frame.offset);
     }
     scan->whole_bytes = end;
@@ -256,8 +257,8 @@ static enum dr_code judge_header(const struct dr_archive_scan *scan, const uint8
         return DR_OK;
     }
     return dr_fail(err, DR_CORRUPT,
-                   "%s: the file header (offset 0) is damaged or is not an archive's; put the file "
-                   "back from a copy",
+                   "%s: the file header (offset 0) is damaged or is not an archive's; restore the "
+                   "file from a backup",
                    scan->source.path);
 }
 
@@ -302,7 +303,7 @@ enum dr_code dr_archive_scan_run(struct dr_archive_scan *scan, struct dr_err *er
     if (scan->source.bytes < scan->acked_bytes) {
         return dr_fail(err, DR_CORRUPT,
                        "%s: ends at offset %" PRIu64 ", but %" PRIu64
-                       " bytes were acknowledged; put the file back from a copy",
+                       " bytes were acknowledged; restore the file from a backup",
                        scan->source.path, scan->source.bytes, scan->acked_bytes);
     }
     enum dr_code rc = read_header(scan, err);
@@ -312,7 +313,7 @@ enum dr_code dr_archive_scan_run(struct dr_archive_scan *scan, struct dr_err *er
     if (scan->acked_bytes > 0 && scan->acked_bytes < scan->header_bytes) {
         return dr_fail(err, DR_CORRUPT,
                        "%s: %" PRIu64 " bytes were acknowledged, but that is in the middle of the "
-                       "file header (offset 0); put the file back from a copy",
+                       "file header (offset 0); restore the file from a backup",
                        scan->source.path, scan->acked_bytes);
     }
     return walk_frames(scan, err);
@@ -335,8 +336,8 @@ static enum dr_code refuse_frame(const struct dr_archive_scan *scan,
                                  struct dr_err *err)
 {
     return dr_fail(err, DR_CORRUPT,
-                   "%s: frame %" PRIu64 " at offset %" PRIu64 " is damaged: %s; put the file back "
-                   "from a copy",
+                   "%s: frame %" PRIu64 " at offset %" PRIu64
+                   " is damaged: %s; restore the file from a backup",
                    scan->source.path, frame->sequence, frame->offset, what);
 }
 
@@ -360,7 +361,7 @@ enum dr_code dr_archive_unpack(struct dr_archive_scan *scan, const struct dr_arc
     const size_t packed = (size_t)header.packed_bytes;
     const size_t raw = (size_t)header.raw_bytes;
     if (ZSTD_getFrameContentSize(payload, packed) != (unsigned long long)raw) {
-        return refuse_frame(scan, frame, "its payload has another length", err);
+        return refuse_frame(scan, frame, "its payload has the wrong length", err);
     }
     rc = dr_archive_buf_reserve(&scan->raw, raw, err);
     if (rc != DR_OK) {

@@ -105,7 +105,7 @@ static enum dr_code open_segment(struct dr_archive_writer *w, uint64_t acked_byt
     if (rc == DR_NOT_FOUND && acked_bytes > 0) {
         return dr_fail(err, DR_CORRUPT,
                        "%s: is missing, but %" PRIu64
-                       " bytes of it were acknowledged; put the file back from a copy",
+                       " bytes of it were acknowledged; restore the file from a backup",
                        w->path, acked_bytes);
     }
     return rc == DR_OK ? lock_segment(w->fd, w->path, err) : rc;

@@ -137,10 +137,9 @@ static void tell_worker(struct telling *t)
     char holder[HOLDER_BYTES];
     bool is_resting = dr_op_status_is_resting(t->op->status);
     if (dr_queue_is_owned(t->q, holder, sizeof holder)) {
-        dr_str_addf(t->out, "The data folder is worked on by %s.\n", holder);
+        dr_str_addf(t->out, "The data folder is in use by %s.\n", holder);
     } else if (!is_resting) {
-        dr_str_addf(t->out,
-                    "Nobody works on this data folder, so nothing moves; start: drover %s %lld\n",
+        dr_str_addf(t->out, "No process is working on this data folder; start: drover %s %lld\n",
                     t->op->wish == DR_WISH_ROLLBACK ? "rollback" : "run", (long long)t->op->id);
     }
 }
@@ -153,10 +152,11 @@ static void tell_quiet(struct telling *t)
         return;
     }
     if (dr_tuning_is_quiet(&t->tuning, t->now, &over)) {
-        dr_str_addf(t->out,
-                    "It is a quiet hour: no work until %s; drover tune %lld --quiet-hours "
-                    "\"\" lifts that.\n",
-                    dr_show_when(over, when, sizeof when), (long long)t->op->id);
+        dr_str_addf(
+            t->out,
+            "It is waiting for the quiet hours to end at %s; drover tune %lld --quiet-hours "
+            "\"\" removes them.\n",
+            dr_show_when(over, when, sizeof when), (long long)t->op->id);
     } else {
         dr_str_addf(t->out, "Quiet hours are set (%u windows), but none applies now.\n",
                     t->tuning.quiet_count);
@@ -174,7 +174,7 @@ static void tell_limits(struct telling *t)
     bool is_throttled = t->op->wish != DR_WISH_ROLLBACK || tuning->throttle_rollback;
     if (is_throttled && tuning->rate_items_s > 0) {
         dr_str_addf(t->out,
-                    "The rate is limited to %s items a second; drover tune %lld --rate N "
+                    "The rate is limited to %s items per second; drover tune %lld --rate N "
                     "changes it.\n",
                     dr_human_count(tuning->rate_items_s, count, sizeof count),
                     (long long)t->op->id);
@@ -210,7 +210,7 @@ static void tell_disk(struct telling *t)
     struct dr_err ignored = {0};
     if (dr_disk_free(dr_queue_data_dir(t->q), &bytes, &ignored) == DR_OK &&
         bytes < DISK_LOW_BYTES) {
-        dr_str_addf(t->out, "Only %s of space are left on the disk of %s; make room there.\n",
+        dr_str_addf(t->out, "Only %s is free on the disk of %s; free some space there.\n",
                     dr_human_bytes(bytes, text, sizeof text), dr_queue_data_dir(t->q));
     }
 }
@@ -250,7 +250,7 @@ static void tell_undo(struct telling *t)
         return;
     }
     if (op->is_past_no_return) {
-        dr_str_add(t->out, "It cannot be undone any more: its point of no return is passed.\n");
+        dr_str_add(t->out, "It cannot be undone any more: it is past its point of no return.\n");
     } else if (op->is_irreversible) {
         dr_str_add(t->out, "It is irreversible: what is erased is not archived.\n");
     } else if (op->is_archive_expired) {
@@ -279,7 +279,7 @@ static enum dr_code tell_trouble(struct telling *t, struct dr_err *err)
     }
     if (rc == DR_OK && t->op->count[DR_S_FAILED] + t->op->count[DR_S_UNDO_FAILED] > 0) {
         dr_str_addf(t->out,
-                    "Once the cause is gone: drover quarantine retry %lld, then drover %s "
+                    "After fixing the cause: drover quarantine retry %lld, then drover %s "
                     "%lld.\n",
                     (long long)t->op->id, t->op->wish == DR_WISH_ROLLBACK ? "rollback" : "run",
                     (long long)t->op->id);

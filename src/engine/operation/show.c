@@ -200,7 +200,7 @@ static void add_undo(const struct dr_op *op, struct dr_str *out)
     if (op->is_irreversible) {
         dr_str_add(out, "none, it is irreversible\n");
     } else if (op->is_archive_expired) {
-        dr_str_add(out, "no more, the archive has expired\n");
+        dr_str_add(out, "none: the archive has expired\n");
     } else if (op->archive_until != 0) {
         dr_str_addf(out, "kept until %s\n", dr_show_when(op->archive_until, when, sizeof when));
     } else {
@@ -242,7 +242,7 @@ void dr_show_op(const struct dr_op *op, struct dr_str *out)
     dr_str_addf(out, "started:   %s\n", dr_show_when(op->started_at, when, sizeof when));
     dr_str_addf(out, "ended:     %s\n", dr_show_when(op->ended_at, when, sizeof when));
     if (op->is_past_no_return) {
-        dr_str_add(out, "undo:      none: the point of no return is passed\n");
+        dr_str_add(out, "undo:      none: it is past the point of no return\n");
         return;
     }
     add_undo(op, out);

@@ -54,7 +54,7 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
     if (c->rows_total > 0 && c->rows_matched >= c->rows_total && !p->request->whole_collection) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every %s (%" PRIu64
-                       "); set \"whole_collection\": true if that is meant",
+                       "); set \"whole_collection\": true if that is intended",
                        c->name, item, c->rows_total);
     }
     return DR_OK;

@@ -159,7 +159,7 @@ enum dr_code dr_walk_whole(struct dr_plan *p, struct dr_walk *w, struct dr_err *
     const struct dr_collection *c = w->part.surveyed;
     const struct way *way = &ways[c->sharding];
     if (c->chunk_count == 0) {
-        dr_walk_skip(p, w, "the layout knows no chunk of it");
+        dr_walk_skip(p, w, "the layout has no chunks for it");
         return DR_OK;
     }
     if ((p->can & way->can) == 0) {

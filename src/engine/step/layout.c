@@ -66,9 +66,8 @@ static enum dr_code look(struct dr_layout *l, struct dr_store *store, const char
     if (*out == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "%s is no longer there", name);
     }
-    return (*out)->epoch == epoch
-               ? DR_OK
-               : dr_fail(err, DR_STALE, "%s: the layout changes at this moment", name);
+    return (*out)->epoch == epoch ? DR_OK
+                                  : dr_fail(err, DR_STALE, "%s: the layout is changing", name);
 }
 
 static bool is_min(const struct dr_bound *b)
@@ -155,7 +154,7 @@ enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store, struct
                        "(layout %" PRIu64 ", planned for %" PRIu64 "); %s",
                        range->collection, range->node, epoch, range->epoch,
                        is_undo ? "move it back, then retry this step"
-                               : "run the job anew for what is left: it plans for the new layout");
+                               : "run the job again, which plans the rest for the new layout");
     }
     range->epoch = epoch;
     return DR_OK;

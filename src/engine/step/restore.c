@@ -24,8 +24,8 @@ static enum dr_code open_reader(struct dr_step_run *run, struct dr_err *err)
     }
     if (rc == DR_NOT_FOUND) {
         return dr_fail(err, DR_CORRUPT,
-                       "%s: the archive of step %" PRId64 " is missing; bring the file back, then "
-                       "retry the step",
+                       "%s: the archive of step %" PRId64
+                       " is missing; restore the file, then retry the step",
                        path, l->step_id);
     }
     if (rc != DR_OK) {
@@ -35,7 +35,7 @@ static enum dr_code open_reader(struct dr_step_run *run, struct dr_err *err)
     if (frames < l->mark.archive_frames) {
         return dr_fail(err, DR_CORRUPT,
                        "%s: holds %" PRIu64 " whole frames where %" PRIu64
-                       " were written; bring the file back, then retry the step",
+                       " were written; restore the file, then retry the step",
                        path, frames, l->mark.archive_frames);
     }
     return DR_OK;

@@ -72,8 +72,8 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
     } else if (rc == DR_OK && rows > 0) {
         rc = dr_fail(err, DR_CONFLICT,
                      "%s on %s: %" PRIu64
-                     " items are there after all was erased; something still writes them: stop "
-                     "it, erase them with a new operation, then retry this step",
+                     " items remain after the deletion; stop whatever is still writing them, erase "
+                     "them with a new operation, then retry this step",
                      run->spec.range.collection, run->spec.range.node, rows);
     }
     if (rc == DR_OK && dr_step_is_key_store(run)) {

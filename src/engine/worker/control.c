@@ -318,14 +318,16 @@ static void find_guard(struct op_control *o, bool is_more)
     char done[32];
     char limit[32];
     if (is_more && o->max_items > 0 && o->done >= o->max_items) {
-        (void)snprintf(o->guard_reason, sizeof o->guard_reason,
-                       "max_items reached: %s items are gone, %s are allowed; raise it with tune "
-                       "--max-items, then resume",
-                       dr_human_count(o->done, done, sizeof done),
-                       dr_human_count(o->max_items, limit, sizeof limit));
+        (void)snprintf(
+            o->guard_reason, sizeof o->guard_reason,
+            "max_items reached: %s items are deleted, %s are allowed; raise it with tune "
+            "--max-items, then resume",
+            dr_human_count(o->done, done, sizeof done),
+            dr_human_count(o->max_items, limit, sizeof limit));
     } else if (o->done > o->drift_limit) {
         (void)snprintf(o->guard_reason, sizeof o->guard_reason,
-                       "drift: %s items are gone where the plan counted %s; look, then resume",
+                       "drift: %s items are deleted, but the plan counted %s; check the selection, "
+                       "then resume",
                        dr_human_count(o->done, done, sizeof done),
                        dr_human_count(o->estimated, limit, sizeof limit));
     }

@@ -20,7 +20,7 @@ static const struct dr_metric_family batches = {
 };
 static const struct dr_metric_family ends = {
     .name = "drover_step_ends_total",
-    .help = "How workers let go of steps.",
+    .help = "Steps that workers ended or gave back, by outcome.",
     .type = DR_METRIC_COUNTER,
     .label_count = 1,
     .label = {"outcome"},

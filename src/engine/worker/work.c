@@ -256,10 +256,10 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
     }
     if (!is_wished(o, l) ||
         !dr_control_may_start(w->pool->control, l->op_id, l->store_url, l->node)) {
-        return dr_fail(err, DR_STOPPED, "not wished at the moment");
+        return dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
     }
     if (!pass_rate(w, l)) {
-        return dr_fail(err, DR_STOPPED, "not wished at the moment");
+        return dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
     }
     return ask_health(w, s, l, err);
 }
@@ -352,7 +352,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         struct ask f = {.worker = w, .lease = l};
         dr_control_spent(c, l->op_id);
         (void)dr_wait_ms(IDLE_WAIT_MS, is_disturbed, &f); /* others may give back what they hold */
-        return dr_fail(err, DR_STOPPED, "max_items is spent or spoken for");
+        return dr_fail(err, DR_STOPPED, "max_items is used up or reserved by other steps");
     }
     if (rc == DR_OK) {
         rc = note_findings(w, l, &report, begin, err);
@@ -553,8 +553,8 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     if (rc == DR_OK && l->deaths >= w->pool->retry.tries_max) {
         /* It may be the step itself that brings its workers down. */
         rc = dr_fail(&err, DR_CONFLICT,
-                     "%" PRIu32 " workers in a row died or went silent over this step; look why, "
-                     "then retry it",
+                     "%" PRIu32 " workers in a row died or stopped responding during this step; "
+                                "find the cause, then retry it",
                      l->deaths);
     }
     if (rc == DR_OK) {

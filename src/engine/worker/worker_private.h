@@ -143,8 +143,8 @@ bool dr_control_get(struct dr_control *c, int64_t op_id, struct op_control *out)
 /* For dr_lease_rules: arg is the struct dr_control. */
 bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const char *node);
 /* Ask for at most `want` items. 0 with the reason in `why` when the operation must wait or was just
- * paused by a guard; 0 without a reason when max_items is spent or spoken for: then one may only
- * look whether anything is left. Give back with dr_control_settle. */
+ * paused by a guard; 0 without a reason when max_items is used up or reserved by other steps: then
+ * one may only look whether anything is left. Give back with dr_control_settle. */
 uint64_t dr_control_reserve(struct dr_control *c, int64_t op_id, uint64_t want, char *why,
                             size_t why_bytes);
 /* The reply to an erase of up to `items` was lost: they count against max_items until somebody has

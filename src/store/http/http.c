@@ -371,7 +371,7 @@ static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_an
     if (out->failure != DR_HTTP_NONE) {
         const char *text = r->failure[0] != '\0' ? r->failure : curl_easy_strerror(code);
         if (r->kept.is_short) {
-            text = "memory is too short for the answer";
+            text = "there is not enough memory for the answer";
         } else if (code == CURLE_WRITE_ERROR) {
             (void)snprintf(out->detail, sizeof out->detail,
                            "the answer is longer than %zu bytes; is this the right server?",

@@ -174,7 +174,8 @@ enum dr_code md_fail_conn(struct md_conn *c, struct dr_err *err)
 {
     if (mysql_errno(c->mysql) == 0) {
         c->is_lost = true;
-        return dr_fail(err, DR_UNREACHABLE, "%s: the answer broke off without an error", c->shown);
+        return dr_fail(err, DR_UNREACHABLE, "%s: the answer ended early without an error",
+                       c->shown);
     }
     return md_fail(c, mysql_errno(c->mysql), mysql_sqlstate(c->mysql), mysql_error(c->mysql), err);
 }

@@ -182,7 +182,7 @@ static enum dr_code decode_bytea(const char *text, size_t bytes, struct dr_value
 {
     static const char digits[] = "0123456789abcdef";
     if (bytes < 2 || text[0] != '\\' || text[1] != 'x' || bytes % 2 != 0) {
-        return dr_fail(err, DR_CORRUPT, "a bytea did not come in hex; is bytea_output changed?");
+        return dr_fail(err, DR_CORRUPT, "a bytea value is not in hex format; check bytea_output");
     }
     unsigned char *data = dr_malloc(bytes / 2);
     if (data == NULL) {

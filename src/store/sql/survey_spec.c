@@ -513,7 +513,7 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     }
     if (rc == DR_OK && f->matches_all && f->advice.len == 0) {
         dr_str_add(&f->advice,
-                   "the condition selects every row: if that is meant, TRUNCATE or DROP "
+                   "the condition selects every row: if that is intended, TRUNCATE or DROP "
                    "is one step instead of many, without undo");
     }
     sa_add_blind(s, &f->warning);

@@ -547,7 +547,7 @@ static enum dr_code decode_row(struct change *c, const struct dr_item *item, uin
                           c->row[0].type != DR_V_INT || c->row[0].i != t->shape
                     : is_other_shape(c, item)) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "node %s: table %s has other columns than when its rows were erased; "
+                       "node %s: table %s has different columns than when its rows were erased; "
                        "restore the columns first",
                        c->node->name, t->name);
     }

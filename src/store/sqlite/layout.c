@@ -670,7 +670,7 @@ static enum dr_code read_collection(struct surveyor *v, sqlite3_stmt *st, struct
     }
     if (strcmp(sharding, "range") != 0 && strcmp(sharding, "hashed") != 0) {
         return dr_fail(err, DR_CORRUPT,
-                       "%s: %s has the sharding \"%.32s\"; known are none, range and hashed",
+                       "%s: %s has the sharding \"%.32s\"; use none, range or hashed",
                        v->store->path, v->at->name, sharding);
     }
     v->at->sharding = sharding[0] == 'r' ? DR_SHARDED_RANGE : DR_SHARDED_HASHED;

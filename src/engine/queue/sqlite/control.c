@@ -27,7 +27,7 @@ static enum dr_code check_run(const struct dr_op *op, struct dr_err *err)
     case DR_O_DONE:
         return refuse(op, "is done: there is nothing to run", err);
     case DR_O_ROLLED_BACK:
-        return refuse(op, "is rolled back; submit its job anew to run it again", err);
+        return refuse(op, "is rolled back; submit its job again to repeat it", err);
     case DR_O_ROLLING_BACK:
         return refuse(op, "is rolling back and cannot run forward again", err);
     case DR_O_ROLLBACK_BLOCKED:
@@ -57,11 +57,12 @@ static enum dr_code name_no_return(struct dr_queue *q, const struct dr_op *op, s
     enum dr_code rc = dr_q_int(&q->w, &step, 0, err, sql, "i", op->id);
     return rc != DR_OK
                ? rc
-               : dr_fail(err, DR_REFUSED,
-                         "operation %" PRId64 " is past its point of no return: step %" PRId64
-                         " has begun and has no way back; let it end, and make the opposite change "
-                         "with a new operation",
-                         op->id, step);
+               : dr_fail(
+                     err, DR_REFUSED,
+                     "operation %" PRId64 " is past its point of no return: step %" PRId64
+                     " has begun and cannot be undone; let it finish, and make the opposite change "
+                     "with a new operation",
+                     op->id, step);
 }
 
 /* Before the first step without a rollback command begins, what an irreversible plan did can be
@@ -87,7 +88,7 @@ enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *op, struc
         rc = dr_q_int(&q->w, &done, 0, err, undoable, "ii", op->id, (int64_t)DR_S_PROCESSED);
     }
     if (rc == DR_OK && (begun > 0 || done == 0)) {
-        rc = refuse(op, "was asked for as irreversible: nothing was archived", err);
+        rc = refuse(op, "is irreversible: nothing was archived", err);
     }
     return rc;
 }
@@ -103,7 +104,7 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
             return refuse(op, "has ended: there is nothing to pause", err);
         }
         if (op->status == DR_O_STOPPING) {
-            return refuse(op, "is stopping: what runs now ends by itself", err);
+            return refuse(op, "is already stopping", err);
         }
         return op->status == DR_O_PLANNED
                    ? refuse(op, "is only planned: there is nothing to pause", err)

@@ -145,7 +145,7 @@ static enum dr_code insert_steps(struct dr_queue *q, struct put_work *w, struct 
         }
     }
     if (rc == DR_OK && w->steps == 0) {
-        rc = dr_fail(err, DR_REFUSED, "a plan without a single step: there is nothing to do");
+        rc = dr_fail(err, DR_REFUSED, "the plan has no steps, so there is nothing to do");
     }
     if (rc == DR_OK && w->waited > w->steps) {
         rc = dr_fail(err, DR_INTERNAL,
@@ -190,7 +190,8 @@ enum dr_code dr_queue_put(struct dr_queue *q, const struct dr_put *put,
     struct put_work w = {.put = put, .next = next, .arg = arg, .now = dr_wall_now()};
     *op_id_out = 0;
     if (put->wish != DR_WISH_HOLD && put->wish != DR_WISH_RUN) {
-        return dr_fail(err, DR_INTERNAL, "an operation is put to hold or to run");
+        return dr_fail(err, DR_INTERNAL,
+                       "a new operation must be stored with the wish to hold or to run");
     }
     enum dr_code rc = dr_q_commit(q, run_put, &w, err);
     if (rc == DR_OK) {

@@ -141,7 +141,7 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
     if (rc == DR_OK && !dr_op_status_is_final(op->status)) {
         rc = dr_fail(err, DR_REFUSED,
-                     "operation %" PRId64 " is %s: only the archive of an ended one can expire",
+                     "operation %" PRId64 " is %s: its archive can expire only after it has ended",
                      w->op_id, dr_op_status_name(op->status));
     }
     dr_free(op);

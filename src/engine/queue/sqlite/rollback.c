@@ -121,7 +121,7 @@ static enum dr_code check_part(struct dr_queue *q, const struct part_work *w,
         " min(b.stage) FROM steps b WHERE b.op_id=?1 AND b.id>?2 AND b.touched) LIMIT 1";
     int64_t found = 0;
     if (op->status == DR_O_PLANNED || op->status == DR_O_ROLLED_BACK) {
-        return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is %s: nothing of it can be undone",
+        return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is %s: there is nothing to undo",
                        op->id, dr_op_status_name(op->status));
     }
     if (op->is_archive_expired) {
@@ -132,8 +132,8 @@ static enum dr_code check_part(struct dr_queue *q, const struct part_work *w,
     enum dr_code rc = dr_q_int(&q->w, &found, 0, err, mine, "ii", w->op_id, w->step_id);
     if (rc == DR_OK && found == 0) {
         rc = dr_fail(err, DR_NOT_FOUND,
-                     "step %" PRId64 " is no step of operation %" PRId64 "; drover status %" PRId64
-                     " --steps lists them",
+                     "step %" PRId64 " is not a step of operation %" PRId64
+                     "; drover status %" PRId64 " --steps lists them",
                      w->step_id, w->op_id, w->op_id);
     }
     if (rc == DR_OK) {
@@ -144,9 +144,8 @@ static enum dr_code check_part(struct dr_queue *q, const struct part_work *w,
     }
     if (rc == DR_OK && found != 0) {
         rc = dr_fail(err, DR_REFUSED,
-                     "step %" PRId64
-                     " would stay, but it is of a later stage than steps that would be undone; "
-                     "name a step before it",
+                     "step %" PRId64 " would stay, but it belongs to a later stage than steps that "
+                                     "would be undone; name an earlier step",
                      found);
     }
     return rc;
@@ -164,7 +163,8 @@ static enum dr_code run_part(struct dr_queue *q, struct queue_job *job, struct d
     }
     if (rc == DR_OK && is_rolling_back != 0) {
         rc = dr_fail(err, DR_REFUSED,
-                     "operation %" PRId64 " is rolling back already; wait for its end", op->id);
+                     "operation %" PRId64 " is already rolling back; wait until it has finished",
+                     op->id);
     }
     if (rc == DR_OK) {
         rc = check_part(q, w, op, err);

@@ -136,7 +136,7 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
     if (application == QUEUE_APPLICATION_ID && *version_out > DR_QUEUE_SCHEMA) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "%s: made by a newer drover (queue version %" PRId64
-                       ", this one knows up to %d); use that one, nothing was touched",
+                       ", this one supports up to %d); use that one, nothing was touched",
                        q->db_path, *version_out, DR_QUEUE_SCHEMA);
     }
     if (application != QUEUE_APPLICATION_ID && (application != 0 || tables > 0)) {
@@ -358,8 +358,8 @@ enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err)
     enum dr_code rc = dr_file_lock(q->lock_path, content, &q->owner_fd, holder, sizeof holder, err);
     if (rc == DR_BUSY) {
         return dr_fail(err, DR_BUSY,
-                       "%s: in use by another drover (%s); steer that one with status, pause, stop "
-                       "... or choose another folder",
+                       "%s: in use by another drover (%s); control it with status, pause or stop, "
+                       "or choose another folder",
                        q->dir, holder[0] != '\0' ? holder : "unknown");
     }
     if (rc != DR_OK) {
