@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The build of drover: one library, one program, the tests. The Makefile is the door people use.
+# The build of drover: one library, one program, the tests. The Makefile has the entry points.
 cmake_minimum_required(VERSION 3.25)
 project(drover VERSION 0.2.0 LANGUAGES C)
 

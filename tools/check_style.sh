@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# House rules a script can see: licence line, file length, function length, banned calls, sleeping,
+# Style rules for a script: licence line, file length, function length, banned calls, sleeping,
 # folder READMEs.
 set -eu
 fail=0

@@ -49,7 +49,7 @@ static enum dr_code read_key(const struct dr_call *c, const char **key_out, stru
     return DR_OK;
 }
 
-/* What cannot be undone is for admins, unless the configuration, which is theirs, asks for it. */
+/* An irreversible job needs an admin, unless the configuration asks for it. */
 static enum dr_code may_be_irreversible(const struct dr_call *c, bool is_configured,
                                         struct dr_err *err)
 {

@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 
-enum { WAIT_SLICE_MS = 20 }; /* how late a wish to stop may be noticed */
+enum { WAIT_SLICE_MS = 20 }; /* how late a request to stop may be noticed */
 
 uint64_t dr_backoff_ms(const struct dr_backoff *b, uint32_t failures, uint64_t random)
 {

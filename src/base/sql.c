@@ -239,7 +239,7 @@ enum dr_code dr_sql_run(struct dr_sql *s, sqlite3_stmt *st, struct dr_err *err)
 {
     bool is_row = false;
     enum dr_code rc = dr_sql_step(s, st, &is_row, err);
-    /* A RETURNING clause gives rows nobody reads here; going on to the end completes the write. */
+    /* Rows of a RETURNING clause are ignored; stepping to the end completes the write. */
     while (rc == DR_OK && is_row) {
         rc = dr_sql_step(s, st, &is_row, err);
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the process: signals, and which kinds and interfaces there are. */
+/* Sets up the process: signals, the kinds and the interfaces. */
 #include <signal.h>
 #include <stdatomic.h>
 #include <stddef.h>

@@ -42,7 +42,8 @@ struct dr_runner {
     enum dr_code (*batch)(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
                           const struct dr_budget *budget, struct dr_cursor *cursor,
                           struct dr_step_report *report, struct dr_err *err);
-    /* The lease is over, however it went: releases what its batches kept. May be NULL. */
+    /* Called when the lease ends, whatever the outcome: releases what its batches kept. May be
+     * NULL. */
     void (*end)(void *impl);
 };
 

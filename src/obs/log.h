@@ -2,8 +2,8 @@
 /* Structured log: one line per change of state, for people or as JSON.
  *
  * main creates it and hands it down. One write() per line, so lines of several processes do not
- * mix. Any thread may log; blocks for the write. Nothing here allocates after creation, so it can
- * still speak when memory is short. No secrets and no user rows: see dr_url_redact(). */
+ * mix. Any thread may log; blocks for the write. Nothing here allocates after creation, so logging
+ * still works when memory is short. No secrets and no user rows: see dr_url_redact(). */
 #ifndef DR_OBS_LOG_H
 #define DR_OBS_LOG_H
 
@@ -47,8 +47,8 @@ void dr_log_destroy(struct dr_log *l);
  *     dr_log(l, DR_LOG_INFO, "step done", "step=%lld rows=%zu node=%s ms=%.1f", ...);
  *
  * Conversions: %d %i %u %x with hh, h, l, ll, z, j; %f %g %e with a precision; %c; %s (NULL is
- * shown as "-"). A word without a conversion is a text value ("from=leased"). Blanks and `%` cannot
- * stand inside the format's own words. `l` may be NULL: then nothing happens. */
+ * shown as "-"). A word without a conversion is a text value ("from=leased"). The format's own
+ * words must not contain spaces or `%`. `l` may be NULL: then nothing happens. */
 void dr_log(struct dr_log *l, enum dr_log_level level, const char *event, const char *pairs, ...)
     DR_PRINTF(4, 5);
 /* An event without fields (an empty format would be a compiler warning). */

@@ -6,7 +6,7 @@
  * number of series of a family is bounded: beyond it, everything lands in one series whose values
  * are all "other", so that no caller can fill the memory with names. Any thread may call anything;
  * counting takes no lock. NULL for the registry or a series is allowed and does nothing, so that
- * code need not ask whether anybody looks. */
+ * callers need not check whether metrics are on. */
 #ifndef DR_OBS_METRICS_H
 #define DR_OBS_METRICS_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the arithmetic of progress and its text form. Pure; no thread of its own.
+/* Calculates progress and formats it. Pure; no thread of its own.
  *
  * The rate is the mean of a sliding window and not an exponential one: a stall then shows within
  * the window as a falling rate, and is forgotten after it. */
@@ -116,7 +116,7 @@ struct dr_progress_view dr_progress_view(const struct dr_progress *p, dr_mono_ms
         v.is_eta_known = true;
     } else if (v.is_percent_known && !v.is_over && v.is_rate_known && v.per_s > 0) {
         double ms = (double)(p->total - p->done) / v.per_s * 1000.0;
-        v.is_eta_known = ms < 1e15; /* beyond any calendar it is not a forecast */
+        v.is_eta_known = ms < 1e15; /* too far away to be useful */
         v.eta_ms = v.is_eta_known ? (uint64_t)ms : 0;
     }
     return v;

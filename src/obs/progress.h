@@ -47,9 +47,9 @@ struct dr_progress_view {
 };
 
 void dr_progress_init(struct dr_progress *p);
-/* Tell the state at `now`. A `done` or a `now` that goes back starts the measuring anew. */
+/* Records the state at `now`. If `done` or `now` decreases, the measurement starts again. */
 void dr_progress_feed(struct dr_progress *p, dr_mono_ms now, uint64_t done, uint64_t total);
-/* It waits for `reason` (copied); the rate is measured anew after dr_progress_resume(). */
+/* It waits for `reason` (copied); the rate is measured again after dr_progress_resume(). */
 void dr_progress_wait(struct dr_progress *p, const char *reason);
 void dr_progress_resume(struct dr_progress *p);
 /* Nothing more will come. */

@@ -53,7 +53,7 @@ uint32_t dr_redis_slot(const char *key, size_t bytes)
     if (open != NULL) {
         size_t rest = bytes - (size_t)(open + 1 - key);
         const char *close = memchr(open + 1, '}', rest);
-        if (close != NULL && close > open + 1) { /* "{}" is no tag */
+        if (close != NULL && close > open + 1) { /* "{}" is not a tag */
             return crc16(open + 1, (size_t)(close - open - 1)) % SLOTS;
         }
     }

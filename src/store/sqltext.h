@@ -39,7 +39,8 @@ size_t dr_sql_token_bytes(const char *at);
 bool dr_sql_has_name(const char *text, const char *name);
 /* Whether a subquery names the table, other than in front of a column. */
 bool dr_sql_reads_table(const char *text, const char *table);
-/* Whether an expression selects so many rows, a tenth or more, that reading all is no waste. */
+/* Whether an expression selects so many rows, a tenth or more, that reading all of them is
+ * efficient. */
 bool dr_sql_is_many(uint64_t rows_matched, uint64_t rows_total);
 /* Whether a zone's name can stand between single quotes in every dialect. */
 bool dr_sql_is_zone_name(const char *name);

@@ -36,10 +36,10 @@ char *dr_archive_path(const char *data_dir, int64_t op_id, int64_t step_id, char
                       size_t buf_bytes);
 
 struct dr_archive_writer;
-/* Open for appending; creates folders and file (both fsynced). `acked_bytes` is the length the
- * queue vouches for: a file shorter than that, or damaged inside it, is DR_CORRUPT. `context` (JSON
- * text: store URL without secrets, collection, node, codec) goes into the file header on creation.
- * `level` is zstd's. */
+/* Open for appending; creates folders and file (both fsynced). `acked_bytes` is the length that the
+ * queue has recorded: a file shorter than that, or damaged inside it, is DR_CORRUPT. `context`
+ * (JSON text: store URL without secrets, collection, node, codec) goes into the file header on
+ * creation. `level` is zstd's. */
 DR_MUST enum dr_code dr_archive_open(const char *data_dir, int64_t op_id, int64_t step_id,
                                      uint64_t acked_bytes, const char *context, int level,
                                      struct dr_archive_writer **out, struct dr_err *err);
@@ -79,7 +79,7 @@ DR_MUST enum dr_code dr_archive_verify(const char *path, uint64_t acked_bytes, u
 /* Remove all segments of an operation (its folder). Missing is fine. */
 DR_MUST enum dr_code dr_archive_remove(const char *data_dir, int64_t op_id, uint64_t *bytes_out,
                                        struct dr_err *err);
-/* Decode one file image from memory: the fuzz target's door; same checks as reading a file. */
+/* Decode one file image from memory: for the fuzzer, with the same checks as reading a file. */
 DR_MUST enum dr_code dr_archive_check_image(const void *data, size_t bytes, struct dr_err *err);
 
 #endif

@@ -7,7 +7,8 @@
  *   item   key length u32  value length u32 (all ones: NULL, no value bytes)  key  value
  *
  * Checksums are XXH3-64 over all bytes before them in the header or frame. A frame's is seeded with
- * the file header's checksum: rows that happen to hold another segment's bytes are no frames. */
+ * the file header's checksum: rows that happen to hold another segment's bytes are not taken for
+ * frames. */
 #ifndef DR_ENGINE_ARCHIVE_ARCHIVE_PRIVATE_H
 #define DR_ENGINE_ARCHIVE_ARCHIVE_PRIVATE_H
 
@@ -52,14 +53,14 @@ void dr_archive_put_u64(uint8_t *to, uint64_t value);
 /* Write a whole file header for `context` into `to`; returns its length and its checksum. */
 size_t dr_archive_header_encode(uint8_t *to, const char *context, size_t context_bytes,
                                 uint64_t *checksum_out);
-/* Bytes of the whole file header as its fixed part tells, or 0 when that is no fixed part. */
+/* The length of the file header according to its fixed part, or 0 if that part is invalid. */
 size_t dr_archive_header_bytes(const uint8_t *fixed);
 uint32_t dr_archive_header_version(const uint8_t *fixed);
 void dr_archive_frame_encode(uint8_t *to, const struct dr_archive_frame_header *header);
 /* False when these bytes cannot be a frame's header: magic, version or sizes are impossible. */
 bool dr_archive_frame_decode(const uint8_t *from, struct dr_archive_frame_header *out);
 uint64_t dr_archive_frame_bytes(const struct dr_archive_frame_header *header);
-/* Where the frame magic stands in `data`, or `bytes` when nowhere. */
+/* The offset of the frame magic in `data`, or `bytes` if there is none. */
 size_t dr_archive_find_magic(const uint8_t *data, size_t bytes);
 /* Bytes of the items before compression; UINT64_MAX when an item cannot be expressed. */
 uint64_t dr_archive_items_bytes(const struct dr_archive_item *item, uint64_t count);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the bytes of a segment: every number is written and read by explicit byte functions, so a
- * file moves between machines. Pure; any thread. */
+/* Encodes and decodes the bytes of a segment: every number is written and read by explicit byte
+ * functions, so a file moves between machines. Pure; any thread. */
 #include "engine/archive/archive_private.h"
 
 #include <assert.h>

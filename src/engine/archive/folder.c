@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns where segments lie and how an operation's are removed. No state; any thread, but nobody may
- * have a segment of the operation open when it is removed. */
+/* Names the files of segments, and removes those of an operation. No state; any thread, but nobody
+ * may have a segment of the operation open when it is removed. */
 #include "engine/archive/archive.h"
 
 #include <dirent.h>
@@ -97,7 +97,7 @@ enum dr_code dr_archive_remove(const char *data_dir, int64_t op_id, uint64_t *by
     }
     rc = remove_entries(folder, &bytes, err);
     if (rc == DR_NOT_FOUND) {
-        dr_err_clear(err); /* sync all the same: a crash may have come before that last time */
+        dr_err_clear(err); /* sync anyway: the last removal may have crashed before its sync */
         rc = DR_OK;
     } else if (rc == DR_OK) {
         rc = remove_folder(folder, err);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns reading: the index of a segment's whole frames, unpacking one of them, verifying all. It
- * knows nothing of acknowledged lengths but in dr_archive_verify. One thread per handle. */
+/* Indexes a segment's whole frames, unpacks one, or verifies all. Only dr_archive_verify takes
+ * acknowledged lengths into account. One thread per handle. */
 #include "engine/archive/archive_private.h"
 
 #include <assert.h>
@@ -95,7 +95,7 @@ enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
                        r->path, n, r->scan.count);
     }
     const struct dr_archive_frame *frame = &r->scan.frame[n];
-    /* Sound before allocating by its count: a header was only looked at on opening. */
+    /* Checks the frame before allocating by its count: opening read only its header. */
     enum dr_code rc = dr_archive_unpack(&r->scan, frame, NULL, err);
     if (rc == DR_OK) {
         rc = reserve_items(r, frame->count, err);

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the judgement which frames of a segment are whole, and whether what follows the last whole
- * one is a torn tail (a crash in the middle of a put) or damage (a mistake of disk or person).
+/* Decides which frames of a segment are whole, and whether what follows the last whole
+ * one is a torn tail (a crash in the middle of a put) or damage (by the disk or by a person).
  *
  * A put is synced before the next begins, so a crash tears at most the last frame. Hence a bad
- * frame is a torn tail only when it lies behind the acknowledged bytes and no whole frame stands
- * anywhere behind it. All else is DR_CORRUPT: cutting it off could lose rows that were erased
- * already. */
+ * frame is a torn tail only when it lies behind the acknowledged bytes and no whole frame follows
+ * it. All else is DR_CORRUPT: cutting it off could lose rows that were erased already. */
 #include "engine/archive/archive_private.h"
 
 #include <assert.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns appending: a segment being written, its lock, and truncating after a failed put. The lock
+/* Appends to a segment, locks it, and truncates it after a failed put. The lock
  * (flock on the segment) keeps a worker whose lease was lost from writing into the file that the
  * next owner of the step appends to. One thread per handle. */
 #include "engine/archive/archive_private.h"
@@ -264,7 +264,7 @@ static enum dr_code build_frame(struct dr_archive_writer *w, const struct dr_arc
     const size_t packed = ZSTD_compress2(w->packer, w->frame.data + DR_ARCHIVE_FRAME_HEADER_BYTES,
                                          room, w->raw.data, (size_t)raw_bytes);
     if (ZSTD_isError(packed)) {
-        /* The room is always enough and the level was checked: what is left is memory. */
+        /* The buffer is large enough and the level was checked, so only memory can be short. */
         return dr_fail(err, DR_NOMEM,
                        "%s: cannot compress %" PRIu64 " bytes: %s; free memory and "
                        "try again",

@@ -69,7 +69,8 @@ static enum dr_code tell_steps(struct telling *t, enum dr_step_status status, co
     t->shown = 0;
     t->shown_max = shown_max;
     t->with_error = with_error;
-    t->only_leased = status == DR_S_UNDOING; /* from the start all that will be undone are so */
+    t->only_leased =
+        status == DR_S_UNDOING; /* all steps to be undone have this status from the start */
     if (t->op->count[status] == 0) {
         return DR_OK;
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns how operations and steps look, for people and as JSON. Any thread. */
+/* Formats operations and steps, for people and as JSON. Any thread. */
 #include "engine/operation/show.h"
 
 #include <stdio.h>
@@ -63,7 +63,8 @@ void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *t
                    op->status == DR_O_ROLLBACK_BLOCKED;
     *done_out = is_undo ? op->items_undone + op->items_conflict : op->items_done;
     *total_out = is_undo ? op->items_done : op->items_estimated;
-    if (op->is_atomic && is_undo) { /* what was copied is not put back, it goes: steps count */
+    if (op->is_atomic &&
+        is_undo) { /* a rollback drops copies instead of restoring items, so count steps */
         *done_out = op->count[DR_S_UNDONE];
         *total_out = op->count[DR_S_UNDONE] + op->count[DR_S_UNDOING] +
                      op->count[DR_S_UNDO_FAILED] + op->count[DR_S_LEASED] +

@@ -13,7 +13,7 @@ enum dr_step_event {
     DR_ON_RELEASE,    /* given back as it is */
     DR_ON_RETRY,      /* failed, again later */
     DR_ON_LOST,       /* lease ran out or reply lost: look first */
-    DR_ON_QUARANTINE, /* given up until a person says otherwise */
+    DR_ON_QUARANTINE, /* not retried until an operator asks for it */
     DR_ON_WAKE,       /* its time has come */
     DR_ON_CANCEL,     /* stopped, or rolled back without ever having been touched */
     DR_ON_RESUME,     /* a stopped operation runs again; also what was cleaned up meanwhile */

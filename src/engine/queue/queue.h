@@ -83,7 +83,7 @@ enum dr_op_status {
 };
 const char *dr_op_status_name(enum dr_op_status s);
 bool dr_op_status_is_final(enum dr_op_status s); /* stopped, done, rolled back */
-/* Will nothing move any more without a person? Final, planned, paused or blocked. */
+/* Whether nothing moves without an operator: it is final, planned, paused or blocked. */
 bool dr_op_status_is_resting(enum dr_op_status s);
 
 struct dr_op {
@@ -99,8 +99,8 @@ struct dr_op {
     int32_t priority;
     bool is_irreversible;
     bool is_atomic;         /* rolls itself back when a step ends in quarantine */
-    bool is_past_no_return; /* a step without rollback command was begun: it only goes forward */
-    int64_t rollback_to;    /* step id: a partial rollback undoes what comes behind it; 0: all */
+    bool is_past_no_return; /* a step without a rollback command has begun */
+    int64_t rollback_to;    /* step id: a partial rollback undoes the steps after it; 0: all */
     uint32_t stage;         /* the lowest stage with an unfinished step */
     dr_wall_ms created_at, started_at, ended_at, progress_at; /* 0: not yet */
     dr_wall_ms archive_until; /* undo data is kept at least until then; 0: no archive */
@@ -225,11 +225,11 @@ struct dr_lease {
     int64_t step_id, op_id;
     uint64_t token; /* fencing: only the newest token may save or finish */
     bool is_undo;
-    bool needs_probe; /* outcome of the last try unknown: look before acting */
+    bool needs_probe; /* the last try's outcome is unknown: probe before acting */
     enum dr_step_kind kind;
     uint32_t tries;           /* attempts before this one that failed in a row */
     uint32_t give_up_s;       /* of the operation; 0: never */
-    dr_wall_ms failing_since; /* of the first failure in the present row of them; 0: none */
+    dr_wall_ms failing_since; /* of the first of the consecutive failures; 0: none */
     uint32_t deaths;          /* holders in a row that died or went silent without any progress */
     int32_t priority;         /* of the operation */
     uint64_t estimated;
@@ -265,7 +265,7 @@ DR_MUST enum dr_code dr_queue_lease(struct dr_queue *q, const struct dr_lease_ru
 DR_MUST enum dr_code dr_queue_is_outranked(struct dr_queue *q, const struct dr_lease_rules *rules,
                                            const struct dr_lease *l, bool is_any_node, bool *is_out,
                                            struct dr_err *err);
-/* Prolong; DR_LOST when it is somebody else's by now. Durable. */
+/* Prolong; DR_LOST if another worker has it by now. Durable. */
 DR_MUST enum dr_code dr_queue_renew(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,
                                     struct dr_err *err);
 /* Save cursor and counts (also prolongs). DR_LOST for an old token. Durable when `is_durable`, else
@@ -284,7 +284,7 @@ struct dr_finish {
     enum dr_outcome outcome;
     dr_wall_ms next_attempt_at; /* RETRY, UNKNOWN */
     const char *error;          /* RETRY, UNKNOWN, QUARANTINE: one line */
-    bool is_braked;             /* RETRY: told "not now", which is no failure to be counted */
+    bool is_braked;             /* RETRY: the step was braked, which does not count as a failure */
     uint64_t duration_ms;       /* added to the step's duration */
 };
 /* End the lease, storing l->mark as well. DR_LOST for an old token. Durable or posted. */
@@ -298,12 +298,12 @@ DR_MUST enum dr_code dr_queue_flush(struct dr_queue *q, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, struct dr_err *err);
 
 /* --- control (any process) ------------------------------------------------------------------- */
-/* Set the wish. DR_NOT_FOUND, or DR_REFUSED with the reason when the move makes no sense (resume of
- * a finished one, rollback of an irreversible one or after its archive expired, ...). RUN from
+/* Set the wish. DR_NOT_FOUND, or DR_REFUSED with the reason when the change is not possible (resume
+ * of a finished one, rollback of an irreversible one or after its archive expired, ...). RUN from
  * STOPPED puts cancelled untouched steps back. Durable; recorded in the audit. */
 DR_MUST enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                    const char *by, const char *reason, struct dr_err *err);
-/* Roll back what comes behind a step (by id, which stays done): the steps of higher ids and stages.
+/* Roll back everything after a step (by id, which stays done): the steps of higher ids and stages.
  * The operation is "stopped" afterwards and may run on, or be rolled back further. DR_REFUSED as
  * for DR_WISH_ROLLBACK, and when a step that stays would wait for one that goes. Both kinds of
  * rollback are refused when a step without rollback command has been begun (is_past_no_return): the
@@ -327,7 +327,7 @@ DR_MUST enum dr_code dr_queue_ops(struct dr_queue *q, int64_t before, struct dr_
 DR_MUST enum dr_code dr_queue_steps(struct dr_queue *q, int64_t op_id, enum dr_step_status status,
                                     int64_t after, struct dr_step *step, uint32_t max,
                                     uint32_t *count_out, struct dr_err *err);
-/* What an account needs of an erase or verify step; one row of many million is looked at once. */
+/* What an account needs of an erase or verify step. Small, because there may be millions. */
 struct dr_step_fact {
     int64_t id;
     enum dr_step_kind kind;
@@ -381,7 +381,7 @@ DR_MUST enum dr_code dr_queue_cleanups(struct dr_queue *q, bool only_due, struct
                                        uint32_t max, uint32_t *count_out, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_cleanup_done(struct dr_queue *q, int64_t cleanup_id,
                                            const char *error_or_null, struct dr_err *err);
-/* Path facts of step segments: acknowledged length of the archive of a step. */
+/* The acknowledged length of each step's archive segment. */
 DR_MUST enum dr_code dr_queue_archive_acked(struct dr_queue *q, int64_t step_id,
                                             uint64_t *bytes_out, struct dr_err *err);
 /* Say that an operation's archive is gone (rollback refused from now on). Store first, then act. */
@@ -434,12 +434,12 @@ struct dr_rollback_run {
 DR_MUST enum dr_code dr_queue_rollbacks(struct dr_queue *q, int64_t op_id, int64_t before,
                                         struct dr_rollback_run *run, uint32_t max,
                                         uint32_t *count_out, struct dr_err *err);
-/* The owner's pool says every few seconds that it lives. */
+/* The heartbeat of the owner's pool, sent every few seconds. */
 void dr_queue_heartbeat(struct dr_queue *q, const char *worker, bool is_ending); /* posted */
 struct dr_heartbeat {
     char worker[DR_NAME_BYTES];
     dr_wall_ms started_at, seen_at;
-    bool is_ended; /* it went by itself, or another owner has taken over since */
+    bool is_ended; /* it shut down, or another owner has taken over since */
 };
 DR_MUST enum dr_code dr_queue_heartbeats(struct dr_queue *q, struct dr_heartbeat *h, uint32_t max,
                                          uint32_t *count_out, struct dr_err *err);

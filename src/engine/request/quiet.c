@@ -64,7 +64,7 @@ static bool read_day(const char **at, unsigned *day_out)
     return false;
 }
 
-/* "Mon", "Mon-Fri", "Sat,Sun", "Fri-Mon,Wed"; the blank behind it belongs to it. */
+/* "Mon", "Mon-Fri", "Sat,Sun", "Fri-Mon,Wed"; including the space that follows. */
 static bool read_days(const char **at, uint8_t *days_out)
 {
     unsigned days = 0;

@@ -120,7 +120,8 @@ static void read_tuning(struct dr_jr *jr, struct dr_request *r)
         (void)snprintf(path, sizeof path, "%.480s: tuning", jr->path);
         jr->rc = dr_tuning_parse(tuning, path, &r->tuning, jr->err);
     }
-    if (r->tuning.zone.is_local) { /* by name, so that a process in another zone keeps to it */
+    if (r->tuning.zone
+            .is_local) { /* by name, so that a process in another zone uses the same one */
         dr_zone_here(&r->tuning.zone);
     }
     /* The job's own limit holds while it runs, too; the stricter one counts. */
@@ -152,7 +153,7 @@ static void read_common(struct dr_jr *jr, struct dr_request *r)
     read_tuning(jr, r);
 }
 
-/* Cut and cleaned, to be shown in a message. */
+/* Shortened and sanitised for a message. */
 static const char *show_text(const char *text, char *buf, size_t buf_bytes)
 {
     dr_copy_text(buf, buf_bytes, text);

@@ -33,7 +33,7 @@ void dr_tuning_default(struct dr_tuning *t)
     };
 }
 
-/* Cut and cleaned, to be shown in a message. */
+/* Shortened and sanitised for a message. */
 static const char *show_text(const char *text, char *buf, size_t buf_bytes)
 {
     dr_copy_text(buf, buf_bytes, text);

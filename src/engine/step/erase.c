@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Erasing a range, one batch at a time, in the order that loses nothing:
+/* Erases a range, one batch at a time, in the order that loses nothing:
  *
  *   layout still fits -> read -> archive + fsync -> still mine -> erase -> mark
  *
@@ -144,8 +144,8 @@ static enum dr_code archive_batch(struct dr_step_run *run, const struct dr_batch
     return rc;
 }
 
-/* The reply to an erase was lost. An archived batch is looked at when the step is begun again; of
- * one without archive nobody will know then what it was, so its count is made good at once. */
+/* The reply to an erase was lost. An archived batch is probed when the step begins again. Without
+ * an archive its items would be unknown by then, so they are counted now. */
 static uint64_t count_absent(struct dr_step_run *run)
 {
     struct dr_err err;
@@ -299,7 +299,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     }
     if (is_look && b->count > 0) {
         if (run->spec.range.is_live && dr_passes_is_cleared(&run->passes)) {
-            report->is_done = true; /* late items are no reason to wait for a higher limit */
+            report->is_done = true; /* late items do not need a higher limit */
             return DR_OK;
         }
         return dr_fail(err, DR_BRAKED, "%s on %s: items are left, but none may be erased now",

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The layout now against the layout planned for.
+/* Compares the current layout with the planned one.
  *
  * Behind a router every range goes on under the new epoch: its parts are found wherever they live.
  * Elsewhere, when the epoch has changed, the collection is surveyed anew. A range whose node still

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Undoing an erase: the step's frames go back from the last to the first, each only where nothing
- * is. Last first, because an item that was archived twice (left alone once because it had changed,
+/* Undoes an erase: restores the step's frames from last to first, without overwriting anything.
+ * Last first, because an item that was archived twice (left alone once because it had changed,
  * erased later) must come back in its newest form. */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -19,7 +19,7 @@ static enum dr_code open_reader(struct dr_step_run *run, struct dr_err *err)
         dr_archive_path(run->env->data_dir, l->op_id, l->step_id, path, sizeof path), &run->reader,
         err);
     if (rc == DR_NOT_FOUND && l->mark.archive_bytes == 0) {
-        dr_err_clear(err); /* it never came to archiving anything, so nothing was erased */
+        dr_err_clear(err); /* nothing was archived, so nothing was erased */
         return DR_OK;
     }
     if (rc == DR_NOT_FOUND) {
@@ -71,13 +71,13 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
             rc = resolve_last_frames(run, err);
         }
     }
-    /* needs_probe stays until a frame is back: a step that is given back before has found nothing
-     * out. */
+    /* needs_probe stays until a frame is back: a step that is given back earlier has not learnt
+     * anything. */
     run->is_repeat_possible = l->needs_probe || l->tries > 0;
     return rc;
 }
 
-/* --- false conflicts -------- -------------------------------------------------------------------
+/* --- false conflicts ---------------------------------------------------------------------------
  */
 
 struct key_ref {
@@ -144,7 +144,7 @@ static enum dr_code count_later(struct dr_step_run *run, uint64_t n, struct key_
     return rc;
 }
 
-/* Conflicts of frame `n` less those that only say "a newer form is back already". Rare, so it may
+/* The conflicts of frame `n`, except items whose newer version is already restored. Rare, so it may
  * cost a probe per item. */
 static enum dr_code real_conflicts(struct dr_step_run *run, uint64_t n, uint64_t *conflicts,
                                    struct dr_err *err)
@@ -223,8 +223,8 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
         return rc;
     }
     /* After an interruption the first frame may already be back: what is the same now was put back
-     * by this step before it could say so, or was never erased. Never more can be back than was
-     * gone. */
+     * by this step before it could say so, or was never erased. The count of restored items never
+     * exceeds that of erased ones. */
     uint64_t put_back = tally.restored + (run->is_repeat_possible ? tally.same : 0);
     uint64_t room = m->done > m->undone ? m->done - m->undone : 0;
     m->undone += put_back < room ? put_back : room;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Choosing the way in which a lease's step is done, or undone. */
+/* Chooses how a lease's step is done or undone. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -15,7 +15,7 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
     (void)budget;
     (void)err;
     if (run->lease->kind == DR_STEP_COPY || run->lease->kind == DR_STEP_VERIFY) {
-        run->lease->mark.cursor_len = 0; /* if it is done again, it starts anew */
+        run->lease->mark.cursor_len = 0; /* if it runs again, it starts from the beginning */
     }
     report->is_done = true;
     return DR_OK;
@@ -172,7 +172,7 @@ void dr_step_note_cursor(struct dr_step_run *run, bool is_end)
     }
     void *copy = dr_memdup(run->cursor.data, run->cursor.len);
     if (copy == NULL) {
-        return; /* the older cursor is as right, only further back */
+        return; /* the older cursor is still valid */
     }
     dr_free(m->cursor);
     m->cursor = copy;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How one step is done, batch by batch: erase, verify, command, and the undo of each.
  *
- * A run works on a lease and moves its mark; saving the mark is the caller's business. Every batch
+ * A run works on a lease and moves its mark; the caller saves the mark. Every batch
  * is safe to repeat. One thread per run. */
 #ifndef DR_ENGINE_STEP_STEP_H
 #define DR_ENGINE_STEP_STEP_H

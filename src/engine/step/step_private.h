@@ -82,7 +82,7 @@ const struct step_way *dr_step_way_copy(void);
  * layout's epoch now. DR_CONFLICT when the node no longer holds all of the range. */
 DR_MUST enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store,
                                      struct dr_range *range, bool is_undo, struct dr_err *err);
-/* Find out by probing how many items of frame `n`, which the queue does not vouch for, were erased;
+/* Find out by probing how many items of frame `n`, which the queue has not recorded, were erased;
  * the lease's mark counts them then. */
 DR_MUST enum dr_code dr_step_resolve_frame(struct dr_step_run *run,
                                            struct dr_archive_reader *reader, uint64_t n,

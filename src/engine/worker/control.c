@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is wished and allowed at the moment: wishes, tuning, rate, guards, braked nodes.
+/* The current wishes, tuning, rates, guards and braked nodes.
  *
  * The keeper refreshes it five times a second from the queue; workers ask it before every batch.
  * One mutex, held only for arithmetic. */
@@ -74,7 +74,7 @@ static enum dr_code parse_tuning(const char *text, struct dr_tuning *out, struct
     return rc;
 }
 
-/* The guards of the job: how far it may stray from its plan. */
+/* The job's guards: by how much it may exceed its plan. */
 static enum dr_code parse_guards(const char *text, struct op_control *o, struct dr_err *err)
 {
     json_t *j = NULL;
@@ -116,7 +116,7 @@ static enum dr_code load_texts(struct dr_control *c, struct op_control *o, struc
         rc = parse_guards(request, o, err);
     }
     if (rc == DR_OK && tuning != NULL && tuning[0] != '\0') {
-        o->max_items = o->stored_tuning.max_items; /* 0 is a word, too: it lifts the limit */
+        o->max_items = o->stored_tuning.max_items; /* an explicit 0 removes the limit */
     }
     dr_free(request);
     dr_free(tuning);
@@ -136,7 +136,7 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     if (o == NULL) {
         return; /* too many at once: workers load it again when they need it */
     }
-    /* A person who lets it go on has seen how far it strayed. */
+    /* Whoever resumes it has seen the drift. */
     bool is_resumed = o->wish != DR_WISH_RUN && op->wish == DR_WISH_RUN;
     o->wish = op->wish;
     o->stored_tuning = fresh->stored_tuning;
@@ -243,7 +243,7 @@ void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, const cha
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
-/* Operations that no worker has met yet shall know why, too. */
+/* Operations that no worker has leased yet get the reason too. */
 static void load_new(struct dr_control *c)
 {
     struct dr_err err;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The pool: its threads, the keeper that prolongs leases and reads wishes, and when it all ends. */
+/* Starts and stops the pool's threads, and runs the keeper, which renews leases and reads wishes.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -63,7 +64,7 @@ void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err)
 /* --- the keeper ----------------------------------------------------------------------------------
  */
 
-/* Prolong on behalf of a worker that is inside a long batch. */
+/* Renews the lease of a worker that is inside a long batch. */
 static void prolong(struct pool *p, struct worker *w)
 {
     struct dr_err err;
@@ -302,8 +303,8 @@ enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
     struct dr_err late = {0};
     enum dr_code flushed = dr_queue_flush(c->queue, &late);
     if (flushed != DR_OK) {
-        /* A posted write that failed in passing was made good by whoever took the step again; what
-         * counts is how the operation stands now. */
+        /* A posted write that failed temporarily was repeated by the step's next holder, so only
+         * the operation's current state counts. */
         dr_log_err(c->log, DR_LOG_WARN, "a posted write failed", &late);
     }
     if (rc == DR_OK && flushed != DR_OK && dr_code_retry(flushed) != DR_RETRY_LATER &&

@@ -24,8 +24,9 @@ struct dr_retry_plan dr_retry_decide(enum dr_code code, uint32_t tries,
     case DR_RETRY_LATER:
         break;
     }
-    /* The store or the disk is to blame, and will heal or be healed: as long as it takes. A broken
-     * read or too little memory can also be this step's own fault: not for ever. */
+    /* Faults of the store or the disk pass or get fixed, so they are retried without limit. A
+     * failed read or a lack of memory may be caused by the step itself, so those retries are
+     * limited. */
     bool is_own = code == DR_IO || code == DR_NOMEM;
     if (is_own && tries + 1 >= rules->tries_max) {
         return plan;

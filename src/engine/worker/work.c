@@ -105,7 +105,7 @@ static bool is_wished(const struct op_control *o, const struct dr_lease *l)
     return l->is_undo ? o->wish == DR_WISH_ROLLBACK : o->wish == DR_WISH_RUN;
 }
 
-/* Between archiving and erasing: is the lease ours, and is a roll-back not already wished? A pause
+/* Between archiving and erasing: is the lease ours, and has no rollback been requested? A pause
  * or graceful stop lets this batch finish. */
 static enum dr_code still_mine(void *arg, struct dr_err *err)
 {
@@ -274,7 +274,7 @@ static struct dr_budget make_budget(const struct worker *w, const struct op_cont
                           .bytes_max = t->batch_bytes_max,
                           .may_exceed = o->max_items == 0,
                           .ms_max = t->batch_target_ms * 2};
-    if (t->rate_items_s > 0) { /* a slow rate in small bites, so that a pause bites soon */
+    if (t->rate_items_s > 0) { /* a low rate gets small batches, so that a pause acts soon */
         uint64_t slice = t->rate_items_s / RATE_SLICES_S + 1;
         b.items_max = b.items_max < slice ? b.items_max : slice;
         b.looked_max = slice;
@@ -469,7 +469,7 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
         return f;
     }
     struct dr_retry_plan plan = dr_retry_decide(code, l->tries, &w->pool->retry, dr_random());
-    if (plan.is_lane_wide) { /* the longer the node has failed, whichever step met it, the later */
+    if (plan.is_lane_wide) { /* the delay grows with the node's failures, in any step */
         uint32_t lane = dr_control_lane_failures(w->pool->control, l);
         uint32_t tries = l->tries > lane ? l->tries : lane;
         plan = dr_retry_decide(code, tries, &w->pool->retry, dr_random());
@@ -480,7 +480,7 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
     }
     f.error = err->msg;
     if (code == DR_BRAKED && l->kind == DR_STEP_COMMAND) {
-        /* A command can itself say "not now", for days: that is no failure to be counted, and
+        /* A command can itself ask to wait, even for days. That does not count as a failure, and
          * nothing else of the lane waits for it. */
         plan.delay_ms = w->pool->retry.max_ms < BRAKED_MS ? w->pool->retry.max_ms : BRAKED_MS;
         l->tries = 0;
@@ -551,10 +551,10 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
            (long long)l->op_id, (long long)l->step_id, l->node);
     enum dr_code rc = dr_control_load(w->pool->control, l->op_id, &err);
     if (rc == DR_OK && l->deaths >= w->pool->retry.tries_max) {
-        /* It may be the step itself that brings its workers down. */
+        /* The step itself may be what crashes its workers. */
         rc = dr_fail(&err, DR_CONFLICT,
                      "%" PRIu32 " workers in a row died or stopped responding during this step; "
-                                "find the cause, then retry it",
+                     "find the cause, then retry it",
                      l->deaths);
     }
     if (rc == DR_OK) {

@@ -2,8 +2,8 @@
 /* The worker pool: leases steps, asks the brakes, does one batch, saves, repeats.
  *
  * The pool belongs to the owner of a data folder. Threads: `threads` workers, one keeper (sweeps,
- * heartbeats, reads wishes and tuning, runs due cleanups). A pause or stop bites within one batch
- * or one second, whichever is longer. */
+ * heartbeats, reads wishes and tuning, runs due cleanups). A pause or stop takes effect within one
+ * batch or one second, whichever is longer. */
 #ifndef DR_ENGINE_WORKER_WORKER_H
 #define DR_ENGINE_WORKER_WORKER_H
 

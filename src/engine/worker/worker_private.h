@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Inside of the worker pool. */
+/* The internals of the worker pool. */
 #ifndef DR_WORKER_PRIVATE_H
 #define DR_WORKER_PRIVATE_H
 
@@ -74,7 +74,7 @@ struct dr_retry_rules {
 struct dr_retry_plan {
     enum dr_outcome outcome;
     uint64_t delay_ms;
-    bool is_lane_wide; /* the node is to blame: leave its other steps alone too */
+    bool is_lane_wide; /* the node has failed: delay its other steps too */
     bool is_silent;    /* the lease is gone or given back: no finish with an error */
 };
 /* What follows a failure with `code` after `tries` failures in a row before it. */
@@ -105,7 +105,7 @@ struct op_control {
     dr_mono_ms held_until;
 };
 
-struct lane_control { /* a node that shall be left alone for a while */
+struct lane_control { /* a node that gets no work for a while */
     char store_url[DR_URL_BYTES];
     char node[DR_NAME_BYTES];
     dr_mono_ms until;
@@ -170,7 +170,7 @@ void dr_control_global(struct dr_control *c, const char *reason);
 
 struct pool;
 
-/* A thread's place: what it holds, so that the keeper can prolong it. */
+/* A worker thread and its lease, which the keeper renews. */
 struct worker {
     struct pool *pool;
     pthread_t thread;
@@ -233,9 +233,9 @@ struct pool {
 
 void *dr_worker_main(void *arg); /* arg: struct worker */
 void dr_worker_fini(struct worker *w);
-/* Does this thread have to come to an end? Fits dr_wait_ms. */
+/* Whether this thread has to end. Can be passed to dr_wait_ms. */
 bool dr_pool_is_over(void *arg); /* arg: struct pool */
-/* Every result of a queue call passes here: one that cannot heal, or fails for long, ends all. */
+/* Gets the result of every queue call. A permanent or lasting failure ends the pool. */
 void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err);
 
 #endif

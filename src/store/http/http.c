@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the open HTTP requests of one handle and the connections behind them (libcurl multi). Leaves
- * to its caller what an answer means, repeating, and whom to ask next. One thread.
+/* Runs the HTTP requests of one handle and keeps their connections (libcurl multi). The caller
+ * interprets answers and decides about retries. One thread.
  *
- * What is told apart is whether a request can have reached its server: DR_HTTP_CONNECT means that
- * not a byte of it left. All else without a whole answer is an unknown outcome. */
+ * The result says whether a request may have reached its server: DR_HTTP_CONNECT means that nothing
+ * was sent. Any other failure is an unknown outcome. */
 #include "store/http.h"
 
 #include <assert.h>
@@ -25,7 +25,7 @@ enum {
     CONNECTIONS_MAX = 64,
     PER_HOST_MAX = 4,
     CONNECT_TIMEOUT_MS = 10000,
-    ANSWER_BYTES_MAX = 1024 * 1024, /* a node answers a deletion with a line; more is no answer */
+    ANSWER_BYTES_MAX = 1024 * 1024, /* a node answers a deletion with one line */
     HEAD_BYTES = 160,
     POLL_MS_MAX = 1000,
     RETRY_AFTER_S_MAX = 7 * 24 * 3600,
@@ -213,7 +213,7 @@ static bool set_headers(struct open_request *r, const struct dr_http_request *re
         !add_header(r, "Idempotency-Key", request->idempotency_key)) {
         return false;
     }
-    /* No "Expect: 100-continue": waiting for leave to send costs more than sending. */
+    /* No "Expect: 100-continue": waiting for permission costs more than sending. */
     if (request->body != NULL &&
         (!add_header(r, "Content-Type", type == NULL ? "application/octet-stream" : type) ||
          !add_header(r, "Expect", ""))) {
@@ -228,7 +228,7 @@ static bool set_body(struct open_request *r, const struct dr_http_request *reque
     if (request->body == NULL) {
         return true;
     }
-    /* The length first: libcurl copies so much. */
+    /* The length comes first, because libcurl copies that many bytes. */
     return curl_easy_setopt(r->easy, CURLOPT_POSTFIELDSIZE_LARGE,
                             (curl_off_t)request->body_bytes) == CURLE_OK &&
            curl_easy_setopt(r->easy, CURLOPT_COPYPOSTFIELDS, request->body) == CURLE_OK;
@@ -339,7 +339,7 @@ static enum dr_http_failure classify_failure(CURL *easy, CURLcode code)
     return code == CURLE_OPERATION_TIMEDOUT ? DR_HTTP_TIMEOUT : DR_HTTP_BROKEN;
 }
 
-/* One line that can be printed: the answer is a stranger's text. */
+/* One printable line, because the answer is untrusted. */
 static void write_head(const struct open_request *r, char *buf, size_t buf_bytes)
 {
     size_t len = 0;

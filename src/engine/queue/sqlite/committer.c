@@ -2,7 +2,7 @@
 /* Group commit: one thread takes whatever writing is waiting and puts it into one transaction, so
  * that one fsync covers many leases, saves and completions.
  *
- * A job that fails alone is taken back alone (savepoint). When the transaction cannot begin or
+ * A savepoint rolls back a job that fails, and only that job. When the transaction cannot begin or
  * commit, every job in it failed. The grouping needs no timer: while one commit waits for the disk,
  * the next group gathers. */
 #include <assert.h>
@@ -81,7 +81,7 @@ static void commit_group(struct dr_queue *q, struct queue_job *group)
     }
 }
 
-/* A posted write has nobody waiting: its failure is kept for the lease's next call and the flush.
+/* Nobody waits for a posted write: its failure is kept for the lease's next call and the flush.
  */
 static void note_posted_failure(struct dr_queue *q, const struct queue_job *job)
 {

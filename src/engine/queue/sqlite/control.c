@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Wishes and tuning: what any process may ask of an operation. Asked and done are two states: the
- * steps nobody holds follow at once, those a worker holds when it gives them back. */
+/* Wishes and tuning: what any process may ask of an operation. A wish takes effect at once for
+ * steps that are not leased, and for the others when their worker gives them back. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -276,7 +276,7 @@ void dr_queue_waiting(struct dr_queue *q, int64_t op_id, const char *reason)
     }
     struct waiting_work *w = dr_calloc(1, sizeof *w);
     if (w == NULL) {
-        return; /* it is only a remark; the next one may find memory */
+        return; /* it is only a remark, so it may be lost */
     }
     w->job.run = run_waiting;
     w->op_id = op_id;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reading what an account is made of: erase and verify steps with the collection of their range,
+/* Reads what an account is made of: erase and verify steps with the collection of their range,
  * in pages, so that a million steps neither stand in memory nor hold up other readers. SQLite takes
  * the collection out of the query: parsing the whole range here would cost ten times as much. */
 #include "base/str.h"

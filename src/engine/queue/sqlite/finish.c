@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a worker tells about a step it holds: renew, save, finish; and the sweep that takes over
- * when it tells nothing any more. The token fences: an old one changes nothing. */
+/* Renews, saves and finishes leases, and sweeps up those that have expired. A call with an outdated
+ * token changes nothing. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -414,7 +414,7 @@ static enum dr_code sweep_one(struct dr_queue *q, const struct sweep_row *r, dr_
         return dr_fail(err, DR_INTERNAL, "step %" PRId64 " cannot be swept", r->id);
     }
     follow_wish(r->wish, &is_undo, &to);
-    /* A step that waited keeps what it knew; one whose worker went silent must be looked at. */
+    /* A step that was waiting keeps its state; one whose lease expired must be probed. */
     static const char keep[] =
         "UPDATE steps SET status=?, is_undo=?, next_attempt_at=0, updated_at=? WHERE id=?";
     enum dr_code rc =

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Forgetting what nobody will ask for again: the audit and the rollback history of operations that
+/* Removes old records: the audit and the rollback history of operations that
  * are gone, and workers that were last seen long ago. */
 #include <string.h>
 

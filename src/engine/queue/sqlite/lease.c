@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Choosing what runs next and handing it out. Nothing here scans the steps: operations that are
+/* Chooses the next step and leases it. Nothing here scans the steps: operations that are
  * not over come from one index, a lane's next step from another. */
 #include <inttypes.h>
 #include <string.h>
@@ -256,7 +256,7 @@ static enum dr_code lease_from_op(struct dr_queue *q, struct lease_work *w, stru
                                   struct dr_err *err)
 {
     static const char low[] = "SELECT min(stage) FROM stages WHERE op_id=? AND open>0";
-    /* A step that still runs forward keeps lower stages from being undone under its feet. */
+    /* Lower stages are not undone while a step is still running forward. */
     static const char high[] =
         "SELECT max(stage) FROM stages WHERE op_id=? AND (undo_open>0 OR open>0)";
     static const char lanes[] = "SELECT node FROM lanes WHERE op_id=? ORDER BY node";

@@ -30,7 +30,7 @@ void dr_queue_heartbeat(struct dr_queue *q, const char *worker, bool is_ending)
 {
     struct beat_work *w = dr_calloc(1, sizeof *w);
     if (w == NULL) {
-        return; /* the next one may find memory */
+        return; /* a lost heartbeat is harmless */
     }
     w->job.run = run_beat;
     w->is_ending = is_ending;

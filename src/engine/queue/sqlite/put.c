@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Putting an operation with all its steps: one transaction, one step in memory at a time. */
+/* Stores an operation with all its steps: one transaction, one step in memory at a time. */
 #include <inttypes.h>
 #include <string.h>
 

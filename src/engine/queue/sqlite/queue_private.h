@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Inside of the SQLite queue: connections, the committer's jobs, and the pieces they share.
+/* The internals of the SQLite queue: connections, the committer's jobs, and the pieces they share.
  *
  * Two connections: `w` belongs to the committer thread alone, `r` is for reading, under r_mutex. */
 #ifndef DR_QUEUE_SQLITE_PRIVATE_H
@@ -107,7 +107,7 @@ void dr_q_post(struct dr_queue *q, struct queue_job *job);
 
 /* --- pieces used by several files (all inside a job) ---------------------------------------------
  */
-/* What move the numbers of one step's change: counts by status, stages. */
+/* Updates the counts by status and the stages after one step has changed. */
 DR_MUST enum dr_code dr_q_count_move(struct dr_queue *q, int64_t op_id, uint32_t stage,
                                      enum dr_step_status from, bool from_undo,
                                      enum dr_step_status to, bool to_undo, struct dr_err *err);
@@ -115,10 +115,10 @@ DR_MUST enum dr_code dr_q_count_move(struct dr_queue *q, int64_t op_id, uint32_t
 DR_MUST enum dr_code dr_q_move_all(struct dr_queue *q, int64_t op_id, enum dr_step_status from,
                                    enum dr_step_event on, bool is_undo, const char *condition,
                                    struct dr_err *err);
-/* Bring the steps that nobody holds in line with what is wished (cancel, undo). */
+/* Applies the wish to the steps that are not leased (cancel, undo). */
 DR_MUST enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                  struct dr_err *err);
-/* Count everything anew, after moves of many steps. */
+/* Counts everything again, after many steps have moved. */
 DR_MUST enum dr_code dr_q_recount(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Note or clear ended_at, and with it archive_until, by the counts as they are now. */
 DR_MUST enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err);
@@ -132,7 +132,7 @@ DR_MUST enum dr_code dr_q_rollback_end(struct dr_queue *q, int64_t op_id, struct
 /* A step went to quarantine: remember when, and roll an atomic operation back. */
 DR_MUST enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                        bool is_undo, const char *error, struct dr_err *err);
-/* An atomic operation whose steps have failed turns back instead of going on. */
+/* Starts the rollback of an atomic operation whose steps have failed. */
 bool dr_q_must_turn_back(const struct dr_op *op);
 /* Set wish and direction, settle the steps, write the history. */
 DR_MUST enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reading: operations, steps, texts, versions. On a connection of its own, so that it never waits
+/* Reads operations, steps, texts and versions. It has its own connection, so that it never waits
  * for the committer (WAL). */
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What stands beside the steps: quarantine, cleanup records, archive facts, audit, retention. */
+/* The records other than steps: quarantine, cleanups, archives, audit and retention. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

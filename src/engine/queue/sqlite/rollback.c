@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Turning back: by a person, in part, or because a step of an atomic operation failed; and the
- * history of it. Everything that writes runs inside a committer job. */
+/* Starts rollbacks (manual, partial, or after a failure in an atomic operation) and keeps their
+ * history. Everything that writes runs inside a committer job. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,8 +15,8 @@ enum dr_code dr_q_rollback_begin(struct dr_queue *q, int64_t op_id, int64_t to_s
                                  const char *trigger, const char *by, const char *reason,
                                  struct dr_err *err)
 {
-    /* Steps that a worker still holds turn when they come back: they count. The operation's own
-     * rollback_to may be over by now, when there was nothing to undo. */
+    /* Leased steps count too: they are undone when their worker gives them back. The operation's
+     * own rollback_to may be over by now, when there was nothing to undo. */
     static const char add[] =
         "INSERT INTO rollbacks(op_id, trigger, by, reason, to_step, started_at, steps,"
         " undone_before) SELECT id, ?2, ?3, ?4, ?6, ?5, c7 + c1, c8 FROM operations WHERE"
@@ -111,7 +111,7 @@ struct part_work {
     const char *reason;
 };
 
-/* A step that stays may not be of a later stage than one that goes: it would have run behind it. */
+/* A step that stays may not be of a later stage than one that goes: it would have run after it. */
 static enum dr_code check_part(struct dr_queue *q, const struct part_work *w,
                                const struct dr_op *op, struct dr_err *err)
 {
@@ -145,7 +145,7 @@ static enum dr_code check_part(struct dr_queue *q, const struct part_work *w,
     if (rc == DR_OK && found != 0) {
         rc = dr_fail(err, DR_REFUSED,
                      "step %" PRId64 " would stay, but it belongs to a later stage than steps that "
-                                     "would be undone; name an earlier step",
+                     "would be undone; name an earlier step",
                      found);
     }
     return rc;

@@ -13,10 +13,10 @@
 #include "engine/queue/sqlite/queue_private.h"
 
 /* Version 1. steps_ready serves leasing: per operation, stage and node in order of priority and
- * age, only steps that may go. Long texts stand apart from the operation's row, which is rewritten
- * with every completion. The ids of an operation's steps are contiguous from first_step, which
- * makes walking them a range of the primary key. steps_view shows the columns of the requirement by
- * their names. */
+ * age, only steps that may go. Long texts are stored apart from the operation's row, which is
+ * rewritten with every completion. The ids of an operation's steps are contiguous from first_step,
+ * which makes walking them a range of the primary key. steps_view shows the columns of the
+ * requirement by their names. */
 static const char schema_1[] =
     "CREATE TABLE operations(id INTEGER PRIMARY KEY AUTOINCREMENT, operation_group TEXT NOT NULL"
     " UNIQUE, kind TEXT NOT NULL, target TEXT NOT NULL, store_url TEXT NOT NULL,"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Moving steps, one or many, and the numbers that follow: counts by status, open stages, the end.
- * Everything here runs inside a committer job. */
+/* Moves steps, one or many, and updates the numbers that depend on them: counts by status, open
+ * stages, the end. Everything here runs inside a committer job. */
 #include <assert.h>
 #include <stdio.h>
 
@@ -99,7 +99,7 @@ static bool is_undo_left(const uint64_t n[DR_S_COUNT])
            0;
 }
 
-/* A partial rollback is over: what it undid may run again, and the operation stands still. What
+/* A partial rollback is over: what it undid may run again, and the operation is stopped. What
  * could not be put back whole stays undone, because its archive is still needed. */
 static enum dr_code end_partial(struct dr_queue *q, int64_t op_id, int64_t to, struct dr_err *err)
 {
@@ -194,7 +194,7 @@ enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish, s
     static const struct rule stop[] = {{DR_S_CREATED, DR_ON_CANCEL, ""},
                                        {DR_S_WAITING, DR_ON_CANCEL, ""},
                                        {DR_S_UNKNOWN, DR_ON_CANCEL, ""}};
-    /* Whatever a worker ever held may have done something, also when nothing was saved of it. */
+    /* Any step that was ever leased may have had an effect, even if nothing was saved. */
     static const struct rule rollback[] = {
         {DR_S_CREATED, DR_ON_CANCEL, "AND NOT touched"},
         {DR_S_CREATED, DR_ON_UNDO, "AND touched"},
