@@ -14,21 +14,27 @@
 #include "base/module.h"
 #include "cli/cli_private.h"
 
-enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60 };
+enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60, PASSWD_BYTES = 1024 };
 
 static const char service_dir[] = "/var/lib/drover";
+
+/* False if the user has no entry. The texts of *entry_out are in `buf`. */
+static bool find_user(char buf[PASSWD_BYTES], struct passwd *entry_out)
+{
+    struct passwd *found = NULL;
+    return getpwuid_r(geteuid(), entry_out, buf, PASSWD_BYTES, &found) == 0 && found != NULL;
+}
 
 static void note_who(struct dr_cli *c)
 {
     char host[HOST_BYTES] = "";
-    char buf[1024];
-    struct passwd entry;
-    struct passwd *found = NULL;
+    char buf[PASSWD_BYTES];
+    struct passwd user = {0};
     if (gethostname(host, sizeof host - 1) != 0) {
         dr_copy_text(host, sizeof host, "localhost");
     }
-    if (getpwuid_r(geteuid(), &entry, buf, sizeof buf, &found) == 0 && found != NULL) {
-        (void)snprintf(c->who, sizeof c->who, "%.*s@%s", USER_BYTES, found->pw_name, host);
+    if (find_user(buf, &user)) {
+        (void)snprintf(c->who, sizeof c->who, "%.*s@%s", USER_BYTES, user.pw_name, host);
     } else {
         (void)snprintf(c->who, sizeof c->who, "uid %ld@%s", (long)geteuid(), host);
     }
@@ -79,6 +85,8 @@ static const char *default_data_dir(struct dr_cli *c)
     const char *named = getenv("DROVER_DATA");
     const char *state = getenv("XDG_STATE_HOME");
     const char *home = getenv("HOME");
+    char buf[PASSWD_BYTES];
+    struct passwd user = {0};
     struct stat status;
     if (named != NULL && named[0] != '\0') {
         return named;
@@ -89,6 +97,10 @@ static const char *default_data_dir(struct dr_cli *c)
     /* Only for its owner: files that root made there would lock the service out. */
     if (stat(service_dir, &status) == 0 && status.st_uid == geteuid()) {
         return service_dir;
+    }
+    /* A systemd timer has no $HOME, and must use the same folder as its user's shell. */
+    if (home == NULL && find_user(buf, &user) && access(user.pw_dir, W_OK) == 0) {
+        home = user.pw_dir;
     }
     if (state != NULL && state[0] == '/') {
         c->state_dir = dr_asprintf("%s/drover", state);

@@ -61,7 +61,7 @@ rm -rf "$root/srv/drover"
 
 check 'apt-get install -qy --no-install-recommends sqlite3 /tmp/drover_*.deb; test -z "$(dpkg --verify drover)"'
 first_use drover /var/lib/drover
-check 'HOME=/root drover status 1 2>&1 | grep "sudo -u drover"'
+check 'drover status 1 2>&1 | grep "/root/.local/state/drover: .*sudo -u drover"' # without $HOME
 check 'apt-get install -qy --no-install-recommends /tmp/drover-*.deb; ! ldd /usr/lib/drover/*.so | grep "not found"'
 check 'apt-get purge -qy drover; test ! -e /usr/bin/drover; test -f /var/lib/drover/queue.db'
 inside 'cp -r /srv/staged/usr/local /usr; useradd --create-home newcomer'
