@@ -16,10 +16,10 @@ enum {
     HAS_ENTRY = 1,
     HAS_SHARD = 2,
     HAS_COLUMNS = 4,
-    HAS_MOVE = 8,    /* "from": NODE, "to": [NODES] */
-    HAS_LEFT = 16,   /* "left_max" */
-    HAS_SWITCH = 32, /* "number", "from": [NODES], "to": [NODES], "fence_ms" */
-    HAS_UNTIL = 64,
+    HAS_MOVE = 8,         /* "from": NODE, "to": [NODES] */
+    HAS_LEFT = 16,        /* "left_max" */
+    HAS_SWITCH = 32,      /* "number", "from": [NODES], "to": [NODES], "fence_ms" */
+    HAS_UNTIL = 64,       /* "until", "hold_s" */
     HAS_RETIRE = 128,     /* "uncapture", "drop" */
     HAS_EMPTY = 256,      /* "only_empty" */
     HAS_URL = 512,        /* "url", "command" */
@@ -132,6 +132,7 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
     }
     if ((has & HAS_UNTIL) != 0) {
         put(&j, "until", json_integer(c->until));
+        put(&j, "hold_s", json_integer((json_int_t)c->hold_s));
     }
     if ((has & HAS_RETIRE) != 0) {
         put(&j, "uncapture", c->uncapture == NULL ? json_null() : json_string(c->uncapture));
@@ -277,6 +278,7 @@ static void read_fields(struct dr_jr *r, unsigned has, struct dr_table_command *
     }
     if ((has & HAS_UNTIL) != 0) {
         (void)dr_jr_i64(r, "until", true, 0, INT64_MAX, &c->until);
+        (void)dr_jr_u64(r, "hold_s", false, 0, UINT32_MAX, &c->hold_s);
     }
     if ((has & HAS_RETIRE) != 0) {
         read_retire(r, c);

@@ -57,7 +57,8 @@ struct dr_table_command {
     const char *command;   /* clean: what cleans up in the words of the node's store, or NULL */
     const char *statement; /* exec, unexec */
     uint64_t number, fence_ms, left_max;
-    int64_t until;
+    int64_t until;   /* hold-until: the earliest end */
+    uint64_t hold_s; /* and its length from when it is reached; 0 in older queues */
     bool is_only_empty;
 };
 

@@ -250,6 +250,15 @@ def a_hold_is_prolonged_and_ended(case):
     case.check_all()
 
 
+def a_hold_begins_after_the_move(case):
+    case.create(2, 1, (1,)).fill(20)
+    op = kill_at(case, "fleet.cutover.begin", *case.rebalance_args(add=(2,), hold="1h"))
+    resumed = time.time()
+    leave_held(case, "run", op, *YES, op=op)
+    until = case.drover.table("users")["options"]["hold"]["until"]
+    must(until / 1000 >= resumed + 3600, "the move has used up a part of the hold")
+
+
 def two_writers_of_one_row_agree(case):
     case.create(1, 2, (1, 2))
 
@@ -335,6 +344,7 @@ CASES = [(what.__name__, what, kinds) for what, kinds in (
     (many_shards_move_in_parallel, ANY), (live_with_the_client, ANY), (an_unfinished_copy_refuses_an_old_map, ANY),
     (a_dump_does_not_keep_the_fence_up, SERVERS), (a_node_dies_and_comes_back, (*ANY, "postgres")),
     (a_stopped_move_is_reported_and_kept, ANY), (a_hold_is_prolonged_and_ended, ANY),
+    (a_hold_begins_after_the_move, ("sqlite",)),
     (two_writers_of_one_row_agree, KINDS), (a_move_brings_everything, KINDS), (a_change_is_all_or_nothing, KINDS),
     (cron.commands_wait_for_maintenance, ("mariadb",)), (cron.health_sees_a_lost_shard_beside_a_job, ("mariadb",)),
     (cron.an_alert_outlasts_a_job, ANY), (cron.an_alert_can_run_drover, ANY),

@@ -201,9 +201,10 @@ void tp_add_hold(struct tp_planner *p, uint32_t stage, const char *title)
 {
     if (p->job->hold_s > 0) {
         int64_t until = p->now + (int64_t)p->job->hold_s * 1000;
-        tp_add_command(p, stage, DR_TABLE_CATALOG_NODE,
-                       tp_command(p, 0, .verb = DR_TC_HOLD_UNTIL, .until = until),
-                       DR_PLAN_UNDO_NOTHING, title);
+        tp_add_command(
+            p, stage, DR_TABLE_CATALOG_NODE,
+            tp_command(p, 0, .verb = DR_TC_HOLD_UNTIL, .until = until, .hold_s = p->job->hold_s),
+            DR_PLAN_UNDO_NOTHING, title);
     }
 }
 

@@ -70,8 +70,9 @@ static enum dr_code ensure(struct fl_fleet *f, struct dr_store *s, const char *n
     return rc;
 }
 
-/* The end of a hold is kept in the catalog, where `table hold` can change it. Closing it there
- * makes sure that a hold which was prolonged is never ended by its old date. */
+/* A hold begins when this step is reached, however long the moves took. Its end is kept in the
+ * catalog, where `table hold` can change it. Closing it there makes sure that a hold which was
+ * prolonged is never ended by its old date. */
 static enum dr_code hold_until(struct fl_fleet *f, const struct dr_table_command *c,
                                struct dr_err *err)
 {
@@ -82,7 +83,8 @@ static enum dr_code hold_until(struct fl_fleet *f, const struct dr_table_command
     }
     enum dr_code rc = fl_read_record(f, c->shard.table, &record, err);
     int64_t noted = dr_record_hold(json_object_get(record, "options"), c->shard.operation);
-    int64_t until = noted == DR_HOLD_NONE ? c->until : noted;
+    int64_t end = now + (int64_t)c->hold_s * 1000;
+    int64_t until = noted != DR_HOLD_NONE ? noted : end > c->until ? end : c->until;
     json_decref(record);
     if (until <= now) {
         until = DR_HOLD_OVER;
