@@ -91,11 +91,8 @@ static void add_hold(struct dr_plan *p, dr_wall_ms start)
         dr_plan_add_scope(p, "hold", "none; what goes out of use is dropped at once");
         return;
     }
-    add_period(p, "hold", "held", r->planned_at, ms, "; then dropped for good");
-    if (r->planned_at + (dr_wall_ms)ms <= start) {
-        dr_plan_add_scope(p, "warning",
-                          "the hold ends before the quiet hours do, so nothing would be held");
-    }
+    add_period(p, "hold", "held", start, ms,
+               " or later (counted from the end of the work); then dropped for good");
 }
 
 static void add_schedule(struct dr_plan *p)
