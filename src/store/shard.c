@@ -210,7 +210,8 @@ enum dr_code dr_shard_follow(struct dr_store *source, struct dr_store *const *ta
     void *impl[DR_SHARD_TARGETS_MAX];
     *applied_out = 0;
     *left_out = 0;
-    enum dr_code rc = take_targets(source, target, target_count, id, impl, err);
+    enum dr_code rc = target_count == 0 ? dr_shard_check_id(source, id, err)
+                                        : take_targets(source, target, target_count, id, impl, err);
     if (rc != DR_OK) {
         return rc;
     }

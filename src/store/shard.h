@@ -115,7 +115,8 @@ struct dr_shard_ops {
                          struct dr_cursor *cursor, uint64_t *rows_out, uint64_t *bytes_out,
                          bool *is_end_out, struct dr_err *err);
     /* Bring the next captured changes (at most budget->items_max entries) to all targets, commit
-     * there, then forget these entries. *left_out: entries still there, about. */
+     * there, then forget these entries; without targets they are only forgotten. *left_out: entries
+     * still there, about. */
     enum dr_code (*follow)(void *source, void *const *target, uint32_t target_count,
                            const struct dr_shard_id *s, const struct dr_budget *budget,
                            uint64_t *applied_out, uint64_t *left_out, struct dr_err *err);

@@ -223,7 +223,7 @@ static enum dr_code take_and_send(struct taking *x, uint64_t entries_max, struct
     x->piped = (struct dr_sqldb_piped){0};
     enum dr_code rc = x->m->source->is_pg ? take_postgres(x, entries_max, err)
                                           : take_mariadb(x, entries_max, err);
-    if (rc != DR_OK || x->entries == 0) {
+    if (rc != DR_OK || x->entries == 0 || x->m->target_count == 0) {
         return rc;
     }
     rc = send_keys(x, err);

@@ -313,6 +313,25 @@ static enum dr_code choose_source(struct turn *t, struct dr_err *err)
     return DR_OK;
 }
 
+/* The copies that the switch, or its way back, puts into use. */
+static struct dr_table_names arriving(const struct turn *t)
+{
+    const struct dr_table_names *in_use = t->is_back ? &t->c->to : &t->c->from;
+    struct dr_table_names names = {0};
+    for (uint32_t i = 0; i < t->all_count; i++) {
+        if (!dr_table_names_has(in_use, t->all[i])) {
+            names.name[names.count++] = t->all[i];
+        }
+    }
+    return names;
+}
+
+static enum dr_code catch_up(struct turn *t, struct dr_err *err)
+{
+    const struct dr_table_names idle = arriving(t);
+    return t->source == NULL ? DR_OK : fl_catch_up(t->f, &t->c->shard, t->source, &idle, err);
+}
+
 /* ---- writes are held ---- */
 
 static enum dr_code time_left(const struct turn *t, uint32_t *out, struct dr_err *err)
@@ -561,7 +580,10 @@ static void let_go(struct turn *t, bool is_capture_ours, struct dr_err *err)
 
 static enum dr_code prepare(struct turn *t, bool *is_capture_ours, struct dr_err *err)
 {
-    enum dr_code rc = fence_all(t, &t->c->from, "fleet.cutover.fenced", err);
+    enum dr_code rc = catch_up(t, err);
+    if (rc == DR_OK) {
+        rc = fence_all(t, &t->c->from, "fleet.cutover.fenced", err);
+    }
     if (rc == DR_OK) {
         rc = follow_to_end(t, err);
     }
@@ -696,20 +718,20 @@ static void let_go_back(struct turn *t, struct dr_err *err)
 static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
 {
     const struct dr_table_names living = living_of(t->c);
-    uint32_t left = 0;
-    enum dr_code rc = fence_all(t, &t->c->to, "fleet.cutback.fenced", err);
-    for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
-        const char *node = t->c->from.name[i];
-        if (is_leaving(t, node) && !is_gone(t, node)) {
-            rc = hold(t, node, false, err);
-            if (rc == DR_OK) {
-                rc = time_left(t, &left, err);
-            }
-            if (rc == DR_OK) {
-                rc = fence(t, node, true, left, err); /* it was; to be sure */
-            }
-            rc = pass(rc, "fleet.cutback.unheld", err);
+    const struct dr_table_names old = arriving(t);
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < old.count; i++) {
+        rc = hold(t, old.name[i], false, err);
+        if (rc == DR_OK) { /* it was; to be sure */
+            rc = fence(t, old.name[i], true, (uint32_t)t->c->fence_ms, err);
         }
+        rc = pass(rc, "fleet.cutback.unheld", err);
+    }
+    if (rc == DR_OK) {
+        rc = catch_up(t, err);
+    }
+    if (rc == DR_OK) {
+        rc = fence_all(t, &t->c->to, "fleet.cutback.fenced", err);
     }
     if (rc == DR_OK) {
         rc = follow_to_end(t, err);

@@ -70,9 +70,18 @@ enum dr_code fl_fronts_lock(struct fl_fleet *f, const struct dr_shard_id *id, dr
 enum dr_code fl_fronts_follow(struct fl_fleet *f, const struct dr_table_command *c,
                               struct dr_err *err);
 void fl_fronts_unlock(struct fl_fleet *f);
+/* Checks that every front can connect to this node. DR_BUSY if one cannot. */
+enum dr_code fl_fronts_reach(struct fl_fleet *f, const json_t *record, const struct dr_shard_id *id,
+                             const char *node, struct dr_err *err);
 /* The commands front and unfront. */
 enum dr_code fl_front(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                       struct dr_err *err);
+
+/* ---- catch_up.c ---- */
+/* Applies the source's log to the `idle` copies, which take no writes, until little is left. The
+ * holders in use get those changes from the writers. DR_BUSY if a minute is not enough. */
+enum dr_code fl_catch_up(struct fl_fleet *f, const struct dr_shard_id *id, const char *source_node,
+                         const struct dr_table_names *idle, struct dr_err *err);
 
 /* ---- down.c ---- */
 /* Whether the command names a node that is down, or is affected by one. Reads the record anew. */
