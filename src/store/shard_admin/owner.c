@@ -3,7 +3,10 @@
  * that writers may use. */
 #include <string.h>
 
+#include "base/backoff.h"
 #include "store/shard_script.h"
+
+enum { REPLICATION_WAIT_MS = 5000, REPLICATION_PAUSE_MS = 50 };
 
 enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *err)
 {
@@ -66,6 +69,19 @@ static const char *made_at(struct adm_script *x)
                     x->id->name, x->id->owner);
 }
 
+/* Two servers may replicate to each other. A DROP on one would then reach the other as well. */
+static bool changes_soon(struct adm_script *x, const char *before)
+{
+    dr_mono_ms until = dr_mono_now() + (x->dialect == ADM_SQLITE ? 0 : REPLICATION_WAIT_MS);
+    while (strcmp(before, made_at(x)) == 0) {
+        if (dr_mono_now() >= until) {
+            return false;
+        }
+        (void)dr_wait_ms(REPLICATION_PAUSE_MS, NULL, NULL);
+    }
+    return true;
+}
+
 enum dr_code dr_shard_is_same_copy(struct dr_store *a, struct dr_store *b,
                                    const struct dr_shard_id *id, bool *out, struct dr_err *err)
 {
@@ -80,7 +96,7 @@ enum dr_code dr_shard_is_same_copy(struct dr_store *a, struct dr_store *b,
                 "'shard'",
                 id->name);
         adm_exec(&x, "COMMIT");
-        *out = strcmp(before, made_at(&y)) != 0;
+        *out = changes_soon(&y, before);
     }
     enum dr_code rc = adm_end(&y);
     return adm_end(&x) == DR_OK ? rc : x.rc;
