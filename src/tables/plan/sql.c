@@ -129,6 +129,24 @@ static const char *switch_command(struct tp_planner *p, const struct move *m,
                       .fence_ms = p->job->fence_ms);
 }
 
+static bool has_leftover(struct tp_planner *p, uint32_t shard, uint32_t node)
+{
+    const json_t *seen = tp_seen(p, shard, node);
+    return dr_record_flag(seen, "owned") || dr_record_flag(seen, "held");
+}
+
+/* What an earlier change left on the node would be in the way of the new copy. Dropping it needs
+ * every holder to answer. */
+static void clear_the_way(struct tp_planner *p, struct move *m, uint32_t node)
+{
+    const char *name = p->node[node].name;
+    if (m->change.dead.count == 0 && has_leftover(p, m->shard, node)) {
+        chain(p, m,
+              tp_step(STAGE_WORK, name, drop_command(p, m->shard, node), DR_PLAN_UNDO_NOTHING,
+                      tp_text(p, "drop what was left of shard %" PRIu32 " on %s", m->shard, name)));
+    }
+}
+
 /* `last_switch` holds, by node, the switch of the latest move that touched it. */
 static void add_move(struct tp_planner *p, uint32_t shard, int64_t *last_switch)
 {
@@ -143,6 +161,7 @@ static void add_move(struct tp_planner *p, uint32_t shard, int64_t *last_switch)
         m.last = last_switch[fresh->node[i]] > m.last ? last_switch[fresh->node[i]] : m.last;
     }
     for (uint32_t i = 0; i < fresh->count; i++) {
+        clear_the_way(p, &m, fresh->node[i]);
         ensure[i] = chain(p, &m, ensure_step(p, shard, fresh->node[i]));
     }
     int64_t capture =
@@ -181,9 +200,7 @@ static bool may_have_leftover(struct tp_planner *p, uint32_t shard, uint32_t nod
     if (!p->node[node].is_alive) {
         return p->node[node].is_down || p->from.count[shard] < p->rf;
     }
-    const json_t *seen = tp_seen(p, shard, node);
-    return json_is_true(json_object_get(seen, "owned")) ||
-           json_is_true(json_object_get(seen, "held"));
+    return has_leftover(p, shard, node);
 }
 
 static void add_retire(struct tp_planner *p, uint32_t shard)
