@@ -30,6 +30,7 @@ struct prober {
     bool is_create, is_failover, is_foreign;
     json_t *record; /* NULL: there is none */
     json_t *nodes;
+    json_t *silent; /* URL -> why it did not answer for an earlier table */
     const char *engine;
     char uuid[UUID_BYTES];
     char operation[UUID_BYTES];
@@ -167,7 +168,13 @@ static enum dr_code look_at(struct prober *p, const char *url, json_t *node, str
 {
     struct dr_store *s = NULL;
     char *current = NULL;
+    if (json_object_get(p->silent, url) != NULL) {
+        return dr_fail(err, DR_UNREACHABLE, "%s", dr_record_text(p->silent, url));
+    }
     enum dr_code rc = dr_shard_open(url, &s, &current, err);
+    if (rc == DR_UNREACHABLE) { /* without the note it is only tried again */
+        (void)json_object_set_new(p->silent, url, json_string(err->msg));
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -412,7 +419,7 @@ static enum dr_code survey_job(struct fl_fleet *f, struct prober *p, json_t **ou
 static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *survey,
                                struct dr_err *err)
 {
-    struct prober p = {.arena = survey->arena, .spec = spec};
+    struct prober p = {.arena = survey->arena, .spec = spec, .silent = json_object()};
     json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("request", spec, strlen(spec), &p.request, err);
     if (rc == DR_OK) {
@@ -428,6 +435,7 @@ static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *s
     json_decref(p.request);
     json_decref(p.record);
     json_decref(p.nodes);
+    json_decref(p.silent);
     return rc;
 }
 
