@@ -25,8 +25,9 @@ DR_MUST enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id
 /* Tells writers that maps older than `version` are out of date. The table must be claimed. */
 DR_MUST enum dr_code dr_shard_publish(struct dr_store *s, const struct dr_shard_id *id,
                                       int64_t version, struct dr_err *err);
-/* Whether two handles reach one and the same copy of a shard, whatever their URLs. May change the
- * time in the record at `a` by a millisecond. */
+/* Whether two handles reach one and the same copy of a shard, whatever their URLs, or copies of
+ * which `a` replicates to `b` within five seconds. May change the time in the record at `a` by a
+ * millisecond. */
 DR_MUST enum dr_code dr_shard_is_same_copy(struct dr_store *a, struct dr_store *b,
                                            const struct dr_shard_id *id, bool *out,
                                            struct dr_err *err);
@@ -59,16 +60,25 @@ struct dr_front {
     struct dr_shard_id id; /* its name is that of the sharded table */
     json_t *urls;          /* of the node of each shard */
     json_t *node_urls;     /* of all nodes that may get a shard */
-    bool is_original;      /* the only front of an empty table: it may number rows */
+    bool is_alone;         /* no other front is in use or can return: it may number rows */
 };
 /* Makes the front with the columns of shard 0, which `model` holds (NULL: it does not answer).
- * DR_EXISTS: the name is taken. */
+ * If it is there already, it gets the nodes' current passwords. DR_EXISTS: the name is taken. */
 DR_MUST enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f,
                                    struct dr_store *model, struct dr_err *err);
+/* Adds the grants that the table has on the front `model`. */
+DR_MUST enum dr_code dr_front_copy_grants(struct dr_store *s, const struct dr_front *f,
+                                          struct dr_store *model, struct dr_err *err);
+/* DR_BUSY unless the front itself can connect to this node. */
+DR_MUST enum dr_code dr_front_reach(struct dr_store *s, const struct dr_front *f,
+                                    const char *node_url, struct dr_err *err);
+DR_MUST enum dr_code dr_front_exists(struct dr_store *s, const struct dr_shard_id *id, bool *out,
+                                     struct dr_err *err);
 /* Leaves alone a table of that name that is not this front. Never touches rows. */
 DR_MUST enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f,
                                    struct dr_err *err);
-/* Makes the front's users wait until dr_front_point or dr_front_unlock. DR_BUSY after `wait_ms`. */
+/* Makes the front's users wait until dr_front_point or dr_front_unlock. DR_BUSY after `wait_ms`.
+ * The lock ends by itself if no call follows for `wait_ms` and ten seconds more. */
 DR_MUST enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f, uint32_t wait_ms,
                                    struct dr_err *err);
 /* Points a locked front at f->urls, and unlocks it. */

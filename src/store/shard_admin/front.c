@@ -8,6 +8,12 @@
 
 #include <xxhash.h>
 
+/* For how long a front stays locked, beyond the time planned, if drover or a node hangs. */
+enum { LOCK_GRACE_MS = 10000 };
+
+/* What find_servers does about them. */
+enum upkeep { NAME_ONLY, ADD_MISSING, RENEW_PASSWORDS };
+
 static const struct adm_front *engine_of(const struct adm_script *x)
 {
     return x->dialect == ADM_POSTGRES ? &adm_front_postgres : &adm_front_spider;
@@ -36,26 +42,28 @@ static bool lists(const json_t *list, const char *name)
     return false;
 }
 
-static void add_server(struct adm_script *x, const char *name, const char *node_url)
+static void put_server(struct adm_script *x, const char *name, const char *node_url, bool exists)
 {
     struct dr_sqldb_url url = {0};
     const struct dr_url_part hosts = dr_url_split(node_url, true).hosts;
     struct dr_url_part rest = hosts;
     char *first = adm_url_at(node_url, dr_url_next(&rest, ','), "");
     x->rc = first == NULL ? dr_fail_nomem(x->err) : dr_sqldb_url_parse(first, &url, x->err);
-    if (x->rc == DR_OK) {
+    if (x->rc == DR_OK && !exists) {
         engine_of(x)->add_server(x, name, &url, hosts);
+    } else if (x->rc == DR_OK && url.password != NULL) {
+        engine_of(x)->set_password(x, name, url.password);
     }
     dr_sqldb_url_fini(&url);
     dr_free(first);
 }
 
-/* The names of the servers at `urls`; with `adds`, makes those that are missing. Anyone may read a
- * name, so the password is not part of its hash. */
-static const json_t *find_servers(struct adm_script *x, const json_t *urls, bool adds)
+/* The names of the servers at `urls`. Anyone may read a name, so the password is not part of its
+ * hash. */
+static const json_t *find_servers(struct adm_script *x, const json_t *urls, enum upkeep upkeep)
 {
     const char *prefix = server_prefix(x);
-    json_t *known = adds ? adm_query(x, engine_of(x)->list_servers) : NULL;
+    json_t *known = upkeep == NAME_ONLY ? NULL : adm_query(x, engine_of(x)->list_servers);
     json_t *names = adm_keep(x, json_array());
     for (size_t i = 0; x->rc == DR_OK && i < json_array_size(urls); i++) {
         char shown[4096];
@@ -63,10 +71,15 @@ static const json_t *find_servers(struct adm_script *x, const json_t *urls, bool
         json_t *name = adm_keep(x, json_sprintf("%s%016llx", prefix, hash));
         if (json_array_append(names, name) != 0) {
             x->rc = dr_fail_nomem(x->err);
-        } else if (adds && !lists(known, json_string_value(name))) {
-            add_server(x, json_string_value(name), adm_at(urls, i));
+        } else if (upkeep != NAME_ONLY && !lists(known, json_string_value(name))) {
+            put_server(x, json_string_value(name), adm_at(urls, i), false);
             (void)json_array_append(known, name);
+        } else if (upkeep == RENEW_PASSWORDS) {
+            put_server(x, json_string_value(name), adm_at(urls, i), true);
         }
+    }
+    if (x->rc == DR_EXISTS) { /* another move adds the same server */
+        x->rc = DR_BUSY;
     }
     return names;
 }
@@ -79,7 +92,7 @@ static void drop_servers_except(struct adm_script *x, const json_t *kept)
         const char *name = adm_at(known, i);
         if (strncmp(name, prefix, strlen(prefix)) == 0 &&
             name[strspn(name, "drover_0123456789abcdef")] == '\0' && !lists(kept, name)) {
-            adm_run(x, "DROP SERVER IF EXISTS %s%s", name, engine_of(x)->drop_server);
+            engine_of(x)->drop_server(x, name);
         }
     }
 }
@@ -89,6 +102,7 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
 {
     struct adm_script x = adm_begin(s, &f->id, err);
     if (adm_is_stamped(&x) || x.rc != DR_OK) {
+        (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
         return adm_end(&x);
     }
     if (model == NULL) {
@@ -100,20 +114,56 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     struct adm_script m = adm_begin(model, &first, err);
     if (json_array_size(adm_comment(&x, f->id.name)) > 0) {
         x.rc = dr_fail(err, DR_EXISTS, "the front already has another table named %s", f->id.name);
-    } else if (!f->is_original &&
+    } else if (!f->is_alone &&
                json_array_size(adm_query(&m, adm_fill(&m, engine_of(&x)->has_numbering))) > 0) {
         x.rc = dr_fail(err, DR_REFUSED,
-                       "%s numbers its rows, and a second front would give out the same numbers",
+                       "%s numbers its rows, and a second front would give out the same numbers; "
+                       "to replace the front, declare it down and --remove it",
                        f->id.name);
     }
     engine_of(&x)->prepare(&x);
-    const json_t *servers = find_servers(&x, f->urls, true);
+    (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
+    const json_t *servers = find_servers(&x, f->urls, NAME_ONLY);
     if (x.rc == DR_OK) {
         engine_of(&x)->make(&x, &m, servers);
     }
     if (adm_end(&m) != DR_OK) {
         x.rc = m.rc;
     }
+    return adm_end(&x);
+}
+
+enum dr_code dr_front_copy_grants(struct dr_store *s, const struct dr_front *f,
+                                  struct dr_store *model, struct dr_err *err)
+{
+    struct adm_script m = adm_begin(model, &f->id, err);
+    const json_t *grants = adm_grants(&m);
+    struct adm_script x = adm_begin(s, &f->id, err);
+    for (size_t i = 0; i < json_array_size(grants); i++) {
+        adm_exec(&x, adm_at(grants, i));
+    }
+    enum dr_code rc = adm_end(&m);
+    return adm_end(&x) == DR_OK ? rc : x.rc;
+}
+
+enum dr_code dr_front_reach(struct dr_store *s, const struct dr_front *f, const char *node_url,
+                            struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, &f->id, err);
+    const json_t *urls = adm_keep(&x, json_pack("[s]", node_url));
+    const char *server = adm_at(find_servers(&x, urls, ADD_MISSING), 0);
+    if (x.rc == DR_OK) {
+        engine_of(&x)->ask_server(&x, server);
+        x.rc = x.rc == DR_OK ? DR_OK : DR_BUSY; /* whatever the node said, the front is well */
+    }
+    return adm_end(&x);
+}
+
+enum dr_code dr_front_exists(struct dr_store *s, const struct dr_shard_id *id, bool *out,
+                             struct dr_err *err)
+{
+    struct adm_script x = adm_begin(s, id, err);
+    *out = adm_is_stamped(&x);
     return adm_end(&x);
 }
 
@@ -139,26 +189,23 @@ enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f, uint32_
         x.rc = dr_fail(err, DR_CONFLICT,
                        "the front's table %s is missing or belongs to someone else", f->id.name);
     }
-    (void)find_servers(&x, f->node_urls, true);
-    if (x.rc == DR_EXISTS) { /* another move adds the same server */
-        x.rc = DR_BUSY;
-    }
-    engine_of(&x)->lock(&x, wait_ms);
+    (void)find_servers(&x, f->node_urls, ADD_MISSING);
+    engine_of(&x)->lock(&x, wait_ms, wait_ms + LOCK_GRACE_MS);
     return adm_end(&x);
 }
 
 enum dr_code dr_front_point(struct dr_store *s, const struct dr_front *f, struct dr_err *err)
 {
     struct adm_script x = adm_begin(s, &f->id, err);
-    engine_of(&x)->point(&x, find_servers(&x, f->urls, false));
+    engine_of(&x)->point(&x, find_servers(&x, f->urls, NAME_ONLY));
     dr_front_unlock(s);
-    drop_servers_except(&x, find_servers(&x, f->node_urls, false));
+    drop_servers_except(&x, find_servers(&x, f->node_urls, NAME_ONLY));
     return adm_end(&x);
 }
 
 void dr_front_unlock(struct dr_store *s)
 {
     struct adm_script x = adm_begin(s, NULL, NULL);
-    adm_exec(&x, engine_of(&x)->unlock);
+    engine_of(&x)->unlock(&x);
     (void)adm_end(&x); /* a lost connection unlocks it too */
 }

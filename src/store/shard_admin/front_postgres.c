@@ -5,6 +5,7 @@
 #include "store/shard_admin/front_private.h"
 
 #include <text/store/shard_admin/postgres_front.sql.h>
+#include <text/store/shard_admin/postgres_numbers.sql.h>
 
 #define PARTITION "drover_part_"
 #define KEY_GUARD "drover_key_"
@@ -41,7 +42,9 @@ static const char *address(struct adm_script *x, const struct dr_sqldb_url *url,
 }
 
 /* The mapping is for PUBLIC, so that grants on the front decide who may use it. Only the server's
- * owner can read the password. */
+ * owner can read the password. A host that loses power closes no connection. Without the TCP
+ * limits, statements would wait for it for hours, and keep drover from locking the front for a
+ * failover. */
 static void add_server(struct adm_script *x, const char *name, const struct dr_sqldb_url *url,
                        struct dr_url_part hosts)
 {
@@ -55,13 +58,42 @@ static void add_server(struct adm_script *x, const char *name, const struct dr_s
     adm_exec(x, "BEGIN");
     adm_run(x,
             "CREATE SERVER %s FOREIGN DATA WRAPPER postgres_fdw OPTIONS (%s, connect_timeout '%u', "
+            "keepalives_idle '%u', keepalives_interval '1', tcp_user_timeout '%u', "
             "sslmode '%s', async_capable 'true', batch_size '1000', fetch_size '1000'%s%s)",
-            name, address(x, url, hosts), url->connect_s, tls[url->tls],
-            option(x, "dbname", url->database), option(x, "sslrootcert", url->tls_ca));
+            name, address(x, url, hosts), url->connect_s, url->connect_s, 2 * url->connect_s * 1000,
+            tls[url->tls], option(x, "dbname", url->database),
+            option(x, "sslrootcert", url->tls_ca));
     adm_run(x, "CREATE USER MAPPING FOR PUBLIC SERVER %s OPTIONS (user %s%s)", name,
             adm_literal(x, url->user == NULL ? "" : url->user),
             option(x, "password", url->password));
     adm_exec(x, "COMMIT");
+}
+
+static void set_password(struct adm_script *x, const char *server, const char *password)
+{
+    adm_run(x, "ALTER USER MAPPING FOR PUBLIC SERVER %s OPTIONS (SET password %s)", server,
+            adm_literal(x, password));
+}
+
+static void ask_server(struct adm_script *x, const char *server)
+{
+    adm_exec(x, "BEGIN");
+    adm_run(x,
+            "CREATE FOREIGN TABLE %s () SERVER %s OPTIONS (schema_name 'pg_catalog', table_name "
+            "'pg_am')",
+            server, server);
+    (void)adm_list(x, "SELECT 1 FROM %s LIMIT 1", server);
+    adm_exec(x, "ROLLBACK");
+}
+
+/* Never with CASCADE: a failover may have pointed partitions at it a moment ago. */
+static void drop_server(struct adm_script *x, const char *server)
+{
+    adm_run(
+        x,
+        "DO $$BEGIN DROP USER MAPPING IF EXISTS FOR PUBLIC SERVER %s; DROP SERVER IF EXISTS %s; "
+        "EXCEPTION WHEN dependent_objects_still_exist THEN END$$",
+        server, server);
 }
 
 static void add_partition(struct adm_script *x, const json_t *servers, size_t shard,
@@ -98,6 +130,15 @@ static void guard_key(struct adm_script *x)
             key, table, table);
 }
 
+/* A front that replaces another goes on after the last number in the table. */
+static void continue_numbers(struct adm_script *x)
+{
+    const json_t *statements = adm_query(x, adm_fill(x, postgres_numbers_sql));
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        (void)adm_query(x, adm_at(statements, i));
+    }
+}
+
 static void make(struct adm_script *x, struct adm_script *model, const json_t *servers)
 {
     const char *schema = adm_text(model, "SELECT current_schema()");
@@ -117,15 +158,22 @@ static void make(struct adm_script *x, struct adm_script *model, const json_t *s
     for (size_t shard = 0; shard < json_array_size(servers); shard++) {
         add_partition(x, servers, shard, schema);
     }
+    continue_numbers(x);
     adm_exec(x, "COMMIT");
 }
 
 /* Readers wait too: a transaction that has read a node would keep its old snapshot there. */
-static void lock(struct adm_script *x, uint32_t wait_ms)
+static void lock(struct adm_script *x, uint32_t wait_ms, uint32_t silence_ms)
 {
     adm_exec(x, "BEGIN");
+    adm_run(x, "SET LOCAL idle_in_transaction_session_timeout = %u", silence_ms);
     adm_run(x, "SET LOCAL lock_timeout = %u", wait_ms);
     adm_run(x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->name);
+}
+
+static void unlock(struct adm_script *x)
+{
+    adm_exec(x, "ROLLBACK");
 }
 
 /* A foreign table cannot change its server, so it is replaced. */
@@ -157,13 +205,15 @@ const struct adm_front adm_front_postgres = {
     .has_numbering = "SELECT 1 FROM pg_depend JOIN pg_sequence ON seqrelid = objid WHERE refobjid "
                      "= '\"{shard}\"'::regclass",
     .list_servers = "SELECT srvname FROM pg_foreign_server",
-    .drop_server = " CASCADE",
     .drop = "DO $$BEGIN DROP TABLE \"{shard}\"; DROP FUNCTION IF EXISTS \"" KEY_GUARD
             "{shard}\"(); END$$",
-    .unlock = "ROLLBACK",
     .prepare = prepare,
     .add_server = add_server,
+    .set_password = set_password,
+    .ask_server = ask_server,
+    .drop_server = drop_server,
     .make = make,
     .lock = lock,
+    .unlock = unlock,
     .point = point,
 };

@@ -35,6 +35,22 @@ static void add_server(struct adm_script *x, const char *name, const struct dr_s
             option(x, "PASSWORD", url->password));
 }
 
+/* Spider reads it when the front is pointed again. */
+static void set_password(struct adm_script *x, const char *server, const char *password)
+{
+    adm_run(x, "ALTER SERVER %s OPTIONS (PASSWORD %s)", server, adm_literal(x, password));
+}
+
+static void ask_server(struct adm_script *x, const char *server)
+{
+    (void)adm_list(x, "SELECT spider_direct_sql('DO 0', '', 'srv \"%s\"')", server);
+}
+
+static void drop_server(struct adm_script *x, const char *server)
+{
+    adm_run(x, "DROP SERVER IF EXISTS %s", server);
+}
+
 static const char *partitioning(struct adm_script *x, const char *key, const json_t *servers)
 {
     struct dr_str out;
@@ -72,11 +88,17 @@ static void make(struct adm_script *x, struct adm_script *model, const json_t *s
 }
 
 /* By default Spider would lock the shards as well, and drover could not fence them. */
-static void lock(struct adm_script *x, uint32_t wait_ms)
+static void lock(struct adm_script *x, uint32_t wait_ms, uint32_t silence_ms)
 {
-    adm_exec(x, "SET SESSION spider_local_lock_table = 1");
+    adm_run(x, "SET SESSION spider_local_lock_table = 1, wait_timeout = %u", silence_ms / 1000);
     adm_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR LOCK TABLES \"%s\" WRITE",
             wait_ms / 1000, wait_ms % 1000, x->id->name);
+}
+
+static void unlock(struct adm_script *x)
+{
+    adm_exec(x, "UNLOCK TABLES");
+    adm_exec(x, "SET SESSION wait_timeout = DEFAULT");
 }
 
 static void point(struct adm_script *x, const json_t *servers)
@@ -97,12 +119,14 @@ const struct adm_front adm_front_spider = {
     .has_numbering = "SELECT 1 FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND "
                      "TABLE_NAME = '{shard}' AND INSTR(EXTRA, 'auto_increment')",
     .list_servers = "SELECT Server_name FROM mysql.servers",
-    .drop_server = "",
     .drop = "DROP TABLE \"{shard}\"",
-    .unlock = "UNLOCK TABLES",
     .prepare = prepare,
     .add_server = add_server,
+    .set_password = set_password,
+    .ask_server = ask_server,
+    .drop_server = drop_server,
     .make = make,
     .lock = lock,
+    .unlock = unlock,
     .point = point,
 };

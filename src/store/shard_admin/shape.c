@@ -2,7 +2,7 @@
 /* Reads what a shard consists of, so that a move can bring all of it. */
 #include <string.h>
 
-#include "store/shard_script.h"
+#include "store/shard_admin/front_private.h"
 
 #include <text/store/shard_admin/mariadb_attachments.sql.h>
 #include <text/store/shard_admin/mariadb_grants.sql.h>
@@ -41,6 +41,12 @@ static const struct {
             .read_only = "SELECT 1 WHERE current_setting('transaction_read_only')::boolean",
         },
 };
+
+const json_t *adm_grants(struct adm_script *x)
+{
+    return adm_query(
+        x, adm_fill(x, x->dialect == ADM_POSTGRES ? postgres_grants_sql : mariadb_grants_sql));
+}
 
 enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
                                  struct dr_err *err)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans the jobs that move no rows: exec, hold, adopt, node down, up and failover. Pure. */
 #include <string.h>
+#include <strings.h>
 
 #include "tables/plan/manticore_private.h"
 #include "tables/record.h"
@@ -73,11 +74,38 @@ static enum dr_code check_none_missing(const struct tp_planner *p, struct dr_err
     return tp_check_alive(p, err);
 }
 
+static bool is_definition(const char *statement)
+{
+    static const char *const verbs[] = {"ALTER", "CREATE", "DROP", "GRANT", "REVOKE", "COMMENT"};
+    statement += strspn(statement, " \t\r\n");
+    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
+        if (strncasecmp(statement, verbs[i], strlen(verbs[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A front passes an UPDATE on to the shards, which would then have had it once more. */
+static enum dr_code check_runs_once(const struct tp_planner *p, struct dr_err *err)
+{
+    if (p->front_count == 0 || p->job->has_front_order || is_definition(p->job->statement)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: a statement that changes rows would reach them again through each front; "
+                   "add --on-fronts never, or --on-fronts last if it changes none",
+                   p->table);
+}
+
 enum dr_code tp_plan_exec(struct tp_planner *p, struct dr_err *err)
 {
     enum dr_code rc = tp_check_ready(p, err);
     if (rc == DR_OK) {
         rc = check_none_missing(p, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_runs_once(p, err);
     }
     if (rc != DR_OK) {
         return rc;

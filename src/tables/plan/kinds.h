@@ -34,7 +34,7 @@ struct dr_table_job {
     const char **remove;  /* names */
     uint32_t front_count; /* to add; the survey has them */
     const char *statement, *undo;
-    bool is_fronts_first, skips_fronts;
+    bool has_front_order, is_fronts_first, skips_fronts;
     const char *named; /* the node that goes down, comes up or fails over */
     uint32_t hold_s, fence_ms, give_up_s;
     bool if_exists; /* drop: if_exists; create: if_not_exists */

@@ -26,6 +26,7 @@ enum {
     DROP_HOLD_S = 24 * 3600,
     REBALANCE_GIVE_UP_S = 1800,
     DROP_GIVE_UP_S = 600,
+    FAILOVER_GIVE_UP_S = 1800, /* Spider waits ten minutes for a silent node */
     FENCE_MS = 2000,
     FENCE_MS_MAX = 60000,
     PATH_BYTES = 512,
@@ -349,7 +350,7 @@ static enum dr_code parse_exec(struct dr_jr *jr, struct dr_request *r, struct dr
     r->hold_s = t->hold_s;
     read_span(jr, "fence_ms", 1, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
-    (void)dr_jr_string(jr, "on_fronts", false, &order);
+    t->has_front_order = dr_jr_string(jr, "on_fronts", false, &order);
     t->is_fronts_first = strcmp(order, "first") == 0;
     t->skips_fronts = strcmp(order, "never") == 0;
     if (!t->is_fronts_first && !t->skips_fronts && strcmp(order, "last") != 0) {
@@ -398,8 +399,10 @@ static enum dr_code parse_node(struct dr_jr *jr, struct dr_request *r, struct dr
 static enum dr_code parse_failover(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     const char *url = NULL;
+    struct dr_table_job *t = r->details;
     jr->rc = parse_node(jr, r, err);
-    ((struct dr_table_job *)r->details)->what = DR_TABLE_NODE_FAILOVER;
+    t->what = DR_TABLE_NODE_FAILOVER;
+    t->give_up_s = FAILOVER_GIVE_UP_S;
     if (dr_jr_string(jr, "url", false, &url) &&
         (strlen(url) > NODE_URL_BYTES_MAX || dr_table_engine_of(url) == NULL)) {
         return dr_fail(err, DR_INPUT, "%s.url: expected a mysql:// or postgres:// URL", jr->path);

@@ -251,18 +251,21 @@ static enum dr_code open_fleet(const struct dr_context *context, struct dr_store
 }
 
 /* The steps of such a node end without it, so its health must not hold them back. */
-static bool is_down(struct fl_fleet *f, const char *node)
+static bool is_down_or_forgotten(struct fl_fleet *f, const char *node)
 {
     json_t *all = NULL;
     struct dr_err ignored = {0};
-    bool found = false;
-    if (f->catalog->list(f->catalog->arg, &all, &ignored) == DR_OK) {
-        for (size_t i = 0; i < json_array_size(all); i++) {
-            found = found || dr_record_is_down(json_array_get(all, i), node);
-        }
-        json_decref(all);
+    bool is_down = false;
+    bool is_known = false;
+    if (f->catalog->list(f->catalog->arg, &all, &ignored) != DR_OK) {
+        return false;
     }
-    return found;
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        is_down = is_down || dr_record_is_down(json_array_get(all, i), node);
+        is_known = is_known || dr_record_node_url(json_array_get(all, i), node) != NULL;
+    }
+    json_decref(all);
+    return is_down || !is_known;
 }
 
 static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
@@ -270,7 +273,7 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
 {
     struct fl_fleet *f = impl;
     struct dr_store *store = NULL;
-    if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0 || is_down(f, node)) {
+    if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0 || is_down_or_forgotten(f, node)) {
         *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
         return DR_OK;
     }

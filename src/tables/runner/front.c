@@ -8,6 +8,19 @@
 
 enum action { MAKE, DROP, LOCK, POINT };
 
+/* Statements that try to connect to a dead primary keep the front busy until they time out. */
+enum { UPDATE_WAIT_MS = 20000 };
+
+static bool is_front_in_use(const json_t *node)
+{
+    return dr_record_flag(node, "front") && !dr_record_flag(node, "down");
+}
+
+static bool is_new(const json_t *record, const json_t *node)
+{
+    return dr_record_flag(node, "coming") || strcmp(dr_record_text(record, "state"), "making") == 0;
+}
+
 static const char *first_holder(const json_t *record, size_t shard)
 {
     const json_t *one = json_array_get(json_object_get(record, "shards"), shard);
@@ -15,22 +28,25 @@ static const char *first_holder(const json_t *record, size_t shard)
 }
 
 /* The caller releases the two lists, which are NULL when memory is short. */
-static struct dr_front describe(const json_t *record, const struct dr_shard_id *id)
+static struct dr_front describe(const json_t *record, const struct dr_shard_id *id,
+                                const char *name)
 {
-    struct dr_front front = {.id = *id, .urls = json_array(), .node_urls = json_array()};
+    struct dr_front front = {
+        .id = *id, .urls = json_array(), .node_urls = json_array(), .is_alone = true};
     const json_t *nodes = json_object_get(record, "nodes");
     front.id.name = id->table;
     for (size_t i = 0; i < json_array_size(json_object_get(record, "shards")); i++) {
         dr_json_push(&front.urls, json_string(dr_record_node_url(record, first_holder(record, i))));
     }
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        if (!dr_record_flag(json_array_get(nodes, i), "front")) {
-            dr_json_push(&front.node_urls,
-                         json_string(dr_record_text(json_array_get(nodes, i), "url")));
+        const json_t *node = json_array_get(nodes, i);
+        if (!dr_record_flag(node, "front")) {
+            dr_json_push(&front.node_urls, json_string(dr_record_text(node, "url")));
+        } else if (strcmp(dr_record_text(node, "name"), name) != 0 &&
+                   !(dr_record_flag(node, "down") && dr_record_flag(node, "leaving"))) {
+            front.is_alone = false;
         }
     }
-    front.is_original = strcmp(dr_record_text(record, "state"), "making") == 0 &&
-                        json_array_size(front.node_urls) + 1 == json_array_size(nodes);
     return front;
 }
 
@@ -45,7 +61,7 @@ static enum dr_code act(struct fl_fleet *f, const struct dr_shard_id *id, const 
     if (rc != DR_OK) {
         return rc;
     }
-    struct dr_front front = describe(record, id);
+    struct dr_front front = describe(record, id, node);
     rc = front.urls == NULL || front.node_urls == NULL ? dr_fail_nomem(err)
                                                        : fl_open_node(f, id->table, node, &s, err);
     if (rc == DR_OK && action == MAKE) {
@@ -92,7 +108,7 @@ enum dr_code fl_fronts_lock(struct fl_fleet *f, const struct dr_shard_id *id, dr
     const json_t *nodes = json_object_get(f->locked_record, "nodes");
     for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (!dr_record_flag(node, "front") || dr_record_flag(node, "down")) {
+        if (!is_front_in_use(node)) {
             continue;
         }
         if (f->locked.count == DR_TABLE_NAMES_MAX) {
@@ -127,6 +143,60 @@ enum dr_code fl_fronts_follow(struct fl_fleet *f, const struct dr_table_command 
     return rc;
 }
 
+static enum dr_code reach(struct fl_fleet *f, const struct dr_shard_id *id, const char *front_name,
+                          const json_t *node, struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    const struct dr_front front = {.id = *id};
+    enum dr_code rc = fl_open_node(f, id->table, front_name, &s, err);
+    if (rc == DR_OK) {
+        rc = dr_front_reach(s, &front, dr_record_text(node, "url"), err);
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "%s cannot reach node %s", front_name, dr_record_text(node, "name"));
+        fl_close_node(f, front_name);
+    }
+    return rc;
+}
+
+enum dr_code fl_fronts_reach(struct fl_fleet *f, const json_t *record, const struct dr_shard_id *id,
+                             const char *node, struct dr_err *err)
+{
+    const json_t *nodes = json_object_get(record, "nodes");
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+        const json_t *front = json_array_get(nodes, i);
+        if (is_front_in_use(front)) {
+            rc = reach(f, id, dr_record_text(front, "name"), dr_record_find(nodes, "name", node),
+                       err);
+        }
+    }
+    return rc;
+}
+
+/* A new front must reach all nodes, and gets the grants of the fronts that were there before. */
+static enum dr_code complete_new(struct fl_fleet *f, const json_t *record,
+                                 const struct dr_shard_id *id, const char *name, struct dr_err *err)
+{
+    const json_t *nodes = json_object_get(record, "nodes");
+    struct dr_front front = {.id = *id};
+    struct dr_store *s = NULL;
+    struct dr_store *model = NULL;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (!dr_record_flag(node, "front") && !dr_record_flag(node, "down")) {
+            rc = reach(f, id, name, node, err);
+        } else if (model == NULL && is_front_in_use(node) && !is_new(record, node)) {
+            rc = fl_open_node(f, id->table, dr_record_text(node, "name"), &model, err);
+        }
+    }
+    if (rc == DR_OK && model != NULL) {
+        rc = fl_open_node(f, id->table, name, &s, err);
+    }
+    return rc == DR_OK && model != NULL ? dr_front_copy_grants(s, &front, model, err) : rc;
+}
+
 enum dr_code fl_front(struct fl_fleet *f, const struct dr_table_command *c, const char *node,
                       struct dr_err *err)
 {
@@ -134,8 +204,14 @@ enum dr_code fl_front(struct fl_fleet *f, const struct dr_table_command *c, cons
         return act(f, &c->shard, node, DROP, 0, err);
     }
     enum dr_code rc = act(f, &c->shard, node, MAKE, 0, err);
+    json_t *record = json_incref(f->seen.record);
+    if (rc == DR_OK &&
+        is_new(record, dr_record_find(json_object_get(record, "nodes"), "name", node))) {
+        rc = complete_new(f, record, &c->shard, node, err);
+    }
+    json_decref(record);
     if (rc == DR_OK) { /* it may be one that was down and has missed a switch */
-        rc = act(f, &c->shard, node, LOCK, DR_SHARD_FENCE_WAIT_MS, err);
+        rc = act(f, &c->shard, node, LOCK, UPDATE_WAIT_MS, err);
     }
     if (rc == DR_OK) {
         rc = act(f, &c->shard, node, POINT, 0, err);

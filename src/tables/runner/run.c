@@ -62,6 +62,9 @@ static enum dr_code ensure(struct fl_fleet *f, struct dr_store *s, const char *n
             rc = fl_note(f, holder, dr_shard_definition(source, &c->shard, &definition, err));
         }
     }
+    if (rc == DR_OK && is_move) { /* after the switch, the application would find out */
+        rc = fl_fronts_reach(f, record, &c->shard, node, err);
+    }
     if (rc == DR_OK) {
         rc = dr_shard_ensure_as(s, &c->shard, c->columns, c->extra, definition, err);
     }
@@ -161,6 +164,15 @@ static enum dr_code run_on_node(struct fl_fleet *f, const char *node,
     return fl_note(f, node, rc);
 }
 
+/* `node down` does not lock the table, so a rollback or a drop may have removed the node since. */
+static enum dr_code publish(struct fl_fleet *f, const char *node, const struct dr_table_command *c,
+                            struct dr_err *err)
+{
+    enum dr_code rc = fl_publish(f, &c->shard, node, err);
+    bool is_forgotten = rc == DR_NOT_FOUND && dr_record_node_url(f->seen.record, node) == NULL;
+    return is_forgotten ? DR_OK : rc;
+}
+
 enum dr_code fl_check_place(const struct dr_table_command *c, const char *node, struct dr_err *err)
 {
     bool is_anywhere = c->verb == DR_TC_HOLD_UNTIL || c->verb == DR_TC_GIVE_UP ||
@@ -187,7 +199,7 @@ static enum dr_code run(struct fl_fleet *f, const char *node, const struct dr_ta
     case DR_TC_UNFRONT:
         return fl_front(f, c, node, err);
     case DR_TC_PUBLISH:
-        return fl_publish(f, &c->shard, node, err);
+        return publish(f, node, c, err);
     case DR_TC_ADOPT:
         return adopt(f, node, c, err);
     case DR_TC_CATALOG:
