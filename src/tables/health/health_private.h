@@ -15,7 +15,7 @@ struct dr_seen {
     json_t *tables;  /* of the catalog; with URLs */
     json_t *earlier; /* the same before the nodes and the queue were asked */
     /* {"name","url","engine","answered","why","records":[{"name","table","owner","operation",
-     * "role","created_at","exists"}],"owners":{uuid: catalog},
+     * "role","created_at","exists"}],"owners":{uuid: catalog},"lost_fronts":[tables],
      * "clusters":[names],"facts":{as surveyed},"system_tables":[names]} */
     json_t *nodes;
     /* uuids of table operations in the queue that are not over: uuid -> number of the operation */

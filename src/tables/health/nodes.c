@@ -16,7 +16,8 @@ enum { THREADS_MAX = 16, ARENA_BLOCK_BYTES = 16 * 1024 };
 struct one_node {
     char *name, *url;
     bool is_manticore;
-    json_t *said; /* NULL: nothing yet */
+    json_t *fronts; /* name -> uuid of the tables whose front it should be */
+    json_t *said;   /* NULL: nothing yet */
 };
 
 /* Shared by the asker and its threads; whoever leaves last frees it. */
@@ -38,6 +39,7 @@ static void leave(struct round *r)
     for (uint32_t i = 0; i < r->count; i++) {
         dr_free(r->node[i].name);
         dr_free(r->node[i].url);
+        json_decref(r->node[i].fronts);
         json_decref(r->node[i].said);
     }
     (void)pthread_cond_destroy(&r->changed);
@@ -84,6 +86,29 @@ static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err 
     return rc;
 }
 
+static enum dr_code ask_fronts(struct dr_store *s, json_t *fronts, json_t *said, struct dr_err *err)
+{
+    const char *table;
+    const json_t *uuid;
+    json_t *lost = json_array();
+    enum dr_code rc =
+        json_object_set_new(said, "lost_fronts", lost) == 0 ? DR_OK : dr_fail_nomem(err);
+    json_object_foreach(fronts, table, uuid)
+    {
+        const char *owner = json_string_value(uuid);
+        const struct dr_shard_id id = {
+            .name = table, .table = table, .owner = owner, .operation = owner};
+        bool exists = true;
+        if (rc == DR_OK) {
+            rc = dr_front_exists(s, &id, &exists, err);
+        }
+        if (rc == DR_OK && !exists && json_array_append_new(lost, json_string(table)) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    return rc;
+}
+
 /* A Manticore node describes its own tables and clusters. */
 static enum dr_code ask_clusters(struct dr_store *s, json_t *said, struct dr_err *err)
 {
@@ -122,6 +147,9 @@ static json_t *ask_node(const struct one_node *n)
         (void)json_object_set_new(said, "hosts_changed", json_boolean(strcmp(url, n->url) != 0));
         rc = n->is_manticore ? ask_clusters(s, said, &err) : ask_records(s, said, &err);
     }
+    if (rc == DR_OK) {
+        rc = ask_fronts(s, n->fronts, said, &err);
+    }
     dr_free(url);
     dr_store_close(s);
     if (said != NULL) {
@@ -152,32 +180,44 @@ static void *ask_some(void *arg)
 /* --- all of them -------------------------------------------------------------------------------
  */
 
-static bool is_known(const struct round *r, const char *url)
+static struct one_node *find_node(const struct round *r, const char *url)
 {
     for (uint32_t i = 0; i < r->count; i++) {
         if (strcmp(r->node[i].url, url) == 0) {
-            return true;
+            return &r->node[i];
         }
     }
-    return false;
+    return NULL;
+}
+
+static enum dr_code note_front(struct one_node *n, const json_t *table, const json_t *node,
+                               struct dr_err *err)
+{
+    return !dr_record_flag(node, "front") ||
+                   json_object_set_new(n->fronts, dr_record_text(table, "name"),
+                                       json_string(dr_record_text(table, "uuid"))) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
 }
 
 static enum dr_code add_node(struct round *r, size_t *room, const json_t *table, const json_t *node,
                              struct dr_err *err)
 {
     const char *url = dr_record_text(node, "url");
-    if (url[0] == '\0' || is_known(r, url)) {
-        return DR_OK;
+    struct one_node *n = find_node(r, url);
+    if (url[0] == '\0' || n != NULL) {
+        return n == NULL ? DR_OK : note_front(n, table, node, err);
     }
     if (!DR_ARRAY_GROW(r->node, r->count, *room)) {
         return dr_fail_nomem(err);
     }
-    struct one_node *n = &r->node[r->count++];
+    n = &r->node[r->count++];
     *n = (struct one_node){.name = dr_strdup(dr_record_text(node, "name")),
                            .url = dr_strdup(url),
+                           .fronts = json_object(),
                            .is_manticore =
                                strcmp(dr_record_text(table, "engine"), "manticore") == 0};
-    return n->name == NULL || n->url == NULL ? dr_fail_nomem(err) : DR_OK;
+    return n->name == NULL || n->url == NULL ? dr_fail_nomem(err) : note_front(n, table, node, err);
 }
 
 static enum dr_code add_nodes(struct round *r, const json_t *tables, struct dr_err *err)

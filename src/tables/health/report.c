@@ -67,16 +67,44 @@ static void look_at_lock(struct dr_queue *q, const struct dr_seen *seen, struct 
     }
 }
 
+/* Finds nodes that have come back, and fronts that have lost their table. */
+static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, const json_t *table,
+                         const json_t *node)
+{
+    const char *name = dr_record_text(node, "name");
+    const char *table_name = dr_record_text(table, "name");
+    const json_t *said = dr_record_find(seen->nodes, "url", dr_record_text(node, "url"));
+    if (!dr_record_flag(said, "answered")) {
+        return;
+    }
+    if (dr_record_flag(node, "down") && dr_record_find(h->silent, "node", name) == NULL) {
+        json_t *why = json_sprintf(
+            "it was declared down and answers again: run drover table node up %s", name);
+        (void)json_array_append_new(h->silent, json_pack("{s:s, s:o}", "node", name, "why", why));
+    } else if (!dr_record_flag(node, "down") && dr_record_lists(said, "lost_fronts", table_name) &&
+               strcmp(dr_record_text(table, "state"), "ready") == 0) {
+        json_t *why = json_sprintf("the front lacks the table: run drover table node down %s, then "
+                                   "drover table node up %s",
+                                   name, name);
+        (void)json_array_append_new(h->missing, json_pack("{s:s, s:s, s:o}", "table", table_name,
+                                                          "node", name, "why", why));
+    }
+}
+
 static void look_at_table(struct dr_queue *q, const struct dr_seen *seen, struct dr_table_health *h,
                           const json_t *table)
 {
     const json_t *shards = json_object_get(table, "shards");
+    const json_t *nodes = json_object_get(table, "nodes");
     const char *state = dr_record_text(table, "state");
     bool is_steady = dr_seen_is_steady(seen, dr_record_text(table, "name"));
     bool is_in_use = strcmp(state, "making") != 0 && strcmp(state, "dropping") != 0;
     if (is_steady) {
         dr_copies_diagnose(table, seen->nodes, h->clusters, h->orphans);
         look_at_holder(seen, h, table);
+    }
+    for (size_t n = 0; is_steady && n < json_array_size(nodes); n++) {
+        look_at_node(seen, h, table, json_array_get(nodes, n));
     }
     look_at_lock(q, seen, h, table);
     for (size_t s = 0; is_in_use && seen->nodes != NULL && s < json_array_size(shards); s++) {
