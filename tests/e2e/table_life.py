@@ -11,9 +11,11 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 
 import table_cron as cron
+import table_fronts as fronts
 from table import Daemon, one_case
 from table_apps import admin_url, client, drover_table, put
 from table_lib import BLOCKED, INPUT_OR_REFUSED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY, Drover
@@ -22,6 +24,7 @@ from table_moves import holds, must
 from table_standby import postgres_program
 from table_steps import ADD_AGE, IS_LONG, YES, dead, fails, kill_at, leave_held
 from shard_nodes import KINDS, Nodes
+from tcp_proxy import Rule
 
 BUILD, *CHOSEN = (word for word in sys.argv[1:] if word != "--long")
 
@@ -68,6 +71,26 @@ def one_database_under_two_urls_loses_nothing(case):
     case.drover.must("cleanup", "--clusters")
     case.drover.must(*case.rebalance_args("--remove", "alias"))
     case.check_rows()
+
+
+def a_second_primary_loses_nothing(case):
+    """n2 stands for a server that replicates to n1, and is added as a node by mistake."""
+    def replicate():
+        while not is_ending.wait(0.2):
+            first.ask("UPDATE drover_shards SET created_at = (SELECT max(created_at) FROM n2.drover_shards)")
+
+    first, second = case.nodes.all[:2]
+    case.create(1, 1, (1,)).fill(20)
+    for table in first.tables():
+        second.ask(f"CREATE TABLE {table} LIKE n1.{table}", f"INSERT INTO {table} SELECT * FROM n1.{table}")
+    is_ending = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(replicate)
+        try:
+            case.drover.must(*case.rebalance_args(add=(2,), remove=(1,)), wanted=ROLLED_BACK)
+        finally:
+            is_ending.set()
+    must("users_s0" in second.tables(), "the shard was dropped, and that would have reached n1")
 
 
 def peers_share_their_tables(case):
@@ -137,6 +160,30 @@ def a_dump_does_not_keep_the_fence_up(case):
     case.check_all()
 
 
+def a_long_log_is_applied_before_the_fence(case):
+    """It grows between two tries of a switch, and during the hold."""
+    def write_and_switch(holders, value, point, *args):
+        for node in holders:
+            node.ask(f"UPDATE users_s0 SET v = '{value}'")
+        case.base = dict.fromkeys(case.base, value)
+        kill_at(case, point, *args, *YES)
+        must(holders[0].ask("SELECT count(*) FROM drover_log_users_s0") == [("0",)], f"the log is long at {point}")
+
+    one, two, three = case.nodes.all[:3]
+    case.create(1, 2, (1, 2)).fill(300)
+    op = kill_at(case, "fleet.cutover.begin", *case.rebalance_args(add=(3,), remove=(1,), hold="1h"))
+    write_and_switch((one, two), "there", "fleet.cutover.fenced", "run", op)
+    leave_held(case, "run", op, *YES, op=op)
+    write_and_switch((two, three), "back", "fleet.cutback.fenced", "rollback", op)
+    must(case.settle(op) == "rolled back", "it was not rolled back")
+    case.check_all()
+    case.drover.must("table", "node", "down", two.name, *YES)  # so that no copy needs the log on the way back
+    op = leave_held(case, *case.rebalance_args(add=(3,), hold="1h"))
+    write_and_switch((one, three), "alone", "fleet.cutback.fenced", "rollback", op)
+    must(case.settle(op) == "rolled back", "it was not rolled back")
+    case.check_all(skip=(2,))
+
+
 def many_shards_move_in_parallel(case):
     """An open transaction stalls the moves from n1 to n3. Those from n2 to n4 do not wait for them."""
     share = 16 if IS_LONG else 4
@@ -184,6 +231,21 @@ def a_node_dies_and_comes_back(case):
     awake.close()
 
 
+def a_dead_node_is_asked_once(case):
+    """Each try may cost a time-out, and writes wait until the node is down."""
+    node = case.nodes.all[3]
+    for table in ("users", "orders", "carts"):
+        case.drover.must(*case.create_args(1, 2, (1, 4), table=table))
+    proxy = node.server.proxy
+    before = proxy.connections
+    proxy.set(Rule("cut_before", b".", times=100))
+    try:
+        case.drover.must("table", "node", "down", node.name, "--dry-run")
+    finally:
+        proxy.set()
+    must(proxy.connections == before + 1, "it was asked for each table")
+
+
 def an_unfinished_copy_refuses_an_old_map(case):
     case.create(1, 1, (1,)).fill(20)
     with contextlib.closing(client(case)) as table:
@@ -220,6 +282,21 @@ def the_last_rows_are_kept(case):
         must(case.nodes.all[0].rows("users_s0") == case.base, "the only reachable copy was dropped")
     case.drover.must("table", "node", "up", case.nodes.all[3].name, *YES)
     case.check_all(skip=(1,))
+    case.drover.must(*case.rebalance_args(add=(1,), remove=(4,)))  # to the node with the kept copy
+    case.check_all()
+
+
+def node_down_outlasts_a_rollback(case):
+    """The rollback removes a node to which `node down` has yet to send the map's version."""
+    case.create(1, 2, (1, 4)).fill(20)
+    move = kill_at(case, "fleet.copy", *case.rebalance_args(add=(2,), remove=(1,)))
+    with dead(case.nodes.all[3]):
+        down = kill_at(case, "fleet.publish", "table", "node", "down", case.nodes.all[3].name, *YES)
+        case.drover.must("pause", down)
+        must(case.settle(move) == "rolled back", "the move was not rolled back")
+        case.drover.run("resume", down)
+        must(case.settle(down, tries=2) == "done", "it did not end")
+        case.check_all(skip=(4,))
 
 
 def a_stopped_move_is_reported_and_kept(case):
@@ -348,7 +425,11 @@ CASES = [(what.__name__, what, kinds) for what, kinds in (
     (two_writers_of_one_row_agree, KINDS), (a_move_brings_everything, KINDS), (a_change_is_all_or_nothing, KINDS),
     (cron.commands_wait_for_maintenance, ("mariadb",)), (cron.health_sees_a_lost_shard_beside_a_job, ("mariadb",)),
     (cron.an_alert_outlasts_a_job, ANY), (cron.an_alert_can_run_drover, ANY),
-    (the_last_rows_are_kept, ANY), (live_with_fronts, SERVERS))]
+    (a_long_log_is_applied_before_the_fence, KINDS),
+    (node_down_outlasts_a_rollback, ANY), (a_second_primary_loses_nothing, ("mariadb",)),
+    (the_last_rows_are_kept, ANY), (a_dead_node_is_asked_once, ("postgres",)), (live_with_fronts, SERVERS),
+    (fronts.a_front_is_looked_after, SERVERS), (fronts.a_front_stays_usable, SERVERS),
+    (fronts.a_primary_loses_power, SERVERS if IS_LONG else ()))]
 CASES += [(f"a_move_ends_without a {role} node: {ending} at {point}",
            lambda case, args=(role, point, ending): a_move_ends_without(case, *args), ANY)
           for role in ("leaving", "staying", "coming")
