@@ -63,7 +63,7 @@ struct dr_front {
     bool is_alone;         /* no other front is in use or can return: it may number rows */
 };
 /* Makes the front with the columns of shard 0, which `model` holds (NULL: it does not answer).
- * If it is there already, it gets the nodes' current passwords. DR_EXISTS: the name is taken. */
+ * If it is there already, it gets the nodes' current passwords. DR_REFUSED: the name is taken. */
 DR_MUST enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f,
                                    struct dr_store *model, struct dr_err *err);
 /* Adds the grants that the table has on the front `model`. */

@@ -113,7 +113,7 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     first.name = adm_format(&x, "%s_s0", f->id.table);
     struct adm_script m = adm_begin(model, &first, err);
     if (json_array_size(adm_comment(&x, f->id.name)) > 0) {
-        x.rc = dr_fail(err, DR_EXISTS, "the front already has another table named %s", f->id.name);
+        x.rc = dr_fail(err, DR_REFUSED, "the front already has another table named %s", f->id.name);
     } else if (!f->is_alone &&
                json_array_size(adm_query(&m, adm_fill(&m, engine_of(&x)->has_numbering))) > 0) {
         x.rc = dr_fail(err, DR_REFUSED,
