@@ -30,6 +30,10 @@ admin '{"create": "strict", "$db": "'$T'", "collation": {"locale": "en", "streng
       "updates": [{"q": {"_id": "'$T'.strict"}, "u": {"$set": {"noBalance": true}}}]}'
 $tool fill "$T" strict 0 150 '{"k": "$n"}'
 admin '{"collMod": "strict", "$db": "'$T'", "validator": {"k": -1}, "validationLevel": "strict", "validationAction": "error"}'
+# Operators that look like values of extended JSON.
+admin '{"create": "typed", "$db": "'$T'", "validator": {"name": {"$regex": "^a", "$ne": "ab"}}}' \
+    '{"createIndexes": "typed", "$db": "'$T'",
+      "indexes": [{"key": {"at": 1}, "name": "dated", "partialFilterExpression": {"at": {"$type": "date"}}}]}'
 whole=$(digest)
 placed=$(places)
 expect 0 "drop the collections" -- erase --drop-when-empty

@@ -595,6 +595,43 @@ static void memory_that_runs_short_is_reported_everywhere(void **state)
     mg_url_fini(&u);
 }
 
+static void assert_converted(bson_t *doc, const char *expected)
+{
+    char *text = bson_as_relaxed_extended_json(doc, NULL);
+    assert_string_equal(text, expected);
+    bson_free(text);
+    bson_destroy(doc);
+}
+
+static void type_and_regex_are_operators_unless_they_spell_a_value(void **state)
+{
+    static const char *const unchanged[] = {
+        "{ \"a\" : { \"$type\" : \"date\" }, \"b\" : { \"$type\" : 2 } }",
+        "{ \"$or\" : [ { \"z\" : 1.5 }, { \"a\" : { \"$type\" : [ \"int\", \"null\" ] } } ] }",
+        "{ \"a\" : { \"$type\" : 9, \"$lt\" : { \"$date\" : \"2020-01-01T00:00:00Z\" } } }",
+        "{ \"a\" : { \"$regex\" : \"^x\", \"$ne\" : \"xy\" } }",
+        "{ \"a\" : { \"$elemMatch\" : { \"$regex\" : \"^x\" } } }",
+    };
+    (void)state;
+    bson_t *doc = NULL;
+    for (size_t i = 0; i < sizeof unchanged / sizeof unchanged[0]; i++) {
+        json_t *filter = json_loads(unchanged[i], 0, NULL);
+        assert_int_equal(mg_filter_from_json(filter, &doc, &err), DR_OK);
+        assert_converted(doc, unchanged[i]);
+        assert_int_equal(mg_command_from_text(unchanged[i], &doc, &err), DR_OK);
+        assert_converted(doc, unchanged[i]);
+        json_decref(filter);
+    }
+    json_t *values = json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "$in", "$regex", "x", "$options",
+                               "i", "$binary", "AQ==", "$type", "00");
+    assert_int_equal(mg_filter_from_json(values, &doc, &err), DR_OK);
+    assert_converted(doc, "{ \"$in\" : [ { \"$regularExpression\" : { \"pattern\" : \"x\", "
+                          "\"options\" : \"i\" } }, { \"$binary\" : { \"base64\" : \"AQ==\", "
+                          "\"subType\" : \"00\" } } ] }");
+    json_decref(values);
+    assert_int_equal(mg_command_from_text("{\"a\": {\"$oid\": 1}}", &doc, &err), DR_INPUT);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, make_arena, drop_arena)
 
 int main(void)
@@ -621,6 +658,7 @@ int main(void)
         T(neutral_filters_become_queries_that_null_does_not_match),
         T(a_filter_cannot_smuggle_an_operator_in),
         T(a_spec_gives_its_filter_in_the_order_it_was_written),
+        T(type_and_regex_are_operators_unless_they_spell_a_value),
         T(memory_that_runs_short_is_reported_everywhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

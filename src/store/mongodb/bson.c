@@ -418,7 +418,6 @@ enum dr_code mg_query_from_filter(const struct dr_filter *f, bson_t **out, struc
 static enum dr_code query_from_spec(const char *spec, bson_t **out, struct dr_err *err)
 {
     json_t *job = NULL;
-    bson_error_t e;
     *out = NULL;
     enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
     const json_t *filter = rc == DR_OK ? json_object_get(job, "filter") : NULL;
@@ -430,14 +429,7 @@ static enum dr_code query_from_spec(const char *spec, bson_t **out, struct dr_er
         json_decref(job);
         return dr_fail(err, DR_REFUSED, "filter: an empty filter matches all");
     }
-    char *text = dr_json_text_in_order(filter);
-    *out = text == NULL ? NULL : bson_new_from_json((const uint8_t *)text, -1, &e);
-    if (text == NULL) {
-        rc = dr_fail_nomem(err);
-    } else if (*out == NULL) {
-        rc = dr_fail(err, DR_INPUT, "filter: not valid extended JSON: %.300s", e.message);
-    }
-    dr_free(text);
+    rc = mg_filter_from_json(filter, out, err);
     json_decref(job);
     return rc;
 }

@@ -105,12 +105,11 @@ static enum dr_code dispatch(struct mg_store *s, const char *database, const bso
 static enum dr_code run_document(struct mg_store *s, const char *database, const char *text,
                                  struct dr_err *err)
 {
-    bson_error_t e;
-    bson_t *command = bson_new_from_json((const uint8_t *)text, -1, &e);
-    if (command == NULL) {
-        return dr_fail(err, DR_INPUT, "mongodb: a command is not extended JSON: %.300s", e.message);
+    bson_t *command = NULL;
+    enum dr_code rc = mg_command_from_text(text, &command, err);
+    if (rc == DR_OK) {
+        rc = dispatch(s, database, command, err);
     }
-    enum dr_code rc = dispatch(s, database, command, err);
     bson_destroy(command);
     return rc;
 }

@@ -186,6 +186,10 @@ DR_MUST enum dr_code mg_filter_use(struct mg_store *s, const struct dr_range *r,
 /* Order of two values as the server sorts them (simple collation). <0, 0, >0. */
 int mg_compare(const bson_iter_t *a, const bson_iter_t *b);
 
+/* ---- bson_json.c: extended JSON that may use $type and $regex. DR_INPUT if it is not valid ---- */
+DR_MUST enum dr_code mg_filter_from_json(const json_t *filter, bson_t **out, struct dr_err *err);
+DR_MUST enum dr_code mg_command_from_text(const char *text, bson_t **out, struct dr_err *err);
+
 /* ---- hash.c ---- */
 /* The hash of a hashed index over this value; NULL: the field is missing. */
 int64_t mg_hash(const bson_iter_t *it);

@@ -221,7 +221,6 @@ enum dr_code mg_fit_native(struct mg_store *s, const json_t *filter, struct dr_a
     struct rewrite w = {.store = s, .arena = a};
     json_t *copy = json_deep_copy(filter);
     json_t *unused = NULL;
-    bson_error_t e;
     if (copy == NULL) {
         return dr_fail_nomem(err);
     }
@@ -230,14 +229,11 @@ enum dr_code mg_fit_native(struct mg_store *s, const json_t *filter, struct dr_a
     char *text = dr_json_text_in_order(copy);
     c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
     dr_free(text);
+    if (rc == DR_OK) {
+        rc = c->filter_text == NULL ? dr_fail_nomem(err)
+                                    : mg_filter_from_json(copy, query_out, err);
+    }
     json_decref(copy);
     json_decref(w.now);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    if (c->filter_text == NULL) {
-        return dr_fail_nomem(err);
-    }
-    *query_out = bson_new_from_json((const uint8_t *)c->filter_text, -1, &e);
-    return *query_out == NULL ? dr_fail(err, DR_INPUT, "filter: %.300s", e.message) : DR_OK;
+    return rc;
 }
