@@ -95,6 +95,29 @@ static void a_span_is_not_used_where_documents_must_be_named(void **state)
     finish(w);
 }
 
+static void an_index_that_only_begins_with_the_shard_key_is_walked(void **state)
+{
+    (void)state;
+    struct world *w = begin_any("4.0.3");
+    shop(w, "{\"createIndexes\": \"c\", \"indexes\": "
+            "[{\"key\": {\"k\": 1, \"down\": -1, \"up\": 1}, \"name\": \"longer\"}]}");
+    fill(w, "shop.c", 0, 400, "{\"k\": \"$n\", \"down\": \"$n\"}");
+    fill(w, "shop.c", 1000, 10, "{\"k\": 100, \"down\": \"$n\"}");
+    fill(w, "shop.c", 2000, 10, "{\"k\": 350, \"down\": \"$n\"}");
+    fill(w, "shop.c", 3000, 2, "{\"k\": {\"$maxKey\": 1}}");
+    admin(w, "{\"shardCollection\": \"shop.c\", \"key\": {\"k\": 1}}");
+    struct dr_range r =
+        key_range(w, "shop.c", DR_BY_SHARD_RANGE, "k", at_number(100), at_number(350));
+    assert_int_equal(walk_all(w, &r, 7), 260);
+    w->at.len = 0;
+    assert_int_equal(take(w, &r), BATCH);
+    assert_int_equal(erase_all(w, &r, BATCH, true), 110);
+    assert_int_equal(owned(w, "shop.c"), 162);
+    r.upto = highest(1);
+    assert_int_equal(count_of(w, &r), 62);
+    finish(w);
+}
+
 static void a_failed_span_is_counted_and_confirmed_before_the_next(void **state)
 {
     static const char lose[] =
@@ -192,6 +215,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(spans_stay_inside_their_range_and_budget),
         cmocka_unit_test(a_span_is_not_used_where_documents_must_be_named),
+        cmocka_unit_test(an_index_that_only_begins_with_the_shard_key_is_walked),
         cmocka_unit_test(a_failed_span_is_counted_and_confirmed_before_the_next),
         cmocka_unit_test(the_next_batch_is_read_during_the_delete),
         cmocka_unit_test(a_failed_read_ahead_skips_nothing),

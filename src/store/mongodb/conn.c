@@ -461,6 +461,7 @@ void mg_close(void *impl)
     mg_live_close(s);
     mg_coll_fini(&s->coll);
     bson_destroy(s->key_hint);
+    bson_destroy(s->key_padding);
     dr_free(s->filter.text);
     bson_destroy(s->filter.query);
     fini_shards(s);

@@ -28,60 +28,97 @@ enum dr_code mg_read_indexes(struct mg_store *s, bson_t *out, struct dr_err *err
     return rc;
 }
 
-static bool has_shard_key(const struct mg_coll *c, const bson_t *index)
+/* Whether the index holds every document, in the order of the shard key and then of any other
+ * fields. */
+static bool can_walk(const struct mg_coll *c, const bson_t *index, const bson_t *key)
 {
-    bson_t key;
     bson_iter_t a, b;
-    bool is_same = mg_document(index, "key", &key) && bson_count_keys(&key) == c->key_count &&
-                   bson_iter_init(&a, &key) && bson_iter_init(&b, c->pattern);
-    while (is_same && bson_iter_next(&a) && bson_iter_next(&b)) {
-        is_same = strcmp(bson_iter_key(&a), bson_iter_key(&b)) == 0 && mg_compare(&a, &b) == 0;
+    bool is_fit = bson_iter_init(&a, key) && bson_iter_init(&b, c->pattern);
+    while (is_fit && bson_iter_next(&b)) {
+        is_fit = bson_iter_next(&a) && strcmp(bson_iter_key(&a), bson_iter_key(&b)) == 0 &&
+                 mg_compare(&a, &b) == 0;
+    }
+    while (is_fit && bson_iter_next(&a)) {
+        is_fit = BSON_ITER_HOLDS_NUMBER(&a) && strstr(bson_iter_key(&a), "$**") == NULL;
+    }
+    return is_fit && !bson_has_field(index, "collation") &&
+           !bson_has_field(index, "partialFilterExpression") && !mg_is_true(index, "sparse") &&
+           !mg_is_true(index, "hidden");
+}
+
+const char *mg_find_key_index(const struct mg_coll *c, const bson_t *indexes, bson_t *key_out)
+{
+    bson_iter_t it;
+    bson_t index, key;
+    const char *name = NULL;
+    (void)bson_iter_init(&it, indexes);
+    while (mg_next_document(&it, &index)) {
+        if (mg_document(&index, "key", &key) && can_walk(c, &index, &key) &&
+            (name == NULL || bson_count_keys(&key) < bson_count_keys(key_out))) {
+            name = mg_text(&index, "name");
+            (void)mg_document(&index, "key", key_out);
+        }
+    }
+    return name;
+}
+
+static bool has_same_fields(const bson_t *a, const bson_t *b)
+{
+    bson_iter_t x, y;
+    bool is_same =
+        bson_count_keys(a) == bson_count_keys(b) && bson_iter_init(&x, a) && bson_iter_init(&y, b);
+    while (is_same && bson_iter_next(&x) && bson_iter_next(&y)) {
+        is_same = strcmp(bson_iter_key(&x), bson_iter_key(&y)) == 0 && mg_compare(&x, &y) == 0;
     }
     return is_same;
 }
 
-const char *mg_find_key_index(const struct mg_coll *c, const bson_t *indexes)
+static uint32_t count_indexes_on(const bson_t *indexes, const bson_t *key)
 {
     bson_iter_t it;
-    bson_t index;
-    (void)bson_iter_init(&it, indexes);
-    while (mg_next_document(&it, &index)) {
-        if (has_shard_key(c, &index) && !bson_has_field(&index, "collation") &&
-            !bson_has_field(&index, "partialFilterExpression") && !mg_is_true(&index, "sparse") &&
-            !mg_is_true(&index, "hidden")) {
-            return mg_text(&index, "name");
-        }
-    }
-    return NULL;
-}
-
-static uint32_t count_key_indexes(const struct mg_coll *c, const bson_t *indexes)
-{
-    bson_iter_t it;
-    bson_t index;
+    bson_t index, other;
     uint32_t count = 0;
     (void)bson_iter_init(&it, indexes);
     while (mg_next_document(&it, &index)) {
-        count += has_shard_key(c, &index) ? 1 : 0;
+        count += mg_document(&index, "key", &other) && has_same_fields(key, &other) ? 1 : 0;
     }
     return count;
+}
+
+/* The first position in each field that the index has after the shard key. */
+static bson_t *make_padding(const struct mg_coll *c, const bson_t *key)
+{
+    bson_iter_t it;
+    bson_t *padding = bson_new();
+    (void)bson_iter_init(&it, key);
+    for (uint32_t i = 0; bson_iter_next(&it); i++) {
+        if (i >= c->key_count && bson_iter_as_double(&it) < 0) {
+            (void)bson_append_maxkey(padding, bson_iter_key(&it), -1);
+        } else if (i >= c->key_count) {
+            (void)bson_append_minkey(padding, bson_iter_key(&it), -1);
+        }
+    }
+    return padding;
 }
 
 /* Names may differ between shards, so a name is used only where the pattern is ambiguous. */
 enum dr_code mg_key_hint_use(struct mg_store *s, struct dr_err *err)
 {
     const struct mg_coll *c = &s->coll;
-    bson_t indexes = BSON_INITIALIZER;
+    bson_t indexes = BSON_INITIALIZER, found;
     if (c->kind != MG_SHARDED || (s->key_hint != NULL && s->key_hint_epoch == c->epoch)) {
         return DR_OK;
     }
     enum dr_code rc = mg_read_indexes(s, &indexes, err);
     if (rc == DR_OK) {
-        const char *name =
-            count_key_indexes(c, &indexes) > 1 ? mg_find_key_index(c, &indexes) : NULL;
+        const char *name = mg_find_key_index(c, &indexes, &found);
+        const bson_t *key = name != NULL ? &found : c->pattern;
         bson_destroy(s->key_hint);
-        s->key_hint = name != NULL ? BCON_NEW("hint", BCON_UTF8(name))
-                                   : BCON_NEW("hint", BCON_DOCUMENT(c->pattern));
+        bson_destroy(s->key_padding);
+        s->key_hint = name != NULL && count_indexes_on(&indexes, key) > 1
+                          ? BCON_NEW("hint", BCON_UTF8(name))
+                          : BCON_NEW("hint", BCON_DOCUMENT(key));
+        s->key_padding = make_padding(c, key);
         s->key_hint_epoch = c->epoch;
     }
     bson_destroy(&indexes);

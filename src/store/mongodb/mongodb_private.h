@@ -81,6 +81,7 @@ struct mg_store {
     struct mg_shard *shard; /* of a replica set: one, named by its set */
     struct mg_coll coll;    /* the collection used last */
     bson_t *key_hint;       /* {hint: ...}, see mg_key_hint_use */
+    bson_t *key_padding;    /* completes a shard key to a bound in that index */
     uint64_t key_hint_epoch;
     struct mg_filter filter;
     struct mg_live live;
@@ -186,7 +187,8 @@ DR_MUST enum dr_code mg_filter_use(struct mg_store *s, const struct dr_range *r,
 /* Order of two values as the server sorts them (simple collation). <0, 0, >0. */
 int mg_compare(const bson_iter_t *a, const bson_iter_t *b);
 
-/* ---- bson_json.c: extended JSON that may use $type and $regex. DR_INPUT if it is not valid ---- */
+/* ---- bson_json.c: extended JSON that may use $type and $regex. DR_INPUT if it is not valid ----
+ */
 DR_MUST enum dr_code mg_filter_from_json(const json_t *filter, bson_t **out, struct dr_err *err);
 DR_MUST enum dr_code mg_command_from_text(const char *text, bson_t **out, struct dr_err *err);
 
@@ -224,8 +226,9 @@ DR_MUST enum dr_code mg_is_moving(struct mg_store *s, const char *ns, bool *is_m
 /* ---- indexes.c ---- */
 /* Appends the definitions of s->coll's indexes to `out`, as an array. */
 DR_MUST enum dr_code mg_read_indexes(struct mg_store *s, bson_t *out, struct dr_err *err);
-/* The name of a complete index on exactly the shard key, borrowed from `indexes`; or NULL. */
-const char *mg_find_key_index(const struct mg_coll *c, const bson_t *indexes);
+/* The name and pattern of the shortest complete index that begins with the shard key, borrowed from
+ * `indexes`; or NULL. */
+const char *mg_find_key_index(const struct mg_coll *c, const bson_t *indexes, bson_t *key_out);
 /* Prepares mg_append_key_hint for s->coll. Asks the server once per epoch. */
 DR_MUST enum dr_code mg_key_hint_use(struct mg_store *s, struct dr_err *err);
 /* Appends a hint for the index on the shard key, or on _id if s->coll is not sharded. */

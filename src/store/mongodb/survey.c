@@ -154,6 +154,7 @@ static enum dr_code fill_indexes(const bson_t *indexes, struct dr_arena *a,
 
 static const char *why_not(const struct mg_store *s, const bson_t *indexes)
 {
+    bson_t key;
     switch (s->coll.kind) {
     case MG_VIEW:
         return "a view holds no documents of its own";
@@ -167,10 +168,10 @@ static const char *why_not(const struct mg_store *s, const bson_t *indexes)
                    ? "a capped collection erases no documents before MongoDB 5.0.7; drop it"
                    : NULL;
     case MG_SHARDED:
-        return mg_find_key_index(&s->coll, indexes) != NULL
+        return mg_find_key_index(&s->coll, indexes, &key) != NULL
                    ? NULL
-                   : "no index has exactly the shard key's fields, so chunks cannot be walked; "
-                     "create that index";
+                   : "no complete index begins with the shard key, so chunks cannot be walked; "
+                     "create an index on the shard key";
     case MG_PLAIN:
         break;
     }

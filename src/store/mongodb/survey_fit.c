@@ -230,8 +230,8 @@ enum dr_code mg_fit_native(struct mg_store *s, const json_t *filter, struct dr_a
     c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
     dr_free(text);
     if (rc == DR_OK) {
-        rc = c->filter_text == NULL ? dr_fail_nomem(err)
-                                    : mg_filter_from_json(copy, query_out, err);
+        rc =
+            c->filter_text == NULL ? dr_fail_nomem(err) : mg_filter_from_json(copy, query_out, err);
     }
     json_decref(copy);
     json_decref(w.now);

@@ -55,7 +55,10 @@ static enum dr_code end_leg(struct mg_walk *w, struct dr_err *err)
     bson_t *missed = mg_walk_missed_key(w);
     w->is_end = missed == NULL && ((!w->has_legs && !w->is_window) || w->leg_upto == NULL);
     w->looked += w->is_window ? MG_WINDOW_ITEMS : 0;
-    if (!w->is_end) {
+    /* An index with further fields may have returned some documents of the missed key. */
+    bool is_reached =
+        missed != NULL && w->at.kind == MG_AT_KEY && mg_key_compare(w->at.key, missed) == 0;
+    if (!w->is_end && !is_reached) {
         rc = mg_position_jump(&w->at, missed != NULL ? missed : w->leg_upto, err);
     }
     bson_destroy(missed);

@@ -380,6 +380,17 @@ void mg_append_collation(const struct mg_coll *c, bson_t *to)
     }
 }
 
+/* min and max must name every field of the index, which may have more than the shard key. */
+static void append_bound(const struct mg_walk *w, const char *name, const bson_t *key, bson_t *opts)
+{
+    bson_t *bound = bson_copy(key);
+    if (w->is_sharded) {
+        (void)bson_concat(bound, w->s->key_padding);
+    }
+    (void)bson_append_document(opts, name, -1, bound);
+    bson_destroy(bound);
+}
+
 /* Opens the leg's cursor. With `skip` it returns only the key at that offset. */
 static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
 {
@@ -412,10 +423,10 @@ static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
         }
     }
     if (has_min(w)) {
-        (void)bson_append_document(&opts, "min", -1, w->leg_from);
+        append_bound(w, "min", w->leg_from, &opts);
     }
     if (w->leg_upto != NULL) {
-        (void)bson_append_document(&opts, "max", -1, w->leg_upto);
+        append_bound(w, "max", w->leg_upto, &opts);
     }
     if (!w->with_values || skip > 0) {
         append_projection(w, &opts);
