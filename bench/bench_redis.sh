@@ -56,43 +56,34 @@ refill() {
 }
 left() { redis-cli -p "$port" del expiring >/dev/null && redis-cli -p "$port" dbsize; }
 now() { date +%s.%N; }
-run() { # run NAME: seconds into $dir/NAME
+server_cpu() { redis-cli -p "$port" info cpu | awk -F : '/^used_cpu_(sys|user):/ { sum += $2 } END { print sum }'; }
+run() { # run NAME: seconds into $dir/NAME, and the server's processor seconds into $dir/NAME.cpu
     name=$1
     shift
     refill "$name"
+    cpu=$(server_cpu)
     begin=$(now)
     "$@"
     end=$(now)
+    echo "$cpu $(server_cpu)" | awk '{ printf "%.3f\n", $2 - $1 }' >>"$dir/$name.cpu"
     [ "$(left)" = "$keys" ] || { echo "bench_redis: $name left $(left) keys instead of $keys" >&2; exit 1; }
     echo "$begin $end" | awk '{ printf "%.3f\n", $2 - $1 }' >>"$dir/$name"
 }
 pipe() { redis-cli -p "$port" --scan --pattern 'stats/{service:1006}*' | xargs -n 500 redis-cli -p "$port" unlink >/dev/null; }
-bare() { # the limit: known keys, pipelined UNLINK of 100 each
-    python3 - "$dir/fill" <<'P' >"$dir/unlink"
+commands() { # commands NAME...: each of them for every 100 known keys
+    python3 -c '
 import sys
-keys = []
-with open(sys.argv[1], "rb") as f:
-    while line := f.readline():
-        f.readline(); f.readline(); f.readline()
-        k = f.readline()[:-2]
-        f.readline(); f.readline()
-        if b"{service:1006}" in k:
-            keys.append(k)
-out = sys.stdout.buffer
+keys = [line[:-2] for line in sys.stdin.buffer if b"{service:1006}" in line]
 for at in range(0, len(keys), 100):
-    part = keys[at:at + 100]
-    out.write(b"*%d\r\n$6\r\nUNLINK\r\n" % (len(part) + 1) + b"".join(b"$%d\r\n%s\r\n" % (len(k), k) for k in part))
-P
-    bare_begin=$(now)
-    redis-cli -p "$port" --pipe <"$dir/unlink" >/dev/null
-    bare_end=$(now)
+    for name in sys.argv[1:]:
+        words = [name.encode(), *keys[at:at + 100]]
+        sys.stdout.buffer.write(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words))
+' "$@" <"$dir/fill"
 }
-run_bare() {
-    refill
-    bare
-    [ "$(left)" = "$keys" ] || { echo "bench_redis: bare left $(left)" >&2; exit 1; }
-    echo "$bare_begin $bare_end" | awk '{ printf "%.3f\n", $2 - $1 }' >>"$dir/bare"
-}
+# The limits: UNLINK alone, and after the MGET which shows that the keys are strings.
+commands UNLINK >"$dir/bare.commands"
+commands MGET UNLINK >"$dir/bare-checked.commands"
+send() { redis-cli -p "$port" --pipe <"$dir/$1.commands" >/dev/null; }
 drover() {
     if [ -z "${foreground:-}" ]; then
         "$build/drover" "$@" --yes --quiet >/dev/null
@@ -111,20 +102,22 @@ each_purge() { # each_purge FUNCTION
     "$1" scan by_scan --irreversible
     "$1" scan-archive by_scan
 }
-rm -f "$dir"/pipe "$dir"/bare "$dir"/keys "$dir"/keys-archive* "$dir"/scan "$dir"/scan-archive
+names="pipe bare bare-checked keys keys-archive keys-archive-expiring scan scan-archive"
+for name in $names; do rm -f "$dir/$name" "$dir/$name.cpu"; done
 for _ in $(seq "$rounds"); do
     run pipe pipe
-    run_bare
+    run bare send bare
+    run bare-checked send bare-checked
     each_purge run
 done
 median() { sort -n "$dir/$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 p=$(median pipe)
 u=$(median bare)
-printf '%-28s %9s %12s %16s %16s\n' "$keys of $((2 * keys)) keys" seconds keys/s "of redis-cli pipe" "of bare UNLINK"
-for name in pipe bare keys keys-archive keys-archive-expiring scan scan-archive; do
-    m=$(median $name)
-    awk -v n="$name" -v m="$m" -v p="$p" -v u="$u" -v k="$keys" \
-        'BEGIN { printf "%-28s %9.2f %12.0f %16.2f %16.2f\n", n, m, k / m, p / m, u / m }'
+printf '%-28s %9s %12s %17s %16s %14s\n' "$keys of $((2 * keys)) keys" seconds keys/s "of redis-cli pipe" "of bare UNLINK" \
+    "server CPU, s"
+for name in $names; do
+    awk -v n="$name" -v m="$(median "$name")" -v c="$(median "$name.cpu")" -v p="$p" -v u="$u" -v k="$keys" \
+        'BEGIN { printf "%-28s %9.2f %12.0f %17.2f %16.2f %14.2f\n", n, m, k / m, p / m, u / m, c }'
 done
 
 # drover holds back when the server has another client.
