@@ -90,7 +90,7 @@ class Trial(crash.Trial):
             bench.renew()
         with open(self.job, "w", encoding="utf-8") as f:
             f.write('{"kind": "mongodb.drop", %s, "store": "%s", "database": "%s", "irreversible": %s,'
-                    ' "tuning": {"batch_items_max": 10}}'
+                    ' "tuning": {"batch_items_min": 10, "batch_items_max": 10}}'
                     % (JOBS[kind], bench.where["URI"], TENANT, "true" if irreversible else "false"))
 
     def run_whole(self):
