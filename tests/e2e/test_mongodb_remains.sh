@@ -31,7 +31,7 @@ admin '{"create": "strict", "$db": "'$T'", "collation": {"locale": "en", "streng
 $tool fill "$T" strict 0 150 '{"k": "$n"}'
 admin '{"collMod": "strict", "$db": "'$T'", "validator": {"k": -1}, "validationLevel": "strict", "validationAction": "error"}'
 # Operators that look like values of extended JSON.
-admin '{"create": "typed", "$db": "'$T'", "validator": {"name": {"$regex": "^a", "$ne": "ab"}}}' \
+admin '{"create": "typed", "$db": "'$T'", "validator": {"name": {"$regex": "^a", "$ne": "ab"}, "n": {"$numberLong": "1"}}}' \
     '{"createIndexes": "typed", "$db": "'$T'",
       "indexes": [{"key": {"at": 1}, "name": "dated", "partialFilterExpression": {"at": {"$type": "date"}}}]}'
 whole=$(digest)

@@ -9,9 +9,10 @@
 static enum dr_code add_line(struct dr_str *to, const char *database, const bson_t *command,
                              struct dr_err *err)
 {
-    /* Bounds must keep their exact types: a hash is a 64-bit integer, however small. */
-    char *text = bson_has_field(command, "min") ? bson_as_canonical_extended_json(command, NULL)
-                                                : bson_as_relaxed_extended_json(command, NULL);
+    /* These must keep their exact types: a hash is a 64-bit integer, however small. */
+    bool is_typed = bson_has_field(command, "min") || bson_has_field(command, "validator");
+    char *text = is_typed ? bson_as_canonical_extended_json(command, NULL)
+                          : bson_as_relaxed_extended_json(command, NULL);
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
