@@ -40,6 +40,7 @@ static void views_and_system_collections_are_left_alone_with_the_reason(void **s
     w->collection[EVENTS].is_view = true;
     w->collection[ORDERS_AT].is_system = true;
     add_plain(w, EXTRA_AT, "acme.meters");
+    w->collection[EXTRA_AT].is_view = true; /* as the survey shows a time series */
     w->survey.collection_count = 4;
     plan_ok(w);
     expect_steps(w, false,

@@ -346,7 +346,8 @@ static void warn_of_moves(struct dr_plan *p, struct dr_plan_part *part)
 /* Why the collection cannot be erased, or NULL. */
 static const char *find_obstacle(const struct dr_plan *p, const struct dr_collection *c)
 {
-    if (c->is_view) {
+    const char *kind = json_string_value(fact(p, c, "kind"));
+    if (c->is_view && (kind == NULL || strcmp(kind, "timeseries") != 0)) {
         return "a view holds no documents: left alone";
     }
     if (c->is_system) {
