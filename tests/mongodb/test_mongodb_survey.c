@@ -109,6 +109,20 @@ static void completed_shards_are_read_back(void **state)
     assert_null(json_object_get(extra_of("t.r"), "completed"));
 }
 
+static void a_status_document_cannot_be_inserted_twice(void **state)
+{
+    (void)state;
+    start("4.0.3");
+    tell("admin", "{'standin': 1, 'fault': {'command': 'update', 'code': 11000}}");
+    must(dr_store_publish(store, "{\"database\": \"t\", \"status_database\": \"alcatraz\"}",
+                          "[{\"collection\": \"t.r\", \"node\": \"a\", \"status\": \"pending\"}]",
+                          &err));
+    assert_true(ask_number("alcatraz",
+                           "{'count': 't_decomm_status_tracking', "
+                           "'query': {'_id': {'collection_name': 'r', 'shard': 'a'}}}",
+                           "n") == 1);
+}
+
 static void creating_commands_make_the_collection_again(void **state)
 {
     (void)state;
@@ -533,6 +547,7 @@ int main(void)
         T(sizes_are_not_asked_for_when_not_wanted),
         T(shards_that_cannot_be_asked_are_told),
         T(completed_shards_are_read_back),
+        T(a_status_document_cannot_be_inserted_twice),
         T(creating_commands_make_the_collection_again),
         T(a_filter_on_the_shard_key_picks_the_chunks_that_can_match),
         T(a_compound_key_prunes_by_its_first_field),

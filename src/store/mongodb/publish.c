@@ -9,7 +9,7 @@
 
 #include "store/mongodb/survey_private.h"
 
-enum { UPDATES_MAX = 500 };
+enum { UPDATES_MAX = 500, DUPLICATE_KEY = 11000 };
 
 struct place {
     mongoc_client_t *client; /* NULL: the request wants no status documents */
@@ -83,7 +83,8 @@ static void append_text(bson_t *to, const char *field, const json_t *value)
     }
 }
 
-/* {q: {collection_name, shard}, u: {$set: ...}, upsert: true} */
+/* {q: {collection_name, shard}, u: {$set: ...}, upsert: true}. The fixed _id keeps two upserts from
+ * both inserting: the server may still be working on that of a killed drover. */
 static enum dr_code append_update(const struct place *p, const json_t *entry, uint32_t number,
                                   bson_t *updates, struct dr_err *err)
 {
@@ -121,6 +122,8 @@ static enum dr_code append_update(const struct place *p, const json_t *entry, ui
     BSON_APPEND_DATE_TIME(&set, "last_updated", dr_wall_now());
     append_text(&set, "error", json_object_get(entry, "error"));
     bson_append_document_end(&change, &set);
+    BCON_APPEND(&change, "$setOnInsert", "{", "_id", "{", "collection_name", BCON_UTF8(collection),
+                "shard", BCON_UTF8(node), "}", "}");
     bson_append_document_end(&update, &change);
     BSON_APPEND_BOOL(&update, "upsert", true);
     bson_append_document_end(updates, &update);
@@ -149,6 +152,11 @@ static enum dr_code send_updates(struct mg_store *s, const struct place *p, cons
     if (rc == DR_OK) {
         bool is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL,
                                                            &reply, &e);
+        if (mg_reply_code(&reply) == DUPLICATE_KEY) { /* the other upsert came first */
+            bson_destroy(&reply);
+            is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL,
+                                                          &reply, &e);
+        }
         if (!is_ok || bson_has_field(&reply, "writeErrors") ||
             bson_has_field(&reply, "writeConcernError")) {
             rc = mg_fail(s, &e, &reply, true, "write the status documents", err);
