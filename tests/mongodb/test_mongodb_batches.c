@@ -108,13 +108,15 @@ static void an_index_that_only_begins_with_the_shard_key_is_walked(void **state)
     admin(w, "{\"shardCollection\": \"shop.c\", \"key\": {\"k\": 1}}");
     struct dr_range r =
         key_range(w, "shop.c", DR_BY_SHARD_RANGE, "k", at_number(100), at_number(350));
+    const int64_t at_max_key = owned(w, "shop.c") - 420; /* old shards do not own that key */
+    assert_true(at_max_key == 2 || (at_max_key == 0 && !has_counters(w)));
     assert_int_equal(walk_all(w, &r, 7), 260);
     w->at.len = 0;
     assert_int_equal(take(w, &r), BATCH);
     assert_int_equal(erase_all(w, &r, BATCH, true), 110);
-    assert_int_equal(owned(w, "shop.c"), 162);
+    assert_int_equal(owned(w, "shop.c"), 160 + at_max_key);
     r.upto = highest(1);
-    assert_int_equal(count_of(w, &r), 62);
+    assert_int_equal(count_of(w, &r), 60 + at_max_key);
     finish(w);
 }
 
