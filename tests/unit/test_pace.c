@@ -103,6 +103,36 @@ static void test_the_pace_settles_where_a_batch_takes_its_target(void **state)
     assert_in_range(dr_pace_items(&p, &t), 4900, 5100);
 }
 
+/* The batch size after a hundred batches that each took `fixed_ms`, and `item_ms` per item. */
+static uint64_t settle(struct dr_pace *p, const struct dr_tuning *t, double fixed_ms,
+                       double item_ms)
+{
+    for (int i = 0; i < 100; i++) {
+        uint64_t n = dr_pace_items(p, t);
+        dr_pace_note(p, t, n, fixed_ms + (double)n * item_ms, true);
+    }
+    return p->items;
+}
+
+static void test_a_slow_link_does_not_keep_batches_at_one_item(void **state)
+{
+    (void)state;
+    struct dr_pace p = {0};
+    struct dr_tuning t = tuning_of(1, 100000, 500);
+    assert_in_range(settle(&p, &t, 700, 0.1), 4900, 5100);
+    assert_in_range(settle(&p, &t, 0, 0.2), 2450, 2550); /* the link is fast again */
+}
+
+static void test_slow_items_are_not_taken_for_a_slow_link(void **state)
+{
+    (void)state;
+    struct dr_pace p = {0};
+    struct dr_tuning t = tuning_of(1, 100000, 500);
+    assert_in_range(settle(&p, &t, 0, 700), 1, 2);
+    t = tuning_of(1000, 100000, 500);
+    assert_int_equal(settle(&p, &t, 0, 2), 1000);
+}
+
 /* --- retry ---------------------------------------------------------------------------------------
  */
 
@@ -399,6 +429,8 @@ int main(void)
         cmocka_unit_test(test_quick_batches_grow_at_most_twofold),
         cmocka_unit_test(test_a_short_batch_proves_nothing_unless_it_was_slow),
         cmocka_unit_test(test_the_pace_settles_where_a_batch_takes_its_target),
+        cmocka_unit_test(test_a_slow_link_does_not_keep_batches_at_one_item),
+        cmocka_unit_test(test_slow_items_are_not_taken_for_a_slow_link),
         cmocka_unit_test(test_every_code_is_judged_by_its_class),
         cmocka_unit_test(test_the_delay_doubles_up_to_its_ceiling),
         cmocka_unit_test(test_a_sick_node_is_waited_for_as_long_as_it_takes),

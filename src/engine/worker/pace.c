@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Batch sizes by time: a batch shall take about batch_target_ms. Pure.
+/* Batch sizes by time: a batch should take about batch_target_ms. Pure.
  *
  * Steering by time instead of rows keeps locks, transactions and replication steps short when rows
  * are big or the store is slow (the experience of every online schema-change tool). Growth is at
- * most twofold a batch and shrinking fourfold, so that one odd measurement does little. */
+ * most twofold a batch and shrinking fourfold, so that one odd measurement does little.
+ *
+ * If even one item misses the target, round trips take the time and small batches gain nothing. The
+ * target then applies on top of that overhead, which a batch of one item measures now and then. */
 #include "engine/worker/worker_private.h"
 
-enum { ITEMS_FIRST = 500 };
+enum { ITEMS_FIRST = 500, PROBE_EVERY = 32 };
 
 static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
 {
@@ -16,17 +19,33 @@ static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
     return n < min ? min : n > max ? max : n;
 }
 
+static bool is_probing(const struct dr_pace *p)
+{
+    return p->overhead_ms > 0 && p->batches_since_probe >= PROBE_EVERY;
+}
+
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t)
 {
-    return clamp_items(p->items == 0 ? ITEMS_FIRST : p->items, t);
+    return clamp_items(is_probing(p) ? 1 : p->items == 0 ? ITEMS_FIRST : p->items, t);
 }
 
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
                   bool was_full)
 {
-    uint64_t now = dr_pace_items(p, t);
-    double ratio = (double)t->batch_target_ms / (ms > 0.1 ? ms : 0.1);
-    if (read == 0 || (!was_full && ratio > 1.0)) {
+    const uint64_t now = dr_pace_items(p, t);
+    const double target_ms = (double)t->batch_target_ms;
+    const bool was_probe = is_probing(p);
+    if (read == 0) {
+        return;
+    }
+    p->batches_since_probe++;
+    if (now == 1 || was_probe || ms <= target_ms) {
+        p->overhead_ms = now == 1 && ms > target_ms ? ms : 0;
+        p->batches_since_probe = 0;
+    }
+    const double work_ms = ms - p->overhead_ms;
+    double ratio = target_ms / (work_ms > 0.1 ? work_ms : 0.1);
+    if (was_probe || (!was_full && ratio > 1.0)) {
         return; /* a short batch was quick because it was short */
     }
     ratio = ratio > 2.0 ? 2.0 : ratio < 0.25 ? 0.25 : ratio;

@@ -24,7 +24,9 @@ enum {
 
 /* How many items the next batch takes: steered by the time of the last ones. */
 struct dr_pace {
-    uint64_t items; /* 0: nothing measured yet */
+    uint64_t items;     /* 0: nothing measured yet */
+    double overhead_ms; /* what a batch of one item takes, if that is above the target; else 0 */
+    uint32_t batches_since_probe;
 };
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t);
 /* A batch of `read` items took `ms`; `was_full` when it ended at its item limit. */
