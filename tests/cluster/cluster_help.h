@@ -39,6 +39,7 @@ struct world {
     atomic_bool is_cut[WORLD_PEERS + 1];
     _Atomic(const char *) lose_answer; /* to the next question of this name */
     atomic_bool are_writes_held;       /* on their way to another peer */
+    atomic_bool has_held_write;
     char raft[WORLD_PEERS + 1][32];
     char uri[WORLD_PEERS + 1][32];
     char dir[WORLD_PEERS + 1][128];
@@ -96,6 +97,7 @@ static inline void world_ask(void *arg, struct dr_cluster *from, struct peer_cal
     (void)timeout_ms;
     for (uint32_t i = 0; i < count; i++) {
         while (atomic_load(&w->are_writes_held) && strcmp(call[i].name, "points/write") == 0) {
+            atomic_store(&w->has_held_write, true);
             (void)dr_wait_ms(10, NULL, NULL);
         }
         world_ask_one(w, from->id, &call[i]);

@@ -14,10 +14,10 @@ static void create(const char *name)
 }
 
 /* What a writer leaves behind when it dies after this one replica. */
-static void write_only_at(unsigned peer, const char *name, uint64_t id)
+static void write_only_at(unsigned peer, const char *name, uint64_t id, uint64_t version)
 {
     struct dr_cluster_reply r = {0};
-    const struct point_op op = {.id.number = id, .doc = "{}", .version = 1};
+    const struct point_op op = {.id.number = id, .doc = "{}", .version = version};
     struct dr_catalog *cat = dr_cluster_catalog(w.peer[1]);
     json_t *body =
         dr_points_write_body(dr_catalog_find(cat, name), dr_catalog_index(cat), 0, false, &op, 1);
@@ -51,9 +51,9 @@ static void a_read_returns_what_enough_replicas_agree_on(void **state)
 {
     (void)state;
     create("read");
-    write_only_at(1, "read", 2);
-    write_only_at(3, "read", 2);
-    write_only_at(1, "read", 3);
+    write_only_at(1, "read", 2, 1);
+    write_only_at(3, "read", 2, 1);
+    write_only_at(1, "read", 3, 1);
     assert_int_equal(count_visible(DR_READ_FACTOR, 1), 3);
     assert_int_equal(count_visible(DR_READ_MAJORITY, 0), 2);
     assert_int_equal(count_visible(DR_READ_QUORUM, 0), 1);
@@ -109,6 +109,50 @@ static void a_later_write_wins_although_its_peer_has_a_slow_clock(void **state)
     assert_true(put_points(fast, "clock", 1, 2, NULL));
     want(w.peer[holder % 3 + 1], dr_points_delete, "clock", "{'points':[1]}", NULL);
     assert_int_equal(count_points(fast, "clock", "{}"), 0);
+}
+
+static void *put_first_point(void *name)
+{
+    return put_points(w.peer[1], name, 1, 2, NULL) ? name : NULL;
+}
+
+/* Returns when peer 1 has stored point 1 and the call to the next replica is held up. */
+static pthread_t begin_held_write(const char *name)
+{
+    pthread_t thread;
+    atomic_store(&w.has_held_write, false);
+    atomic_store(&w.are_writes_held, true);
+    assert_int_equal(pthread_create(&thread, NULL, put_first_point, (void *)name), 0);
+    until(atomic_load(&w.has_held_write));
+    return thread;
+}
+
+static void end_held_write(pthread_t thread)
+{
+    void *name = NULL;
+    atomic_store(&w.are_writes_held, false);
+    (void)pthread_join(thread, &name);
+    assert_non_null(name);
+}
+
+/* Peer 2 has point 1 from a clock that is `ms` ahead. Does a new write replace it? */
+static bool does_write_win(const char *name, unsigned ms)
+{
+    want(w.peer[1], dr_cluster_create_collection, name, "{'shard_number':1,'replication_factor':3}",
+         "true");
+    pthread_t thread = begin_held_write(name);
+    uint64_t version = atomic_load(&w.peer[1]->clock) + ((uint64_t)ms << 20);
+    write_only_at(2, name, 1, version);
+    until((uint64_t)dr_wall_now() > version >> 20);
+    end_held_write(thread);
+    return got_points(w.peer[2], name, 1, 2) == 1;
+}
+
+static void a_small_clock_difference_loses_no_write_and_a_late_write_stays_lost(void **state)
+{
+    (void)state;
+    assert_true(does_write_win("skew", 3));
+    assert_false(does_write_win("late", 1001));
 }
 
 static void a_change_of_one_replica_makes_only_writes_to_its_shard_stale(void **state)
@@ -179,6 +223,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_returns_what_enough_replicas_agree_on),
         cmocka_unit_test(partial_updates_through_different_peers_lose_nothing),
+        cmocka_unit_test(a_small_clock_difference_loses_no_write_and_a_late_write_stays_lost),
         cmocka_unit_test(a_later_write_wins_although_its_peer_has_a_slow_clock),
         cmocka_unit_test(a_change_of_one_replica_makes_only_writes_to_its_shard_stale),
         cmocka_unit_test(strong_ordering_needs_its_leader_and_medium_takes_the_next),

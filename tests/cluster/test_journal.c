@@ -14,8 +14,8 @@ static void write_all(uint64_t number, uint64_t version, const char *doc)
         sql_must(dr_journal_open(&shop.set, shop.dir, &err), &err);
     }
     for (uint32_t i = 0; i < SHARDS; i++) {
-        staged[i] = (struct staged_write){take(i), &op, 1};
-        sql_must(dr_shard_stage(staged[i].rows, &op, 1, yes, NULL, &err), &err);
+        staged[i] = (struct staged_write){.rows = take(i), .op = &op, .count = 1};
+        sql_must(dr_shard_stage(&staged[i], yes, NULL, &err), &err);
     }
     sql_must(dr_shards_commit(&shop.set, staged, SHARDS, &err), &err);
     for (uint32_t i = 0; i < SHARDS; i++) {

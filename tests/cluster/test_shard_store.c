@@ -21,6 +21,28 @@ static void the_higher_version_stays_whatever_the_order(void **state)
     dr_shards_give(&shop.set, r);
 }
 
+static uint64_t winner_over(struct shard_rows *r, struct point_op first, struct point_op second)
+{
+    struct dr_err err = {0};
+    const struct point_op op[] = {first, second};
+    struct staged_write write = {.rows = r, .op = op, .count = 2};
+    sql_must(dr_shard_stage(&write, yes, NULL, &err), &err);
+    return write.winner;
+}
+
+static void a_write_learns_the_highest_version_that_beat_it(void **state)
+{
+    (void)state;
+    struct shard_rows *r = take(shard_a);
+    assert_int_equal(winner_over(r, op_of(1, 20, "a"), op_of(2, 30, NULL)), 0);
+    assert_int_equal(winner_over(r, op_of(1, 20, "a"), op_of(2, 30, NULL)), 0); /* repeated */
+    assert_int_equal(winner_over(r, op_of(2, 29, "b"), op_of(1, 19, "b")), 30);
+    assert_int_equal(winner_over(r, op_of(1, 19, "b"), op_of(2, 40, "b")), 20);
+    assert_int_equal(winner_over(r, op_of(1, 19, "c"), op_of(3, 50, "c")), 20);
+    assert_int_equal(winner_over(r, op_of(1, 21, "d"), op_of(2, 41, "d")), 0);
+    dr_shards_give(&shop.set, r);
+}
+
 static void a_deletion_is_kept_and_wins_over_what_is_older(void **state)
 {
     (void)state;
@@ -471,6 +493,7 @@ static void the_same_writes_make_equal_replicas_in_every_store(void **state)
 
 static const struct CMUnitTest of_all[] = {
     PROMISE(the_higher_version_stays_whatever_the_order),
+    PROMISE(a_write_learns_the_highest_version_that_beat_it),
     PROMISE(a_deletion_is_kept_and_wins_over_what_is_older),
     PROMISE(an_id_that_stands_twice_in_a_write_ends_with_its_highest_version),
     PROMISE(a_write_whose_guard_says_no_does_nothing),

@@ -267,7 +267,7 @@ bool dr_cluster_is_stopping(void *cluster)
 
 /* --- versions of points: milliseconds and a counter, never backwards --- */
 
-enum { COUNTER_BITS = 20 };
+enum { COUNTER_BITS = 20, SKEW_MS = 1000 };
 
 uint64_t dr_cluster_next_version(struct dr_cluster *c)
 {
@@ -290,9 +290,12 @@ void dr_cluster_see_version(struct dr_cluster *c, uint64_t version)
     }
 }
 
-bool dr_version_is_in_future(uint64_t version)
+/* A much later version that is in the past by now is taken as later. It may be a client's next
+ * write after it gave up waiting for `own`. */
+bool dr_version_may_precede(uint64_t higher, uint64_t own)
 {
-    return version >> COUNTER_BITS > (uint64_t)dr_wall_now();
+    uint64_t ms = higher >> COUNTER_BITS;
+    return ms <= (own >> COUNTER_BITS) + SKEW_MS || ms > (uint64_t)dr_wall_now();
 }
 
 /* --- what it says about itself --- */

@@ -149,7 +149,8 @@ bool dr_cluster_is_stopping(void *cluster); /* as dr_wait_ms wants it */
 uint64_t dr_cluster_next_version(struct dr_cluster *c);
 /* Versions seen elsewhere push the clock forward. */
 void dr_cluster_see_version(struct dr_cluster *c, uint64_t version);
-bool dr_version_is_in_future(uint64_t version); /* by this machine's clock */
+/* Could `higher` have been given before this peer gave `own`, by a clock that is ahead? */
+bool dr_version_may_precede(uint64_t higher, uint64_t own);
 
 /* The leader's commit index, as of now. */
 bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s, uint64_t *out);

@@ -268,8 +268,8 @@ static enum dr_code replay_record(struct journal *j, sqlite3_stmt *record, struc
                             (uint32_t)sqlite3_column_int64(record, 1), true, &r, err);
     }
     if (rc == DR_OK) { /* no other thread uses the shards yet */
-        rc = note_unsynced(j, r) ? r->ops->write(r, op, json_array_size(points), err)
-                                 : dr_fail_nomem(err);
+        struct staged_write w = {.rows = r, .op = op, .count = json_array_size(points)};
+        rc = note_unsynced(j, r) ? r->ops->write(&w, err) : dr_fail_nomem(err);
     }
     dr_shards_give(j->set, r);
     dr_free(op);

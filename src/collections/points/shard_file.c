@@ -175,8 +175,25 @@ static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
 
 /* --- writing --- */
 
-static enum dr_code put_op(struct file *f, const struct point_op *op, struct dr_err *err)
+static enum dr_code note_winner(struct staged_write *w, const struct point_op *op,
+                                const struct point_key *key, struct dr_err *err)
 {
+    struct file *f = file_of(w->rows);
+    bool has_row = false;
+    if (sqlite3_bind_blob(f->get, 1, key->data, (int)key->len, SQLITE_TRANSIENT) != SQLITE_OK) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = dr_sql_step(&f->sql, f->get, &has_row, err);
+    if (rc == DR_OK && has_row) {
+        dr_shard_note_stored(w, op, (uint64_t)sqlite3_column_int64(f->get, 2));
+    }
+    (void)sqlite3_reset(f->get);
+    return rc;
+}
+
+static enum dr_code put_op(struct staged_write *w, const struct point_op *op, struct dr_err *err)
+{
+    struct file *f = file_of(w->rows);
     struct point_key key;
     dr_point_key_make(&op->id, &key);
     int failed = sqlite3_bind_blob(f->put, 1, key.data, (int)key.len, SQLITE_TRANSIENT);
@@ -192,10 +209,11 @@ static enum dr_code put_op(struct file *f, const struct point_op *op, struct dr_
     if (rc == DR_OK) {
         rc = dr_sql_run(&f->sql, f->put, err);
     }
-    if (rc == DR_OK) {
-        f->last_seq++;
+    if (rc != DR_OK) {
+        return rc;
     }
-    return rc;
+    f->last_seq++;
+    return sqlite3_changes(f->sql.db) == 0 ? note_winner(w, op, &key, err) : DR_OK;
 }
 
 /* Sequence numbers of deleted rows are not reused: a copy may have read up to them. */
@@ -218,17 +236,16 @@ static enum dr_code end_transaction(struct file *f, enum dr_code rc, struct dr_e
     return rc;
 }
 
-static enum dr_code write_rows(struct shard_rows *r, const struct point_op *op, size_t count,
-                               struct dr_err *err)
+static enum dr_code write_rows(struct staged_write *w, struct dr_err *err)
 {
-    struct file *f = file_of(r);
+    struct file *f = file_of(w->rows);
     int64_t before = f->last_seq;
     enum dr_code rc = dr_sql_run(&f->sql, f->begin, err);
     if (rc != DR_OK) {
         return rc;
     }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = put_op(f, &op[i], err);
+    for (size_t i = 0; rc == DR_OK && i < w->count; i++) {
+        rc = put_op(w, &w->op[i], err);
     }
     rc = end_transaction(f, rc, err);
     if (rc != DR_OK) {

@@ -41,11 +41,17 @@ static struct dr_value text_of(const char *text)
 }
 
 /* Every statement that changes something passes here. */
+static enum dr_code run_counting(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
+                                 uint32_t count, uint64_t *affected_out, struct dr_err *err)
+{
+    enum dr_code rc = dr_fault_pass("cluster.shard.statement", err);
+    return rc == DR_OK ? dr_sqldb_exec(db, sql, param, count, affected_out, err) : rc;
+}
+
 static enum dr_code run(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
                         uint32_t count, struct dr_err *err)
 {
-    enum dr_code rc = dr_fault_pass("cluster.shard.statement", err);
-    return rc == DR_OK ? dr_sqldb_exec(db, sql, param, count, NULL, err) : rc;
+    return run_counting(db, sql, param, count, NULL, err);
 }
 
 /* A statement about the shard's own table: `format` has one %s for its name. */
@@ -214,19 +220,67 @@ static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
 
 /* The rows of one statement. */
 struct put {
+    struct staged_write *write;
     struct dr_sqldb *db;
     enum dr_dialect dialect;
     char name[SHARD_TABLE_BYTES];
     int64_t seq; /* the last one given */
+    const struct point_op *op[PUT_ROWS];
     struct point_key key[PUT_ROWS];
     struct dr_value param[PUT_ROWS * PUT_COLUMNS];
     uint32_t count;
     size_t bytes;
 };
 
+static const struct point_op *find_op(const struct put *p, const void *key, size_t len)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        if (p->key[i].len == len && memcmp(p->key[i].data, key, len) == 0) {
+            return p->op[i];
+        }
+    }
+    return NULL;
+}
+
+static enum dr_code take_version(void *arg, const struct dr_value *value, uint32_t count,
+                                 struct dr_err *err)
+{
+    struct put *p = arg;
+    const struct point_op *op =
+        count == 2 && value[0].type == DR_V_BLOB && value[1].type == DR_V_INT
+            ? find_op(p, value[0].data, value[0].len)
+            : NULL;
+    if (op == NULL) {
+        return dr_fail(err, DR_CORRUPT, "a shard's table has a row that drover did not write");
+    }
+    dr_shard_note_stored(p->write, op, (uint64_t)value[1].i);
+    return DR_OK;
+}
+
+static enum dr_code note_winners(struct put *p, struct dr_err *err)
+{
+    struct dr_value param[PUT_ROWS];
+    struct dr_str sql;
+    dr_str_init(&sql);
+    dr_str_addf(&sql, "SELECT id, version FROM %s WHERE id IN (", p->name);
+    for (uint32_t i = 0; i < p->count; i++) {
+        param[i] = blob_of(&p->key[i]);
+        dr_str_add(&sql, i == 0 ? "?" : ",?");
+    }
+    dr_str_addc(&sql, ')');
+    char *text = dr_str_take(&sql);
+    enum dr_code rc = text == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_sqldb_query(p->db, text, param, p->count, take_version, p, err);
+    dr_free(text);
+    return rc;
+}
+
 static enum dr_code send_put(struct put *p, struct dr_err *err)
 {
     struct dr_str sql;
+    uint64_t affected = 0;
+    uint64_t affected_if_all_won = p->count;
     if (p->count == 0) {
         return DR_OK;
     }
@@ -242,6 +296,7 @@ static enum dr_code send_put(struct put *p, struct dr_err *err)
                          " seq = IF(VALUES(version) > version, VALUES(seq), seq),"
                          " doc = IF(VALUES(version) > version, VALUES(doc), doc),"
                          " version = GREATEST(version, VALUES(version))");
+        affected_if_all_won *= 2; /* an update counts twice; fewer may be inserts or losses */
         break;
     case DR_SQL_POSTGRES:
         dr_str_add(&sql, " ON CONFLICT(id) DO UPDATE SET version = excluded.version,"
@@ -251,22 +306,15 @@ static enum dr_code send_put(struct put *p, struct dr_err *err)
     }
     char *text = dr_str_take(&sql);
     enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : run(p->db, text, p->param, p->count * PUT_COLUMNS, err);
+        text == NULL ? dr_fail_nomem(err)
+                     : run_counting(p->db, text, p->param, p->count * PUT_COLUMNS, &affected, err);
     dr_free(text);
+    if (rc == DR_OK && affected != affected_if_all_won) {
+        rc = note_winners(p, err);
+    }
     p->count = 0;
     p->bytes = 0;
     return rc;
-}
-
-/* PostgreSQL refuses to touch a row twice in one statement. */
-static bool has_key(const struct put *p, const struct point_key *key)
-{
-    for (uint32_t i = 0; i < p->count; i++) {
-        if (p->key[i].len == key->len && memcmp(p->key[i].data, key->data, key->len) == 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static enum dr_code add_op(struct put *p, const struct point_op *op, struct dr_err *err)
@@ -275,12 +323,14 @@ static enum dr_code add_op(struct put *p, const struct point_op *op, struct dr_e
     size_t bytes = op->doc == NULL ? 0 : strlen(op->doc);
     enum dr_code rc = DR_OK;
     dr_point_key_make(&op->id, &key);
+    /* PostgreSQL refuses to touch a row twice in one statement. */
     if (p->count == PUT_ROWS || (p->count > 0 && p->bytes + bytes > PUT_BYTES) ||
-        has_key(p, &key)) {
+        find_op(p, key.data, key.len) != NULL) {
         rc = send_put(p, err);
     }
     if (rc == DR_OK) {
         struct dr_value *v = &p->param[(size_t)p->count * PUT_COLUMNS];
+        p->op[p->count] = op;
         p->key[p->count] = key;
         v[0] = blob_of(&p->key[p->count]);
         v[1] = int_of((int64_t)dr_point_hash(&op->id));
@@ -294,8 +344,7 @@ static enum dr_code add_op(struct put *p, const struct point_op *op, struct dr_e
 }
 
 /* Between begin and commit. */
-static enum dr_code put_all(struct put *p, const struct point_op *op, size_t count,
-                            struct dr_err *err)
+static enum dr_code put_all(struct put *p, struct dr_err *err)
 {
     struct number seq = {0};
     enum dr_code rc =
@@ -307,8 +356,8 @@ static enum dr_code put_all(struct put *p, const struct point_op *op, size_t cou
     p->seq = seq.value;
     p->count = 0;
     p->bytes = 0;
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = add_op(p, &op[i], err);
+    for (size_t i = 0; rc == DR_OK && i < p->write->count; i++) {
+        rc = add_op(p, &p->write->op[i], err);
     }
     if (rc == DR_OK) {
         rc = send_put(p, err);
@@ -329,8 +378,7 @@ static enum dr_code end_transaction(struct dr_sqldb *db, enum dr_code rc, struct
     return rc;
 }
 
-static enum dr_code write_once(struct shard_rows *r, struct put *p, const struct point_op *op,
-                               size_t count, struct dr_err *err)
+static enum dr_code write_once(struct shard_rows *r, struct put *p, struct dr_err *err)
 {
     enum dr_code rc = dr_sql_pool_lend(r->set->pool, &p->db, err);
     if (rc != DR_OK) {
@@ -338,25 +386,26 @@ static enum dr_code write_once(struct shard_rows *r, struct put *p, const struct
     }
     rc = dr_sqldb_begin(p->db, err);
     if (rc == DR_OK) {
-        rc = end_transaction(p->db, put_all(p, op, count, err), err);
+        rc = end_transaction(p->db, put_all(p, err), err);
     }
     dr_sql_pool_take_back(r->set->pool, p->db);
     return rc;
 }
 
-static enum dr_code write_rows(struct shard_rows *r, const struct point_op *op, size_t count,
-                               struct dr_err *err)
+static enum dr_code write_rows(struct staged_write *w, struct dr_err *err)
 {
+    struct shard_rows *r = w->rows;
     struct put *p = dr_calloc(1, sizeof *p);
     if (p == NULL) {
         return dr_fail_nomem(err);
     }
+    p->write = w;
     p->dialect = dr_sql_pool_dialect(r->set->pool);
     dr_shard_table_name(r->uuid, r->shard_id, p->name);
     enum dr_code rc = DR_BUSY;
     /* A deadlock with another client is rolled back, so the write is retried. */
     for (unsigned i = 0; rc == DR_BUSY && i < WRITE_TRIES; i++) {
-        rc = write_once(r, p, op, count, err);
+        rc = write_once(r, p, err);
     }
     if (rc == DR_NOT_FOUND) {
         r->is_open = false; /* the next user checks again whether it exists */

@@ -324,16 +324,24 @@ bool dr_shards_remove(struct shard_set *s, const char *uuid, uint32_t shard_id)
 
 /* --- one shard --- */
 
-enum dr_code dr_shard_stage(struct shard_rows *r, const struct point_op *op, size_t count,
-                            shard_guard_fn *guard, void *arg, struct dr_err *err)
+void dr_shard_note_stored(struct staged_write *w, const struct point_op *op, uint64_t version)
 {
+    if (version > op->version && version > w->winner) {
+        w->winner = version;
+    }
+}
+
+enum dr_code dr_shard_stage(struct staged_write *w, shard_guard_fn *guard, void *arg,
+                            struct dr_err *err)
+{
+    struct shard_rows *r = w->rows;
     (void)pthread_mutex_lock(&r->lock);
     enum dr_code rc = guard(arg, err);
     if (rc == DR_OK) {
         rc = dr_fault_pass("cluster.shard.write", err);
     }
     if (rc == DR_OK) {
-        rc = r->ops->write(r, op, count, err);
+        rc = r->ops->write(w, err);
     }
     (void)pthread_mutex_unlock(&r->lock);
     return rc;
@@ -355,8 +363,8 @@ enum dr_code dr_shards_commit(struct shard_set *s, const struct staged_write *wr
 enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
                             shard_guard_fn *guard, void *arg, struct dr_err *err)
 {
-    const struct staged_write write = {r, op, count};
-    enum dr_code rc = dr_shard_stage(r, op, count, guard, arg, err);
+    struct staged_write write = {.rows = r, .op = op, .count = count};
+    enum dr_code rc = dr_shard_stage(&write, guard, arg, err);
     return rc == DR_OK ? dr_shards_commit(r->set, &write, 1, err) : rc;
 }
 

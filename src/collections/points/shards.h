@@ -111,14 +111,17 @@ bool dr_shards_locate(const char *store, const char *uuid, uint32_t shard_id, ch
 typedef enum dr_code shard_guard_fn(void *arg, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_write(struct shard_rows *r, const struct point_op *op, size_t count,
                                     shard_guard_fn *guard, void *arg, struct dr_err *err);
-/* The same, but durable only after dr_shards_commit. */
-DR_MUST enum dr_code dr_shard_stage(struct shard_rows *r, const struct point_op *op, size_t count,
-                                    shard_guard_fn *guard, void *arg, struct dr_err *err);
 struct staged_write {
     struct shard_rows *rows; /* held until the commit, so that it cannot be removed */
     const struct point_op *op;
     size_t count;
+    uint64_t winner; /* set by the write: the highest stored version that beat an op, or 0 */
 };
+/* Like dr_shard_write, but durable only after dr_shards_commit. */
+DR_MUST enum dr_code dr_shard_stage(struct staged_write *w, shard_guard_fn *guard, void *arg,
+                                    struct dr_err *err);
+/* For the stores: `op` has met a row with this version. */
+void dr_shard_note_stored(struct staged_write *w, const struct point_op *op, uint64_t version);
 DR_MUST enum dr_code dr_shards_commit(struct shard_set *s, const struct staged_write *write,
                                       uint32_t count, struct dr_err *err);
 /* Live points from `from` (NULL: the first) in the order of ids. */
@@ -162,8 +165,7 @@ struct shard_ops {
     void (*close)(struct shard_rows *r);
     enum dr_code (*remove)(struct shard_rows *r, struct dr_err *err);
     /* All or nothing. DR_UNKNOWN: it may have happened. */
-    enum dr_code (*write)(struct shard_rows *r, const struct point_op *op, size_t count,
-                          struct dr_err *err);
+    enum dr_code (*write)(struct staged_write *w, struct dr_err *err);
     /* Without the lock. `sync` makes earlier writes durable; NULL if `write` does that itself. */
     enum dr_code (*sync)(struct shard_rows *r, struct dr_err *err);
     enum dr_code (*read)(struct shard_rows *r, const struct shard_query *q, point_row_fn *fn,

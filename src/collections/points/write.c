@@ -20,7 +20,7 @@ struct write_request {
     size_t count;
     bool *is_done; /* by op */
     dr_mono_ms until;
-    uint64_t clock; /* as in write_round, over all rounds */
+    uint64_t winner; /* as in write_round, over all rounds */
 };
 
 static bool is_whole_copy(enum dr_replica_state s)
@@ -127,7 +127,7 @@ static uint32_t time_left(const struct write_request *q, uint32_t min_ms, uint32
 
 static enum dr_code run_round(struct write_request *q, struct point_route *r, struct dr_err *err)
 {
-    struct write_round round = {.c = q->c, .r = r, .clock = q->clock};
+    struct write_round round = {.c = q->c, .r = r, .winner = q->winner};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < q->count; i++) {
         rc = q->is_done[i] ? DR_OK : dr_points_aim(r, &q->op[i].id, i, true, err);
@@ -149,7 +149,7 @@ static enum dr_code run_round(struct write_request *q, struct point_route *r, st
         dr_free(round.write[i].part.op);
     }
     dr_free(round.write);
-    q->clock = round.clock;
+    q->winner = round.winner;
     return rc;
 }
 
@@ -181,7 +181,7 @@ static bool run_rounds(struct write_request *q, const struct dr_cluster_caller *
 
 static void give_versions(struct write_request *q)
 {
-    dr_cluster_see_version(q->c, q->clock);
+    dr_cluster_see_version(q->c, q->winner);
     for (size_t i = 0; i < q->count; i++) {
         q->op[i].version = dr_cluster_next_version(q->c);
     }
@@ -205,9 +205,8 @@ void dr_points_write(struct dr_cluster *c, const struct dr_cluster_caller *who,
         give_versions(&q);
     }
     bool is_written = run_rounds(&q, who, collection, shard_key, reply);
-    /* Another peer's clock is ahead, so an earlier write may have won over this one. */
-    if (is_written && is_new && q.clock > op[count - 1].version &&
-        dr_version_is_in_future(q.clock)) {
+    /* A write that ended before this one began must not win just because its clock was ahead. */
+    if (is_written && is_new && q.winner != 0 && dr_version_may_precede(q.winner, op[0].version)) {
         give_versions(&q);
         is_written = run_rounds(&q, who, collection, shard_key, reply);
     }

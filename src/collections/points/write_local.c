@@ -76,7 +76,7 @@ static json_t *stage_part(struct write_guard *g, const struct write_part *part,
         for (size_t i = 0; i < part->count; i++) {
             dr_cluster_see_version(g->c, part->op[i].version);
         }
-        rc = dr_shard_stage(out->rows, part->op, part->count, guard_write, g, &err);
+        rc = dr_shard_stage(out, guard_write, g, &err);
         atomic_fetch_add(&g->c->write_stamp, 1);
     }
     if (rc == DR_OK) {
@@ -97,7 +97,7 @@ enum dr_code dr_write_locally(struct dr_cluster *c, const struct write_batch *b,
     if (rc != DR_OK) {
         return rc;
     }
-    uint64_t clock = atomic_load(&c->clock);
+    uint64_t winner = 0;
     dr_mono_ms until = dr_mono_now() + BATCH_MS;
     json_t *outcomes = json_array();
     for (uint32_t i = 0; i < b->count; i++) {
@@ -112,14 +112,15 @@ enum dr_code dr_write_locally(struct dr_cluster *c, const struct write_batch *b,
         rc = dr_shards_commit(&c->shards, staged, count, err);
     }
     for (uint32_t i = 0; i < count; i++) {
+        winner = staged[i].winner > winner ? staged[i].winner : winner;
         dr_shards_give(&c->shards, staged[i].rows);
     }
     if (rc != DR_OK) {
         json_decref(outcomes);
         return rc;
     }
-    *result_out = json_pack("{s:I, s:I, s:o}", "index", (json_int_t)g.index_here, "clock",
-                            (json_int_t)clock, "parts", outcomes);
+    *result_out = json_pack("{s:I, s:I, s:o}", "index", (json_int_t)g.index_here, "winner",
+                            (json_int_t)winner, "parts", outcomes);
     return *result_out == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 

@@ -22,7 +22,7 @@ struct write_batch {
     uint32_t count;
     struct write_part part[WRITE_PARTS_MAX];
 };
-/* Writes to this peer's shards. *result_out is {"index", "clock", "parts"}, with an outcome for
+/* Writes to this peer's shards. *result_out is {"index", "winner", "parts"}, with an outcome for
  * each part: true (durable), false (stale) or an error message. When the disk is slow, only the
  * first parts are tried and listed. */
 enum dr_code dr_write_locally(struct dr_cluster *c, const struct write_batch *b,
@@ -52,7 +52,7 @@ struct write_round {
     size_t room;
     uint64_t stale_index; /* to wait for before the next round */
     uint64_t dead_index;  /* of the last entry that recorded a dead replica */
-    uint64_t clock;       /* the highest version that another peer had seen before */
+    uint64_t winner;      /* the highest stored version that beat an op, or 0 */
 };
 /* Gives every pending replica its outcome. */
 enum dr_code dr_write_send(struct write_round *round, uint64_t timeout_ms, struct dr_err *err);

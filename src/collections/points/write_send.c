@@ -80,6 +80,7 @@ static void take_result(struct write_round *round, const struct parcel *p, const
 {
     const json_t *outcomes = json_object_get(result, "parts");
     const json_t *is_stale = json_object_get(result, "stale"); /* answers a single part */
+    raise_to(&round->winner, json_object_get(result, "winner"));
     for (uint32_t i = 0; i < p->count; i++) {
         struct shard_write *w = p->write[i];
         const json_t *outcome =
@@ -184,7 +185,6 @@ static void judge_call(struct write_round *round, const struct parcel *p,
 {
     struct dr_err err = {0};
     take_result(round, p, dr_peers_judge(call, &err) == DR_OK ? call->reply.result : NULL, &err);
-    raise_to(&round->clock, json_object_get(call->reply.result, "clock"));
     /* A silent peer is waited for only once. */
     for (uint32_t i = 0; call->failure == DR_HTTP_TIMEOUT && i < round->count; i++) {
         note_failure(&round->write[i], p->peer_id, WRITE_PENDING, err.msg);
