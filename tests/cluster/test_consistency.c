@@ -155,6 +155,30 @@ static void a_small_clock_difference_loses_no_write_and_a_late_write_stays_lost(
     assert_false(does_write_win("late", 1001));
 }
 
+/* Peer 2 is copied to peer 3 while a write waits for it, and then fails that write. */
+static void copy_during_write(const char *name, const char *operation)
+{
+    char body[96];
+    (void)snprintf(body, sizeof body, "{'%s':{'shard_id':1,'from_peer_id':2,'to_peer_id':3}}",
+                   operation);
+    want(w.peer[1], dr_cluster_create_collection, name, "{'sharding_method':'custom'}", "true");
+    want(w.peer[1], dr_cluster_create_key, name,
+         "{'shard_key':'k','replication_factor':2,'placement':[1,2]}", "true");
+    pthread_t thread = begin_held_write(name);
+    want(w.peer[1], dr_cluster_cluster_op, name, body, "true");
+    until(strcmp(replica_state(w.peer[3], name, 1, 3), "Active") == 0);
+    atomic_store(&w.lose_answer, "points/write");
+    end_held_write(thread);
+    assert_int_equal(got_points(w.peer[3], name, 1, 2), 1);
+}
+
+static void a_write_reaches_a_copy_of_the_replica_that_missed_it(void **state)
+{
+    (void)state;
+    copy_during_write("copied", "replicate_shard");
+    copy_during_write("moved", "move_shard");
+}
+
 static void a_change_of_one_replica_makes_only_writes_to_its_shard_stale(void **state)
 {
     (void)state;
@@ -225,6 +249,7 @@ int main(void)
         cmocka_unit_test(partial_updates_through_different_peers_lose_nothing),
         cmocka_unit_test(a_small_clock_difference_loses_no_write_and_a_late_write_stays_lost),
         cmocka_unit_test(a_later_write_wins_although_its_peer_has_a_slow_clock),
+        cmocka_unit_test(a_write_reaches_a_copy_of_the_replica_that_missed_it),
         cmocka_unit_test(a_change_of_one_replica_makes_only_writes_to_its_shard_stale),
         cmocka_unit_test(strong_ordering_needs_its_leader_and_medium_takes_the_next),
     };

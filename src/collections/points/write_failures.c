@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Records replicas that missed a write as Dead. This must happen before the client is told of
- * success, or a later read could find the old value there. Any thread. */
+ * success, or a later read could find the old value there. The write is then repeated with the new
+ * catalog, because a copy may have been made from such a replica meanwhile. Any thread. */
 #include "base/json_build.h"
 #include "collections/points/write_private.h"
 
@@ -11,7 +12,7 @@ static bool has_missed(const struct shard_write *w, uint32_t replica)
     return !w->is_stale && w->confirmed > 0 && w->outcome[replica] == WRITE_FAILED;
 }
 
-/* Takes the entry. DR_STALE: the replica's state has changed meanwhile. */
+/* Takes the entry. DR_STALE: it was refused, although the catalog of this round allowed it. */
 static enum dr_code propose_dead(struct write_round *round, char *entry, struct dr_err *err)
 {
     struct proposal done;
@@ -22,11 +23,7 @@ static enum dr_code propose_dead(struct write_round *round, char *entry, struct 
     }
     json_decref(done.result.value);
     round->dead_index = done.index;
-    if (done.result.code == DR_CONFLICT) {
-        return DR_STALE;
-    }
-    return done.result.code == DR_OK ? DR_OK
-                                     : dr_fail(err, done.result.code, "%s", done.result.message);
+    return done.result.code == DR_OK ? DR_OK : DR_STALE;
 }
 
 /* --- many replicas of one peer --- */
@@ -41,8 +38,7 @@ static bool has_active_missed(const struct shard_write *w, uint64_t peer_id)
     return false;
 }
 
-/* The entry skips replicas that it cannot change, so the parts are repeated with the new catalog.
- */
+/* The entry skips replicas that it cannot change; the next round finds those. */
 static enum dr_code record_peer(struct write_round *round, uint64_t peer_id, struct dr_err *err)
 {
     char *entry = NULL;
@@ -118,12 +114,14 @@ static enum dr_code record_part(struct write_round *round, struct shard_write *w
                                 struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
+    bool is_missed = false;
     for (uint32_t k = 0; rc == DR_OK && k < w->shard->replica_count; k++) {
         if (has_missed(w, k)) {
+            is_missed = true;
             rc = record_replica(round, w, k, err);
         }
     }
-    w->is_stale |= rc == DR_STALE;
+    w->is_stale |= rc == DR_STALE || (is_missed && w->confirmed >= w->needed);
     return rc == DR_STALE ? DR_OK : rc;
 }
 

@@ -56,7 +56,7 @@ struct write_round {
 };
 /* Gives every pending replica its outcome. */
 enum dr_code dr_write_send(struct write_round *round, uint64_t timeout_ms, struct dr_err *err);
-/* Records the replicas as Dead that missed what another has confirmed, or marks the part stale. */
+/* Records the replicas as Dead that missed what another has confirmed, and marks the part stale. */
 enum dr_code dr_write_record_failures(struct write_round *round, struct dr_err *err);
 
 #endif
