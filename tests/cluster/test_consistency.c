@@ -206,6 +206,30 @@ static void a_change_of_one_replica_makes_only_writes_to_its_shard_stale(void **
     dr_catalog_unref(cat);
 }
 
+/* The keepers of this test do not heal, so their step is called here. */
+static bool is_healed_at_third(const char *name)
+{
+    struct dr_catalog *cat = dr_cluster_catalog(w.peer[3]);
+    (void)dr_transfer_heal(w.peer[3], cat);
+    dr_catalog_unref(cat);
+    return strcmp(replica_state(w.peer[3], name, 0, 3), "Active") == 0;
+}
+
+static void a_dead_replica_is_filled_from_a_source_that_answers(void **state)
+{
+    (void)state;
+    world_lead(&w, 2);
+    create("source");
+    want(w.peer[3], dr_cluster_cluster_op, "source", "{'drop_replica':{'shard_id':0,'peer_id':3}}",
+         "true");
+    atomic_store(&w.is_cut[1], true);
+    want(w.peer[3], dr_cluster_cluster_op, "source",
+         "{'replicate_shard':{'shard_id':0,'from_peer_id':1,'to_peer_id':3}}", "true");
+    until(is_healed_at_third("source"));
+    assert_int_equal(got_points(w.peer[3], "source", 1, 2), 1);
+    atomic_store(&w.is_cut[1], false);
+}
+
 static enum dr_cluster_class delete_with(enum dr_ordering ordering)
 {
     const struct dr_cluster_caller who = {.ordering = ordering};
@@ -251,6 +275,7 @@ int main(void)
         cmocka_unit_test(a_later_write_wins_although_its_peer_has_a_slow_clock),
         cmocka_unit_test(a_write_reaches_a_copy_of_the_replica_that_missed_it),
         cmocka_unit_test(a_change_of_one_replica_makes_only_writes_to_its_shard_stale),
+        cmocka_unit_test(a_dead_replica_is_filled_from_a_source_that_answers),
         cmocka_unit_test(strong_ordering_needs_its_leader_and_medium_takes_the_next),
     };
     return cmocka_run_group_tests(tests, start_peers, stop_peers);

@@ -97,6 +97,14 @@ struct http_spare {
 
 struct shard_copy;
 
+/* heal.c: the peers that did not answer the last probe. */
+struct silent_peers {
+    uint32_t count;
+    uint64_t id[DR_PEERS_MAX];
+    uint32_t misses[DR_PEERS_MAX]; /* probes in a row */
+    dr_mono_ms probe_at;
+};
+
 struct dr_cluster {
     uint64_t id;
     char *dir, *raft_listen, *api_uri, *join_uri, *authorization, *ca_file;
@@ -138,6 +146,7 @@ struct dr_cluster {
     uint32_t join_failures;
     dr_mono_ms join_at;
     dr_mono_ms heal_at;
+    struct silent_peers silent;
     struct dr_folder folder;  /* folder.c */
     json_t *folder_file;      /* as last written */
     json_t *noted_peers;      /* as last written to note_path */

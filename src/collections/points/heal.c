@@ -6,7 +6,63 @@
 enum {
     PROPOSE_MS = 5000,
     HEALS_MAX = 4, /* at a time */
+    PROBE_PAUSE_MS = 1000,
+    PROBE_PAUSE_FACTOR = 4, /* times the probe's duration, which holds up the keeper */
+    MISSES_MAX = 3,         /* then a running copy changes to another source */
 };
+
+static uint32_t count_misses(const struct silent_peers *silent, uint64_t peer_id)
+{
+    for (uint32_t i = 0; i < silent->count; i++) {
+        if (silent->id[i] == peer_id) {
+            return silent->misses[i];
+        }
+    }
+    return 0;
+}
+
+static void probe_if_due(struct dr_cluster *c)
+{
+    struct silent_peers now = {0};
+    uint32_t count = 0;
+    dr_mono_ms begun = dr_mono_now();
+    if (begun < c->silent.probe_at) {
+        return;
+    }
+    json_t *body = json_object();
+    struct peer_call *call = dr_peers_ask_all(c, "hello", body, PEER_LOOK_MS, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!json_is_true(json_object_get(call[i].reply.result, "is_well"))) {
+            now.id[now.count] = call[i].peer_id;
+            now.misses[now.count++] = count_misses(&c->silent, call[i].peer_id) + 1;
+        }
+    }
+    dr_peers_free(call, count);
+    json_decref(body);
+    now.probe_at = dr_mono_now() + PROBE_PAUSE_MS + PROBE_PAUSE_FACTOR * (dr_mono_now() - begun);
+    c->silent = now;
+}
+
+/* The first active replica that answers, else the first one, or 0. Only writes mark a replica
+ * Dead, so without them a peer that is down stays Active. */
+static uint64_t choose_source(struct dr_cluster *c, const struct dr_shard *s)
+{
+    uint64_t from = 0;
+    for (uint32_t i = 0; i < s->replica_count; i++) {
+        uint64_t id = s->replica[i].peer_id;
+        if (s->replica[i].state != DR_REPLICA_ACTIVE) {
+            continue;
+        }
+        if (from != 0) {
+            probe_if_due(c);
+        }
+        if (from == 0 ||
+            (count_misses(&c->silent, from) > 0 && count_misses(&c->silent, id) == 0)) {
+            from = id;
+        }
+    }
+    return from;
+}
 
 static bool is_in_transfer(const struct dr_collection_info *info, uint32_t shard_id)
 {
@@ -19,32 +75,30 @@ static bool is_in_transfer(const struct dr_collection_info *info, uint32_t shard
 }
 
 /* A source that is down cannot abort its own transfer, which would keep others from starting. */
-static bool abort_if_source_is_dead(struct dr_cluster *c, const struct dr_collection_info *info,
+static bool abort_if_source_is_down(struct dr_cluster *c, const struct dr_collection_info *info,
                                     const struct dr_transfer *t)
 {
     struct dr_err err = {0};
     enum dr_replica_state state = DR_REPLICA_ACTIVE;
-    return dr_points_replica_state(info, t->shard_id, t->from, &state) &&
-           state == DR_REPLICA_DEAD && dr_transfer_end(c, info, "abort_transfer", t, &err) == DR_OK;
+    bool is_down =
+        dr_points_replica_state(info, t->shard_id, t->from, &state) && state == DR_REPLICA_DEAD;
+    if (!is_down && t->is_sync && !t->has_to_shard && info->resharding == NULL) {
+        uint64_t other = choose_source(c, dr_collection_shard(info, t->shard_id));
+        is_down = other != 0 && count_misses(&c->silent, other) == 0 &&
+                  count_misses(&c->silent, t->from) >= MISSES_MAX;
+    }
+    return is_down && dr_transfer_end(c, info, "abort_transfer", t, &err) == DR_OK;
 }
 
-/* A dead replica here and a whole one elsewhere: ask to be filled. */
+/* Asks for the dead replica here to be filled. False: it was not asked for. */
 static bool heal_shard(struct dr_cluster *c, const struct dr_catalog *cat,
                        const struct dr_collection_info *info, const struct dr_shard *s)
 {
     struct proposal p;
     struct dr_err err = {0};
     char *entry = NULL;
-    uint64_t from = 0;
-    bool is_dead = false;
-    for (uint32_t i = 0; i < s->replica_count; i++) {
-        if (s->replica[i].peer_id == c->id) {
-            is_dead = s->replica[i].state == DR_REPLICA_DEAD;
-        } else if (s->replica[i].state == DR_REPLICA_ACTIVE && from == 0) {
-            from = s->replica[i].peer_id;
-        }
-    }
-    if (!is_dead || from == 0 || is_in_transfer(info, s->id)) {
+    uint64_t from = is_in_transfer(info, s->id) ? 0 : choose_source(c, s);
+    if (from == 0) {
         return false;
     }
     json_t *body =
@@ -76,7 +130,7 @@ bool dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat)
         const struct dr_collection_info *info = dr_catalog_collection_at(cat, i);
         for (uint32_t k = 0; k < info->transfer_count; k++) {
             const struct dr_transfer *t = &info->transfer[k];
-            asked += t->to == c->id && !abort_if_source_is_dead(c, info, t);
+            asked += t->to == c->id && !abort_if_source_is_down(c, info, t);
         }
     }
     for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
