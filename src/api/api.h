@@ -14,7 +14,10 @@
 enum {
     DR_API_BODY_BYTES_MAX = 1024 * 1024,
     DR_API_HEADER_BYTES_MAX = 16 * 1024,
-    DR_API_CONNECTIONS_MAX = 128,
+    DR_API_CONNECTIONS_MAX = 400,
+    /* Above this, a client's connection ends with its answer. Idle pools must leave room for other
+     * peers, which take a refused connection for a failed replica. */
+    DR_API_KEEP_ALIVE_MAX = 200,
     DR_API_TIMEOUT_S = 30, /* for an idle connection, and for receiving a whole body */
     DR_API_PLANS_MAX = 8,  /* concurrent surveys; further requests get 503 */
     DR_API_KEY_BYTES_MAX = 200,

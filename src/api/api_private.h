@@ -71,6 +71,7 @@ struct dr_api {
     struct dr_timeline *timeline;
     struct dr_step_maps *maps;
     atomic_uint streams; /* open event streams */
+    atomic_uint connections;
     atomic_bool is_stopping;
     struct dr_ready ready;
     pthread_mutex_t scrape; /* gauges are set and printed by one request at a time */

@@ -224,6 +224,10 @@ enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *
     if (c->location[0] != '\0') {
         (void)MHD_add_response_header(r, MHD_HTTP_HEADER_LOCATION, c->location);
     }
+    if (atomic_load(&c->api->connections) > DR_API_KEEP_ALIVE_MAX &&
+        (c->route == NULL || !c->route->is_peer)) {
+        (void)MHD_add_response_header(r, MHD_HTTP_HEADER_CONNECTION, "close");
+    }
     if (header != NULL) {
         (void)MHD_add_response_header(r, header, value);
     }

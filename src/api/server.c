@@ -411,6 +411,19 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **ca
 /* --- starting and ending -------------------------------------------------------------------------
  */
 
+static void on_connection(void *arg, struct MHD_Connection *connection, void **context,
+                          enum MHD_ConnectionNotificationCode what)
+{
+    struct dr_api *api = arg;
+    (void)connection;
+    (void)context;
+    if (what == MHD_CONNECTION_NOTIFY_STARTED) {
+        atomic_fetch_add(&api->connections, 1);
+    } else {
+        atomic_fetch_sub(&api->connections, 1);
+    }
+}
+
 static void on_library_log(void *arg, const char *fmt, va_list list)
 {
     char text[API_TEXT_BYTES];
@@ -446,7 +459,8 @@ static enum dr_code start_daemon(struct dr_api *api, int fd, struct dr_err *err)
         MHD_OPTION_UNESCAPE_CALLBACK, leave_escaped, NULL, MHD_OPTION_CONNECTION_LIMIT,
         (unsigned)DR_API_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)DR_API_TIMEOUT_S,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES, MHD_OPTION_STRICT_FOR_CLIENT,
-        1, MHD_OPTION_ARRAY, is_tls ? tls : plain, MHD_OPTION_END);
+        1, MHD_OPTION_NOTIFY_CONNECTION, on_connection, api, MHD_OPTION_ARRAY, is_tls ? tls : plain,
+        MHD_OPTION_END);
     if (api->daemon == NULL) {
         return dr_fail(err, DR_IO, "--listen %s: the HTTP server cannot be started%s",
                        api->serve->listen,

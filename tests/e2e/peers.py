@@ -14,7 +14,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster_lib import ADMIN, Cluster, Counted, close_all, count, promote, same, truth, upsert, values, wait_for
-from cluster_lib import DROVER, reserve_port
+from cluster_lib import DROVER, Asker, reserve_port
 from peers_lib import HEAL_SECONDS, back_up, has_logged, replace_folder, run_sql, stored, wait_healed
 from peers_random import Run
 
@@ -202,6 +202,19 @@ def case_replicas_that_differ_are_repaired():
     same("a write", upsert(first, "c", [1])[0], 200)
     wait_for("old points and a missed deletion are repaired", lambda: stored(third) == wanted, HEAL_SECONDS)
     wait_for("and counted", lambda: metric(third, "drover_replica_repaired_points_total") >= 5)
+    return c
+
+
+def case_idle_clients_leave_room_for_the_peers():
+    c = Cluster(2).start()
+    first, second = c.peers
+    c.create("c", shards=1, replicas=2)
+    pool = [Asker(second.host, second.port) for _ in range(450)]
+    same("every client is served", {client.ask("GET", "/collections")[0] for client in pool}, {200})
+    same("points", upsert(first, "c", IDS)[0], 200)
+    same("they reached the other peer", stored(second), dict.fromkeys(IDS, 0))
+    for client in pool:
+        client.close()
     return c
 
 
