@@ -192,7 +192,8 @@ static enum dr_code judge_owner(const struct sql_pool *p, const struct owner *o,
     if (strcmp(o->data_id, p->data_id) != 0) {
         return dr_fail(err, DR_CONFLICT,
                        "%s holds the points of another data folder's peer %" PRIu64
-                       " (table drover_points_owner): give each peer a database of its own",
+                       " (table drover_points_owner): start with that folder, or with an empty "
+                       "database if the folder is lost",
                        p->shown, p->peer_id);
     }
     return DR_OK;
