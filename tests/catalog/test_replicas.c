@@ -321,6 +321,54 @@ static void points_move_between_shards_only_while_resharding(void **state)
     world_close(&w);
 }
 
+static void register_folder(struct world *w, uint64_t peer_id, uint64_t folder_id)
+{
+    struct dr_err err = {0};
+    char *text = NULL;
+    const struct dr_folder folder = {.cluster_id = 1, .id = folder_id, .generation = folder_id};
+    enum dr_code rc = dr_entry_folder(peer_id, &folder, &text, &err);
+    assert_int_equal(made(w, rc, text, &err), DR_OK);
+}
+
+static void a_resharding_stops_at_any_stage_when_the_new_shard_is_lost(void **state)
+{
+    (void)state;
+    static const char *const step[] = {"{'commit_read_hash_ring':{}}",
+                                       "{'commit_write_hash_ring':{}}", "{'finish_resharding':{}}"};
+    struct world w;
+    open_one(&w, 2);
+    register_folder(&w, 2, 1);
+    assert_int_equal(call(&w, CLUSTER, "c", "{'start_resharding':{'direction':'up','peer_id':2}}"),
+                     DR_OK);
+    for (unsigned i = 0; i < 3; i++) {
+        register_folder(&w, 2, 2 + i);
+        assert_int_equal(call(&w, CLUSTER, "c", step[i]), DR_CONFLICT);
+        assert_int_equal(set_state(&w, "c", 1, 2, DR_REPLICA_ACTIVE), DR_OK);
+        assert_int_equal(call(&w, CLUSTER, "c", step[i]), DR_OK);
+    }
+    world_close(&w);
+}
+
+static void a_lost_source_does_not_make_a_resharding_look_complete(void **state)
+{
+    (void)state;
+    struct world w;
+    open_one(&w, 2);
+    register_folder(&w, 1, 1);
+    assert_int_equal(call(&w, CLUSTER, "c", "{'start_resharding':{'direction':'up','peer_id':2}}"),
+                     DR_OK);
+    assert_int_equal(call(&w, CLUSTER, "c",
+                          "{'replicate_shard':{'shard_id':0,'from_peer_id':1,'to_peer_id':2,"
+                          "'to_shard_id':1}}"),
+                     DR_OK);
+    register_folder(&w, 1, 2);
+    assert_int_equal(remove_peer(&w, 1, true), DR_CONFLICT);
+    assert_int_equal(call(&w, CLUSTER, "c", "{'commit_read_hash_ring':{}}"), DR_CONFLICT);
+    assert_int_equal(call(&w, CLUSTER, "c", "{'abort_resharding':{}}"), DR_OK);
+    assert_int_equal(remove_peer(&w, 1, true), DR_OK);
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -337,6 +385,8 @@ int main(void)
         cmocka_unit_test(an_aborted_resharding_leaves_what_was),
         cmocka_unit_test(resharding_down_drops_the_last_shard_of_the_key),
         cmocka_unit_test(points_move_between_shards_only_while_resharding),
+        cmocka_unit_test(a_resharding_stops_at_any_stage_when_the_new_shard_is_lost),
+        cmocka_unit_test(a_lost_source_does_not_make_a_resharding_look_complete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -205,6 +205,31 @@ def case_replicas_that_differ_are_repaired():
     return c
 
 
+def case_a_resharding_survives_the_loss_of_its_source():
+    c = filled(shards=1, replicas=2)
+    lost, intact, target = sorted(c.peers, key=lambda p: not stored(p))
+
+    def run(operation, **fields):
+        return intact.ask("POST", "/collections/c/cluster", {operation: fields})[0]
+
+    def transfer(source):
+        return {"shard_id": 0, "to_shard_id": 1, "from_peer_id": source.number, "to_peer_id": target.number}
+    c.give_leadership(intact)
+    same("it begins", run("start_resharding", direction="up", peer_id=target.number), 200)
+    replace_folder(lost)
+    same("a transfer from the lost peer", run("replicate_shard", **transfer(lost)), 200)
+    lost.start(intact)
+    wait_for("the transfer is tried twice", lambda: lost.tail(100000).count("no longer a whole copy") >= 2)
+    same("it does not look complete", run("commit_read_hash_ring"), 400)
+    same("it is aborted", run("abort_transfer", **transfer(lost)), 200)
+    same("and repeated from the other replica", run("replicate_shard", **transfer(intact)), 200)
+    for step in ("commit_read_hash_ring", "commit_write_hash_ring", "finish_resharding"):
+        wait_for(step, lambda: run(step) == 200)
+    wait_healed(c, "c")
+    same("no point is lost", values(lost, "c", IDS), dict.fromkeys(IDS, 0))
+    return c
+
+
 def case_idle_clients_leave_room_for_the_peers():
     c = Cluster(2).start()
     first, second = c.peers

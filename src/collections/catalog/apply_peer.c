@@ -138,13 +138,16 @@ static bool is_on_peer(const struct dr_collection_info *c, uint64_t id)
     return false;
 }
 
-/* Transfers with the peer at one end will not end by themselves: what was being filled is dead. */
+/* Transfers with the peer at one end will not end by themselves: what was being filled is dead.
+ * Those of a resharding stay, because one that is gone looks complete. A log from before folders
+ * were registered must replay as it was first applied. */
 static enum dr_code end_transfers(struct dr_apply *a, struct dr_draft *d, uint64_t id)
 {
     uint32_t kept = 0;
+    bool keeps_resharding = dr_catalog_cluster_id(a->before) != 0;
     for (uint32_t i = 0; i < d->transfer_count; i++) {
         const struct dr_transfer t = d->transfer[i];
-        if (t.from != id && t.to != id) {
+        if ((t.from != id && t.to != id) || (t.has_to_shard && keeps_resharding)) {
             d->transfer[kept++] = t;
             continue;
         }
@@ -304,6 +307,17 @@ enum dr_code dr_apply_folder(struct dr_apply *a)
     return set_peers(a, peer, count);
 }
 
+static bool is_resharding_with(const struct dr_collection_info *c, uint64_t id)
+{
+    for (uint32_t i = 0; i < c->transfer_count; i++) {
+        const struct dr_transfer *t = &c->transfer[i];
+        if (t->has_to_shard && (t->from == id || t->to == id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum dr_code dr_apply_remove_peer(struct dr_apply *a)
 {
     uint64_t id = 0;
@@ -324,6 +338,13 @@ enum dr_code dr_apply_remove_peer(struct dr_apply *a)
                                    "Cannot remove peer %" PRIu64
                                    ": it leads the resharding of `%s`; finish or abort that first",
                                    id, c->info.name);
+        }
+        if (dr_catalog_cluster_id(a->before) != 0 && is_resharding_with(&c->info, id)) {
+            return dr_apply_refuse(
+                a, DR_CONFLICT,
+                "Cannot remove peer %" PRIu64
+                ": it transfers points for the resharding of `%s`; abort that transfer first",
+                id, c->info.name);
         }
         if (!is_on_peer(&c->info, id)) {
             continue;

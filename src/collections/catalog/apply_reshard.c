@@ -178,6 +178,38 @@ static enum dr_code refuse_stage(struct dr_apply *a, const struct dr_draft *d, c
                            d->info.name, dr_reshard_stage_name(d->resharding.stage), what);
 }
 
+static bool is_receiving(const struct dr_collection_info *c, const struct dr_shard *s)
+{
+    const struct dr_resharding *r = c->resharding;
+    if (r->is_up) {
+        return s->id == r->shard_id;
+    }
+    return s->id != r->shard_id && dr_collection_ring(c, s->has_key ? &s->key : NULL) ==
+                                       dr_collection_ring(c, r->has_key ? &r->key : NULL);
+}
+
+/* The old places of the points are given up only while the new ones exist. A log from before
+ * folders were registered must replay as it was first applied. */
+static bool check_receivers(struct dr_apply *a, const struct dr_collection_info *c)
+{
+    for (uint32_t i = 0; dr_catalog_cluster_id(a->before) != 0 && i < c->shard_count; i++) {
+        const struct dr_shard *s = &c->shard[i];
+        bool is_lost = is_receiving(c, s);
+        for (uint32_t k = 0; k < s->replica_count; k++) {
+            is_lost = is_lost && !dr_replica_is_source(s->replica[k].state);
+        }
+        if (is_lost) {
+            (void)dr_apply_refuse(a, DR_CONFLICT, "shard %u has lost its last whole copy: %s",
+                                  s->id,
+                                  c->resharding->stage == DR_RESHARD_MIGRATING
+                                      ? "abort the resharding"
+                                      : "use activate_replica, then transfer its points again");
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Reads of the new shard begin, so its copies must be complete, and are then like all others. */
 enum dr_code dr_apply_commit_read(struct dr_apply *a)
 {
@@ -194,6 +226,9 @@ enum dr_code dr_apply_commit_read(struct dr_apply *a)
     if (is_transferred(&c->info, s->id)) {
         return dr_apply_refuse(a, DR_CONFLICT, "shard %u is being transferred: finish that first",
                                s->id);
+    }
+    if (!check_receivers(a, &c->info)) {
+        return DR_OK;
     }
     for (uint32_t i = 0; rc == DR_OK && d.resharding.is_up && i < s->replica_count; i++) {
         if (s->replica[i].state == DR_REPLICA_RESHARDING) {
@@ -215,6 +250,9 @@ enum dr_code dr_apply_commit_write(struct dr_apply *a)
     if (d.resharding.stage != DR_RESHARD_READ_COMMITTED) {
         return refuse_stage(a, &d, "commit the ring for writes");
     }
+    if (!check_receivers(a, &c->info)) {
+        return DR_OK;
+    }
     d.resharding.stage = DR_RESHARD_WRITE_COMMITTED;
     return dr_apply_finish(a, &d, c);
 }
@@ -234,6 +272,9 @@ enum dr_code dr_apply_finish_resharding(struct dr_apply *a)
     if (is_transferred(&c->info, shard_id)) {
         return dr_apply_refuse(a, DR_CONFLICT, "shard %u is being transferred: finish that first",
                                shard_id);
+    }
+    if (!check_receivers(a, &c->info)) {
+        return DR_OK;
     }
     d.is_resharding = false;
     if (!d.resharding.is_up) {

@@ -54,6 +54,7 @@ const char *dr_replica_state_name(enum dr_replica_state s);
 bool dr_replica_state_parse(const char *name, enum dr_replica_state *out);
 bool dr_replica_is_readable(enum dr_replica_state s);
 bool dr_replica_takes_writes(enum dr_replica_state s);
+bool dr_replica_is_source(enum dr_replica_state s); /* holds all data: may be copied from */
 
 struct dr_replica {
     uint64_t peer_id;

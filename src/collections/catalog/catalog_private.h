@@ -115,7 +115,6 @@ struct dr_collection *dr_collection_ref(const struct dr_collection *c);
 
 /* --- facts about collections --- */
 const struct dr_replica *dr_shard_replica(const struct dr_shard *s, uint64_t peer_id);
-bool dr_replica_is_source(enum dr_replica_state s); /* holds all data: may be copied from */
 /* A promotion does not wait for a settled replica. Dead counts as settled, or a lost machine would
  * block it forever. */
 bool dr_replica_is_stable(enum dr_replica_state s);

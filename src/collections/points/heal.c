@@ -80,9 +80,12 @@ static bool abort_if_source_is_down(struct dr_cluster *c, const struct dr_collec
 {
     struct dr_err err = {0};
     enum dr_replica_state state = DR_REPLICA_ACTIVE;
+    if (t->has_to_shard) {
+        return false; /* see note_failure in transfer.c */
+    }
     bool is_down =
         dr_points_replica_state(info, t->shard_id, t->from, &state) && state == DR_REPLICA_DEAD;
-    if (!is_down && t->is_sync && !t->has_to_shard && info->resharding == NULL) {
+    if (!is_down && t->is_sync && info->resharding == NULL) {
         uint64_t other = choose_source(c, dr_collection_shard(info, t->shard_id));
         is_down = other != 0 && count_misses(&c->silent, other) == 0 &&
                   count_misses(&c->silent, t->from) >= MISSES_MAX;

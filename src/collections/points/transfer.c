@@ -337,7 +337,8 @@ static void note_failure(struct dr_cluster *c, const struct dr_collection_info *
     dr_log(c->log, DR_LOG_WARN, "copying a shard failed, trying again",
            "collection=%s shard=%u to=%llu failures=%u why=%s", info->name, copy->what.shard_id,
            (unsigned long long)copy->what.to, copy->failures, err->msg);
-    if (copy->failures >= FAILURES_MAX &&
+    /* Not for a resharding, which would be committed without these points. */
+    if (copy->failures >= FAILURES_MAX && !copy->what.has_to_shard &&
         dr_transfer_end(c, info, "abort_transfer", &copy->what, &why) == DR_OK) {
         dr_log(c->log, DR_LOG_WARN, "gave a transfer up", "collection=%s shard=%u to=%llu",
                info->name, copy->what.shard_id, (unsigned long long)copy->what.to);
@@ -436,12 +437,17 @@ void dr_transfer_empty_here(struct dr_cluster *c, const json_t *body,
     dr_reply_true(reply);
 }
 
+static bool is_whole_on(const struct dr_collection_info *info, uint32_t shard_id, uint64_t peer_id)
+{
+    enum dr_replica_state state = DR_REPLICA_DEAD;
+    return dr_points_replica_state(info, shard_id, peer_id, &state) && dr_replica_is_source(state);
+}
+
 /* Returns whether there is more to do at once. */
 static bool run_transfer(struct dr_cluster *c, const struct dr_catalog *cat,
                          const struct dr_collection_info *info, const struct dr_transfer *t)
 {
     struct dr_err err = {0};
-    enum dr_replica_state state = DR_REPLICA_DEAD;
     bool is_even = false;
     struct shard_copy *copy = find_copy(c, info->uuid, t);
     if (copy == NULL) {
@@ -452,11 +458,12 @@ static bool run_transfer(struct dr_cluster *c, const struct dr_catalog *cat,
         return false;
     }
     enum dr_code rc = DR_OK;
-    if (!dr_points_replica_state(info, t->shard_id, c->id, &state) ||
-        (state != DR_REPLICA_ACTIVE && state != DR_REPLICA_ACTIVE_READ &&
-         state != DR_REPLICA_RESHARDING && state != DR_REPLICA_RESHARDING_SCALE_DOWN)) {
+    if (!is_whole_on(info, t->shard_id, c->id)) {
         copy->failures = FAILURES_MAX;
         rc = dr_fail(&err, DR_CONFLICT, "this peer's replica is no longer a whole copy");
+    } else if (t->has_to_shard && !is_whole_on(info, t->to_shard_id, t->to)) {
+        copy->seq = 0; /* it may have lost what was sent */
+        rc = dr_fail(&err, DR_CONFLICT, "the destination is no longer a whole copy");
     }
     if (rc == DR_OK) {
         rc = empty_destination(c, cat, info, copy, &err);

@@ -23,19 +23,13 @@ struct write_request {
     uint64_t winner; /* as in write_round, over all rounds */
 };
 
-static bool is_whole_copy(enum dr_replica_state s)
-{
-    return s == DR_REPLICA_ACTIVE || s == DR_REPLICA_ACTIVE_READ || s == DR_REPLICA_RESHARDING ||
-           s == DR_REPLICA_RESHARDING_SCALE_DOWN;
-}
-
 /* How many replicas with this outcome count for write_consistency_factor. */
 static uint32_t count_copies(const struct shard_write *w, enum write_outcome outcome)
 {
     uint32_t count = 0;
     for (uint32_t k = 0; k < w->shard->replica_count; k++) {
         count += w->outcome[k] == outcome &&
-                 (!w->has_whole || is_whole_copy(w->shard->replica[k].state));
+                 (!w->has_whole || dr_replica_is_source(w->shard->replica[k].state));
     }
     return count;
 }
@@ -48,7 +42,7 @@ static enum dr_code choose_replicas(const struct point_route *r, struct shard_wr
         const struct dr_replica *replica = &w->shard->replica[k];
         bool is_member = dr_catalog_peer(r->cat, replica->peer_id) != NULL;
         w->needed += is_member && w->needed < r->info->write_consistency_factor;
-        w->has_whole = w->has_whole || is_whole_copy(replica->state);
+        w->has_whole = w->has_whole || dr_replica_is_source(replica->state);
         w->outcome[k] = dr_replica_takes_writes(replica->state) ? WRITE_PENDING : WRITE_SKIPPED;
     }
     uint32_t able = count_copies(w, WRITE_PENDING);
