@@ -94,6 +94,32 @@ def power_loss(case, rf):
     case.one_cluster_per_set()
 
 
+def power_loss_after_a_crash(case):
+    """The copy that went on alone wins, although the other one has more rows and takes writes after the restart."""
+    case.create(1, 2, (1, 2)).fill(5).check_all()
+    first, second = case.nodes.all[:2]
+    first.die()
+    case.until(lambda: statuses(second) == {"non-primary"})
+    case.drover.run("health", "--recover")
+    case.until(lambda: try_write(case, 2, 1))
+    second.die()
+    second.start()
+    first.start()
+    case.until(lambda: try_write(case, 1, 100))
+    case.until(lambda: case.drover.run("health", "--recover")[0] == DONE)
+    aside = take_aside(case)
+    must(aside == {1: "base-1", 100: "late"}, f"set aside: {aside}")
+    case.check_all()
+
+    # The lead has ended with the recovery: now the copy that takes writes wins.
+    for step in (first.die, second.die, second.start, first.start):
+        step()
+    case.until(lambda: try_write(case, 1, 2))
+    case.until(lambda: case.drover.run("health", "--recover")[0] == DONE)
+    take_aside(case)
+    case.check_all()
+
+
 def power_loss_in_a_hold(case):
     run = hold_a_move(case, 2)
     cut_power(case)
@@ -343,7 +369,8 @@ CASES = {f"{name} rf {rf}": partial(run, rf=rf) for name, run, rfs in (
     ("node down in a hold", node_down_in_a_hold, (1, 2)), ("exec", change_schema, (1, 2))) for rf in rfs}
 CASES |= {run.__name__.replace("_", " "): run for run in (
     crash_under_a_daemon, power_loss_in_a_hold, diverged, diverged_without_stored_text, drop_with_a_node_down,
-    outdated_survivor, source_lost_in_a_move, copied_folder, comparison_is_linear, large_ids_are_compared)}
+    outdated_survivor, source_lost_in_a_move, copied_folder, comparison_is_linear, large_ids_are_compared,
+    power_loss_after_a_crash)}
 CASES |= {"stray write": partial(stray_write, has_daemon=False),
           "stray write under a daemon": partial(stray_write, has_daemon=True),
           "released creation": partial(released_creation, is_undone=False),

@@ -46,7 +46,7 @@ static enum dr_code revive_node(struct ms_site *s, struct ms_node *n, json_t *do
     for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
         rc = revive_copy(s, n, shard, done, err);
     }
-    return rc;
+    return rc == DR_OK ? ms_note_leads(s, n, err) : rc;
 }
 
 void dr_copies_revive(const struct dr_catalog_port *catalog, const json_t *records,
@@ -73,9 +73,12 @@ static int rank_of(const struct ms_site *s, const struct ms_node *n, size_t shar
     const struct ms_set routed = ms_routed(s, n, shard, &others);
     const json_t *cluster = ms_cluster(n, ms_cluster_of(s, n, shard).text);
     if (routed.count == 1 && routed.node[0] == n && others == 0) {
-        return 2; /* an earlier repair chose it */
+        return 3; /* an earlier repair chose it */
     }
-    return ms_has_status(cluster, "primary") && dr_record_flag(cluster, "took_writes");
+    if (ms_is_behind(s, n, shard)) {
+        return 0;
+    }
+    return 1 + (ms_has_status(cluster, "primary") && dr_record_flag(cluster, "took_writes"));
 }
 
 static enum dr_code choose_copy(struct ms_site *s, size_t shard, struct dr_err *err)
@@ -257,6 +260,9 @@ static enum dr_code spread_copies(struct repair *r, struct ms_site *s, struct dr
     }
     if (rc == DR_OK) {
         rc = ms_route(s, ms_is_in_state(s, "ready"), err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        rc = ms_note_leads(s, &s->node[i], err);
     }
     if (rc == DR_OK) {
         (void)json_array_append_new(r->done,

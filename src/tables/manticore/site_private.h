@@ -143,6 +143,13 @@ DR_MUST enum dr_code ms_fence(struct ms_site *s, struct ms_node *n, struct dr_er
 DR_MUST enum dr_code ms_fence_table(const struct dr_catalog_port *catalog, const json_t *record,
                                     const char *name, const char *url, struct dr_err *err);
 
+/* --- lead.c --- */
+
+/* Notes on the node which holders its copies go on without, and which have caught up. */
+DR_MUST enum dr_code ms_note_leads(struct ms_site *s, struct ms_node *n, struct dr_err *err);
+/* Whether, by these notes, another holder has gone on without the node. */
+bool ms_is_behind(const struct ms_site *s, const struct ms_node *n, size_t shard);
+
 /* --- tidy.c and alter.c: commands --- */
 
 typedef enum dr_code ms_command_fn(struct ms_site *s, const struct dr_copies_command *c,

@@ -249,6 +249,9 @@ enum dr_code ms_tidy(struct ms_site *s, const struct dr_copies_command *c, struc
     if (rc == DR_OK) {
         rc = ms_prune(s, c->clusters, err);
     }
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        rc = ms_note_leads(s, &s->node[i], err);
+    }
     for (size_t i = 0; rc == DR_OK && i < json_array_size(c->nodes); i++) {
         struct ms_node *n = ms_find(s, json_string_value(json_array_get(c->nodes, i)));
         if (n != NULL && ms_is_serving(n) && (is_ending(s) || !holds_any(s, n))) {
