@@ -34,7 +34,7 @@ LONG |= {"make rf 1", "make rf 2", "rehearse rf 3", "drop and undo rf 1",
          "drover killed rf 1", "the new node killed rf 1", "remove a node rf 2", *table_manticore_care.LONG}
 # These need the hooks or the statement log of the stand-in.
 STANDIN_ONLY = ("a creation that fails", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
-                "source lost")
+                "source lost", "node still catching up")
 SESSIONS = "SELECT * FROM @@system.sessions LIMIT 1000"
 SLOW_JOIN = f"delay={DELAY_MS}:1:^JOIN CLUSTER"
 

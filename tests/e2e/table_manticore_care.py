@@ -213,6 +213,20 @@ def node_down(case, rf):
     case.check_all()
 
 
+def node_still_catching_up(case):
+    """It has taken no stray writes, so no rows are saved for a review."""
+    case.create(1, 3).fill(5)
+    back = case.node(3)
+    back.die()
+    case.node_is("down", 3)
+    back.start()
+    case.until(lambda: [c["node_state"] for c in back.clusters().values()] == ["synced"])
+    back.configure(is_catching_up=True)
+    case.drover.run("health", "--recover")
+    notes = back.ask("SELECT k, v FROM system.users_drover").rows
+    must(not back.tables() and not any("stray" in key for key, _ in notes), f"its notes are {notes}")
+
+
 def stray_write(case, has_daemon):
     """Another table keeps the old cluster alive, so the returning node's copy leaves it and takes writes."""
     case.drover.must(*case.create_args(1, 3, (1, 2, 3), table="other"))
@@ -370,7 +384,7 @@ CASES = {f"{name} rf {rf}": partial(run, rf=rf) for name, run, rfs in (
 CASES |= {run.__name__.replace("_", " "): run for run in (
     crash_under_a_daemon, power_loss_in_a_hold, diverged, diverged_without_stored_text, drop_with_a_node_down,
     outdated_survivor, source_lost_in_a_move, copied_folder, comparison_is_linear, large_ids_are_compared,
-    power_loss_after_a_crash)}
+    power_loss_after_a_crash, node_still_catching_up)}
 CASES |= {"stray write": partial(stray_write, has_daemon=False),
           "stray write under a daemon": partial(stray_write, has_daemon=True),
           "released creation": partial(released_creation, is_undone=False),

@@ -72,7 +72,8 @@ class Clusters:
                           ("status", c["status"]), ("size", len(self.live(c))),
                           ("local_index", c["view"].index(self.node.id)
                            if self.node.id in c["view"] else 0),
-                          ("node_state", c["state"]), ("state_seqno", c["seqno"]),
+                          ("node_state", "joining" if self.node.is_catching_up else c["state"]),
+                          ("state_seqno", c["seqno"]),
                           ("nodes_set", ",".join(c["nodes_set"])),
                           ("nodes_view", ",".join("%s,%s:replication" % (v, v) for v in c["view"])),
                           ("indexes_count", len(c["tables"])), ("indexes", ",".join(c["tables"])),

@@ -60,15 +60,21 @@ static bool is_one_component(const json_t *a, const json_t *b)
            json_equal(json_object_get(a, "nodes_view"), json_object_get(b, "nodes_view"));
 }
 
+bool ms_in_one_cluster(const struct ms_site *s, const struct ms_node *a, const struct ms_node *b,
+                       size_t shard)
+{
+    const struct ms_name name = ms_cluster_of(s, a, shard);
+    return strcmp(name.text, ms_cluster_of(s, b, shard).text) == 0 &&
+           is_one_component(ms_cluster(a, name.text), ms_cluster(b, name.text));
+}
+
 bool ms_in_sync(const struct ms_site *s, const struct ms_node *a, const struct ms_node *b,
                 size_t shard)
 {
-    const json_t *ours = ms_cluster(a, ms_cluster_of(s, a, shard).text);
-    const json_t *theirs = ms_cluster(b, ms_cluster_of(s, b, shard).text);
-    return is_one_component(ours, theirs) &&
-           strcmp(ms_cluster_of(s, a, shard).text, ms_cluster_of(s, b, shard).text) == 0 &&
-           strcmp(dr_record_text(ours, "node_state"), "joining") != 0 &&
-           strcmp(dr_record_text(theirs, "node_state"), "joining") != 0;
+    const struct ms_name name = ms_cluster_of(s, a, shard);
+    return ms_in_one_cluster(s, a, b, shard) &&
+           strcmp(dr_record_text(ms_cluster(a, name.text), "node_state"), "joining") != 0 &&
+           strcmp(dr_record_text(ms_cluster(b, name.text), "node_state"), "joining") != 0;
 }
 
 bool ms_misses_member(const struct ms_site *s, const struct ms_node *n, const char *cluster)

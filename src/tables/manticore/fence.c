@@ -14,12 +14,13 @@ struct ms_name ms_stray_key(size_t shard)
     return key;
 }
 
-/* Whether the node's copy refuses writes, or passes them on to a node in service. */
+/* Whether the node's copy refuses writes, or passes them on to a node in service. One that is
+ * still catching up does first the one and then the other. */
 static bool is_harmless(const struct ms_site *s, const struct ms_node *n, size_t shard)
 {
     bool is = ms_has_status(ms_cluster(n, ms_cluster_of(s, n, shard).text), "recovery-required");
     for (size_t i = 0; !is && i < s->node_count; i++) {
-        is = ms_is_serving(&s->node[i]) && ms_in_sync(s, n, &s->node[i], shard);
+        is = ms_is_serving(&s->node[i]) && ms_in_one_cluster(s, n, &s->node[i], shard);
     }
     return is;
 }

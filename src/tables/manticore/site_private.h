@@ -82,6 +82,9 @@ struct ms_name ms_cluster_of(const struct ms_site *s, const struct ms_node *n,
                              size_t shard);                          /* or "" */
 const json_t *ms_cluster(const struct ms_node *n, const char *name); /* its state, or NULL */
 bool ms_has_status(const json_t *cluster, const char *status);
+/* Whether the copies are in sync, or will be once one of them has caught up. */
+bool ms_in_one_cluster(const struct ms_site *s, const struct ms_node *a, const struct ms_node *b,
+                       size_t shard);
 /* Whether a write to either copy reaches the other. */
 bool ms_in_sync(const struct ms_site *s, const struct ms_node *a, const struct ms_node *b,
                 size_t shard);
