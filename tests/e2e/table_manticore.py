@@ -114,11 +114,13 @@ def rehearse(case, rf):
     case.check_all()
 
 
-def too_large_for_the_fence(case):
+def too_large_for_the_fence(case, rows, fence_ms):
     """It gets a cluster of its own, which it can enter without a lock."""
-    case.create(3, 2).fill(2000).write()
-    case.drover.must(*case.rebalance_args("--fence-ms", 10, remove=(3,)))
-    must(len(case.node(1).clusters()) > 1, "a large shard was locked")
+    case.create(3, 2).fill(rows)
+    if rows:
+        case.write()
+    case.drover.must(*case.rebalance_args("--fence-ms", fence_ms, remove=(3,)))
+    must(len(case.node(1).clusters()) > 1, "a shard was locked")
     case.check_all()
 
 
@@ -465,7 +467,8 @@ def cases():
     out["two tables"] = two_tables
     out["refusals"] = refusals
     out["roll back too late"] = roll_back_too_late
-    out["too large for the fence"] = too_large_for_the_fence
+    out["too large for the fence"] = lambda c: too_large_for_the_fence(c, 2000, 11)
+    out["the shortest fence locks nothing"] = lambda c: too_large_for_the_fence(c, 0, 10)
     out["a creation that fails at a folder"] = creation_that_fails_at_a_folder
     out["released layout"] = released_layout
     for rf in (1, 2):

@@ -432,6 +432,8 @@ class Node:
         if table["type"] == "rt":
             return self.write(s, from_peer)
         targets = self.targets(table)
+        if s["do"] == "update":
+            return self.update_all(targets, dict(s, cluster=None))
         ids = ids_of_where(s["where"])
         numbers = range(len(targets)) if ids is None else sorted(
             {route(i, len(targets)) for i in ids})
@@ -439,6 +441,18 @@ class Node:
         return Result(affected=affected)
 
     do_delete = do_update
+
+    def update_all(self, targets, s):
+        """An UPDATE goes to every shard, and fails only if all of them do."""
+        affected, errors = 0, []
+        for target in targets:
+            try:
+                affected += self.write_to(target, s)
+            except SqlError as e:
+                errors.append(e)
+        if len(errors) == len(targets):
+            raise errors[0]
+        return Result(affected=affected)
 
     def targets(self, table):
         """Parts of a wrapper in the order of the number behind _s."""

@@ -203,6 +203,17 @@ class Wrappers(Case):
         gone = next(i for i in range(10, 99) if route(i, 2) == 1)
         self.fails(a, "INSERT INTO t (id, name) VALUES (%d, 'x')" % gone, "refused")
 
+    def test_an_update_hides_that_its_shard_is_locked(self):
+        a, = self.nodes(1)
+        for name in ("system.t_s0", "system.t_s1"):
+            self.shard(a, name)
+        self.wrapper(a, [a.binary + ":system.t_s0", a.binary + ":system.t_s1"])
+        a.q("INSERT INTO t (id, name) VALUES (1, 'x')")
+        a.q("LOCK TABLES system.t_s0 READ")
+        self.fails(a, "DELETE FROM t WHERE id = 1", "is locked")
+        result = a.q("UPDATE t SET name = 'y' WHERE id = 1")
+        self.assertEqual((result.affected, result.warnings), (0, 0))
+
     def test_missing_local_part_is_an_error(self):
         a, = self.nodes(1)
         self.shard(a, "system.t_s0")
