@@ -34,7 +34,7 @@ LONG |= {"make rf 1", "make rf 2", "rehearse rf 3", "drop and undo rf 1",
          "drover killed rf 1", "the new node killed rf 1", "remove a node rf 2", *table_manticore_care.LONG}
 # These need the hooks or the statement log of the stand-in.
 STANDIN_ONLY = ("a creation that fails", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
-                "source lost", "node still catching up")
+                "source lost", "node still catching up", "late writes")
 SESSIONS = "SELECT * FROM @@system.sessions LIMIT 1000"
 SLOW_JOIN = f"delay={DELAY_MS}:1:^JOIN CLUSTER"
 
@@ -121,6 +121,20 @@ def too_large_for_the_fence(case, rows, fence_ms):
         case.write()
     case.drover.must(*case.rebalance_args("--fence-ms", fence_ms, remove=(3,)))
     must(len(case.node(1).clusters()) > 1, "a shard was locked")
+    case.check_all()
+
+
+def late_writes(case):
+    """A real node aborts if a write arrives for a copy that it has dropped."""
+    case.create(1, 1, (1,)).fill(5)
+    old = case.node(1)
+    old.configure(lag=1)
+    run = case.drover.start(*case.rebalance_args(add=(2,), remove=(1,)))
+    case.until(lambda: run.poll() is not None or "yet to apply" in case.drover.run("explain", 2)[1])
+    must("system.users_s0" in old.tables(True), "the copy was dropped while writes were on their way")
+    old.configure()
+    code, out = case.drover.finish(run)
+    must(code == DONE, f"exit {code}: {out[-400:]}")
     case.check_all()
 
 
@@ -470,6 +484,7 @@ def cases():
     out["too large for the fence"] = lambda c: too_large_for_the_fence(c, 2000, 11)
     out["the shortest fence locks nothing"] = lambda c: too_large_for_the_fence(c, 0, 10)
     out["a creation that fails at a folder"] = creation_that_fails_at_a_folder
+    out["late writes"] = late_writes
     out["released layout"] = released_layout
     for rf in (1, 2):
         out[f"a creation that fails rf {rf}"] = lambda c, rf=rf: creation_that_fails(c, rf)

@@ -79,7 +79,8 @@ class Clusters:
                           ("indexes_count", len(c["tables"])), ("indexes", ",".join(c["tables"])),
                           ("replicated", c["replicated"]),
                           ("sst_total", "-"), ("sst_stage", "-"), ("sst_stage_total", "-"),
-                          ("sst_tables", "-"), ("sst_table", "-"), ("last_committed", c["seqno"])]
+                          ("sst_tables", "-"), ("sst_table", "-"),
+                          ("last_committed", max(0, c["seqno"] - self.node.lag))]
                 if c["status"] == "recovery-required":
                     values.append(("last_error", "cluster '%s' is not known to its peers" % name))
                 if name == sorted(self.all)[0]:

@@ -82,6 +82,7 @@ class Node:
         self.tables, self.locked = {}, {}  # locked: the table of each session's thread
         self.sessions, self.turn, self.last_id = {}, 0, int(time.time() * 1e6)
         self.version, self.replication_ports = VERSION, 0  # 0: no listener limits them
+        self.lag = 0  # changes that it claims not to have applied yet
         self.is_catching_up = False  # a real node answers, primary and joining, for a while after its start
         self.rows_looked_up = 0  # by conditions on the id, before any LIMIT
         self.disk = Disk(data_dir, is_synced)

@@ -313,6 +313,8 @@ static enum dr_code run_one(struct mt_store *s, const struct dr_manticore_comman
         return mt_wait_synced(s, c, a, err);
     case DR_MC_WAIT_UNUSED:
         return mt_wait_unused(s, c, a, err);
+    case DR_MC_WAIT_APPLIED:
+        return mt_wait_applied(s, c, a, err);
     case DR_MC_SAME_COUNT:
         return mt_same_count(s, c, a, err);
     case DR_MC_DROP_SHARD:

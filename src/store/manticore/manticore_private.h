@@ -102,6 +102,7 @@ struct mt_cluster {
     const char *sst_stage, *sst_total; /* of a transfer of tables; "-" without one */
     uint64_t size;
     uint64_t replicated; /* writes that this member took since it started */
+    uint64_t committed;  /* the sequence number of the last change that it has applied */
 };
 /* NULL when the node knows no such cluster. */
 DR_MUST enum dr_code mt_cluster_read(struct mt_store *s, const char *name, struct dr_arena *a,
@@ -186,6 +187,8 @@ DR_MUST enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticor
                                     struct dr_arena *a, struct dr_err *err);
 /* DR_BRAKED while a statement that changes a cluster runs on the node. */
 DR_MUST enum dr_code mt_wait_turn(struct mt_store *s, struct dr_arena *a, struct dr_err *err);
+DR_MUST enum dr_code mt_wait_applied(struct mt_store *s, const struct dr_manticore_command *c,
+                                     struct dr_arena *a, struct dr_err *err);
 DR_MUST enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err);
 DR_MUST enum dr_code mt_same_count(struct mt_store *s, const struct dr_manticore_command *c,

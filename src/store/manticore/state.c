@@ -7,7 +7,7 @@
 
 #include "store/manticore/manticore_private.h"
 
-enum { PREFIX_BYTES = 8, SQL_BYTES = 512, TEXTS = 8, COUNTERS = 10 };
+enum { PREFIX_BYTES = 8, SQL_BYTES = 512, TEXTS = 8, COUNTERS = 11 };
 enum { MAJOR_MIN = 26, MINOR_MIN = 1 }; /* the first release with type='shard' */
 
 struct clusters {
@@ -42,7 +42,7 @@ static struct mt_cluster *find_or_add(struct clusters *all, const char *name, si
         return NULL;
     }
     struct mt_cluster *c = &all->cluster[all->count++];
-    *c = (struct mt_cluster){copy, "", "", "", "", "", "", "-", "-", 0, 0};
+    *c = (struct mt_cluster){copy, "", "", "", "", "", "", "-", "-", 0, 0, 0};
     return c;
 }
 
@@ -50,7 +50,8 @@ static enum dr_code set_counter(struct clusters *all, struct mt_cluster *c, size
                                 const char *value, struct dr_err *err)
 {
     if (which >= TEXTS) {
-        (void)dr_parse_u64(value, which == TEXTS ? &c->size : &c->replicated);
+        uint64_t *number[COUNTERS - TEXTS] = {&c->size, &c->replicated, &c->committed};
+        (void)dr_parse_u64(value, number[which - TEXTS]);
         return DR_OK;
     }
     const char **to[TEXTS] = {&c->node_state, &c->nodes_set, &c->nodes_view, &c->tables,
@@ -64,8 +65,8 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
                                  uint32_t count, struct dr_err *err)
 {
     static const char *const ends[COUNTERS] = {
-        "_node_state", "_nodes_set", "_nodes_view", "_indexes", "_last_error",
-        "_status",     "_sst_stage", "_sst_total",  "_size",    "_replicated"};
+        "_node_state", "_nodes_set", "_nodes_view", "_indexes",    "_last_error",    "_status",
+        "_sst_stage",  "_sst_total", "_size",       "_replicated", "_last_committed"};
     struct clusters *all = arg;
     (void)name;
     if (count < 2 || cell[0] == NULL || strncmp(cell[0], "cluster_", PREFIX_BYTES) != 0) {

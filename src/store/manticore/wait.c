@@ -44,6 +44,46 @@ enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticore_comman
     }
 }
 
+/* --- wait-applied --- */
+
+static enum dr_code catch_up(struct mt_store *s, const struct mt_cluster *theirs,
+                             struct dr_arena *a, struct dr_err *err)
+{
+    dr_mono_ms end = dr_mono_now() + WAIT_MS;
+    for (;;) {
+        struct mt_cluster *ours = NULL;
+        enum dr_code rc = mt_cluster_read(s, theirs->name, a, &ours, err);
+        if (rc != DR_OK || ours == NULL || strcmp(ours->status, "primary") != 0 ||
+            strcmp(ours->node_state, "joining") == 0 ||
+            strcmp(ours->nodes_view, theirs->nodes_view) != 0 ||
+            ours->committed >= theirs->committed) {
+            return rc;
+        }
+        if (dr_mono_now() >= end) {
+            return dr_fail(err, DR_BUSY, "Manticore node %s has yet to apply writes of cluster %s",
+                           s->shown, ours->name);
+        }
+        (void)dr_wait_ms(STEP_MS, NULL, NULL);
+    }
+}
+
+enum dr_code mt_wait_applied(struct mt_store *s, const struct dr_manticore_command *c,
+                             struct dr_arena *a, struct dr_err *err)
+{
+    struct mt_store *other = NULL;
+    struct mt_cluster *theirs = NULL;
+    uint32_t count = 0;
+    enum dr_code rc = mt_open_other(s, c->node, &other, err);
+    if (rc == DR_OK) {
+        rc = mt_clusters_read(other, a, &theirs, &count, err);
+    }
+    mt_close(other);
+    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = catch_up(s, &theirs[i], a, err);
+    }
+    return rc;
+}
+
 /* --- wait-unused -------------------------------------------------------------------------------
  */
 struct session {

@@ -121,6 +121,17 @@ static enum dr_code publish(const struct ms_site *s, struct ms_node *n, struct d
     return rc;
 }
 
+enum dr_code ms_wait_unused(struct ms_site *s, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        if (s->node[i].facts != NULL) {
+            rc = ms_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text);
+        }
+    }
+    return rc;
+}
+
 enum dr_code ms_route(struct ms_site *s, bool adds_missing, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -129,10 +140,5 @@ enum dr_code ms_route(struct ms_site *s, bool adds_missing, struct dr_err *err)
             rc = publish(s, &s->node[i], err);
         }
     }
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        if (s->node[i].facts != NULL) {
-            rc = ms_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text);
-        }
-    }
-    return rc;
+    return rc == DR_OK ? ms_wait_unused(s, err) : rc;
 }

@@ -115,6 +115,8 @@ const json_t *ms_wrapper(const struct ms_site *s, const struct ms_node *n); /* i
 struct ms_set ms_routed(const struct ms_site *s, const struct ms_node *n, size_t shard,
                         uint32_t *others_out);
 const char *ms_altered_columns(const struct ms_site *s); /* "" before any `table exec` */
+/* Waits for the statements on the table that are running now. */
+DR_MUST enum dr_code ms_wait_unused(struct ms_site *s, struct dr_err *err);
 /* Points the wrappers at the holders, and waits for statements that use the old ones. */
 DR_MUST enum dr_code ms_route(struct ms_site *s, bool adds_missing, struct dr_err *err);
 

@@ -173,6 +173,20 @@ static enum dr_code save_rows_in_doubt(struct ms_site *s, struct ms_node *keeper
     return rc == DR_OK ? note_everywhere(s, key.text, "", err) : rc;
 }
 
+/* A write that began before its shard left a cluster is still replicated there, and a member aborts
+ * if it gets a write to a table that it has dropped. */
+static enum dr_code await_late_writes(struct ms_site *s, const struct ms_node *keeper,
+                                      struct ms_node *n, struct dr_err *err)
+{
+    if (json_object_size(json_object_get(n->facts, "clusters")) == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = ms_wait_unused(s, err);
+    return rc == DR_OK ? ms_send(n, err, .verb = DR_MC_WAIT_APPLIED,
+                                 .node = dr_record_text(keeper->facts, "sql"))
+                       : rc;
+}
+
 enum dr_code ms_drop_spare(struct ms_site *s, struct ms_node *n, size_t shard, struct dr_err *err)
 {
     const struct ms_set holders = ms_holders(s, shard);
@@ -188,6 +202,9 @@ enum dr_code ms_drop_spare(struct ms_site *s, struct ms_node *n, size_t shard, s
     enum dr_code rc = holders.count == 1 && ms_in_sync(s, keeper, n, shard)
                           ? ms_detach(s, keeper, shard, err)
                           : leave_cluster(s, n, shard, err);
+    if (rc == DR_OK) {
+        rc = await_late_writes(s, keeper, n, err);
+    }
     if (rc == DR_OK) {
         rc = save_rows_in_doubt(s, keeper, n, shard, err);
     }
