@@ -114,7 +114,7 @@ static enum dr_code parse_field(struct dr_filter *f, const char *field, const js
         if (!find_op(name, &op)) {
             return dr_fail(
                 err, DR_INPUT,
-                "filter.%s: unknown comparison \"%s\"; use eq, ne, lt, le, gt, ge, in or is_null",
+                "filter.%s: unknown comparison \"%s\"; use one of eq ne lt le gt ge in is_null",
                 field, name);
         }
         enum dr_code rc = add_term(f, field, op, value, a, err);
