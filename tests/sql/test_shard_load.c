@@ -3,14 +3,21 @@
  * killed in the middle of whatever drover does: every acknowledged change is at the target. */
 #include "sql/shard_help.h"
 
-enum { WRITERS = 4, IDS_EACH = 400, ROWS_FIRST = 3000, TRIES_MAX = 2000, KILLS_MIN = 6 };
+enum {
+    WRITERS = 4,
+    IDS_EACH = 400,
+    ROWS_FIRST = 3000,
+    TRIES_MAX = 2000,
+    WRITES_MIN = 20,
+    KILLS_MIN = 6
+};
 
 struct writer {
     int k;
     uint32_t number;
     uint32_t seed;
     bool is_fenced; /* it was refused: the move has come to its end */
-    uint64_t writes;
+    _Atomic uint64_t writes;
     int64_t value[IDS_EACH]; /* acknowledged; -1: not there */
     char wrong[256];
 };
@@ -186,6 +193,16 @@ static void follow_on(int k, const struct dr_shard_id *id, uint64_t left_max)
     }
 }
 
+static bool have_written(void *arg)
+{
+    const struct writer *w = arg;
+    bool have = true;
+    for (int i = 0; i < WRITERS; i++) {
+        have = have && w[i].writes > WRITES_MIN;
+    }
+    return have;
+}
+
 static void check_writers(int k, struct writer *w)
 {
     uint64_t there = 0;
@@ -193,7 +210,7 @@ static void check_writers(int k, struct writer *w)
         if (w[i].wrong[0] != '\0') {
             fail_msg("%s: writer %d: %s", kind_name[k], i, w[i].wrong);
         }
-        assert_true(w[i].is_fenced && w[i].writes > 20);
+        assert_true(w[i].is_fenced && w[i].writes > WRITES_MIN);
         for (uint32_t n = 0; n < IDS_EACH; n++) {
             char sql[128];
             (void)snprintf(sql, sizeof sql, "SELECT n FROM users_s0 WHERE id = %lld",
@@ -237,6 +254,7 @@ static void move_with(int k, bool is_killing)
     }
     UNTIL_DONE(k, dr_shard_ensure(store[k][TARGET], &id, columns, "", &err));
     UNTIL_DONE(k, dr_shard_capture(store[k][SOURCE], &id, true, &err));
+    assert_true(dr_wait_ms(60000, have_written, w)); /* or the move might end before they begin */
     copy_on(k, &id);
     do {
         follow_on(k, &id, 50);
