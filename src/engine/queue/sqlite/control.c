@@ -104,7 +104,7 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
             return refuse(op, "has ended: there is nothing to pause", err);
         }
         if (op->status == DR_O_STOPPING) {
-            return refuse(op, "is already stopping", err);
+            return refuse(op, "is stopping already", err);
         }
         return op->status == DR_O_PLANNED
                    ? refuse(op, "is only planned: there is nothing to pause", err)
