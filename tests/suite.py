@@ -33,8 +33,9 @@ WAITING = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble"}
 SINGLE_THREADED = re.compile("test_(conform|redis_|archive|keyseq|plan|request|cli|catalog_api|health|alerts|"
                              "sqlite_shard|placement|table|ring|codec|route|replicas|promote|apply|random|"
                              "step_copy|tuning)")
-# TSan makes these long variations of test_queue and test_sqlite_store slow.
-TSAN_IN_SOAK = {"test_queue_sim", "test_sqlite_store_walk"}
+# TSan makes these slow, and test_queue, test_worker and test_fleet run the same threads. ASan still runs them.
+TSAN_IN_SOAK = {"test_queue_sim", "test_queue_io", "test_queue_trouble", "test_account", "test_fleet_verify",
+                "test_sqlite_store", "test_sqlite_store_walk"}
 # These start first, so that none is left running alone at the end.
 SLOW = re.compile("clean root|crash|fuzz|e2e test_(table|sql|tokenserver|mongodb|points|page|docs)|"
                   "test_(conform|shard_ops|fleet|"

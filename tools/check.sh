@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # `make check`: formatter, layers, style, scripts, cppcheck, clang-tidy. Names each and stops at none, so that
 # one run shows everything. clang-tidy's search for paths is nearly all of its time: it looks at a
-# quarter of the states it would look at by itself; `make soak` looks at all of them (CHECK_STATES).
+# sixteenth of the states it would look at by itself; `make soak` looks at all of them (CHECK_STATES).
 set -u
 cd "$(dirname "$0")/.." || exit 1
-states=${CHECK_STATES:-56250}
+states=${CHECK_STATES:-14000}
 fail=0
 run() {
     name=$1
