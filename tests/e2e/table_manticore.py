@@ -119,7 +119,8 @@ def too_large_for_the_fence(case, rows, fence_ms):
     case.create(3, 2).fill(rows)
     if rows:
         case.write()
-    case.drover.must(*case.rebalance_args("--fence-ms", fence_ms, remove=(3,)))
+    out = case.drover.must(*case.rebalance_args("--fence-ms", fence_ms, remove=(3,)))
+    must(("UPDATE" in out) == (fence_ms > 10), f"a lock is possible exactly if the plan warns of it: {out}")
     must(len(case.node(1).clusters()) > 1, "a shard was locked")
     case.check_all()
 

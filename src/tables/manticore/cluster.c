@@ -13,7 +13,6 @@ enum {
     CLUSTERS_PER_SET_MAX = 32,
     SENT_ROWS_PER_MS = 50, /* cautious guesses of what ALTER CLUSTER ADD sends */
     SENT_BYTES_PER_MS = 20000,
-    SHORTEST_FENCE_MS = 10, /* that a job may ask for */
     QUORUM_LOOKS = 20,
     QUORUM_STEP_MS = 100,
 };
@@ -299,7 +298,7 @@ static bool is_placed(const struct transfer *t, size_t shard)
 static enum dr_code fit_fence(const struct transfer *t, bool *out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    *out = t->fence_ms > SHORTEST_FENCE_MS || ms_is_in_state(t->site, "making");
+    *out = t->fence_ms > DR_COPIES_NO_LOCK_MS || ms_is_in_state(t->site, "making");
     for (size_t i = 0; rc == DR_OK && *out && i < json_array_size(t->shards); i++) {
         json_t *size = NULL;
         size_t shard = ms_number_at(t->shards, i);

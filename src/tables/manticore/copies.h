@@ -7,6 +7,9 @@
 #include "tables/identity.h"
 #include "tables/manticore/command.h"
 
+/* The shortest fence that a job may ask for. With it, no shard is locked. */
+enum { DR_COPIES_NO_LOCK_MS = 10 };
+
 /* Runs the command of a step, blocking for the nodes. It may be repeated. */
 DR_MUST enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *text,
                                    struct dr_err *err);

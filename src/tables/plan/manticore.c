@@ -327,6 +327,21 @@ static void add_last_compare(struct tp_planner *p, const struct group *g)
     add_compare(p, CHECK, &now, g->to.count > 1 ? &g->to : &g->from);
 }
 
+static void warn_of_updates(struct tp_planner *p)
+{
+    bool has_move = false;
+    for (uint32_t s = 0; s < p->to.shard_count; s++) {
+        has_move = has_move || tp_is_moved(p, s);
+    }
+    if (has_move && p->job->fence_ms > DR_COPIES_NO_LOCK_MS) {
+        dr_plan_add_scope(p->plan, "warning",
+                          "a moving shard may be locked briefly, and Manticore then skips its rows "
+                          "in an UPDATE without an error; --fence-ms %d locks nothing, but can "
+                          "need more replication ports",
+                          DR_COPIES_NO_LOCK_MS);
+    }
+}
+
 static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
 {
     bool has_dead = false;
@@ -344,6 +359,7 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
     }
     add_claim(p);
     for_each_group(p, add_move);
+    warn_of_updates(p);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         has_replaced = has_replaced || tp_change_of(p, s).leaving.count > 0;
     }
