@@ -112,7 +112,7 @@ static const struct row {
      "rolling back", true},
     {make_undo_paused, "paused", "rolling back", "paused", "!pause it instead", "rolling back",
      false},
-    {make_rolled_back, "rolled back", "!submit its job anew", "!has ended", "!has ended",
+    {make_rolled_back, "rolled back", "!submit its job again", "!has ended", "!has ended",
      "!rolled back already", false},
     {make_undo_blocked, "rollback blocked", "!quarantine retry", "paused", "!pause it instead",
      "rollback blocked", false},
