@@ -5,9 +5,9 @@
 
 #include <assert.h>
 #include <string.h>
-#include <strings.h>
 
 #include "store/sqldb_url.h"
+#include "store/sqltext.h"
 
 /* A transaction that the server or the network ended is GONE until the caller has taken notice (by
  * rollback, commit or begin): statements that were meant for it must not run on their own. */
@@ -168,14 +168,9 @@ static enum dr_code ensure_ready(struct dr_sqldb *db, struct dr_err *err)
  * that does not begin like a pure read counts; WITH may hide a change. */
 static bool is_reading(const char *sql)
 {
-    static const char *const words[] = {"SELECT", "SHOW", "EXPLAIN", "DESCRIBE", "VALUES", "TABLE"};
-    sql += strspn(sql, " \t\r\n(");
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        if (strncasecmp(sql, words[i], strlen(words[i])) == 0) {
-            return true;
-        }
-    }
-    return false;
+    static const char *const words[] = {"SELECT", "SHOW",  "EXPLAIN", "DESCRIBE",
+                                        "VALUES", "TABLE", NULL};
+    return dr_sql_begins_with(sql, words);
 }
 
 static void leave_setting(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,

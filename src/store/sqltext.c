@@ -146,6 +146,15 @@ static bool is_name_byte(char c)
     return isalnum((unsigned char)c) != 0 || c == '_' || (unsigned char)c >= 0x80;
 }
 
+bool dr_sql_begins_with(const char *statement, const char *const *keywords)
+{
+    statement += strspn(statement, " \t\r\n(");
+    while (*keywords != NULL && strncasecmp(statement, *keywords, strlen(*keywords)) != 0) {
+        keywords++;
+    }
+    return *keywords != NULL;
+}
+
 bool dr_sql_has_name(const char *text, const char *name)
 {
     size_t bytes = strlen(name);

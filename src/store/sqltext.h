@@ -35,6 +35,8 @@ void dr_sql_add_where(struct dr_str *sql, const char *text);
 /* The length of the token at `at` in a checked expression: a word or number, something in quotes,
  * or one other byte. 0 at the end. */
 size_t dr_sql_token_bytes(const char *at);
+/* Whether the statement begins with one of the keywords, in any case. The list ends with NULL. */
+bool dr_sql_begins_with(const char *statement, const char *const *keywords);
 /* Whether `name` stands in the text as a whole word, outside of single quotes. */
 bool dr_sql_has_name(const char *text, const char *name);
 /* Whether a subquery names the table, other than in front of a column. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans the jobs that move no rows: exec, hold, adopt, node down, up and failover. Pure. */
 #include <string.h>
-#include <strings.h>
 
+#include "store/sqltext.h"
 #include "tables/plan/manticore_private.h"
 #include "tables/record.h"
 
@@ -76,14 +76,9 @@ static enum dr_code check_none_missing(const struct tp_planner *p, struct dr_err
 
 static bool is_definition(const char *statement)
 {
-    static const char *const verbs[] = {"ALTER", "CREATE", "DROP", "GRANT", "REVOKE", "COMMENT"};
-    statement += strspn(statement, " \t\r\n");
-    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
-        if (strncasecmp(statement, verbs[i], strlen(verbs[i])) == 0) {
-            return true;
-        }
-    }
-    return false;
+    static const char *const verbs[] = {"ALTER",  "CREATE",  "DROP", "GRANT",
+                                        "REVOKE", "COMMENT", NULL};
+    return dr_sql_begins_with(statement, verbs);
 }
 
 /* A front passes an UPDATE on to the shards, which would then have had it once more. */
