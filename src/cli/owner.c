@@ -16,13 +16,6 @@
 
 enum { TURN_MS_MAX = 5 * 60 * 1000, TURN_SILENT_MS = 1000, TURN_PAUSE_MS = 20 };
 
-static bool is_short_command(const struct dr_cli *c)
-{
-    return c->is_dry_run || c->command->action == dr_cli_plan ||
-           c->command->action == dr_cli_health || c->command->action == dr_cli_alerts_check ||
-           c->command->action == dr_cli_cleanup;
-}
-
 /* It may fail to get the lock: owner.lock alone keeps two owners apart. */
 static void await_turn(struct dr_cli *c)
 {
@@ -66,7 +59,7 @@ enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
         await_turn(c);
     }
     enum dr_code rc = dr_queue_own(c->queue, err);
-    if (rc != DR_OK || !is_short_command(c)) {
+    if (rc != DR_OK || !(c->is_dry_run || c->command->is_short)) {
         end_turn(c);
     }
     if (rc != DR_BUSY) {
