@@ -28,16 +28,25 @@ enum dr_code mg_read_indexes(struct mg_store *s, bson_t *out, struct dr_err *err
     return rc;
 }
 
+/* Whether `key` begins with the fields of `prefix`. Leaves *rest_out at the last of them. */
+static bool begins_with(const bson_t *key, const bson_t *prefix, bson_iter_t *rest_out)
+{
+    bson_iter_t wanted;
+    bool is_same = bson_iter_init(rest_out, key) && bson_iter_init(&wanted, prefix);
+    while (is_same && bson_iter_next(&wanted)) {
+        is_same = bson_iter_next(rest_out) &&
+                  strcmp(bson_iter_key(rest_out), bson_iter_key(&wanted)) == 0 &&
+                  mg_compare(rest_out, &wanted) == 0;
+    }
+    return is_same;
+}
+
 /* Whether the index holds every document, in the order of the shard key and then of any other
  * fields. */
 static bool can_walk(const struct mg_coll *c, const bson_t *index, const bson_t *key)
 {
-    bson_iter_t a, b;
-    bool is_fit = bson_iter_init(&a, key) && bson_iter_init(&b, c->pattern);
-    while (is_fit && bson_iter_next(&b)) {
-        is_fit = bson_iter_next(&a) && strcmp(bson_iter_key(&a), bson_iter_key(&b)) == 0 &&
-                 mg_compare(&a, &b) == 0;
-    }
+    bson_iter_t a;
+    bool is_fit = begins_with(key, c->pattern, &a);
     while (is_fit && bson_iter_next(&a)) {
         is_fit = BSON_ITER_HOLDS_NUMBER(&a) && strstr(bson_iter_key(&a), "$**") == NULL;
     }
@@ -64,13 +73,8 @@ const char *mg_find_key_index(const struct mg_coll *c, const bson_t *indexes, bs
 
 static bool has_same_fields(const bson_t *a, const bson_t *b)
 {
-    bson_iter_t x, y;
-    bool is_same =
-        bson_count_keys(a) == bson_count_keys(b) && bson_iter_init(&x, a) && bson_iter_init(&y, b);
-    while (is_same && bson_iter_next(&x) && bson_iter_next(&y)) {
-        is_same = strcmp(bson_iter_key(&x), bson_iter_key(&y)) == 0 && mg_compare(&x, &y) == 0;
-    }
-    return is_same;
+    bson_iter_t rest;
+    return begins_with(a, b, &rest) && !bson_iter_next(&rest);
 }
 
 static uint32_t count_indexes_on(const bson_t *indexes, const bson_t *key)
