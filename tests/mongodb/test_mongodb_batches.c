@@ -95,6 +95,22 @@ static void a_span_is_not_used_where_documents_must_be_named(void **state)
     finish(w);
 }
 
+static void an_archived_span_loses_only_what_was_read(void **state)
+{
+    (void)state;
+    struct world *w = begin_any("4.0.3");
+    struct dr_range r = make_ranged(w, 250);
+    fill(w, "shop.c", 1000, 1, "{\"k\": {\"$numberDouble\": \"NaN\"}}"); /* no span starts here */
+    fill(w, "shop.c", 1001, 1, "{\"k\": \"text\"}");
+    read_first(w, &r, 300, true);
+    fill(w, "shop.c", 2000, 1, "{\"k\": 150.5}");
+    fill(w, "shop.c", 2001, 1, "{\"k\": 160}");
+    erase_batch(w, &r);
+    assert_tally(w, 252, 0, 0);
+    assert_int_equal(owned(w, "shop.c"), 2);
+    finish(w);
+}
+
 static void an_index_that_only_begins_with_the_shard_key_is_walked(void **state)
 {
     (void)state;
@@ -217,6 +233,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(spans_stay_inside_their_range_and_budget),
         cmocka_unit_test(a_span_is_not_used_where_documents_must_be_named),
+        cmocka_unit_test(an_archived_span_loses_only_what_was_read),
         cmocka_unit_test(an_index_that_only_begins_with_the_shard_key_is_walked),
         cmocka_unit_test(a_failed_span_is_counted_and_confirmed_before_the_next),
         cmocka_unit_test(the_next_batch_is_read_during_the_delete),

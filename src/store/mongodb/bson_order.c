@@ -351,3 +351,10 @@ int mg_compare(const bson_iter_t *a, const bson_iter_t *b)
     }
     return compare_raw(a, b);
 }
+
+bool mg_has_plain_order(const bson_iter_t *value)
+{
+    return BSON_ITER_HOLDS_NUMBER(value) || BSON_ITER_HOLDS_UTF8(value) ||
+           BSON_ITER_HOLDS_OID(value) || BSON_ITER_HOLDS_DATE_TIME(value) ||
+           BSON_ITER_HOLDS_BINARY(value);
+}

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "store/mongodb/erase_private.h"
+#include "store/mongodb/number_private.h"
 #include "store/mongodb/reader_private.h"
 
 enum {
@@ -28,6 +29,7 @@ struct eraser {
     const bson_t *query; /* NULL: everything */
     bool with_values;
     bool is_single; /* one statement for each item */
+    bool is_retry;
     uint64_t erased;
 };
 
@@ -229,24 +231,49 @@ static void append_one(const struct eraser *e, uint32_t at, bson_t *query)
     }
 }
 
+static bool find_field(const struct eraser *e, uint32_t at, const char *field, bson_iter_t *out)
+{
+    const struct dr_item *item = &e->batch->item[at];
+    return bson_iter_init_from_data(out, item->key, item->key_len) && bson_iter_find(out, field);
+}
+
+static bool has_distinct_keys(const struct eraser *e, const uint32_t *pick, uint32_t count)
+{
+    const struct mg_coll *c = &e->s->coll;
+    bson_iter_t it, last;
+    bool has = e->range->access == DR_BY_SHARD_RANGE || e->range->access == DR_BY_SHARD_HASHED;
+    for (uint32_t i = 1; has && i < count; i++) {
+        has = find_field(e, pick[i], c->key[c->key_count - 1], &it) &&
+              find_field(e, pick[i - 1], c->key[c->key_count - 1], &last) &&
+              mg_compare(&it, &last) != 0;
+    }
+    return has;
+}
+
 /* Without a hint the server tries both indexes. That of the shard key has just been walked, and is
  * the right one unless keys repeat. */
 static bool wants_hint(const struct eraser *e, const uint32_t *pick, uint32_t count)
 {
-    const struct mg_coll *c = &e->s->coll;
-    bson_t key, before, value;
-    bson_iter_t it, last;
-    bool is_wanted =
-        mg_dialect(e->s)->has_delete_hint && count >= COMPARED_MAX &&
-        (e->range->access == DR_BY_SHARD_RANGE || e->range->access == DR_BY_SHARD_HASHED);
-    for (uint32_t i = 1; is_wanted && i < count; i++) {
-        item_docs(e, pick[i], &key, &value);
-        item_docs(e, pick[i - 1], &before, &value);
-        is_wanted = bson_iter_init_find(&it, &key, c->key[c->key_count - 1]) &&
-                    bson_iter_init_find(&last, &before, c->key[c->key_count - 1]) &&
-                    mg_compare(&it, &last) != 0;
+    return mg_dialect(e->s)->has_delete_hint && count >= COMPARED_MAX &&
+           has_distinct_keys(e, pick, count);
+}
+
+/* Names neighbors in the index by their first and last key, which costs router and shard less than
+ * lists. Only the comparison of whole documents makes that safe. A retry uses lists. */
+static bool append_span(const struct eraser *e, const uint32_t *pick, uint32_t count, bson_t *query)
+{
+    const char *field = e->s->coll.key[0];
+    bson_iter_t first, last;
+    if (!e->with_values || e->query != NULL || e->is_retry || count < 2 ||
+        e->range->access != DR_BY_SHARD_RANGE || e->s->coll.key_count != 1 ||
+        !find_field(e, pick[0], field, &first) || !find_field(e, pick[count - 1], field, &last) ||
+        !mg_has_plain_order(&first) ||
+        mg_canonical(bson_iter_type(&first)) != mg_canonical(bson_iter_type(&last)) ||
+        !has_distinct_keys(e, pick, count)) {
+        return false;
     }
-    return is_wanted;
+    BCON_APPEND(query, field, "{", "$gte", BCON_ITER(&first), "$lte", BCON_ITER(&last), "}");
+    return true;
 }
 
 static void append_statement(const struct eraser *e, const uint32_t *pick, uint32_t count,
@@ -260,7 +287,7 @@ static void append_statement(const struct eraser *e, const uint32_t *pick, uint3
     (void)bson_append_document_begin(&statement, "q", -1, &query);
     if (is_single) {
         append_one(e, pick[0], &query);
-    } else {
+    } else if (!append_span(e, pick, count, &query)) {
         append_many(e, pick, count, &query);
     }
     append_condition(e, pick, count, &query);
@@ -408,6 +435,7 @@ static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
         pick[i] = (uint32_t)(from + i);
     }
     for (int round = 0; rc == DR_OK && left > 0 && round < ROUNDS_MAX; round++) {
+        e->is_retry = round > 0;
         for (uint32_t at = 0, named = 0; rc == DR_OK && at < left; at += named) {
             rc = send_delete(e, pick + at, left - at, &named, err);
         }

@@ -8,6 +8,8 @@
 
 /* The class under which the server sorts a type: -1 for MinKey ... 127 for MaxKey. */
 int mg_canonical(bson_type_t type);
+/* Whether $gte and $lt compare this value with others of its class as an index does. */
+bool mg_has_plain_order(const bson_iter_t *value);
 /* The value's own bytes in its document, without type and name. */
 const uint8_t *mg_value_bytes(const bson_iter_t *it, size_t *bytes_out);
 

@@ -34,13 +34,6 @@ static bool is_worth_trying(const struct mg_store *s, const struct dr_range *r,
            !mg_live_is_at(s, take->from);
 }
 
-static bool has_plain_order(const bson_iter_t *value)
-{
-    return BSON_ITER_HOLDS_NUMBER(value) || BSON_ITER_HOLDS_UTF8(value) ||
-           BSON_ITER_HOLDS_OID(value) || BSON_ITER_HOLDS_DATE_TIME(value) ||
-           BSON_ITER_HOLDS_BINARY(value);
-}
-
 /* Reads the span's first document into the batch. Sets p->pattern if a span can start there. */
 static enum dr_code find_start(struct span *p, struct dr_take *take, struct dr_err *err)
 {
@@ -60,7 +53,7 @@ static enum dr_code find_start(struct span *p, struct dr_take *take, struct dr_e
     rc = mg_shards_of_range(p->s, p->range, &shards, err);
     if (rc == DR_OK && shards == 1 &&
         bson_iter_init_from_data(&p->first, batch->item[0].key, batch->item[0].key_len) &&
-        bson_iter_find(&p->first, p->field) && has_plain_order(&p->first)) {
+        bson_iter_find(&p->first, p->field) && mg_has_plain_order(&p->first)) {
         p->pattern = BCON_NEW(p->field, BCON_INT32(1));
     }
     return rc;
