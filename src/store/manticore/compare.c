@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares two copies of a shard while rows are written to them. Both are read side by side in
  * pages by id; rows that differ are looked at again one by one, since a change may be on its way to
- * the other copy. Only a row that stays as it is on both, and differs, is a difference. */
+ * the other copy. A row is a difference only if it stays as it is on both, also after each node has
+ * applied the other's writes. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,10 +13,10 @@
 #include "store/manticore/manticore_private.h"
 
 enum {
-    SETTLE_MS = 1500, /* a difference counts once it has lasted this long */
+    SETTLE_MS = 1500, /* a node shows a write shortly before it counts it as committed */
     WAIT_MS = 4000,   /* rows that change all the time are waited for so long */
     STEP_MS = 20,
-    DOUBTS_MAX = 20000, /* more rows than that are not on their way */
+    DOUBTS_MAX = 20000, /* these are settled before more rows are read */
     SQL_BYTES = 512,
     PAGES = 16,             /* the node scans its RAM chunk for each page, so pages are large */
     PAGE_ROWS_MAX = 250000, /* the node holds a page in memory */
@@ -52,6 +53,7 @@ struct compare {
     struct page *page[2];
     struct doubt *doubt;
     uint32_t doubts, room;
+    dr_mono_ms applied_until; /* both nodes have the writes that were committed before this */
     uint64_t rows[2];
     mt_differs_fn differs;
     void *arg;
@@ -111,32 +113,6 @@ static enum dr_code read_page(struct compare *c, int side, struct range ids, str
                    where[0] == '\0' ? "" : hint_for(ids.first));
     c->page[side]->count = c->page[side]->at = 0;
     return mt_ask(c->store[side], sql, note_row, c->page[side], err);
-}
-
-static enum dr_code add_doubt(void *arg, int64_t id, uint64_t ours, uint64_t theirs,
-                              struct dr_err *err)
-{
-    struct compare *c = arg;
-    if (c->doubts == DOUBTS_MAX) {
-        return dr_fail(err, DR_CONFLICT,
-                       "copies of %s differ in more than %d rows between %s and %s", c->table,
-                       DOUBTS_MAX, c->store[0]->shown, c->store[1]->shown);
-    }
-    if (c->doubts == c->room) {
-        uint32_t room = c->room == 0 ? 64 : 2 * c->room;
-        struct doubt *more = dr_arena_alloc(c->arena, room * sizeof *more);
-        if (more == NULL) {
-            return dr_fail_nomem(err);
-        }
-        if (c->doubts > 0) {
-            memcpy(more, c->doubt, c->doubts * sizeof *more);
-        }
-        c->doubt = more;
-        c->room = room;
-    }
-    c->doubt[c->doubts++] =
-        (struct doubt){.id = id, .ours = ours, .theirs = theirs, .since = dr_mono_now()};
-    return DR_OK;
 }
 
 /* The next row of a page up to `bound`, else NULL. */
@@ -218,9 +194,10 @@ static enum dr_code read_both(struct compare *c, struct dr_err *err)
 static enum dr_code read_row(struct compare *c, int side, int64_t id, uint64_t *hash,
                              struct dr_err *err)
 {
-    c->page[side]->count = 0;
-    enum dr_code rc = mt_ask_row(c->store[side], c->table, id, note_row, c->page[side], err);
-    *hash = rc == DR_OK && c->page[side]->count > 0 ? c->page[side]->row[0].hash : 0;
+    struct row row = {0};
+    struct page page = {.row = &row, .room = 1};
+    enum dr_code rc = mt_ask_row(c->store[side], c->table, id, note_row, &page, err);
+    *hash = row.hash;
     return rc;
 }
 
@@ -244,7 +221,7 @@ static enum dr_code look_again(struct compare *c, struct doubt *d, bool *is_same
         d->theirs = theirs;
         d->since = dr_mono_now();
     }
-    if (!*is_same && dr_mono_now() - d->since >= SETTLE_MS) {
+    if (!*is_same && c->applied_until >= d->since + SETTLE_MS) {
         return dr_fail(err, DR_CONFLICT,
                        "copies of %s differ: row %" PRId64 " is %s; %" PRIu64
                        " rows on %s, %" PRIu64 " rows on %s",
@@ -257,31 +234,93 @@ static enum dr_code look_again(struct compare *c, struct doubt *d, bool *is_same
     return DR_OK;
 }
 
+/* A busy or returning member can lag by any time, so time alone proves no difference. */
+static enum dr_code await_replication(struct compare *c, struct dr_err *err)
+{
+    const dr_mono_ms start = dr_mono_now();
+    for (int side = 0; side < 2; side++) {
+        struct mt_cluster *in = NULL;
+        enum dr_code rc = mt_cluster_of(c->store[side], c->table, c->arena, &in, err);
+        if (rc == DR_OK && in != NULL) {
+            rc = strcmp(in->node_state, "joining") == 0
+                     ? dr_fail(err, DR_BUSY, "Manticore node %s is still catching up",
+                               c->store[side]->shown)
+                     : mt_catch_up(c->store[side], c->store[1 - side], c->arena, err);
+        }
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    c->applied_until = start;
+    return DR_OK;
+}
+
+/* Keeps the rows that still differ. *oldest_out is when the one that has lasted longest changed. */
+static enum dr_code review_doubts(struct compare *c, dr_mono_ms *oldest_out, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    uint32_t left = 0;
+    *oldest_out = dr_mono_now();
+    for (uint32_t i = 0; rc == DR_OK && i < c->doubts; i++) {
+        bool is_same = false;
+        rc = look_again(c, &c->doubt[i], &is_same, err);
+        if (!is_same) {
+            *oldest_out = c->doubt[i].since < *oldest_out ? c->doubt[i].since : *oldest_out;
+            c->doubt[left++] = c->doubt[i];
+        }
+    }
+    c->doubts = left;
+    return rc;
+}
+
 static enum dr_code settle_doubts(struct compare *c, struct dr_err *err)
 {
-    dr_mono_ms end = dr_mono_now() + WAIT_MS;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && c->doubts > 0) {
-        uint32_t left = 0;
-        for (uint32_t i = 0; rc == DR_OK && i < c->doubts; i++) {
-            bool is_same = false;
-            rc = look_again(c, &c->doubt[i], &is_same, err);
-            if (!is_same) {
-                c->doubt[left++] = c->doubt[i];
-            }
+    const dr_mono_ms end = dr_mono_now() + WAIT_MS;
+    bool is_last = false;
+    for (;;) {
+        dr_mono_ms oldest = 0;
+        enum dr_code rc = review_doubts(c, &oldest, err);
+        if (rc != DR_OK || c->doubts == 0) {
+            return rc;
         }
-        c->doubts = left;
-        if (rc == DR_OK && left > 0 && dr_mono_now() >= end) {
+        if (is_last) {
             return dr_fail(err, DR_BUSY,
                            "%s: %u rows change so fast that its copies on %s and %s cannot be "
                            "compared; trying again",
-                           c->table, left, c->store[0]->shown, c->store[1]->shown);
+                           c->table, c->doubts, c->store[0]->shown, c->store[1]->shown);
         }
-        if (rc == DR_OK && left > 0) {
-            (void)dr_wait_ms(STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(STEP_MS, NULL, NULL);
+        is_last = dr_mono_now() >= end;
+        rc = dr_mono_now() >= oldest + SETTLE_MS ? await_replication(c, err) : DR_OK;
+        if (rc != DR_OK) {
+            return rc;
         }
     }
-    return rc;
+}
+
+static enum dr_code add_doubt(void *arg, int64_t id, uint64_t ours, uint64_t theirs,
+                              struct dr_err *err)
+{
+    struct compare *c = arg;
+    enum dr_code rc = c->doubts == DOUBTS_MAX ? settle_doubts(c, err) : DR_OK;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (c->doubts == c->room) {
+        uint32_t room = c->room == 0 ? 64 : 2 * c->room;
+        struct doubt *more = dr_arena_alloc(c->arena, room * sizeof *more);
+        if (more == NULL) {
+            return dr_fail_nomem(err);
+        }
+        if (c->doubts > 0) {
+            memcpy(more, c->doubt, c->doubts * sizeof *more);
+        }
+        c->doubt = more;
+        c->room = room;
+    }
+    c->doubt[c->doubts++] =
+        (struct doubt){.id = id, .ours = ours, .theirs = theirs, .since = dr_mono_now()};
+    return DR_OK;
 }
 
 static struct page *make_page(struct dr_arena *a, uint64_t table_rows)

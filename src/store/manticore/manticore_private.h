@@ -187,6 +187,9 @@ DR_MUST enum dr_code mt_wait_synced(struct mt_store *s, const struct dr_manticor
                                     struct dr_arena *a, struct dr_err *err);
 /* DR_BRAKED while a statement that changes a cluster runs on the node. */
 DR_MUST enum dr_code mt_wait_turn(struct mt_store *s, struct dr_arena *a, struct dr_err *err);
+/* Waits until `s` has applied what `other` has applied now, in all clusters that they share. */
+DR_MUST enum dr_code mt_catch_up(struct mt_store *s, struct mt_store *other, struct dr_arena *a,
+                                 struct dr_err *err);
 DR_MUST enum dr_code mt_wait_applied(struct mt_store *s, const struct dr_manticore_command *c,
                                      struct dr_arena *a, struct dr_err *err);
 DR_MUST enum dr_code mt_wait_unused(struct mt_store *s, const struct dr_manticore_command *c,

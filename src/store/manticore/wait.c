@@ -67,20 +67,27 @@ static enum dr_code catch_up(struct mt_store *s, const struct mt_cluster *theirs
     }
 }
 
+enum dr_code mt_catch_up(struct mt_store *s, struct mt_store *other, struct dr_arena *a,
+                         struct dr_err *err)
+{
+    struct mt_cluster *theirs = NULL;
+    uint32_t count = 0;
+    enum dr_code rc = mt_clusters_read(other, a, &theirs, &count, err);
+    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = catch_up(s, &theirs[i], a, err);
+    }
+    return rc;
+}
+
 enum dr_code mt_wait_applied(struct mt_store *s, const struct dr_manticore_command *c,
                              struct dr_arena *a, struct dr_err *err)
 {
     struct mt_store *other = NULL;
-    struct mt_cluster *theirs = NULL;
-    uint32_t count = 0;
     enum dr_code rc = mt_open_other(s, c->node, &other, err);
     if (rc == DR_OK) {
-        rc = mt_clusters_read(other, a, &theirs, &count, err);
+        rc = mt_catch_up(s, other, a, err);
     }
     mt_close(other);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = catch_up(s, &theirs[i], a, err);
-    }
     return rc;
 }
 
