@@ -11,6 +11,8 @@
 #define DR_TABLE_CATALOG_NODE "catalog"
 
 enum { DR_TABLE_NAMES_MAX = DR_SHARD_TARGETS_MAX };
+/* The shortest fence that a job may ask for. On Manticore it means that no shard is locked. */
+enum { DR_TABLE_FENCE_MS_MIN = 10 };
 
 enum dr_table_verb {
     DR_TC_CATALOG,

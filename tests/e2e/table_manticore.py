@@ -16,6 +16,7 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 import table_manticore_care
+import table_manticore_transfer
 from table_manticore_lib import Case, Nodes, must
 from table_lib import DONE, EARLY, INPUT_OR_REFUSED, REFUSED, ROLLED_BACK, UNHEALTHY, Failed
 from manticore_real import is_available
@@ -34,7 +35,7 @@ LONG |= {"make rf 1", "make rf 2", "rehearse rf 3", "drop and undo rf 1",
          "drover killed rf 1", "the new node killed rf 1", "remove a node rf 2", *table_manticore_care.LONG}
 # These need the hooks or the statement log of the stand-in.
 STANDIN_ONLY = ("a creation that fails", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
-                "source lost", "node still catching up", "late writes")
+                "source lost", "node still catching up", *table_manticore_transfer.STANDIN_ONLY)
 SESSIONS = "SELECT * FROM @@system.sessions LIMIT 1000"
 SLOW_JOIN = f"delay={DELAY_MS}:1:^JOIN CLUSTER"
 
@@ -111,31 +112,6 @@ def rehearse(case, rf):
     case.create(2, rf).fill()
     case.drover.must(*case.rebalance_args("--rehearse", add=(4,), remove=(1,)))
     case.drover.must(*case.drop_args("--rehearse"))
-    case.check_all()
-
-
-def too_large_for_the_fence(case, rows, fence_ms):
-    """It gets a cluster of its own, which it can enter without a lock."""
-    case.create(3, 2).fill(rows)
-    if rows:
-        case.write()
-    out = case.drover.must(*case.rebalance_args("--fence-ms", fence_ms, remove=(3,)))
-    must(("UPDATE" in out) == (fence_ms > 10), f"a lock is possible exactly if the plan warns of it: {out}")
-    must(len(case.node(1).clusters()) > 1, "a shard was locked")
-    case.check_all()
-
-
-def late_writes(case):
-    """A real node aborts if a write arrives for a copy that it has dropped."""
-    case.create(1, 1, (1,)).fill(5)
-    old = case.node(1)
-    old.configure(lag=1)
-    run = case.drover.start(*case.rebalance_args(add=(2,), remove=(1,)))
-    case.until(lambda: run.poll() is not None or "yet to apply" in case.drover.run("explain", 2)[1])
-    must("system.users_s0" in old.tables(True), "the copy was dropped while writes were on their way")
-    old.configure()
-    code, out = case.drover.finish(run)
-    must(code == DONE, f"exit {code}: {out[-400:]}")
     case.check_all()
 
 
@@ -468,7 +444,7 @@ def node_killed_in_a_rollback(case, rf):
 
 def cases():
     """name -> what it does"""
-    out = dict(table_manticore_care.CASES)
+    out = {**table_manticore_care.CASES, **table_manticore_transfer.CASES}
     for rf in (1, 2, 3):
         out[f"make rf {rf}"] = lambda c, rf=rf: make(c, rf)
         out[f"rehearse rf {rf}"] = lambda c, rf=rf: rehearse(c, rf)
@@ -482,10 +458,7 @@ def cases():
     out["two tables"] = two_tables
     out["refusals"] = refusals
     out["roll back too late"] = roll_back_too_late
-    out["too large for the fence"] = lambda c: too_large_for_the_fence(c, 2000, 11)
-    out["the shortest fence locks nothing"] = lambda c: too_large_for_the_fence(c, 0, 10)
     out["a creation that fails at a folder"] = creation_that_fails_at_a_folder
-    out["late writes"] = late_writes
     out["released layout"] = released_layout
     for rf in (1, 2):
         out[f"a creation that fails rf {rf}"] = lambda c, rf=rf: creation_that_fails(c, rf)

@@ -198,4 +198,4 @@ class Case:
         raise Failed(f"operation {op} does not end: {trail[-3:]}")
 
 
-__all__ = ["COLUMNS", "Case", "Nodes", "must"]
+__all__ = ["COLUMNS", "TROUBLE", "Case", "Nodes", "must"]

@@ -80,7 +80,7 @@ class Clusters:
                           ("replicated", c["replicated"]),
                           ("sst_total", "-"), ("sst_stage", "-"), ("sst_stage_total", "-"),
                           ("sst_tables", "-"), ("sst_table", "-"),
-                          ("last_committed", max(0, c["seqno"] - self.node.lag))]
+                          ("last_committed", max(0, c["seqno"] - self.node.lag - len(self.node.backlog or [])))]
                 if c["status"] == "recovery-required":
                     values.append(("last_error", "cluster '%s' is not known to its peers" % name))
                 if name == sorted(self.all)[0]:
@@ -302,7 +302,7 @@ class Clusters:
             if kind == "write":
                 if body["statement"]["table"] not in c["tables"]:
                     raise SqlError("table '%s' doesn't belong to cluster '%s'" % (body["statement"]["table"], name))
-                value = node.apply_write(body["statement"])
+                value = node.apply_replicated(body["statement"])
             elif kind == "add":
                 for table, content in body["tables"].items():
                     if table in c["tables"]:

@@ -83,6 +83,10 @@ class Node:
         self.sessions, self.turn, self.last_id = {}, 0, int(time.time() * 1e6)
         self.version, self.replication_ports = VERSION, 0  # 0: no listener limits them
         self.lag = 0  # changes that it claims not to have applied yet
+        self.backlog = None  # a list while replicated writes are acknowledged but not applied
+        self.may_commit = threading.Event()  # while clear, writes to tables outside clusters are slow
+        self.may_commit.set()
+        self.updates = 0
         self.is_catching_up = False  # a real node answers, primary and joining, for a while after its start
         self.rows_looked_up = 0  # by conditions on the id, before any LIMIT
         self.disk = Disk(data_dir, is_synced)
@@ -319,7 +323,8 @@ class Node:
             ["searchd.data_dir", self.data_dir]] + (replication if self.replication_ports else []))
 
     def do_show_status(self, s):
-        rows = [["uptime", "1"], ["version", self.version], ["connections", str(len(self.sessions))]]
+        rows = [["uptime", "1"], ["version", self.version], ["connections", str(len(self.sessions))],
+                ["command_update", str(self.updates)]]
         rows += self.clusters.counters()
         return Result(["Counter", "Value"], [r for r in rows if like_match(s["like"], r[0])])
 
@@ -340,6 +345,7 @@ class Node:
         """One change of rows of a real table: through its cluster where it is in one."""
         name, said = s["table"], s.get("cluster")
         with self.lock:
+            self.updates += s["do"] == "update"
             self.need_unlocked(name)
             self.find(name)
             cluster = self.clusters.of_table(name)
@@ -348,11 +354,27 @@ class Node:
             if cluster is not None and said is None and not from_peer:
                 raise SqlError("table '%s' is in cluster '%s', use '%s:%s'"
                                % (name, cluster, cluster, name))
-            if cluster is None:
+            if cluster is None and self.may_commit.is_set():
                 return Result(affected=self.apply_write(s))
+        if cluster is None:  # it is not replicated even if its table enters a cluster meanwhile
+            self.may_commit.wait()
+            return Result(affected=self.apply_write(s))
         affected = self.clusters.replicate(cluster, {"kind": "write", "statement": s})
         self.clusters.all.get(cluster, {"replicated": 0})["replicated"] += 1
         return Result(affected=affected)
+
+    def apply_replicated(self, s):
+        if self.backlog is None:
+            return self.apply_write(s)
+        self.backlog.append(s)
+        return 0
+
+    def set_slowness(self, is_applier_stuck, is_commit_stuck):
+        with self.lock:
+            backlog, self.backlog = self.backlog or [], [] if is_applier_stuck else None
+            for s in backlog:
+                self.apply_replicated(s)
+        (self.may_commit.clear if is_commit_stuck else self.may_commit.set)()
 
     def apply_write(self, s):
         with self.lock:
@@ -434,6 +456,7 @@ class Node:
             return self.write(s, from_peer)
         targets = self.targets(table)
         if s["do"] == "update":
+            self.updates += 1
             return self.update_all(targets, dict(s, cluster=None))
         ids = ids_of_where(s["where"])
         numbers = range(len(targets)) if ids is None else sorted(

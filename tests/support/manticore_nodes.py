@@ -138,6 +138,9 @@ class Node:
         result = self.ask(f"SELECT count(*) FROM {table}")
         return None if result.warnings else int(result.rows[0][0])
 
+    def has_run_updates(self):
+        return self.ask("SHOW STATUS LIKE 'command_update'").rows[0][1] != "0"
+
     def folders(self):
         """The folders that hold a cluster's cache."""
         return {cache.parent.name for cache in pathlib.Path(self.folder).glob("*/galera.cache")}
@@ -159,7 +162,7 @@ class Nodes:
         """Leaves all nodes running and empty."""
         for node in self.all:
             if node.process and (node.is_dead() or node.tables() or node.tables(True) or node.clusters() or
-                                 node.folders()):
+                                 node.folders() or node.has_run_updates()):
                 node.die()
                 shutil.rmtree(node.folder)
         for node in self.all:

@@ -9,7 +9,8 @@ Trouble on demand: environment MANTICORE_STANDIN_HOOKS or a message {"op":"hook"
 port: ACTION:N[:REGEX] with ACTION fail, fail_always, drop_before, drop_after, exit_before, exit_after, delay=MS or
 hold (until the hooks are cleared).
 It acts once, on the N-th statement from now that matches, fail_always on all from there on.
-{"op":"configure"} sets "version", "replication_ports", "lag" and "is_catching_up", or resets them.
+{"op":"configure"} sets "version", "replication_ports", "lag", "is_catching_up", "is_applier_stuck" and
+"is_commit_stuck", or resets them.
 {"op":"log"} tells the statements that meant to change tables or clusters."""
 import argparse
 import os
@@ -182,6 +183,7 @@ class Peer(socketserver.BaseRequestHandler):
         if m["op"] == "configure":
             node.version, node.replication_ports = m.get("version", VERSION), m.get("replication_ports", 0)
             node.is_catching_up, node.lag = m.get("is_catching_up", False), m.get("lag", 0)
+            node.set_slowness(m.get("is_applier_stuck", False), m.get("is_commit_stuck", False))
             node.clusters.ports_taken = 2 * len(node.clusters.all)
             return {}
         if m["op"] == "log":

@@ -214,6 +214,18 @@ class Wrappers(Case):
         result = a.q("UPDATE t SET name = 'y' WHERE id = 1")
         self.assertEqual((result.affected, result.warnings), (0, 0))
 
+    def test_an_update_is_counted_on_the_nodes_of_its_shards(self):
+        a, b = self.nodes(2)
+        self.shard(b, "system.t_s0")
+        self.wrapper(a, [b.binary + ":system.t_s0"])
+        a.q("REPLACE INTO t (id, name) VALUES (1, 'x')")
+        a.q("DELETE FROM t WHERE id = 1")
+        counter = "SHOW STATUS LIKE 'command_update'"
+        self.assertEqual([n.rows(counter)[0][1] for n in (a, b)], ["0", "0"])
+        b.q("LOCK TABLES system.t_s0 READ")
+        self.fails(a, "UPDATE t SET name = 'y' WHERE id = 1", "is locked")
+        self.assertEqual([n.rows(counter)[0][1] for n in (a, b)], ["1", "1"])
+
     def test_missing_local_part_is_an_error(self):
         a, = self.nodes(1)
         self.shard(a, "system.t_s0")

@@ -83,33 +83,6 @@ static const char *shard_of(const char *name, const char *table)
     return *digits != '\0' && strspn(digits, "0123456789") == strlen(digits) ? name + 7 : NULL;
 }
 
-static enum dr_code add_shards(struct mt_store *s, const char *table, const json_t *system_tables,
-                               json_t *into, struct dr_err *err)
-{
-    size_t i;
-    json_t *name;
-    enum dr_code rc = DR_OK;
-    json_array_foreach(system_tables, i, name)
-    {
-        const char *shard = shard_of(json_string_value(name), table);
-        uint64_t rows = 0;
-        if (shard == NULL) {
-            continue;
-        }
-        rc = mt_count_rows(s, json_string_value(name), &rows, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
-        json_t *j =
-            json_pack("{s:s+,s:b,s:b,s:b,s:I,s:i}", "name", table, shard + strlen(table), "exists",
-                      1, "owned", 1, "held", 0, "rows", (json_int_t)rows, "bytes", 0);
-        if (j == NULL || json_array_append_new(into, j) != 0) {
-            return dr_fail_nomem(err);
-        }
-    }
-    return DR_OK;
-}
-
 /* One request for facts. README.md lists its keys. */
 struct inquiry {
     struct mt_store *store;
@@ -121,6 +94,60 @@ struct inquiry {
 static const char *asked(const struct inquiry *q, const char *key)
 {
     return json_string_value(json_object_get(q->request, key));
+}
+
+static enum dr_code add_last_cell(void *arg, const char *const *cell, const char *const *name,
+                                  uint32_t count, struct dr_err *err)
+{
+    uint64_t number = 0;
+    (void)name, (void)err;
+    if (count > 0 && cell[count - 1] != NULL && dr_parse_u64(cell[count - 1], &number)) {
+        *(uint64_t *)arg += number;
+    }
+    return DR_OK;
+}
+
+static enum dr_code add_size(const struct inquiry *q, const char *shard, json_t *into,
+                             struct dr_err *err)
+{
+    uint64_t rows = 0;
+    uint64_t bytes = 0;
+    const char *sql =
+        dr_arena_printf(q->arena, "SELECT * FROM %s.@files LIMIT %d", shard, MT_PAGE_ROWS);
+    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_count_rows(q->store, shard, &rows, err);
+    if (rc == DR_OK) {
+        rc = mt_ask(q->store, sql, add_last_cell, &bytes, err);
+    }
+    if (rc == DR_OK) {
+        rc = set(into, "rows", json_integer((json_int_t)rows), err);
+    }
+    return rc == DR_OK ? set(into, "bytes", json_integer((json_int_t)bytes), err) : rc;
+}
+
+static enum dr_code add_shards(const struct inquiry *q, const char *table, struct dr_err *err)
+{
+    const json_t *names = json_object_get(q->facts, "system_tables");
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        const char *shard = shard_of(name, table);
+        if (shard != NULL) {
+            json_t *j = json_pack("{s:s+,s:b,s:b,s:b}", "name", table, shard + strlen(table),
+                                  "exists", 1, "owned", 1, "held", 0);
+            rc = json_array_append_new(json_object_get(q->facts, "shards"), j) != 0
+                     ? dr_fail_nomem(err)
+                     : add_size(q, name, j, err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code gather_updates(const struct inquiry *q, struct dr_err *err)
+{
+    uint64_t count = 0;
+    enum dr_code rc =
+        mt_ask(q->store, "SHOW STATUS LIKE 'command_update'", add_last_cell, &count, err);
+    return rc == DR_OK ? set(q->facts, "takes_updates", json_boolean(count > 0), err) : rc;
 }
 
 static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
@@ -163,9 +190,7 @@ static enum dr_code gather_tables(const struct inquiry *q, struct dr_err *err)
     if (rc == DR_OK) {
         rc = mt_table_names(q->store, true, NULL, system, err);
     }
-    return rc == DR_OK && table != NULL
-               ? add_shards(q->store, table, system, json_object_get(q->facts, "shards"), err)
-               : rc;
+    return rc == DR_OK && table != NULL ? add_shards(q, table, err) : rc;
 }
 
 static enum dr_code gather_wrappers(const struct inquiry *q, struct dr_err *err)
@@ -215,33 +240,6 @@ static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code add_file_size(void *arg, const char *const *cell, const char *const *name,
-                                  uint32_t count, struct dr_err *err)
-{
-    uint64_t bytes = 0;
-    (void)name, (void)err;
-    if (count > 0 && cell[count - 1] != NULL && dr_parse_u64(cell[count - 1], &bytes)) {
-        *(uint64_t *)arg += bytes;
-    }
-    return DR_OK;
-}
-
-static enum dr_code gather_size(const struct inquiry *q, const char *shard, struct dr_err *err)
-{
-    uint64_t rows = 0;
-    uint64_t bytes = 0;
-    const char *sql =
-        dr_arena_printf(q->arena, "SELECT * FROM %s.@files LIMIT %d", shard, MT_PAGE_ROWS);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : mt_count_rows(q->store, shard, &rows, err);
-    if (rc == DR_OK) {
-        rc = mt_ask(q->store, sql, add_file_size, &bytes, err);
-    }
-    if (rc == DR_OK) {
-        rc = set(q->facts, "rows", json_integer((json_int_t)rows), err);
-    }
-    return rc == DR_OK ? set(q->facts, "bytes", json_integer((json_int_t)bytes), err) : rc;
-}
-
 /* The node prints one column per line, and does not quote reserved words. */
 static json_t *quoted_columns(const char *columns)
 {
@@ -287,9 +285,10 @@ static enum dr_code gather_definition(const struct inquiry *q, const char *shard
 static enum dr_code gather(const struct inquiry *q, struct dr_err *err)
 {
     static enum dr_code (*const parts[])(const struct inquiry *, struct dr_err *) = {
-        gather_settings, gather_clusters, gather_tables, gather_wrappers, gather_notes};
+        gather_settings, gather_updates,  gather_clusters,
+        gather_tables,   gather_wrappers, gather_notes};
     if (asked(q, "size_of") != NULL) {
-        return gather_size(q, asked(q, "size_of"), err);
+        return add_size(q, asked(q, "size_of"), q->facts, err);
     }
     if (asked(q, "definition_of") != NULL) {
         return gather_definition(q, asked(q, "definition_of"), err);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Puts shards into the replication cluster of their set of nodes, and takes them out. */
+/* Reads the state of clusters, restores their quorum, takes shards out and deletes empty ones. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,13 +9,7 @@
 #include "base/str.h"
 #include "tables/manticore/site_private.h"
 
-enum {
-    CLUSTERS_PER_SET_MAX = 32,
-    SENT_ROWS_PER_MS = 50, /* cautious guesses of what ALTER CLUSTER ADD sends */
-    SENT_BYTES_PER_MS = 20000,
-    QUORUM_LOOKS = 20,
-    QUORUM_STEP_MS = 100,
-};
+enum { QUORUM_LOOKS = 20, QUORUM_STEP_MS = 100 };
 
 const char *dr_copies_cluster(const json_t *facts, const char *shard)
 {
@@ -48,13 +42,13 @@ bool ms_has_status(const json_t *cluster, const char *status)
     return strcmp(dr_record_text(cluster, "status"), status) == 0;
 }
 
-static size_t count_of(const json_t *cluster, const char *list)
+size_t ms_count(const json_t *cluster, const char *list)
 {
     return json_array_size(json_object_get(cluster, list));
 }
 
 /* Members are matched by their views, because a node's address there may differ from ours. */
-static bool is_one_component(const json_t *a, const json_t *b)
+bool ms_is_one_component(const json_t *a, const json_t *b)
 {
     return ms_has_status(a, "primary") && ms_has_status(b, "primary") &&
            json_equal(json_object_get(a, "nodes_view"), json_object_get(b, "nodes_view"));
@@ -65,7 +59,7 @@ bool ms_in_one_cluster(const struct ms_site *s, const struct ms_node *a, const s
 {
     const struct ms_name name = ms_cluster_of(s, a, shard);
     return strcmp(name.text, ms_cluster_of(s, b, shard).text) == 0 &&
-           is_one_component(ms_cluster(a, name.text), ms_cluster(b, name.text));
+           ms_is_one_component(ms_cluster(a, name.text), ms_cluster(b, name.text));
 }
 
 bool ms_in_sync(const struct ms_site *s, const struct ms_node *a, const struct ms_node *b,
@@ -83,7 +77,7 @@ bool ms_misses_member(const struct ms_site *s, const struct ms_node *n, const ch
     for (size_t i = 0; i < s->node_count; i++) {
         answering += ms_cluster(&s->node[i], cluster) != NULL;
     }
-    return answering < count_of(ms_cluster(n, cluster), "nodes_view");
+    return answering < ms_count(ms_cluster(n, cluster), "nodes_view");
 }
 
 /* --- quorum --- */
@@ -160,7 +154,7 @@ enum dr_code ms_detach(struct ms_site *s, struct ms_node *n, size_t shard, struc
 }
 
 /* Catalogs do not share clusters, because a recovery has to rebuild a cluster as a whole. */
-static struct ms_name own_prefix(const struct ms_site *s)
+struct ms_name ms_cluster_prefix(const struct ms_site *s)
 {
     struct ms_name name;
     const char *owner = strchr(s->identity.text, '+') != NULL ? "peers" : s->identity.text;
@@ -171,7 +165,7 @@ static struct ms_name own_prefix(const struct ms_site *s)
 
 static bool is_ours(const struct ms_site *s, const char *cluster, const json_t *names)
 {
-    const struct ms_name prefix = own_prefix(s);
+    const struct ms_name prefix = ms_cluster_prefix(s);
     bool is = strncmp(cluster, prefix.text, strlen(prefix.text)) == 0;
     for (size_t i = 0; !is && i < json_array_size(names); i++) {
         is = strcmp(json_string_value(json_array_get(names, i)), cluster) == 0;
@@ -183,7 +177,7 @@ static bool is_empty(const struct ms_site *s, const char *cluster)
 {
     bool is = true;
     for (size_t i = 0; is && i < s->node_count; i++) {
-        is = count_of(ms_cluster(&s->node[i], cluster), "tables") == 0;
+        is = ms_count(ms_cluster(&s->node[i], cluster), "tables") == 0;
     }
     return is;
 }
@@ -251,162 +245,4 @@ enum dr_code ms_prune(struct ms_site *s, const json_t *names, struct dr_err *err
         }
     }
     return rc;
-}
-
-/* --- joining --- */
-
-struct transfer {
-    struct ms_site *site;
-    const json_t *shards;
-    struct ms_node *source;
-    const struct ms_set *members;
-    uint64_t fence_ms;
-};
-
-static struct ms_name name_of_set(const struct transfer *t, unsigned number)
-{
-    struct ms_name name;
-    uint64_t sum = 0; /* the same in any order */
-    for (uint32_t i = 0; i < t->members->count; i++) {
-        const char *address = ms_binary(t->members->node[i]);
-        uint64_t hash = dr_fnv1a(DR_FNV_START, address, strlen(address));
-        sum += (hash ^ (hash >> 29)) * (hash | 1);
-    }
-    (void)snprintf(name.text, sizeof name.text, "%.14s%012" PRIx64 "_%u", own_prefix(t->site).text,
-                   sum >> 16, number);
-    return name;
-}
-
-/* How many of the members are in the cluster with the source; 0 if anybody else is. */
-static uint32_t count_joined(const struct transfer *t, const char *name)
-{
-    const json_t *cluster = ms_cluster(t->source, name);
-    uint32_t joined = 0;
-    for (uint32_t i = 0; i < t->members->count; i++) {
-        joined += is_one_component(cluster, ms_cluster(t->members->node[i], name));
-    }
-    return joined == count_of(cluster, "nodes_view") ? joined : 0;
-}
-
-static bool is_placed(const struct transfer *t, size_t shard)
-{
-    return count_joined(t, ms_cluster_of(t->site, t->source, shard).text) == t->members->count;
-}
-
-/* A shard that enters a cluster with other members refuses writes while it is sent. A wrapper
- * hides that refusal from an UPDATE, so the shortest fence means that nothing is locked. */
-static enum dr_code fit_fence(const struct transfer *t, bool *out, struct dr_err *err)
-{
-    enum dr_code rc = DR_OK;
-    *out = t->fence_ms > DR_COPIES_NO_LOCK_MS || ms_is_in_state(t->site, "making");
-    for (size_t i = 0; rc == DR_OK && *out && i < json_array_size(t->shards); i++) {
-        json_t *size = NULL;
-        size_t shard = ms_number_at(t->shards, i);
-        if (!is_placed(t, shard)) {
-            rc = ms_ask(t->source, "size_of", ms_shard(t->site, shard).text, &size, err);
-        }
-        *out = json_integer_value(json_object_get(size, "rows")) / SENT_ROWS_PER_MS <=
-                   (json_int_t)t->fence_ms &&
-               json_integer_value(json_object_get(size, "bytes")) / SENT_BYTES_PER_MS <=
-                   (json_int_t)t->fence_ms;
-        json_decref(size);
-    }
-    return rc;
-}
-
-/* Whether the cluster is still being built for these shards, or does not exist. */
-static bool is_free(const struct transfer *t, const char *name)
-{
-    uint32_t knowing = 0;
-    size_t ours = 0;
-    for (uint32_t i = 0; i < t->members->count; i++) {
-        knowing += ms_cluster(t->members->node[i], name) != NULL;
-    }
-    for (size_t i = 0; i < json_array_size(t->shards); i++) {
-        ours +=
-            strcmp(ms_cluster_of(t->site, t->source, ms_number_at(t->shards, i)).text, name) == 0;
-    }
-    return knowing == count_joined(t, name) &&
-           ours == count_of(ms_cluster(t->source, name), "tables") &&
-           (knowing < 2 || ours == json_array_size(t->shards));
-}
-
-/* The set's first cluster, or a further one for shards that are too large for the fence. */
-static enum dr_code choose_cluster(const struct transfer *t, struct ms_name *out,
-                                   struct dr_err *err)
-{
-    for (unsigned number = 0; number < CLUSTERS_PER_SET_MAX; number++) {
-        enum dr_code rc = DR_OK;
-        *out = name_of_set(t, number);
-        if (ms_cluster(t->source, out->text) != NULL) {
-            rc = ms_need_quorum(t->site, t->source, out->text, err);
-        }
-        bool is_usable = is_free(t, out->text);
-        if (rc == DR_OK && !is_usable && count_joined(t, out->text) == t->members->count) {
-            rc = fit_fence(t, &is_usable, err);
-        } else if (rc == DR_OK && !is_usable && count_joined(t, out->text) == 0 &&
-                   ms_cluster(t->source, out->text) != NULL) {
-            rc = dr_fail(err, DR_BUSY, "the members of cluster %s are changing", out->text);
-        }
-        if (rc != DR_OK || is_usable) {
-            return rc;
-        }
-    }
-    return dr_fail(err, DR_REFUSED,
-                   "these nodes share %d clusters already; use a longer --fence-ms",
-                   CLUSTERS_PER_SET_MAX);
-}
-
-/* `cluster` is "" for a shard that stays alone. */
-static enum dr_code move_to(const struct transfer *t, size_t shard, const char *cluster,
-                            struct dr_err *err)
-{
-    struct ms_site *s = t->site;
-    const struct ms_set holders = ms_holders(s, shard);
-    if (strcmp(ms_cluster_of(s, t->source, shard).text, cluster) == 0 ||
-        (cluster[0] != '\0' && is_placed(t, shard))) {
-        return DR_OK;
-    }
-    if (!ms_is_in_state(s, "making") && s->only[shard] != t->source &&
-        (holders.count != 1 || holders.node[0] != t->source)) {
-        return dr_fail(err, DR_CONFLICT, "%s is in use on other nodes than %s",
-                       ms_shard(s, shard).text, t->source->name);
-    }
-    enum dr_code rc = ms_detach(s, t->source, shard, err);
-    if (rc != DR_OK || cluster[0] == '\0') {
-        return rc;
-    }
-    return ms_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
-                   .table = ms_shard(s, shard).text);
-}
-
-enum dr_code ms_replicate(struct ms_site *s, const json_t *shards, struct ms_node *source,
-                          const struct ms_set *members, uint64_t fence_ms, struct dr_err *err)
-{
-    const struct transfer t = {s, shards, source, members, fence_ms};
-    struct ms_name cluster = {""};
-    bool is_done = members->count > 1;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; is_done && i < json_array_size(shards); i++) {
-        is_done = is_placed(&t, ms_number_at(shards, i));
-    }
-    if (is_done) {
-        return DR_OK;
-    }
-    if (members->count > 1) {
-        rc = choose_cluster(&t, &cluster, err);
-    }
-    if (rc == DR_OK && members->count > 1) {
-        rc = ms_send(source, err, .verb = DR_MC_CREATE_CLUSTER, .cluster = cluster.text);
-    }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(shards); i++) {
-        rc = move_to(&t, ms_number_at(shards, i), cluster.text, err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < members->count; i++) {
-        if (members->node[i] != source) {
-            rc = ms_send(members->node[i], err, .verb = DR_MC_JOIN_CLUSTER, .cluster = cluster.text,
-                         .at = ms_binary(source));
-        }
-    }
-    return rc == DR_OK ? ms_refresh(s, err) : rc;
 }

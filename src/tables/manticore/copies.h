@@ -7,9 +7,6 @@
 #include "tables/identity.h"
 #include "tables/manticore/command.h"
 
-/* The shortest fence that a job may ask for. With it, no shard is locked. */
-enum { DR_COPIES_NO_LOCK_MS = 10 };
-
 /* Runs the command of a step, blocking for the nodes. It may be repeated. */
 DR_MUST enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *text,
                                    struct dr_err *err);
@@ -18,6 +15,11 @@ DR_MUST enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const 
 const json_t *dr_copies_notes(const json_t *facts, const char *table);
 /* The name of the node's cluster that has `shard` ("system.users_s0"), or NULL. */
 const char *dr_copies_cluster(const json_t *facts, const char *shard);
+/* Whether a shard of this `size` ({"rows", "bytes"}) can be sent within the fence. */
+bool dr_copies_fit_fence(const json_t *size, uint64_t fence_ms);
+/* Whether the node has run an UPDATE since it started. A wrapper answers one with success even if
+ * it skipped a locked shard, so no shard of the node's tables may be locked then. */
+bool dr_copies_takes_updates(const json_t *facts);
 /* DR_REFUSED when the node's table of this name is another one, or (unless `self` is NULL) another
  * catalog's. */
 DR_MUST enum dr_code dr_copies_check_owner(const struct dr_identity *self, const json_t *facts,

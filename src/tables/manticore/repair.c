@@ -81,6 +81,7 @@ static int rank_of(const struct ms_site *s, const struct ms_node *n, size_t shar
     return 1 + (ms_has_status(cluster, "primary") && dr_record_flag(cluster, "took_writes"));
 }
 
+/* Of equal copies the first node's is chosen, so that shards of one set are replicated together. */
 static enum dr_code choose_copy(struct ms_site *s, size_t shard, struct dr_err *err)
 {
     const struct ms_set holders = ms_holders(s, shard);
@@ -104,7 +105,8 @@ static enum dr_code choose_copy(struct ms_site *s, size_t shard, struct dr_err *
         if (rc != DR_OK) {
             return rc;
         }
-        if (rank > best || (rank == best && rows > most)) {
+        if (rank > best ||
+            (rank == best && (rows > most || (rows == most && n < s->only[shard])))) {
             s->only[shard] = n;
             best = rank;
             most = rows;

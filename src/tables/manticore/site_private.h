@@ -81,7 +81,11 @@ static inline size_t ms_number_at(const json_t *shards, size_t i)
 struct ms_name ms_cluster_of(const struct ms_site *s, const struct ms_node *n,
                              size_t shard);                          /* or "" */
 const json_t *ms_cluster(const struct ms_node *n, const char *name); /* its state, or NULL */
+struct ms_name ms_cluster_prefix(const struct ms_site *s);           /* of this catalog's names */
 bool ms_has_status(const json_t *cluster, const char *status);
+size_t ms_count(const json_t *cluster, const char *list); /* "tables" or "nodes_view" */
+/* Whether two nodes' states of a cluster are both primary, with the same members. */
+bool ms_is_one_component(const json_t *a, const json_t *b);
 /* Whether the copies are in sync, or will be once one of them has caught up. */
 bool ms_in_one_cluster(const struct ms_site *s, const struct ms_node *a, const struct ms_node *b,
                        size_t shard);
@@ -96,17 +100,20 @@ DR_MUST enum dr_code ms_need_quorum(struct ms_site *s, struct ms_node *n, const 
 /* Takes a shard out of its cluster. Only this node's copy may be in use. */
 DR_MUST enum dr_code ms_detach(struct ms_site *s, struct ms_node *n, size_t shard,
                                struct dr_err *err);
-/* Puts the shards into a cluster of exactly `members`, whose copies are replaced by the source's.
- */
-DR_MUST enum dr_code ms_replicate(struct ms_site *s, const json_t *shards, struct ms_node *source,
-                                  const struct ms_set *members, uint64_t fence_ms,
-                                  struct dr_err *err);
 /* DELETE CLUSTER or EXIT CLUSTER, with the files. */
 DR_MUST enum dr_code ms_end_cluster(struct ms_site *s, struct ms_node *n,
                                     enum dr_manticore_verb verb, const char *cluster,
                                     struct dr_err *err);
 /* Deletes the empty clusters that this catalog made, or that `names` lists. */
 DR_MUST enum dr_code ms_prune(struct ms_site *s, const json_t *names, struct dr_err *err);
+
+/* --- transfer.c --- */
+
+/* Puts the shards into a cluster of exactly `members`, whose copies are replaced by the source's.
+ */
+DR_MUST enum dr_code ms_replicate(struct ms_site *s, const json_t *shards, struct ms_node *source,
+                                  const struct ms_set *members, uint64_t fence_ms,
+                                  struct dr_err *err);
 
 /* --- route.c --- */
 

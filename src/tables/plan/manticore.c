@@ -122,84 +122,48 @@ static void add_ending(struct tp_planner *p)
 
 /* --- groups of shards --- */
 
-/* Shards that have the same holders, before and after. */
 struct group {
     json_t *shards;
     const char *title;
-    struct tp_nodes from, to, fresh; /* without dead nodes */
-    struct tp_nodes source;          /* one node: a holder that stays, if there is one */
+    struct mc_move move; /* of the first shard */
 };
 
-static struct tp_nodes living(const struct tp_planner *p, const struct dr_layout_plan *l,
-                              uint32_t shard)
+typedef void group_fn(struct tp_planner *p, const struct group *g);
+
+static struct group group_of(struct tp_planner *p, json_t *shards)
 {
-    struct tp_nodes set = {0};
-    for (uint32_t i = 0; shard < l->shard_count && i < l->count[shard]; i++) {
-        if (p->node[l->holder[shard][i]].is_alive) {
-            set.node[set.count++] = l->holder[shard][i];
-        }
+    const size_t count = json_array_size(shards);
+    const char *list = "";
+    for (size_t i = 0; i < count && i < TITLE_SHARDS_MAX; i++) {
+        list = tp_text(p, "%s%s%" PRIu32, list, i == 0 ? "" : ", ", mc_shard_at(shards, i));
     }
-    return set;
+    return (struct group){.shards = shards,
+                          .title = tp_text(p, "shard%s %s%s", count > 1 ? "s" : "", list,
+                                           count > TITLE_SHARDS_MAX ? ", ..." : ""),
+                          .move = mc_move_of(p, mc_shard_at(shards, 0))};
 }
 
-static bool same_row(const struct dr_layout_plan *l, uint32_t a, uint32_t b)
+static void for_each_in(struct tp_planner *p, const json_t *shards, mc_alike_fn *are_alike,
+                        group_fn *plan)
 {
-    return l->count[a] == l->count[b] &&
-           memcmp(l->holder[a], l->holder[b], l->count[a] * sizeof(uint32_t)) == 0;
+    json_t *groups = mc_groups(p, shards, are_alike);
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const struct group g = group_of(p, json_array_get(groups, i));
+        plan(p, &g);
+    }
+    json_decref(groups);
 }
 
-/* The order of the holders counts where a step writes them to the catalog. */
-static bool are_alike(const struct tp_planner *p, uint32_t a, uint32_t b)
+static void for_each_group(struct tp_planner *p, mc_alike_fn *are_alike, group_fn *plan)
 {
-    return p->record == NULL ? mc_same_set(&p->to, a, b)
-                             : same_row(&p->from, a, b) && same_row(&p->to, a, b);
-}
-
-static struct group group_of(struct tp_planner *p, uint32_t first)
-{
-    struct group g = {.shards = json_array(),
-                      .title = "",
-                      .from = living(p, &p->from, first),
-                      .to = living(p, &p->to, first)};
-    for (uint32_t s = first, count = 0; s < p->to.shard_count; s++) {
-        if (are_alike(p, first, s)) {
-            dr_json_push(&g.shards, json_integer(s));
-            if (++count <= TITLE_SHARDS_MAX) {
-                g.title = tp_text(p, "%s%s%" PRIu32, g.title, s == first ? "" : ", ", s);
-            }
-        }
-    }
-    size_t count = json_array_size(checked(p, g.shards));
-    g.title = tp_text(p, "shard%s %s%s", count > 1 ? "s" : "", g.title,
-                      count > TITLE_SHARDS_MAX ? ", ..." : "");
-    g.source = (struct tp_nodes){1, {g.to.node[0]}};
-    if (p->record != NULL) {
-        const struct tp_change c = tp_change_of(p, first);
-        g.fresh = c.fresh;
-        g.source.node[0] = c.staying.count > 0 ? c.staying.node[0] : g.from.node[0];
-    }
-    return g;
-}
-
-static void for_each_group(struct tp_planner *p,
-                           void (*plan)(struct tp_planner *p, const struct group *g))
-{
-    for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        bool is_first = p->job->what != DR_TABLE_REBALANCE || tp_is_moved(p, s);
-        for (uint32_t k = 0; is_first && k < s; k++) {
-            is_first = !are_alike(p, k, s);
-        }
-        if (is_first) {
-            const struct group g = group_of(p, s);
-            plan(p, &g);
-            json_decref(g.shards);
-        }
-    }
+    json_t *shards = mc_job_shards(p);
+    for_each_in(p, shards, are_alike, plan);
+    json_decref(shards);
 }
 
 static const char *source_of(const struct tp_planner *p, const struct group *g)
 {
-    return p->node[g->source.node[0]].name;
+    return p->node[g->move.source.node[0]].name;
 }
 #define ON_GROUP(p, g, ...)                                                                        \
     COMMAND(p, .shards = json_incref((g)->shards), .source = source_of(p, g),                      \
@@ -231,7 +195,7 @@ static void add_replicate(struct tp_planner *p, const struct group *g, const str
     add_on(p, WORK, source_of(p, g),
            ON_GROUP(p, g, .verb = DR_COPIES_REPLICATE, .nodes = names_of(p, to)),
            ON_GROUP(p, g, .verb = DR_COPIES_REPLICATE, .nodes = names_of(p, from),
-                    .drop = names_of(p, &g->fresh), .is_undo = true),
+                    .drop = names_of(p, &g->move.fresh), .is_undo = true),
            titled(p, to->count > 1 ? "replicate" : "detach", g, to));
 }
 
@@ -248,16 +212,16 @@ static void add_compare(struct tp_planner *p, uint32_t stage, const struct group
 static void add_make(struct tp_planner *p, const struct group *g)
 {
     add_on(p, WORK, source_of(p, g),
-           ON_GROUP(p, g, .verb = DR_COPIES_MAKE, .nodes = names_of(p, &g->to)),
+           ON_GROUP(p, g, .verb = DR_COPIES_MAKE, .nodes = names_of(p, &g->move.to)),
            COMMAND(p, .verb = DR_COPIES_DROP, .shards = json_incref(g->shards), .is_undo = true),
-           titled(p, "make", g, &g->to));
+           titled(p, "make", g, &g->move.to));
 }
 
 static enum dr_code plan_create(struct tp_planner *p, struct dr_err *err)
 {
     tp_add_first(p);
     add_claim(p);
-    for_each_group(p, add_make);
+    for_each_group(p, mc_same_members, add_make);
     add_publish(p, true);
     tp_add_last(p, END);
     return mc_check(p, err);
@@ -274,7 +238,7 @@ static void plan_drop(struct tp_planner *p)
     tp_add_first(p);
     add_publish(p, false);
     tp_add_hold(p, HOLD, "hold the tables");
-    for_each_group(p, add_drop);
+    for_each_group(p, mc_same_holders, add_drop);
     add_ending(p);
 }
 
@@ -302,44 +266,47 @@ static void add_survivors(struct tp_planner *p, uint32_t stage, const char *answ
         undo, tp_text(p, "let the remaining copies of %s take writes", p->table));
 }
 
-static void add_spread(struct tp_planner *p, const struct group *g, const struct tp_nodes *before,
-                       const struct tp_nodes *members)
+static void add_serve_from_source(struct tp_planner *p, const struct group *g)
 {
-    add_replicate(p, g, before, members);
-    add_compare(p, WORK, g, members);
-    add_assign(p, g, &g->source, &g->to);
+    add_assign(p, g, &g->move.from, &g->move.source);
 }
 
-/* Placement keeps one holder of a shard that has several. A single copy stays in a cluster with its
- * successor until the end. */
+static void add_serve_from_all(struct tp_planner *p, const struct group *g)
+{
+    add_assign(p, g, &g->move.source, &g->move.to);
+}
+
+static void add_detach(struct tp_planner *p, const struct group *g)
+{
+    add_replicate(p, g, &g->move.from, &g->move.source);
+}
+
+static void add_spread(struct tp_planner *p, const struct group *g, const struct tp_nodes *before)
+{
+    add_replicate(p, g, before, &g->move.members);
+    add_compare(p, WORK, g, &g->move.members);
+    for_each_in(p, g->shards, mc_same_holders, add_serve_from_all);
+}
+
+/* Shards that come from several sets of nodes leave them first, because each has its own undo. */
 static void add_move(struct tp_planner *p, const struct group *g)
 {
-    const struct tp_nodes pair = {2, {g->source.node[0], g->to.node[0]}};
-    add_assign(p, g, &g->from, &g->source);
-    add_spread(p, g, &g->from, g->fresh.count < g->to.count ? &g->to : &pair);
+    json_t *origins = mc_groups(p, g->shards, mc_same_origin);
+    const bool is_mixed = json_array_size(origins) > 1;
+    json_decref(origins);
+    for_each_in(p, g->shards, mc_same_holders, add_serve_from_source);
+    if (is_mixed) {
+        for_each_in(p, g->shards, mc_same_origin, add_detach);
+    }
+    add_spread(p, g, is_mixed ? &g->move.source : &g->move.from);
 }
 
 /* The last chance to roll back if a new holder was lost during the hold. */
 static void add_last_compare(struct tp_planner *p, const struct group *g)
 {
     struct group now = *g;
-    now.source.node[0] = g->to.node[0];
-    add_compare(p, CHECK, &now, g->to.count > 1 ? &g->to : &g->from);
-}
-
-static void warn_of_updates(struct tp_planner *p)
-{
-    bool has_move = false;
-    for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        has_move = has_move || tp_is_moved(p, s);
-    }
-    if (has_move && p->job->fence_ms > DR_COPIES_NO_LOCK_MS) {
-        dr_plan_add_scope(p->plan, "warning",
-                          "a moving shard may be locked briefly, and Manticore then skips its rows "
-                          "in an UPDATE without an error; --fence-ms %d locks nothing, but can "
-                          "need more replication ports",
-                          DR_COPIES_NO_LOCK_MS);
-    }
+    now.move.source.node[0] = g->move.to.node[0];
+    add_compare(p, CHECK, &now, g->move.to.count > 1 ? &g->move.to : &g->move.from);
 }
 
 static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
@@ -358,14 +325,13 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
         add_survivors(p, WORK, NULL, tidy(p, true));
     }
     add_claim(p);
-    for_each_group(p, add_move);
-    warn_of_updates(p);
+    for_each_group(p, mc_same_transfer, add_move);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         has_replaced = has_replaced || tp_change_of(p, s).leaving.count > 0;
     }
     if (has_replaced && p->job->hold_s > 0) {
         tp_add_hold(p, HOLD, "hold the replaced copies");
-        for_each_group(p, add_last_compare);
+        for_each_group(p, mc_same_holders, add_last_compare);
     }
     add_ending(p);
     return mc_check(p, err);
@@ -390,25 +356,19 @@ static const char *change_in(const char *statement)
     return strncasecmp(statement, "RENAME", strlen("RENAME")) == 0 ? NULL : statement;
 }
 
-static void add_detach(struct tp_planner *p, const struct group *g)
-{
-    add_assign(p, g, &g->from, &g->source);
-    add_replicate(p, g, &g->from, &g->source);
-}
-
 static void add_alter(struct tp_planner *p, const struct group *g)
 {
     add_on(
         p, WORK, source_of(p, g),
         ON_GROUP(p, g, .verb = DR_COPIES_ALTER, .change = change_in(p->job->statement)),
         ON_GROUP(p, g, .verb = DR_COPIES_ALTER, .change = change_in(p->job->undo), .is_undo = true),
-        titled(p, "change", g, &g->source));
+        titled(p, "change", g, &g->move.source));
 }
 
 static void add_attach(struct tp_planner *p, const struct group *g)
 {
-    if (g->to.count > 1) {
-        add_spread(p, g, &g->source, &g->to);
+    if (g->move.to.count > 1) {
+        add_spread(p, g, &g->move.source);
     }
 }
 
@@ -421,11 +381,12 @@ enum dr_code mc_plan_exec(struct tp_planner *p, struct dr_err *err)
     }
     tp_add_first(p);
     add_claim(p);
-    for_each_group(p, add_detach);
+    for_each_group(p, mc_same_holders, add_serve_from_source);
+    for_each_group(p, mc_same_origin, add_detach);
     add_publish(p, false); /* a wrapper must have the columns of its shards */
-    for_each_group(p, add_alter);
+    for_each_group(p, mc_same_origin, add_alter);
     add_publish(p, true);
-    for_each_group(p, add_attach);
+    for_each_group(p, mc_same_transfer, add_attach);
     tp_add_hold(p, HOLD, "keep the change open for a rollback");
     add_ending(p);
     return mc_check(p, err);

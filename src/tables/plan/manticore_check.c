@@ -15,15 +15,6 @@ const char *mc_table_of(struct tp_planner *p, uint32_t shard)
     return tp_text(p, "system.%s_s%" PRIu32, p->table, shard);
 }
 
-bool mc_same_set(const struct dr_layout_plan *l, uint32_t a, uint32_t b)
-{
-    bool is_same = l->count[a] == l->count[b];
-    for (uint32_t i = 0; is_same && i < l->count[a]; i++) {
-        is_same = tp_holds(l, b, l->holder[a][i]);
-    }
-    return is_same;
-}
-
 /* Replication replaces a table of the same name. Once a node has the table's notes, all of these
  * names are the table's. */
 static enum dr_code check_names(struct tp_planner *p, uint32_t node, struct dr_err *err)
@@ -63,18 +54,29 @@ static enum dr_code check_address(struct tp_planner *p, uint32_t node, struct dr
                          p->node[node].name, address);
 }
 
-/* Whether the node is in a cluster of exactly the shard's future holders. */
-static bool has_cluster_for(const struct tp_planner *p, uint32_t node, uint32_t shard)
+static enum dr_code check_node(struct tp_planner *p, uint32_t node, struct dr_err *err)
+{
+    enum dr_code rc = check_address(p, node, err);
+    return rc == DR_OK ? check_names(p, node, err) : rc;
+}
+
+/* --- ports: this predicts the choices of manticore/transfer.c --- */
+
+static const json_t *clusters_of(const struct tp_planner *p, uint32_t node)
+{
+    return json_object_get(p->node[node].manticore, "clusters");
+}
+
+static bool has_cluster(const struct tp_planner *p, const struct tp_nodes *members)
 {
     const char *name;
     json_t *cluster;
-    json_object_foreach(json_object_get(p->node[node].manticore, "clusters"), name, cluster)
+    json_object_foreach((json_t *)clusters_of(p, members->node[0]), name, cluster)
     {
         bool fits = strncmp(name, DR_MC_CLUSTER_PREFIX, strlen(DR_MC_CLUSTER_PREFIX)) == 0 &&
-                    json_array_size(json_object_get(cluster, "nodes_view")) == p->to.count[shard];
-        for (uint32_t i = 0; fits && i < p->to.count[shard]; i++) {
-            const json_t *facts = p->node[p->to.holder[shard][i]].manticore;
-            fits = json_object_get(json_object_get(facts, "clusters"), name) != NULL;
+                    json_array_size(json_object_get(cluster, "nodes_view")) == members->count;
+        for (uint32_t i = 0; fits && i < members->count; i++) {
+            fits = json_object_get(clusters_of(p, members->node[i]), name) != NULL;
         }
         if (fits) {
             return true;
@@ -83,43 +85,108 @@ static bool has_cluster_for(const struct tp_planner *p, uint32_t node, uint32_t 
     return false;
 }
 
-/* A single copy is in a cluster of its old and new holder while it moves. */
-static bool needs_cluster(const struct tp_planner *p, uint32_t node, uint32_t shard)
+static bool may_lock(struct tp_planner *p, const json_t *shards, uint32_t source)
 {
-    if (p->record == NULL ? p->rf == 1 : !tp_is_moved(p, shard)) {
-        return false;
+    bool may = true;
+    for (uint32_t n = 0; p->record != NULL && n < p->node_count; n++) {
+        may = may && !dr_copies_takes_updates(p->node[n].manticore);
     }
-    return p->rf == 1 ? tp_holds(&p->to, shard, node) || tp_holds(&p->from, shard, node)
-                      : tp_holds(&p->to, shard, node) && !has_cluster_for(p, node, shard);
+    for (size_t i = 0; may && p->record != NULL && i < json_array_size(shards); i++) {
+        may = dr_copies_fit_fence(tp_seen(p, mc_shard_at(shards, i), source), p->job->fence_ms);
+    }
+    return may;
 }
 
-static enum dr_code check_ports(struct tp_planner *p, uint32_t node, struct dr_err *err)
+/* The clusters that a job adds on one node. */
+struct added {
+    size_t forward;
+    size_t unlockable; /* of those: for a set of nodes that has a cluster already */
+    size_t back;       /* by a rollback */
+};
+
+static void count_way_back(struct tp_planner *p, const json_t *shards, struct added *added)
 {
-    const json_t *facts = p->node[node].manticore;
-    size_t ports = (size_t)json_integer_value(json_object_get(facts, "replication_ports"));
-    size_t added = 0;
-    for (uint32_t s = 0; ports > 0 && s < p->to.shard_count; s++) {
-        bool is_new = needs_cluster(p, node, s);
-        for (uint32_t k = 0; is_new && k < s; k++) {
-            is_new = !mc_same_set(&p->to, s, k) || (p->rf == 1 && !mc_same_set(&p->from, s, k)) ||
-                     !needs_cluster(p, node, k);
+    json_t *groups = mc_groups(p, shards, mc_same_origin);
+    for (size_t g = 0; g < json_array_size(groups); g++) {
+        const json_t *group = json_array_get(groups, g);
+        const struct mc_move m = mc_move_of(p, mc_shard_at(group, 0));
+        if (m.from.count > 1 &&
+            !(has_cluster(p, &m.from) && may_lock(p, group, m.source.node[0]))) {
+            for (uint32_t i = 0; i < m.from.count; i++) {
+                added[m.from.node[i]].back++;
+            }
         }
-        added += is_new;
     }
-    size_t clusters = added + json_object_size(json_object_get(facts, "clusters"));
-    if (added == 0 || clusters * PORTS_PER_CLUSTER <= ports) {
-        return DR_OK;
+    json_decref(groups);
+}
+
+/* `shards` all go to one set of nodes. */
+static void count_set(struct tp_planner *p, const json_t *shards, struct added *added)
+{
+    json_t *groups = mc_groups(p, shards, mc_same_transfer);
+    for (size_t g = 0; g < json_array_size(groups); g++) {
+        const json_t *group = json_array_get(groups, g);
+        const struct mc_move m = mc_move_of(p, mc_shard_at(group, 0));
+        const bool exists = g > 0 || has_cluster(p, &m.members);
+        if (m.members.count > 1 && !(exists && may_lock(p, group, m.source.node[0]))) {
+            for (uint32_t i = 0; i < m.members.count; i++) {
+                added[m.members.node[i]].forward++;
+                added[m.members.node[i]].unlockable += exists;
+            }
+        }
+        count_way_back(p, group, added);
     }
-    return dr_fail(err, DR_REFUSED,
-                   "node %s needs %zu replication ports for %zu clusters and has %zu; widen its "
-                   "\"listen = HOST:FIRST-LAST:replication\" and restart it",
-                   p->node[node].name, clusters * PORTS_PER_CLUSTER, clusters, ports);
+    json_decref(groups);
+}
+
+static enum dr_code check_node_ports(struct tp_planner *p, uint32_t node, const struct added *added,
+                                     struct dr_err *err)
+{
+    const struct tp_node *n = &p->node[node];
+    size_t ports = (size_t)json_integer_value(json_object_get(n->manticore, "replication_ports"));
+    size_t clusters = json_object_size(clusters_of(p, node)) + added->forward;
+    size_t with_rollback = (clusters + added->back) * PORTS_PER_CLUSTER;
+    if (ports > 0 && added->forward > 0 && clusters * PORTS_PER_CLUSTER > ports) {
+        return dr_fail(
+            err, DR_REFUSED,
+            "node %s needs %zu replication ports for %zu clusters and has %zu; widen its "
+            "\"listen = HOST:FIRST-LAST:replication\" and restart it%s",
+            n->name, clusters * PORTS_PER_CLUSTER, clusters, ports,
+            added->unlockable == 0
+                ? ""
+                : ". Shards get a cluster of their own if they are too large for "
+                  "--fence-ms, or if the nodes run UPDATE statements");
+    }
+    if (ports > 0 && added->back > 0 && with_rollback > ports) {
+        dr_plan_add_scope(p->plan, "warning",
+                          "a rollback may need %zu replication ports on %s, which has %zu",
+                          with_rollback, n->name, ports);
+    }
+    return DR_OK;
+}
+
+static enum dr_code check_ports(struct tp_planner *p, struct dr_err *err)
+{
+    struct added *added = dr_plan_alloc(p->plan, ((size_t)p->node_count + 1) * sizeof *added);
+    if (added == NULL) {
+        return dr_fail_nomem(err);
+    }
+    json_t *shards = mc_job_shards(p);
+    json_t *sets = mc_groups(p, shards, mc_same_members);
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; i < json_array_size(sets); i++) {
+        count_set(p, json_array_get(sets, i), added);
+    }
+    json_decref(sets);
+    json_decref(shards);
+    for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
+        rc = check_node_ports(p, n, &added[n], err);
+    }
+    return rc;
 }
 
 enum dr_code mc_check(struct tp_planner *p, struct dr_err *err)
 {
-    static enum dr_code (*const checks[])(struct tp_planner *, uint32_t, struct dr_err *) = {
-        check_address, check_names, check_ports};
     enum dr_code rc = DR_OK;
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         uint32_t dead = tp_change_of(p, s).dead.count;
@@ -131,11 +198,8 @@ enum dr_code mc_check(struct tp_planner *p, struct dr_err *err)
                            p->table, dead, p->from.count[s], s);
         }
     }
-    for (uint32_t n = 0; n < p->node_count; n++) {
-        for (size_t i = 0;
-             rc == DR_OK && p->node[n].is_alive && i < sizeof checks / sizeof checks[0]; i++) {
-            rc = checks[i](p, n, err);
-        }
+    for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
+        rc = p->node[n].is_alive ? check_node(p, n, err) : DR_OK;
     }
-    return rc;
+    return rc == DR_OK ? check_ports(p, err) : rc;
 }

@@ -303,7 +303,7 @@ static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, stru
     jr->rc = parse_table(jr, r, DR_TABLE_REBALANCE, err);
     read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_HOLD_S, &t->hold_s);
     r->hold_s = t->hold_s;
-    read_span(jr, "fence_ms", 1, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
+    read_span(jr, "fence_ms", 1, DR_TABLE_FENCE_MS_MIN, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, REBALANCE_GIVE_UP_S, &t->give_up_s);
     enum dr_code rc =
         read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc;
@@ -348,7 +348,7 @@ static enum dr_code parse_exec(struct dr_jr *jr, struct dr_request *r, struct dr
     read_statement(jr, r, "undo", &t->undo);
     read_span(jr, "hold_s", DR_SECOND_MS, 0, SECONDS_MAX, 0, &t->hold_s);
     r->hold_s = t->hold_s;
-    read_span(jr, "fence_ms", 1, 10, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
+    read_span(jr, "fence_ms", 1, DR_TABLE_FENCE_MS_MIN, FENCE_MS_MAX, FENCE_MS, &t->fence_ms);
     read_span(jr, "give_up_s", DR_SECOND_MS, 0, SECONDS_MAX, DROP_GIVE_UP_S, &t->give_up_s);
     t->has_front_order = dr_jr_string(jr, "on_fronts", false, &order);
     t->is_fronts_first = strcmp(order, "first") == 0;

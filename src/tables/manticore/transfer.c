@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Puts shards into a replication cluster of their set of nodes.
+ *
+ * A JOIN misses no write, but it needs a cluster that has only these shards. To enter a cluster
+ * that has other members already, a shard must be locked while it is sent. Where a lock would last
+ * too long or could hide an UPDATE, the set of nodes gets an additional cluster. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "tables/command.h"
+#include "tables/manticore/site_private.h"
+
+enum {
+    CLUSTERS_PER_SET_MAX = 32,
+    SENT_ROWS_PER_MS = 50, /* cautious guesses of what ALTER CLUSTER ADD sends */
+    SENT_BYTES_PER_MS = 20000,
+};
+
+struct transfer {
+    struct ms_site *site;
+    const json_t *shards;
+    struct ms_node *source;
+    const struct ms_set *members;
+    uint64_t fence_ms;
+};
+
+static struct ms_name name_of_set(const struct transfer *t, unsigned number)
+{
+    struct ms_name name;
+    uint64_t sum = 0; /* the same in any order */
+    for (uint32_t i = 0; i < t->members->count; i++) {
+        const char *address = ms_binary(t->members->node[i]);
+        uint64_t hash = dr_fnv1a(DR_FNV_START, address, strlen(address));
+        sum += (hash ^ (hash >> 29)) * (hash | 1);
+    }
+    (void)snprintf(name.text, sizeof name.text, "%.14s%012" PRIx64 "_%u",
+                   ms_cluster_prefix(t->site).text, sum >> 16, number);
+    return name;
+}
+
+/* How many of the members are in the cluster with the source; 0 if anybody else is. */
+static uint32_t count_joined(const struct transfer *t, const char *name)
+{
+    const json_t *cluster = ms_cluster(t->source, name);
+    uint32_t joined = 0;
+    for (uint32_t i = 0; i < t->members->count; i++) {
+        joined += ms_is_one_component(cluster, ms_cluster(t->members->node[i], name));
+    }
+    return joined == ms_count(cluster, "nodes_view") ? joined : 0;
+}
+
+static bool is_placed(const struct transfer *t, size_t shard)
+{
+    return count_joined(t, ms_cluster_of(t->site, t->source, shard).text) == t->members->count;
+}
+
+bool dr_copies_fit_fence(const json_t *size, uint64_t fence_ms)
+{
+    const json_int_t ms = (json_int_t)fence_ms;
+    return fence_ms > DR_TABLE_FENCE_MS_MIN &&
+           json_integer_value(json_object_get(size, "rows")) / SENT_ROWS_PER_MS <= ms &&
+           json_integer_value(json_object_get(size, "bytes")) / SENT_BYTES_PER_MS <= ms;
+}
+
+bool dr_copies_takes_updates(const json_t *facts)
+{
+    return dr_record_flag(facts, "takes_updates");
+}
+
+static enum dr_code may_lock(const struct transfer *t, bool *out, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    *out = true;
+    if (ms_is_in_state(t->site, "making")) {
+        return DR_OK; /* no wrapper exists yet */
+    }
+    for (size_t i = 0; i < t->site->node_count; i++) {
+        *out = *out && !dr_copies_takes_updates(t->site->node[i].facts);
+    }
+    for (size_t i = 0; rc == DR_OK && *out && i < json_array_size(t->shards); i++) {
+        json_t *size = NULL;
+        size_t shard = ms_number_at(t->shards, i);
+        if (!is_placed(t, shard)) {
+            rc = ms_ask(t->source, "size_of", ms_shard(t->site, shard).text, &size, err);
+            *out = dr_copies_fit_fence(size, t->fence_ms);
+        }
+        json_decref(size);
+    }
+    return rc;
+}
+
+/* Whether the cluster is still being built for these shards, or does not exist. */
+static bool is_free(const struct transfer *t, const char *name)
+{
+    uint32_t knowing = 0;
+    size_t ours = 0;
+    for (uint32_t i = 0; i < t->members->count; i++) {
+        knowing += ms_cluster(t->members->node[i], name) != NULL;
+    }
+    for (size_t i = 0; i < json_array_size(t->shards); i++) {
+        ours +=
+            strcmp(ms_cluster_of(t->site, t->source, ms_number_at(t->shards, i)).text, name) == 0;
+    }
+    return knowing == count_joined(t, name) &&
+           ours == ms_count(ms_cluster(t->source, name), "tables") &&
+           (knowing < 2 || ours == json_array_size(t->shards));
+}
+
+/* The set's first cluster, or a further one for shards that must not be locked. */
+static enum dr_code choose_cluster(const struct transfer *t, struct ms_name *out,
+                                   struct dr_err *err)
+{
+    for (unsigned number = 0; number < CLUSTERS_PER_SET_MAX; number++) {
+        enum dr_code rc = DR_OK;
+        *out = name_of_set(t, number);
+        if (ms_cluster(t->source, out->text) != NULL) {
+            rc = ms_need_quorum(t->site, t->source, out->text, err);
+        }
+        bool is_usable = is_free(t, out->text);
+        if (rc == DR_OK && !is_usable && count_joined(t, out->text) == t->members->count) {
+            rc = may_lock(t, &is_usable, err);
+        } else if (rc == DR_OK && !is_usable && count_joined(t, out->text) == 0 &&
+                   ms_cluster(t->source, out->text) != NULL) {
+            rc = dr_fail(err, DR_BUSY, "the members of cluster %s are changing", out->text);
+        }
+        if (rc != DR_OK || is_usable) {
+            return rc;
+        }
+    }
+    return dr_fail(
+        err, DR_REFUSED,
+        "these nodes share %d clusters already, and the shards cannot be locked to enter one",
+        CLUSTERS_PER_SET_MAX);
+}
+
+/* `cluster` is "" for a shard that stays alone. */
+static bool has_to_move(const struct transfer *t, size_t shard, const char *cluster)
+{
+    return strcmp(ms_cluster_of(t->site, t->source, shard).text, cluster) != 0 &&
+           (cluster[0] == '\0' || !is_placed(t, shard));
+}
+
+static enum dr_code detach(const struct transfer *t, size_t shard, struct dr_err *err)
+{
+    struct ms_site *s = t->site;
+    const struct ms_set holders = ms_holders(s, shard);
+    if (!ms_is_in_state(s, "making") && s->only[shard] != t->source &&
+        (holders.count != 1 || holders.node[0] != t->source)) {
+        return dr_fail(err, DR_CONFLICT, "%s is in use on other nodes than %s",
+                       ms_shard(s, shard).text, t->source->name);
+    }
+    return ms_detach(s, t->source, shard, err);
+}
+
+static enum dr_code detach_all(const struct transfer *t, const char *cluster, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(t->shards); i++) {
+        size_t shard = ms_number_at(t->shards, i);
+        rc = has_to_move(t, shard, cluster) ? detach(t, shard, err) : DR_OK;
+    }
+    return rc;
+}
+
+/* A write that began in the shard's former cluster must end, on all members, before the files are
+ * sent. A lock does not wait for it. */
+static enum dr_code await_former_writes(const struct transfer *t, struct dr_err *err)
+{
+    enum dr_code rc = ms_wait_unused(t->site, err);
+    for (uint32_t i = 0; rc == DR_OK && i < t->members->count; i++) {
+        if (t->members->node[i] != t->source) {
+            rc = ms_send(t->members->node[i], err, .verb = DR_MC_WAIT_APPLIED,
+                         .node = dr_record_text(t->source->facts, "sql"));
+        }
+    }
+    return rc;
+}
+
+/* The node's first UPDATE may have come just now. It cannot be repeated from here. */
+static enum dr_code check_no_update(const struct transfer *t, size_t shard, struct dr_err *err)
+{
+    enum dr_code rc = ms_look(t->site, t->source, err);
+    if (rc != DR_OK || !dr_copies_takes_updates(t->source->facts)) {
+        return rc;
+    }
+    return dr_fail(err, DR_CONFLICT,
+                   "%s ran its first UPDATE while %s was being locked, and may have skipped its "
+                   "rows; repeat the UPDATEs of the last minute, then run this again, which locks "
+                   "nothing",
+                   t->source->name, ms_shard(t->site, shard).text);
+}
+
+static enum dr_code add_all(const struct transfer *t, const char *cluster, struct dr_err *err)
+{
+    const bool locks_writes = count_joined(t, cluster) > 1 && !ms_is_in_state(t->site, "making");
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(t->shards); i++) {
+        size_t shard = ms_number_at(t->shards, i);
+        if (!has_to_move(t, shard, cluster)) {
+            continue;
+        }
+        rc = ms_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
+                     .table = ms_shard(t->site, shard).text);
+        if (rc == DR_OK && locks_writes) {
+            rc = check_no_update(t, shard, err);
+        }
+    }
+    return rc;
+}
+
+/* A write that began before its shard entered the cluster is not replicated, so it must end before
+ * a new member gets the files. */
+static enum dr_code join_all(const struct transfer *t, const char *cluster, struct dr_err *err)
+{
+    enum dr_code rc = ms_wait_unused(t->site, err);
+    for (uint32_t i = 0; rc == DR_OK && i < t->members->count; i++) {
+        if (t->members->node[i] != t->source) {
+            rc = ms_send(t->members->node[i], err, .verb = DR_MC_JOIN_CLUSTER, .cluster = cluster,
+                         .at = ms_binary(t->source));
+        }
+    }
+    return rc;
+}
+
+static enum dr_code spread(const struct transfer *t, struct dr_err *err)
+{
+    struct ms_name cluster = {""};
+    enum dr_code rc = choose_cluster(t, &cluster, err);
+    if (rc == DR_OK) {
+        rc = ms_send(t->source, err, .verb = DR_MC_CREATE_CLUSTER, .cluster = cluster.text);
+    }
+    if (rc == DR_OK) {
+        rc = detach_all(t, cluster.text, err);
+    }
+    if (rc == DR_OK) {
+        rc = await_former_writes(t, err);
+    }
+    if (rc == DR_OK) {
+        rc = add_all(t, cluster.text, err);
+    }
+    return rc == DR_OK ? join_all(t, cluster.text, err) : rc;
+}
+
+enum dr_code ms_replicate(struct ms_site *s, const json_t *shards, struct ms_node *source,
+                          const struct ms_set *members, uint64_t fence_ms, struct dr_err *err)
+{
+    const struct transfer t = {s, shards, source, members, fence_ms};
+    bool is_done = members->count > 1;
+    for (size_t i = 0; is_done && i < json_array_size(shards); i++) {
+        is_done = is_placed(&t, ms_number_at(shards, i));
+    }
+    if (is_done) {
+        return DR_OK;
+    }
+    enum dr_code rc = members->count > 1 ? spread(&t, err) : detach_all(&t, "", err);
+    return rc == DR_OK ? ms_refresh(s, err) : rc;
+}

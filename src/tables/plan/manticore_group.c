@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Says how each shard of a table on Manticore moves, and which shards move together. Pure. */
+#include <string.h>
+
+#include "base/json_build.h"
+#include "tables/plan/manticore_private.h"
+
+static struct tp_nodes living(const struct tp_planner *p, const struct dr_layout_plan *l,
+                              uint32_t shard)
+{
+    struct tp_nodes set = {0};
+    for (uint32_t i = 0; shard < l->shard_count && i < l->count[shard]; i++) {
+        if (p->node[l->holder[shard][i]].is_alive) {
+            set.node[set.count++] = l->holder[shard][i];
+        }
+    }
+    return set;
+}
+
+static uint32_t lowest(const struct tp_nodes *nodes)
+{
+    uint32_t node = nodes->node[0];
+    for (uint32_t i = 1; i < nodes->count; i++) {
+        node = nodes->node[i] < node ? nodes->node[i] : node;
+    }
+    return node;
+}
+
+bool mc_has_node(const struct tp_nodes *nodes, uint32_t node)
+{
+    bool has = false;
+    for (uint32_t i = 0; !has && i < nodes->count; i++) {
+        has = nodes->node[i] == node;
+    }
+    return has;
+}
+
+bool mc_same_nodes(const struct tp_nodes *a, const struct tp_nodes *b)
+{
+    bool is_same = a->count == b->count;
+    for (uint32_t i = 0; is_same && i < a->count; i++) {
+        is_same = mc_has_node(b, a->node[i]);
+    }
+    return is_same;
+}
+
+/* Placement keeps one holder of a shard that has several. A single copy stays in a cluster with its
+ * successor until the end. */
+struct mc_move mc_move_of(const struct tp_planner *p, uint32_t shard)
+{
+    struct mc_move m = {.from = living(p, &p->from, shard), .to = living(p, &p->to, shard)};
+    m.source = (struct tp_nodes){1, {m.to.node[0]}};
+    m.members = m.to;
+    if (p->record != NULL) {
+        const struct tp_change c = tp_change_of(p, shard);
+        m.fresh = c.fresh;
+        m.source.node[0] = c.staying.count > 0 ? lowest(&c.staying) : m.from.node[0];
+        if (c.staying.count == 0) {
+            m.members = (struct tp_nodes){2, {m.source.node[0], m.to.node[0]}};
+        }
+    }
+    return m;
+}
+
+static bool same_order(const struct tp_nodes *a, const struct tp_nodes *b)
+{
+    return a->count == b->count && memcmp(a->node, b->node, a->count * sizeof *a->node) == 0;
+}
+
+bool mc_same_holders(const struct mc_move *a, const struct mc_move *b)
+{
+    return same_order(&a->from, &b->from) && same_order(&a->to, &b->to);
+}
+
+bool mc_same_origin(const struct mc_move *a, const struct mc_move *b)
+{
+    return mc_same_nodes(&a->from, &b->from) && mc_same_nodes(&a->source, &b->source);
+}
+
+bool mc_same_members(const struct mc_move *a, const struct mc_move *b)
+{
+    return mc_same_nodes(&a->members, &b->members);
+}
+
+bool mc_same_transfer(const struct mc_move *a, const struct mc_move *b)
+{
+    return mc_same_members(a, b) && mc_same_nodes(&a->source, &b->source) &&
+           mc_same_nodes(&a->fresh, &b->fresh);
+}
+
+json_t *mc_job_shards(struct tp_planner *p)
+{
+    json_t *shards = json_array();
+    for (uint32_t s = 0; s < p->to.shard_count; s++) {
+        if (p->job->what != DR_TABLE_REBALANCE || tp_is_moved(p, s)) {
+            dr_json_push(&shards, json_integer(s));
+        }
+    }
+    p->plan->is_short |= shards == NULL;
+    return shards;
+}
+
+json_t *mc_groups(struct tp_planner *p, const json_t *shards, mc_alike_fn *are_alike)
+{
+    json_t *groups = json_array();
+    struct mc_move *first =
+        dr_calloc(json_array_size(shards) + 1, sizeof *first); /* of each group */
+    bool is_short = groups == NULL || first == NULL;
+    for (size_t i = 0; !is_short && i < json_array_size(shards); i++) {
+        const size_t count = json_array_size(groups);
+        size_t k = 0;
+        first[count] = mc_move_of(p, mc_shard_at(shards, i));
+        while (k < count && !are_alike(&first[k], &first[count])) {
+            k++;
+        }
+        is_short = (k == count && json_array_append_new(groups, json_array()) != 0) ||
+                   json_array_append(json_array_get(groups, k), json_array_get(shards, i)) != 0;
+    }
+    dr_free(first);
+    p->plan->is_short |= is_short;
+    return groups;
+}

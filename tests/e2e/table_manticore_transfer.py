@@ -1,0 +1,178 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cases of table_manticore.py about how shards enter clusters: locks, ports, and writes that are on their way."""
+import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+from table_manticore_lib import TROUBLE, must
+from table_lib import DONE, REFUSED, ROLLED_BACK
+
+NO_LOCK = ("--fence-ms", 10)
+LOOKS = 40  # questions to a node that show that drover is waiting there
+
+
+def must_finish(case, run, wanted=DONE):
+    code, out = case.drover.finish(run)
+    must(code == wanted, f"exit {code}: {out[-600:]}")
+    return out
+
+
+def until_waiting(case, run, node):
+    reads = node.reads()
+    case.until(lambda: run.poll() is not None or node.reads() > reads + LOOKS)
+
+
+# --- locks ---------------------------------------------------------------------------------------
+
+def too_large_for_the_fence(case, rows, fence_ms):
+    """It gets a cluster of its own, which it can enter without a lock."""
+    case.create(3, 2).fill(rows)
+    if rows:
+        case.write()
+    case.drover.must(*case.rebalance_args("--fence-ms", fence_ms, remove=(3,)))
+    must(len(case.node(1).clusters()) > 1, "a shard was locked")
+    case.check_all()
+
+
+def is_updated(case, key):
+    try:
+        return case.node(1).ask(f"UPDATE {case.TABLE} SET v = 'new' WHERE id = {key}").affected > 0
+    except TROUBLE:
+        return False
+
+
+def update_rows(case, ending, has_begun):
+    """Updates each row once, so that no later UPDATE hides one that was lost."""
+    for key in list(case.base):
+        case.until(lambda key=key: is_updated(case, key))
+        case.base[key] = "new"
+        has_begun.set()
+        if ending.wait(0.005):
+            return
+
+
+def updates_during_a_move(case):
+    """An UPDATE of a locked shard succeeds and changes nothing, so nodes that run UPDATEs get no lock."""
+    case.create(3, 2).fill(1500)
+    ending, has_begun = threading.Event(), threading.Event()
+    with ThreadPoolExecutor(1) as pool:
+        updating = pool.submit(update_rows, case, ending, has_begun)
+        try:
+            case.until(has_begun.is_set)
+            case.drover.must(*case.rebalance_args(remove=(3,)))
+        finally:
+            ending.set()
+        updating.result()
+    case.check_all()
+    must(len(case.node(1).clusters()) > 1, "a shard was locked")
+
+
+def first_update_during_a_lock(case):
+    """It is the one that nothing foretells, and the operator hears of it."""
+    case.create(3, 2).fill()
+    for node in case.nodes.all[:2]:
+        node.hook("hold:1:^ALTER CLUSTER .* ADD")
+    run = case.drover.start(*case.rebalance_args(remove=(3,)))
+    case.until(lambda: any(node.is_hook_met() for node in case.nodes.all[:2]))
+    case.node(1).ask(f"UPDATE {case.TABLE} SET v = 'new' WHERE id = 0")
+    for node in case.nodes.all[:2]:
+        node.hook()
+    must("repeat the UPDATEs" in must_finish(case, run, ROLLED_BACK), "the reason is not given")
+    case.drover.must(*case.rebalance_args(remove=(3,)))
+    case.check_all()
+
+
+# --- ports ---------------------------------------------------------------------------------------
+
+def one_cluster_per_new_set(case):
+    """Shards that go to one set of nodes enter its cluster together, so even large ones need only one."""
+    case.create(12, 2).fill().write()
+    case.drover.must(*case.rebalance_args(*NO_LOCK, "--rehearse", add=(4,)))
+    case.drover.must(*case.rebalance_args(*NO_LOCK, add=(4,)))
+    sets = [frozenset(c["members"]) for c in case.node(4).clusters().values()]
+    must(len(sets) == len(set(sets)) < case.holds(4), f"{len(sets)} clusters for {len(set(sets))} sets of nodes")
+    case.written_more()
+    case.check_all()
+
+
+def ports_of_additional_clusters(case):
+    """The plan asks for exactly the ports that the move takes."""
+    case.create(6, 2).fill()
+    node, args = case.node(1), case.rebalance_args(*NO_LOCK, remove=(3,))
+    node.configure(replication_ports=2 * len(node.clusters()))
+    needed = int(re.search(r"needs (\d+) replication ports", case.drover.must(*args, wanted=REFUSED))[1])
+    node.configure(replication_ports=needed)
+    node.changes(clear=True)
+    before = len(node.clusters())
+    case.drover.must(*args, says="a rollback may need")
+    taken = sum(sql.startswith(("CREATE CLUSTER", "JOIN CLUSTER")) for sql in node.changes())
+    must(needed == 2 * (before + taken), f"{needed} ports were asked for, for {before} + {taken} clusters")
+    case.check_all()
+
+
+# --- writes on their way -------------------------------------------------------------------------
+
+def late_writes(case):
+    """A real node aborts if a write arrives for a copy that it has dropped."""
+    case.create(1, 1, (1,)).fill(5)
+    old = case.node(1)
+    old.configure(lag=1)
+    run = case.drover.start(*case.rebalance_args(add=(2,), remove=(1,)))
+    case.until(lambda: run.poll() is not None or "yet to apply" in case.drover.run("explain", 2)[1])
+    must("system.users_s0" in old.tables(True), "the copy was dropped while writes were on their way")
+    old.configure()
+    must_finish(case, run)
+    case.check_all()
+
+
+def slow_write_before_a_join(case):
+    """A write that began before its shard entered the cluster is not replicated."""
+    case.create(1, 1, (1,)).fill(5)
+    old = case.node(1)
+    old.hook("hold:1:^ALTER CLUSTER .* ADD")
+    run = case.drover.start(*case.rebalance_args(add=(2,), remove=(1,)))
+    case.until(old.is_hook_met)
+    old.configure(is_commit_stuck=True)
+    with ThreadPoolExecutor(1) as pool:
+        writing = pool.submit(old.ask, f"INSERT INTO {case.TABLE} (id, v) VALUES (77, 'slow')")
+        case.until(lambda: any("'slow'" in row[-1] for row in old.ask("SELECT * FROM @@system.sessions").rows))
+        old.hook()
+        until_waiting(case, run, old)
+        old.configure()
+        writing.result()
+    case.base[77] = "slow"
+    must_finish(case, run)
+    case.check_all()
+
+
+def lagging_new_member(case):
+    """Rows that it has yet to apply are not missing, however long that takes."""
+    case.create(1, 1, (1,)).fill(5)
+    old, new = case.nodes.all[:2]
+    new.hook("hold:1:^SELECT \\* FROM system.users_s0 ORDER")
+    run = case.drover.start(*case.rebalance_args(add=(2,), remove=(1,)))
+    case.until(new.is_hook_met)
+    new.configure(is_applier_stuck=True)
+    old.ask(f"INSERT INTO {case.TABLE} (id, v) VALUES (77, 'late')")
+    case.base[77] = "late"
+    new.hook()
+    case.until(lambda: run.poll() is not None or "yet to apply" in case.drover.run("explain", 2)[1])
+    new.configure()
+    must_finish(case, run)
+    case.check_all()
+
+
+STANDIN_ONLY = {
+    "the first update during a lock": first_update_during_a_lock,
+    "ports of additional clusters": ports_of_additional_clusters,
+    "late writes": late_writes,
+    "a slow write before a join": slow_write_before_a_join,
+    "a lagging new member": lagging_new_member,
+}
+CASES = {
+    "too large for the fence": lambda c: too_large_for_the_fence(c, 2000, 11),
+    "the shortest fence locks nothing": lambda c: too_large_for_the_fence(c, 0, 10),
+    "updates during a move": updates_during_a_move,
+    "one cluster per new set": one_cluster_per_new_set,
+    **STANDIN_ONLY,
+}
