@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns requests: from a caller's thread into the inbox, on the node's thread to libraft, and back.
+/* Passes requests from a caller's thread through the inbox to libraft, and the answers back.
  *
- * A proposal is known again by the token in its header, not by its place in the log: the place may
- * be taken by another leader's entry, the token cannot. So a proposal is answered as applied even
- * when it was committed after this peer lost leadership, and as dropped (safe to repeat) as soon as
- * something else has taken its place. */
+ * A proposal is recognized by the token in its header, because another leader's entry may take its
+ * place in the log. So it is reported as applied even if it was committed after this peer lost
+ * leadership, and as dropped (safe to repeat) as soon as another entry has taken its place. */
 #include <assert.h>
 #include <errno.h>
 #include <string.h>

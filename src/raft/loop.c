@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the peer's thread: bring libraft up, run the loop, publish what it says, bring it down.
+/* The peer's thread: starts libraft, runs the loop, publishes its state and shuts it down.
  *
  *   (move ->) load -> run -> (hand leadership over) -> close -> end
  *
- * Every end, also a failed start, goes through the same closing. Moving is for a cluster of one
- * that gets another address (the embedded default that others shall join): its log is looked at,
- * and when nobody else is in it, a configuration with the new address is appended. */
+ * A failed start goes through the same closing. A move gives a cluster of one another address, so
+ * that others can join it: if the log has no other member, a configuration with the new address is
+ * appended. */
 #include <assert.h>
 #include <signal.h>
 #include <string.h>

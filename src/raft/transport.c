@@ -1,15 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the sockets between Raft peers until each end has proved to the other that it knows the
- * cluster's secret (raft_hello.h); then the stream is libraft's. The node's thread only.
+/* Handles the sockets between Raft peers until both ends have proved that they know the cluster's
+ * secret (raft_hello.h). Then libraft takes over the stream. Runs on the node's thread.
  *
  *   incoming   accepted -> challenge sent -> answer checked -> welcome sent ------> libraft
  *   outgoing   connecting -> challenge read -> answer sent -> welcome checked ----> libraft
  *                    any of them -> dropped (refused, hung, closed, pushed out) -> freed
  *
- * Nobody who has not proved himself costs more than one struct and a socket for HANDSHAKE_MS, and
- * there are at most INCOMING_MAX of them: one more pushes the oldest out, since an honest peer is
- * through within a round trip and one who only holds places is not. What is libraft's is never
- * touched. */
+ * An unauthenticated connection costs one struct and a socket for at most HANDSHAKE_MS. Above
+ * INCOMING_MAX of them the oldest is dropped, because a real peer finishes within a round trip. */
 #include <assert.h>
 #include <string.h>
 

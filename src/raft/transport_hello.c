@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the bytes and the MACs of the handshake between Raft peers; sockets are transport.c's.
- */
+/* Encodes and authenticates the handshake between Raft peers. transport.c handles the sockets. */
 #include <assert.h>
 #include <string.h>
 

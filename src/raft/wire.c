@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the bytes in front of entries and snapshots: a mark, a format, who proposed it, the length.
+/* Encodes the headers of entries and snapshots: a mark, a format, the proposer and the length.
  *
  *   entry     "DRE1" u32 format, u64 nonce, u64 token, u64 bytes, text, zeros to a multiple of 8
  *   snapshot  "DRS1" u32 format, u64 index, u64 bytes, text, zeros to a multiple of 8
  *
- * Numbers are little-endian. libraft's log reads entries back only when their lengths are multiples
- * of 8, hence the padding and the length of our own. Pure. */
+ * Numbers are little-endian. libraft reads entries back only if their lengths are multiples of 8,
+ * hence the padding and the separate length. Pure. */
 #include <assert.h>
 #include <string.h>
 

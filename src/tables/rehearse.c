@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the rehearsal of rollback commands: forward step by step, back step by step, and a look at
- * everything before and after each. One thread; the caller's process owns the data folder, and
- * nobody else leases steps of the rehearsed operation. */
+/* Rehearses rollback commands: runs the steps forward and then back, and compares the state before
+ * each step with that after its undo. Runs in one thread of the process that owns the data folder.
+ * Nothing else leases the operation's steps. */
 #include "tables/rehearse.h"
 
 #include <inttypes.h>

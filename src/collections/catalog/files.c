@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns DIR/collections: what a person or a tool can read of the catalog without a log.
+/* Writes DIR/collections, where people and tools can read the catalog without the log.
  *
- * The log is the truth, the files follow it. Order is what makes a crash harmless: the mapping
- * first, the config last, because "custom without a mapping" would look like a collection without
- * shards and the next shard key would be given ids that hold data. Each config carries the log
- * index it was written for, so that a peer that replays its log does not turn files back to states
- * they have left. No state; one thread per folder. */
+ * The files follow the log. The mapping is written first and the config last, because after a crash
+ * a custom-sharded collection without a mapping would seem to have no shards, and its next shard
+ * key would get ids that hold data. Each config records its log index, so that replaying the log
+ * does not bring back older files. Keeps no state; one thread per folder. */
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the newest state of the catalog on this peer, as the state machine of a Raft peer.
+/* The Raft state machine that holds this peer's newest catalog.
  *
- * An entry counts as applied when its files are on the disk: apply makes the new state, writes what
- * changed, then shows the state to readers. A failed write leaves the old state in place and the
- * entry not applied. Readers take a reference under a lock held for a few instructions. */
+ * An entry counts as applied when its files are on disk: apply makes the new state, writes what
+ * changed, and then shows the state to readers. A failed write leaves the old state in place and
+ * the entry unapplied. Readers take a reference under a brief lock. */
 #include <assert.h>
 #include <pthread.h>
 #include <string.h>

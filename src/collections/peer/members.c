@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns membership: announcing this peer, joining, taking others in, removing, leadership. */
+/* Membership: announcing this peer, joining, admitting and removing others, and leadership. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

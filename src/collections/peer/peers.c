@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns talking to other peers: POST {uri}/internal/{name} with the peer token, JSON both ways.
+/* Calls other peers: POST {uri}/internal/{name} with the peer token, and JSON both ways.
  *
- * An answer's result is {"class", "message", "result"}: the class travels inside, so nothing is
- * guessed from an HTTP status. A handle of store/http belongs to one thread at a time: callers
- * borrow one, and what they leave behind (kept connections) serves the next. */
+ * The result is {"class", "message", "result"}, so the error class is never guessed from an HTTP
+ * status. A store/http handle serves one thread at a time. Callers borrow one, and the next caller
+ * reuses its open connections. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>

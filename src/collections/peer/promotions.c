@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the record of the promotions that this peer was asked for: the last 64, also in
- * DIR/promotions.json, which is replaced as a whole before a promotion is proposed and when it
- * ends. After a restart one that had not ended says so.
+/* Records the last 64 promotions that this peer was asked for. DIR/promotions.json is replaced
+ * before a promotion is proposed and when it ends. After a restart, an unfinished one is shown as
+ * such.
  *
- * The record is for people. Whether a collection is promoted is what the catalog says, and that is
- * added for every collection no record here is about, so that each peer tells what matters. A
- * record that cannot be written or read is therefore noted in the log and stops nothing. */
+ * The record is only informative: the catalog says whether a collection is promoted, and that is
+ * shown for collections without a record. So a failure to read or write the file is logged and
+ * stops nothing. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the rows of shards in files: DIR/shards/COLLECTION-UUID/ID.db, one SQLite file each. One
- * connection per file, used under the shard's lock. */
+/* Keeps each shard's rows in an SQLite file, DIR/shards/COLLECTION-UUID/ID.db. Each file has one
+ * connection, used under the shard's lock. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

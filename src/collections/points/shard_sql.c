@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the rows of shards in a database: one table each, drover_shard_UUID_ID, with a row about it
- * in drover_points_shards, in MariaDB, MySQL or PostgreSQL.
+/* Keeps each shard's rows in MariaDB, MySQL or PostgreSQL: a table drover_shard_UUID_ID, and a row
+ * about it in drover_points_shards.
  *
- * A write is one transaction that first locks the shard's row there and takes its sequence numbers
- * from it. So a transaction whose connection was lost, and which the server may still be ending,
- * comes before or after the next one as a whole: what a copy has read up to a number is complete up
- * to it. Whether such a transaction was done need not be known, because its rows carry versions. */
+ * A write is one transaction that first locks the shard's row and takes its sequence numbers from
+ * it. So even a transaction whose connection was lost comes wholly before or after the next one,
+ * and a copy that has read up to a number has missed nothing below it. Rows carry versions, so it
+ * does not matter whether such a transaction committed. */
 #include <stdio.h>
 #include <string.h>
 

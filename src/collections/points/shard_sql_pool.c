@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the connections to the database that keeps this peer's points, and the proof that it is that
- * database and no other peer's.
+/* Pools the connections to the database with this peer's points, and checks that it is the right
+ * one.
  *
- * A number made once stands in DIR/points-store.json and in the database's table
- * drover_points_owner, with the peer's id. Every new connection compares them before anything else
- * is done with it: an address that leads somewhere else now, a database that was emptied, or one
- * that two peers were given, is refused instead of being taken for "no points". */
+ * An id that is generated once is stored in DIR/points-store.json and, with the peer's id, in the
+ * table drover_points_owner. Every new connection compares them first. So a changed address, an
+ * emptied database, or one that two peers share is refused, and never read as "no points". */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

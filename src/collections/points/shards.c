@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the shards of this peer: which are open, who uses them, and what is the same in every kind
- * of store. shard_file.c and shard_sql.c know how rows are kept.
+/* Opens this peer's shards, tracks their users, and does what is the same for all stores.
+ * shard_file.c and shard_sql.c store the rows.
  *
- * A row is never overwritten by an older one: the version decides, not the order of arrival. So
- * writes may be repeated, may come twice by two ways (from a client and with a copy), and replicas
- * that got the same writes are equal. */
+ * A row is never overwritten by an older version, whatever the order of arrival. So writes may be
+ * repeated, or arrive both from a client and with a copy, and replicas with the same writes are
+ * equal. */
 #include <assert.h>
 #include <dirent.h>
 #include <stdio.h>

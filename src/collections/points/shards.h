@@ -89,8 +89,8 @@ struct shard_place {
     uint64_t peer_id;
     struct dr_log *log;
 };
-/* DR_CONFLICT: that is not where this peer's points are, or another peer's are there. A database
- * that cannot be reached is no failure: its shards fail until it can. */
+/* DR_CONFLICT if this peer's points are elsewhere, or another peer's are there. An unreachable
+ * database is not an error here; its shards fail until it answers. */
 DR_MUST enum dr_code dr_shards_init(struct shard_set *s, const struct shard_place *place,
                                     struct dr_err *err);
 void dr_shards_fini(struct shard_set *s);

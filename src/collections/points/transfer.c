@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns copying shards: what a transfer in the catalog asks the peer at its source to do.
+/* Copies a shard to another peer, on the peer that the catalog names as a transfer's source.
  *
- * The source streams its rows in the order they were written, and goes on until none is left: a
- * write that comes meanwhile is behind all others in that order, so it is streamed too. Rows carry
- * versions, so a row that the destination already has newer stays as it is. A destination that
- * takes no writes yet (Recovery) becomes Partial after the first pass; from then on writes go to
- * both. Then one entry makes it Active, and what was written until that entry was applied here is
- * sent after it. Nothing is remembered on disk: after a restart the copy begins anew.
+ * The source streams its rows in the order they were written until none is left, which includes
+ * writes that arrive meanwhile. Rows carry versions, so a newer row on the destination stays. A
+ * destination that takes no writes yet (Recovery) becomes Partial after the first pass; from then
+ * on writes go to both. Then one entry makes it Active, and the writes made until that entry was
+ * applied here are sent after it. Progress is not saved: after a restart the copy starts again.
  *
- * A replica that was there before (dead by now) may hold writes that were refused and are nowhere
- * else, which no row of the source would overwrite. It is in Recovery, and emptied first. */
+ * A dead replica on the destination may hold refused writes that no row of the source would
+ * overwrite. It is therefore emptied first, while it is in Recovery. */
 #include <inttypes.h>
 #include <string.h>
 

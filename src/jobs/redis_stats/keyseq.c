@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the making of a key sequence from a job, and its size. A finished sequence is read-only, so
- * any thread may read it. Walking is keyseq_walk.c, recognising keyseq_match.c. */
+/* Builds a key sequence from a job and computes its size. A finished sequence is read-only, so any
+ * thread may read it. keyseq_walk.c walks it, and keyseq_match.c recognizes its keys. */
 #include "jobs/redis_stats/keyseq.h"
 
 #include <stdio.h>

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the layout: how keys are made of fields. Whatever could make one key belong to two sections,
- * or a service's keys not begin alike, is refused here, so that nothing behind has to think of it.
- */
+/* Reads the layout, which says how keys are made of fields. It refuses a layout in which one key
+ * could belong to two sections, or a service's keys have no common prefix. */
 #include <assert.h>
 #include <ctype.h>
 #include <stdio.h>

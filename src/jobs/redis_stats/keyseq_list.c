@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns lists of values: services, applications, metrics, users and those of a layout. A value is
- * named once, and looked up by hash, for a scan asks for every key it meets. */
+/* Lists of values: services, applications, metrics, users and those of a layout. Values are unique
+ * and hashed, because a scan looks one up for every key. */
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>

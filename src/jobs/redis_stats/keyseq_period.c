@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns calendar periods: UTC, proleptic Gregorian, weeks from Monday. Pure arithmetic, so that the
- * number of hours in a decade costs no more than that of a day.
+/* Calendar periods: UTC, proleptic Gregorian, weeks from Monday. They are counted by arithmetic, in
+ * constant time.
  *
  * days_of_date and date_of_days follow Howard Hinnant, "chrono-Compatible Low-Level Date
  * Algorithms": years start in March, so that the leap day is the last of its year. */
@@ -179,7 +179,7 @@ bool dr_keyseq_period_read(enum dr_period p, const char *text, size_t bytes, int
     int64_t second = (int64_t)read_number(time, 2) * HOUR_S +
                      (int64_t)read_number(time + 2, 2) * 60 + read_number(time + 4, 2);
     int64_t start = days * DAY_S + second;
-    /* Whatever is not as it would be written (30 February, 25:00, trailing zeros) is no period. */
+    /* Refuses text that would be written differently: 30 February, 25:00, trailing zeros. */
     if (dr_keyseq_period_start(p, dr_keyseq_period_number(p, start)) != start ||
         dr_keyseq_period_write(start, again) != bytes || memcmp(again, text, bytes) != 0) {
         return false;

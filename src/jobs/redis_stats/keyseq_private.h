@@ -84,7 +84,7 @@ int64_t dr_keyseq_period_number(enum dr_period p, int64_t at);
 int64_t dr_keyseq_period_start(enum dr_period p, int64_t number);
 /* "201912161" into `out` (at least 15 bytes, not terminated); returns the number of characters. */
 size_t dr_keyseq_period_write(int64_t start, char *out);
-/* The start that a text means; false when it is no text of the start of a period of this kind. */
+/* Parses the start of a period of this kind. Returns false for any other text. */
 bool dr_keyseq_period_read(enum dr_period p, const char *text, size_t bytes, int64_t *start_out);
 
 /* keyseq_list.c */

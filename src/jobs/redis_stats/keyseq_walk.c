@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns positions in a key sequence: from an offset to a key by division, then from key to key by
- * changing the digits of the period. Only when the fields change is the position computed anew. */
+/* Walks a key sequence. An offset gives a key by division, and the next key follows by changing the
+ * digits of the period. The position is recomputed only when the fields change. */
 #include <assert.h>
 #include <string.h>
 

@@ -5,9 +5,8 @@
  * A change is a flow of least cost: each shard sends its copies to nodes, a node that held the
  * shard before costs nothing, another one costs a move. It is found as in the textbooks (Ahuja,
  * Magnanti, Orlin, "Network Flows", 1993, chapter 9) by shifting load from one node to another
- * along the cheapest path: a copy goes from a to b, another one from b to c. What may not happen -
- * two copies of a shard on one node, a shard without any of its former holders - is no edge of the
- * graph. */
+ * along the cheapest path: a copy goes from a to b, another one from b to c. The graph has no edges
+ * that would put two copies of a shard on one node, or take all of a shard's former holders. */
 #include <assert.h>
 #include <string.h>
 

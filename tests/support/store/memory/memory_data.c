@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the registry of memory stores, their mutex and the data model; leaves walking to
- * memory_store.c and the functions for tests to memory_setup.c. Any thread, under the mutex. */
+/* The registry of memory stores, their mutex and the data model. memory_store.c walks them, and
+ * memory_setup.c has the functions for tests. Any thread may call these under the mutex. */
 #include <assert.h>
 #include <pthread.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Owns the order of walks: which rows a range selects and the next few of them behind a cursor.
- * Changes nothing. Under the registry's mutex. */
+/* Finds the rows that a range selects, in order, from a cursor on. Changes nothing. Runs under the
+ * registry's mutex. */
 #include <assert.h>
 #include <string.h>
 
