@@ -4,6 +4,7 @@
 # ways to say which documents a delete means, in one run, as ratios. Runs on the server that
 # tests/support/mongo_server.sh finds and says which. Usage: bench_mongodb.sh BUILD DIR [DOCUMENTS] [ROUNDS] [BATCH]
 # BATCH is that of the loops, and BENCH_MONGODB_LOOPS may name fewer of them. Another tenant writes meanwhile.
+# The collection lies first on two shards, then only on that tenant's; BENCH_MONGODB_SHARDS may name one of 2 and 1.
 set -eu
 build=$(cd "$1" && pwd)
 mkdir -p "$2"
@@ -17,10 +18,11 @@ eval "$("$support/mongo_server.sh" start "$dir/server")"
 export DROVER_DATA="$dir/data"
 tool="python3 -S $support/mongo_tool.py $ROUTER"
 db=acme_bench_drover
-a=$($tool shards | sed -n 1p)
-b=$($tool shards | sed -n 2p)
+$tool drop "${db}_other"
+$tool fill "${db}_other" docs 0 1
+a=$($tool run config '{"find": "databases", "filter": {"_id": "'$db'_other"}}' | sed 's/.*"primary": "\([^"]*\)".*/\1/')
 now() { date +%s.%N; }
-# A range-sharded collection, half of it on each of two shards.
+# A range-sharded collection, half of it on shard $a and half on $b.
 refill() {
     rm -rf "$DROVER_DATA"
     $tool drop "$db"
@@ -56,21 +58,22 @@ drover() { "$build/drover" mongodb drop --uri "$URI" --database "$db" --yes --qu
 loop() { "$build/mongo_loop" "$URI" "$db" docs k "$batch" "$1"; }
 loops="unbounded ${BENCH_MONGODB_LOOPS-ids ids-key one}"
 names="$loops drover drover-archive"
-$tool drop "${db}_other"
-$tool fill "${db}_other" docs 0 1
-for name in $names; do rm -f "$dir/$name" "$dir/$name.p99"; done
-for _ in $(seq "$rounds"); do
-    for way in $loops; do run "$way" loop "$way"; done
-    run drover drover --irreversible
-    run drover-archive drover
+median() { sort -n "$dir/$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
+echo "server: $KIND; batches of the loops: $batch"
+for shards in ${BENCH_MONGODB_SHARDS:-2 1}; do
+    b=$a
+    [ "$shards" = 1 ] || b=$($tool shards | grep -vxF "$a" | head -n 1)
+    for name in $names; do rm -f "$dir/$name" "$dir/$name.p99"; done
+    for _ in $(seq "$rounds"); do
+        for way in $loops; do run "$way" loop "$way"; done
+        run drover drover --irreversible
+        run drover-archive drover
+    done
+    u=$(median unbounded)
+    printf '%-34s %9s %12s %14s %16s\n' "$documents documents, shards: $shards" seconds documents/s "time/unbounded" "others' p99, ms"
+    for name in $names; do
+        awk -v n="$name" -v m="$(median "$name")" -v u="$u" -v p="$(median "$name.p99")" -v k="$documents" \
+            'BEGIN { printf "%-34s %9.2f %12.0f %14.2f %16.2f\n", n, m, k / m, m / u, p }'
+    done
 done
 $tool drop "$db" "${db}_other"
-median() { sort -n "$dir/$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
-u=$(median unbounded)
-echo "server: $KIND"
-printf '%-34s %9s %12s %14s %16s\n' "$documents documents, batches of $batch" seconds documents/s "time/unbounded" "others' p99, ms"
-for name in $names; do
-    m=$(median "$name")
-    awk -v n="$name" -v m="$m" -v u="$u" -v p="$(median "$name.p99")" -v k="$documents" \
-        'BEGIN { printf "%-34s %9.2f %12.0f %14.2f %16.2f\n", n, m, k / m, m / u, p }'
-done
