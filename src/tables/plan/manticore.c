@@ -7,12 +7,13 @@
 #include <strings.h>
 
 #include "base/json_build.h"
+#include "base/str.h"
 #include "tables/manticore/copies.h"
 #include "tables/plan/manticore_private.h"
 #include "tables/record.h"
 
 enum { WORK = 1, HOLD, CHECK, FINAL, END }; /* stages; FINAL is the point of no return */
-enum { TITLE_SHARDS_MAX = 6 };
+enum { TITLE_SHARDS_MAX = 6, NUMBER_BYTES = 32 };
 
 /* --- commands and steps --- */
 
@@ -309,6 +310,27 @@ static void add_last_compare(struct tp_planner *p, const struct group *g)
     add_compare(p, CHECK, &now, g->move.to.count > 1 ? &g->move.to : &g->move.from);
 }
 
+/* The steps have no estimates, because the nodes do not report the rows that they have sent. */
+static void describe_size(struct tp_planner *p)
+{
+    char rows_text[NUMBER_BYTES], bytes_text[NUMBER_BYTES];
+    json_t *shards = mc_job_shards(p);
+    uint64_t rows = 0, bytes = 0;
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const uint32_t shard = mc_shard_at(shards, i);
+        const json_t *size = tp_seen(p, shard, mc_move_of(p, shard).source.node[0]);
+        rows += (uint64_t)json_integer_value(json_object_get(size, "rows"));
+        bytes += (uint64_t)json_integer_value(json_object_get(size, "bytes"));
+    }
+    json_decref(shards);
+    if (rows > 0) {
+        dr_plan_add_scope(p->plan, "size",
+                          "%s rows in %s; the nodes send them, so the steps count none",
+                          dr_human_count(rows, rows_text, sizeof rows_text),
+                          dr_human_bytes(bytes, bytes_text, sizeof bytes_text));
+    }
+}
+
 static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
 {
     bool has_dead = false;
@@ -326,6 +348,7 @@ static enum dr_code plan_rebalance(struct tp_planner *p, struct dr_err *err)
     }
     add_claim(p);
     for_each_group(p, mc_same_transfer, add_move);
+    describe_size(p);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         has_replaced = has_replaced || tp_change_of(p, s).leaving.count > 0;
     }
