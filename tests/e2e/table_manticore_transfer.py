@@ -3,6 +3,7 @@
 import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from table_manticore_lib import TROUBLE, must
 from table_lib import DONE, REFUSED, ROLLED_BACK
@@ -34,17 +35,18 @@ def too_large_for_the_fence(case, rows, fence_ms):
     case.check_all()
 
 
-def is_updated(case, key):
+def is_acknowledged(case, sql):
     try:
-        return case.node(1).ask(f"UPDATE {case.TABLE} SET v = 'new' WHERE id = {key}").affected > 0
+        case.node(1).ask(sql)
+        return True
     except TROUBLE:
         return False
 
 
 def update_rows(case, ending, has_begun):
-    """Updates each row once, so that no later UPDATE hides one that was lost."""
+    """Updates each row once, so that no later UPDATE hides one that was skipped."""
     for key in list(case.base):
-        case.until(lambda key=key: is_updated(case, key))
+        case.until(partial(is_acknowledged, case, f"UPDATE {case.TABLE} SET v = 'new' WHERE id = {key}"))
         case.base[key] = "new"
         has_begun.set()
         if ending.wait(0.005):
@@ -52,19 +54,43 @@ def update_rows(case, ending, has_begun):
 
 
 def updates_during_a_move(case):
-    """An UPDATE of a locked shard succeeds and changes nothing, so nodes that run UPDATEs get no lock."""
+    """An UPDATE skips a locked shard without an error, and can deadlock one that a JOIN is sending."""
     case.create(3, 2).fill(1500)
     ending, has_begun = threading.Event(), threading.Event()
     with ThreadPoolExecutor(1) as pool:
         updating = pool.submit(update_rows, case, ending, has_begun)
         try:
             case.until(has_begun.is_set)
-            case.drover.must(*case.rebalance_args(remove=(3,)))
+            case.drover.must(*case.rebalance_args(*NO_LOCK, "--dry-run", remove=(3,)), says="can deadlock")
+            case.read_meanwhile(lambda: case.drover.must(*case.rebalance_args(add=(4,), remove=(3,))))
         finally:
             ending.set()
         updating.result()
     case.check_all()
-    must(len(case.node(1).clusters()) > 1, "a shard was locked")
+    case.one_cluster_per_set()
+
+
+def stopped_while_read_only(case, is_killed):
+    """Searches go on. Writes return when the step fails, or when it is repeated after drover's death."""
+    case.create(1, 2, (1, 2)).fill(5)
+    update, source = f"UPDATE {case.TABLE} SET v = 'base-1' WHERE id = 1", case.node(1)
+    source.ask(update)
+    source.hook("hold:1:^ALTER CLUSTER .* ADD")
+    run = case.drover.start(*case.rebalance_args(add=(3,), remove=(2,)))
+    case.until(source.is_hook_met)
+    must(not is_acknowledged(case, update) and source.rows(case.TABLE) == case.base, "the table is not read-only")
+    if is_killed:
+        run.kill()
+        case.drover.finish(run)
+        source.hook()
+        case.drover.must("rollback", 2, "--yes", "--quiet")
+    else:
+        case.node(3).die()
+        source.hook()
+        case.until(partial(is_acknowledged, case, update))
+        case.node(3).start()
+        must_finish(case, run)
+    case.check_all()
 
 
 def first_update_during_a_lock(case):
@@ -165,6 +191,8 @@ def lagging_new_member(case):
 
 STANDIN_ONLY = {
     "the first update during a lock": first_update_during_a_lock,
+    "drover killed while read-only": partial(stopped_while_read_only, is_killed=True),
+    "a node killed while read-only": partial(stopped_while_read_only, is_killed=False),
     "ports of additional clusters": ports_of_additional_clusters,
     "late writes": late_writes,
     "a slow write before a join": slow_write_before_a_join,

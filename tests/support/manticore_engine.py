@@ -347,7 +347,8 @@ class Node:
         with self.lock:
             self.updates += s["do"] == "update"
             self.need_unlocked(name)
-            self.find(name)
+            if self.find(name)["type"] != "rt":
+                raise SqlError("remote table '%s' must be a concrete real-time table" % name)
             cluster = self.clusters.of_table(name)
             if said is not None and cluster != said:
                 raise SqlError("table '%s' is not in cluster '%s'" % (name, said))
@@ -516,7 +517,12 @@ class Node:
     def local_rows(self, name, where):
         with self.lock:
             table = self.find(name)
-            return [dict(row) for row in table["rows"].values() if row_matches(row, where)]
+            if table["type"] == "rt":
+                return [dict(row) for row in table["rows"].values() if row_matches(row, where)]
+        parts = [self.rows_of(target, where) for target in self.targets(table)]
+        if None in parts:
+            raise SqlError("table %s: remote query error" % name)
+        return sum(parts, [])
 
     def rows_of(self, target, where):
         """Rows of a wrapper's part, or None (a warning): dead and missing agents are left out."""

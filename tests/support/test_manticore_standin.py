@@ -226,6 +226,17 @@ class Wrappers(Case):
         self.fails(a, "UPDATE t SET name = 'y' WHERE id = 1", "is locked")
         self.assertEqual([n.rows(counter)[0][1] for n in (a, b)], ["1", "1"])
 
+    def test_a_wrapper_of_a_wrapper_is_read_only(self):
+        a, = self.nodes(1)
+        self.shard(a, "system.t_s0")
+        a.q("INSERT INTO system.t_s0 (id, name) VALUES (1, 'x')")
+        a.q("CREATE TABLE inner_s0 (id bigint, name string) type='shard' agent='%s:system.t_s0'" % a.binary)
+        self.wrapper(a, [a.binary + ":inner_s0"])
+        for sql in ("REPLACE INTO t (id, name) VALUES (2, 'y')", "UPDATE t SET name = 'y' WHERE id = 1",
+                    "DELETE FROM t WHERE id = 1"):
+            self.fails(a, sql, "must be a concrete")
+        self.assertEqual(a.rows("SELECT id, name FROM t"), [["1", "x"]])
+
     def test_missing_local_part_is_an_error(self):
         a, = self.nodes(1)
         self.shard(a, "system.t_s0")

@@ -17,8 +17,7 @@ const json_t *dr_copies_notes(const json_t *facts, const char *table);
 const char *dr_copies_cluster(const json_t *facts, const char *shard);
 /* Whether a shard of this `size` ({"rows", "bytes"}) can be sent within the fence. */
 bool dr_copies_fit_fence(const json_t *size, uint64_t fence_ms);
-/* Whether the node has run an UPDATE since it started. A wrapper answers one with success even if
- * it skipped a locked shard, so no shard of the node's tables may be locked then. */
+/* Whether the node has run an UPDATE since it started. */
 bool dr_copies_takes_updates(const json_t *facts);
 /* DR_REFUSED when the node's table of this name is another one, or (unless `self` is NULL) another
  * catalog's. */

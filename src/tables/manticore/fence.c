@@ -37,7 +37,7 @@ enum dr_code ms_fence(struct ms_site *s, struct ms_node *n, struct dr_err *err)
         }
     }
     if (rc == DR_OK) {
-        rc = ms_send(n, err, .verb = DR_MC_WITHDRAW, .table = s->table.text);
+        rc = ms_withdraw(s, n, err);
     }
     return rc == DR_OK ? ms_look(s, n, err) : rc;
 }

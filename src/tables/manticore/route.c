@@ -98,27 +98,36 @@ static void add_part(struct dr_str *out, const struct ms_site *s, const struct m
     dr_str_add(out, "'");
 }
 
-static enum dr_code publish(const struct ms_site *s, struct ms_node *n, struct dr_err *err)
+/* Releases `parts`. */
+static enum dr_code publish(const struct ms_site *s, struct ms_node *n, const char *name,
+                            struct dr_str *parts, struct dr_err *err)
 {
-    struct dr_str options;
     const char *altered = ms_altered_columns(s);
     const char *extra = dr_record_text(s->record, "extra");
-    dr_str_init(&options);
-    dr_str_add(&options, "type='shard'");
-    for (size_t shard = 0; shard < s->shard_count; shard++) {
-        add_part(&options, s, n, shard);
-    }
-    dr_str_add(&options, extra[0] == '\0' ? "" : " ");
-    dr_str_add(&options, extra);
+    char *options = parts->is_short ? NULL
+                                    : dr_asprintf("type='shard'%s%s%s", dr_str_text(parts),
+                                                  extra[0] == '\0' ? "" : " ", extra);
     enum dr_code rc =
-        options.is_short
+        options == NULL
             ? dr_fail_nomem(err)
-            : ms_send(n, err, .verb = DR_MC_PUBLISH, .table = s->table.text,
+            : ms_send(n, err, .verb = DR_MC_PUBLISH, .table = name,
                       .columns =
                           altered[0] != '\0' ? altered : dr_record_text(s->record, "columns"),
-                      .options = dr_str_text(&options));
-    dr_str_fini(&options);
+                      .options = options);
+    dr_free(options);
+    dr_str_fini(parts);
     return rc;
+}
+
+static enum dr_code publish_shards(const struct ms_site *s, struct ms_node *n, const char *name,
+                                   struct dr_err *err)
+{
+    struct dr_str parts;
+    dr_str_init(&parts);
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
+        add_part(&parts, s, n, shard);
+    }
+    return publish(s, n, name, &parts, err);
 }
 
 enum dr_code ms_wait_unused(struct ms_site *s, struct dr_err *err)
@@ -132,13 +141,91 @@ enum dr_code ms_wait_unused(struct ms_site *s, struct dr_err *err)
     return rc;
 }
 
+/* --- refusing writes --- */
+
+/* A wrapper passes searches on to another wrapper, but writes only to a real table. So a table is
+ * read-only while its wrapper has a single part: the usual wrapper under this name. */
+static struct ms_name inner_wrapper(const struct ms_site *s)
+{
+    struct ms_name name;
+    (void)snprintf(name.text, sizeof name.text, "%.64s_drover_read_only_s0", s->table.text);
+    return name;
+}
+
+static enum dr_code publish_read_only(const struct ms_site *s, struct ms_node *n,
+                                      struct dr_err *err)
+{
+    struct dr_str part;
+    enum dr_code rc = publish_shards(s, n, inner_wrapper(s).text, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_str_init(&part);
+    dr_str_addf(&part, " agent='%s:%s'", ms_binary(n), inner_wrapper(s).text);
+    return publish(s, n, s->table.text, &part, err);
+}
+
+static bool has_wrapper_in_use(const struct ms_site *s, const struct ms_node *n)
+{
+    return ms_is_serving(n) && ms_wrapper(s, n) != NULL;
+}
+
+enum dr_code ms_refuse_writes(struct ms_site *s, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        rc = has_wrapper_in_use(s, &s->node[i]) ? publish_read_only(s, &s->node[i], err) : DR_OK;
+    }
+    return rc == DR_OK ? ms_wait_unused(s, err) : rc;
+}
+
+enum dr_code ms_accept_writes(struct ms_site *s, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; i < s->node_count; i++) {
+        if (has_wrapper_in_use(s, &s->node[i])) {
+            enum dr_code one =
+                publish_shards(s, &s->node[i], s->table.text, rc == DR_OK ? err : NULL);
+            rc = rc == DR_OK ? one : rc;
+        }
+    }
+    return rc;
+}
+
+bool ms_has_inner_wrapper(const struct ms_site *s, const struct ms_node *n)
+{
+    return dr_record_lists(n->facts, "tables", inner_wrapper(s).text);
+}
+
+static enum dr_code drop_inner_wrapper(const struct ms_site *s, struct ms_node *n,
+                                       struct dr_err *err)
+{
+    return ms_has_inner_wrapper(s, n)
+               ? ms_send(n, err, .verb = DR_MC_WITHDRAW, .table = inner_wrapper(s).text)
+               : DR_OK;
+}
+
+enum dr_code ms_withdraw(const struct ms_site *s, struct ms_node *n, struct dr_err *err)
+{
+    enum dr_code rc = ms_send(n, err, .verb = DR_MC_WITHDRAW, .table = s->table.text);
+    return rc == DR_OK ? drop_inner_wrapper(s, n, err) : rc;
+}
+
+/* --- the usual wrappers --- */
+
 enum dr_code ms_route(struct ms_site *s, bool adds_missing, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         if (ms_is_serving(&s->node[i]) && (adds_missing || ms_wrapper(s, &s->node[i]) != NULL)) {
-            rc = publish(s, &s->node[i], err);
+            rc = publish_shards(s, &s->node[i], s->table.text, err);
         }
     }
-    return rc == DR_OK ? ms_wait_unused(s, err) : rc;
+    if (rc == DR_OK) {
+        rc = ms_wait_unused(s, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        rc = s->node[i].is_down ? DR_OK : drop_inner_wrapper(s, &s->node[i], err);
+    }
+    return rc;
 }

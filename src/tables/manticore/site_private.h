@@ -124,6 +124,12 @@ struct ms_set ms_routed(const struct ms_site *s, const struct ms_node *n, size_t
 const char *ms_altered_columns(const struct ms_site *s); /* "" before any `table exec` */
 /* Waits for the statements on the table that are running now. */
 DR_MUST enum dr_code ms_wait_unused(struct ms_site *s, struct dr_err *err);
+/* Makes the table read-only, and waits for the writes that are running. */
+DR_MUST enum dr_code ms_refuse_writes(struct ms_site *s, struct dr_err *err);
+/* Ends that on every node that answers. It leaves inner wrappers, which ms_route drops. */
+DR_MUST enum dr_code ms_accept_writes(struct ms_site *s, struct dr_err *err);
+bool ms_has_inner_wrapper(const struct ms_site *s, const struct ms_node *n);
+DR_MUST enum dr_code ms_withdraw(const struct ms_site *s, struct ms_node *n, struct dr_err *err);
 /* Points the wrappers at the holders, and waits for statements that use the old ones. */
 DR_MUST enum dr_code ms_route(struct ms_site *s, bool adds_missing, struct dr_err *err);
 

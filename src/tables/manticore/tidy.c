@@ -28,14 +28,9 @@ enum dr_code ms_claim(struct ms_site *s, const struct dr_copies_command *c, stru
                                                                            : rc;
 }
 
-static enum dr_code withdraw(struct ms_node *n, const char *table, struct dr_err *err)
-{
-    return ms_send(n, err, .verb = DR_MC_WITHDRAW, .table = table);
-}
-
 static enum dr_code release(struct ms_site *s, struct ms_node *n, struct dr_err *err)
 {
-    enum dr_code rc = ms_wrapper(s, n) == NULL ? DR_OK : withdraw(n, s->table.text, err);
+    enum dr_code rc = ms_wrapper(s, n) == NULL ? DR_OK : ms_withdraw(s, n, err);
     return rc == DR_OK ? ms_send(n, err, .verb = DR_MC_DROP_TABLE,
                                  .table = ms_notes_table(s->table.text).text)
                        : rc;
@@ -349,7 +344,7 @@ enum dr_code ms_down(struct ms_site *s, const struct dr_copies_command *c, struc
         is_complete = is_complete && (s->node[i].facts != NULL || s->node[i].is_down);
     }
     if (gone != NULL && gone->facts != NULL) {
-        rc = withdraw(gone, s->table.text, err);
+        rc = ms_withdraw(s, gone, err);
     }
     if (rc == DR_OK) {
         rc = ms_route(s, !is_ending(s) && strcmp(dr_record_text(s->record, "what"), "exec") != 0,

@@ -2,8 +2,12 @@
 /* Puts shards into a replication cluster of their set of nodes.
  *
  * A JOIN misses no write, but it needs a cluster that has only these shards. To enter a cluster
- * that has other members already, a shard must be locked while it is sent. Where a lock would last
- * too long or could hide an UPDATE, the set of nodes gets an additional cluster. */
+ * that has other members already, a shard must be locked while it is sent. Shards that are too
+ * large for that get an additional cluster.
+ *
+ * An UPDATE is safe with neither: it skips a locked shard without an error, and can deadlock one
+ * that a JOIN is sending. So where nodes run UPDATEs, the members join first, and the whole table
+ * refuses writes while each shard is sent. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -69,15 +73,21 @@ bool dr_copies_takes_updates(const json_t *facts)
     return dr_record_flag(facts, "takes_updates");
 }
 
+static bool has_updates(const struct ms_site *s)
+{
+    bool has = false;
+    for (size_t i = 0; i < s->node_count; i++) {
+        has = has || dr_copies_takes_updates(s->node[i].facts);
+    }
+    return has && !ms_is_in_state(s, "making");
+}
+
 static enum dr_code may_lock(const struct transfer *t, bool *out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     *out = true;
     if (ms_is_in_state(t->site, "making")) {
         return DR_OK; /* no wrapper exists yet */
-    }
-    for (size_t i = 0; i < t->site->node_count; i++) {
-        *out = *out && !dr_copies_takes_updates(t->site->node[i].facts);
     }
     for (size_t i = 0; rc == DR_OK && *out && i < json_array_size(t->shards); i++) {
         json_t *size = NULL;
@@ -108,7 +118,7 @@ static bool is_free(const struct transfer *t, const char *name)
            (knowing < 2 || ours == json_array_size(t->shards));
 }
 
-/* The set's first cluster, or a further one for shards that must not be locked. */
+/* The set's first cluster, or a further one for shards that are too large for the fence. */
 static enum dr_code choose_cluster(const struct transfer *t, struct ms_name *out,
                                    struct dr_err *err)
 {
@@ -129,10 +139,9 @@ static enum dr_code choose_cluster(const struct transfer *t, struct ms_name *out
             return rc;
         }
     }
-    return dr_fail(
-        err, DR_REFUSED,
-        "these nodes share %d clusters already, and the shards cannot be locked to enter one",
-        CLUSTERS_PER_SET_MAX);
+    return dr_fail(err, DR_REFUSED,
+                   "these nodes share %d clusters already; use a longer --fence-ms",
+                   CLUSTERS_PER_SET_MAX);
 }
 
 /* `cluster` is "" for a shard that stays alone. */
@@ -164,11 +173,10 @@ static enum dr_code detach_all(const struct transfer *t, const char *cluster, st
     return rc;
 }
 
-/* A write that began in the shard's former cluster must end, on all members, before the files are
- * sent. A lock does not wait for it. */
-static enum dr_code await_former_writes(const struct transfer *t, struct dr_err *err)
+/* Otherwise a member could apply a write of the former cluster to its new copy. */
+static enum dr_code await_members(const struct transfer *t, struct dr_err *err)
 {
-    enum dr_code rc = ms_wait_unused(t->site, err);
+    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < t->members->count; i++) {
         if (t->members->node[i] != t->source) {
             rc = ms_send(t->members->node[i], err, .verb = DR_MC_WAIT_APPLIED,
@@ -187,8 +195,7 @@ static enum dr_code check_no_update(const struct transfer *t, size_t shard, stru
     }
     return dr_fail(err, DR_CONFLICT,
                    "%s ran its first UPDATE while %s was being locked, and may have skipped its "
-                   "rows; repeat the UPDATEs of the last minute, then run this again, which locks "
-                   "nothing",
+                   "rows; repeat the UPDATEs of the last minute, then run this again",
                    t->source->name, ms_shard(t->site, shard).text);
 }
 
@@ -224,23 +231,78 @@ static enum dr_code join_all(const struct transfer *t, const char *cluster, stru
     return rc;
 }
 
+static enum dr_code send_while_writable(const struct transfer *t, const char *cluster,
+                                        struct dr_err *err)
+{
+    enum dr_code rc = detach_all(t, cluster, err);
+    if (rc == DR_OK) { /* a lock does not wait for a write that began in the former cluster */
+        rc = ms_wait_unused(t->site, err);
+    }
+    if (rc == DR_OK) {
+        rc = await_members(t, err);
+    }
+    if (rc == DR_OK) {
+        rc = add_all(t, cluster, err);
+    }
+    return rc == DR_OK ? join_all(t, cluster, err) : rc;
+}
+
+static enum dr_code send_one_read_only(const struct transfer *t, size_t shard, const char *cluster,
+                                       struct dr_err *err)
+{
+    enum dr_code rc = ms_refuse_writes(t->site, err);
+    if (rc == DR_OK) {
+        rc = detach(t, shard, err);
+    }
+    if (rc == DR_OK) {
+        rc = await_members(t, err);
+    }
+    if (rc == DR_OK) {
+        rc = ms_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
+                     .table = ms_shard(t->site, shard).text);
+    }
+    enum dr_code accepted = ms_accept_writes(t->site, rc == DR_OK ? err : NULL);
+    return rc == DR_OK ? accepted : rc;
+}
+
+static enum dr_code send_while_read_only(const struct transfer *t, const char *cluster,
+                                         struct dr_err *err)
+{
+    enum dr_code rc = join_all(t, cluster, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(t->shards); i++) {
+        size_t shard = ms_number_at(t->shards, i);
+        rc = has_to_move(t, shard, cluster) ? send_one_read_only(t, shard, cluster, err) : DR_OK;
+    }
+    return rc;
+}
+
 static enum dr_code spread(const struct transfer *t, struct dr_err *err)
 {
     struct ms_name cluster = {""};
+    bool is_read_only = false;
     enum dr_code rc = choose_cluster(t, &cluster, err);
+    if (rc == DR_OK && has_updates(t->site)) {
+        rc = may_lock(t, &is_read_only, err);
+    }
     if (rc == DR_OK) {
         rc = ms_send(t->source, err, .verb = DR_MC_CREATE_CLUSTER, .cluster = cluster.text);
     }
-    if (rc == DR_OK) {
-        rc = detach_all(t, cluster.text, err);
+    if (rc != DR_OK) {
+        return rc;
     }
-    if (rc == DR_OK) {
-        rc = await_former_writes(t, err);
+    return is_read_only ? send_while_read_only(t, cluster.text, err)
+                        : send_while_writable(t, cluster.text, err);
+}
+
+/* Also after a try that drover did not survive, which may have left the table read-only. */
+static enum dr_code drop_inner_wrappers(struct ms_site *s, struct dr_err *err)
+{
+    for (size_t i = 0; i < s->node_count; i++) {
+        if (ms_has_inner_wrapper(s, &s->node[i])) {
+            return ms_route(s, true, err);
+        }
     }
-    if (rc == DR_OK) {
-        rc = add_all(t, cluster.text, err);
-    }
-    return rc == DR_OK ? join_all(t, cluster.text, err) : rc;
+    return DR_OK;
 }
 
 enum dr_code ms_replicate(struct ms_site *s, const json_t *shards, struct ms_node *source,
@@ -252,8 +314,11 @@ enum dr_code ms_replicate(struct ms_site *s, const json_t *shards, struct ms_nod
         is_done = is_placed(&t, ms_number_at(shards, i));
     }
     if (is_done) {
-        return DR_OK;
+        return drop_inner_wrappers(s, err);
     }
     enum dr_code rc = members->count > 1 ? spread(&t, err) : detach_all(&t, "", err);
-    return rc == DR_OK ? ms_refresh(s, err) : rc;
+    if (rc == DR_OK) {
+        rc = ms_refresh(s, err);
+    }
+    return rc == DR_OK ? drop_inner_wrappers(s, err) : rc;
 }

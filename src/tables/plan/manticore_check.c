@@ -88,9 +88,6 @@ static bool has_cluster(const struct tp_planner *p, const struct tp_nodes *membe
 static bool may_lock(struct tp_planner *p, const json_t *shards, uint32_t source)
 {
     bool may = true;
-    for (uint32_t n = 0; p->record != NULL && n < p->node_count; n++) {
-        may = may && !dr_copies_takes_updates(p->node[n].manticore);
-    }
     for (size_t i = 0; may && p->record != NULL && i < json_array_size(shards); i++) {
         may = dr_copies_fit_fence(tp_seen(p, mc_shard_at(shards, i), source), p->job->fence_ms);
     }
@@ -154,8 +151,7 @@ static enum dr_code check_node_ports(struct tp_planner *p, uint32_t node, const 
             n->name, clusters * PORTS_PER_CLUSTER, clusters, ports,
             added->unlockable == 0
                 ? ""
-                : ". Shards get a cluster of their own if they are too large for "
-                  "--fence-ms, or if the nodes run UPDATE statements");
+                : ". Shards that are too large for --fence-ms get a cluster of their own");
     }
     if (ports > 0 && added->back > 0 && with_rollback > ports) {
         dr_plan_add_scope(p->plan, "warning",
@@ -185,6 +181,40 @@ static enum dr_code check_ports(struct tp_planner *p, struct dr_err *err)
     return rc;
 }
 
+static void warn_of_updates(struct tp_planner *p)
+{
+    const struct tp_node *updating = NULL;
+    bool has_small = false, has_large = false;
+    for (uint32_t n = 0; p->record != NULL && n < p->node_count; n++) {
+        updating = dr_copies_takes_updates(p->node[n].manticore) ? &p->node[n] : updating;
+    }
+    if (updating == NULL) {
+        return;
+    }
+    json_t *shards = mc_job_shards(p);
+    json_t *groups = mc_groups(p, shards, mc_same_transfer);
+    for (size_t g = 0; g < json_array_size(groups); g++) {
+        const json_t *group = json_array_get(groups, g);
+        const struct mc_move m = mc_move_of(p, mc_shard_at(group, 0));
+        *(may_lock(p, group, m.source.node[0]) ? &has_small : &has_large) |= m.members.count > 1;
+    }
+    json_decref(groups);
+    json_decref(shards);
+    if (has_large) {
+        dr_plan_add_scope(p->plan, "warning",
+                          "%s has run UPDATE statements, and one that sets a string, JSON or "
+                          "multi-value column can deadlock a shard that is being sent; pause them "
+                          "until the job ends, or raise --fence-ms until this warning is gone",
+                          updating->name);
+    }
+    if (has_small) {
+        dr_plan_add_scope(p->plan, "writes",
+                          "%s has run UPDATE statements, so the whole table refuses writes while "
+                          "a shard is sent, within --fence-ms",
+                          updating->name);
+    }
+}
+
 enum dr_code mc_check(struct tp_planner *p, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -201,5 +231,6 @@ enum dr_code mc_check(struct tp_planner *p, struct dr_err *err)
     for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
         rc = p->node[n].is_alive ? check_node(p, n, err) : DR_OK;
     }
+    warn_of_updates(p);
     return rc == DR_OK ? check_ports(p, err) : rc;
 }
