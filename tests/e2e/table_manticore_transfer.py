@@ -113,7 +113,7 @@ def first_update_during_a_lock(case):
 def one_cluster_per_new_set(case):
     """Shards that go to one set of nodes enter its cluster together, so even large ones need only one."""
     case.create(12, 2).fill().write()
-    case.drover.must(*case.rebalance_args("--dry-run", add=(4,)), says=" rows in ")
+    case.drover.must(*case.rebalance_args("--dry-run", add=(4,)), says=" on disk")
     case.drover.must(*case.rebalance_args(*NO_LOCK, "--rehearse", add=(4,)))
     case.drover.must(*case.rebalance_args(*NO_LOCK, add=(4,)))
     sets = [frozenset(c["members"]) for c in case.node(4).clusters().values()]

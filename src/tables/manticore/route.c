@@ -183,10 +183,12 @@ enum dr_code ms_accept_writes(struct ms_site *s, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; i < s->node_count; i++) {
+        enum dr_code one = DR_OK;
         if (has_wrapper_in_use(s, &s->node[i])) {
-            enum dr_code one =
-                publish_shards(s, &s->node[i], s->table.text, rc == DR_OK ? err : NULL);
-            rc = rc == DR_OK ? one : rc;
+            one = publish_shards(s, &s->node[i], s->table.text, rc == DR_OK ? err : NULL);
+        }
+        if (rc == DR_OK) {
+            rc = one;
         }
     }
     return rc;

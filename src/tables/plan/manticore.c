@@ -325,7 +325,7 @@ static void describe_size(struct tp_planner *p)
     json_decref(shards);
     if (rows > 0) {
         dr_plan_add_scope(p->plan, "size",
-                          "%s rows in %s; the nodes send them, so the steps count none",
+                          "%s rows, %s on disk; the nodes send them, so the steps count none",
                           dr_human_count(rows, rows_text, sizeof rows_text),
                           dr_human_bytes(bytes, bytes_text, sizeof bytes_text));
     }
