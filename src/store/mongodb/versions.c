@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What differs between versions of MongoDB. 4.2, 5.0.3, 6.0, 7.0 and 8.0 were checked on real
+/* What differs between versions of MongoDB. 4.2, 5.0.3, 6.0, 7.0, 8.0 and 8.3 were checked on real
  * clusters; the rest follows the manual and the release notes. Pure. */
 #include <string.h>
 
