@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -52,7 +53,8 @@ struct compare {
     struct dr_arena *arena;
     struct page *page[2];
     struct doubt *doubt;
-    uint32_t doubts, room;
+    uint32_t doubts;
+    size_t room;
     dr_mono_ms applied_until; /* both nodes have the writes that were committed before this */
     uint64_t rows[2];
     mt_differs_fn differs;
@@ -306,17 +308,8 @@ static enum dr_code add_doubt(void *arg, int64_t id, uint64_t ours, uint64_t the
     if (rc != DR_OK) {
         return rc;
     }
-    if (c->doubts == c->room) {
-        uint32_t room = c->room == 0 ? 64 : 2 * c->room;
-        struct doubt *more = dr_arena_alloc(c->arena, room * sizeof *more);
-        if (more == NULL) {
-            return dr_fail_nomem(err);
-        }
-        if (c->doubts > 0) {
-            memcpy(more, c->doubt, c->doubts * sizeof *more);
-        }
-        c->doubt = more;
-        c->room = room;
+    if (!DR_ARRAY_GROW_IN(c->arena, c->doubt, c->doubts, c->room)) {
+        return dr_fail_nomem(err);
     }
     c->doubt[c->doubts++] =
         (struct doubt){.id = id, .ours = ours, .theirs = theirs, .since = dr_mono_now()};

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "store/manticore/manticore_private.h"
@@ -103,7 +104,8 @@ struct sessions {
     struct dr_arena *arena;
     const char *table;
     struct session *session;
-    uint32_t count, room;
+    uint32_t count;
+    size_t room;
 };
 
 /* The table's name as a whole word. */
@@ -181,17 +183,8 @@ static enum dr_code note_session(void *arg, const char *const *cell, const char 
     if (text == NULL) {
         return DR_OK;
     }
-    if (all->count == all->room) {
-        uint32_t room = all->room == 0 ? 16 : 2 * all->room;
-        struct session *more = dr_arena_alloc(all->arena, room * sizeof *more);
-        if (more == NULL) {
-            return dr_fail_nomem(err);
-        }
-        if (all->count > 0) {
-            memcpy(more, all->session, all->count * sizeof *more);
-        }
-        all->session = more;
-        all->room = room;
+    if (!DR_ARRAY_GROW_IN(all->arena, all->session, all->count, all->room)) {
+        return dr_fail_nomem(err);
     }
     struct session one = {.conn = dr_arena_strdup(all->arena, cell_of(cell, name, count, "connid")),
                           .text = dr_arena_strdup(all->arena, text),

@@ -4,6 +4,7 @@
  * owner. */
 #include <string.h>
 
+#include "base/array.h"
 #include "store/sql/shard_private.h"
 
 static const char *const role_name[] = {"shard", "log", "held"};
@@ -192,7 +193,8 @@ enum { RECORDS_MAX = 100000 };
 struct listing {
     struct dr_arena *a;
     struct dr_shard_record *record;
-    uint32_t count, room;
+    uint32_t count;
+    size_t room;
 };
 
 static enum dr_code take_listed(void *arg, const struct dr_value *v, uint32_t count,
@@ -202,17 +204,8 @@ static enum dr_code take_listed(void *arg, const struct dr_value *v, uint32_t co
     if (count != 7 || l->count == RECORDS_MAX) {
         return DR_OK;
     }
-    if (l->count == l->room) {
-        uint32_t room = l->room == 0 ? 16 : l->room * 2;
-        struct dr_shard_record *grown = dr_arena_alloc(l->a, room * sizeof *grown);
-        if (grown == NULL) {
-            return dr_fail_nomem(err);
-        }
-        if (l->count > 0) {
-            memcpy(grown, l->record, l->count * sizeof *grown);
-        }
-        l->record = grown;
-        l->room = room;
+    if (!DR_ARRAY_GROW_IN(l->a, l->record, l->count, l->room)) {
+        return dr_fail_nomem(err);
     }
     struct dr_shard_record *r = &l->record[l->count++];
     *r = (struct dr_shard_record){.name = sa_copy(l->a, &v[0]),
