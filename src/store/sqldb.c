@@ -170,7 +170,7 @@ static bool is_reading(const char *sql)
 {
     static const char *const words[] = {"SELECT", "SHOW",  "EXPLAIN", "DESCRIBE",
                                         "VALUES", "TABLE", NULL};
-    return dr_sql_begins_with(sql, words);
+    return dr_sql_begins_with(sql + strspn(sql, " \t\r\n("), words);
 }
 
 static void leave_setting(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,

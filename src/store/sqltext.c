@@ -148,7 +148,7 @@ static bool is_name_byte(char c)
 
 bool dr_sql_begins_with(const char *statement, const char *const *keywords)
 {
-    statement += strspn(statement, " \t\r\n(");
+    statement += strspn(statement, " \t\r\n");
     while (*keywords != NULL && strncasecmp(statement, *keywords, strlen(*keywords)) != 0) {
         keywords++;
     }
