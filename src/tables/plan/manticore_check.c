@@ -196,7 +196,11 @@ static void warn_of_updates(struct tp_planner *p)
     for (size_t g = 0; g < json_array_size(groups); g++) {
         const json_t *group = json_array_get(groups, g);
         const struct mc_move m = mc_move_of(p, mc_shard_at(group, 0));
-        *(may_lock(p, group, m.source.node[0]) ? &has_small : &has_large) |= m.members.count > 1;
+        if (m.members.count > 1) {
+            const bool fits = may_lock(p, group, m.source.node[0]);
+            has_small = has_small || fits;
+            has_large = has_large || !fits;
+        }
     }
     json_decref(groups);
     json_decref(shards);

@@ -26,7 +26,7 @@ static uint32_t lowest(const struct tp_nodes *nodes)
     return node;
 }
 
-bool mc_has_node(const struct tp_nodes *nodes, uint32_t node)
+static bool has_node(const struct tp_nodes *nodes, uint32_t node)
 {
     bool has = false;
     for (uint32_t i = 0; !has && i < nodes->count; i++) {
@@ -35,11 +35,11 @@ bool mc_has_node(const struct tp_nodes *nodes, uint32_t node)
     return has;
 }
 
-bool mc_same_nodes(const struct tp_nodes *a, const struct tp_nodes *b)
+static bool same_nodes(const struct tp_nodes *a, const struct tp_nodes *b)
 {
     bool is_same = a->count == b->count;
     for (uint32_t i = 0; is_same && i < a->count; i++) {
-        is_same = mc_has_node(b, a->node[i]);
+        is_same = has_node(b, a->node[i]);
     }
     return is_same;
 }
@@ -74,18 +74,18 @@ bool mc_same_holders(const struct mc_move *a, const struct mc_move *b)
 
 bool mc_same_origin(const struct mc_move *a, const struct mc_move *b)
 {
-    return mc_same_nodes(&a->from, &b->from) && mc_same_nodes(&a->source, &b->source);
+    return same_nodes(&a->from, &b->from) && same_nodes(&a->source, &b->source);
 }
 
 bool mc_same_members(const struct mc_move *a, const struct mc_move *b)
 {
-    return mc_same_nodes(&a->members, &b->members);
+    return same_nodes(&a->members, &b->members);
 }
 
 bool mc_same_transfer(const struct mc_move *a, const struct mc_move *b)
 {
-    return mc_same_members(a, b) && mc_same_nodes(&a->source, &b->source) &&
-           mc_same_nodes(&a->fresh, &b->fresh);
+    return mc_same_members(a, b) && same_nodes(&a->source, &b->source) &&
+           same_nodes(&a->fresh, &b->fresh);
 }
 
 json_t *mc_job_shards(struct tp_planner *p)

@@ -22,8 +22,6 @@ struct mc_move {
     struct tp_nodes members; /* of the cluster that makes the new copies */
 };
 struct mc_move mc_move_of(const struct tp_planner *p, uint32_t shard);
-bool mc_has_node(const struct tp_nodes *nodes, uint32_t node);
-bool mc_same_nodes(const struct tp_nodes *a, const struct tp_nodes *b); /* in any order */
 
 typedef bool mc_alike_fn(const struct mc_move *a, const struct mc_move *b);
 mc_alike_fn mc_same_holders; /* before and after, in the order that the catalog has */
