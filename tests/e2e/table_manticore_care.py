@@ -208,7 +208,8 @@ def node_down(case, rf):
         try_write(case, 3, key)
     case.drover.must("health", wanted=UNHEALTHY, says="node that is down")
     case.node_is("up", 3)
-    take_aside(case)  # a real node that has not rejoined yet looks like one that takes stray writes
+    if case.nodes.is_real:  # one that has not rejoined yet looks like one that takes stray writes
+        take_aside(case)
     case.drover.must(*case.rebalance_args())
     must(all(len(h) == rf for h in case.layout()), f"copies are missing: {case.layout()}")
     case.check_all()

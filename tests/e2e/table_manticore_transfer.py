@@ -71,7 +71,7 @@ def updates_during_a_move(case):
 
 
 def stopped_while_read_only(case, is_killed):
-    """Searches go on. Writes return when the step fails, or when it is repeated after drover's death."""
+    """Searches go on. Writes return when the step fails, or with the rollback after drover's death."""
     case.create(1, 2, (1, 2)).fill(5)
     update, source = f"UPDATE {case.TABLE} SET v = 'base-1' WHERE id = 1", case.node(1)
     source.ask(update)
