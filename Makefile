@@ -33,6 +33,7 @@ demo: all
 
 test:
 	@tools/deps.sh build test package
+	@tests/support/conda.sh install
 	@tests/run.sh
 
 check:
@@ -52,6 +53,7 @@ fuzz:
 
 soak:
 	@tools/deps.sh build test demo check package
+	@tests/support/conda.sh install
 	@CHECK_STATES=225000 tools/check.sh
 	@tests/run.sh soak
 

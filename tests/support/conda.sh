@@ -1,0 +1,63 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# The servers that Debian 12 does not have, from conda-forge.
+#
+#   conda.sh install [NAME...]   installs the missing ones, or does nothing without micromamba
+#   conda.sh bin NAME            prints the folder of its programs, or else why there is none, and fails
+#
+# They are kept in $DROVER_TEST_SERVERS, by default ~/.cache/drover/servers. DROVER_TEST_NAME_BIN, such as
+# DROVER_TEST_MONGODB_BIN, names another folder of programs, for example of another version.
+set -eu
+cache=${DROVER_TEST_SERVERS:-${XDG_CACHE_HOME:-$HOME/.cache}/drover/servers}
+
+# NAME PACKAGE...
+table='mongodb mongodb=8.0
+mysql mysql-server=8.4 mysql-client=8.4
+valkey valkey-server=9'
+
+look_up() { # NAME: sets $packages, $prefix and $given
+    packages=$(echo "$table" | sed -n "s/^$1 //p")
+    [ -n "$packages" ] || { echo "conda.sh: unknown server '$1'" >&2; exit 2; }
+    prefix=$cache/$(echo "${packages%% *}" | tr = -)
+    given=$(printenv "DROVER_TEST_$(echo "$1" | tr '[:lower:]-' '[:upper:]_')_BIN" || true)
+}
+
+# The mark is written last, so an interrupted installation is repeated.
+is_installed() { [ "$(cat "$prefix/installed" 2>/dev/null)" = "$packages" ]; }
+
+install_one() { # NAME
+    look_up "$1"
+    if [ -n "$given" ] || is_installed; then return; fi
+    echo "installing from conda-forge: $packages" >&2
+    rm -rf "$prefix"
+    # shellcheck disable=SC2086
+    micromamba create --yes --quiet --root-prefix "$cache/root" --prefix "$prefix" \
+        --override-channels --channel conda-forge $packages
+    echo "$packages" >"$prefix/installed"
+}
+
+case ${1:-} in
+install)
+    shift
+    command -v micromamba >/dev/null || exit 0
+    mkdir -p "$cache"
+    exec 9>"$cache/lock"
+    flock 9
+    for name in ${*:-$(echo "$table" | cut -d ' ' -f 1)}; do install_one "$name"; done
+    ;;
+bin)
+    look_up "${2:-}"
+    if [ -n "$given" ]; then
+        echo "$given"
+    elif is_installed; then
+        echo "$prefix/bin"
+    else
+        echo "${packages%% *} is not installed; put micromamba on PATH and run tests/support/conda.sh install"
+        exit 1
+    fi
+    ;;
+*)
+    sed -n '3,9s/^# \{0,1\}//p' "$0" >&2
+    exit 2
+    ;;
+esac
