@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Drops the statistics of a service from Redis, one key to a step and at a fixed rate:
 // first unwatched and then with its page open.
-import {once} from 'node:events';
 import fs from 'node:fs';
-import net from 'node:net';
 import {setTimeout as sleep} from 'node:timers/promises';
+import {fileURLToPath} from 'node:url';
 import {run, start, startBrowser, startDaemon, top, until} from '../tests/e2e/page/harness.js';
 
 const [stepCount, seconds] = process.argv.slice(3).map(Number);
@@ -12,10 +11,7 @@ const ticksPerSecond = Number(run('getconf', 'CLK_TCK'));
 const daemon = await startDaemon(0, '--no-catalog');
 
 async function startRedis() {
-  const probe = net.createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const port = String(probe.address().port);
-  await once(probe.close(), 'close');
+  const port = run(fileURLToPath(new URL('../tests/support/ports.py', import.meta.url)));
   const log = `${top}/redis.log`;
   start('redis-server', '--port', port, '--bind', '127.0.0.1', '--save', '', '--dir', top, '--logfile', log);
   await until(() => fs.existsSync(log) && fs.readFileSync(log, 'utf8').includes('Ready to accept'));

@@ -20,12 +20,7 @@ end() {
     rm -rf "$dir/drover" "$dir/etcd" "$dir/rates"
 }
 trap end EXIT
-ports() { # ports N: so many free ones
-    python3 -c 'import socket, sys
-s = [socket.socket() for _ in range(int(sys.argv[1]))]
-[x.bind(("127.0.0.1", 0)) for x in s]
-print(*[x.getsockname()[1] for x in s])' "$1"
-}
+ports() { "$(dirname "$0")/../tests/support/ports.py" "$1"; }
 
 core_rate() {
     rm -rf "$dir/drover"

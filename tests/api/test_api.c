@@ -2,6 +2,7 @@
 /* The promises of the API about operations: storing, looking, steering, the description, the
  * daemon. */
 #include "api/api_help.h"
+#include "support/ports.h"
 
 #include <pthread.h>
 
@@ -477,19 +478,6 @@ static void *run_daemon(void *arg)
     return NULL;
 }
 
-static uint16_t free_port(void)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET};
-    socklen_t bytes = sizeof at;
-    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_true(fd >= 0);
-    assert_int_equal(bind(fd, (const struct sockaddr *)&at, sizeof at), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &bytes), 0);
-    (void)close(fd);
-    return ntohs(at.sin_port);
-}
-
 static void the_daemon_works_on_what_it_is_given_and_ends_well_when_asked(void **state)
 {
     enum { PATIENCE_MS = 20000 };
@@ -500,7 +488,7 @@ static void the_daemon_works_on_what_it_is_given_and_ends_well_when_asked(void *
     struct bench *b = make_bench(NULL);
     struct daemon_run d = {.b = b};
     (void)state;
-    (void)snprintf(listen, sizeof listen, "127.0.0.1:%u", (unsigned)free_port());
+    (void)snprintf(listen, sizeof listen, "127.0.0.1:%u", reserve_port());
     b->serve.listen = listen;
     start_api(b); /* one server of our own stores the job ... */
     expect(b, "POST", "/operations", NULL, NULL, DROP_ACME, 202, NULL, NULL);

@@ -7,17 +7,19 @@ import os
 import select
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import threading
 import time
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+
+from ports import reserve_ports  # noqa: E402
+
 ADMIN, READER = "admin-0123456789abcdef", "reader-0123456789abcdef"
 DROVER = os.path.abspath(sys.argv[1])
 READY_SECONDS, AGREE_SECONDS = 60, 60
-RESERVED_PORTS = range(12000, 20000)
 
 
 class Counted:
@@ -53,24 +55,6 @@ def wait_for(what, is_true, seconds=READY_SECONDS):
         if time.monotonic() > limit:
             raise WaitedInVain(f"{what}: not within {seconds} s")
         time.sleep(0.02)
-
-
-def reserve_port():
-    """A port that stays ours while its peer is down, as in support/ports.h."""
-    for port in RESERVED_PORTS:
-        with socket.socket(socket.AF_UNIX) as held, socket.socket() as probe:
-            try:
-                held.bind(f"\0drover-port-{port}")
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            held.detach()  # open until this process ends
-            return port
-    raise OSError("no port is left to reserve")
-
-
-def free_ports(count):
-    return [reserve_port() for _ in range(count)]
 
 
 class Lost(Exception):
@@ -124,7 +108,7 @@ class Peer:
         self.cluster, self.number, self.host, self.netns = cluster, number, host, netns
         self.dir = os.path.join(cluster.top, f"d{number}")
         self.log = os.path.join(cluster.top, f"log{number}")
-        self.port, self.raft = (8350, 8351) if netns else free_ports(2)
+        self.port, self.raft = (8350, 8351) if netns else reserve_ports(2)
         self.process, self.has_started, self.rpc = None, False, None
         self.asker = Asker(host, self.port)
         self.inner = Asker(host, self.port, cluster.secret)

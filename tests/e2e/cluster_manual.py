@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 
-from cluster_lib import (DROVER, READER, Cluster, Lost, count, free_ports, is_custom, promote, routes,
+from cluster_lib import (DROVER, READER, Cluster, Lost, count, is_custom, promote, reserve_ports, routes,
                          same, truth, upsert, values, wait_for)
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -281,7 +281,7 @@ def case_grpc_promotes_through_a_follower():
     if not truth("the gRPC client is installed", folder, why):
         return
     follower = c.followers()[0]
-    follower.rpc = free_ports(1)[0]
+    follower.rpc = reserve_ports(1)[0]
     follower.kill()
     follower.start(more=["--grpc-listen", f"127.0.0.1:{follower.rpc}"])
     wait_for("the follower is back", follower.is_ready)

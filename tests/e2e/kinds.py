@@ -8,13 +8,16 @@ import json
 import pathlib
 import re
 import shlex
-import socket
 import subprocess
 import sys
 import tempfile
 import threading
 import time
 import urllib.request
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+
+from ports import reserve_port  # noqa: E402
 
 PROGRAM = sys.argv[1]
 SOURCES = pathlib.Path(__file__).resolve().parents[2] / "src"
@@ -72,9 +75,7 @@ def drover(folder, *words):
 
 
 def read_kinds(folder):
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        address = f"127.0.0.1:{probe.getsockname()[1]}"
+    address = f"127.0.0.1:{reserve_port()}"
     daemon = subprocess.Popen([PROGRAM, "serve", "--data", f"{folder}/daemon", "--listen", address, "--no-catalog"],
                               stderr=subprocess.DEVNULL)
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))

@@ -3,6 +3,7 @@
 # shellcheck shell=sh
 build=$(cd "${1:-build/test}" && pwd)
 drover=$build/drover
+support=$(cd "$(dirname "$0")/../support" && pwd)
 top=$(mktemp -d)
 pids=
 # The number of a process that has ended may be another's by now. Ours are children, or carry this variable.
@@ -21,8 +22,10 @@ trap cleanup EXIT
 export DROVER_DATA="$top/data"
 passed=0
 failed=0
+skipped=0
 out=$top/out
 
+reserve_port() { "$support/ports.py"; }
 make_cluster() { # make_cluster ROWS
     rm -rf "$top/cluster"
     "$build/drover-sample" "$top/cluster" "$1"
@@ -89,7 +92,11 @@ done_at_least() { # done_at_least OP N
     n=$(items_done "$1")
     [ "${n:-0}" -ge "$2" ]
 }
+skip() { # skip "what" "why, and how to get it"
+    skipped=$((skipped + 1))
+    echo "SKIP $1: $2"
+}
 finish() {
-    echo "$passed passed, $failed failed"
-    [ "$failed" = 0 ] && [ "$passed" -gt 0 ]
+    echo "$passed passed, $failed failed, $skipped skipped"
+    [ "$failed" = 0 ] && [ $((passed + skipped)) -gt 0 ]
 }

@@ -14,7 +14,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster_lib import ADMIN, Cluster, Counted, close_all, count, promote, same, truth, upsert, values, wait_for
-from cluster_lib import DROVER, Asker, reserve_port
+from cluster_lib import DROVER, Asker, reserve_ports
 from peers_lib import HEAL_SECONDS, back_up, has_logged, replace_folder, run_sql, stored, wait_healed
 from peers_random import Run
 
@@ -254,7 +254,7 @@ def case_everything_runs_over_tls():
     tls = [*secret, "--tls-cert", cert, "--tls-key", key]
     for p in c.peers:
         p.asker.tls = p.inner.tls = ssl.create_default_context(cafile=cert)
-        p.rpc = reserve_port()
+        p.rpc = reserve_ports(1)[0]
     c.start(lambda p: [*tls, "--grpc-listen", f"127.0.0.1:{p.rpc}"])
     c.create("c", shards=2, replicas=3)
     same("points", upsert(second, "c", IDS)[0], 200)

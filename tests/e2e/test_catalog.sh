@@ -21,10 +21,9 @@ printf 'read:%s\nadmin:root:%s\n' $reader $admin >"$top/tokens"
 openssl rand -hex 24 >"$top/peer"
 printf '%s\n' "$admin" >"$top/token"
 chmod 600 "$top/tokens" "$top/peer" "$top/token"
-free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
-port=$(free_port)
-raft=$(free_port)
-rpc=$(free_port)
+port=$(reserve_port)
+raft=$(reserve_port)
+rpc=$(reserve_port)
 url=http://127.0.0.1:$port
 ask="--server $url --token-file $top/token"
 

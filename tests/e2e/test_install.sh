@@ -25,7 +25,7 @@ mkdir drover-data
 expect 11 "a folder in the working directory comes first" "in ./drover-data" -- drover status 1
 
 # Nothing listens on this port, so a module that loads ends with "unreachable".
-port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
+port=$(reserve_port)
 module() { # module PACKAGE ARGUMENT...
     package=drover-$1
     shift

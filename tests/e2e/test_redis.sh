@@ -7,7 +7,6 @@ set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/lib.sh"
 tool="python3 $here/../support/redis_tool.py"
-port() { $tool port; }
 up() { [ "$(redis-cli -p "$1" ping 2>/dev/null)" = PONG ]; }
 # serve PORT [OPTION...]: a server with its data on disk, so that a killed one can come back
 serve() {
@@ -25,7 +24,7 @@ period="--from 2019-12-10 --to 2019-12-12 --overlapping"
 all_apps="--application app0 --application app1 --metric m0 --metric m1"
 
 # --- bad input: the field's name, nothing enqueued -------------------------------------------------
-a=$(port)
+a=$(reserve_port)
 serve "$a"
 $tool fill "$a" 1006 >/dev/null
 before=$($tool digest "$a")
@@ -98,9 +97,9 @@ same "leaves only the key that is not a counter" "$(redis-cli -p "$a" dbsize)" 1
 
 # --- three servers, marked services, one of them dying -----------------------------------------------
 fresh
-b=$(port)
+b=$(reserve_port)
 serve "$b"
-c=$(port)
+c=$(reserve_port)
 serve "$c"
 c_pid=$server
 for p in "$a" "$b" "$c"; do
@@ -150,14 +149,14 @@ for _ in range(200):
         time.sleep(0.1)" "$1"
 }
 fresh
-x=$(port)
+x=$(reserve_port)
 $tool proxy "$x" "$b" noscan &
 pids="$pids $!"
 await_port "$x"
 whole=$($tool digest "$b")
 expect 4 "a proxy without SCAN is refused" 'SCAN' -- purge --url "redis://127.0.0.1:$x" --service 2007 --strategy scan --yes
 same "and nothing is deleted" "$($tool digest "$b")" "$whole"
-x=$(port)
+x=$(reserve_port)
 $tool proxy "$x" "$b" cut:200 &
 pids="$pids $!"
 await_port "$x"
@@ -172,7 +171,7 @@ fresh
 nodes=
 n1='' n2='' n3=''
 for i in 1 2 3; do
-    n=$(port)
+    n=$(reserve_port)
     serve "$n" --cluster-enabled yes --cluster-node-timeout 2000
     nodes="$nodes 127.0.0.1:$n"
     eval "n$i=$n"

@@ -57,10 +57,10 @@ certify() {
 }
 certify server
 certify client
-a=$(tool port)
+a=$(reserve_port)
 serve "$a" --unixsocket "$top/socket" --tls-cert-file "$top/server.pem" --tls-key-file "$top/server.key" \
     --tls-ca-cert-file "$top/client.pem"
-secure=$(tool port)
+secure=$(reserve_port)
 cli config set tls-port "$secure" >/dev/null
 plain=redis://127.0.0.1:$a
 tls="rediss://127.0.0.1:$secure?cert=$top/client.pem&key=$top/client.key"
@@ -159,13 +159,13 @@ wait "$worker"
 
 # --- twemproxy, with the keys of one service spread over two servers ---
 fresh
-b=$(tool port)
+b=$(reserve_port)
 serve "$b"
-proxy=$(tool port)
+proxy=$(reserve_port)
 cli flushall >/dev/null
 printf 'pool:\n  listen: 127.0.0.1:%s\n  redis: true\n  servers:\n   - 127.0.0.1:%s:1\n   - 127.0.0.1:%s:1\n' \
     "$proxy" "$a" "$b" >"$top/proxy.yml"
-start "$proxy" nutcracker -c "$top/proxy.yml" -a 127.0.0.1 -s "$(tool port)"
+start "$proxy" nutcracker -c "$top/proxy.yml" -a 127.0.0.1 -s "$(reserve_port)"
 tool fill "$proxy" 1006 1 1 1 >/dev/null
 contents() { for at in "$a" "$b"; do redis-cli -p "$at" info keyspace | cut -d, -f1,2; redis-cli -p "$at" --scan | sort | xargs redis-cli -p "$at" mget; done | cksum; }
 before=$(contents)
@@ -185,7 +185,7 @@ reset
 redis-cli -p "$b" replicaof 127.0.0.1 "$a" >/dev/null
 is_synced() { redis-cli -p "$b" info replication | grep -q master_link_status:up; }
 truth "a replica" until_true 20 is_synced
-sentinel=$(tool port)
+sentinel=$(reserve_port)
 printf 'bind 127.0.0.1\nport %s\nsentinel monitor stats 127.0.0.1 %s 1\n' "$sentinel" "$a" >"$top/sentinel.conf"
 start "$sentinel" redis-server "$top/sentinel.conf" --sentinel
 expect 4 "a sentinel without the set's name" 'sentinel=NAME' -- purge "redis://127.0.0.1:$sentinel" --marked
@@ -205,7 +205,7 @@ same "on the new primary" "$(left) $(cli scard $marks)" "0 0"
 undo Sentinel
 
 if [ "${2:-}" = --long ]; then
-    a=$(tool port)
+    a=$(reserve_port)
     serve "$a"
     peak_kib() {
         many 1 "$1"

@@ -13,7 +13,7 @@ operator=operator-0123456789abcdef
 admin=admin-0123456789abcdef
 printf 'read:reader-0123456789abcdef\noperate:console:%s\nadmin:root:%s\n' $operator $admin >"$top/tokens"
 chmod 600 "$top/tokens"
-port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
+port=$(reserve_port)
 url=http://127.0.0.1:$port
 token=$operator
 
@@ -140,7 +140,7 @@ same "all rows are back a fourth time" "$(sums 'acme.%')" "$acme"
 same "the neighbour is untouched to the end" "$(sums 'globex.%')" "$globex"
 
 # --- statistics in a real Redis -----------------------------------------------------------------------------
-redis=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
+redis=$(reserve_port)
 if "$drover" version | grep -qw redis && command -v redis-server >/dev/null; then
     redis-server --port "$redis" --bind 127.0.0.1 --dir "$top" --save "" >"$top/redis.out" 2>&1 &
     pids="$pids $!"

@@ -62,7 +62,7 @@ token=admin-0123456789abcdef
 echo "admin:$token" | windows >"$top/tokens"
 echo "$token" | windows >"$top/token"
 chmod 600 "$top/tokens" "$top/token"
-port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
+port=$(reserve_port)
 "$drover" serve --listen "127.0.0.1:$port" --tokens "$top/tokens" >"$top/serve.out" 2>&1 &
 pids="$pids $!"
 collection() { "$drover" collection "$@" --server "http://127.0.0.1:$port" --token-file "$top/token"; }

@@ -17,6 +17,7 @@ import urllib.request
 from drawn import Drawn
 from schema import Schema
 from shop import CHILDREN, Application, Site, SqlError, create_shop
+from ports import reserve_port
 from tcp_proxy import Rule, TcpProxy
 
 IS_LONG = "--long" in sys.argv
@@ -487,9 +488,7 @@ def sqlite_test_guards(site):
 
 def sqlite_test_over_http_with_certificate(site):
     create_shop(site, 4)
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        address = probe.getsockname()
+    address = ("127.0.0.1", reserve_port())
 
     def is_listening():
         with socket.socket() as client:

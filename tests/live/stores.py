@@ -8,7 +8,6 @@ import datetime
 import itertools
 import os
 import pathlib
-import socket
 import subprocess
 import sys
 import time
@@ -18,6 +17,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 import redis_tool  # noqa: E402
 import sql_database  # noqa: E402
 import sql_wire  # noqa: E402
+from ports import reserve_port  # noqa: E402
 
 KEEP = datetime.timedelta(days=2)
 
@@ -152,9 +152,7 @@ class Redis:
     PREFIX = "stats/{service:1006}/cinstance:app/metric:"
 
     def __init__(self, folder):
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            self.port = probe.getsockname()[1]
+        self.port = reserve_port()
         # No key expires, so the server keeps the real clock.
         self.server = subprocess.Popen(
             ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--save", "", "--dir", folder],

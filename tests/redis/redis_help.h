@@ -35,6 +35,7 @@
 #include "jobs/redis_stats/keyseq.h"
 #include "store/redis/redis_store.h"
 #include "support/asserts.h"
+#include "support/ports.h"
 
 enum { SERVERS_MAX = 12, WAIT_MS_MAX = 20000 };
 
@@ -58,24 +59,6 @@ static DR_UNUSED void must(enum dr_code rc)
         print_error("%s: %s\n", dr_code_name(rc), err.msg);
         fail();
     }
-}
-
-static DR_UNUSED int free_port(void)
-{
-    struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    for (int i = 0; i < 100; i++) {
-        socklen_t bytes = sizeof a;
-        int fd = socket(AF_INET, SOCK_STREAM, 0);
-        a.sin_port = 0;
-        int ok = bind(fd, (struct sockaddr *)&a, sizeof a) == 0 &&
-                 getsockname(fd, (struct sockaddr *)&a, &bytes) == 0;
-        (void)close(fd);
-        if (ok && ntohs(a.sin_port) < 55000) { /* the cluster bus listens 10000 above */
-            return ntohs(a.sin_port);
-        }
-    }
-    fail_msg("no free port");
-    return 0;
 }
 
 /* ---- raw commands ---- */
@@ -217,7 +200,7 @@ static DR_UNUSED struct server *start_server(const char *option, ...)
 {
     assert_true(server_count < SERVERS_MAX);
     struct server *v = &servers[server_count++];
-    *v = (struct server){.port = free_port()};
+    *v = (struct server){.port = (int)reserve_port()};
     (void)snprintf(v->name, sizeof v->name, "127.0.0.1:%d", v->port);
     (void)snprintf(v->folder, sizeof v->folder, "/tmp/drover-redis-XXXXXX");
     assert_non_null(mkdtemp(v->folder));

@@ -3,7 +3,8 @@
 import json
 
 import snapshot
-from program import free_ports, request, same
+from ports import reserve_ports
+from program import request, same
 
 NAMES = ("catalog-peer", "catalog-snapshot")
 IDS = [1, 2, 3, 4, 5, 6, "550e8400-e29b-41d4-a716-446655440000"]
@@ -67,7 +68,7 @@ def look(port):
 
 
 def record(new_drover, name):
-    drover, ports = new_drover(), free_ports(2)
+    drover, ports = new_drover(), reserve_ports(2)
     with serve(drover, name, ports):
         fill(ports[0], name)
         drover.write("expected.json", json.dumps(look(ports[0])))
@@ -77,7 +78,7 @@ def record(new_drover, name):
 
 def check(new_drover, name):
     """Everything is there, and still is after the new build has added to the log and was killed."""
-    drover, ports = new_drover(), free_ports(2)
+    drover, ports = new_drover(), reserve_ports(2)
     snapshot.unpack(name, drover.folder, ports)
     with serve(drover, name, ports):
         same("opened", look(ports[0]), json.loads((drover.folder / "expected.json").read_text()))

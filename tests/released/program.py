@@ -5,15 +5,11 @@ import http.client
 import json
 import os
 import pathlib
-import random
-import socket
 import subprocess
 import tempfile
 import time
 
 LIMIT_S = 180
-# Five digits, like the recorded ports, and below those that the kernel gives to other programs.
-UNUSED_PORTS = random.sample(range(10000, 20000), 10000)
 
 
 def same(what, found, expected):
@@ -32,15 +28,6 @@ def wait_for(what, condition):
                 return result
         time.sleep(0.03)
     raise AssertionError(f"timed out waiting for {what}")
-
-
-def free_ports(count):
-    ports = []
-    while len(ports) < count:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", UNUSED_PORTS.pop()))
-            ports.append(probe.getsockname()[1])
-    return ports
 
 
 def request(port, method, path, body=None, token=None):

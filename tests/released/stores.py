@@ -16,7 +16,8 @@ import mongo_tool
 import sql_database
 import sql_wire
 from mongo_bson import Date, ejson, from_ejson
-from program import LIMIT_S, free_ports, wait_for
+from ports import reserve_ports
+from program import LIMIT_S, wait_for
 from snapshot import load_sqlite
 
 manticore_nodes.START_S = LIMIT_S
@@ -165,7 +166,7 @@ class Redis(Store):
     MARKED = "set_with_services_marked_for_deletion"
 
     def __init__(self, top):
-        self.ports = free_ports(1)
+        self.ports = reserve_ports(1)
         self.url = f"redis://127.0.0.1:{self.ports[0]}"
         self.process = subprocess.Popen(["redis-server", "--bind", "127.0.0.1", "--port", str(self.ports[0]),
                                          "--save", "", "--dir", top], stdout=subprocess.DEVNULL)
@@ -279,7 +280,7 @@ class Manticore(Store):
 
     def prepare(self, folder):
         self.close()
-        addresses = [f"127.0.0.1:{port}" for port in free_ports(6)]
+        addresses = [f"127.0.0.1:{port}" for port in reserve_ports(6)]
         for number in (1, 2, 3):
             node = manticore_nodes.Node(number, addresses.pop(), str(folder / f"n{number}"), options=["--restored"])
             node.binary = addresses.pop()

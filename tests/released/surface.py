@@ -13,7 +13,8 @@ import time
 
 import operations
 import stores
-from program import LIMIT_S, free_ports, request, same, wait_for
+from ports import reserve_ports
+from program import LIMIT_S, request, same, wait_for
 from snapshot import DAY_MS
 
 LISTS = pathlib.Path(__file__).resolve().parent / "surface"
@@ -145,7 +146,7 @@ def command_line_failures(drover, values):
 
 
 def daemon_failures(drover, values):
-    http, raft, grpc = free_ports(3)
+    http, raft, grpc = reserve_ports(3)
     drover.write("tokens", "".join(f"{role}:{TOKENS[role]}\n" for role in ("read", "operate", "admin")))
     with drover.serve(http, "--tokens", "tokens", "--peer-token-file", drover.write("peer", TOKENS["peer"]),
                       "--raft-listen", f"127.0.0.1:{raft}", "--bootstrap", "--grpc-listen", f"127.0.0.1:{grpc}"):

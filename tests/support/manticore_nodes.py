@@ -13,7 +13,8 @@ import threading
 import time
 
 from manticore_sql import route
-from manticore_wire import Client, Gone, SqlError, ask_peer, free_port
+from manticore_wire import Client, Gone, SqlError, ask_peer
+from ports import reserve_port
 
 HERE = pathlib.Path(__file__).resolve().parent
 TROUBLE = (SqlError, Gone, OSError)
@@ -29,7 +30,7 @@ class Node:
     def __init__(self, number, sql, folder, is_real=False, options=()):
         self.number, self.name, self.sql, self.folder = number, f"n{number}", sql, folder
         self.process, self.is_real, self.options = None, is_real, options
-        self.binary = f"127.0.0.1:{free_port()}"
+        self.binary = f"127.0.0.1:{reserve_port()}"
         self.lock = threading.Lock()
 
     @property
@@ -152,7 +153,7 @@ class Nodes:
 
     def __init__(self, top, count=4, is_real=False):
         self.is_real = is_real
-        self.all = [Node(i, f"127.0.0.1:{free_port()}", os.path.join(top, f"n{i}"), is_real)
+        self.all = [Node(i, f"127.0.0.1:{reserve_port()}", os.path.join(top, f"n{i}"), is_real)
                     for i in range(1, count + 1)]
 
     def by_name(self, name):

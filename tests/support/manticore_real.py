@@ -2,9 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Becomes the searchd on PATH, on loopback and without telemetry. Takes the options of manticore_standin.py."""
 import os
+import pathlib
 import shutil
 import signal
 import time
+
+from ports import reserve_ports
 
 from manticore_standin import options
 
@@ -25,9 +28,12 @@ def end_with(owner):
 
 def main():
     asked = options()
-    folder, port = os.path.abspath(asked.data_dir), int(asked.binary.split(":")[1])
-    first = 10000 + port % 500 * 40  # searchd skips the ports that are taken
+    folder = os.path.abspath(asked.data_dir)
     os.makedirs(folder, exist_ok=True)
+    noted = pathlib.Path(folder + ".replication-port")  # a node that starts again keeps its ports
+    if not noted.exists():
+        noted.write_text(str(reserve_ports(80)[0]))
+    first = int(noted.read_text())
     with open(folder + ".conf", "w", encoding="utf-8") as file:
         file.write(f"""searchd {{
             listen = {asked.binary}

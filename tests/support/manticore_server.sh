@@ -23,14 +23,6 @@ fact() { # DIR NAME
     sed -n "s/^$2=//p" "$1/env" | tail -n 1
 }
 
-free_ports() { # how many
-    python3 -c '
-import socket, sys
-held = [socket.socket() for _ in range(int(sys.argv[1]))]
-for s in held: s.bind(("127.0.0.1", 0))
-print(" ".join(str(s.getsockname()[1]) for s in held))' "$1"
-}
-
 launch() { # DIR K
     local dir=$1 k=$2 owner
     owner=$(fact "$dir" OWNER)
@@ -56,7 +48,7 @@ start() { # N DIR [--owner PID]
     if [ "${5:-}" != --standin ] && command -v searchd >/dev/null; then
         echo "PROGRAM=$here/manticore_real.py" >>"$dir/env"
     fi
-    read -r -a ports <<<"$(free_ports $((2 * count)))"
+    read -r -a ports <<<"$("$here/ports.py" $((2 * count)))"
     for k in $(seq 1 "$count"); do
         {
             echo "NODE$k=127.0.0.1:${ports[2 * k - 2]}"

@@ -14,7 +14,6 @@ FLAGS = 0x1 | 0x2 | PROTOCOL_41 | 0x2000 | SECURE | PLUGIN_AUTH | CONNECT_DB
 UTF8 = 33
 OK, EOF, ERR = 0x00, 0xFE, 0xFF
 COM_QUIT, COM_INIT_DB, COM_QUERY, COM_PING = 1, 2, 3, 14
-GIVEN_PORTS = set()
 VERSION = "28.3.1 standin"
 
 
@@ -239,17 +238,6 @@ def write_message(conn, message):
 def read_message(conn):
     size = struct.unpack("<I", read_exact(conn, 4))[0]
     return json.loads(read_exact(conn, size))
-
-
-def free_port():
-    """Never the same one twice, because a node may start long after it got its ports."""
-    while True:
-        with socket.socket() as s:
-            s.bind(("127.0.0.1", 0))
-            port = s.getsockname()[1]
-        if port not in GIVEN_PORTS:
-            GIVEN_PORTS.add(port)
-            return port
 
 
 def sync_file(file, is_synced):

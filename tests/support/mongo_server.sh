@@ -33,7 +33,7 @@ keep() { print_mark "$1" >>"$dir/pids"; }
 is_primary() { $tool "127.0.0.1:$1" run admin '{"isMaster": 1}' | grep -q '"ismaster": true'; }
 
 member_up() { # member_up SET ROLE FOLDER: its port in $port
-    port=$($tool port)
+    port=$("$here/ports.py")
     mkdir -p "$dir/$3"
     mongod "--$2" --replSet "$1" --port "$port" --bind_ip 127.0.0.1 --dbpath "$dir/$3" \
         --nounixsocket --setParameter orphanCleanupDelaySecs=10 \
@@ -61,7 +61,7 @@ start_real() {
     shard_a=$port
     mongod_up "$b" shardsvr "${DROVER_TEST_MONGODB_SECONDARIES:-0}"
     shard_b=$port
-    port=$($tool port)
+    port=$("$here/ports.py")
     mongos --configdb "cfg/127.0.0.1:$config" --port "$port" --bind_ip 127.0.0.1 \
         --nounixsocket --logpath "$dir/mongos.log" >/dev/null 2>&1 &
     keep $!

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Helpers of the MongoDB tests for any sharded cluster, with a client of their own.
 
-  mongo_tool.py port                       a free loopback port
   mongo_tool.py HOST:PORT COMMAND...       HOST:PORT is a router
     run DB JSON...          each command in extended JSON ("$db" in it overrides DB); the replies, one a line;
                             `-` reads them from standard input. Exit 1 when one is not ok
@@ -24,7 +23,6 @@
 import hashlib
 import json
 import os
-import socket
 import sys
 import time
 
@@ -39,12 +37,6 @@ from mongo_client import Client  # noqa: E402
 MIXED = [None, True, False, 0, -5, Long(1 << 40), 3.5, float("nan"), float("inf"), Dec.parse("7.25"), "", "zz",
          {"a": 1}, {"a": "1"}, {}, Bin(0, b"\1\2"), Bin(4, b"0123456789abcdef"), Oid(b"123456789012"),
          Date(-1), Date(1577836800000), Ts(5, 6), MINKEY, MAXKEY]
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 def connect(address):
@@ -215,9 +207,6 @@ def run(c, db, lines):
 
 def main():
     words = sys.argv[1:]
-    if words == ["port"]:
-        print(free_port())
-        return 0
     if len(words) < 2:
         sys.exit(__doc__)
     c, what, rest = connect(words[0]), words[1], words[2:]

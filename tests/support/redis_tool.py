@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Helpers of the Redis tests, with a RESP client of their own (drover's adapter has no hand in them).
 
-  redis_tool.py port                          a free loopback port
   redis_tool.py fill PORT SERVICE [APPS [METRICS [DAYS]]]   statistics as a gateway writes them, from 2019-12-10
   redis_tool.py odd PORT SERVICE              keys that look alike and must survive
   redis_tool.py traffic SERVICE FILE          prints the commands of hits until FILE is removed; count to FILE.hits
@@ -234,14 +233,7 @@ def eta(line, real_ms):
 
 def main():
     what, args = sys.argv[1], sys.argv[2:]
-    if what == "port":
-        port = 65535
-        while port > 55000:  # a cluster's own bus takes the port 10,000 higher
-            with socket.socket() as s:
-                s.bind(("127.0.0.1", 0))
-                port = s.getsockname()[1]
-        print(port)
-    elif what == "fill":
+    if what == "fill":
         fill(int(args[0]), args[1], *map(int, args[2:]))
     elif what == "odd":
         odd(int(args[0]), args[1])

@@ -52,18 +52,6 @@ pg_program() {
     find_program "$1" $(pg_folders)
 }
 
-free_port() {
-    local port tries
-    for tries in $(seq 1 100); do
-        port=$((20000 + (RANDOM * 32768 + RANDOM + tries) % 12000))
-        if ! (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then
-            echo "$port"
-            return
-        fi
-    done
-    die "no free port between 20000 and 32000"
-}
-
 is_running() { # dir
     local server
     { read -r server <"$1/mark"; } 2>/dev/null && is_alive "$server"
@@ -205,7 +193,7 @@ start_server() { # dir kind, server options
     shift 2
     [ "$kind" = postgres ] && no_password=$password
     for try in 1 2 3 4 5; do
-        free_port >"$dir/port"
+        "$(dirname "$self")/ports.py" >"$dir/port"
         "command_$kind" "$dir" "$(cat "$dir/port")" "$@"
         launch "$dir"
         wait_ready "$dir" "$kind" "$no_password" && return

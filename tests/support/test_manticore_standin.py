@@ -18,12 +18,13 @@ sys.path.insert(0, HERE)
 from manticore_nodes import Node
 from manticore_real import is_available
 from manticore_sql import route
-from manticore_wire import Client, Gone, SqlError, ask_peer, free_port
+from manticore_wire import Client, Gone, SqlError, ask_peer
+from ports import reserve_port
 
 
 class Machine(Node):
     def __init__(self, folder, is_real):
-        super().__init__(0, "127.0.0.1:%d" % free_port(), folder, is_real)
+        super().__init__(0, "127.0.0.1:%d" % reserve_port(), folder, is_real)
         self.conn = None
         os.makedirs(folder)
 
