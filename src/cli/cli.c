@@ -140,13 +140,40 @@ static enum dr_exit flush_output(enum dr_exit code)
     return code == DR_EXIT_DONE ? DR_EXIT_FULL : code;
 }
 
-static void print_error(const struct dr_cli *c, const char *message)
+/* Reads argv, because a mistake before --json ends the parsing of the options. */
+static bool is_json_asked(int argc, const char *const *argv)
+{
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        if (strcmp(argv[i], "--json") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One line in the form of the HTTP API's errors. Standard output stays reserved for results. */
+static void print_error_json(enum dr_code code, const char *message)
+{
+    json_t *line = json_pack("{s:{s:s, s:o}}", "error", "code", dr_code_name(code), "message",
+                             dr_show_text_json(message));
+    if (line != NULL && json_dumpf(line, stderr, JSON_PRESERVE_ORDER) == 0) {
+        (void)fputc('\n', stderr);
+    }
+    json_decref(line);
+}
+
+static void print_error(const struct dr_cli *c, enum dr_code code, const char *message,
+                        bool is_json)
 {
     char text[DR_ERR_BYTES];
-    const bool is_from_file = dr_cli_has_kind_config(c);
+    if (!dr_cli_has_kind_config(c)) {
+        message = dr_cli_reword(c->command, message, text, sizeof text);
+    }
     (void)fflush(stdout);
-    (void)fprintf(stderr, "drover: %s\n",
-                  is_from_file ? message : dr_cli_reword(c->command, message, text, sizeof text));
+    (void)fprintf(stderr, "drover: %s\n", message);
+    if (is_json) {
+        print_error_json(code, message);
+    }
 }
 
 int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_serve_fn *serve)
@@ -174,7 +201,8 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     }
     if (rc != DR_OK) {
         exit_code = (int)dr_exit_of(rc, c.place);
-        print_error(&c, err.msg[0] != '\0' ? err.msg : dr_code_text(rc));
+        print_error(&c, rc, err.msg[0] != '\0' ? err.msg : dr_code_text(rc),
+                    is_json_asked(argc, argv));
     }
     dr_cli_fini(&c);
     return (int)flush_output((enum dr_exit)exit_code);
