@@ -62,6 +62,71 @@ expect() {
         passed=$((passed + 1))
     fi
 }
+
+# Compare codes and fields, not sentences. A FILTER is a jq expression; a PATTERN is for the option, key,
+# value, table or file that a message must name.
+#   expect_error 3 "too many rows" REFUSED 'max.items' -- "$drover" run "$top/job" --yes
+#   expect_json 0 "all rows go" '.status == "done" and .items.done == 600' -- "$drover" status 1
+#   holds "and none is left" '.items.left == 0'               # the same answer again
+#   holds "the report agrees" '.operation == 1' report.json   # or any file
+#   id=$(field .id)
+#   until_true 10 answers '.status == "paused"' "$drover" status 1
+# expect_error, expect_json and answers append --json to the command. The first two keep standard output
+# in $json_out and standard error in $out.
+json_out=$top/json_out
+field() { jq -r "$1" "${2:-$json_out}"; } # field FILTER [FILE]
+is_true() { [ "$(jq "$1" "${2:-$json_out}" 2>&1)" = true ]; } # is_true FILTER [FILE]: an empty file is false
+answers() { # answers FILTER COMMAND...
+    answers_filter=$1
+    shift
+    [ "$("$@" --json 2>/dev/null </dev/null | jq "$answers_filter" 2>&1)" = true ]
+}
+fail_with() { # fail_with "what" FILE...
+    failed=$((failed + 1))
+    echo "FAIL $1"
+    shift
+    tail -q -n 60 "$@" | sed 's/^/     | /'
+}
+holds() { # holds "what" FILTER [FILE]
+    if is_true "$2" "${3:-$json_out}"; then passed=$((passed + 1)); else fail_with "$1: not true: $2" "${3:-$json_out}"; fi
+}
+exits_with() { # exits_with EXIT "what" COMMAND...: runs it with --json; another exit code counts as a failure
+    want=$1
+    what=$2
+    shift 2
+    code=0
+    "$@" --json >"$json_out" 2>"$out" </dev/null || code=$?
+    [ "$code" = "$want" ] && return
+    fail_with "$what: exit $code, not $want: $*" "$json_out" "$out"
+    return 1
+}
+expect_json() { # expect_json EXIT "what" FILTER -- COMMAND...
+    want=$1 what=$2 json_filter=$3
+    shift 4
+    if exits_with "$want" "$what" "$@"; then holds "$what" "$json_filter"; fi
+}
+expect_error() { # expect_error EXIT "what" CODE [PATTERN...] -- COMMAND...: the message must match every pattern
+    want=$1 what=$2 error_code=$3
+    shift 3
+    : >"$top/patterns"
+    while [ "$1" != -- ]; do
+        printf '%s\n' "$1" >>"$top/patterns"
+        shift
+    done
+    shift
+    exits_with "$want" "$what" "$@" || return 0
+    if ! grep -q "^{\"error\": {\"code\": \"$error_code\"" "$out"; then
+        fail_with "$what: the error code is not $error_code" "$out"
+        return 0
+    fi
+    while IFS= read -r pattern; do
+        if ! grep -v '^{"error": ' "$out" | grep -Eq -- "$pattern"; then
+            fail_with "$what: no line matches '$pattern'" "$out"
+            return 0
+        fi
+    done <"$top/patterns"
+    passed=$((passed + 1))
+}
 # truth "what" COMMAND...: the command must succeed
 truth() {
     what=$1
