@@ -3,11 +3,11 @@
 """As crash.py does on SQLite: kill drover at every fault point and at random moments while it purges
 a table on MariaDB or PostgreSQL, go on, compare.
 
-usage: crash_sql.py BUILD [--seconds N] [--rows N] [--seed N] [--only POINT] [--kind mariadb|postgres] [--lanes N]
+usage: crash_sql.py BUILD [--random N] [--rows N] [--seed N] [--only POINT] [--kind mariadb|postgres] [--lanes N]
 
 After a run the table holds what the database's own DELETE leaves; after a rollback all of it is as
-before, column for column. --seconds is for the random part on each database. Trials go in lanes beside
-each other, each with tables of its own.
+before, column for column. --random is the number of random kills on each database. Trials go in lanes
+beside each other, each with tables of its own.
 """
 import argparse
 import copy
@@ -16,7 +16,6 @@ import os
 import pathlib
 import shutil
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -179,7 +178,7 @@ def crash(build, kind, args):
             p, f, k = kill_at_points(lanes, name, where, args.only, nths, paired=True)
             passed, failed, kills = passed + p, failed + f, kills + k
         if not args.only:
-            p, f, k = kill_at_random(lanes, args.seed, took, float("inf"), args.seconds)
+            p, f, k = kill_at_random(lanes, args.seed, took, args.random)
             passed, failed = passed + p, failed + f
             print(f"crash: {kills + k} kills on {kind}, {k} of them at random (seed {args.seed})")
     except Failed as e:
@@ -193,9 +192,9 @@ def crash(build, kind, args):
 def main():
     p = argparse.ArgumentParser()
     p.add_argument("build")
-    p.add_argument("--seconds", type=float, default=40)
+    p.add_argument("--random", type=int, default=100)
     p.add_argument("--rows", type=int, default=1000)
-    p.add_argument("--seed", type=int, default=int(time.time()))
+    p.add_argument("--seed", type=int, default=1)
     p.add_argument("--only")
     p.add_argument("--lanes", type=int, default=LANES)
     p.add_argument("--kind", choices=("mariadb", "postgres"))
