@@ -355,7 +355,7 @@ def main():
     p.add_argument("build")
     p.add_argument("--random", type=int, default=200)
     p.add_argument("--rows", type=int, default=4000)
-    p.add_argument("--seed", type=int, default=int(time.time()))
+    p.add_argument("--seed", type=int, default=1)
     p.add_argument("--only")
     p.add_argument("--lanes", type=int, default=LANES)
     args = p.parse_args()

@@ -22,6 +22,7 @@ from cluster_lib import (Asker, Cluster, Counted, close_all, count, in_parallel,
 IS_LONG = "--long" in sys.argv
 IDS = 20000 if IS_LONG else 5000
 EVERY = 8  # points of one write
+DELAYS = random.Random(1)
 shared = None
 
 
@@ -169,7 +170,7 @@ def one_round(c, name):
     target = next(p.number for p in c.peers if p.number not in holders)
     a, b, d = c.peers
     own = [Asker(p.host, p.port) for p in (a, b, d, a)]
-    late = [random.uniform(0, 0.02) for _ in own]  # now one is first, now another
+    late = [DELAYS.uniform(0, 0.02) for _ in own]  # now one is first, now another
 
     def ask(i, method, path, body):
         threading.Event().wait(late[i])
@@ -285,8 +286,7 @@ def run_case(name, case):
     try:
         case()
     except Exception:  # a case that breaks has failed, the others go on
-        Counted.failed += 1
-        traceback.print_exc(file=sys.stdout)
+        truth(name, False, traceback.format_exc())
     print(f"{name[5:].replace('_', ' ')}: {Counted.checks - checks} checks, "
           f"{Counted.failed - failed} failed, {time.monotonic() - begun:.1f} s", flush=True)
     if Counted.failed != failed:
@@ -306,17 +306,17 @@ def read_aside(process):
         if last:
             print(last, flush=True)
         last = line.rstrip()
-    counted = re.fullmatch(r"(\d+) checks, (\d+) failed, .*", last)
+    counted = re.fullmatch(r"(\d+) passed, (\d+) failed, (\d+) skipped", last)
     if process.wait() < 0 or not counted:
         print(last)
-    return (int(counted[1]), int(counted[2])) if counted else (0, 1)
+    return tuple(map(int, counted.groups())) if counted else (0, 1, 0)
 
 
 def main():
     only = [a for a in sys.argv[2:] if not a.startswith("--")]
     for module in (cluster_faults, cluster_manual):
         module.three, module.IS_LONG = three, IS_LONG
-    begun, asides, pool = time.monotonic(), [], ThreadPoolExecutor(len(ASIDE))
+    asides, pool = [], ThreadPoolExecutor(len(ASIDE))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     try:
         if not only:
@@ -327,9 +327,10 @@ def main():
         for name, case in all_cases().items():
             if not any(name in names for names in ASIDE) if not only else any(o in name for o in only):
                 run_case(name, case)
-        for checks, failed in [future.result() for future in told]:
-            Counted.checks += checks
+        for passed, failed, skipped in [future.result() for future in told]:
+            Counted.checks += passed + failed
             Counted.failed += failed
+            Counted.skipped += skipped
     finally:
         for aside in asides:
             if aside.poll() is None:
@@ -337,8 +338,7 @@ def main():
                 aside.wait()
         cluster_faults.close_namespaces()
         close_all()
-    print(f"{Counted.checks} checks, {Counted.failed} failed, {time.monotonic() - begun:.0f} s")
-    return 1 if Counted.failed or not Counted.checks else 0
+    return Counted.finish()
 
 
 if __name__ == "__main__":

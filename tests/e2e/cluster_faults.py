@@ -10,7 +10,7 @@ import threading
 import time
 
 from cluster_lib import (Cluster, Lost, count, is_custom, in_parallel, promote, promote_until_done,
-                         refuse_another_key, routes, same, truth, upsert, wait_for, Asker)
+                         refuse_another_key, routes, same, skip, truth, upsert, wait_for, Asker)
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 IS_LONG = False
@@ -427,8 +427,7 @@ def case_a_leader_that_is_cut_off_commits_nothing():
         make_network()
     except (OSError, subprocess.CalledProcessError) as e:
         close_namespaces()
-        print(f"SKIPPED: a leader that is cut off, since network namespaces cannot be made here: {e} "
-              f"{getattr(e, 'stderr', '')}", flush=True)
+        skip("a leader that is cut off", f"it needs network namespaces, and so root ({e})")
         return
 
     def make():

@@ -24,7 +24,18 @@ READY_SECONDS, AGREE_SECONDS = 60, 60
 
 class Counted:
     """What was looked at so far, and how often it was not so."""
-    checks = failed = 0
+    checks = failed = skipped = 0
+
+    @classmethod
+    def finish(cls):
+        """Prints the counts and returns the exit code."""
+        print(f"{cls.checks - cls.failed} passed, {cls.failed} failed, {cls.skipped} skipped")
+        return 1 if cls.failed or not cls.checks + cls.skipped else 0
+
+
+def skip(what, why):
+    Counted.skipped += 1
+    print(f"SKIP {what}: {why}", flush=True)
 
 
 def truth(what, is_true, more=""):

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 
 from cluster_lib import (DROVER, READER, Cluster, Lost, count, is_custom, promote, reserve_ports, routes,
-                         same, truth, upsert, values, wait_for)
+                         same, skip, truth, upsert, values, wait_for)
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 MANUAL = os.path.join(HERE, "..", "..", "docs", "promotion-rollback.md")
@@ -275,7 +275,7 @@ def npm(c):
 def case_grpc_promotes_through_a_follower():
     c = three()
     if shutil.which("npm") is None:
-        print("SKIPPED: gRPC against a follower, since there is no npm here", flush=True)
+        skip("gRPC against a follower", "install npm")
         return
     folder, why = npm(c)
     if not truth("the gRPC client is installed", folder, why):

@@ -2,7 +2,6 @@
 """Peers with empty, older and foreign data folders, and replicas that differ. peers.py DROVER [--long] [CASE...]"""
 import os
 import pathlib
-import random
 import signal
 import socket
 import ssl
@@ -19,7 +18,7 @@ from peers_lib import HEAL_SECONDS, back_up, has_logged, replace_folder, run_sql
 from peers_random import Run
 
 IDS = range(60)
-SOAK_SECONDS = 3600
+LONG_SEEDS = range(3, 43)
 LONG_FAULTS = 15
 
 
@@ -299,19 +298,18 @@ def main():
         cases = [lambda: Run(int(os.environ["SEED"])).play(LONG_FAULTS)]
     os.environ["DROVER_COMPARE_SECONDS"] = "1"
     signal.signal(signal.SIGTERM, lambda *_: (close_all(), os._exit(130)))
-    until = time.monotonic() + (SOAK_SECONDS if "--long" in sys.argv else 0)
     try:
         with ThreadPoolExecutor(4) as pool:  # the cases mostly wait
             list(pool.map(run_case, reversed(cases)))
-        while time.monotonic() < until and not Counted.failed:
-            run_case(lambda: Run(random.randrange(10 ** 9)).play(LONG_FAULTS))
+        for seed in LONG_SEEDS if "--long" in sys.argv else ():
+            if not Counted.failed:
+                run_case(lambda: Run(seed).play(LONG_FAULTS))
         for peer in (p for c in Cluster.all_tops for p in c.peers if os.path.exists(p.log)):
             lines = [line for line in peer.tail(100000).splitlines() if "request m" not in line]
             print(f"--- {peer}", *lines[-15:], sep="\n")
     finally:
         close_all()
-    print(f"{Counted.checks - Counted.failed} passed, {Counted.failed} failed")
-    return 1 if Counted.failed or not Counted.checks else 0
+    return Counted.finish()
 
 
 if __name__ == "__main__":

@@ -302,8 +302,7 @@ def main():
             for p in cluster.peers:
                 print(f"--- {p}\n{p.tail(25)}", flush=True)
         cluster.close()
-    print(f"points_store: {Counted.checks - Counted.failed} passed, {Counted.failed} failed")
-    return 1 if Counted.failed else 0
+    return Counted.finish()
 
 
 def on_term(*_):
