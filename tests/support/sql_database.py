@@ -5,13 +5,26 @@ import pathlib
 import subprocess
 import urllib.parse
 
+import sql_wire
+
 HERE = pathlib.Path(__file__).resolve().parent
 # Debian's /usr/bin/psql is a Perl script that costs more than most statements.
 PSQL = str(max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/psql"), default="psql"))
 
 
+def why_missing(kind):
+    """Returns why a kind of server cannot be started here, or "" if it can."""
+    run = subprocess.run([HERE / "sql_server.sh", "check", kind], stdout=subprocess.PIPE, text=True, check=False)
+    if run.returncode != 0 and not run.stdout:
+        raise ValueError(f"unknown kind of server: {kind}")
+    return run.stdout.strip()
+
+
 class Database:
-    """A server of `kind`, reached by its own shell."""
+    """A server of a `kind` that sql_server.sh knows, reached by its own shell.
+
+    `dialect` is "mariadb", also for MySQL, or "postgres". `url` leads through the pool if there is one; `port`, the
+    shell and `connect` do not."""
 
     def __init__(self, kind, folder, options=()):
         self.kind = kind
@@ -20,19 +33,28 @@ class Database:
             [HERE / "sql_server.sh", "start", kind, folder, "--owner", str(os.getpid()), *options],
             check=True, stdout=subprocess.PIPE, text=True).stdout
         env = dict(line.split("=", 1) for line in out.splitlines())
-        self.url = env["URL"]
-        parts = urllib.parse.urlsplit(self.url)
-        self.password_url = parts.password
-        self.password = urllib.parse.unquote(parts.password)
-        self.port = parts.port
-        if kind == "mariadb":
-            self.shell = ["mariadb", "--no-defaults", "-h127.0.0.1", f"-P{self.port}", "-udrover",
+        self.url, self.dialect, self.port = env["URL"], env["DIALECT"], int(env["PORT"])
+        self.password_url = urllib.parse.urlsplit(self.url).password
+        self.password = urllib.parse.unquote(self.password_url)
+        if self.dialect == "mariadb":
+            self.shell = [env["CLIENT"], "--no-defaults", "-h127.0.0.1", f"-P{self.port}", "-udrover",
                           "--default-character-set=utf8mb4", "-N", "-B", "drover"]
             self.env = dict(os.environ, MYSQL_PWD=self.password)
         else:
-            self.shell = [PSQL, "-X", "-q", "-A", "-t", "-F\t", "-v", "ON_ERROR_STOP=1",
+            self.shell = [env["CLIENT"], "-X", "-q", "-A", "-t", "-F\t", "-v", "ON_ERROR_STOP=1",
                           "-h127.0.0.1", f"-p{self.port}", "-Udrover", "drover"]
             self.env = dict(os.environ, PGPASSWORD=self.password)
+
+    def connect(self, user="drover", seconds=900):
+        client = sql_wire.MariaDb if self.dialect == "mariadb" else sql_wire.Postgres
+        return client(self.port, "drover", user, self.password, seconds)
+
+    def series(self, count):
+        """A table expression with the numbers 1 to `count` in the column seq."""
+        if self.kind == "mysql":
+            return (f"(WITH RECURSIVE s(seq) AS (SELECT 1 UNION ALL SELECT seq + 1 FROM s WHERE seq < {count}) "
+                    "SELECT seq FROM s) s")
+        return f"seq_1_to_{count}" if self.kind == "mariadb" else f"generate_series(1, {count}) seq"
 
     def sql(self, text):
         run = subprocess.run(self.shell, input=text, env=self.env, capture_output=True, text=True,

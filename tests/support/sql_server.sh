@@ -2,26 +2,31 @@
 # SPDX-License-Identifier: Apache-2.0
 # A throw-away SQL server for tests: a free loopback port, a folder of its own, nothing synced.
 #
-#   sql_server.sh start mariadb|postgres DIR [--owner PID] [server option ...]
+#   sql_server.sh start KIND DIR [--owner PID] [server option ...]
+#       KIND is mariadb, mysql (Oracle's), postgres, or PostgreSQL behind a pool: pgbouncer-session, pgbouncer-transaction.
 #       Make DIR, start a server in it and print (also into DIR/env):
-#         URL=...        an ordinary user "drover" who owns the database "drover"
-#         ADMIN_URL=...  the superuser
+#         URL=...        an ordinary user "drover" who owns the database "drover"; through the pool, if there is one
+#         ADMIN_URL=...  the superuser; this and the rest are of the server itself
 #         PORT=... SOCKET=... (the folder, for PostgreSQL) PID=...
+#         CLIENT=...     the server's own shell
+#         DIALECT=...    mariadb (also for MySQL) or postgres
 #       With --owner the server stops and DIR goes away when that process ends.
+#   sql_server.sh check KIND    if KIND is not installed, print why and fail
 #   sql_server.sh halt DIR      stop the server orderly, keep DIR
 #   sql_server.sh crash DIR     kill the server at once, keep DIR
 #   sql_server.sh again DIR     start it once more on the same port
 #   sql_server.sh stop DIR      stop it and remove DIR (harmless when there is none)
 #
 # SQL_SERVER_TEMPLATES names a folder where an empty data directory of each kind is kept and copied from.
-# Run by root, the servers run as an ordinary user (SQL_SERVER_USER, else "nobody").
+# Run by root, the servers run as an ordinary user (SQL_SERVER_USER, else "nobody"). MySQL stays root, because
+# its programs are in root's home.
 set -euo pipefail
 
 self=$(readlink -f "$0")
 . "$(dirname "$self")/process.sh"
 password='dr@ver:1/2%'
 password_url='dr%40ver%3A1%2F2%25'
-wait_tenths_max=600
+wait_tenths_max=3000
 
 say() { echo "sql_server.sh: $*" >&2; }
 die() { say "$*"; exit 1; }
@@ -50,6 +55,29 @@ pg_folders() { # newest version first
 pg_program() {
     # shellcheck disable=SC2046
     find_program "$1" $(pg_folders)
+}
+
+mysql_folder() { "$(dirname "$self")/conda.sh" bin mysql; }
+
+client_of() { # kind
+    case $1 in
+    mariadb) find_program mariadb /usr/bin ;;
+    mysql) echo "$(mysql_folder)/mysql" ;;
+    postgres) pg_program psql ;;
+    esac
+}
+
+check() { # kind
+    local reason
+    case $1 in
+    mariadb | postgres) ;;
+    mysql) reason=$(mysql_folder) || { echo "$reason"; return 1; } ;;
+    pgbouncer-session | pgbouncer-transaction)
+        PATH=$PATH:/usr/sbin command -v pgbouncer >/dev/null ||
+            { echo "PgBouncer is not installed; install the package pgbouncer"; return 1; }
+        ;;
+    *) die "unknown kind '$1'; use mariadb, mysql, postgres, pgbouncer-session or pgbouncer-transaction" ;;
+    esac
 }
 
 is_running() { # dir
@@ -81,9 +109,10 @@ halt_signal() { # dir
 
 # The command line is kept in DIR/command, one argument a line, so that `again` needs no facts.
 launch() { # dir
-    local command
+    local command user=("${as_user[@]}")
     mapfile -t command <"$1/command"
-    (cd "$1" && exec setsid "${as_user[@]}" "${command[@]}" </dev/null >>"$1/log" 2>&1 3>&- 4>&-) &
+    [ "$(cat "$1/kind")" = mysql ] && user=()
+    (cd "$1" && exec setsid "${user[@]}" "${command[@]}" </dev/null >>"$1/log" 2>&1 3>&- 4>&-) &
     echo $! >"$1/pid"
     print_mark $! >"$1/mark"
     disown
@@ -92,6 +121,16 @@ launch() { # dir
 mariadb_answers() { # dir
     "$(find_program mariadb /usr/bin)" --no-defaults -S "$1/sql.sock" -u root \
         ${2:+-p"$2"} -e 'SELECT 1' >/dev/null 2>&1
+}
+
+# MySQL creates its socket when it is ready, and its client is expensive to start.
+mysql_answers() { # dir
+    [ -S "$1/sql.sock" ] && "$(client_of mysql)" --no-defaults -S "$1/sql.sock" -u root -e 'SELECT 1' >/dev/null 2>&1
+}
+
+pgbouncer_answers() { # dir password
+    PGPASSWORD=$2 "$(pg_program psql)" -X -h 127.0.0.1 -p "$(cat "$1/port")" -U drover -d drover \
+        -c 'SELECT 1' >/dev/null 2>&1
 }
 
 postgres_answers() { # dir password
@@ -149,6 +188,45 @@ GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION;
 SQL
 }
 
+mysqld_words() { # dir
+    printf '%s\n' "$(mysql_folder)/mysqld" --no-defaults --user="$(id -un)" --datadir="$1/data" --tmpdir="$1" \
+        --innodb-buffer-pool-size=64M --innodb-redo-log-capacity=16M --innodb-flush-method=nosync \
+        --innodb-doublewrite=OFF --innodb-flush-log-at-trx-commit=2 --innodb-use-native-aio=OFF --sync-binlog=0 \
+        --skip-log-bin --performance-schema=OFF
+}
+
+make_mysql() { # dir
+    local command
+    mapfile -t command < <(mysqld_words "$1")
+    "${command[@]}" --initialize-insecure >"$1/log" 2>&1 || { tail -20 "$1/log" >&2; die "mysqld --initialize failed"; }
+    rm "$1/data/auto.cnf" # copies must not share the server's UUID
+}
+
+# The log's own threads spin while they wait, which takes the processor from other tests.
+command_mysql() { # dir port, server options
+    local dir=$1 port=$2
+    shift 2
+    {
+        mysqld_words "$dir"
+        printf '%s\n' --socket="$dir/sql.sock" --pid-file="$dir/data/server.pid" --port="$port" \
+            --bind-address=127.0.0.1 --skip-name-resolve --mysqlx=OFF --innodb-log-writer-threads=OFF \
+            --innodb-fast-shutdown=2 --local-infile=ON --cte-max-recursion-depth=100000000 "$@"
+    } >"$dir/command"
+}
+
+# Users get MySQL's default login, caching_sha2_password.
+fill_mysql() { # dir
+    "$(client_of mysql)" --no-defaults -S "$1/sql.sock" -u root <<SQL
+SET sql_log_bin = 0;
+CREATE DATABASE drover;
+CREATE USER drover@'%' IDENTIFIED BY '$password';
+GRANT ALL ON drover.* TO drover@'%';
+GRANT PROCESS, REPLICATION CLIENT ON *.* TO drover@'%';
+CREATE USER root@'%' IDENTIFIED BY '$password';
+GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION;
+SQL
+}
+
 make_postgres() { # dir
     echo "$password" >"$1/pwfile"
     chmod 644 "$1/pwfile"
@@ -174,16 +252,42 @@ CREATE DATABASE drover OWNER drover;
 SQL
 }
 
+# The pool has the folder "pool" in that of its server. All settings but the mode are PgBouncer's defaults.
+command_pgbouncer() { # dir port mode
+    echo "\"drover\" \"$password\"" >"$1/users"
+    cat >"$1/pgbouncer.ini" <<INI
+[databases]
+* = host=127.0.0.1 port=$(cat "$1/../port")
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = $2
+unix_socket_dir =
+auth_type = scram-sha-256
+auth_file = $1/users
+pool_mode = $3
+INI
+    chmod 644 "$1/users" "$1/pgbouncer.ini"
+    printf '%s\n' "$(find_program pgbouncer /usr/sbin)" "$1/pgbouncer.ini" >"$1/command"
+}
+
+start_pool() { # dir mode
+    mkdir -m 755 "$1/pool"
+    echo pgbouncer >"$1/pool/kind"
+    start_server "$1/pool" pgbouncer "$2"
+}
+
 write_env() { # dir kind
-    local scheme=mysql root=root socket=$1/sql.sock at
-    [ "$2" = postgres ] && { scheme=postgres; root=postgres; socket=$1; }
-    at="127.0.0.1:$(cat "$1/port")/drover"
+    local scheme=mysql root=root socket=$1/sql.sock dialect=mariadb front=$1
+    [ "$2" = postgres ] && { scheme=postgres; root=postgres; socket=$1; dialect=postgres; }
+    [ -d "$1/pool" ] && front=$1/pool
     {
-        echo "URL=$scheme://drover:$password_url@$at"
-        echo "ADMIN_URL=$scheme://$root:$password_url@$at"
+        echo "URL=$scheme://drover:$password_url@127.0.0.1:$(cat "$front/port")/drover"
+        echo "ADMIN_URL=$scheme://$root:$password_url@127.0.0.1:$(cat "$1/port")/drover"
         echo "PORT=$(cat "$1/port")"
         echo "SOCKET=$socket"
         echo "PID=$(cat "$1/pid")"
+        echo "CLIENT=$(client_of "$2")"
+        echo "DIALECT=$dialect"
     } >"$1/env"
 }
 
@@ -191,7 +295,7 @@ write_env() { # dir kind
 start_server() { # dir kind, server options
     local dir=$1 kind=$2 try no_password=
     shift 2
-    [ "$kind" = postgres ] && no_password=$password
+    case $kind in postgres | pgbouncer) no_password=$password ;; esac
     for try in 1 2 3 4 5; do
         "$(dirname "$self")/ports.py" >"$dir/port"
         "command_$kind" "$dir" "$(cat "$dir/port")" "$@"
@@ -218,22 +322,30 @@ stop_after() { # dir mark
 }
 
 # Initialising costs far more than copying. A template appears by a rename, so it is whole or absent.
+# Servers that start together wait for the one that makes it.
 make_data() { # dir kind
     local template=${SQL_SERVER_TEMPLATES:+$SQL_SERVER_TEMPLATES/$2} draft
-    if [ -d "$template" ]; then
-        cp -a "$template" "$1/data"
+    if [ -z "$template" ]; then
+        "make_$2" "$1"
         return
     fi
-    "make_$2" "$1"
-    [ -n "$template" ] || return 0
-    draft=$(mktemp -d "$template.XXXXXX")
-    cp -aT "$1/data" "$draft"
-    mv -T "$draft" "$template" 2>/dev/null || rm -rf "$draft"
+    {
+        flock 9
+        if [ ! -d "$template" ]; then
+            "make_$2" "$1"
+            draft=$(mktemp -d "$template.XXXXXX")
+            cp -aT "$1/data" "$draft"
+            mv -T "$draft" "$template"
+            return
+        fi
+    } 9>"$template.lock"
+    cp -a "$template" "$1/data"
 }
 
 start() { # kind dir [--owner pid] options
-    local kind=$1 dir owner=
-    case $kind in mariadb | postgres) ;; *) die "unknown kind '$kind'; use mariadb or postgres" ;; esac
+    local kind=$1 dir owner='' pool_mode=''
+    check "$kind" >&2
+    case $kind in pgbouncer-*) pool_mode=${kind#*-} kind=postgres ;; esac
     mkdir -p "$2"
     dir=$(readlink -f "$2")
     shift 2
@@ -242,7 +354,7 @@ start() { # kind dir [--owner pid] options
         shift 2
     fi
     [ -e "$dir/data" ] && die "$dir holds a server already"
-    if [ -n "$server_user" ]; then
+    if [ -n "$server_user" ] && [ "$kind" != mysql ]; then
         chown "$server_user" "$dir"
         "${as_user[@]}" test -w "$dir" || die "user '$server_user' cannot reach $dir"
     fi
@@ -250,6 +362,7 @@ start() { # kind dir [--owner pid] options
     make_data "$dir" "$kind"
     start_server "$dir" "$kind" "$@"
     "fill_$kind" "$dir" || die "the $kind server in $dir cannot be prepared"
+    [ -n "$pool_mode" ] && start_pool "$dir" "$pool_mode"
     write_env "$dir" "$kind"
     [ -n "$owner" ] && watch_owner "$dir" "$owner"
     cat "$dir/env"
@@ -269,15 +382,17 @@ again() { # dir
 
 stop() { # dir
     [ -e "$1/kind" ] || return 0
+    end_server "$1/pool" KILL
     end_server "$1" "$(crash_signal "$1")"
     rm -rf "$1"
 }
 
-[ $# -ge 2 ] || die "usage: start mariadb|postgres DIR, halt|crash|again|stop DIR"
+[ $# -ge 2 ] || die "usage: start KIND DIR, check KIND, halt|crash|again|stop DIR"
 verb=$1
 shift
 case $verb in
 start) [ $# -ge 2 ] || die "start wants a kind and a folder"; start "$@" ;;
+check) check "$1" ;;
 halt) end_server "$(readlink -f "$1")" "$(halt_signal "$1")" ;;
 crash) end_server "$(readlink -f "$1")" "$(crash_signal "$1")" ;;
 watch) stop_after "$@" ;;

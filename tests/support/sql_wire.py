@@ -1,17 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Just enough of the wire protocols of MariaDB and PostgreSQL for tests: one statement, its rows as
-text, errors with their codes. SQLite's own module behind the same three names."""
+"""Just enough of the wire protocols of MariaDB, MySQL and PostgreSQL for tests: one statement, its rows
+as text, errors with their codes. SQLite's own module behind the same three names."""
 import base64
 import hashlib
 import hmac
 import os
 import socket
 import sqlite3
+import ssl
 import struct
 
 FOUND_ROWS, WITH_DB, NEW_PROTOCOL, SECURE = 0x2, 0x8, 0x200, 0x8000
 MULTI_STATEMENTS, MULTI_RESULTS, PLUGIN_AUTH = 0x10000, 0x20000, 0x80000
-MORE_RESULTS = 0x8
+WITH_TLS, MORE_RESULTS = 0x800, 0x8
+SHA2_PLUGIN, SHA2_NOT_CACHED = b"caching_sha2_password", b"\x01\x04"
 
 
 class SqlError(Exception):
@@ -55,15 +57,30 @@ class Wire:
         except OSError as e:
             raise Lost(str(e)) from e
 
+    def start_tls(self):
+        """The certificate is not checked: the test's own server made it."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        try:
+            self.socket = context.wrap_socket(self.socket)
+        except OSError as e:
+            raise Lost(str(e)) from e
+
     def close(self):
         self.socket.close()
 
 
-# --- MariaDB -------------------------------------------------------------------------------------
+# --- MariaDB and MySQL ---------------------------------------------------------------------------
 
 def native_password(password, salt):
     one = hashlib.sha1(password.encode()).digest()
     two = hashlib.sha1(salt + hashlib.sha1(one).digest()).digest()
+    return bytes(a ^ b for a, b in zip(one, two))
+
+
+def sha2_password(password, salt):
+    one = hashlib.sha256(password.encode()).digest()
+    two = hashlib.sha256(hashlib.sha256(one).digest() + salt).digest()
     return bytes(a ^ b for a, b in zip(one, two))
 
 
@@ -105,11 +122,21 @@ class MariaDb:
         salt += hello[rest:rest + 12]
         can = (1 | FOUND_ROWS | WITH_DB | NEW_PROTOCOL | 0x2000 | SECURE | MULTI_STATEMENTS | MULTI_RESULTS |
                PLUGIN_AUTH)
-        answer = native_password(password, salt)
-        self.put(struct.pack("<IIB23x", can, 1 << 24, 45) + user.encode() + b"\0" + bytes([len(answer)]) +
-                 answer + database.encode() + b"\0mysql_native_password\0", 1)
+        is_sha2 = SHA2_PLUGIN in hello
+        head = struct.pack("<IIB23x", can | (WITH_TLS if is_sha2 else 0), 1 << 24, 45)
+        if is_sha2:  # at a user's first login MySQL wants the password itself, and takes it only encrypted
+            self.put(head, 1)
+            self.wire.start_tls()
+        plugin, scramble = (SHA2_PLUGIN, sha2_password) if is_sha2 else (b"mysql_native_password", native_password)
+        answer = scramble(password, salt)
+        self.put(head + user.encode() + b"\0" + bytes([len(answer)]) + answer + database.encode() + b"\0" +
+                 plugin + b"\0", 1 + is_sha2)
         data = self.packet()
-        if data[:1] == b"\xfe":
+        if data == SHA2_NOT_CACHED:
+            self.put(password.encode() + b"\0", self.number + 1)
+        if data[:1] == b"\x01":
+            self.packet()
+        elif data[:1] == b"\xfe":
             salt = data[data.index(b"\0") + 1:].rstrip(b"\0")
             self.put(native_password(password, salt), self.number + 1)
             self.packet()
