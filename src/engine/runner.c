@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/json_scan.h"
 #include "engine/kind.h"
 
 static bool owns_url(const struct dr_runner *r, const char *url)
@@ -14,9 +15,7 @@ static bool owns_url(const struct dr_runner *r, const char *url)
 
 static bool owns_command(const struct dr_runner *r, const char *text)
 {
-    size_t bytes = strlen(r->name);
-    return text != NULL && strncmp(text, "{\"", 2) == 0 && strncmp(text + 2, r->name, bytes) == 0 &&
-           text[2 + bytes] == '"';
+    return dr_json_scan_has_key(text, r->name);
 }
 
 const struct dr_runner *dr_runner_find(const char *url, const char *command)

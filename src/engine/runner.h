@@ -3,7 +3,7 @@
  *
  * A kind names its runner (engine/kind.h). The runner called NAME gets
  * - every step of an operation whose URL is "NAME:". Such an operation has no single store.
- * - every step whose command starts with {"NAME": in an operation on an ordinary store.
+ * - every step whose command is a JSON object with the key NAME, on an ordinary store.
  *
  * A session is the open store, the open runner, or both. It belongs to one thread at a time. */
 #ifndef DR_ENGINE_RUNNER_H

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "base/json_scan.h"
 #include "store/store_private.h"
 
 enum { DATE_BYTES = 40 };
@@ -212,7 +213,7 @@ enum dr_code dr_store_command_decode(const char *text, enum dr_legacy_form legac
     static const char between[] = " \t\r\n;";
     struct dr_store_command **link = first_out;
     *first_out = NULL;
-    if (strncmp(text, line_start, strlen(line_start)) == 0) {
+    if (dr_json_scan_has_key(text, "action")) {
         legacy = DR_LEGACY_NONE;
     }
     for (const char *at = text + strspn(text, between); *at != '\0'; at += strspn(at, between)) {

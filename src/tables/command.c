@@ -4,12 +4,11 @@
 
 #include <string.h>
 
+#include "base/json_scan.h"
 #include "tables/catalog/table.h"
 #include "tables/record.h"
 
 enum { LEFT_MAX = 1000000, FENCE_MS_MAX = 600000, SHARDS_MAX = 100000 };
-
-static const char fleet_begin[] = "{\"fleet\":";
 
 /* Fields of a command besides "fleet". */
 enum {
@@ -62,7 +61,7 @@ const char *dr_table_verb_name(enum dr_table_verb verb)
 
 bool dr_table_is_command(const char *text)
 {
-    return strncmp(text, fleet_begin, strlen(fleet_begin)) == 0;
+    return dr_json_scan_has_key(text, "fleet");
 }
 
 bool dr_table_names_has(const struct dr_table_names *names, const char *name)

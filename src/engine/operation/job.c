@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/json_scan.h"
 #include "base/mem.h"
 #include "engine/operation/paths.h"
 #include "obs/log.h"
@@ -74,8 +75,7 @@ static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
 static enum dr_code check_command(const struct dr_session *s, const struct dr_plan_step *step,
                                   const char *text, const char *what, struct dr_err *err)
 {
-    static const char own[] = "{\"do\":";
-    if (text == NULL || strncmp(text, own, sizeof own - 1) == 0) {
+    if (text == NULL || dr_json_scan_has_key(text, "do")) { /* the engine's own rollback command */
         return DR_OK;
     }
     enum dr_code rc = dr_session_check(s, step->node, text, false, err);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "base/json_scan.h"
 #include "engine/step/step_private.h"
 
 enum { ARENA_BLOCK_BYTES = 16 * 1024 };
@@ -23,8 +24,6 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
 
 static const struct step_way way_nothing = {.name = "nothing", .batch = do_nothing};
 
-static const char own_undo[] = "{\"do\"";
-
 static bool is_batched_by_runner(const struct dr_lease *l)
 {
     return l->kind == DR_STEP_COPY ||
@@ -42,8 +41,8 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_way 
     if (l->rollback_query == NULL) {
         return dr_fail(err, DR_REFUSED, "step %" PRId64 " has no rollback command", l->step_id);
     }
-    /* Stores have commands in JSON as well; none of them begins with "do". */
-    if (strncmp(l->rollback_query, own_undo, strlen(own_undo)) != 0) {
+    /* Stores have commands in JSON as well; none of them has the key "do". */
+    if (!dr_json_scan_has_key(l->rollback_query, "do")) {
         *out = is_batched_by_runner(l) ? dr_step_way_copy() : dr_step_way_command();
         return DR_OK;
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/json_scan.h"
 #include "tables/catalog/table.h"
 
 static const struct {
@@ -36,8 +37,7 @@ json_t *dr_copies_encode(const struct dr_copies_command *c)
 
 bool dr_copies_is_command(const char *text)
 {
-    static const char start[] = "{\"copies\":";
-    return strncmp(text, start, sizeof start - 1) == 0;
+    return dr_json_scan_has_key(text, "copies");
 }
 
 static void read_list(struct dr_jr *r, const char *key, json_type type, const json_t **out)
