@@ -159,8 +159,9 @@ json_t *dr_health_json(const struct dr_health_report *r)
     for (uint32_t i = 0; bad == 0 && i < r->count; i++) {
         const struct dr_finding *f = &r->finding[i];
         bad |= json_array_append_new(f->is_issue ? issues : warnings,
-                                     json_pack("{s:s, s:I, s:O}", "type", f->type, "count",
-                                               (json_int_t)f->count, "details", f->details));
+                                     json_pack("{s:s, s:I, s:O, s:s}", "type", f->type, "count",
+                                               (json_int_t)f->count, "details", f->details,
+                                               "advice", f->advice));
         bad |= json_array_append_new(advice, json_sprintf("%s: %s", f->type, f->advice));
     }
     if (bad == 0 && r->count == 0) {

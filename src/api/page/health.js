@@ -27,9 +27,8 @@ function detailTable({type, details}, refresh) {
     details.map(detail => [...keys.map(key => show(detail[key], key)), action(detail)]));
 }
 
-function findingCard(finding, level, report, refresh) {
-  const prefix = `${finding.type}: `;
-  const advice = report.recommendations.find(line => line.startsWith(prefix))?.slice(prefix.length);
+function findingCard(finding, level, refresh) {
+  const {advice} = finding;
   return card([`${title(finding.type)} (${count(finding.count)}) `, badge(level)],
     advice && h('p.note.plain', h('strong', 'What to do: '), advice),
     finding.details.length > 0 && detailTable(finding, refresh));
@@ -72,8 +71,8 @@ export function healthView({signal}) {
           button('Check now', refresh),
           may('operate') && button('Recover', () => recover(refresh)),
           may('admin') && button('Clean up', () => cleanUp(refresh)))),
-      report.issues.map(finding => findingCard(finding, 'issue', report, refresh)),
-      report.warnings.map(finding => findingCard(finding, 'warning', report, refresh)),
+      report.issues.map(finding => findingCard(finding, 'issue', refresh)),
+      report.warnings.map(finding => findingCard(finding, 'warning', refresh)),
       card('Checks', h('div.checks', checks.map(([name, {status}]) => h('div', title(name), badge(status))))),
     ];
   });

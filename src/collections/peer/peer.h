@@ -223,6 +223,7 @@ void dr_peers_fini(struct dr_cluster *c);
 struct proposal {
     struct dr_apply_result result;
     uint64_t index;
+    bool is_unknown; /* set by dr_propose_for: time ran out, and the entry may yet be applied */
 };
 /* Until applied here. DR_OK: see result (a refusal is there). DR_UNKNOWN: time ran out. */
 enum dr_code dr_propose(struct dr_cluster *c, const char *entry, uint64_t timeout_ms,

@@ -190,10 +190,9 @@ static void audit(struct dr_cluster *c, const char *collection, const struct dr_
 /* Validates, proposes and waits. True: the entry was applied. */
 static bool run_promotion(struct dr_cluster *c, const struct dr_cluster_caller *who,
                           const char *collection, const json_t *body, uint64_t number,
-                          bool *promoted_out, uint64_t *index_out, struct dr_cluster_reply *reply)
+                          struct proposal *out, struct dr_cluster_reply *reply)
 {
     struct dr_shard_key key;
-    struct proposal p;
     struct dr_err err = {0};
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)dr_caller_timeout(who);
     if (!read_key(body, &key, reply)) {
@@ -209,24 +208,22 @@ static bool run_promotion(struct dr_cluster *c, const struct dr_cluster_caller *
     dr_mono_ms left = until - dr_mono_now();
     struct dr_cluster_caller rest = {.who = who == NULL ? NULL : who->who,
                                      .timeout_ms = left < 1 ? 1 : (uint64_t)left};
-    if (!dr_propose_for(c, &rest, entry, DR_OK, &err, &p, reply)) {
+    if (!dr_propose_for(c, &rest, entry, DR_OK, &err, out, reply)) {
         return false;
     }
-    json_decref(p.result.value);
-    *promoted_out = p.result.changed;
-    *index_out = p.index;
+    json_decref(out->result.value);
+    out->result.value = NULL;
     dr_promotions_enter(c, number, PROMOTION_SETTLING);
     dr_fault_mark("cluster.promote.before_settle");
     left = until - dr_mono_now();
-    (void)dr_peers_settle(c, p.index, left < 1 ? 1 : (uint64_t)left);
+    (void)dr_peers_settle(c, out->index, left < 1 ? 1 : (uint64_t)left);
     return true;
 }
 
 void dr_cluster_promote(struct dr_cluster *c, const struct dr_cluster_caller *who,
                         const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    bool is_promoted = false;
-    uint64_t index = 0;
+    struct proposal p = {0};
     struct dr_shard_key key;
     dr_mono_ms begin = dr_mono_now();
     const char *name = who == NULL || who->who == NULL ? "unknown" : who->who;
@@ -242,23 +239,21 @@ void dr_cluster_promote(struct dr_cluster *c, const struct dr_cluster_caller *wh
         count_outcome(c, "refused");
         return;
     }
-    if (!run_promotion(c, who, collection, body, number, &is_promoted, &index, reply)) {
-        bool is_unknown =
-            reply->class == DR_CLASS_SERVICE && strstr(reply->message, "commit failed") != NULL;
+    if (!run_promotion(c, who, collection, body, number, &p, reply)) {
         bool is_refused = reply->class != DR_CLASS_SERVICE;
-        dr_promotions_close(c, number, is_unknown ? PROMOTION_UNKNOWN : PROMOTION_FAILED, false, 0,
-                            reply->message);
-        count_outcome(c, is_unknown ? "unknown" : is_refused ? "refused" : "failed");
+        dr_promotions_close(c, number, p.is_unknown ? PROMOTION_UNKNOWN : PROMOTION_FAILED, false,
+                            0, reply->message);
+        count_outcome(c, p.is_unknown ? "unknown" : is_refused ? "refused" : "failed");
         dr_log(c->log, DR_LOG_WARN, "a promotion was not done",
                "audit=yes collection=%s by=%s why=%s", collection, name, reply->message);
         return;
     }
-    dr_promotions_close(c, number, PROMOTION_DONE, is_promoted, index, "");
-    count_outcome(c, is_promoted ? "promoted" : "unchanged");
+    dr_promotions_close(c, number, PROMOTION_DONE, p.result.changed, p.index, "");
+    count_outcome(c, p.result.changed ? "promoted" : "unchanged");
     struct dr_cluster_reply ignored = {0};
     if (read_key(body, &key, &ignored)) {
-        audit(c, collection, &key, name, is_promoted, index, begin);
+        audit(c, collection, &key, name, p.result.changed, p.index, begin);
     }
     dr_cluster_reply_fini(&ignored);
-    give_result(c, collection, is_promoted, reply);
+    give_result(c, collection, p.result.changed, reply);
 }

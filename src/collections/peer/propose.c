@@ -163,6 +163,7 @@ bool dr_propose_for(struct dr_cluster *c, const struct dr_cluster_caller *who, c
     enum dr_code rc = dr_propose(c, entry, timeout_ms, out, &err);
     dr_free(entry);
     if (rc == DR_UNKNOWN) {
+        out->is_unknown = true;
         dr_log_err(c->log, DR_LOG_WARN, "the outcome of a proposal is not known", &err);
         dr_reply_fail(reply, DR_CLASS_SERVICE,
                       "Waiting for consensus operation commit failed. Timeout set at: %" PRIu64
