@@ -235,20 +235,15 @@ struct sums {
     uint64_t estimated, done, undone, conflicts;
 };
 
-/* Maps free-text reasons to a small set of labels. */
-static enum waits classify_wait(const char *reason)
+static enum waits classify_wait(enum dr_cause cause)
 {
-    if (strncmp(reason, "quiet hours", strlen("quiet hours")) == 0) {
+    if (cause == DR_CAUSE_QUIET_HOURS) {
         return WAITS_QUIET;
     }
-    if (strncmp(reason, "no space", strlen("no space")) == 0) {
+    if (cause == DR_CAUSE_DISK_FULL) {
         return WAITS_DISK;
     }
-    if (strncmp(reason, "max_items", strlen("max_items")) == 0 ||
-        strncmp(reason, "drift", strlen("drift")) == 0) {
-        return WAITS_LIMIT;
-    }
-    return WAITS_NODE;
+    return cause == DR_CAUSE_MAX_ITEMS || cause == DR_CAUSE_DRIFT ? WAITS_LIMIT : WAITS_NODE;
 }
 
 static enum dr_code add_op(void *arg, const struct dr_op *op, struct dr_err *err)
@@ -259,8 +254,8 @@ static enum dr_code add_op(void *arg, const struct dr_op *op, struct dr_err *err
     for (int i = 0; i < DR_S_COUNT; i++) {
         s->step[i] += op->count[i];
     }
-    if (op->waiting[0] != '\0' && !dr_op_status_is_final(op->status)) {
-        s->waits[classify_wait(op->waiting)]++;
+    if (op->waiting_cause != DR_CAUSE_NONE && !dr_op_status_is_final(op->status)) {
+        s->waits[classify_wait(op->waiting_cause)]++;
     }
     s->estimated += op->items_estimated;
     s->done += op->items_done;

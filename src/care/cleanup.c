@@ -159,8 +159,9 @@ static enum dr_code turn_back(struct sweep *w, const struct dr_op *op, struct dr
         return add_error(w->left, op->group,
                          "it has failed: fix the cause and retry it, or roll it back", err);
     }
-    if (!w->is_dry_run && dr_queue_wish(w->queue, op->id, DR_WISH_ROLLBACK, w->by,
-                                        "cleanup: failed and left alone", &failure) != DR_OK) {
+    if (!w->is_dry_run &&
+        dr_queue_rollback_as_cleanup(w->queue, op->id, w->by, "cleanup: failed and left alone",
+                                     &failure) != DR_OK) {
         return add_error(w->errors, op->group, failure.msg, err);
     }
     return add(w->items,
@@ -177,8 +178,7 @@ static enum dr_code was_failed(struct sweep *w, const struct dr_op *op, bool *ou
     struct dr_rollback_run *run = dr_calloc(1, sizeof *run);
     enum dr_code rc = run == NULL ? dr_fail_nomem(err)
                                   : dr_queue_rollbacks(w->queue, op->id, 0, run, 1, &count, err);
-    *out = rc == DR_OK && count > 0 &&
-           (strcmp(run->trigger, "failure") == 0 || strncmp(run->reason, "cleanup:", 8) == 0);
+    *out = rc == DR_OK && count > 0 && (strcmp(run->trigger, "failure") == 0 || run->is_cleanup);
     dr_free(run);
     return rc;
 }

@@ -78,13 +78,13 @@ static enum dr_code read_held(struct ops_look *l, const struct dr_op *op, struct
  * progress count as stuck. */
 static bool is_braked(const struct dr_op *op, const struct held *h)
 {
-    if (strncmp(op->waiting, "quiet hours", strlen("quiet hours")) == 0) {
+    if (op->waiting_cause == DR_CAUSE_QUIET_HOURS) {
         return true;
     }
-    if (h->is_failing || strncmp(op->waiting, "no space", strlen("no space")) == 0) {
+    if (h->is_failing || op->waiting_cause == DR_CAUSE_DISK_FULL) {
         return false;
     }
-    return op->waiting[0] != '\0' || (h->is_told && !h->is_worked);
+    return op->waiting_cause != DR_CAUSE_NONE || (h->is_told && !h->is_worked);
 }
 
 static dr_wall_ms later(dr_wall_ms a, dr_wall_ms b)

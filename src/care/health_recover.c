@@ -44,37 +44,8 @@ static enum dr_code ask_person(struct recovery *v, const char *what, const char 
 /* --- quarantined steps -------------------------------------------------------------------------
  */
 
-static void note_of(int64_t step_id, char *buf, size_t buf_bytes)
-{
-    (void)snprintf(buf, buf_bytes, "recovery: step %" PRId64 " put back", step_id);
-}
-
-/* How often recovery has retried this step. Counted from the audit, so it survives a restart. */
-static enum dr_code count_retries(struct recovery *v, int64_t op_id, int64_t step_id, unsigned *out,
-                                  struct dr_err *err)
-{
-    char note[64];
-    int64_t after = 0;
-    uint32_t count = 0;
-    *out = 0;
-    note_of(step_id, note, sizeof note);
-    struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
-    enum dr_code rc = page == NULL ? dr_fail_nomem(err) : DR_OK;
-    do {
-        if (rc == DR_OK) {
-            rc = dr_queue_audits(v->queue, op_id, after, page, DR_PAGE, &count, err);
-        }
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-            after = page[i].id;
-            *out += strcmp(page[i].what, note) == 0;
-        }
-    } while (rc == DR_OK && count == DR_PAGE);
-    dr_free(page);
-    return rc;
-}
-
-/* The queue does not store error codes, but the number of tries shows the class: a permanent error
- * is quarantined at once, a temporary one only after retries. */
+/* The number of tries shows the class of the error: a permanent one is quarantined at once, a
+ * temporary one only after retries. */
 static bool can_heal(const struct dr_step *s)
 {
     return s->status == DR_S_UNDO_FAILED || s->tries > 0;
@@ -84,21 +55,22 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
 {
     char note[64];
     char what[96];
-    unsigned retries = 0;
+    const struct dr_audit_event retry = {.type = DR_AUDIT_RECOVERY_RETRY, .step_id = s->id};
+    uint64_t retries = 0;
     uint64_t count = 0;
     struct dr_err failure = {0};
     (void)snprintf(what, sizeof what, "operation %" PRId64 ", step %" PRId64, s->op_id, s->id);
     if (!can_heal(s)) {
         return ask_person(v, what, s->last_error, err);
     }
-    enum dr_code rc = count_retries(v, s->op_id, s->id, &retries, err);
+    enum dr_code rc = dr_queue_count_events(v->queue, s->op_id, &retry, &retries, err);
     if (rc == DR_OK && retries >= RETRIES_MAX) {
         return ask_person(v, what, s->last_error, err);
     }
     /* Write the audit entry first, so that a crash can lose a try but never add one. */
-    note_of(s->id, note, sizeof note);
+    (void)snprintf(note, sizeof note, "recovery: step %" PRId64 " put back", s->id);
     if (rc == DR_OK) {
-        rc = dr_queue_audit(v->queue, s->op_id, v->by, note, err);
+        rc = dr_queue_audit_event(v->queue, s->op_id, v->by, note, &retry, err);
     }
     if (rc != DR_OK) {
         return rc;

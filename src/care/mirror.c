@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/json.h"
+#include "base/json_scan.h"
 #include "base/mem.h"
 #include "care/account.h"
 #include "engine/operation/steer.h"
@@ -27,7 +28,7 @@ enum {
     RETRY_FIRST_MS = 1000,
     RETRY_MAX_MS = 60000,
     ROOM_FIRST = 16,
-    AUDITS = 16,
+    MARK_BYTES = 17,
     NOTE_BYTES = 96,
 };
 
@@ -98,7 +99,7 @@ static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
     json_t *j = NULL;
     *w = (struct wish_of_request){0};
     enum dr_code rc = dr_queue_texts(m->config.queue, op->id, &w->text, NULL, NULL, err);
-    if (rc == DR_OK && strstr(w->text, "\"status_database\"") != NULL) {
+    if (rc == DR_OK && dr_json_scan_has_key(w->text, "status_database")) {
         rc = dr_json_parse("stored request", w->text, strlen(w->text), &j, err);
     }
     const char *database = text_at(j, "status_database", "");
@@ -123,38 +124,34 @@ static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
 /* --- what was written before -------------------------------------------------------------------
  */
 
-static const char *note_text(uint64_t mark, char *buf, size_t buf_bytes)
+static struct dr_audit_event event_of(uint64_t mark, char text[static MARK_BYTES])
 {
-    (void)snprintf(buf, buf_bytes, "status records are final (mark %016" PRIx64 ")", mark);
-    return buf;
+    (void)snprintf(text, MARK_BYTES, "%016" PRIx64, mark);
+    return (struct dr_audit_event){.type = DR_AUDIT_STATUS_PUBLISHED, .mark = text};
 }
 
 /* True if an earlier owner wrote the final records for this mark. If in doubt, they are written
  * again. */
 static bool was_written(struct dr_mirror *m, int64_t op_id, uint64_t mark)
 {
-    char note[NOTE_BYTES];
+    char text[MARK_BYTES];
+    const struct dr_audit_event event = event_of(mark, text);
     struct dr_err ignored = {0};
-    int64_t after = 0;
-    uint32_t count = 0;
-    bool is_found = false;
-    struct dr_audit *page = dr_calloc(AUDITS, sizeof *page);
-    if (page == NULL) {
-        return false;
-    }
-    (void)note_text(mark, note, sizeof note);
-    do {
-        if (dr_queue_audits(m->config.queue, op_id, after, page, AUDITS, &count, &ignored) !=
-            DR_OK) {
-            break;
-        }
-        for (uint32_t i = 0; i < count && !is_found; i++) {
-            after = page[i].id;
-            is_found = strcmp(page[i].what, note) == 0 && strcmp(page[i].by, note_by) == 0;
-        }
-    } while (!is_found && count == AUDITS);
-    dr_free(page);
-    return is_found;
+    uint64_t count = 0;
+    return dr_queue_count_events(m->config.queue, op_id, &event, &count, &ignored) == DR_OK &&
+           count > 0;
+}
+
+/* If this fails, the next owner just writes the records again. */
+static void note_written(struct dr_mirror *m, int64_t op_id, uint64_t mark)
+{
+    char text[MARK_BYTES];
+    char note[NOTE_BYTES];
+    const struct dr_audit_event event = event_of(mark, text);
+    struct dr_err ignored = {0};
+    (void)snprintf(note, sizeof note, "status records are final (mark %s)", text);
+    enum dr_code rc = dr_queue_audit_event(m->config.queue, op_id, note_by, note, &event, &ignored);
+    (void)rc;
 }
 
 /* --- finding operations ------------------------------------------------------------------------
@@ -271,7 +268,6 @@ static enum dr_code bring_up(struct dr_mirror *m, struct tracked *t, bool *did_o
     struct dr_op op;
     struct wish_of_request w = {0};
     struct dr_account *a = NULL;
-    char note[NOTE_BYTES];
     *did_out = false;
     /* Read the mark before the account, so that a change in between causes another update. */
     enum dr_code rc = dr_queue_op(m->config.queue, t->id, &op, err);
@@ -294,14 +290,8 @@ static enum dr_code bring_up(struct dr_mirror *m, struct tracked *t, bool *did_o
         t->written = t->mark;
         t->is_forced = false;
     }
-    if (rc == DR_OK && op.ended_at != 0) {
-        /* If this fails, the next owner just writes the records again. */
-        struct dr_err ignored = {0};
-        if (!was_written(m, t->id, t->mark)) {
-            enum dr_code noted = dr_queue_audit(m->config.queue, t->id, note_by,
-                                                note_text(t->mark, note, sizeof note), &ignored);
-            (void)noted;
-        }
+    if (rc == DR_OK && op.ended_at != 0 && !was_written(m, t->id, t->mark)) {
+        note_written(m, t->id, t->mark);
     }
 out:
     dr_account_destroy(a);

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "store/brake.h"
 #include "store/command.h"
 #include "store/filter.h"
 #include "store/value.h"
@@ -88,10 +89,11 @@ struct dr_collection {
     /* The survey's filter with its values fitted to this collection (filter_fit.h). The counts are
      * those of this filter, and so the steps must use it. NULL: as it was given. */
     const struct dr_filter *filter;
-    const char *filter_text;  /* the same for a filter in the adapter's own language */
-    const char *filter_error; /* why the filter cannot match this collection, or NULL */
-    const char *refusal;      /* why its rows cannot be erased and what to do about it, or NULL */
-    bool is_counted;          /* rows_matched is an exact count */
+    const char *filter_text;   /* the same for a filter in the adapter's own language */
+    const char *missing_field; /* the first field of the filter that it lacks, or NULL */
+    const char *filter_error;  /* why the filter cannot match this collection, or NULL */
+    const char *refusal;       /* why its rows cannot be erased and what to do about it, or NULL */
+    bool is_counted;           /* rows_matched is an exact count */
 };
 
 struct dr_survey {
@@ -200,6 +202,7 @@ struct dr_take {
 /* Reading of a node's health; it expires (DESIGN section 6: no reading means wait). */
 struct dr_health {
     bool is_ok;
+    enum dr_brake brake;   /* when not ok */
     char reason[256];      /* when not ok: what, and the value against its limit */
     uint32_t valid_ms;     /* how long it may be relied on */
     uint64_t wait_hint_ms; /* when not ok: ask again after */

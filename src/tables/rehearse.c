@@ -369,6 +369,7 @@ static enum dr_code finish(struct stage *t, struct dr_lease *l, enum dr_code did
     } else if (did != DR_OK) {
         f.outcome = DR_OUT_QUARANTINE;
         f.error = why->msg;
+        f.error_code = did;
     }
     enum dr_code rc = dr_queue_finish(t->queue, l, &f, true, err);
     dr_lease_fini(l);

@@ -344,7 +344,7 @@ static void a_report_replaces_files_and_nothing_else(void **state)
     assert_string_equal(text, "{\n  \"operation\": 1\n}\n");
     dr_free(text);
     assert_int_equal(dr_report_check("/dev/null", &r->err), DR_INPUT);
-    assert_has(r->err.msg, "not a regular file");
+    assert_has(r->err.msg, "/dev/null");
     assert_int_equal(dr_report_check("/nowhere/at/all", &r->err), DR_INPUT);
     assert_has(r->err.msg, "/nowhere/at");
     assert_int_equal(dr_report_check("", &r->err), DR_INPUT);

@@ -43,11 +43,21 @@ static void an_operation_that_does_not_move_is_stuck(void **state)
     json_t *j = dr_health_json(&report);
     assert_string_equal(json_string_value(json_object_get(j, "overall_status")), "unhealthy");
     assert_int_equal(json_array_size(json_object_get(j, "issues")), 1);
+    const json_t *issue = json_array_get(json_object_get(j, "issues"), 0);
+    assert_string_equal(json_string_value(json_object_get(issue, "advice")), f->advice);
     json_decref(j);
     dr_health_report_fini(&report);
     finish(r, &l, DR_OUT_DONE); /* it moves */
     assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
     free_rig(r);
+}
+
+static void report_waiting(struct rig *r, int64_t op, enum dr_cause cause, const char *reason)
+{
+    struct dr_waiting waiting = {.cause = cause};
+    (void)snprintf(waiting.reason, sizeof waiting.reason, "%s", reason);
+    dr_queue_waiting(r->q, op, &waiting);
+    OK(r, dr_queue_flush(r->q, &r->err));
 }
 
 static void what_is_braked_or_paused_is_not_stuck(void **state)
@@ -59,14 +69,13 @@ static void what_is_braked_or_paused_is_not_stuck(void **state)
     run_step(r, op, 1, DR_OUT_RELEASE);
     age_queue(r, HOUR);
     assert_int_equal(count_found(r, NULL, "stuck_operations"), 1);
-    dr_queue_waiting(r->q, op, "quiet hours until tomorrow");
-    OK(r, dr_queue_flush(r->q, &r->err));
+    report_waiting(r, op, DR_CAUSE_QUIET_HOURS, "no space between these hours");
     assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
-    dr_queue_waiting(r->q, op, "s1: replication lag 40 s, limit 10 s");
-    OK(r, dr_queue_flush(r->q, &r->err));
+    report_waiting(r, op, DR_CAUSE_BRAKE, "no space: replication lag 40 s, limit 10 s");
     assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
-    dr_queue_waiting(r->q, op, "");
-    OK(r, dr_queue_flush(r->q, &r->err));
+    report_waiting(r, op, DR_CAUSE_DISK_FULL, "quiet hours filled the disk");
+    assert_int_equal(count_found(r, NULL, "stuck_operations"), 1);
+    report_waiting(r, op, DR_CAUSE_NONE, "");
     wish(r, op, DR_WISH_PAUSE);
     age_queue(r, HOUR);
     assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
@@ -98,10 +107,11 @@ static void a_step_told_not_now_is_no_stall_and_one_that_fails_is(void **state)
     run_step(r, op, 1, DR_OUT_RETRY);
     (void)sweep_late(r);
     run_step(r, op, 1, DR_OUT_RETRY);
-    dr_queue_waiting(r->q, op, "s1: connection refused");
-    OK(r, dr_queue_flush(r->q, &r->err));
+    report_waiting(r, op, DR_CAUSE_RETRY, "quiet hours: connection refused"); /* a node's name */
     age_queue(r, HOUR);
     assert_int_equal(count_found(r, NULL, "stuck_operations"), 1);
+    report_waiting(r, op, DR_CAUSE_QUIET_HOURS, "not before tomorrow");
+    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
     free_rig(r);
 }
 
@@ -429,6 +439,48 @@ static void a_failed_operation_that_turned_back_is_forgotten_later(void **state)
     free_rig(r);
 }
 
+static void a_rollback_by_a_person_is_kept_whatever_its_reason(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_op op;
+    r->put.is_atomic = true;
+    add_many(r, 1, "s1", 1);
+    int64_t by_person = put(r);
+    add_many(r, 1, "s1", 1);
+    int64_t by_cleanup = put(r);
+    (void)run_all(r);
+    OK(r, dr_queue_wish(r->q, by_person, DR_WISH_ROLLBACK, "ann", "cleanup: failed and left alone",
+                        &r->err));
+    OK(r, dr_queue_rollback_as_cleanup(r->q, by_cleanup, "ann", "other words", &r->err));
+    (void)run_all(r);
+    age_queue(r, TWO_DAYS);
+    json_decref(clean(r, NULL, DR_CLEAN_GROUPS, false));
+    expect_op(r, by_person, DR_O_ROLLED_BACK);
+    assert_int_equal(dr_queue_op(r->q, by_cleanup, &op, &r->err), DR_NOT_FOUND);
+    free_rig(r);
+}
+
+static void a_failed_change_is_rolled_back_by_one_cleanup_and_forgotten_by_a_later_one(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_op op;
+    add_many(r, 2, "s1", 1);
+    int64_t id = put(r);
+    run_step(r, id, 1, DR_OUT_DONE);
+    run_step(r, id, 2, DR_OUT_QUARANTINE);
+    raw_exec(r, "UPDATE operations SET atomic=1"); /* only now, or it would roll itself back */
+    age_queue(r, TWO_DAYS);
+    json_decref(clean(r, NULL, DR_CLEAN_GROUPS, false));
+    (void)run_all(r);
+    expect_op(r, id, DR_O_ROLLED_BACK);
+    age_queue(r, TWO_DAYS);
+    json_decref(clean(r, NULL, DR_CLEAN_GROUPS, false));
+    assert_int_equal(dr_queue_op(r->q, id, &op, &r->err), DR_NOT_FOUND);
+    free_rig(r);
+}
+
 static void a_failed_deletion_is_named_and_left_to_a_person(void **state)
 {
     (void)state;
@@ -595,6 +647,9 @@ int main(void)
         cmocka_unit_test(a_dry_run_lists_what_the_real_one_does),
         cmocka_unit_test(what_holds_rows_goes_when_it_is_retired_or_one_copy_too_many),
         cmocka_unit_test(a_failed_operation_that_turned_back_is_forgotten_later),
+        cmocka_unit_test(a_rollback_by_a_person_is_kept_whatever_its_reason),
+        cmocka_unit_test(
+            a_failed_change_is_rolled_back_by_one_cleanup_and_forgotten_by_a_later_one),
         cmocka_unit_test(a_failed_deletion_is_named_and_left_to_a_person),
         cmocka_unit_test(traces_of_what_is_gone_are_forgotten_and_those_of_others_kept),
         cmocka_unit_test(only_the_owner_cleans_up_and_anybody_may_look),

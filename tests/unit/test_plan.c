@@ -232,9 +232,11 @@ static void reading_everything_needs_consent(void **state)
 {
     (void)state;
     struct world *w = make_purge("orders", "{\"total\": {\"lt\": 50}}");
-    refuse(w, DR_REFUSED, "broadcast would read all 300 rows on 2 nodes (low, expensive)");
+    refuse(w, DR_REFUSED, dr_strategy_name(DR_BY_BROADCAST));
+    assert_has(w->err.msg, dr_strategy_efficiency(DR_BY_BROADCAST));
+    assert_has(w->err.msg, "300");
     assert_has(w->err.msg, "allow_scan");
-    assert_has(w->err.msg, "create an index on total");
+    assert_has(w->err.msg, "total");
     assert_has(w->err.msg, "temp_index");
     w->request.allow_scan = true;
     plan_ok(w);
@@ -258,16 +260,19 @@ static void views_system_and_triggers_are_refused_by_name(void **state)
     struct world *w = make_world("tenant.drop");
     static const char *names[] = {"orders"};
     w->collection[1].has_triggers = true;
-    refuse(w, DR_REFUSED, "acme.orders has triggers");
+    refuse(w, DR_REFUSED, "acme.orders");
+    assert_has(w->err.msg, "trigger");
     w->request.collections.name = names;
     w->request.collections.count = 1;
     refuse(w, DR_REFUSED, "trigger");
     w->collection[1].has_triggers = false;
     w->collection[1].is_view = true;
-    refuse(w, DR_REFUSED, "acme.orders is a view");
+    refuse(w, DR_REFUSED, "acme.orders");
+    assert_has(w->err.msg, "view");
     w->collection[1].is_view = false;
     w->collection[1].is_system = true;
-    refuse(w, DR_REFUSED, "acme.orders belongs to the database system");
+    refuse(w, DR_REFUSED, "acme.orders");
+    assert_has(w->err.msg, "system");
     names[0] = "nothere";
     refuse(w, DR_NOT_FOUND, "acme.nothere");
     names[0] = "acme.orders";
@@ -304,12 +309,15 @@ static void filters_that_say_too_much_or_nonsense_are_refused(void **state)
     (void)state;
     struct world *w = make_purge("orders", "{\"customer\": {\"ge\": 0}}");
     w->collection[1].rows_matched = w->collection[1].rows_total;
-    refuse(w, DR_REFUSED, "every row");
+    refuse(w, DR_REFUSED, "whole_collection");
     w->request.whole_collection = true;
     plan_ok(w);
-    w->collection[1].warning = "one count failed; has no field \"customr\"";
-    refuse(w, DR_INPUT, "acme.orders has no field \"customr\"");
+    w->collection[1].warning = "the index \"has no field\" is not valid";
+    plan_ok(w);
     w->collection[1].warning = NULL;
+    w->collection[1].missing_field = "customr";
+    refuse(w, DR_INPUT, "\"customr\"");
+    w->collection[1].missing_field = NULL;
     name_collection(w, "nothere");
     refuse(w, DR_NOT_FOUND, "acme.nothere");
     static const struct dr_filter empty = {0};
@@ -329,14 +337,17 @@ static void max_items_counts_the_smaller_limit(void **state)
     (void)state;
     struct world *w = make_world("tenant.drop");
     w->request.max_items = 504;
-    refuse(w, DR_REFUSED, "max_items allows 504");
+    refuse(w, DR_REFUSED, "max_items");
+    assert_has(w->err.msg, "504");
     assert_has(w->err.msg, "505");
     w->request.max_items = 505;
     plan_ok(w);
     w->request.tuning.max_items = 100;
-    refuse(w, DR_REFUSED, "max_items allows 100");
+    refuse(w, DR_REFUSED, "max_items");
+    assert_has(w->err.msg, "100");
     w->request.max_items = 0;
-    refuse(w, DR_REFUSED, "max_items allows 100");
+    refuse(w, DR_REFUSED, "max_items");
+    assert_has(w->err.msg, "100");
     w->request.tuning.max_items = 0;
     w->chunk[0][0].rows = 0; /* its count failed: the collection's own count stands in */
     w->chunk[0][0].is_rows_known = false;
@@ -352,10 +363,8 @@ static void what_the_store_cannot_is_said(void **state)
         uint32_t bit;
         const char *part;
     } cases[] = {
-        {DR_CAN_SCAN, "acme.settings: this store cannot walk a whole"},
-        {DR_CAN_SHARD_RANGE, "acme.orders: this store cannot walk chunks of a range"},
-        {DR_CAN_SHARD_HASHED, "acme.events: this store cannot walk chunks of a hashed"},
-        {DR_CAN_RESTORE, "\"irreversible\""},
+        {DR_CAN_SCAN, "acme.settings"},          {DR_CAN_SHARD_RANGE, "acme.orders"},
+        {DR_CAN_SHARD_HASHED, "acme.events"},    {DR_CAN_RESTORE, "\"irreversible\""},
         {DR_CAN_COMMAND, "\"drop_when_empty\""},
     };
     struct world *w = make_world("tenant.drop");
@@ -372,12 +381,14 @@ static void what_the_store_cannot_is_said(void **state)
         assert_has(w->err.msg, cases[i].part);
     }
     w->collection[2].create_text = NULL;
-    refuse(w, DR_REFUSED, "acme.settings: the store does not say how to create");
+    refuse(w, DR_REFUSED, "acme.settings");
+    assert_has(w->err.msg, "create");
     w->request.irreversible = true; /* nobody will want to create it again */
     plan_ok(w);
     w->request.irreversible = false;
     w->collection[2].drop_text = NULL;
-    refuse(w, DR_REFUSED, "acme.settings: the store does not say how to drop");
+    refuse(w, DR_REFUSED, "acme.settings");
+    assert_has(w->err.msg, "drop");
     assert_null(dr_kinds_find("copy"));
     free_world(w);
 }

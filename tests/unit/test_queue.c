@@ -298,7 +298,7 @@ static void a_stage_opens_when_all_lower_ones_are_processed(void **state)
     add_many(r, 2, "s1", 1);
     int64_t id = put(r);
     assert_int_equal(op_of(r, id).stage, 1);
-    assert_has(step_of(r, id, 1).waits_because, "waits for stage 1");
+    assert_int_equal(step_of(r, id, 1).waits_for_stage, 1);
     lease_step(r, id, 2, &a);
     lease_step(r, id, 3, &b);
     expect_no_lease(r);
@@ -310,6 +310,7 @@ static void a_stage_opens_when_all_lower_ones_are_processed(void **state)
     run_step(r, id, 3, DR_OUT_DONE);
     assert_int_equal(op_of(r, id).stage, 4);
     assert_string_equal(step_of(r, id, 1).waits_because, "");
+    assert_int_equal(step_of(r, id, 1).waits_for_stage, -1);
     run_step(r, id, 1, DR_OUT_DONE);
     expect_op(r, id, DR_O_DONE);
     free_rig(r);
@@ -327,7 +328,8 @@ static void a_step_waits_for_the_one_it_names(void **state)
     int64_t id = put(r);
     lease_step(r, id, 1, &l);
     expect_no_lease(r);
-    assert_has(step_of(r, id, 2).waits_because, "which is leased");
+    assert_int_equal(step_of(r, id, 2).waits_for_step, step_of(r, id, 1).id);
+    expect_step(r, id, 1, DR_S_LEASED);
     finish(r, &l, DR_OUT_RELEASE);
     run_step(r, id, 1, DR_OUT_DONE);
     run_step(r, id, 2, DR_OUT_DONE);
@@ -619,7 +621,7 @@ static void an_old_token_changes_nothing(void **state)
     assert_int_equal(dr_queue_renew(r->q, &old, LEASE_MS, &r->err), DR_LOST);
     assert_int_equal(dr_queue_save(r->q, &old, LEASE_MS, true, &r->err), DR_LOST);
     assert_int_equal(dr_queue_finish(r->q, &old, &f, true, &r->err), DR_LOST);
-    assert_has(r->err.msg, "no longer leased");
+    assert_int_equal(r->err.code, DR_LOST);
     OK(r, dr_queue_save(r->q, &old, LEASE_MS, false, &r->err)); /* posted: told later */
     assert_int_equal(dr_queue_flush(r->q, &r->err), DR_LOST);
     assert_int_equal(dr_queue_save(r->q, &old, LEASE_MS, false, &r->err), DR_LOST);

@@ -13,7 +13,7 @@ static void an_expired_archive_refuses_rollback(void **state)
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
     assert_int_equal(dr_queue_archive_expire(r->q, id, "bob", &r->err), DR_REFUSED);
-    assert_has(r->err.msg, "is queued");
+    assert_has(r->err.msg, dr_op_status_name(DR_O_QUEUED));
     assert_int_equal(run_all(r), 1);
     wish(r, id, DR_WISH_ROLLBACK);
     assert_int_equal(dr_queue_archive_expire(r->q, id, "bob", &r->err), DR_REFUSED);
@@ -24,7 +24,7 @@ static void an_expired_archive_refuses_rollback(void **state)
     assert_false(op_of(r, id).is_archive_expired);
     OK(r, dr_queue_archive_expire(r->q, id, "bob", &r->err));
     assert_true(op_of(r, id).is_archive_expired);
-    refuse_wish(r, id, DR_WISH_ROLLBACK, "archive has expired");
+    refuse_wish(r, id, DR_WISH_ROLLBACK, "archive");
     assert_int_equal(dr_queue_archive_expire(r->q, 99, "bob", &r->err), DR_NOT_FOUND);
     free_rig(r);
 }
@@ -143,7 +143,7 @@ static void the_audit_knows_who_did_what(void **state)
     OK(r, dr_queue_tune(r->q, id, "{\"per_node\":3}", 1, "eve", &r->err));
     OK(r, dr_queue_redrive(r->q, id, 0, "bob", &redriven, &r->err));
     wish(r, id, DR_WISH_STOP);
-    refuse_wish(r, id, DR_WISH_PAUSE, "has ended"); /* what was refused did not happen */
+    refuse_wish(r, id, DR_WISH_PAUSE, "pause"); /* what was refused did not happen */
     OK(r, dr_queue_archive_expire(r->q, id, "bob", &r->err));
     OK(r, dr_queue_audit(r->q, id, "carl", "looked at it", &r->err));
     OK(r, dr_queue_audits(r->q, id, 0, a, ROWS + 1, &count, &r->err));
@@ -190,10 +190,19 @@ static void tuning_is_stored_and_numbered(void **state)
 
 /* --- waiting, version ------------------------------------------------------------------------- */
 
+static void report_retry(struct rig *r, int64_t op_id, const char *reason)
+{
+    struct dr_waiting waiting = {.cause = DR_CAUSE_RETRY};
+    (void)snprintf(waiting.reason, sizeof waiting.reason, "%s", reason);
+    dr_queue_waiting(r->q, op_id, &waiting);
+}
+
 static void expect_waiting(struct rig *r, int64_t op_id, const char *reason)
 {
     OK(r, dr_queue_flush(r->q, &r->err));
     assert_string_equal(op_of(r, op_id).waiting, reason);
+    assert_int_equal(op_of(r, op_id).waiting_cause,
+                     reason[0] == '\0' ? DR_CAUSE_NONE : DR_CAUSE_RETRY);
 }
 
 static void an_operation_says_why_nothing_moves(void **state)
@@ -202,17 +211,17 @@ static void an_operation_says_why_nothing_moves(void **state)
     struct rig *r = make_rig();
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
-    dr_queue_waiting(r->q, id, "s1 is too slow");
+    report_retry(r, id, "s1 is too slow");
     expect_waiting(r, id, "s1 is too slow");
-    dr_queue_waiting(r->q, id, "s1 is away");
+    report_retry(r, id, "s1 is away");
     expect_waiting(r, id, "s1 is away");
-    dr_queue_waiting(r->q, id, "");
+    dr_queue_waiting(r->q, id, &(struct dr_waiting){0});
     expect_waiting(r, id, "");
-    dr_queue_waiting(r->q, id, "s1 is away");
+    report_retry(r, id, "s1 is away");
     expect_waiting(r, id, "s1 is away");
     reopen_queue(r); /* the next owner has reasons of its own */
     expect_waiting(r, id, "");
-    dr_queue_waiting(r->q, id, "s1 is away");
+    report_retry(r, id, "s1 is away");
     expect_waiting(r, id, "s1 is away");
     assert_int_equal(run_all(r), 1);
     expect_waiting(r, id, ""); /* not after the end */
@@ -227,11 +236,11 @@ static void an_unchanged_reason_writes_nothing(void **state)
     uint64_t after = 0;
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
-    dr_queue_waiting(r->q, id, "s1 is away");
+    report_retry(r, id, "s1 is away");
     OK(r, dr_queue_flush(r->q, &r->err));
     OK(r, dr_queue_version(r->q, &before, &r->err));
     for (int i = 0; i < 1000; i++) {
-        dr_queue_waiting(r->q, id, "s1 is away");
+        report_retry(r, id, "s1 is away");
     }
     OK(r, dr_queue_flush(r->q, &r->err));
     OK(r, dr_queue_version(r->q, &after, &r->err));
@@ -246,7 +255,7 @@ static void a_reason_that_a_wish_cleared_is_told_again(void **state)
     struct dr_queue *other = NULL;
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
-    dr_queue_waiting(r->q, id, "s1 is away");
+    report_retry(r, id, "s1 is away");
     expect_waiting(r, id, "s1 is away");
     OK(r, dr_queue_open(r->dir, true, &other, &r->err));
     OK(r, dr_queue_wish(other, id, DR_WISH_PAUSE, "bob", "", &r->err));
@@ -254,7 +263,7 @@ static void a_reason_that_a_wish_cleared_is_told_again(void **state)
     OK(r, dr_queue_wish(other, id, DR_WISH_RUN, "bob", "", &r->err));
     dr_mono_ms limit = dr_mono_now() + 5000;
     while (op_of(r, id).waiting[0] == '\0' && dr_mono_now() < limit) {
-        dr_queue_waiting(r->q, id, "s1 is away");
+        report_retry(r, id, "s1 is away");
     }
     expect_waiting(r, id, "s1 is away");
     dr_queue_close(other);

@@ -6,7 +6,7 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
-#include "unit/queue_help.h"
+#include "unit/queue_old.h"
 
 /* --- files ------------------------------------------------------------------------------------ */
 
@@ -55,9 +55,9 @@ static void a_newer_queue_is_refused_and_left_alone(void **state)
     (void)put(r);
     dr_queue_close(r->q);
     r->q = NULL;
+    raw_exec(r, "PRAGMA user_version=6");
+    refuse_open(r, DR_UNSUPPORTED, "version 6");
     raw_exec(r, "PRAGMA user_version=5");
-    refuse_open(r, DR_UNSUPPORTED, "newer drover");
-    raw_exec(r, "PRAGMA user_version=4");
     open_queue(r);
     assert_int_equal(run_all(r), 1);
     free_rig(r);
@@ -69,8 +69,7 @@ static void an_older_queue_is_brought_up_and_its_work_goes_on(void **state)
     struct rig *r = make_rig();
     add_many(r, 3, "s1", 1);
     (void)put(r);
-    dr_queue_close(r->q);
-    r->q = NULL;
+    downgrade_to_4(r);
     raw_exec(r, "DROP TABLE rollbacks; DROP TABLE failures; DROP TABLE heartbeats;"
                 "DROP TABLE scans; DROP TABLE notes;"
                 "ALTER TABLE operations DROP COLUMN atomic;"
@@ -110,9 +109,9 @@ static void a_foreign_database_is_refused_and_left_alone(void **state)
     (void)state;
     struct rig *r = make_empty_rig();
     raw_exec(r, "CREATE TABLE cats(name TEXT); INSERT INTO cats VALUES('tom')");
-    refuse_open(r, DR_CORRUPT, "another program");
+    refuse_open(r, DR_CORRUPT, "--data");
     raw_exec(r, "DROP TABLE cats; PRAGMA application_id=77");
-    refuse_open(r, DR_CORRUPT, "another program");
+    refuse_open(r, DR_CORRUPT, "--data");
     free_rig(r);
 }
 

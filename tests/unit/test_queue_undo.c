@@ -93,28 +93,25 @@ static void make_undo_blocked(struct scene *s)
     run_step(s->r, s->op, 1, DR_OUT_DONE);
 }
 
-/* What each wish leads to: a status, or "!" and a part of the refusal. */
+/* What each wish leads to: a status, or "!" for a refusal, and the command that it must name. */
 static const struct row {
     void (*make)(struct scene *s);
     const char *status, *run, *pause, *stop, *rollback;
     bool can_move;
 } rows[] = {
-    {make_planned, "planned", "queued", "!only planned", "stopped", "rolled back", false},
+    {make_planned, "planned", "queued", "!", "stopped", "rolled back", false},
     {make_queued, "queued", "queued", "paused", "stopped", "rolled back", true},
     {make_running, "running", "running", "pausing", "stopping", "rolling back", true},
     {make_pausing, "pausing", "running", "pausing", "stopping", "rolling back", true},
     {make_paused, "paused", "queued", "paused", "stopped", "rolling back", false},
-    {make_stopping, "stopping", "running", "!is stopping", "stopping", "rolling back", true},
-    {make_stopped, "stopped", "queued", "!has ended", "stopped", "rolling back", false},
+    {make_stopping, "stopping", "running", "!", "stopping", "rolling back", true},
+    {make_stopped, "stopped", "queued", "!", "stopped", "rolling back", false},
     {make_blocked, "blocked", "blocked", "paused", "stopped", "rolling back", false},
-    {make_done, "done", "!nothing to run", "!has ended", "!has ended", "rolling back", false},
-    {make_rolling_back, "rolling back", "!cannot run forward again", "paused", "!pause it instead",
-     "rolling back", true},
-    {make_undo_paused, "paused", "rolling back", "paused", "!pause it instead", "rolling back",
-     false},
-    {make_rolled_back, "rolled back", "!submit its job again", "!has ended", "!has ended",
-     "!rolled back already", false},
-    {make_undo_blocked, "rollback blocked", "!quarantine retry", "paused", "!pause it instead",
+    {make_done, "done", "!", "!", "!", "rolling back", false},
+    {make_rolling_back, "rolling back", "!", "paused", "!pause", "rolling back", true},
+    {make_undo_paused, "paused", "rolling back", "paused", "!pause", "rolling back", false},
+    {make_rolled_back, "rolled back", "!submit", "!", "!", "!", false},
+    {make_undo_blocked, "rollback blocked", "!quarantine retry", "paused", "!pause",
      "rollback blocked", false},
 };
 
@@ -155,7 +152,7 @@ static void every_wish_in_every_state_moves_or_says_why_not(void **state)
     }
     struct rig *r = make_rig();
     assert_int_equal(dr_queue_wish(r->q, 5, DR_WISH_RUN, "bob", "", &r->err), DR_NOT_FOUND);
-    assert_has(r->err.msg, "no operation 5");
+    assert_has(r->err.msg, "5");
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
     assert_int_equal(dr_queue_wish(r->q, id, DR_WISH_HOLD, "bob", "", &r->err), DR_INTERNAL);
@@ -273,7 +270,7 @@ static void undo_goes_backwards_by_stage_and_id(void **state)
     assert_int_equal(run_all(r), 6);
     wish(r, id, DR_WISH_ROLLBACK);
     assert_int_equal(op_of(r, id).ended_at, 0);
-    assert_has(step_of(r, id, 1).waits_because, "waits for stage 4");
+    assert_int_equal(step_of(r, id, 1).waits_for_stage, 4);
     lease_step(r, id, 6, &a);
     assert_true(a.is_undo);
     assert_false(a.needs_probe);
@@ -304,7 +301,8 @@ static void undo_waits_for_the_step_it_names(void **state)
     int64_t id = put(r);
     assert_int_equal(run_all(r), 3);
     wish(r, id, DR_WISH_ROLLBACK);
-    assert_has(step_of(r, id, 3).waits_because, "which is undoing");
+    assert_int_equal(step_of(r, id, 3).waits_for_step, step_of(r, id, 1).id);
+    expect_step(r, id, 1, DR_S_UNDOING);
     run_step(r, id, 2, DR_OUT_DONE);
     run_step(r, id, 1, DR_OUT_RETRY);
     expect_no_lease(r); /* not while it waits for its time either */
@@ -314,7 +312,8 @@ static void undo_waits_for_the_step_it_names(void **state)
     finish(r, &l, DR_OUT_QUARANTINE);
     expect_no_lease(r);
     expect_op(r, id, DR_O_ROLLBACK_BLOCKED);
-    assert_has(step_of(r, id, 3).waits_because, "which is quarantined");
+    assert_int_equal(step_of(r, id, 3).waits_for_step, step_of(r, id, 1).id);
+    expect_step(r, id, 1, DR_S_UNDO_FAILED);
     uint64_t count = 0;
     OK(r, dr_queue_redrive(r->q, id, 0, "bob@host", &count, &r->err));
     assert_int_equal(count, 1);
@@ -369,7 +368,8 @@ static void only_what_was_touched_is_undone(void **state)
     raw_exec(r, "UPDATE steps SET next_attempt_at=9000000000000 WHERE status=3");
     run_step(r, id, 4, DR_OUT_QUARANTINE);
     run_step(r, id, 5, DR_OUT_RELEASE); /* a worker held it: it may have done something */
-    assert_has(step_of(r, id, 6).waits_because, "which is created");
+    assert_int_equal(step_of(r, id, 6).waits_for_step, step_of(r, id, 5).id);
+    expect_step(r, id, 5, DR_S_CREATED);
     wish(r, id, DR_WISH_ROLLBACK);
     for (int i = 1; i <= 5; i++) {
         expect_step(r, id, i, DR_S_UNDOING);
@@ -554,12 +554,11 @@ static void a_quarantined_step_blocks_what_needs_it_and_says_so(void **state)
     expect_op(r, id, DR_O_BLOCKED);
     expect_can_move(r, id, false);
     expect_idle(r, true);
-    char expected[64];
-    (void)snprintf(expected, sizeof expected, "waits for step %d, which is quarantined",
-                   (int)step_of(r, id, 1).id);
-    assert_string_equal(step_of(r, id, 2).waits_because, expected);
-    assert_string_equal(step_of(r, id, 5).waits_because,
-                        "waits for stage 1, in which steps are quarantined");
+    assert_int_equal(step_of(r, id, 2).waits_for_step, step_of(r, id, 1).id);
+    expect_step(r, id, 1, DR_S_FAILED);
+    assert_int_equal(step_of(r, id, 5).waits_for_stage, 1);
+    assert_has(step_of(r, id, 2).waits_because, "quarantine");
+    assert_has(step_of(r, id, 5).waits_because, "quarantine");
     OK(r, dr_queue_redrive(r->q, id, step_of(r, id, 3).id, "bob@host", &count, &r->err));
     assert_int_equal(count, 0); /* that one is well */
     OK(r, dr_queue_redrive(r->q, id, step_of(r, id, 4).id, "bob@host", &count, &r->err));

@@ -82,7 +82,7 @@ static DR_UNUSED bool has_done(const struct dr_op *op, const void *arg)
 
 static DR_UNUSED bool is_waiting_for(const struct dr_op *op, const void *arg)
 {
-    return strstr(op->waiting, arg) != NULL;
+    return op->waiting_cause == *(const enum dr_cause *)arg;
 }
 
 /* Look every few milliseconds until it fits; gives the milliseconds that took. */

@@ -273,7 +273,7 @@ static void write_through(const char *rule)
     /* The store may have done what it did not answer: the records stand before the mirror knows. */
     expect_logged_soon(&d, "status records are written again");
     stop(&d);
-    expect_logged(&d, "status records cannot be written, trying again");
+    expect_logged(&d, "retry_ms=");
     assert_int_equal(raw_int(d.r, "SELECT count(*) FROM audit WHERE by='drover'"), 1);
     close_desk(&d);
 }

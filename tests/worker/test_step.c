@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The promises of step/, one step at a time: nothing is erased that is not archived, counts are
  * exact whatever is interrupted where, and what was erased comes back byte for byte. */
+#include "engine/step/step_private.h"
 #include "worker/step_hand.h"
 
 /* --- erasing -------------------------------------------------------------------------------------
@@ -152,6 +153,29 @@ static void test_rows_that_change_all_the_time_end_the_step_with_the_reason(void
 
 /* --- layout --------------------------------------------------------------------------------------
  */
+
+static void test_keys_that_are_rewritten_in_every_pass_leave_a_note_with_a_code(void **state)
+{
+    const struct dr_range range = {.is_live = true};
+    struct dr_progress_mark mark = {0};
+    struct dr_step_report report = {0};
+    struct dr_batch *batch = NULL;
+    struct passes passes;
+    (void)state;
+    assert_int_equal(dr_batch_create(&batch, NULL), DR_OK);
+    assert_int_equal(dr_batch_add(batch, "key", 3, "value", 5, NULL), DR_OK);
+    dr_passes_init(&passes, &mark, true);
+    for (int pass = 0; pass < 100 && !report.is_done; pass++) {
+        assert_int_equal(report.note_code, DR_NOTE_PLAIN);
+        dr_passes_note(&passes, batch, &(struct dr_tally){.changed = 1});
+        assert_int_equal(dr_passes_advance(&passes, &range, true, &mark, &report, NULL), DR_OK);
+    }
+    assert_true(report.is_done);
+    assert_non_null(report.note);
+    assert_int_equal(report.note_code, DR_NOTE_KEYS_REWRITTEN);
+    dr_passes_fini(&passes);
+    dr_batch_destroy(batch);
+}
 
 static void test_a_new_epoch_with_the_chunk_in_its_place_goes_on(void **state)
 {
@@ -497,6 +521,7 @@ int main(void)
         cmocka_unit_test(test_a_row_changed_between_read_and_erase_is_taken_by_the_next_pass),
         cmocka_unit_test(test_passes_go_on_until_one_finds_nothing),
         cmocka_unit_test(test_rows_that_change_all_the_time_end_the_step_with_the_reason),
+        cmocka_unit_test(test_keys_that_are_rewritten_in_every_pass_leave_a_note_with_a_code),
         cmocka_unit_test(test_a_new_epoch_with_the_chunk_in_its_place_goes_on),
         cmocka_unit_test(test_a_chunk_that_moved_away_ends_the_step_with_nothing_erased),
         cmocka_unit_test(test_a_chunk_that_moves_between_two_batches_ends_the_step),

@@ -221,7 +221,10 @@ static void test_a_sick_node_is_waited_for_and_the_reason_told(void **state)
                      DR_OK);
     make_run(&r, &b, op);
     start_run(&r);
-    (void)await_op(&b, op, is_waiting_for, "s1: replication lag 31 s, limit 10 s");
+    (void)await_op(&b, op, is_waiting_for, &(enum dr_cause){DR_CAUSE_BRAKE});
+    assert_has(op_now(&b, op).waiting,
+               "s1: replication lag 31 s, limit 10 s"); /* the store's text */
+    assert_string_equal(op_now(&b, op).waiting_brake, "other");
     await_done(&b, op, 50); /* the other node goes on */
     assert_int_equal(dr_memory_count(b.name, ORDERS, "s1"), 50);
     assert_int_equal(dr_memory_set_health(b.name, "s1", true, NULL), DR_OK);
@@ -240,7 +243,7 @@ static void test_nothing_is_leased_in_quiet_hours_and_the_reason_told(void **sta
     int64_t op = put_drop(&b, ", \"tuning\": {\"quiet\": [\"00:00-24:00\"]}");
     make_run(&r, &b, op);
     start_run(&r);
-    (void)await_op(&b, op, is_waiting_for, "quiet hours until");
+    (void)await_op(&b, op, is_waiting_for, &(enum dr_cause){DR_CAUSE_QUIET_HOURS});
     (void)dr_wait_ms(200, NULL, NULL);
     struct dr_op o = op_now(&b, op);
     assert_int_equal(o.count[DR_S_LEASED], 0);
@@ -296,7 +299,8 @@ static void test_max_items_stops_exactly_there_and_a_raise_goes_on(void **state)
     expect_status(&b, op, DR_O_PAUSED);
     assert_int_equal(rows_now(&b), 299);
     assert_int_equal(op_now(&b, op).items_done, 101);
-    assert_has(op_now(&b, op).wish_reason, "max_items reached: 101 items are deleted");
+    assert_int_equal(op_now(&b, op).pause_cause, DR_CAUSE_MAX_ITEMS);
+    assert_has(op_now(&b, op).wish_reason, "101");
     tune(&b, op, "{\"max_items\": 250, \"batch_items_max\": 7}", 0);
     wish(&b, op, DR_WISH_RUN);
     run_op(&b, op);
@@ -350,7 +354,7 @@ static void test_rows_beyond_a_spent_limit_stay_and_pause_it(void **state)
     expect_status(&b, op, DR_O_PAUSED);
     assert_int_equal(rows_now(&b), 20);
     assert_int_equal(op_now(&b, op).items_done, 50);
-    assert_has(op_now(&b, op).wish_reason, "max_items reached");
+    assert_int_equal(op_now(&b, op).pause_cause, DR_CAUSE_MAX_ITEMS);
     free_bed(&b);
 }
 
@@ -365,7 +369,7 @@ static void test_drift_pauses_and_resuming_goes_on(void **state)
     }
     run_op(&b, op);
     expect_status(&b, op, DR_O_PAUSED);
-    assert_has(op_now(&b, op).wish_reason, "drift:");
+    assert_int_equal(op_now(&b, op).pause_cause, DR_CAUSE_DRIFT);
     assert_in_range(op_now(&b, op).items_done, 1021, 1100);
     assert_int_equal(rows_now(&b), 1620 - op_now(&b, op).items_done);
     wish(&b, op, DR_WISH_RUN);

@@ -36,9 +36,11 @@ static void test_why_it_is_being_retried_is_told(void **state)
     make_run(&r, &b, op);
     r.config.retry_first_ms = r.config.retry_max_ms = 1500;
     start_run(&r);
-    (void)await_op(&b, op, is_waiting_for, "s1: fault: cannot be reached");
+    (void)await_op(&b, op, is_waiting_for, &(enum dr_cause){DR_CAUSE_RETRY});
+    assert_has(op_now(&b, op).waiting, "s1");
     assert_int_equal(steps_now(&b, op, DR_S_WAITING, s, 1), 1);
-    assert_has(s[0].last_error, "cannot be reached");
+    assert_int_equal(s[0].last_error_code, DR_UNREACHABLE);
+    assert_has(s[0].last_error, dr_code_text(DR_UNREACHABLE));
     assert_int_equal(s[0].tries, 1);
     join_run(&r);
     expect_status(&b, op, DR_O_DONE);
@@ -77,7 +79,7 @@ static void test_a_permanent_failure_sets_one_step_aside_and_the_others_finish(v
     run_op(&b, op);
     expect_status(&b, op, DR_O_BLOCKED);
     assert_int_equal(steps_now(&b, op, DR_S_FAILED, s, 8), 1);
-    assert_has(s[0].last_error, "not permitted");
+    assert_int_equal(s[0].last_error_code, DR_DENIED);
     assert_int_equal(op_now(&b, op).count[DR_S_PROCESSED], 7);
     assert_int_equal(op_now(&b, op).items_done, 140);
     assert_int_equal(rows_now(&b), 20);
@@ -123,7 +125,7 @@ static void test_a_broken_read_is_given_up_only_after_so_many_tries(void **state
         expect_status(&b, op, failures < 3 ? DR_O_DONE : DR_O_BLOCKED);
         if (failures == 3) {
             assert_int_equal(steps_now(&b, op, DR_S_FAILED, s, 1), 1);
-            assert_has(s[0].last_error, "input/output error");
+            assert_int_equal(s[0].last_error_code, DR_IO);
         }
         free_bed(&b);
     }
@@ -269,7 +271,8 @@ static void test_a_step_over_which_workers_die_is_set_aside(void **state)
     expect_status(&b, op, DR_O_BLOCKED);
     assert_int_equal(rows_now(&b), 20);
     assert_int_equal(steps_now(&b, op, DR_S_FAILED, s, 1), 1);
-    assert_has(s[0].last_error, "3 workers in a row");
+    assert_int_equal(s[0].last_error_code, DR_CONFLICT);
+    assert_has(s[0].last_error, "3");
     MUST(&b, dr_queue_redrive(b.q, op, 0, "test", &back, &b.err));
     assert_int_equal(back, 1);
     run_op(&b, op);
@@ -292,7 +295,7 @@ static void test_an_atomic_operation_puts_everything_back_when_a_step_cannot_be_
     assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
     struct dr_op o = op_now(&b, op);
     assert_string_equal(o.wish_by, "drover");
-    assert_has(o.wish_reason, "step ");
+    assert_has(o.wish_reason, dr_code_text(DR_DENIED));
     assert_int_equal(o.items_undone, o.items_done);
     free_bed(&b);
 }
@@ -307,7 +310,7 @@ static void test_a_node_that_stays_away_is_given_up_after_the_time_allowed(void 
     run_op(&b, op);
     assert_true(dr_mono_now() - begin >= 1000); /* not before */
     expect_status(&b, op, DR_O_ROLLED_BACK);
-    assert_has(op_now(&b, op).wish_reason, "cannot be reached");
+    assert_has(op_now(&b, op).wish_reason, dr_code_text(DR_UNREACHABLE));
     assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
     free_bed(&b);
 }

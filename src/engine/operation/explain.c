@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "engine/operation/cause.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 
@@ -341,6 +342,17 @@ static json_t *lines_of(const struct dr_str *text)
     return lines;
 }
 
+static json_t *explanation_json(struct dr_queue *q, const struct dr_op *op,
+                                const struct dr_str *text)
+{
+    char holder[HOLDER_BYTES];
+    const bool can_undo = op->wish != DR_WISH_ROLLBACK && dr_show_is_undo_possible(op);
+    return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b}", "operation", (json_int_t)op->id, "status",
+                     dr_op_status_name(op->status), "waiting", dr_show_text_json(op->waiting),
+                     "explanation", lines_of(text), "has_worker",
+                     (int)dr_queue_is_owned(q, holder, sizeof holder), "can_undo", (int)can_undo);
+}
+
 enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json_t **out,
                                 struct dr_err *err)
 {
@@ -349,12 +361,12 @@ enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json
     dr_str_init(&text);
     enum dr_code rc = dr_explain_op(q, op, &text, err);
     if (rc == DR_OK) {
-        json_t *lines = lines_of(&text);
-        *out = lines == NULL ? NULL
-                             : json_pack("{s:I, s:s, s:s, s:o}", "operation", (json_int_t)op->id,
-                                         "status", dr_op_status_name(op->status), "waiting",
-                                         op->waiting, "explanation", lines);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        *out = explanation_json(q, op, &text);
+        rc = *out == NULL ? dr_fail_nomem(err) : dr_cause_add_json(q, op, *out, err);
+    }
+    if (rc != DR_OK) {
+        json_decref(*out);
+        *out = NULL;
     }
     dr_str_fini(&text);
     return rc;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "engine/operation/cause.h"
 #include "obs/log.h"
 
 enum { COUNT_BYTES = 32, WHEN_BYTES = 40, URL_BYTES = 512, PLAIN_BYTES = 1024 };
@@ -171,6 +172,8 @@ json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
     bad |= json_object_set_new(j, "items", items_json(q, op));
     bad |= json_object_set_new(j, "progress_percentage", percent_json(op));
     bad |= json_object_set_new(j, "steps", steps_json(op));
+    struct dr_err ignored = {0};
+    bad |= dr_cause_add_json(q, op, j, &ignored) != DR_OK;
     if (bad != 0) {
         json_decref(j);
         return NULL;
@@ -283,7 +286,15 @@ json_t *dr_show_step_json(const struct dr_step *s)
     int bad = add_when(j, "next_attempt_at", s->next_attempt_at);
     bad |= json_object_set_new(j, "lease_owner", json_string(s->lease_owner));
     bad |= json_object_set_new(j, "last_error", dr_show_text_json(s->last_error));
+    bad |= json_object_set_new(
+        j, "last_error_code",
+        s->last_error_code == DR_OK ? json_null() : json_string(dr_code_name(s->last_error_code)));
     bad |= json_object_set_new(j, "waits_because", json_string(s->waits_because));
+    bad |= json_object_set_new(
+        j, "waits_for_step", s->waits_for_step > 0 ? json_integer(s->waits_for_step) : json_null());
+    bad |= json_object_set_new(j, "waits_for_stage",
+                               s->waits_for_stage >= 0 ? json_integer(s->waits_for_stage)
+                                                       : json_null());
     if (bad != 0) {
         json_decref(j);
         return NULL;

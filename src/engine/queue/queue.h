@@ -25,8 +25,10 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "engine/plan/plan.h"
+#include "engine/queue/cause.h"
 
-enum { DR_QUEUE_SCHEMA = 4, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
+enum { DR_QUEUE_SCHEMA = 5, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
+enum { DR_BRAKE_NAME_BYTES = 32 };
 
 /* clang-format off */
 #define DR_STEP_STATUS_MAP(X)       \
@@ -95,7 +97,8 @@ struct dr_op {
     enum dr_wish wish;
     char wish_by[DR_NAME_BYTES]; /* user@host of who asked last */
     char wish_reason[DR_REASON_BYTES];
-    enum dr_op_status status; /* derived from wish and counts, never stored */
+    enum dr_cause pause_cause; /* DR_CAUSE_NONE unless the wish is to pause */
+    enum dr_op_status status;  /* derived from wish and counts, never stored */
     int32_t priority;
     bool is_irreversible;
     bool is_atomic;         /* rolls itself back when a step ends in quarantine */
@@ -111,8 +114,10 @@ struct dr_op {
     uint64_t items_estimated, items_done, items_undone, items_conflict;
     double scanned;        /* share of the work that is done, where scans have measured it; or 0 */
     uint64_t scan_left_ms; /* with `scanned`: the time that the rest will take; 0: not known */
-    char waiting[DR_REASON_BYTES]; /* why nothing moves at the moment, or "" */
-    uint64_t tuning_version;       /* goes up with each change */
+    char waiting[DR_REASON_BYTES];           /* why nothing moves at the moment, or "" */
+    enum dr_cause waiting_cause;             /* the same for programs */
+    char waiting_brake[DR_BRAKE_NAME_BYTES]; /* with DR_CAUSE_BRAKE: its name (store/brake.h) */
+    uint64_t tuning_version;                 /* goes up with each change */
 };
 
 /* The wish_by of an operation that paused itself at a limit. */
@@ -138,7 +143,10 @@ struct dr_step {
     char title[256];
     char lease_owner[DR_NAME_BYTES];
     char last_error[DR_REASON_BYTES];
+    enum dr_code last_error_code;        /* DR_OK: no error, or none recorded */
     char waits_because[DR_REASON_BYTES]; /* "waits for step 12, which is quarantined"; "" if not */
+    int64_t waits_for_step;              /* the same for programs: a step's id, or 0 */
+    int64_t waits_for_stage;             /* or else a stage, or -1 */
 };
 
 struct dr_queue;
@@ -284,6 +292,7 @@ struct dr_finish {
     enum dr_outcome outcome;
     dr_wall_ms next_attempt_at; /* RETRY, UNKNOWN */
     const char *error;          /* RETRY, UNKNOWN, QUARANTINE: one line */
+    enum dr_code error_code;    /* with `error` */
     bool is_braked;             /* RETRY: the step was braked, which does not count as a failure */
     uint64_t duration_ms;       /* added to the step's duration */
 };
@@ -303,6 +312,12 @@ DR_MUST enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, str
  * STOPPED puts cancelled untouched steps back. Durable; recorded in the audit. */
 DR_MUST enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                    const char *by, const char *reason, struct dr_err *err);
+/* DR_WISH_PAUSE by drover itself, because of DR_CAUSE_MAX_ITEMS or DR_CAUSE_DRIFT. Owner only. */
+DR_MUST enum dr_code dr_queue_pause_at_limit(struct dr_queue *q, int64_t op_id, enum dr_cause cause,
+                                             const char *reason, struct dr_err *err);
+/* DR_WISH_ROLLBACK by the cleanup, for a failed operation. Sets is_cleanup in the history. */
+DR_MUST enum dr_code dr_queue_rollback_as_cleanup(struct dr_queue *q, int64_t op_id, const char *by,
+                                                  const char *reason, struct dr_err *err);
 /* Roll back everything after a step (by id, which stays done): the steps of higher ids and stages.
  * The operation is "stopped" afterwards and may run on, or be rolled back further. DR_REFUSED as
  * for DR_WISH_ROLLBACK, and when a step that stays would wait for one that goes. Both kinds of
@@ -313,8 +328,14 @@ DR_MUST enum dr_code dr_queue_rollback_to(struct dr_queue *q, int64_t op_id, int
 /* Store changed tuning (whole JSON, checked by the caller) and priority; bumps tuning_version. */
 DR_MUST enum dr_code dr_queue_tune(struct dr_queue *q, int64_t op_id, const char *tuning_json,
                                    int32_t priority, const char *by, struct dr_err *err);
-/* Note why an operation is waiting ("" clears). Cheap when unchanged. Posted. */
-void dr_queue_waiting(struct dr_queue *q, int64_t op_id, const char *reason);
+struct dr_waiting {
+    enum dr_cause cause;
+    enum dr_brake brake;          /* with DR_CAUSE_BRAKE */
+    char reason[DR_REASON_BYTES]; /* for people */
+};
+/* Notes why an operation is waiting; a zeroed struct clears it. Cheap when unchanged. Owner only.
+ * Posted. */
+void dr_queue_waiting(struct dr_queue *q, int64_t op_id, const struct dr_waiting *waiting);
 
 /* --- reading (any process, any thread; never blocks writers) -----------------------------------
  */
@@ -390,6 +411,26 @@ DR_MUST enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, 
 /* Append to the audit: who did what. Durable. */
 DR_MUST enum dr_code dr_queue_audit(struct dr_queue *q, int64_t op_id, const char *by,
                                     const char *what, struct dr_err *err);
+/* The part of an audit line that drover reads back. */
+struct dr_audit_event {
+    enum dr_audit_type {
+        DR_AUDIT_PLAIN,
+        DR_AUDIT_LATE_ITEMS,       /* step_id, items: see dr_queue_note_late */
+        DR_AUDIT_RECOVERY_RETRY,   /* step_id: recovery took the step out of quarantine */
+        DR_AUDIT_STATUS_PUBLISHED, /* mark: the final status records of that ending were written */
+    } type;
+    int64_t step_id;
+    uint64_t items;
+    const char *mark; /* may be NULL */
+};
+/* As dr_queue_audit. The line and its event are one row. */
+DR_MUST enum dr_code dr_queue_audit_event(struct dr_queue *q, int64_t op_id, const char *by,
+                                          const char *what, const struct dr_audit_event *event,
+                                          struct dr_err *err);
+/* Counts the operation's events of the same type, step and mark. */
+DR_MUST enum dr_code dr_queue_count_events(struct dr_queue *q, int64_t op_id,
+                                           const struct dr_audit_event *event, uint64_t *count_out,
+                                           struct dr_err *err);
 struct dr_audit {
     int64_t id, op_id;
     dr_wall_ms at;
@@ -399,10 +440,14 @@ struct dr_audit {
 DR_MUST enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after,
                                      struct dr_audit *a, uint32_t max, uint32_t *count_out,
                                      struct dr_err *err);
+enum dr_note_code {
+    DR_NOTE_PLAIN,
+    DR_NOTE_KEYS_REWRITTEN, /* verification must not rely on acknowledgements */
+};
 /* Adds a sentence to the operation's report, unless it is there already. Durable. */
-DR_MUST enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, const char *text,
-                                   struct dr_err *err);
-DR_MUST enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, const char *text,
+DR_MUST enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
+                                   const char *text, struct dr_err *err);
+DR_MUST enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
                                        bool *has_out, struct dr_err *err);
 /* Appends the newest hundred of them to a JSON array. */
 DR_MUST enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list,
@@ -423,7 +468,8 @@ struct dr_rollback_run {
     char trigger[32]; /* "person", "failure" */
     char by[DR_NAME_BYTES];
     char reason[DR_REASON_BYTES];
-    int64_t to_step;                 /* partial: the step that stays; 0: everything */
+    bool is_cleanup; /* begun by dr_queue_rollback_as_cleanup; its trigger is "person" */
+    int64_t to_step; /* partial: the step that stays; 0: everything */
     dr_wall_ms started_at, ended_at; /* ended_at 0: running, or blocked by a failed step */
     uint64_t steps, undone, failed;  /* to undo, undone by now, in undo quarantine now */
     uint64_t worked_ms;              /* time that undoing took, added up */

@@ -137,7 +137,8 @@ static enum dr_code end_pass(struct passes *p, const struct dr_range *range,
         report->is_done = !has_found || p->number >= passes_wanted(p, range);
     } else if (p->stalled >= PASSES_MAX && p->is_live_key_store) {
         report->is_done = true; /* the verify step counts these keys as late */
-        report->note = DR_NOTE_REWRITTEN;
+        report->note = "some keys were rewritten during every pass, and were left";
+        report->note_code = DR_NOTE_KEYS_REWRITTEN;
     } else if (p->stalled >= PASSES_MAX) {
         return dr_fail(err, DR_CONFLICT,
                        "%s on %s: %llu items could not be erased in %d passes, because they are "

@@ -42,14 +42,12 @@ struct dr_step_report {
     uint64_t items; /* erased or put back by this batch */
     uint64_t read;  /* items looked at */
     uint64_t bytes;
-    uint64_t late;       /* verify: matches written behind the walk, left to the next run */
-    uint32_t pass;       /* erase: the pass that this batch belongs to */
-    bool is_swept_later; /* erase: another pass will follow this one */
-    const char *note;    /* static text for the operation's report, or NULL */
+    uint64_t late;               /* verify: matches written behind the walk, left to the next run */
+    uint32_t pass;               /* erase: the pass that this batch belongs to */
+    bool is_swept_later;         /* erase: another pass will follow this one */
+    const char *note;            /* static text for the operation's report, or NULL */
+    enum dr_note_code note_code; /* what later steps may learn from the note */
 };
-
-/* The note of an erase step after which verification must not rely on acknowledgements. */
-#define DR_NOTE_REWRITTEN "some keys were rewritten during every pass, and were left"
 
 struct dr_step_run;
 /* Prepare: parse the command, check the layout, open the archive, find out what an interrupted try

@@ -153,7 +153,7 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
         o->tuning.quiet_count = 0;
     }
     if (is_resumed || is_rollback) {
-        o->guard_reason[0] = '\0';
+        o->guard_cause = DR_CAUSE_NONE;
         o->drift_limit = drift_limit_of(o);
     }
 }
@@ -210,23 +210,33 @@ static bool is_quiet(const struct op_control *o, char *why, size_t why_bytes)
     return true;
 }
 
-static void reason_of(struct dr_control *c, const struct op_control *o, char *why, size_t why_bytes)
+static void set_waiting(enum dr_cause cause, const char *reason, struct dr_waiting *out)
+{
+    *out = (struct dr_waiting){.cause = cause};
+    dr_copy_text(out->reason, sizeof out->reason, reason);
+}
+
+/* Leaves the zeroed *out alone if the operation is not waiting. */
+static void find_waiting(struct dr_control *c, const struct op_control *o, struct dr_waiting *out)
 {
     dr_mono_ms now = dr_mono_now();
-    why[0] = '\0';
-    if (o->guard_reason[0] != '\0') {
-        dr_copy_text(why, why_bytes, o->guard_reason);
+    if (o->guard_cause != DR_CAUSE_NONE) {
+        set_waiting(o->guard_cause, o->guard_reason, out);
     } else if (c->global_reason[0] != '\0') {
-        dr_copy_text(why, why_bytes, c->global_reason);
-    } else if (!is_quiet(o, why, why_bytes)) {
+        set_waiting(DR_CAUSE_DISK_FULL, c->global_reason, out);
+    } else if (is_quiet(o, out->reason, sizeof out->reason)) {
+        out->cause = DR_CAUSE_QUIET_HOURS;
+    } else {
         for (unsigned i = 0; i < c->lane_count; i++) {
             const struct lane_control *l = &c->lane[i];
             if (l->until > now && l->op_id == o->op_id) {
-                (void)snprintf(why, why_bytes, "%s: %.400s", l->node, l->reason);
+                *out = l->waiting;
+                (void)snprintf(out->reason, sizeof out->reason, "%.100s: %.400s", l->node,
+                               l->waiting.reason);
             }
         }
-        if (why[0] == '\0' && o->held_until > now) {
-            dr_copy_text(why, why_bytes, o->held_reason);
+        if (out->cause == DR_CAUSE_NONE && o->held_until > now) {
+            set_waiting(DR_CAUSE_HOLD, o->held_reason, out);
         }
     }
 }
@@ -279,19 +289,19 @@ void dr_control_refresh(struct dr_control *c)
     }
     (void)pthread_mutex_unlock(&c->mutex);
     for (unsigned i = 0; i < count; i++) {
-        char why[DR_REASON_BYTES] = "";
+        struct dr_waiting waiting = {0};
         enum dr_code rc = dr_control_load(c, id[i], &err);
         (void)pthread_mutex_lock(&c->mutex);
         struct op_control *o = find_op(c, id[i]);
         if (o != NULL && rc == DR_OK) {
-            reason_of(c, o, why, sizeof why);
+            find_waiting(c, o, &waiting);
         }
         if (o != NULL && (rc == DR_NOT_FOUND || (o->has_ended && o->reserved == 0))) {
             *o = c->op[--c->op_count];
         }
         (void)pthread_mutex_unlock(&c->mutex);
         if (rc == DR_OK) {
-            dr_queue_waiting(c->queue, id[i], why);
+            dr_queue_waiting(c->queue, id[i], &waiting);
         }
     }
 }
@@ -304,7 +314,7 @@ bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const
     const struct lane_control *l = find_lane(c, store_url, node);
     bool may = (c->only_op == 0 || c->only_op == op_id) && c->global_reason[0] == '\0' &&
                (l == NULL || l->until <= dr_mono_now()) &&
-               (o == NULL || (o->guard_reason[0] == '\0' && !is_quiet(o, NULL, 0)));
+               (o == NULL || (o->guard_cause == DR_CAUSE_NONE && !is_quiet(o, NULL, 0)));
     (void)pthread_mutex_unlock(&c->mutex);
     return may;
 }
@@ -318,6 +328,7 @@ static void find_guard(struct op_control *o, bool is_more)
     char done[32];
     char limit[32];
     if (is_more && o->max_items > 0 && o->done >= o->max_items) {
+        o->guard_cause = DR_CAUSE_MAX_ITEMS;
         (void)snprintf(
             o->guard_reason, sizeof o->guard_reason,
             "max_items reached: %s items are deleted, %s are allowed; raise it with tune "
@@ -325,6 +336,7 @@ static void find_guard(struct op_control *o, bool is_more)
             dr_human_count(o->done, done, sizeof done),
             dr_human_count(o->max_items, limit, sizeof limit));
     } else if (o->done > o->drift_limit) {
+        o->guard_cause = DR_CAUSE_DRIFT;
         (void)snprintf(o->guard_reason, sizeof o->guard_reason,
                        "drift: %s items are deleted, but the plan counted %s; check the selection, "
                        "then resume",
@@ -333,10 +345,11 @@ static void find_guard(struct op_control *o, bool is_more)
     }
 }
 
-static void pause_by_guard(struct dr_control *c, int64_t op_id, const char *why)
+static void pause_by_guard(struct dr_control *c, int64_t op_id, enum dr_cause cause,
+                           const char *why)
 {
     struct dr_err err;
-    enum dr_code rc = dr_queue_wish(c->queue, op_id, DR_WISH_PAUSE, DR_BY_GUARD, why, &err);
+    enum dr_code rc = dr_queue_pause_at_limit(c->queue, op_id, cause, why, &err);
     if (rc != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "a guard could not pause its operation", &err);
     }
@@ -346,15 +359,17 @@ static void pause_by_guard(struct dr_control *c, int64_t op_id, const char *why)
 void dr_control_spent(struct dr_control *c, int64_t op_id)
 {
     char why[DR_REASON_BYTES] = "";
+    enum dr_cause cause = DR_CAUSE_NONE;
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL && o->guard_reason[0] == '\0') {
+    if (o != NULL && o->guard_cause == DR_CAUSE_NONE) {
         find_guard(o, true);
+        cause = o->guard_cause;
         dr_copy_text(why, sizeof why, o->guard_reason);
     }
     (void)pthread_mutex_unlock(&c->mutex);
-    if (why[0] != '\0') {
-        pause_by_guard(c, op_id, why);
+    if (cause != DR_CAUSE_NONE) {
+        pause_by_guard(c, op_id, cause, why);
     }
 }
 
@@ -362,15 +377,15 @@ uint64_t dr_control_reserve(struct dr_control *c, int64_t op_id, uint64_t want, 
                             size_t why_bytes)
 {
     uint64_t granted = want;
-    bool is_new = false;
+    enum dr_cause new_cause = DR_CAUSE_NONE;
     why[0] = '\0';
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL && o->guard_reason[0] == '\0') {
+    if (o != NULL && o->guard_cause == DR_CAUSE_NONE) {
         find_guard(o, false);
-        is_new = o->guard_reason[0] != '\0';
+        new_cause = o->guard_cause;
     }
-    if (o != NULL && o->guard_reason[0] != '\0') {
+    if (o != NULL && o->guard_cause != DR_CAUSE_NONE) {
         dr_copy_text(why, why_bytes, o->guard_reason);
         granted = 0;
     } else if (o != NULL) {
@@ -380,8 +395,8 @@ uint64_t dr_control_reserve(struct dr_control *c, int64_t op_id, uint64_t want, 
         o->reserved += granted;
     }
     (void)pthread_mutex_unlock(&c->mutex);
-    if (is_new) {
-        pause_by_guard(c, op_id, why);
+    if (new_cause != DR_CAUSE_NONE) {
+        pause_by_guard(c, op_id, new_cause, why);
     }
     return granted;
 }
@@ -473,18 +488,35 @@ static struct lane_control *make_lane(struct dr_control *c, const struct dr_leas
     return lane;
 }
 
-void dr_control_lane_brake(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
-                           const char *reason, bool is_failure)
+static void hold_lane(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
+                      const struct dr_waiting *waiting)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct lane_control *lane = make_lane(c, l);
     if (lane != NULL) {
         lane->until = dr_mono_now() + (dr_mono_ms)ms;
-        lane->failures += is_failure;
+        lane->failures += waiting->cause == DR_CAUSE_RETRY;
         lane->op_id = l->op_id;
-        dr_copy_text(lane->reason, sizeof lane->reason, reason);
+        lane->waiting = *waiting;
     }
     (void)pthread_mutex_unlock(&c->mutex);
+}
+
+void dr_control_lane_brake(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
+                           const char *reason, bool is_failure)
+{
+    struct dr_waiting waiting;
+    set_waiting(is_failure ? DR_CAUSE_RETRY : DR_CAUSE_CONFIRMATION, reason, &waiting);
+    hold_lane(c, l, ms, &waiting);
+}
+
+void dr_control_lane_unhealthy(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
+                               const struct dr_health *health)
+{
+    struct dr_waiting waiting;
+    set_waiting(DR_CAUSE_BRAKE, health->reason, &waiting);
+    waiting.brake = health->brake;
+    hold_lane(c, l, ms, &waiting);
 }
 
 uint32_t dr_control_lane_failures(struct dr_control *c, const struct dr_lease *l)

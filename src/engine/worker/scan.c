@@ -92,8 +92,10 @@ enum dr_code dr_scan_keep_notes(const struct dr_scan_notes *n, const struct dr_s
                                 struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     char text[DR_REASON_BYTES];
-    enum dr_code rc =
-        last->report->note == NULL ? DR_OK : dr_queue_note(q, op_id, last->report->note, err);
+    const struct dr_step_report *report = last->report;
+    enum dr_code rc = report->note == NULL
+                          ? DR_OK
+                          : dr_queue_note(q, op_id, report->note_code, report->note, err);
     if (rc != DR_OK || last->batch->unclear == 0 || n->unclear > 0 || last->is_check) {
         return rc;
     }
@@ -101,7 +103,7 @@ enum dr_code dr_scan_keep_notes(const struct dr_scan_notes *n, const struct dr_s
         text, sizeof text,
         "left keys that may belong to the job but do not fit its layout, for example %.256s",
         last->batch->unclear_example);
-    return dr_queue_note(q, op_id, text, err);
+    return dr_queue_note(q, op_id, DR_NOTE_PLAIN, text, err);
 }
 
 enum dr_code dr_scan_report(const struct dr_scan_notes *n, const struct dr_lease *l,

@@ -232,7 +232,7 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
     }
     if (!h.is_ok) {
         uint64_t ms = h.wait_hint_ms > 0 ? h.wait_hint_ms : HEALTH_RETRY_MS;
-        dr_control_lane_brake(w->pool->control, l, ms, h.reason, false);
+        dr_control_lane_unhealthy(w->pool->control, l, ms, &h);
         log_waiting(w, l, h.reason);
         return dr_fail(err, DR_BRAKED, "%s", h.reason);
     }
@@ -320,7 +320,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     enum dr_code rc = ask_brakes(w, s, l, &o, err);
     struct dr_budget budget = make_budget(w, &o);
     if (rc == DR_OK && l->kind == DR_STEP_VERIFY) {
-        rc = dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_REWRITTEN,
+        rc = dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_KEYS_REWRITTEN,
                                &budget.is_in_doubt, err);
     }
     if (rc != DR_OK) {
@@ -479,6 +479,7 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
         return f;
     }
     f.error = err->msg;
+    f.error_code = code;
     if (code == DR_BRAKED && l->kind == DR_STEP_COMMAND) {
         /* A command can itself ask to wait, even for days. That does not count as a failure, and
          * nothing else of the lane waits for it. */

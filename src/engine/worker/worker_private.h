@@ -103,6 +103,7 @@ struct op_control {
     bool is_loaded;
     bool has_ended;
     char guard_reason[DR_REASON_BYTES]; /* drover itself paused it: why */
+    enum dr_cause guard_cause;          /* DR_CAUSE_NONE: no guard has paused it */
     char held_reason[DR_REASON_BYTES];  /* a command said "not now": why, until held_until */
     dr_mono_ms held_until;
 };
@@ -112,7 +113,7 @@ struct lane_control { /* a node that gets no work for a while */
     char node[DR_NAME_BYTES];
     dr_mono_ms until;
     uint32_t failures;
-    char reason[DR_REASON_BYTES];
+    struct dr_waiting waiting;
     int64_t op_id; /* whose step met the reason */
 };
 
@@ -161,10 +162,15 @@ int64_t dr_control_rate_wait_us(struct dr_control *c, int64_t op_id, int64_t now
 void dr_control_rate_charge(struct dr_control *c, int64_t op_id, uint64_t items, int64_t now_us);
 /* A command of this operation said "not now" and is asked again after `ms`. */
 void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, const char *reason);
+/* Gives the lease's node no work for `ms`: it has failed, or else has yet to confirm a batch. */
 void dr_control_lane_brake(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
                            const char *reason, bool is_failure);
+/* The same because of a bad reading of its health. */
+void dr_control_lane_unhealthy(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
+                               const struct dr_health *health);
 uint32_t dr_control_lane_failures(struct dr_control *c, const struct dr_lease *l);
 void dr_control_lane_clear(struct dr_control *c, const struct dr_lease *l);
+/* Nothing may start, because the disk of the data folder is full; "" lifts that. */
 void dr_control_global(struct dr_control *c, const char *reason);
 
 /* --- the pool ------------------------------------------------------------------------------------

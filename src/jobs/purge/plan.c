@@ -2,18 +2,16 @@
 /* "purge": what a filter selects in one collection. */
 #include "jobs/purge/plan_private.h"
 
-#include <string.h>
-
 static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                  const struct dr_filter *f, struct dr_err *err)
 {
-    const char *no_field = c->warning == NULL ? NULL : strstr(c->warning, "has no field");
     if (f == NULL || f->term_count == 0) {
         return dr_fail(err, DR_REFUSED, "%s: an empty filter matches all; add a condition",
                        c->name);
     }
-    if (no_field != NULL) { /* the store's wording, possibly after another warning */
-        return dr_fail(err, DR_INPUT, "%s %s; correct the filter", c->name, no_field);
+    if (c->missing_field != NULL) {
+        return dr_fail(err, DR_INPUT, "%s has no field \"%s\"; correct the filter", c->name,
+                       c->missing_field);
     }
     return dr_plan_guard_filter(p, c, "row", err);
 }

@@ -24,6 +24,7 @@ enum dr_code mt_health(void *impl, const char *node, struct dr_health *out, stru
             strcmp(all[i].node_state, "joining") == 0 || strcmp(all[i].node_state, "donor") == 0;
         if (is_moving || (out->is_ok && !mt_cluster_is_ready(&all[i]))) {
             out->is_ok = out->is_ok && !is_moving;
+            out->brake = DR_BRAKE_STATE_TRANSFER;
             (void)snprintf(out->reason, sizeof out->reason,
                            "%.80s: cluster %.32s is %.20s, %.10s; transfer %.4s%% (%.30s)",
                            s->shown, all[i].name, all[i].status, all[i].node_state,

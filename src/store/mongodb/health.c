@@ -23,9 +23,10 @@ enum {
     STATE_SECONDARY = 2,
 };
 
-static void say(struct dr_health *out, const struct mg_shard *shard, const char *fmt, ...)
-    DR_PRINTF(3, 4);
-static void say(struct dr_health *out, const struct mg_shard *shard, const char *fmt, ...)
+static void say(struct dr_health *out, enum dr_brake brake, const struct mg_shard *shard,
+                const char *fmt, ...) DR_PRINTF(4, 5);
+static void say(struct dr_health *out, enum dr_brake brake, const struct mg_shard *shard,
+                const char *fmt, ...)
 {
     char text[160];
     va_list args;
@@ -34,6 +35,7 @@ static void say(struct dr_health *out, const struct mg_shard *shard, const char 
     va_end(args);
     (void)snprintf(out->reason, sizeof out->reason, "shard %.64s: %s", shard->name, text);
     out->is_ok = false;
+    out->brake = brake;
     out->wait_hint_ms = HEALTH_WAIT_MS;
 }
 
@@ -43,14 +45,15 @@ static void check_server(const struct mg_dialect *d, const struct mg_shard *shar
     double dirty = 0;
     double room = 0;
     if (mg_is_true(status, "flowControl.isLagged")) {
-        say(out, shard, "flow control says that the majority of its members lags");
+        say(out, DR_BRAKE_FLOW_CONTROL, shard,
+            "flow control says that the majority of its members lags");
         return;
     }
     if (mg_number(status, "wiredTiger.cache.tracked dirty bytes in the cache", &dirty) &&
         mg_number(status, "wiredTiger.cache.maximum bytes configured", &room) && room > 0 &&
         dirty * 100 > room * DIRTY_PERCENT_MAX) {
-        say(out, shard, "%.0f%% of its cache is dirty, limit %d%%", dirty * 100 / room,
-            DIRTY_PERCENT_MAX);
+        say(out, DR_BRAKE_DIRTY_CACHE, shard, "%.0f%% of its cache is dirty, limit %d%%",
+            dirty * 100 / room, DIRTY_PERCENT_MAX);
         return;
     }
     bson_t pool;
@@ -58,12 +61,13 @@ static void check_server(const struct mg_dialect *d, const struct mg_shard *shar
     if (d->write_tickets != NULL && mg_document(status, d->write_tickets, &pool) &&
         mg_number(&pool, "out", &used) && mg_number(&pool, "totalTickets", &total) && total > 0 &&
         used * 100 > total * TICKETS_PERCENT_MAX) {
-        say(out, shard, "%.0f of %.0f write tickets are in use, limit %d%%", used, total,
-            TICKETS_PERCENT_MAX);
+        say(out, DR_BRAKE_WRITE_TICKETS, shard, "%.0f of %.0f write tickets are in use, limit %d%%",
+            used, total, TICKETS_PERCENT_MAX);
     }
     if (d->write_queue != NULL && mg_number(status, d->write_queue, &queued) &&
         queued > QUEUED_WRITES_MAX) {
-        say(out, shard, "%.0f writes wait for tickets, limit %d", queued, QUEUED_WRITES_MAX);
+        say(out, DR_BRAKE_WRITE_QUEUE, shard, "%.0f writes wait for tickets, limit %d", queued,
+            QUEUED_WRITES_MAX);
     }
 }
 
@@ -140,8 +144,8 @@ static void check_members(const struct mg_dialect *d, struct mg_shard *shard, co
     bool has_config = ask_shard(shard, "replSetGetConfig", &config);
     int64_t lag = lag_ms(d, status, has_config ? &config : NULL);
     if (lag > LAG_MS_MAX) {
-        say(out, shard, "a secondary lags by %.1f s, limit %d s", (double)lag / 1000,
-            LAG_MS_MAX / 1000);
+        say(out, DR_BRAKE_REPLICA_LAG, shard, "a secondary lags by %.1f s, limit %d s",
+            (double)lag / 1000, LAG_MS_MAX / 1000);
     }
     bson_destroy(&config);
 }
@@ -196,6 +200,7 @@ enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, stru
     assert(shard != NULL);
     if (is_moving) {
         out->is_ok = false;
+        out->brake = DR_BRAKE_CHUNK_MIGRATION;
         out->wait_hint_ms = s->rebalance_ms;
         (void)snprintf(out->reason, sizeof out->reason, "rebalancing: %s", what);
         mg_live_close(s);       /* a move with _waitForDelete waits for open cursors */

@@ -15,9 +15,10 @@ enum {
     REPLICAS_MAX = 64,
 };
 
-static void say(struct dr_health *out, const struct rd_node *n, const char *fmt, ...)
-    DR_PRINTF(3, 4);
-static void say(struct dr_health *out, const struct rd_node *n, const char *fmt, ...)
+static void say(struct dr_health *out, enum dr_brake brake, const struct rd_node *n,
+                const char *fmt, ...) DR_PRINTF(4, 5);
+static void say(struct dr_health *out, enum dr_brake brake, const struct rd_node *n,
+                const char *fmt, ...)
 {
     char text[160];
     va_list args;
@@ -26,6 +27,7 @@ static void say(struct dr_health *out, const struct rd_node *n, const char *fmt,
     va_end(args);
     (void)snprintf(out->reason, sizeof out->reason, "redis %s: %s", n->name, text);
     out->is_ok = false;
+    out->brake = brake;
     out->wait_hint_ms = HEALTH_WAIT_MS;
 }
 
@@ -43,10 +45,11 @@ static void check_replicas(const struct rd_node *n, const char *info, uint64_t l
         uint64_t offset = at == NULL ? own : strtoull(at + 7, NULL, 10);
         /* Offset 0: it never acknowledges anything, like redis-cli --replica. */
         if (line[0] != '\0' && strstr(line, "state=online") == NULL) {
-            say(out, n, "a replica is not in step (%.100s)", line);
+            say(out, DR_BRAKE_REPLICA_DOWN, n, "a replica is not in step (%.100s)", line);
         } else if (offset > 0 && own > offset && own - offset > lag_bytes_max) {
-            say(out, n, "a replica lags by %" PRIu64 " bytes, max_lag_bytes is %" PRIu64,
-                own - offset, lag_bytes_max);
+            say(out, DR_BRAKE_REPLICA_LAG, n,
+                "a replica lags by %" PRIu64 " bytes, max_lag_bytes is %" PRIu64, own - offset,
+                lag_bytes_max);
         }
     }
 }
@@ -56,11 +59,11 @@ static void check_info(const struct rd_store *s, const struct rd_node *n, const 
 {
     const bool minds_forks = s->number[RD_WAIT_FOR_FORK] != 0;
     if (rd_info_number(info, "loading") != 0) {
-        say(out, n, "is loading its data set");
+        say(out, DR_BRAKE_LOADING, n, "is loading its data set");
     } else if (minds_forks && rd_info_number(info, "rdb_bgsave_in_progress") != 0) {
-        say(out, n, "a fork is writing a snapshot (BGSAVE)");
+        say(out, DR_BRAKE_FORK, n, "a fork is writing a snapshot (BGSAVE)");
     } else if (minds_forks && rd_info_number(info, "aof_rewrite_in_progress") != 0) {
-        say(out, n, "a fork is rewriting the append-only file");
+        say(out, DR_BRAKE_FORK, n, "a fork is rewriting the append-only file");
     } else if (s->number[RD_MAX_LAG_BYTES] > 0) {
         check_replicas(n, info, s->number[RD_MAX_LAG_BYTES], out);
     }
@@ -100,7 +103,8 @@ static enum dr_code check_node(struct rd_store *s, struct rd_node *n, struct dr_
     if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR && !rd_is_unavailable(reply)) {
         rc = rd_fail_reply(n, reply, "PING", err);
     } else if (rc == DR_OK && limit_ms > 0 && spent_ms > limit_ms) {
-        say(out, n, "PING took %" PRId64 " ms, max_ping_ms is %" PRId64, spent_ms, limit_ms);
+        say(out, DR_BRAKE_LATENCY, n, "PING took %" PRId64 " ms, max_ping_ms is %" PRId64, spent_ms,
+            limit_ms);
     }
     freeReplyObject(reply);
     return rc;

@@ -200,6 +200,9 @@ static enum dr_code count_rows(struct sa_store *s, struct sa_table *t, struct dr
 {
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     const char *missing = missing_field(t, filter);
+    if (missing != NULL && (c->missing_field = dr_arena_strdup(a, missing)) == NULL) {
+        return dr_fail_nomem(err);
+    }
     enum dr_code rc =
         filter != NULL && missing == NULL ? fit_filter(s, t, filter, a, c, err) : DR_OK;
     if (rc != DR_OK) {

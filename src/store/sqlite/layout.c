@@ -432,6 +432,10 @@ static enum dr_code survey_node(struct surveyor *v, const char *name, struct dr_
         if (missing != NULL) {
             dr_str_addf(&v->warning, "%shas no field \"%s\"", v->warning.len > 0 ? "; " : "",
                         missing);
+            v->at->missing_field = dr_arena_strdup(v->arena, missing);
+            if (v->at->missing_field == NULL) {
+                return dr_fail_nomem(err);
+            }
         }
         rc = describe_table(v, n, t, err);
     }

@@ -120,10 +120,12 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     out->valid_ms = HEALTH_VALID_MS;
     out->is_ok = disk_free >= disk_free_bytes_min && wal <= wal_bytes_max;
     if (disk_free < disk_free_bytes_min) {
+        out->brake = DR_BRAKE_DISK_SPACE;
         (void)snprintf(out->reason, sizeof out->reason, "node %s: %s free on its disk, limit %s",
                        n->name, dr_human_bytes(disk_free, have, sizeof have),
                        dr_human_bytes(disk_free_bytes_min, limit, sizeof limit));
     } else if (wal > wal_bytes_max) {
+        out->brake = DR_BRAKE_WAL_SIZE;
         (void)snprintf(out->reason, sizeof out->reason,
                        "node %s: its -wal file has %s, limit %s; a long reader keeps it from being "
                        "checkpointed",

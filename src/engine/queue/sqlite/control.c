@@ -14,6 +14,8 @@ struct wish_work {
     enum dr_wish wish;
     const char *by;
     const char *reason;
+    enum dr_cause limit;        /* of a pause by drover itself */
+    enum queue_trigger trigger; /* of a rollback */
 };
 
 static enum dr_code refuse(const struct dr_op *op, const char *why, struct dr_err *err)
@@ -72,8 +74,9 @@ enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *op, struc
     static const char final[] =
         "SELECT count(*) FROM steps WHERE op_id=? AND rollback_query IS NULL"
         " AND status NOT IN (?,?)";
-    static const char undoable[] = "SELECT count(*) FROM steps WHERE op_id=? AND status=? AND"
-                                   " rollback_query NOT LIKE '{\"do\":%'";
+    static const char undoable[] =
+        "SELECT count(*) FROM steps WHERE op_id=? AND status=? AND rollback_query IS NOT NULL AND"
+        " iif(json_valid(rollback_query), json_type(rollback_query, '$.do'), NULL) IS NULL";
     int64_t begun = 0;
     int64_t done = 0;
     if (op->is_past_no_return) {
@@ -132,7 +135,8 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
     static const char rolling[] = "SELECT is_rolling_back FROM operations WHERE id=?";
     static const char set[] =
         "UPDATE operations SET wish=?, wish_by=?, wish_reason=?, is_rolling_back=?, waiting='',"
-        " ended_at=CASE WHEN ?1=4 THEN 0 ELSE ended_at END WHERE id=?";
+        " waiting_cause='', pause_cause=?, ended_at=CASE WHEN ?1=4 THEN 0 ELSE ended_at END WHERE "
+        "id=?";
     const struct wish_work *w = job->arg;
     struct dr_op *op = dr_calloc(1, sizeof *op);
     int64_t is_rolling_back = 0;
@@ -149,20 +153,21 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
         rc = check_wish(q, op, wish, is_rolling_back != 0, err);
     }
     if (rc == DR_OK && wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
-        rc = dr_q_turn_back(q, w->op_id, 0, "failure", w->by, "a step failed while it was paused",
-                            err);
+        rc = dr_q_turn_back(q, w->op_id, 0, QUEUE_BY_FAILURE, w->by,
+                            "a step failed while it was paused", err);
         dr_free(op);
         return rc;
     }
     if (rc == DR_OK && wish == DR_WISH_ROLLBACK && is_rolling_back == 0) {
-        rc = dr_q_turn_back(q, w->op_id, 0, "person", w->by, w->reason, err);
+        rc = dr_q_turn_back(q, w->op_id, 0, w->trigger, w->by, w->reason, err);
         dr_free(op);
         return rc;
     }
     if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, set, "issii", (int64_t)wish, w->by == NULL ? "" : w->by,
+        rc = dr_q_run(&q->w, err, set, "issisi", (int64_t)wish, w->by == NULL ? "" : w->by,
                       w->reason == NULL ? "" : w->reason,
-                      (int64_t)(is_rolling_back != 0 || wish == DR_WISH_ROLLBACK), w->op_id);
+                      (int64_t)(is_rolling_back != 0 || wish == DR_WISH_ROLLBACK),
+                      dr_cause_name(w->limit), w->op_id);
     }
     if (rc == DR_OK) {
         rc = dr_q_settle(q, w->op_id, wish, err);
@@ -177,15 +182,40 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
     return rc;
 }
 
-enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish, const char *by,
-                           const char *reason, struct dr_err *err)
+static enum dr_code set_wish(struct dr_queue *q, struct wish_work *w, struct dr_err *err)
 {
-    struct wish_work w = {.op_id = op_id, .wish = wish, .by = by, .reason = reason};
-    enum dr_code rc = dr_q_commit(q, run_wish, &w, err);
+    enum dr_code rc = dr_q_commit(q, run_wish, w, err);
     if (rc == DR_OK) {
         dr_fault_mark("queue.wish.set");
     }
     return rc;
+}
+
+enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish, const char *by,
+                           const char *reason, struct dr_err *err)
+{
+    struct wish_work w = {
+        .op_id = op_id, .wish = wish, .by = by, .reason = reason, .trigger = QUEUE_BY_PERSON};
+    return set_wish(q, &w, err);
+}
+
+enum dr_code dr_queue_pause_at_limit(struct dr_queue *q, int64_t op_id, enum dr_cause cause,
+                                     const char *reason, struct dr_err *err)
+{
+    struct wish_work w = {
+        .op_id = op_id, .wish = DR_WISH_PAUSE, .by = DR_BY_GUARD, .reason = reason, .limit = cause};
+    return set_wish(q, &w, err);
+}
+
+enum dr_code dr_queue_rollback_as_cleanup(struct dr_queue *q, int64_t op_id, const char *by,
+                                          const char *reason, struct dr_err *err)
+{
+    struct wish_work w = {.op_id = op_id,
+                          .wish = DR_WISH_ROLLBACK,
+                          .by = by,
+                          .reason = reason,
+                          .trigger = QUEUE_BY_CLEANUP};
+    return set_wish(q, &w, err);
 }
 
 struct tune_work {
@@ -238,18 +268,27 @@ enum dr_code dr_queue_tune(struct dr_queue *q, int64_t op_id, const char *tuning
 struct waiting_work {
     struct queue_job job; /* first: freed by the committer */
     int64_t op_id;
-    char reason[DR_REASON_BYTES];
+    struct dr_waiting waiting;
 };
 
 static enum dr_code run_waiting(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    static const char sql[] = "UPDATE operations SET waiting=?1 WHERE id=?2 AND waiting<>?1";
+    static const char sql[] =
+        "UPDATE operations SET waiting=?1, waiting_cause=?2, waiting_brake=?3"
+        " WHERE id=?4 AND (waiting, waiting_cause, waiting_brake) <> (?1, ?2, ?3)";
     const struct waiting_work *w = (const struct waiting_work *)job;
-    return dr_q_run(&q->w, err, sql, "si", w->reason, w->op_id);
+    const struct dr_waiting *why = &w->waiting;
+    return dr_q_run(&q->w, err, sql, "sssi", why->reason, dr_cause_name(why->cause),
+                    why->cause == DR_CAUSE_BRAKE ? dr_brake_name(why->brake) : "", w->op_id);
+}
+
+static bool is_same_waiting(const struct dr_waiting *a, const struct dr_waiting *b)
+{
+    return a->cause == b->cause && a->brake == b->brake && strcmp(a->reason, b->reason) == 0;
 }
 
 /* True when the reason differs from the one noted last for this operation, or that is long ago. */
-static bool note_reason(struct dr_queue *q, int64_t op_id, const char *reason)
+static bool note_reason(struct dr_queue *q, int64_t op_id, const struct dr_waiting *waiting)
 {
     unsigned at = QUEUE_WAITS_MAX;
     dr_mono_ms now = dr_mono_now();
@@ -257,21 +296,22 @@ static bool note_reason(struct dr_queue *q, int64_t op_id, const char *reason)
     for (unsigned i = 0; i < QUEUE_WAITS_MAX; i++) {
         at = q->waits[i].op_id == op_id ? i : at;
     }
-    bool is_new = at == QUEUE_WAITS_MAX || strcmp(q->waits[at].reason, reason) != 0 ||
-                  (reason[0] != '\0' && now - q->waits[at].at >= QUEUE_WAITS_AGAIN_MS);
+    bool is_new =
+        at == QUEUE_WAITS_MAX || !is_same_waiting(&q->waits[at].waiting, waiting) ||
+        (waiting->cause != DR_CAUSE_NONE && now - q->waits[at].at >= QUEUE_WAITS_AGAIN_MS);
     if (at == QUEUE_WAITS_MAX) {
         at = q->waits_next++ % QUEUE_WAITS_MAX;
         q->waits[at].op_id = op_id;
     }
     q->waits[at].at = is_new ? now : q->waits[at].at;
-    dr_copy_text(q->waits[at].reason, sizeof q->waits[at].reason, reason);
+    q->waits[at].waiting = *waiting;
     (void)pthread_mutex_unlock(&q->mutex);
     return is_new;
 }
 
-void dr_queue_waiting(struct dr_queue *q, int64_t op_id, const char *reason)
+void dr_queue_waiting(struct dr_queue *q, int64_t op_id, const struct dr_waiting *waiting)
 {
-    if (!note_reason(q, op_id, reason)) {
+    if (!note_reason(q, op_id, waiting)) {
         return;
     }
     struct waiting_work *w = dr_calloc(1, sizeof *w);
@@ -280,6 +320,6 @@ void dr_queue_waiting(struct dr_queue *q, int64_t op_id, const char *reason)
     }
     w->job.run = run_waiting;
     w->op_id = op_id;
-    dr_copy_text(w->reason, sizeof w->reason, reason);
+    w->waiting = *waiting;
     dr_q_post(q, &w->job);
 }

@@ -27,6 +27,7 @@ struct mark_work {
     uint64_t duration_ms;
     bool is_braked;
     const char *error; /* NULL: none */
+    enum dr_code error_code;
 };
 
 /* What the step's row says at the moment. */
@@ -153,20 +154,22 @@ static enum dr_code store_status(struct dr_queue *q, const struct mark_work *w,
         "UPDATE steps SET status=?, is_undo=?, needs_probe=?, tries=?, next_attempt_at=?,"
         " lease_owner='', duration_ms=duration_ms+?, last_error=ifnull(?, last_error),"
         " updated_at=?8, failing_since=CASE ?9 WHEN 1 THEN 0 WHEN 2 THEN (CASE WHEN failing_since=0"
-        " THEN ?8 ELSE failing_since END) ELSE failing_since END WHERE id=?10";
+        " THEN ?8 ELSE failing_since END) ELSE failing_since END,"
+        " last_error_code=iif(?7 IS NULL, last_error_code, ?11) WHERE id=?10";
     bool has_turned = is_undo != w->is_undo; /* undo begins with a clean slate */
     bool needs_probe = !has_turned && w->outcome != DR_OUT_DONE &&
                        (w->needs_probe || w->outcome == DR_OUT_UNKNOWN);
     bool has_failed = w->outcome == DR_OUT_RETRY || w->outcome == DR_OUT_UNKNOWN;
     uint32_t tries = has_turned ? 0 : w->tries + has_failed;
     const char *error = w->outcome == DR_OUT_DONE ? "" : w->error;
+    const char *code = w->error_code == DR_OK ? "" : dr_code_name(w->error_code);
     /* 1: a clean slate, 2: failing since now or earlier, 0: as it was */
     bool is_clean = has_turned || w->outcome == DR_OUT_DONE || w->is_braked;
     int64_t failing = is_clean ? 1 : has_failed ? 2 : 0;
-    return dr_q_run(&q->w, err, sql, "iiiiiisiii", (int64_t)to, (int64_t)is_undo,
+    return dr_q_run(&q->w, err, sql, "iiiiiisiiis", (int64_t)to, (int64_t)is_undo,
                     (int64_t)needs_probe, (int64_t)tries,
                     has_failed && !has_turned ? w->next_attempt_at : (int64_t)0,
-                    (int64_t)w->duration_ms, error, now, failing, w->step_id);
+                    (int64_t)w->duration_ms, error, now, failing, w->step_id, code);
 }
 
 static enum dr_code run_finish(struct dr_queue *q, const struct mark_work *w, const struct held *h,
@@ -319,7 +322,8 @@ enum dr_code dr_queue_finish(struct dr_queue *q, struct dr_lease *l, const struc
                           .next_attempt_at = f->next_attempt_at,
                           .duration_ms = f->duration_ms,
                           .is_braked = f->is_braked,
-                          .error = f->error};
+                          .error = f->error,
+                          .error_code = f->error_code};
     enum dr_code rc = hand_over(q, l, &w, is_durable, err);
     dr_fault_mark("queue.finish.finished");
     return rc;

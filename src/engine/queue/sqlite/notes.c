@@ -2,36 +2,49 @@
 /* Sentences that steps leave for their operation's report. Any thread. */
 #include "engine/queue/sqlite/queue_private.h"
 
+/* As stored in notes.code. */
+static const char *const code_names[] = {
+    [DR_NOTE_PLAIN] = "",
+    [DR_NOTE_KEYS_REWRITTEN] = "keys_rewritten",
+};
+
 struct note_work {
     int64_t op_id;
+    const char *code;
     const char *text;
 };
 
+/* The same sentence may be there without its code. A code is never taken away. */
 static enum dr_code run_note(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    static const char sql[] = "INSERT OR IGNORE INTO notes(op_id, text) VALUES(?,?)";
+    static const char sql[] = "INSERT INTO notes(op_id, text, code) VALUES(?1,?2,?3)"
+                              " ON CONFLICT(op_id, text) DO UPDATE SET code=?3 WHERE ?3<>''";
     const struct note_work *w = job->arg;
-    return dr_q_run(&q->w, err, sql, "is", w->op_id, w->text);
+    return dr_q_run(&q->w, err, sql, "iss", w->op_id, w->text, w->code);
 }
 
-enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, const char *text, bool *has_out,
-                               struct dr_err *err)
+enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
+                               bool *has_out, struct dr_err *err)
 {
-    static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND text=?";
+    static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND code=?";
     int64_t found = 0;
     (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_int(&q->r, &found, 0, err, sql, "is", op_id, text);
+    enum dr_code rc = dr_q_int(&q->r, &found, 0, err, sql, "is", op_id, code_names[code]);
     (void)pthread_mutex_unlock(&q->r_mutex);
     *has_out = found != 0;
     return rc;
 }
 
-enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, const char *text, struct dr_err *err)
+enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
+                           const char *text, struct dr_err *err)
 {
-    struct note_work w = {.op_id = op_id, .text = text};
-    bool is_there = false;
-    enum dr_code rc = dr_queue_has_note(q, op_id, text, &is_there, err);
-    return rc != DR_OK || is_there ? rc : dr_q_commit(q, run_note, &w, err);
+    static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND text=? AND ? IN ('', code)";
+    struct note_work w = {.op_id = op_id, .code = code_names[code], .text = text};
+    int64_t found = 0;
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_int(&q->r, &found, 0, err, sql, "iss", op_id, text, w.code);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc != DR_OK || found != 0 ? rc : dr_q_commit(q, run_note, &w, err);
 }
 
 enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list, struct dr_err *err)

@@ -23,6 +23,9 @@ enum {
     QUEUE_WAITS_AGAIN_MS = 500, /* a wish, perhaps of another process, may have cleared it */
 };
 
+/* What began a rollback. */
+enum queue_trigger { QUEUE_BY_PERSON, QUEUE_BY_FAILURE, QUEUE_BY_CLEANUP };
+
 /* A connection with its prepared statements, found again by the address of their text. */
 struct queue_conn {
     struct dr_sql sql;
@@ -74,7 +77,7 @@ struct dr_queue {
     struct {
         int64_t op_id;
         dr_mono_ms at;
-        char reason[DR_REASON_BYTES];
+        struct dr_waiting waiting;
     } waits[QUEUE_WAITS_MAX];
     unsigned waits_next;
 };
@@ -124,8 +127,8 @@ DR_MUST enum dr_code dr_q_recount(struct dr_queue *q, int64_t op_id, struct dr_e
 DR_MUST enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* rollback.c: the history of a rollback, begun (after the steps were settled), worked on, ended. */
 DR_MUST enum dr_code dr_q_rollback_begin(struct dr_queue *q, int64_t op_id, int64_t to_step,
-                                         const char *trigger, const char *by, const char *reason,
-                                         struct dr_err *err);
+                                         enum queue_trigger trigger, const char *by,
+                                         const char *reason, struct dr_err *err);
 DR_MUST enum dr_code dr_q_rollback_worked(struct dr_queue *q, int64_t op_id, uint64_t ms,
                                           const char *error, struct dr_err *err);
 DR_MUST enum dr_code dr_q_rollback_end(struct dr_queue *q, int64_t op_id, struct dr_err *err);
@@ -136,7 +139,7 @@ DR_MUST enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_
 bool dr_q_must_turn_back(const struct dr_op *op);
 /* Set wish and direction, settle the steps, write the history. */
 DR_MUST enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,
-                                    const char *trigger, const char *by, const char *reason,
+                                    enum queue_trigger trigger, const char *by, const char *reason,
                                     struct dr_err *err);
 /* May it be rolled back, wholly or in part, as far as points of no return are concerned? */
 DR_MUST enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *op,

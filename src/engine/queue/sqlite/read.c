@@ -26,13 +26,26 @@
     " op_id=operations.id AND open>0), " QUEUE_COUNTS                                              \
     ", atomic, rollback_to, iif(no_return_from=0, 0, EXISTS(SELECT 1 FROM steps WHERE"             \
     " id>=no_return_from AND id<first_step+operations.steps AND rollback_query IS NULL AND"        \
-    " (status NOT IN (0,6) OR touched))), " SCAN_COLUMNS
+    " (status NOT IN (0,6) OR touched))), " SCAN_COLUMNS                                           \
+    ", pause_cause, waiting_cause, waiting_brake"
 
-enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT };
+enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT, CAUSES_AT = ATOMIC_AT + 5 };
 
 static uint64_t get_u64(sqlite3_stmt *st, int column)
 {
     return (uint64_t)sqlite3_column_int64(st, column);
+}
+
+static void fill_causes(sqlite3_stmt *st, struct dr_op *op)
+{
+    const enum dr_cause limit = dr_cause_of_name(dr_sql_text(st, CAUSES_AT));
+    if (op->wish == DR_WISH_PAUSE) {
+        op->pause_cause = limit == DR_CAUSE_NONE ? DR_CAUSE_USER : limit;
+    }
+    op->waiting_cause = dr_cause_of_name(dr_sql_text(st, CAUSES_AT + 1));
+    if (op->waiting_cause == DR_CAUSE_BRAKE) {
+        dr_copy_text(op->waiting_brake, sizeof op->waiting_brake, dr_sql_text(st, CAUSES_AT + 2));
+    }
 }
 
 static void fill_op(sqlite3_stmt *st, struct dr_op *op)
@@ -72,6 +85,7 @@ static void fill_op(sqlite3_stmt *st, struct dr_op *op)
         op->scanned = sqlite3_column_double(st, ATOMIC_AT + 3);
         op->scan_left_ms = get_u64(st, ATOMIC_AT + 4);
     }
+    fill_causes(st, op);
     op->status = dr_op_status_of(op->wish, op->count);
 }
 
@@ -188,14 +202,26 @@ static void explain_wait(sqlite3_stmt *st, struct dr_step *s)
         is_undo ? other == DR_S_UNDONE || other == DR_S_CANCELLED : other == DR_S_PROCESSED;
     if (sqlite3_column_type(st, column) != SQLITE_NULL && !is_over) {
         bool is_stuck = other == DR_S_FAILED || other == DR_S_UNDO_FAILED;
+        s->waits_for_step = is_undo ? s->rollback_wait_for_id : s->wait_for_id;
         (void)snprintf(s->waits_because, sizeof s->waits_because,
-                       "waits for step %" PRId64 ", which is %s",
-                       is_undo ? s->rollback_wait_for_id : s->wait_for_id,
+                       "waits for step %" PRId64 ", which is %s", s->waits_for_step,
                        is_stuck ? "quarantined" : dr_step_status_name(other));
     } else if (is_undo ? stage > (int64_t)s->stage : stage < (int64_t)s->stage) {
+        s->waits_for_stage = stage;
         (void)snprintf(s->waits_because, sizeof s->waits_because, "waits for stage %" PRId64 "%s",
                        stage, stuck > 0 ? ", in which steps are quarantined" : "");
     }
+}
+
+/* DR_OK for "", and for a name that this version does not know. */
+static enum dr_code code_of_name(const char *name)
+{
+    for (int code = 0; name[0] != '\0' && code < DR_CODE_COUNT; code++) {
+        if (strcmp(dr_code_name((enum dr_code)code), name) == 0) {
+            return (enum dr_code)code;
+        }
+    }
+    return DR_OK;
 }
 
 static void fill_step(sqlite3_stmt *st, struct dr_step *s)
@@ -219,6 +245,8 @@ static void fill_step(sqlite3_stmt *st, struct dr_step *s)
     dr_copy_text(s->title, sizeof s->title, dr_sql_text(st, 17));
     dr_copy_text(s->lease_owner, sizeof s->lease_owner, dr_sql_text(st, 18));
     dr_copy_text(s->last_error, sizeof s->last_error, dr_sql_text(st, 19));
+    s->last_error_code = code_of_name(dr_sql_text(st, 26));
+    s->waits_for_stage = -1;
     if (s->status == DR_S_CREATED || s->status == DR_S_UNDOING) {
         explain_wait(st, s);
     }
@@ -235,7 +263,7 @@ enum dr_code dr_queue_steps(struct dr_queue *q, int64_t op_id, enum dr_step_stat
     " (SELECT status FROM steps w WHERE w.id=s.wait_for_id), (SELECT c4 FROM operations WHERE"     \
     " id=s.op_id), (SELECT status FROM steps w WHERE w.id=s.rollback_wait_for_id), (SELECT"        \
     " max(stage) FROM stages WHERE op_id=s.op_id AND (undo_open>0 OR open>0)), (SELECT c9 FROM"    \
-    " operations WHERE id=s.op_id) FROM steps s WHERE "
+    " operations WHERE id=s.op_id), last_error_code FROM steps s WHERE "
 /* One lower bound, the greater of the two: with two SQLite seeks to the operation's first step and
  * reads on from there, page after page. */
 #define FROM_STEP                                                                                  \

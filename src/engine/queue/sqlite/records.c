@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The records other than steps: quarantine, cleanups, archives, audit and retention. */
+/* The records other than steps: quarantine, cleanups, archives and retention. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -156,88 +156,6 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
 {
     struct expire_work w = {.op_id = op_id, .by = by};
     return dr_q_commit(q, run_expire, &w, err);
-}
-
-/* --- audit -------------------------------------------------------------------------------------
- */
-
-struct audit_work {
-    int64_t op_id;
-    const char *by;
-    const char *what;
-};
-
-static enum dr_code run_audit(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
-{
-    const struct audit_work *w = job->arg;
-    return dr_q_audit(q, w->op_id, w->by, w->what, err);
-}
-
-enum dr_code dr_queue_audit(struct dr_queue *q, int64_t op_id, const char *by, const char *what,
-                            struct dr_err *err)
-{
-    struct audit_work w = {.op_id = op_id, .by = by, .what = what};
-    return dr_q_commit(q, run_audit, &w, err);
-}
-
-enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after, struct dr_audit *a,
-                             uint32_t max, uint32_t *count_out, struct dr_err *err)
-{
-    static const char sql[] = "SELECT id, op_id, at, by, what FROM audit WHERE id>?1 AND"
-                              " (?2=0 OR op_id=?2) ORDER BY id LIMIT ?3";
-    sqlite3_stmt *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", after, op_id, (int64_t)max);
-    while (rc == DR_OK && *count_out < max) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        struct dr_audit *r = &a[(*count_out)++];
-        r->id = sqlite3_column_int64(st, 0);
-        r->op_id = sqlite3_column_int64(st, 1);
-        r->at = sqlite3_column_int64(st, 2);
-        dr_copy_text(r->by, sizeof r->by, dr_sql_text(st, 3));
-        dr_copy_text(r->what, sizeof r->what, dr_sql_text(st, 4));
-    }
-    if (st != NULL) {
-        (void)sqlite3_reset(st);
-    }
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
-}
-
-enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id, uint64_t items,
-                                struct dr_err *err)
-{
-    char by[DR_NAME_BYTES];
-    char what[DR_NAME_BYTES];
-    (void)snprintf(by, sizeof by, "verify step %lld", (long long)step_id);
-    (void)snprintf(what, sizeof what, "%llu late items are left to the next run",
-                   (unsigned long long)items);
-    return dr_queue_audit(q, op_id, by, what, err);
-}
-
-enum dr_code dr_queue_late(struct dr_queue *q, int64_t op_id, uint64_t *items_out,
-                           struct dr_err *err)
-{
-    /* CAST reads the number at the start of the line. */
-    static const char sql[] = "SELECT sum(CAST(what AS INTEGER)) FROM audit WHERE id IN"
-                              " (SELECT max(id) FROM audit WHERE op_id=?"
-                              " AND \"by\" GLOB 'verify step *' GROUP BY \"by\")";
-    sqlite3_stmt *st = NULL;
-    bool has_row = false;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
-    if (rc == DR_OK) {
-        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
-    }
-    *items_out = has_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
-    (void)sqlite3_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
 }
 
 /* --- retention ---------------------------------------------------------------------------------

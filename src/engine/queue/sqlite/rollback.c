@@ -12,17 +12,19 @@
 enum { FAILURES_KEPT_MS = 7 * 24 * 3600 * 1000 };
 
 enum dr_code dr_q_rollback_begin(struct dr_queue *q, int64_t op_id, int64_t to_step,
-                                 const char *trigger, const char *by, const char *reason,
+                                 enum queue_trigger trigger, const char *by, const char *reason,
                                  struct dr_err *err)
 {
     /* Leased steps count too: they are undone when their worker gives them back. The operation's
      * own rollback_to may be over by now, when there was nothing to undo. */
     static const char add[] =
         "INSERT INTO rollbacks(op_id, trigger, by, reason, to_step, started_at, steps,"
-        " undone_before) SELECT id, ?2, ?3, ?4, ?6, ?5, c7 + c1, c8 FROM operations WHERE"
-        " id=?1";
-    return dr_q_run(&q->w, err, add, "isssii", op_id, trigger, by == NULL ? "" : by,
-                    reason == NULL ? "" : reason, dr_wall_now(), to_step);
+        " undone_before, is_cleanup) SELECT id, ?2, ?3, ?4, ?6, ?5, c7 + c1, c8, ?7"
+        " FROM operations WHERE id=?1";
+    return dr_q_run(&q->w, err, add, "isssiii", op_id,
+                    trigger == QUEUE_BY_FAILURE ? "failure" : "person", by == NULL ? "" : by,
+                    reason == NULL ? "" : reason, dr_wall_now(), to_step,
+                    (int64_t)(trigger == QUEUE_BY_CLEANUP));
 }
 
 enum dr_code dr_q_rollback_worked(struct dr_queue *q, int64_t op_id, uint64_t ms, const char *error,
@@ -47,12 +49,13 @@ bool dr_q_must_turn_back(const struct dr_op *op)
     return op->is_atomic && op->count[DR_S_FAILED] > 0 && !op->is_past_no_return;
 }
 
-enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step, const char *trigger,
-                            const char *by, const char *reason, struct dr_err *err)
+enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,
+                            enum queue_trigger trigger, const char *by, const char *reason,
+                            struct dr_err *err)
 {
     static const char set[] =
         "UPDATE operations SET wish=4, wish_by=?, wish_reason=?, is_rolling_back=1, rollback_to=?,"
-        " waiting='', ended_at=0 WHERE id=?";
+        " waiting='', waiting_cause='', ended_at=0 WHERE id=?";
     char what[DR_REASON_BYTES];
     enum dr_code rc = dr_q_run(&q->w, err, set, "ssii", by == NULL ? "" : by,
                                reason == NULL ? "" : reason, to_step, op_id);
@@ -95,7 +98,7 @@ enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_t step_i
     if (rc == DR_OK && !is_undo && op->wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
         (void)snprintf(reason, sizeof reason, "step %" PRId64 ": %s", step_id,
                        error == NULL ? "failed" : error);
-        rc = dr_q_turn_back(q, op_id, 0, "failure", "drover", reason, err);
+        rc = dr_q_turn_back(q, op_id, 0, QUEUE_BY_FAILURE, "drover", reason, err);
         dr_fault_mark("queue.turned_back");
     }
     dr_free(op);
@@ -170,8 +173,9 @@ static enum dr_code run_part(struct dr_queue *q, struct queue_job *job, struct d
         rc = check_part(q, w, op, err);
     }
     dr_free(op);
-    return rc == DR_OK ? dr_q_turn_back(q, w->op_id, w->step_id, "person", w->by, w->reason, err)
-                       : rc;
+    return rc == DR_OK
+               ? dr_q_turn_back(q, w->op_id, w->step_id, QUEUE_BY_PERSON, w->by, w->reason, err)
+               : rc;
 }
 
 enum dr_code dr_queue_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
@@ -203,6 +207,7 @@ static void fill_run(sqlite3_stmt *st, struct dr_rollback_run *r)
     dr_copy_text(r->reason, sizeof r->reason, dr_sql_text(st, 4));
     dr_copy_text(r->first_error, sizeof r->first_error, dr_sql_text(st, 11));
     r->failed = (uint64_t)sqlite3_column_int64(st, 12);
+    r->is_cleanup = sqlite3_column_int(st, 14) != 0;
     bool is_known = sqlite3_column_int(st, 13) != 0;
     dr_copy_text(r->result, sizeof r->result,
                  r->ended_at > 0 ? "done"
@@ -219,8 +224,8 @@ enum dr_code dr_queue_rollbacks(struct dr_queue *q, int64_t op_id, int64_t befor
         "SELECT r.id, r.op_id, r.trigger, r.by, r.reason, r.to_step, r.started_at, r.ended_at,"
         " r.steps, CASE WHEN r.ended_at>0 THEN r.undone ELSE ifnull(o.c8 - r.undone_before, 0) END,"
         " r.worked_ms, r.first_error, CASE WHEN r.ended_at>0 THEN 0 ELSE ifnull(o.c9, 0) END,"
-        " o.id IS NOT NULL FROM rollbacks r LEFT JOIN operations o ON o.id=r.op_id WHERE (?1=0 OR"
-        " r.op_id=?1) AND (?2=0 OR r.id<?2) ORDER BY r.id DESC LIMIT ?3";
+        " o.id IS NOT NULL, r.is_cleanup FROM rollbacks r LEFT JOIN operations o ON o.id=r.op_id"
+        " WHERE (?1=0 OR r.op_id=?1) AND (?2=0 OR r.id<?2) ORDER BY r.id DESC LIMIT ?3";
     sqlite3_stmt *st = NULL;
     bool has_row = true;
     *count_out = 0;

@@ -6,8 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <text/engine/queue/sqlite/sql/convert_sentences.sql.h>
+#include <text/engine/queue/sqlite/sql/schema_5.sql.h>
 #include <unistd.h>
 
+#include "base/fault.h"
 #include "base/file.h"
 #include "base/str.h"
 #include "engine/queue/sqlite/queue_private.h"
@@ -117,7 +120,11 @@ static const char schema_4[] =
     " left_ms INTEGER NOT NULL, PRIMARY KEY(op_id, node)) WITHOUT ROWID;";
 
 /* What turns version n into n + 1, at place n. */
-static const char *const migrations[DR_QUEUE_SCHEMA] = {schema_1, schema_2, schema_3, schema_4};
+static const char *const migrations[DR_QUEUE_SCHEMA] = {schema_1, schema_2, schema_3, schema_4,
+                                                        schema_5_sql};
+
+/* The last version that kept facts in sentences. */
+enum { SCHEMA_WITH_SENTENCES = 4 };
 
 static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, struct dr_err *err)
 {
@@ -147,6 +154,29 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
     return DR_OK;
 }
 
+static enum dr_code convert_sentences(struct dr_queue *q, struct dr_err *err)
+{
+    dr_fault_mark("queue.migrate.altered");
+    enum dr_code rc = dr_sql_exec(&q->w.sql, convert_sentences_sql, err);
+    return rc == DR_OK ? dr_fault_pass("queue.migrate.converted", err) : rc;
+}
+
+/* Inside a transaction. */
+static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_err *err)
+{
+    for (int64_t version = from; version < DR_QUEUE_SCHEMA; version++) {
+        enum dr_code rc = dr_sql_exec(&q->w.sql, migrations[version], err);
+        if (rc == DR_OK && version == SCHEMA_WITH_SENTENCES && from > 0) {
+            rc = convert_sentences(q, err);
+        }
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    return dr_sql_execf(&q->w.sql, err, "PRAGMA application_id=%d; PRAGMA user_version=%d",
+                        (int)QUEUE_APPLICATION_ID, (int)DR_QUEUE_SCHEMA);
+}
+
 /* Under the write lock, because two processes may open a new folder at the same moment. */
 static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
 {
@@ -160,12 +190,8 @@ static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
         return rc;
     }
     rc = check_identity(q, &version, err);
-    for (; rc == DR_OK && version < DR_QUEUE_SCHEMA; version++) {
-        rc = dr_sql_exec(&q->w.sql, migrations[version], err);
-    }
     if (rc == DR_OK) {
-        rc = dr_sql_execf(&q->w.sql, err, "PRAGMA application_id=%d; PRAGMA user_version=%d",
-                          (int)QUEUE_APPLICATION_ID, (int)DR_QUEUE_SCHEMA);
+        rc = run_migrations(q, version, err);
     }
     if (rc != DR_OK) {
         dr_sql_rollback(&q->w.sql);
@@ -177,6 +203,7 @@ static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
 enum dr_code dr_q_open_files(struct dr_queue *q, bool must_exist, struct dr_err *err)
 {
     struct stat info;
+    int64_t version = 0;
     enum dr_code rc = DR_OK;
     bool is_there = stat(q->db_path, &info) == 0;
     if (!is_there && must_exist && (errno == ENOENT || errno == ENOTDIR)) {
@@ -190,8 +217,7 @@ enum dr_code dr_q_open_files(struct dr_queue *q, bool must_exist, struct dr_err 
     if (rc == DR_OK) {
         rc = dr_sql_open(&q->w.sql, q->db_path, DR_SQL_CREATE, QUEUE_BUSY_MS, err);
     }
-    if (rc == DR_OK) {
-        int64_t version = 0; /* before anything is changed in somebody else's file */
+    if (rc == DR_OK) { /* before anything is changed in somebody else's file */
         rc = check_identity(q, &version, err);
     }
     if (rc == DR_OK) {
@@ -203,6 +229,10 @@ enum dr_code dr_q_open_files(struct dr_queue *q, bool must_exist, struct dr_err 
     }
     if (rc == DR_OK) {
         rc = migrate(q, err);
+        if (rc != DR_OK && version > 0 && version < DR_QUEUE_SCHEMA) {
+            dr_wrap(err, "the data folder must be upgraded from queue version %" PRId64 " to %d",
+                    version, DR_QUEUE_SCHEMA);
+        }
     }
     if (rc == DR_OK && !is_there) {
         rc = dr_dir_sync(q->dir, err);
@@ -305,15 +335,14 @@ static enum dr_code run_take_over(struct dr_queue *q, struct queue_job *job, str
     static const char find[] =
         "SELECT DISTINCT op_id FROM steps WHERE status IN (1,2,3) AND status=1 LIMIT 256";
     static const char wish_of[] = "SELECT wish FROM operations WHERE id = ?";
-    static const char forget[] = "UPDATE operations SET waiting='' WHERE waiting<>''";
-    static const char gone[] = "UPDATE heartbeats SET is_ended=1 WHERE is_ended=0";
+    static const char forget_owners[] =
+        "DROP TRIGGER IF EXISTS convert_causes;" /* see sql/convert_sentences.sql */
+        "UPDATE operations SET waiting='', waiting_cause='' WHERE waiting<>'';"
+        "UPDATE heartbeats SET is_ended=1 WHERE is_ended=0";
     int64_t op[256];
     int count = 0;
     (void)job;
-    enum dr_code rc = dr_q_run(&q->w, err, forget, "");
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, gone, "");
-    }
+    enum dr_code rc = dr_sql_exec(&q->w.sql, forget_owners, err);
     if (rc != DR_OK) {
         return rc;
     }

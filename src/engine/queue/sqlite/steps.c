@@ -45,7 +45,7 @@ static const char *effect_of(enum dr_step_event on)
     case DR_ON_REARM:
         return ", is_undo=0, touched=0, needs_probe=0, tries=0, deaths=0, done=0, undone=0,"
                " undo_position=0, pass=0, cursor=NULL, archive_bytes=0, archive_frames=0,"
-               " next_attempt_at=0, failing_since=0, last_error=''";
+               " next_attempt_at=0, failing_since=0, last_error='', last_error_code=''";
     case DR_ON_LEASE:
     case DR_ON_DONE:
     case DR_ON_RELEASE:
@@ -130,7 +130,8 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
         "SELECT wish, ended_at, archive_days, " QUEUE_COUNTS ", rollback_to FROM operations WHERE"
         " id=?";
     static const char set[] =
-        "UPDATE operations SET ended_at=?1, waiting='', archive_until=CASE WHEN archive_days>0 AND"
+        "UPDATE operations SET ended_at=?1, waiting='', waiting_cause='',"
+        " archive_until=CASE WHEN archive_days>0 AND"
         " ?1>0 THEN ?1 + archive_days * 86400000 ELSE archive_until END WHERE id=?2";
     sqlite3_stmt *st = NULL;
     bool has_row = false;
@@ -230,11 +231,4 @@ enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish, s
         rc = dr_q_recount(q, op_id, err);
     }
     return rc == DR_OK ? dr_q_note_end(q, op_id, err) : rc;
-}
-
-enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *by, const char *what,
-                        struct dr_err *err)
-{
-    static const char sql[] = "INSERT INTO audit(op_id, at, by, what) VALUES(?,?,?,?)";
-    return dr_q_run(&q->w, err, sql, "iiss", op_id, dr_wall_now(), by == NULL ? "" : by, what);
 }

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds why an operation is not moving, from its wish, its owner's last report and its steps. Any
+ * thread. */
+#include "engine/operation/cause.h"
+
+/* The error of the first step that has one of the two statuses; DR_OK if none is recorded. */
+static enum dr_code find_error(struct dr_queue *q, const struct dr_op *op,
+                               enum dr_step_status preferred, enum dr_step_status other,
+                               enum dr_code *code_out, struct dr_err *err)
+{
+    const enum dr_step_status status = op->count[preferred] > 0 ? preferred : other;
+    struct dr_step step;
+    uint32_t count = 0;
+    enum dr_code rc = dr_queue_steps(q, op->id, status, 0, &step, 1, &count, err);
+    *code_out = rc == DR_OK && count > 0 ? step.last_error_code : DR_OK;
+    return rc;
+}
+
+/* For an operation that is meant to be running. */
+static enum dr_code find_wait(struct dr_queue *q, const struct dr_op *op, enum dr_cause *cause_out,
+                              enum dr_code *code_out, struct dr_err *err)
+{
+    const bool is_postponed =
+        op->count[DR_S_LEASED] == 0 && op->count[DR_S_WAITING] + op->count[DR_S_UNKNOWN] > 0;
+    *cause_out = op->waiting_cause;
+    if (*cause_out != DR_CAUSE_RETRY && (*cause_out != DR_CAUSE_NONE || !is_postponed)) {
+        return DR_OK;
+    }
+    enum dr_code rc = find_error(q, op, DR_S_WAITING, DR_S_UNKNOWN, code_out, err);
+    if (*code_out == DR_BRAKED) { /* a command that asked to wait has not failed */
+        *code_out = DR_OK;
+        *cause_out = *cause_out == DR_CAUSE_NONE ? DR_CAUSE_HOLD : *cause_out;
+    } else {
+        *cause_out = DR_CAUSE_RETRY;
+    }
+    return rc;
+}
+
+static enum dr_code find_cause(struct dr_queue *q, const struct dr_op *op, enum dr_cause *cause_out,
+                               enum dr_code *code_out, struct dr_err *err)
+{
+    if (op->status == DR_O_PAUSING || op->status == DR_O_PAUSED) {
+        *cause_out = op->pause_cause;
+        return DR_OK;
+    }
+    if (op->status == DR_O_BLOCKED || op->status == DR_O_ROLLBACK_BLOCKED) {
+        *cause_out = DR_CAUSE_QUARANTINE;
+        return find_error(q, op, DR_S_UNDO_FAILED, DR_S_FAILED, code_out, err);
+    }
+    return dr_op_status_is_resting(op->status) ? DR_OK : find_wait(q, op, cause_out, code_out, err);
+}
+
+static int set_name(json_t *object, const char *key, const char *name)
+{
+    return json_object_set_new(object, key, name[0] == '\0' ? json_null() : json_string(name));
+}
+
+enum dr_code dr_cause_add_json(struct dr_queue *q, const struct dr_op *op, json_t *object,
+                               struct dr_err *err)
+{
+    enum dr_cause cause = DR_CAUSE_NONE;
+    enum dr_code code = DR_OK;
+    enum dr_code rc = find_cause(q, op, &cause, &code, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    int bad = set_name(object, "cause", dr_cause_name(cause));
+    bad |= set_name(object, "brake", cause == DR_CAUSE_BRAKE ? op->waiting_brake : "");
+    bad |= set_name(object, "error_code", code == DR_OK ? "" : dr_code_name(code));
+    return bad == 0 ? DR_OK : dr_fail_nomem(err);
+}

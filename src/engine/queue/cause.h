@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Why an operation is not moving. The names are stored in the queue and appear in JSON answers, so
+ * they must not change; docs/operations.md explains them. Pure. */
+#ifndef DR_ENGINE_QUEUE_CAUSE_H
+#define DR_ENGINE_QUEUE_CAUSE_H
+
+#define DR_CAUSE_MAP(X)                                                                            \
+    X(NONE, "")                                                                                    \
+    X(USER, "user")                                                                                \
+    X(MAX_ITEMS, "max_items")                                                                      \
+    X(DRIFT, "drift")                                                                              \
+    X(QUIET_HOURS, "quiet_hours")                                                                  \
+    X(DISK_FULL, "disk_full")                                                                      \
+    X(BRAKE, "brake")                                                                              \
+    X(CONFIRMATION, "confirmation")                                                                \
+    X(HOLD, "hold")                                                                                \
+    X(RETRY, "retry")                                                                              \
+    X(QUARANTINE, "quarantine")                                                                    \
+    X(OTHER, "other")
+
+enum dr_cause {
+#define X(name, text) DR_CAUSE_##name,
+    DR_CAUSE_MAP(X)
+#undef X
+        DR_CAUSE_COUNT
+};
+
+const char *dr_cause_name(enum dr_cause cause);
+/* DR_CAUSE_OTHER for an unknown name. */
+enum dr_cause dr_cause_of_name(const char *name);
+
+#endif

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns a new queue into one of an older version. */
+#ifndef TESTS_UNIT_QUEUE_OLD_H
+#define TESTS_UNIT_QUEUE_OLD_H
+
+#include "unit/queue_help.h"
+
+/* Closes the queue and gives it the schema of drover 0.2.0. */
+static DR_UNUSED void downgrade_to_4(struct rig *r)
+{
+    dr_queue_close(r->q);
+    r->q = NULL;
+    raw_exec(r, "ALTER TABLE operations DROP COLUMN pause_cause;"
+                "ALTER TABLE operations DROP COLUMN waiting_cause;"
+                "ALTER TABLE operations DROP COLUMN waiting_brake;"
+                "ALTER TABLE steps DROP COLUMN last_error_code;"
+                "ALTER TABLE audit DROP COLUMN event;"
+                "ALTER TABLE audit DROP COLUMN step_id;"
+                "ALTER TABLE audit DROP COLUMN items;"
+                "ALTER TABLE audit DROP COLUMN mark;"
+                "ALTER TABLE notes DROP COLUMN code;"
+                "ALTER TABLE rollbacks DROP COLUMN is_cleanup;"
+                "PRAGMA user_version=4");
+}
+
+#endif
