@@ -47,6 +47,19 @@ DR_MUST enum dr_code dr_listen_open(const char *where, bool must_be_loopback, in
 DR_MUST enum dr_code dr_listen_check(const char *option, const char *where, bool must_be_loopback,
                                      struct dr_err *err);
 
+/* --- hosts.c -------------------------------------------------------------------------------------
+ */
+#define API_FOREIGN_HOST                                                                           \
+    "without --tokens this daemon answers only for its own host names; use localhost, or add the " \
+    "name with drover serve --allow-host NAME or to \"allowed_hosts\" in the configuration"
+
+struct dr_call;
+/* Whether requests for "host[:port]" are served. With tokens, all are. */
+bool dr_api_answers_for(const struct dr_api *api, const char *text, size_t bytes);
+/* True if any Host header, or the request's target, names a host that is not served. A request
+ * that names no host (HTTP/1.0) does not come from a browser, and passes. */
+bool dr_call_is_for_foreign_host(const struct dr_call *c, const char *target);
+
 /* --- the shared part -----------------------------------------------------------------------------
  */
 struct dr_ready { /* the cached result of the last readiness check */

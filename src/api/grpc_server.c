@@ -114,12 +114,24 @@ static enum dr_api_role authenticate(struct slot *s)
     return role;
 }
 
+/* Some clients percent-encode the colons and brackets of :authority. */
+static bool is_for_foreign_host(const struct slot *s)
+{
+    char host[API_TEXT_BYTES];
+    to_text(s->details.host, host, sizeof host);
+    const size_t bytes = dr_percent_decode(host) ? strlen(host) : 0;
+    return !dr_api_answers_for(s->server->api, host, bytes);
+}
+
 /* The checks that do not need the message. Returns 0 if they pass. */
 static int admit(struct slot *s, struct dr_grpc_outcome *out)
 {
     enum dr_api_role role = authenticate(s);
     s->method = dr_grpc_method_find(s->name);
-    if (s->method == NULL) {
+    if (is_for_foreign_host(s)) {
+        out->status = GRPC_STATUS_PERMISSION_DENIED;
+        dr_copy_text(out->text, sizeof out->text, "Forbidden: " API_FOREIGN_HOST);
+    } else if (s->method == NULL) {
         out->status = GRPC_STATUS_UNIMPLEMENTED;
         (void)snprintf(
             out->text, sizeof out->text,

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Serves the files of the web page, and tells its requests from those of other pages. Runs in the
  * connection's thread. */
-#include <arpa/inet.h>
-#include <stdio.h>
 #include <string.h>
 
 #include <text/api/page/actions.js.h>
@@ -74,33 +72,19 @@ bool dr_page_answer(struct dr_call *c, const char *path)
     return false;
 }
 
-static bool is_loopback_host(const char *host)
-{
-    char name[API_FIELD_BYTES];
-    struct in_addr address;
-    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(host, host[0] == '[' ? "]" : ":"), host);
-    return strcmp(name, "localhost") == 0 || strcmp(name, "[::1") == 0 ||
-           (inet_pton(AF_INET, name, &address) == 1 &&
-            ntohl(address.s_addr) >> 24 == IN_LOOPBACKNET);
-}
-
 /* Our page sends a header of its own, which a browser lets other origins send only after a
- * preflight that we refuse. Without tokens that is not enough: a site that points its DNS name at
- * 127.0.0.1 is the same origin to the browser. */
+ * preflight that we refuse. A site that points its DNS name at 127.0.0.1 is the same origin to the
+ * browser; hosts.c refuses that one. */
 const char *dr_page_refusal(const struct dr_call *c)
 {
     const char *site = dr_call_header(c, "Sec-Fetch-Site");
     const char *origin = dr_call_header(c, MHD_HTTP_HEADER_ORIGIN);
-    const char *host = dr_call_header(c, MHD_HTTP_HEADER_HOST);
     const bool is_marked = dr_call_header(c, API_PAGE_HEADER) != NULL;
     if (!is_marked && origin == NULL && (site == NULL || strcmp(site, "none") == 0)) {
         return NULL;
     }
     if (!is_marked || (site != NULL && strcmp(site, "same-origin") != 0)) {
         return "requests from other web pages are not served";
-    }
-    if (c->api->tokens == NULL && (host == NULL || !is_loopback_host(host))) {
-        return "without --tokens the page works only at localhost, 127.0.0.1 or [::1]";
     }
     return NULL;
 }

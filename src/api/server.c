@@ -216,6 +216,8 @@ static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out
     if (header_bytes > DR_API_HEADER_BYTES_MAX) {
         dr_call_fail(c, MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE, "HEADERS_TOO_LARGE",
                      "the headers are larger than 16 KiB");
+    } else if (dr_call_is_for_foreign_host(c, path)) {
+        dr_call_fail(c, MHD_HTTP_FORBIDDEN, "DENIED", API_FOREIGN_HOST);
     } else if (dr_page_answer(c, path)) {
         header = MHD_HTTP_HEADER_VARY;
         value = MHD_HTTP_HEADER_ACCEPT;

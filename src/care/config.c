@@ -5,11 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/host.h"
 #include "care/health.h"
 #include "care/notify.h"
 #include "engine/option.h"
 
-enum { THREADS_MAX = 256, PATH_BYTES = 4096 };
+enum { THREADS_MAX = 256, HOSTS_MAX = 256, PATH_BYTES = 4096 };
 
 static enum dr_code read_protect(struct dr_config *c, const json_t *list, const char *name,
                                  struct dr_err *err)
@@ -25,6 +26,29 @@ static enum dr_code read_protect(struct dr_config *c, const json_t *list, const 
         c->rules.protect.pattern[c->rules.protect.count++] = text;
     }
     return DR_OK;
+}
+
+enum dr_code dr_config_check_host(const char *where, const char *name, struct dr_err *err)
+{
+    struct dr_host host;
+    if (name != NULL && dr_host_parse(name, strlen(name), &host)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_INPUT,
+                   "%s: must be one host name or address, such as drover.example.com or [fd00::1], "
+                   "without a scheme, path or wildcard",
+                   where);
+}
+
+static enum dr_code check_hosts(const json_t *list, const char *name, struct dr_err *err)
+{
+    char path[PATH_BYTES + 48];
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+        (void)snprintf(path, sizeof path, "%s.allowed_hosts[%zu]", name, i);
+        rc = dr_config_check_host(path, json_string_value(json_array_get(list, i)), err);
+    }
+    return rc;
 }
 
 static enum dr_code check_defaults(const struct dr_config *c, const char *name, struct dr_err *err)
@@ -96,6 +120,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_u64(&r, "threads", false, 1, THREADS_MAX, &threads);
     (void)dr_jr_string(&r, "log_level", false, &level);
     (void)dr_jr_string(&r, "log_file", false, &c->log_file);
+    (void)dr_jr_array(&r, "allowed_hosts", false, HOSTS_MAX, &c->allowed_hosts);
     (void)dr_jr_object(&r, "defaults", false, &c->rules.defaults);
     (void)dr_jr_object(&r, "alerts", false, &schedule);
     (void)dr_jr_object(&r, "tend", false, &schedule);
@@ -106,6 +131,9 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     }
     if (rc == DR_OK && protect != NULL) {
         rc = read_protect(c, protect, name, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_hosts(c->allowed_hosts, name, err);
     }
     if (rc == DR_OK && level != NULL) {
         c->is_log_level_given = dr_log_level_parse(level, &c->log_level);

@@ -15,14 +15,17 @@
 struct dr_config {
     json_t *json; /* owns what the others borrow */
     struct dr_job_rules rules;
-    uint32_t threads;     /* 0: the pool's default */
-    const char *log_file; /* NULL: standard error */
+    const json_t *allowed_hosts; /* strings; NULL: none */
+    uint32_t threads;            /* 0: the pool's default */
+    const char *log_file;        /* NULL: standard error */
     enum dr_log_level log_level;
     bool is_log_level_given;
 };
 
 /* Fills the zeroed *c. DR_INPUT names the file and the key; DR_NOT_FOUND when there is no file. */
 DR_MUST enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err);
+/* DR_INPUT unless `name`, which may be NULL, is a host name. `where` is its key or option. */
+DR_MUST enum dr_code dr_config_check_host(const char *where, const char *name, struct dr_err *err);
 void dr_config_fini(struct dr_config *c); /* accepts a zeroed struct */
 
 #endif

@@ -25,6 +25,8 @@ struct dr_serve {
     const struct dr_config *config;
     const char *listen;               /* "ADDR:PORT", "[ADDR]:PORT"; port 0 takes a free one */
     const char *tokens_path;          /* NULL: no tokens, which only loopback addresses allow */
+    const json_t *allowed_hosts;      /* strings, beside those of the configuration; may be NULL */
+    const char *api_uri;              /* how peers reach this daemon; NULL: at `listen` */
     const char *tls_cert, *tls_key;   /* PEM texts; NULL: no TLS */
     uint32_t threads;                 /* of the pool; 0: its default */
     const struct dr_context *context; /* for stores that need the catalog; may be NULL */

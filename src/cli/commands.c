@@ -74,6 +74,8 @@ static const struct dr_option serve_options[] = {
      .type = DR_OPT_TEXT},
     {"tokens", "FILE", "the API's tokens and roles; required except on loopback",
      .type = DR_OPT_TEXT},
+    {"allow-host", "NAME", "without --tokens, also answer for this host name; may be repeated",
+     DR_OPT_TEXT, .is_many = true},
     {"threads", "N", "number of concurrent steps", .type = DR_OPT_U64},
     {"raft-listen", "ADDR:PORT", "run as a peer of a cluster, with Raft at this address",
      .type = DR_OPT_TEXT},
@@ -218,7 +220,9 @@ static const struct dr_command start_commands[] = {
      "Runs all queued operations and serves the HTTP API (docs/http-api.md). SIGTERM or Ctrl-C "
      "ends it after the current batch. Each line of the tokens file is ROLE:TOKEN or "
      "ROLE:NAME:TOKEN, with the role read, operate or admin; the file must be readable only by its "
-     "owner. The daemon also keeps the catalog of collections (docs/catalog.md), alone or, with "
+     "owner. Without tokens the daemon answers only for localhost, loopback addresses, the host of "
+     "--api-uri and the names of --allow-host. The daemon also keeps the catalog of collections "
+     "(docs/catalog.md), alone or, with "
      "--raft-listen, in a cluster.",
      serve_options, .action = dr_cli_serve},
     {"collection list", "", 0, 0, "list the collections of a daemon's catalog",

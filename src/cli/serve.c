@@ -247,6 +247,23 @@ static enum dr_code check_options(const struct dr_cli *c, uint64_t threads, stru
     return check_peer_options(c->args, err);
 }
 
+/* *names_out is the caller's, also on failure. */
+static enum dr_code read_allowed_hosts(const struct dr_args *a, json_t **names_out,
+                                       struct dr_err *err)
+{
+    const char *name;
+    *names_out = json_array();
+    for (uint32_t n = 0; (name = dr_args_nth(a, "allow-host", n)) != NULL; n++) {
+        if (dr_config_check_host("--allow-host", name, err) != DR_OK) {
+            return DR_USAGE;
+        }
+        if (json_array_append_new(*names_out, json_string(name)) != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code own_folder(struct dr_cli *c, struct dr_err *err)
 {
     enum dr_code rc = dr_cli_queue(c, false, err);
@@ -280,23 +297,42 @@ static enum dr_code read_tls(const struct dr_args *a, char **cert_out, char **ke
     return rc == DR_OK ? dr_file_load(key, PEM_BYTES_MAX, key_out, &bytes, err) : rc;
 }
 
+/* What is read before the data folder is touched. */
+struct access {
+    char *peer_token, *tls_cert, *tls_key;
+    json_t *allowed_hosts;
+};
+
+/* *out is the caller's, also on failure. */
+static enum dr_code read_access(const struct dr_args *a, struct access *out, struct dr_err *err)
+{
+    const char *token_file = dr_args_text(a, "peer-token-file", NULL);
+    enum dr_code rc = read_allowed_hosts(a, &out->allowed_hosts, err);
+    if (rc == DR_OK && token_file != NULL) {
+        rc = dr_cli_read_token("peer-token-file", token_file, &out->peer_token, err);
+    }
+    return rc == DR_OK ? read_tls(a, &out->tls_cert, &out->tls_key, err) : rc;
+}
+
+static void forget_access(struct access *given)
+{
+    forget(given->peer_token);
+    forget(given->tls_key);
+    dr_free(given->tls_cert);
+    json_decref(given->allowed_hosts);
+}
+
 enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    char *peer_token = NULL;
-    char *tls_cert = NULL;
-    char *tls_key = NULL;
+    struct access given = {0};
     struct dr_metrics *metrics = NULL;
     struct dr_cluster *cluster = NULL;
     struct dr_catalog_port port = {0};
-    const char *token_file = dr_args_text(c->args, "peer-token-file", NULL);
     uint64_t threads = dr_args_u64(c->args, "threads", c->config.threads);
     (void)exit_out;
     enum dr_code rc = check_options(c, threads, err);
-    if (rc == DR_OK && token_file != NULL) {
-        rc = dr_cli_read_token("peer-token-file", token_file, &peer_token, err);
-    }
     if (rc == DR_OK) {
-        rc = read_tls(c->args, &tls_cert, &tls_key, err);
+        rc = read_access(c->args, &given, err);
     }
     if (rc == DR_OK) {
         rc = own_folder(c, err);
@@ -309,7 +345,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     }
     dr_cli_become_graceful(c);
     if (!dr_args_has(c->args, "no-catalog")) {
-        rc = start_cluster(c, peer_token, metrics, &cluster, err);
+        rc = start_cluster(c, given.peer_token, metrics, &cluster, err);
     }
     if (rc != DR_OK) {
         goto out;
@@ -327,24 +363,24 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .config = &c->config,
         .listen = dr_args_text(c->args, "listen", DR_SERVE_LISTEN),
         .tokens_path = dr_args_text(c->args, "tokens", NULL),
+        .allowed_hosts = given.allowed_hosts,
+        .api_uri = dr_args_text(c->args, "api-uri", NULL),
         .threads = (uint32_t)threads,
         .context = &c->context,
         .ask_stop = &c->stop->is_asked,
         .place = &c->place,
         .cluster = cluster,
-        .peer_token = peer_token,
+        .peer_token = given.peer_token,
         .grpc_listen = dr_args_text(c->args, "grpc-listen", NULL),
         .metrics = metrics,
-        .tls_cert = tls_cert,
-        .tls_key = tls_key,
+        .tls_cert = given.tls_cert,
+        .tls_key = given.tls_key,
     };
     rc = c->serve(&serve, err);
 out:
     c->context.catalog = NULL;
     stop_cluster(cluster);
     dr_metrics_destroy(metrics);
-    forget(peer_token);
-    forget(tls_key);
-    dr_free(tls_cert);
+    forget_access(&given);
     return rc;
 }

@@ -226,7 +226,7 @@ static inline struct answer ask(const struct bench *b, const char *method, const
 {
     struct dr_str text;
     dr_str_init(&text);
-    dr_str_addf(&text, "%s %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\n", method, path);
+    dr_str_addf(&text, "%s %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n", method, path);
     if (token != NULL) {
         dr_str_addf(&text, "Authorization: Bearer %s\r\n", token);
     }

@@ -513,10 +513,11 @@ static void the_daemon_works_on_what_it_is_given_and_ends_well_when_asked(void *
 static int submit_raw(const struct bench *b)
 {
     char text[512];
-    int length = snprintf(text, sizeof text,
-                          "POST /operations HTTP/1.1\r\nHost: x\r\nConnection: close\r\n" JSON_TYPE
-                          "Content-Length: %zu\r\n\r\n%s",
-                          strlen(DROP_ACME), DROP_ACME);
+    int length =
+        snprintf(text, sizeof text,
+                 "POST /operations HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n" JSON_TYPE
+                 "Content-Length: %zu\r\n\r\n%s",
+                 strlen(DROP_ACME), DROP_ACME);
     int fd = open_port(dr_api_port(b->api));
     (void)send_all(fd, text, (size_t)length);
     struct answer a = read_text(fd);

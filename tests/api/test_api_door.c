@@ -211,9 +211,10 @@ static void a_chunked_body_that_grows_too_large_is_refused(void **state)
     assert_non_null(chunk);
     start_api(b);
     int fd = open_port(dr_api_port(b->api));
-    int length = snprintf(head, sizeof head,
-                          "POST /operations HTTP/1.1\r\nHost: x\r\nConnection: close\r\n" JSON_TYPE
-                          "Transfer-Encoding: chunked\r\n\r\n");
+    int length =
+        snprintf(head, sizeof head,
+                 "POST /operations HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n" JSON_TYPE
+                 "Transfer-Encoding: chunked\r\n\r\n");
     assert_true(send_all(fd, head, (size_t)length));
     int prefix = snprintf(chunk, 32, "%x\r\n", (unsigned)CHUNK);
     memset(chunk + prefix, ' ', CHUNK);
@@ -333,13 +334,14 @@ static void malformed_requests_and_early_ends_disturb_nobody(void **state)
         "GET\r\n\r\n",
         "GET / HTTP/9.9\r\n\r\n",
         "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
-        "POST /operations HTTP/1.1\r\nHost: x\r\nContent-Length: -5\r\n\r\n",
-        "POST /operations HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999999999999999\r\n\r\n",
-        "POST /operations HTTP/1.1\r\nHost: x\r\n" JSON_TYPE
+        "POST /operations HTTP/1.1\r\nHost: localhost\r\nContent-Length: -5\r\n\r\n",
+        "POST /operations HTTP/1.1\r\nHost: localhost\r\nContent-Length: "
+        "99999999999999999999\r\n\r\n",
+        "POST /operations HTTP/1.1\r\nHost: localhost\r\n" JSON_TYPE
         "Content-Length: 100\r\n\r\n{\"kind\":",
-        "POST /operations HTTP/1.1\r\nHost: x\r\n" JSON_TYPE
+        "POST /operations HTTP/1.1\r\nHost: localhost\r\n" JSON_TYPE
         "Transfer-Encoding: chunked\r\n\r\nzz\r\n",
-        "DELETE /services/%zz/stats HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n",
+        "DELETE /services/%zz/stats HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n",
     };
     struct bench *b = make_bench(NULL);
     (void)state;
@@ -390,8 +392,9 @@ static void silent_connections_keep_nobody_out_below_the_limit(void **state)
 
 static void several_requests_go_over_one_connection(void **state)
 {
-    static const char two[] = "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
-                              "GET /readyz HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
+    static const char two[] =
+        "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
+        "GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
     struct bench *b = make_bench(NULL);
     (void)state;
     start_api(b);

@@ -482,8 +482,9 @@ static void points_may_be_large_and_the_rest_not(void **state)
 
 static void short_memory_is_an_answer(void **state)
 {
-    static const char request[] = "GET /collections/c HTTP/1.1\r\nHost: x\r\nConnection: close\r\n"
-                                  "\r\n";
+    static const char request[] =
+        "GET /collections/c HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
+        "\r\n";
     struct bench *b = start(false);
     unsigned good = 0;
     (void)state;

@@ -48,6 +48,8 @@ struct result {
     size_t bytes;
 };
 
+static const char *authority; /* sent in place of the server's address; NULL: that address */
+
 static grpc_channel *open_channel(const struct bench *b, bool is_gzip)
 {
     char target[64];
@@ -95,8 +97,10 @@ static struct result send_bytes(const struct bench *b, const char *path, const c
     grpc_slice method = grpc_slice_from_copied_string(path);
     gpr_timespec until =
         gpr_time_add(gpr_now(GPR_CLOCK_REALTIME), gpr_time_from_seconds(20, GPR_TIMESPAN));
-    grpc_call *call = grpc_channel_create_call(channel, NULL, GRPC_PROPAGATE_DEFAULTS, queue,
-                                               method, NULL, until, NULL);
+    const grpc_slice host = grpc_slice_from_static_string(authority != NULL ? authority : "");
+    grpc_call *call =
+        grpc_channel_create_call(channel, NULL, GRPC_PROPAGATE_DEFAULTS, queue, method,
+                                 authority != NULL ? &host : NULL, until, NULL);
     grpc_slice body = grpc_slice_from_copied_buffer((const char *)data, data != NULL ? bytes : 0);
     grpc_byte_buffer *message = grpc_raw_byte_buffer_create(&body, 1);
     grpc_slice details = grpc_empty_slice();
@@ -571,6 +575,31 @@ static void tokens_are_asked_for_and_the_health_check_is_open(void **state)
     end(b);
 }
 
+static void without_tokens_only_own_names_are_answered(void **state)
+{
+    static const struct {
+        const char *authority;
+        bool with_tokens;
+        int status;
+    } rows[] = {
+        {"localhost:1", false, GRPC_STATUS_OK},
+        {"%5B::1%5D:1", false, GRPC_STATUS_OK},
+        {"localhost.other.example", false, GRPC_STATUS_PERMISSION_DENIED},
+        {"other.example", true, GRPC_STATUS_OK},
+    };
+    Qdrant__HealthCheckRequest health = QDRANT__HEALTH_CHECK_REQUEST__INIT;
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct bench *b = start(rows[i].with_tokens);
+        authority = rows[i].authority;
+        struct result r = send_message(b, "/qdrant.Qdrant/HealthCheck", NULL, &health.base, false);
+        authority = NULL;
+        assert_int_equal(r.status, rows[i].status);
+        free(r.data);
+        end(b);
+    }
+}
+
 static void gzip_messages_are_inflated(void **state)
 {
     enum { IDS = 20000 };
@@ -712,6 +741,7 @@ int main(void)
         cmocka_unit_test(filters_are_refused_and_never_ignored),
         cmocka_unit_test(classes_become_their_codes),
         cmocka_unit_test(tokens_are_asked_for_and_the_health_check_is_open),
+        cmocka_unit_test(without_tokens_only_own_names_are_answered),
         cmocka_unit_test(gzip_messages_are_inflated),
         cmocka_unit_test(rubbish_and_deep_messages_are_refused),
         cmocka_unit_test(a_second_server_at_the_same_port_and_open_addresses_are_refused),
