@@ -80,7 +80,8 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     if (rc == DR_OK && dr_job_is_nothing_due(p)) {
         c->status = MHD_HTTP_OK;
         c->reply = dr_job_nothing_due_json(p);
-        return c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+        return json_object_set_new(c->reply, "repeated", json_false()) != 0 ? dr_fail_nomem(err)
+                                                                            : DR_OK;
     }
     if (rc == DR_OK && dr_plan_is_irreversible(p->plan)) {
         rc = may_be_irreversible(c, is_configured, err);

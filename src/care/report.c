@@ -303,6 +303,8 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
     int bad = fill_plan(j, summary, &empty, took_ms);
     bad |= json_object_set_new(j, "dry_run", json_false());
     bad |= set_text(j, "status", "done");
+    bad |= set_text(j, "reason", NULL);
+    bad |= set_text(j, "waiting", NULL);
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         bad |= set_number(j, counts[i], 0);
     }

@@ -83,15 +83,28 @@ static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
     return rc;
 }
 
-/* `op_id` 0: a dry run, nothing is stored. */
+/* The fields that --save and --rehearse add to a plan. A rehearsal prints its plan only when
+ * nothing is due. NULL when memory is short. */
+static json_t *outcome_json(const struct dr_cli *c, int64_t op_id)
+{
+    if (dr_args_has(c->args, "rehearse")) {
+        return json_pack("{s:n, s:i, s:i, s:i, s:i, s:[]}", "operation", "undone", 0, "differing",
+                         0, "forward_us", 0, "undo_us", 0, "differences");
+    }
+    if (dr_args_has(c->args, "save")) {
+        return json_pack("{s:o}", "operation", op_id == 0 ? json_null() : json_integer(op_id));
+    }
+    return json_object();
+}
+
+/* `op_id` 0: nothing is stored. */
 static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, int64_t op_id,
                                uint64_t steps_max, struct dr_err *err)
 {
     if (c->is_json) {
         json_t *j = NULL;
         enum dr_code rc = dr_plan_to_json(p->plan, true, &j, err);
-        if (rc == DR_OK && op_id != 0 &&
-            json_object_set_new(j, "operation", json_integer(op_id)) != 0) {
+        if (rc == DR_OK && json_object_update_new(j, outcome_json(c, op_id)) != 0) {
             json_decref(j);
             rc = dr_fail_nomem(err);
         }

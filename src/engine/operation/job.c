@@ -9,6 +9,7 @@
 #include "base/json_scan.h"
 #include "base/mem.h"
 #include "engine/operation/paths.h"
+#include "engine/operation/show.h"
 #include "obs/log.h"
 
 enum { URL_BYTES = 512, HASH_BYTES = 17 };
@@ -174,17 +175,33 @@ bool dr_job_is_nothing_due(const struct dr_prepared *p)
     return dr_plan_step_count(p->plan) == 0;
 }
 
+/* An operation that was done as soon as it was planned. */
+static json_t *empty_op_json(const struct dr_prepared *p)
+{
+    const dr_wall_ms now = dr_wall_now();
+    const struct dr_op op = {.status = DR_O_DONE,
+                             .wish = DR_WISH_RUN,
+                             .priority = p->request->tuning.priority,
+                             .is_atomic = dr_plan_is_atomic(p->plan),
+                             .created_at = now,
+                             .started_at = now,
+                             .ended_at = now};
+    return dr_show_op_json(NULL, &op);
+}
+
 json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
 {
-    json_t *result = NULL;
+    json_t *summary = NULL;
     struct dr_err ignored = {0};
-    if (dr_plan_to_json(p->plan, false, &result, &ignored) != DR_OK) {
+    if (dr_plan_to_json(p->plan, false, &summary, &ignored) != DR_OK) {
         return NULL;
     }
-    json_t *ending =
-        json_pack("{s:s, s:n, s:n, s:{s:i, s:i, s:i, s:i}}", "status", "done", "operation", "id",
-                  "items", "estimated", 0, "done", 0, "undone", 0, "conflicts", 0);
-    if (json_object_update_new(result, ending) != 0) {
+    (void)json_object_del(summary, "steps"); /* a number in a plan, an object in an operation */
+    json_t *result = empty_op_json(p);
+    int bad = json_object_update_new(result, summary);
+    bad |= json_object_set_new(result, "id", json_null());
+    bad |= json_object_set_new(result, "operation", json_null());
+    if (bad != 0) {
         json_decref(result);
         return NULL;
     }

@@ -43,8 +43,8 @@ void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
 
 /* A plan without steps is a success that is not stored and uses up no idempotency key. */
 bool dr_job_is_nothing_due(const struct dr_prepared *p);
-/* Its result: the plan's summary with the status "done", no operation and no items. NULL when
- * memory is short. */
+/* Its result: every field of a finished operation, with null for its number, and those of the
+ * plan's summary. NULL when memory is short. */
 json_t *dr_job_nothing_due_json(const struct dr_prepared *p);
 
 struct dr_job_put {

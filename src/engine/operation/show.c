@@ -122,7 +122,7 @@ static json_t *items_json(struct dr_queue *q, const struct dr_op *op)
 {
     uint64_t late = 0;
     struct dr_err ignored = {0};
-    const bool is_known = dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
+    const bool is_known = op->id == 0 || dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
     return json_pack("{s:I, s:I, s:I, s:I, s:o}", "estimated", (json_int_t)op->items_estimated,
                      "done", (json_int_t)op->items_done, "undone", (json_int_t)op->items_undone,
                      "conflicts", (json_int_t)op->items_conflict, "late",

@@ -13,7 +13,8 @@
 #include "engine/kind.h"
 #include "engine/queue/queue.h"
 
-/* Reads the count of late items from `q`; it is null if that fails. NULL when memory is short. */
+/* Reads the count of late items from `q`; it is null if that fails. `q` may be NULL for an
+ * operation that is not stored (id 0). NULL when memory is short. */
 json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op);
 void dr_show_op(const struct dr_op *op, struct dr_str *out);
 void dr_show_op_head(struct dr_str *out);
