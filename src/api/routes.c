@@ -68,17 +68,25 @@ enum { ROUTE_COUNT = sizeof routes / sizeof routes[0], KIND_ROUTES_MAX = 32 };
 static struct dr_kind_route kind_routes[KIND_ROUTES_MAX];
 static uint32_t kind_route_count;
 
+static void add_kind_route(const struct dr_kind *kind, const char *path, const char *name)
+{
+    assert(kind_route_count < KIND_ROUTES_MAX);
+    kind_routes[kind_route_count++] =
+        (struct dr_kind_route){OURS(dr_kind_route(kind)->method, path, name, DR_ROLE_OPERATE,
+                                    no_query, BODY_MAY, dr_api_submit_form),
+                               kind};
+}
+
 static void collect_kind_routes(void)
 {
     const struct dr_kind *kind;
     for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
         const struct dr_form_route *r = dr_kind_route(kind);
         if (r != NULL) {
-            assert(kind_route_count < KIND_ROUTES_MAX);
-            kind_routes[kind_route_count++] =
-                (struct dr_kind_route){OURS(r->method, r->path, r->name, DR_ROLE_OPERATE, no_query,
-                                            BODY_MAY, dr_api_submit_form),
-                                       kind};
+            add_kind_route(kind, r->path, r->name);
+        }
+        if (r != NULL && r->other_path != NULL) {
+            add_kind_route(kind, r->other_path, r->other_name);
         }
     }
 }

@@ -60,9 +60,10 @@ struct dr_draft {
  * store, plus the {id} of the path and the keys of the body. Lists end with NULL. */
 struct dr_form_route {
     const char *method, *path;
-    const char *name;       /* operationId */
-    const char *config_key; /* the section */
-    const char *id_key;     /* gets a list with the {id} */
+    const char *name;                    /* operationId */
+    const char *other_path, *other_name; /* the same route once more; may be NULL */
+    const char *config_key;              /* the section */
+    const char *id_key;                  /* gets a list with the {id} */
     const char *const *body_keys;
     /* Refused in the section, where they would change every job without the sender seeing it. */
     const char *const *sender_keys;

@@ -87,15 +87,17 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     return rc;
 }
 
-static const char *const body_keys[] = {"applications", "metrics",     "users", "from",
-                                        "to",           "overlapping", NULL};
-static const char *const sender_keys[] = {"kind",  "services", "applications", "metrics",
-                                          "users", "from",     "to",           NULL};
+static const char *const body_keys[] = {"applications", "metrics",     "users",        "from",
+                                        "to",           "overlapping", "deletejobdef", NULL};
+static const char *const sender_keys[] = {"kind", "services", "applications", "metrics", "users",
+                                          "from", "to",       "deletejobdef", NULL};
 
 static const struct dr_form_route route = {
     .method = "DELETE",
     .path = "/services/{id}/stats",
     .name = "deleteServiceStats",
+    .other_path = "/internal/services/{id}/stats", /* where 3scale's clients send it */
+    .other_name = "deleteServiceStatsAs3scale",
     .config_key = "redis_stats",
     .id_key = "services",
     .body_keys = body_keys,

@@ -13,6 +13,7 @@
 #include "engine/request/parse.h"
 #include "jobs/redis_stats/keyseq.h"
 #include "jobs/redis_stats/kind.h"
+#include "jobs/redis_stats/wrapper.h"
 
 enum {
     PARTITION_KEYS_DEFAULT = 10000,
@@ -31,14 +32,16 @@ static const char *const lists[] = {"services", "applications", "metrics", "user
 
 /* Replaces "from" or "to" in `json` with seconds since 1970; a day as the end means its last
  * second. The key sequence checks the result. A number that is not a usable date stays as it is. */
-static enum dr_code normalise_time(struct dr_jr *jr, const char *key, json_t *json,
+static enum dr_code normalise_time(const char *path, const char *key, json_t *json,
                                    struct dr_err *err)
 {
+    struct dr_jr jr;
     const bool is_end = strcmp(key, "to") == 0;
     const json_t *value = NULL;
     struct dr_date date;
-    if (!dr_jr_any(jr, key, false, &value)) {
-        return jr->rc;
+    dr_jr_init(&jr, json, path, err);
+    if (!dr_jr_any(&jr, key, false, &value)) {
+        return jr.rc;
     }
     if (json_is_integer(value)) {
         char digits[24];
@@ -48,8 +51,8 @@ static enum dr_code normalise_time(struct dr_jr *jr, const char *key, json_t *js
             (json_is_integer(end) && date.seconds > json_integer_value(end))) {
             return DR_OK;
         }
-    } else if (!dr_jr_date(jr, key, true, &date)) {
-        return jr->rc;
+    } else if (!dr_jr_date(&jr, key, true, &date)) {
+        return jr.rc;
     }
     const int64_t seconds = date.seconds + (is_end && date.is_whole_day ? DAY_S - 1 : 0);
     return json_object_set_new(json, key, json_integer(seconds)) == 0 ? DR_OK : dr_fail_nomem(err);
@@ -158,8 +161,9 @@ static enum dr_code copy_services(struct dr_request *r, const struct dr_keyseq *
 /* The keys that the sequence reads are only noted as known here. */
 static void note_keys(struct dr_jr *jr, struct dr_redis_stats *p)
 {
-    static const char *const keys[] = {"services", "applications", "metrics",   "users",
-                                       "layout",   "overlapping",  "planned_on"};
+    static const char *const keys[] = {"services",   "applications",  "metrics", "users",
+                                       "layout",     "from",          "to",      "overlapping",
+                                       "planned_on", DR_STATS_WRAPPER};
     bool must_exist = false;
     uint64_t version = 0;
     const json_t *value = NULL;
@@ -197,13 +201,18 @@ static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struc
 {
     struct dr_keyseq *seq = NULL;
     r->json = json_deep_copy(jr->object);
-    if (r->json == NULL || !spell_out_ids(r->json) ||
+    enum dr_code rc =
+        r->json == NULL ? dr_fail_nomem(err) : dr_redis_stats_unwrap(r->json, jr->path, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (!spell_out_ids(r->json) ||
         json_object_set_new(r->json, DR_KEYSEQ_VERSION_KEY, json_integer(DR_KEYSEQ_VERSION)) != 0) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = normalise_time(jr, "to", r->json, err);
+    rc = normalise_time(jr->path, "to", r->json, err);
     if (rc == DR_OK) {
-        rc = normalise_time(jr, "from", r->json, err);
+        rc = normalise_time(jr->path, "from", r->json, err);
     }
     if (rc == DR_OK) {
         rc = dr_keyseq_create(r->json, jr->path, &seq, err);
@@ -440,15 +449,34 @@ bool dr_redis_stats_unmarks(const struct dr_request *r)
 
 /* --- the kind -------------------------------------------------------------------------------- */
 
+/* Named applications already mean "no users", and named users "no applications", so there an empty
+ * list selects the same as a missing one. Anywhere else a missing list means all. */
+static enum dr_code guard_list(const struct dr_request *r, const char *key, const char *counterpart,
+                               struct dr_err *err)
+{
+    const json_t *list = json_object_get(r->json, key);
+    if (list == NULL || json_array_size(list) > 0 ||
+        (counterpart != NULL && json_array_size(json_object_get(r->json, counterpart)) > 0)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_INPUT,
+                   "job.%s: the list is empty, which never means all; name at least one, or leave "
+                   "the list out",
+                   key);
+}
+
 enum dr_code dr_redis_stats_guard(const struct dr_request *r, struct dr_err *err)
 {
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        const json_t *list = json_object_get(r->json, lists[i]);
-        if (list != NULL && json_array_size(list) == 0) {
-            return dr_fail(err, DR_INPUT,
-                           "job.%s: the list is empty, which never means all; name at least one, "
-                           "or leave the list out",
-                           lists[i]);
+    static const struct {
+        const char *key, *counterpart;
+    } guarded[] = {{"services", NULL},
+                   {"applications", "users"},
+                   {"metrics", NULL},
+                   {"users", "applications"}};
+    for (size_t i = 0; i < sizeof guarded / sizeof guarded[0]; i++) {
+        enum dr_code rc = guard_list(r, guarded[i].key, guarded[i].counterpart, err);
+        if (rc != DR_OK) {
+            return rc;
         }
     }
     enum dr_code rc = guard_time(r, "to", err);
