@@ -21,6 +21,7 @@
 enum {
     LOAD_BYTES_FIRST = 4096,
     LOCK_TRIES_MAX = 3,
+    LOCK_PROBED_TRIES_MAX = 2000,
     LOCK_RETRY_MS = 5,
 };
 
@@ -345,16 +346,24 @@ static void read_holder(int fd, char *holder, size_t holder_bytes)
     holder[strcspn(holder, "\n")] = '\0';
 }
 
-/* dr_file_is_locked() holds a shared lock for an instant; a few tries keep that from looking like a
- * real holder. */
+/* A real holder's lock is exclusive, so it keeps a shared lock out too. */
+static bool is_only_probed(int fd)
+{
+    return try_lock(fd, LOCK_SH) == 0 && flock(fd, LOCK_UN) == 0;
+}
+
+/* dr_file_is_locked() holds a shared lock between two system calls. On a busy machine that can take
+ * long, and it must not look like a real holder. */
 static int lock_with_retry(int fd)
 {
     int failure = 0;
-    for (int i = 0; i < LOCK_TRIES_MAX; i++) {
+    int held = 0;
+    for (int i = 0; i < LOCK_PROBED_TRIES_MAX && held < LOCK_TRIES_MAX; i++) {
         failure = try_lock(fd, LOCK_EX);
         if (failure != EWOULDBLOCK) {
             break;
         }
+        held += is_only_probed(fd) ? 0 : 1;
         (void)dr_wait_ms(LOCK_RETRY_MS, NULL, NULL);
     }
     return failure;
