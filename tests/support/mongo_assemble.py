@@ -46,7 +46,10 @@ def until(what, attempt):
 
 def connect(address):
     host, port = address.split(":")
-    return until(address, lambda: Client(int(port), host, LIMIT_S))
+    client = until(address, lambda: Client(int(port), host, LIMIT_S))
+    if key := os.environ.get("DROVER_TEST_MONGODB_KEY"):
+        client.log_in("admin", "__system", key)
+    return client
 
 
 def initiate(replica_set, is_config):

@@ -8,6 +8,9 @@
   mongo_client.py PORT DB count COLL [FILTER]   the number of documents that a find gives
   mongo_client.py PORT DB dump COLL [FILTER]    the documents, one a line, sorted by _id
 """
+import base64
+import hashlib
+import hmac
 import json
 import os
 import socket
@@ -17,7 +20,7 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from mongo_bson import decode, ejson, encode, from_ejson  # noqa: E402
+from mongo_bson import Bin, decode, ejson, encode, from_ejson  # noqa: E402
 
 
 class Client:
@@ -80,6 +83,21 @@ class Client:
 
     def admin(self, **command):
         return self.run("admin", command)
+
+    def log_in(self, db, user, password):
+        """SCRAM-SHA-256 (RFC 7677), for names and passwords of letters and digits. The server's proof is ignored."""
+        first = f"n={user},r={os.urandom(12).hex()}"
+        reply = self.run(db, {"saslStart": 1, "mechanism": "SCRAM-SHA-256", "payload": Bin(0, f"n,,{first}".encode()),
+                              "options": {"skipEmptyExchange": True}})
+        challenge = reply["payload"].parts[1].decode()
+        given = dict(part.split("=", 1) for part in challenge.split(","))
+        salted = hashlib.pbkdf2_hmac("sha256", password.encode(), base64.b64decode(given["s"]), int(given["i"]))
+        key = hmac.digest(salted, b"Client Key", "sha256")
+        last = f"c=biws,r={given['r']}"
+        signature = hmac.digest(hashlib.sha256(key).digest(), f"{first},{challenge},{last}".encode(), "sha256")
+        proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature))).decode()
+        self.run(db, {"saslContinue": 1, "conversationId": reply["conversationId"],
+                      "payload": Bin(0, f"{last},p={proof}".encode())})
 
     def standin(self, **command):
         return self.run("admin", {"standin": 1, **command})

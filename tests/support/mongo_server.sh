@@ -12,6 +12,7 @@
 #           balancer stopped. The programs come from conda.sh, or else from PATH.
 #           DROVER_TEST_MONGODB_SECONDARIES is the number of secondaries of each shard (default 0), or two
 #           numbers such as "1 0". DROVER_TEST_MONGODB_OPTIONS is added to every server's command line.
+#           DROVER_TEST_MONGODB_KEY turns on access control, and is the password of the user __system in admin.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/process.sh"
@@ -35,6 +36,7 @@ launch() { # NAME PROGRAM OPTION...: sets $port
     port=$("$here/ports.py")
     # shellcheck disable=SC2086
     "$@" --port "$port" --bind_ip 127.0.0.1 --nounixsocket --logpath "$dir/$name.log" --quiet \
+        --slowms 60000 ${DROVER_TEST_MONGODB_KEY:+--keyFile "$dir/key"} \
         --networkMessageCompressors disabled \
         --setParameter enableTestCommands=1 \
         --setParameter diagnosticDataCollectionEnabled=false \
@@ -49,6 +51,8 @@ launch_set() { # NAME ROLE SECONDARIES: sets $set to NAME/PRIMARY,SECONDARY...
         mkdir -p "$dir/$member"
         launch "$member" "$bin/mongod" "--$2" --replSet "$1" --dbpath "$dir/$member" \
             --wiredTigerCacheSizeGB 0.25 --oplogSize 990 \
+            --wiredTigerEngineConfigString 'log=(file_max=8MB,prealloc=false)' \
+            --setParameter replWriterThreadCount=1 \
             --setParameter orphanCleanupDelaySecs=0 \
             --setParameter rangeDeleterBatchDelayMS=0
         set=${set:+$set,}127.0.0.1:$port
@@ -58,6 +62,7 @@ launch_set() { # NAME ROLE SECONDARIES: sets $set to NAME/PRIMARY,SECONDARY...
 
 start_real() {
     find_programs || fail "$bin"
+    [ -z "${DROVER_TEST_MONGODB_KEY:-}" ] || (umask 077 && echo "$DROVER_TEST_MONGODB_KEY" >"$dir/key")
     secondaries=${DROVER_TEST_MONGODB_SECONDARIES:-0}
     launch_set cfg configsvr 0
     config=$set
@@ -100,7 +105,7 @@ start:?*)
     ;;
 stop:?*) stop ;;
 *)
-    sed -n '3,14s/^# \{0,1\}//p' "$0" >&2
+    sed -n '3,15s/^# \{0,1\}//p' "$0" >&2
     exit 2
     ;;
 esac

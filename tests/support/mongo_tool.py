@@ -6,7 +6,9 @@
     run DB JSON...          each command in extended JSON ("$db" in it overrides DB); the replies, one a line;
                             `-` reads them from standard input. Exit 1 when one is not ok
     shards                  the names of the shards, sorted
-    world DB [N]            the sample database of the tests, anew (see make_world)
+    world DB [N [COLL...]]  the sample database of the tests, or these collections of it, anew (see make_world)
+    refill DB N COLL...     only the sample documents anew, which is much cheaper
+    clear DB COLL           deletes all documents
     fill DB COLL FROM COUNT [JSON]   documents {_id: n, ..}; "$n" in the JSON is the number
     digest DB [COLL]        a line for each collection: documents, SHA-256 of their bytes, options, indexes
                             and shard key: all that a rollback must bring back
@@ -15,7 +17,7 @@
     layout DB COLL          "SHARD N" for each shard: documents in its chunks, by the bounds of the index
     places DB COLL...       chunks with their shards, and zones
     stored DB COLL          documents on the shards themselves, orphans included
-    largest DB COLL         inserts a document of exactly 16 MiB
+    largest DB COLL         inserts a document of exactly 16 MiB that does not compress well
     neighbour DB FILE       writes a document every 5 ms while FILE exists; prints the 99th percentile in ms
     status DB TENANT        status documents: COLLECTION SHARD STATUS DELETED/TOTAL CHUNKS/TOTAL ERROR
     drop DB...              drop databases
@@ -23,6 +25,7 @@
 import hashlib
 import json
 import os
+import random
 import sys
 import time
 
@@ -37,6 +40,7 @@ from mongo_client import Client  # noqa: E402
 MIXED = [None, True, False, 0, -5, Long(1 << 40), 3.5, float("nan"), float("inf"), Dec.parse("7.25"), "", "zz",
          {"a": 1}, {"a": "1"}, {}, Bin(0, b"\1\2"), Bin(4, b"0123456789abcdef"), Oid(b"123456789012"),
          Date(-1), Date(1577836800000), Ts(5, 6), MINKEY, MAXKEY]
+WORLD = ("ranged", "hashed", "compound", "mixed", "plain", "seen")
 
 
 def connect(address):
@@ -88,40 +92,66 @@ def inside(chunk, point):
     return low <= key < high
 
 
-def make_world(c, db, n):
+def clear(c, db, coll):
+    c.run(db, {"delete": coll, "deletes": [{"q": {}, "limit": 0}]})
+
+
+def sample_documents(c, coll, n):
+    if coll == "ranged":
+        return [{"_id": i, "k": i, "pad": "x" * 20} for i in range(n)] + [
+            {"_id": -1, "k": None}, {"_id": -2, "k": "zz"}, {"_id": -3, "k": -5}]
+    if coll == "hashed":
+        return [{"_id": i, "k": i, "v": 1.5} for i in range(n + 3)]
+    if coll == "compound":
+        return [{"_id": i, "a": 1, "b": i, "pad": "y"} for i in range(n // 2)]
+    if coll == "mixed":
+        keys = MIXED if c.admin(isMaster=1)["maxWireVersion"] > 13 else MIXED[:-1] + [Ts(7, 8)]  # 5.0 refuses MaxKey
+        return [{"_id": f"{i}.{j}", "k": k} for i, k in enumerate(keys) for j in (0, 1)]
+    ids = [k for k in MIXED if not isinstance(k, dict)] + [Oid(b"abcdefghijkl")]
+    return [{"_id": odd, "g": i} for i, odd in enumerate(ids)] + [
+        {"_id": 1000 + i, "g": i % 100, "r": Regex(b"^a", b"i")} for i in range(n // 2)]
+
+
+def refill(c, db, n, collections):
+    for coll in collections:
+        clear(c, db, coll)
+        c.insert(db, coll, sample_documents(c, coll, n))
+
+
+def shard_by_range(c, ns, key, middles, points, names):
+    c.admin(shardCollection=ns, key=key)
+    for middle in middles:
+        c.admin(split=ns, middle=middle)
+    on_each(c, ns, points, names)
+
+
+def make_world(c, db, n, collections=WORLD):
     """ranged {k: 1}: 0..n-1 and k null, "zz", -5; split at 0 and n/2, the upper half on the second shard
-    hashed {k: "hashed"}: n + 3 documents in 4 chunks on both shards
+    hashed {k: "hashed"}: n + 3 documents on both shards
     compound {a: 1, b: 1}: a 1, b 0..n/2-1, split at b n/6 and n/3, the middle on the second shard
     mixed {k: 1}: every type there is, twice, split at "" and Date(0)
     plain: n / 2 documents, unsharded, _id of many types, index (g), option validationAction
     seen: a view of plain. Moving and splitting of the rest is left to the tests."""
     names = shards(c)
     c.run(db, {"dropDatabase": 1})
-    c.admin(enableSharding=db)
+    c.admin(enableSharding=db, **({"primaryShard": names[0]} if c.admin(isMaster=1)["maxWireVersion"] >= 9 else {}))
     if c.find("config", "databases", {"_id": db})[0]["primary"] != names[0]:
         c.admin(movePrimary=db, to=names[0])
-    for coll, key in (("ranged", {"k": 1}), ("hashed", {"k": "hashed"}), ("compound", {"a": 1, "b": 1}),
-                      ("mixed", {"k": 1})):
-        more = {"numInitialChunks": 4} if coll == "hashed" else {}
-        c.admin(shardCollection=f"{db}.{coll}", key=key, **more)
-    for coll, middle in (("ranged", {"k": 0}), ("ranged", {"k": n // 2}), ("compound", {"a": 1, "b": n // 6}),
-                         ("compound", {"a": 1, "b": n // 3}), ("mixed", {"k": ""}), ("mixed", {"k": Date(0)})):
-        c.admin(split=f"{db}.{coll}", middle=middle)
-    on_each(c, f"{db}.ranged", [{"k": -1}, {"k": 1}, {"k": n}], [names[0], names[0], names[1]])
-    on_each(c, f"{db}.compound", [{"a": 0, "b": 0}, {"a": 1, "b": n // 4}, {"a": 2, "b": 0}], names)
-    on_each(c, f"{db}.mixed", [{"k": 0}, {"k": "m"}, {"k": Date(5)}], names)
-    fill(c, db, "ranged", 0, n, {"k": "$n", "pad": "x" * 20})
-    c.insert(db, "ranged", [{"_id": -1, "k": None}, {"_id": -2, "k": "zz"}, {"_id": -3, "k": -5}])
-    fill(c, db, "hashed", 0, n + 3, {"k": "$n", "v": 1.5})
-    c.insert(db, "compound", [{"_id": i, "a": 1, "b": i, "pad": "y"} for i in range(n // 2)])
-    keys = MIXED if c.admin(isMaster=1)["maxWireVersion"] > 13 else MIXED[:-1] + [Ts(7, 8)]  # 5.0 refuses MaxKey
-    c.insert(db, "mixed", [{"_id": f"{i}.{j}", "k": k} for i, k in enumerate(keys) for j in (0, 1)])
-    c.run(db, {"create": "plain", "validator": {"g": {"$lt": 1000}}, "validationAction": "warn"})
-    c.run(db, {"createIndexes": "plain", "indexes": [{"key": {"g": 1}, "name": "by_g"}]})
-    c.insert(db, "plain", [{"_id": odd, "g": i} for i, odd in enumerate(
-        [k for k in MIXED if not isinstance(k, dict)] + [Oid(b"abcdefghijkl")])])
-    c.insert(db, "plain", [{"_id": 1000 + i, "g": i % 100, "r": Regex(b"^a", b"i")} for i in range(n // 2)])
-    c.run(db, {"create": "seen", "viewOn": "plain", "pipeline": []})
+    if "ranged" in collections:
+        shard_by_range(c, f"{db}.ranged", {"k": 1}, [{"k": 0}, {"k": n // 2}], [{"k": n}], names[1:])
+    if "hashed" in collections:
+        c.admin(shardCollection=f"{db}.hashed", key={"k": "hashed"}, numInitialChunks=4)
+    if "compound" in collections:
+        shard_by_range(c, f"{db}.compound", {"a": 1, "b": 1}, [{"a": 1, "b": n // 6}, {"a": 1, "b": n // 3}],
+                       [{"a": 1, "b": n // 4}], names[1:])
+    if "mixed" in collections:
+        shard_by_range(c, f"{db}.mixed", {"k": 1}, [{"k": ""}, {"k": Date(0)}], [{"k": "m"}], names[1:])
+    if "plain" in collections:
+        c.run(db, {"create": "plain", "validator": {"g": {"$lt": 1000}}, "validationAction": "warn"})
+        c.run(db, {"createIndexes": "plain", "indexes": [{"key": {"g": 1}, "name": "by_g"}]})
+    if "seen" in collections:
+        c.run(db, {"create": "seen", "viewOn": "plain", "pipeline": []})
+    refill(c, db, n, [coll for coll in collections if coll != "seen"])
 
 
 def fingerprint(c, db, info):
@@ -175,7 +205,7 @@ def stored(c, db, coll):
 
 def largest(c, db, coll):
     doc = {"_id": 1, "k": 1, "pad": ""}
-    c.insert(db, coll, [{**doc, "pad": "x" * (2 ** 24 - len(encode(doc)))}])
+    c.insert(db, coll, [{**doc, "pad": random.Random(1).randbytes(2 ** 23).hex()[len(encode(doc)):]}])
 
 
 def neighbour(c, db, flag):
@@ -215,7 +245,11 @@ def main():
     if what == "shards":
         print("\n".join(shards(c)))
     elif what == "world":
-        make_world(c, rest[0], int(rest[1]) if len(rest) > 1 else 1000)
+        make_world(c, rest[0], int(rest[1]) if len(rest) > 1 else 1000, rest[2:] or WORLD)
+    elif what == "refill":
+        refill(c, rest[0], int(rest[1]), rest[2:])
+    elif what == "clear":
+        clear(c, *rest)
     elif what == "fill":
         fill(c, rest[0], rest[1], int(rest[2]), int(rest[3]), from_ejson(json.loads((rest + ["{}"])[4])))
     elif what == "digest":
