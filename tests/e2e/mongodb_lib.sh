@@ -4,25 +4,31 @@
 # shellcheck disable=SC2154 # here, top, drover, pids are lib.sh's and the caller's
 T=acme_e2e_drover
 S=status_e2e_drover
+if ! reason=$("$here/../support/mongo_server.sh" available); then
+    skip "$(basename "$0")" "$reason"
+    finish
+    exit
+fi
 eval "$("$here/../support/mongo_server.sh" start "$top/server")"
-[ -n "${KIND:-}" ] || { echo "no MongoDB to test with"; exit 1; }
+[ -n "${KIND:-}" ] || exit 1
 pids="$pids $(cut -d : -f 1 "$top/server/pids")"
 echo "mongodb: $KIND ($ROUTER)"
-tool="python3 -S $here/../support/mongo_tool.py $ROUTER"
+# A launcher in front of python3, such as pyenv's, would cost more than the tool itself.
+python=$(python3 -c 'import sys; print(sys.executable)')
+tool="$python -S $here/../support/mongo_tool.py $ROUTER"
 # shellcheck disable=SC2034
 A=$($tool shards | sed -n 1p)
 # shellcheck disable=SC2034
 B=$($tool shards | sed -n 2p)
-is_standin() { [ "$KIND" = standin ]; }
 
 admin() { $tool run admin "$@" >"$top/reply" || { echo "FAIL admin $*"; cat "$top/reply"; failed=$((failed + 1)); }; }
-say() { admin "$1"; cat "$top/reply"; }
-# standin FIELDS: a command to the stand-in
-standin() { admin '{"standin": 1, '"$1"'}'; }
-clear_faults() { standin '"clear": "all"'; }
-sample() { # sample [N]: the sample database anew, no status documents, a new data folder
+forget() { # no status documents, and a new data folder
     fresh
-    $tool drop "$S" && $tool world "$T" "${1:-600}"
+    $tool clear "$S" "${T}_decomm_status_tracking"
+}
+sample() { # sample N [COLL...]: the sample database anew
+    forget
+    $tool world "$T" "$@"
 }
 # conf NAME [EXTRA [BATCH]]: a configuration file
 conf() {
@@ -34,6 +40,15 @@ drop() { # drop NAME [OPTION...]: live
     name=$1
     shift
     "$drover" mongodb drop --config "$top/$name" --live --yes --quiet "$@"
+}
+killed_at() { # killed_at POINT@N COMMAND...: drover gets SIGKILL when it passes this fault point for the n-th time
+    point=$1
+    shift
+    (
+        export DROVER_FAULT="$point=kill"
+        "$@"
+    ) >"$out" 2>&1
+    same "killed at $point" $? 137
 }
 start() { # start COMMAND...: a program, not a function, in the background, as $run
     "$@" >"$top/run.out" 2>&1 &
@@ -61,9 +76,4 @@ left() { # left COLL...: documents in these collections, or in all
 }
 count() { $tool count "$T" "$@"; }
 status_of() { $tool status "$S" "$T" | sed -n "s|^$1 $2 ||p"; } # status_of COLL SHARD
-explains() { "$drover" explain "$1" 2>/dev/null | grep -Eq -- "$2"; } # explains OP PATTERN
 no_balance() { $tool run config '{"find": "collections", "filter": {"_id": "'"$T.$1"'"}}' | grep -o '"noBalance": true'; }
-lowest() { # lowest COLL: the sums of a layout, "A N B M"
-    $tool layout "$T" "$1" | tr '\n' ' '
-}
-status_has() { $tool status "$S" "$T" | grep "^$1 .*$2" >/dev/null; } # status_has COLL PATTERN

@@ -1,20 +1,19 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # The edges of a rolling drop: single and huge documents, write concerns, what is left behind, and the layout after a
-# rollback. Runs on a real cluster where there is one. Usage: test_mongodb_remains.sh [BUILD]
+# rollback. Usage: test_mongodb_remains.sh [BUILD]
 # shellcheck disable=SC2016,SC2119 # dollars in quotes belong to MongoDB; digest needs no argument
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/lib.sh"
 . "$here/mongodb_lib.sh"
 erase() { fresh && "$drover" mongodb drop --uri "$URI" --database "$T" --yes "$@"; }
-move() { admin '{"moveChunk": "'$T'.ranged", "find": {"k": '"$1"'}, "to": "'"$2"'", "_waitForDelete": '"$3"'}'; }
 places() { $tool places "$T" ranged hashed compound mixed; }
 sample 60
 
 # --- a write concern that can never be met
 for w in 40 '"nosuch"'; do
-    expect 3 "w: $w is refused by the plan" 'never be met' -- erase --dry-run --write-concern '{"w": '"$w"'}'
+    expect_error 3 "w: $w is refused by the plan" REFUSED "write concern (w=)?$w" -- erase --dry-run --write-concern '{"w": '"$w"'}'
 done
 
 # --- chunks, their shards and zones come back
@@ -51,22 +50,10 @@ admin '{"removeShardFromZone": "'"$B"'", "zone": "drover_test"}'
 expect 0 "a zone that is gone does not stop a rollback" -- "$drover" rollback 1 --yes --quiet
 same "its documents are back" "$(left ranged)" 63
 
-# --- orphans
-if is_standin; then
-    standin '"moveChunk": "'$T'.ranged", "find": {"k": 1}, "to": "'"$B"'", "keep_orphans": true'
-else
-    move 1 "$B" false
-fi
-expect 0 "a chunk has just moved" -- erase --collection ranged
-same "no shard keeps a document" "$($tool stored "$T" ranged)" 0
-if is_standin; then # a real shard may have been quicker than the plan
-    expect 0 "the report counts the orphans" 'orphans of moved chunks: 30' -- "$drover" report 1
-fi
-
 # --- without an archive, whole spans of keys are deleted
 $tool fill "$T" mixed 0 700 '{"k": "$n"}'
 $tool fill "$T" loose 0 700
-expect 0 "an irreversible drop counts exactly" '1,596 documents erased' -- \
+expect_json 0 "an irreversible drop counts exactly" '.items.done == 1596' -- \
     erase --irreversible --collection mixed --collection strict --collection loose
 same "and leaves nothing" "$(left mixed strict loose)" 0
 
@@ -77,44 +64,21 @@ $tool run "$T" '{"create": "ring", "capped": true, "size": 4096}' \
 $tool fill "$T" one 0 1
 $tool fill "$T" ring 0 3
 $tool largest "$T" large
+admin '{"fsync": 1}' # the server counts disk space only after a checkpoint
 whole=$(digest)
 expect 0 "single documents" -- erase
 same "are erased" "$(left one large)" 0
-expect 0 "the report warns of the TTL index" 'one: .*TTL index expiry' -- "$drover" report 1
-same "a capped collection is emptied or reported" "$(left ring)" "$(sed -n 's/.*ring: .*documents left: //p' "$out" | grep . || echo 0)"
-if is_standin; then # a real server compresses this document, and counts it only after a checkpoint
-    truth "the report names compact" grep -q 'large: .*"compact": *"large"' "$out"
+note() { printf 'any(.notes[]; startswith("%s: ") and test("%s"))' "$T.$1" "$2"; } # note COLL PATTERN
+expect_json 0 "the report names the TTL index" "$(note one expiry)" -- "$drover" report 1
+holds "the report names compact" "$(note large '.compact.: *.large.')"
+if [ "$KIND" = real ]; then # a given cluster may be older than 5.0.7
+    same "a capped collection is emptied" "$(left ring)" 0
+else
+    same "a capped collection is emptied or reported" "$(left ring)" \
+        "$(field '[.notes[] | capture("ring: .*: (?<left>[0-9]+)$").left][0] // 0')"
 fi
 expect 0 "rollback" -- "$drover" rollback 1 --yes --quiet
 same "every byte is back" "$(digest)" "$whole"
 
-# --- an irreversible batch misses its write concern
-miss_concern() { # miss_concern OPTION...
-    fresh
-    $tool drop "$T"
-    $tool fill "$T" docs 0 700
-    standin '"on": {"command": "delete", "do": {"standin": 1, "set": {"unreplicated": true}}}'
-    start "$drover" mongodb drop --uri "$URI" --database "$T" --yes --irreversible "$@"
-    truth "explain names the write concern" until_true 60 explains 1 'write concern is met'
-    gone=$((700 - $(left docs)))
-    truth "the primary has deleted a batch" test "$gone" -gt 0
-    same "which does not count yet" "$(items_done 1)" 0
-}
-if is_standin; then
-    for option in --quiet --max-items=700; do # as a span, and by ids
-        miss_concern "$option"
-        $tool fill "$T" docs 100 $((gone - 100)) # as after a failover that kept 100 deletions
-        same "most of it is back" "$(left docs)" 600
-        standin '"set": {"unreplicated": false}'
-        ends "the job ends when the concern is met" 0
-        same "each document counts once" "$(items_done 1) $(left docs)" "700 0"
-    done
-    miss_concern
-    kill "$run"
-    wait "$run"
-    same "a stop ends the wait and counts the batch" "$(items_done 1)" "$gone"
-    standin '"set": {"unreplicated": false}'
-fi
-
-$tool drop "$T"
+[ "$KIND" != given ] || $tool drop "$T" "$S"
 finish

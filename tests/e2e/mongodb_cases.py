@@ -1,0 +1,203 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs cases against a MongoDB cluster that the test starts itself, because the cases break it on purpose."""
+import contextlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import traceback
+from pathlib import Path
+
+SUPPORT = Path(__file__).resolve().parents[1] / "support"
+sys.path.insert(0, str(SUPPORT))
+
+import mongo_tool  # noqa: E402
+
+SERVER_SCRIPT = SUPPORT / "mongo_server.sh"
+TENANT, STATUS = "acme", "alcatraz"
+WAIT_S = 300
+
+
+def same(found, expected):
+    assert found == expected, f"found {found!r}, expected {expected!r}"
+
+
+def wait_for(what, condition):
+    deadline = time.monotonic() + WAIT_S
+    pause = 0.02
+    while not condition():
+        assert time.monotonic() < deadline, f"gave up waiting for {what}"
+        time.sleep(pause)
+        pause = min(pause * 1.3, 0.5)
+
+
+class FailPoint:
+    """A fail point of one server. It is on inside a `with` block, or between on() and off()."""
+
+    def __init__(self, server, name, mode="alwaysOn", **data):
+        self.server, self.name, self.mode, self.data = server, name, mode, data
+        self.entered_before = None
+        self.hits = 0
+
+    def on(self):
+        self.entered_before = self.server.admin(configureFailPoint=self.name, mode=self.mode, data=self.data)["count"]
+        return self
+
+    def off(self):
+        if self.entered_before is not None:
+            self.hits += self.server.admin(configureFailPoint=self.name, mode="off")["count"] - self.entered_before
+            self.entered_before = None
+
+    def wait_until_hit(self):
+        self.server.admin(waitForFailPoint=self.name, timesEntered=self.entered_before + 1, maxTimeMS=WAIT_S * 1000)
+
+    __enter__ = on
+
+    def __exit__(self, *_):
+        self.off()
+
+
+class Cluster:
+    """Connections to the router and to the primaries of the shards a and b."""
+
+    def __init__(self, address, key):
+        self.address, self.key = address, key
+        self.router = self.connect(address)
+        self.members = {shard["_id"]: shard["host"].split("/")[1].split(",")
+                        for shard in self.router.find("config", "shards")}
+        self.primary = {name: self.connect(hosts[0]).admin(isMaster=1)["primary"]
+                        for name, hosts in self.members.items()}
+        self.a, self.b = self.connect(self.primary["a"]), self.connect(self.primary["b"])
+
+    def connect(self, address):
+        client = mongo_tool.connect(address)
+        if self.key:
+            client.log_in("admin", "__system", self.key)
+        return client
+
+    def left(self, *collections):
+        return mongo_tool.left(self.router, TENANT, collections)
+
+    def digest(self, collection=None):
+        return mongo_tool.digest(self.router, TENANT, collection)
+
+    def status_documents(self, collection):
+        """Maps each shard to "STATUS DELETED/TOTAL CHUNKS/TOTAL ERROR"."""
+        lines = (line.split(" ", 2) for line in mongo_tool.status(self.router, STATUS, TENANT))
+        return {shard: rest for name, shard, rest in lines if name == collection}
+
+    def forget_status_documents(self):
+        mongo_tool.clear(self.router, STATUS, f"{TENANT}_decomm_status_tracking")
+
+
+class Drover:
+    """The program, with a data folder and a log of its own."""
+
+    def __init__(self, program, folder):
+        self.program, self.folder = program, folder
+        self.background = None
+        folder.mkdir()
+
+    def command(self, *words):
+        return [self.program, "--data", self.folder / "data", *words]
+
+    def run(self, *words, exit_code=0):
+        done = subprocess.run(self.command(*words), stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                              timeout=WAIT_S, check=False)
+        assert done.returncode == exit_code, f"{words}: exit {done.returncode}\n{done.stdout}{done.stderr}"
+        return done
+
+    def json(self, *words):
+        return json.loads(self.run(*words, "--json").stdout)
+
+    def drop(self, uri, **keys):
+        """Writes a configuration file, and returns the words of its dry run."""
+        path = self.folder / "drop.json"
+        path.write_text(json.dumps({"mongo_uri": uri, "tenant_db_name": TENANT, "rebalance_check_seconds": 1,
+                                    "log_file": str(self.folder / "log"), "log_level": "DEBUG", **keys}))
+        path.chmod(0o600)
+        return "mongodb", "drop", "--config", path
+
+    def live(self, uri, **keys):
+        return *self.drop(uri, **keys), "--live", "--yes", "--quiet"
+
+    def roll_back(self):
+        self.run("rollback", "1", "--yes", "--quiet")
+
+    def log(self):
+        return (self.folder / "log").read_text()
+
+    def items_done(self):
+        return self.json("status", "1")["items"]["done"]
+
+    def start(self, *words):
+        with open(self.folder / "output", "w") as output:
+            self.background = subprocess.Popen(self.command(*words), stdin=subprocess.DEVNULL, stdout=output,
+                                               stderr=output)
+
+    def ending(self):
+        return f"exit {self.background.returncode}: {(self.folder / 'output').read_text()}"
+
+    def finish(self, exit_code=0):
+        assert self.background.wait(WAIT_S) == exit_code, self.ending()
+
+    def kill(self):
+        if self.background:
+            self.background.kill()
+            self.background.wait()
+
+    def wait_until_explained(self, pattern):
+        """Waits until `explain` names the pattern as the reason for a wait, or as a step's last error."""
+        def is_explained():
+            assert self.background.poll() is None, f"drover ended before explain named {pattern}: {self.ending()}"
+            done = subprocess.run(self.command("explain", "1", "--json"), capture_output=True, text=True, check=False)
+            return done.returncode == 0 and re.search(pattern, "\n".join(json.loads(done.stdout)["explanation"]))
+        wait_for(f"explain to name {pattern}", is_explained)
+
+
+@contextlib.contextmanager
+def started_cluster(folder, settings):
+    environment = {**os.environ, **{f"DROVER_TEST_MONGODB_{name}": value for name, value in settings.items()}}
+    try:
+        output = subprocess.check_output([SERVER_SCRIPT, "start", folder], env=environment, text=True)
+        yield Cluster(output.split("ROUTER=")[1].strip(), settings.get("KEY"))
+    finally:
+        subprocess.run([SERVER_SCRIPT, "stop", folder], check=True)
+
+
+def passes(name, case, cluster, drover):
+    try:
+        case(cluster, drover)
+        return True
+    except (AssertionError, RuntimeError, subprocess.TimeoutExpired):
+        print(f"FAIL {name}:\n{traceback.format_exc()}", flush=True)
+        return False
+    finally:
+        drover.kill()
+
+
+def main(cases, prepare, **settings):
+    """Command line: [BUILD [PATTERN]]. `cases` maps names to functions of a Cluster and a Drover.
+
+    prepare(cluster) runs once. `settings` are the DROVER_TEST_MONGODB_ variables of mongo_server.sh."""
+    build = sys.argv[1] if sys.argv[1:] else "build/test"
+    chosen = {name: case for name, case in cases.items() if re.search("".join(sys.argv[2:]), name)}
+    os.environ.pop("DROVER_TEST_MONGODB_URI", None)
+    available = subprocess.run([SERVER_SCRIPT, "available"], capture_output=True, text=True, check=False)
+    if available.returncode != 0:
+        print(f"SKIP {Path(sys.argv[0]).stem}: {available.stdout.strip()}\n0 passed, 0 failed, {len(chosen)} skipped")
+        return 0
+    top = Path(tempfile.mkdtemp(prefix="drover-mongodb."))
+    try:
+        with started_cluster(top / "server", settings) as cluster:
+            prepare(cluster)
+            results = [passes(name, case, cluster, Drover(Path(build, "drover").resolve(), top / str(number)))
+                       for number, (name, case) in enumerate(chosen.items())]
+    finally:
+        shutil.rmtree(top, ignore_errors=True)
+    print(f"{sum(results)} passed, {results.count(False)} failed, 0 skipped")
+    return int(not results or not all(results))

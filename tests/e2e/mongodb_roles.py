@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A rolling drop on a cluster with access control. "defect:" is explained in test_mongodb.sh."""
+import json
+import sys
+
+from mongodb_cases import STATUS, TENANT, main, same
+
+import mongo_tool
+
+SIZE = 60
+COLLECTIONS = ("ranged", "hashed", "plain")
+PASSWORD = "s3cret"
+UNAUTHORIZED = "not authorized"  # the server's words
+
+
+def prepare(cluster):
+    mongo_tool.make_world(cluster.router, TENANT, SIZE, COLLECTIONS)
+
+
+def role(name, database):
+    return {"role": name, "db": database}
+
+
+def privilege(database, collection, *actions):
+    return {"resource": {"db": database, "collection": collection}, "actions": list(actions)}
+
+
+def log_in_as(cluster, name, roles, privileges=()):
+    """Refills the tenant. Returns the URI of a new user, who has a role of the same name."""
+    mongo_tool.refill(cluster.router, TENANT, SIZE, COLLECTIONS)
+    cluster.forget_status_documents()
+    cluster.router.admin(createRole=name, roles=roles, privileges=list(privileges))
+    cluster.router.admin(createUser=name, pwd=PASSWORD, roles=[name], mechanisms=["SCRAM-SHA-256"])
+    return f"mongodb://{name}:{PASSWORD}@{cluster.address}"
+
+
+def error_code(done):
+    return json.loads(done.stderr.splitlines()[-1])["error"]["code"]
+
+
+def wrong_password(cluster, drover):
+    uri = log_in_as(cluster, "boss", [role("root", "admin")]).replace(PASSWORD, "mistaken")
+    done = drover.run(*drover.live(uri), "--json", exit_code=5)
+    same(error_code(done), "DENIED")
+    assert "mistaken" not in done.stdout + done.stderr + drover.log()
+
+
+def documented_roles(cluster, drover):
+    """The user exists only on the router, so drover cannot ask the shards for their health or orphans."""
+    uri = log_in_as(cluster, "plain", [role("readWrite", TENANT), role("read", "config")])
+    whole = cluster.digest()
+    assert "cleanupOrphaned" in drover.json(*drover.drop(uri, collections=["ranged"]))["parts"][0]["warning"]
+    drover.run(*drover.live(uri))
+    same(cluster.left(), 0)
+    drover.roll_back()
+    same(cluster.digest(), whole)
+    assert PASSWORD not in drover.log()
+
+
+# defect: infinite retry also for errors that cannot heal; marks a shard completed although chunks failed
+def no_right_to_delete(cluster, drover):
+    uri = log_in_as(cluster, "partly", [role("read", TENANT), role("read", "config"), role("readWrite", STATUS)],
+                    [privilege(TENANT, name, "remove") for name in ("ranged", "plain")])
+    drover.run(*drover.live(uri, alcatraz_db_name=STATUS), exit_code=9)
+    same((cluster.left("ranged", "plain"), cluster.left("hashed")), (0, SIZE + 3))
+    same(cluster.status_documents("ranged"), {"a": "completed 32/32 2/2 -", "b": "completed 31/31 1/1 -"})
+    failed = cluster.status_documents("hashed")
+    same([(text.split()[0], UNAUTHORIZED in text) for text in failed.values()], [("failed", True)] * 2)
+    assert any(UNAUTHORIZED in line for line in drover.json("explain", "1")["explanation"])
+
+    cluster.router.admin(grantPrivilegesToRole="partly", privileges=[privilege(TENANT, "hashed", "remove")])
+    drover.run("quarantine", "retry", "1")
+    drover.run("run", "1", "--yes", "--quiet")
+    same(cluster.left(), 0)
+    same([text.split()[0] for text in cluster.status_documents("hashed").values()], ["completed"] * 2)
+
+
+def no_right_to_see_moves(cluster, drover):
+    """That is an error, and must not be taken for "no chunk is moving"."""
+    readable = ("shards", "databases", "collections", "chunks", "tags", "settings", "version")
+    uri = log_in_as(cluster, "blind", [role("readWrite", TENANT)],
+                    [privilege("config", name, "find") for name in readable])
+    whole = cluster.digest()
+    done = drover.run(*drover.live(uri), "--json", exit_code=5)
+    same(error_code(done), "DENIED")
+    assert "config.migrations" in done.stderr, done.stderr
+    same(cluster.digest(), whole)
+
+
+CASES = {
+    "a wrong password is refused and not shown": wrong_password,
+    "readWrite on the tenant and read on config are enough": documented_roles,
+    "a collection without the right to delete is quarantined": no_right_to_delete,
+    "nothing is erased without the right to see moves": no_right_to_see_moves,
+}
+
+if __name__ == "__main__":
+    sys.exit(main(CASES, prepare, KEY="onlyfortests"))
