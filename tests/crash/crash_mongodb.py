@@ -2,20 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """crash.py's trials on MongoDB: kill at every fault point and at random moments, go on, compare.
 
-usage: crash_mongodb.py BUILD [--random N] [--documents N] [--seed N] [--only POINT] [--lanes N]
+usage: crash_mongodb.py BUILD [--random N] [--documents N] [--seed N] [--only POINT]
 
 Three jobs take turns: a database is emptied; emptied and dropped, with balancing stopped meanwhile; one of its
-collections loses what a filter selects, with a temporary index. The cluster is the one that
-support/mongo_server.sh finds (a real one, or the stand-in: one for each lane) and serves all trials: each puts its
-documents back where they were, by the rollback that is tested. What must be there afterwards is told by a client of
-the tests' own.
+collections loses what a filter selects, with a temporary index. One cluster of support/mongo_server.sh
+serves all trials: each puts its documents back where they were, by the rollback that is tested. The tests' own client
+checks the results.
 """
 import argparse
 import os
 import shutil
 import subprocess
 import sys
-import time
 
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -27,11 +25,16 @@ import crash  # noqa: E402
 import mongo_tool  # noqa: E402
 from crash import Failed, kill_at_points, kill_at_random, learn_points  # noqa: E402
 
-TENANT, NEIGHBOUR = "acme_crash_drover", "globex_crash_drover"
+SERVER_SCRIPT = os.path.join(SUPPORT, "mongo_server.sh")
+TENANT, SMALL_TENANT, NEIGHBOUR, STATUS = (f"{name}_crash_drover" for name in ("acme", "tiny", "globex", "status"))
 KINDS = ("drop", "tables", "purge")
+# There is no view, which would keep a database from being dropped. Creating a sharded collection is expensive, so the
+# tenant that every "tables" trial drops and recreates has fewer of them.
+COLLECTIONS = {TENANT: ("ranged", "hashed", "compound", "mixed", "plain"), SMALL_TENANT: ("ranged", "plain"),
+               NEIGHBOUR: ("hashed", "plain")}
 PURGED = {"v": {"$lt": 2}, "k": {"$lt": 60}}
 JOBS = {
-    "drop": '"status_database": "status_crash_drover"',
+    "drop": f'"status_database": "{STATUS}"',
     "tables": '"drop_when_empty": true, "stop_balancer": true',
     "purge": '"collections": ["hashed"], "temp_index": true, "filter": {"v": {"$lt": 2}, "k": {"$lt": 60}}',
 }
@@ -49,27 +52,34 @@ class Bench:
         self.documents = documents
         self.top = self.place = crash.folder()
         self.server = os.path.join(self.top, "server")
-        started = subprocess.run([os.path.join(SUPPORT, "mongo_server.sh"), "start", self.server],
-                                 check=True, capture_output=True, text=True).stdout
+        self.where = self.client = None
+        self.whole = {}
+
+    def start(self):
+        started = subprocess.check_output([SERVER_SCRIPT, "start", self.server], text=True)
         self.where = dict(line.split("=", 1) for line in started.splitlines())
         self.client = mongo_tool.connect(self.where["ROUTER"])
-        mongo_tool.make_world(self.client, NEIGHBOUR, 50)
-        self.globex = mongo_tool.digest(self.client, NEIGHBOUR)
-        self.acme = None
-        self.renew()
+        for name in COLLECTIONS:
+            self.renew(name)
 
-    def renew(self):
-        """The tenant anew; without the view, which would keep the database from being dropped."""
-        mongo_tool.make_world(self.client, TENANT, self.documents)
-        for name in ("seen", "system.views"):
-            self.client.call(TENANT, {"drop": name})
-        self.acme = mongo_tool.digest(self.client, TENANT)
+    def renew(self, name):
+        mongo_tool.make_world(self.client, name, self.documents, COLLECTIONS[name])
+        self.whole[name] = mongo_tool.digest(self.client, name)
+
+    def restore(self, name):
+        """After an irreversible or failed trial, new documents are often enough."""
+        now = mongo_tool.digest(self.client, name)
+        if now != self.whole[name] and now.keys() == self.whole[name].keys():
+            mongo_tool.refill(self.client, name, self.documents, COLLECTIONS[name])
+            now = mongo_tool.digest(self.client, name)
+        if now != self.whole[name]:
+            self.renew(name)
 
     def stop(self):
-        for name in (TENANT, NEIGHBOUR, "status_crash_drover"):
-            self.client.run(name, {"dropDatabase": 1})
-        self.client.close()
-        subprocess.run([os.path.join(SUPPORT, "mongo_server.sh"), "stop", self.server], check=False)
+        if self.client and self.where["KIND"] == "given":
+            for name in (*COLLECTIONS, STATUS):
+                self.client.run(name, {"dropDatabase": 1})
+        subprocess.run([SERVER_SCRIPT, "stop", self.server], check=False)
         shutil.rmtree(self.top, ignore_errors=True)
 
 
@@ -85,19 +95,20 @@ class Trial(crash.Trial):
         os.mkdir(self.dir)
         self.data = os.path.join(self.dir, "data")
         self.job = os.path.join(self.dir, "job.json")
-        bench.client.run("status_crash_drover", {"dropDatabase": 1})
-        if mongo_tool.digest(bench.client, TENANT) != bench.acme:
-            bench.renew()
+        self.tenant = SMALL_TENANT if kind == "tables" else TENANT
+        mongo_tool.clear(bench.client, STATUS, self.tenant + "_decomm_status_tracking")
+        bench.restore(self.tenant)
+        self.whole = bench.whole[self.tenant]
         with open(self.job, "w", encoding="utf-8") as f:
             f.write('{"kind": "mongodb.drop", %s, "store": "%s", "database": "%s", "irreversible": %s,'
                     ' "tuning": {"batch_items_min": 10, "batch_items_max": 10}}'
-                    % (JOBS[kind], bench.where["URI"], TENANT, "true" if irreversible else "false"))
+                    % (JOBS[kind], bench.where["URI"], self.tenant, "true" if irreversible else "false"))
 
     def run_whole(self):
         self.run_once()
 
     def now(self):
-        return mongo_tool.digest(self.bench.client, TENANT)
+        return mongo_tool.digest(self.bench.client, self.tenant)
 
     def check_gone(self):
         now = self.now()
@@ -106,12 +117,12 @@ class Trial(crash.Trial):
         if self.kind == "drop" and any(count for count, _ in now.values()):
             raise Failed(f"documents are left: {now}")
         if self.kind == "purge":
-            if self.bench.client.find(TENANT, "hashed", PURGED):
+            if self.bench.client.find(self.tenant, "hashed", PURGED):
                 raise Failed("what the filter selects is left")
-            if now["hashed"][0] != self.bench.acme["hashed"][0] - 60:
+            if now["hashed"][0] != self.whole["hashed"][0] - 60:
                 raise Failed(f"{now['hashed'][0]} documents stay, not all that the filter does not select")
             if {k: v for k, v in now.items() if k != "hashed"} != \
-                    {k: v for k, v in self.bench.acme.items() if k != "hashed"}:
+                    {k: v for k, v in self.whole.items() if k != "hashed"}:
                 raise Failed("another collection was touched")
         self.check_tidy()
         self.check_counts()
@@ -122,31 +133,31 @@ class Trial(crash.Trial):
         the batches erased that were under way at a kill."""
         if self.kind != "drop":
             return
-        tracking = self.bench.client.find("status_crash_drover", TENANT + "_decomm_status_tracking")
+        tracking = self.bench.client.find(STATUS, self.tenant + "_decomm_status_tracking")
         total = sum(d["total_deleted"] for d in tracking)
-        want = sum(count for count, _ in self.bench.acme.values())
+        want = sum(count for count, _ in self.whole.values())
         is_short = total < want and not self.is_irreversible
         if total > want or is_short or any(d["status"] != "completed" for d in tracking):
             raise Failed(f"status documents count {total} of {want}")
 
     def check_neighbour(self, how):
-        if mongo_tool.digest(self.bench.client, NEIGHBOUR) != self.bench.globex:
+        if mongo_tool.digest(self.bench.client, NEIGHBOUR) != self.bench.whole[NEIGHBOUR]:
             raise Failed("the neighbour was touched" + how)
 
     def check_tidy(self):
         for entry in self.bench.client.find("config", "collections"):
-            if str(entry["_id"]).startswith(TENANT + ".") and not entry.get("dropped") and entry.get("noBalance"):
+            if str(entry["_id"]).startswith(self.tenant + ".") and not entry.get("dropped") and entry.get("noBalance"):
                 raise Failed(f"{entry['_id']} is still kept from being balanced")
-        for info in self.bench.client.all(TENANT, {"listCollections": 1}):
-            for index in self.bench.client.all(TENANT, {"listIndexes": info["name"]}):
+        for info in self.bench.client.all(self.tenant, {"listCollections": 1}):
+            for index in self.bench.client.all(self.tenant, {"listIndexes": info["name"]}):
                 if index["name"].startswith("drover"):
                     raise Failed("a temporary index was left behind")
 
     def check_back(self):
         self.check_tidy()
         now = self.now()
-        if now != self.bench.acme:
-            differ = [k for k in sorted(set(now) | set(self.bench.acme)) if now.get(k) != self.bench.acme.get(k)]
+        if now != self.whole:
+            differ = [k for k in sorted(set(now) | set(self.whole)) if now.get(k) != self.whole.get(k)]
             raise Failed(f"the rollback did not restore byte for byte: {differ}")
         self.check_neighbour(" by the rollback")
 
@@ -156,18 +167,19 @@ def main():
     p.add_argument("build")
     p.add_argument("--random", type=int, default=40)
     p.add_argument("--documents", type=int, default=90)
-    p.add_argument("--seed", type=int, default=int(time.time()))
+    p.add_argument("--seed", type=int, default=1)
     p.add_argument("--only")
-    p.add_argument("--lanes", type=int, default=crash.LANES)
     args = p.parse_args()
-    lanes = []
+    available = subprocess.run([SERVER_SCRIPT, "available"], capture_output=True, text=True, check=False)
+    if available.returncode != 0:
+        print(f"SKIP crash_mongodb: {available.stdout.strip()}\n0 passed, 0 failed, 1 skipped")
+        return 0
     passed = failed = kills = 0
+    bench = Bench(os.path.abspath(args.build), args.documents)
+    lanes = [bench]
     try:
-        lanes.append(Bench(os.path.abspath(args.build), args.documents))
-        kind = lanes[0].where["KIND"]
-        print(f"crash: mongodb {kind}")
-        if kind == "standin":
-            lanes += [Bench(os.path.abspath(args.build), args.documents) for _ in range(args.lanes - 1)]
+        bench.start()
+        print(f"crash: mongodb {bench.where['KIND']}")
         points, took = {}, {}
         for kind in KINDS:
             points[kind], took[kind] = learn_points(lanes[0], kind)
@@ -181,9 +193,8 @@ def main():
         passed, failed = passed + done, failed + bad
         print(f"crash: {kills + killed} kills, {killed} of them at random (seed {args.seed})")
     finally:
-        for bench in lanes:
-            bench.stop()
-    print(f"{passed} passed, {failed} failed")
+        bench.stop()
+    print(f"{passed} passed, {failed} failed, 0 skipped")
     return 1 if failed or not passed else 0
 
 
