@@ -13,6 +13,10 @@ documents=${3:-20000}
 rounds=${4:-3}
 batch=${5:-1000}
 support=$(cd "$(dirname "$0")/../tests/support" && pwd)
+if ! reason=$("$support/mongo_server.sh" available); then
+    echo "SKIP the MongoDB benchmark: $reason"
+    exit 0
+fi
 trap '"$support/mongo_server.sh" stop "$dir/server"; rm -rf "$dir/data" "$dir/running"' EXIT
 eval "$("$support/mongo_server.sh" start "$dir/server")"
 export DROVER_DATA="$dir/data"
@@ -32,11 +36,7 @@ refill() {
         $tool run admin '{"moveChunk": "'$db'.docs", "find": {"k": '"${move% *}"'}, "to": "'"${move#* }"'", "_waitForDelete": true}' \
             >"$dir/reply" || true
     done
-    if [ "$KIND" = standin ]; then
-        $tool run admin '{"standin": 1, "fill": {"ns": "'$db'.docs", "count": '"$documents"', "fields": {"k": "$n", "pad": "0123456789012345678901234567890123456789"}}}' >"$dir/reply"
-    else
-        $tool fill "$db" docs 0 "$documents" '{"k": "$n", "pad": "0123456789012345678901234567890123456789"}'
-    fi
+    $tool fill "$db" docs 0 "$documents" '{"k": "$n", "pad": "0123456789012345678901234567890123456789"}'
 }
 run() { # run NAME COMMAND...: seconds into $dir/NAME
     name=$1

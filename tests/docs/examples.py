@@ -105,7 +105,10 @@ def main(build, folder, name):
     for block in page.blocks():
         place = f"{page.path.relative_to(ROOT)}:{block.line}"
         if block.marks.get("skip"):
-            print(f"skipped {place}: {block.marks['skip']}")
+            print(f"unrun {place}: {block.marks['skip']}")
+            continue
+        if reasons := [reason for pattern, reason in host.missing.items() if re.search(pattern, block.text)]:
+            print(f"skipped {place}: {reasons[0]}")
             continue
         if hasattr(fixture, "marks_of"):
             block.marks |= fixture.marks_of(block.text)
@@ -116,7 +119,7 @@ def main(build, folder, name):
         print(f"passed {place}", host.output if os.environ.get("VERBOSE") else "", sep="\n", flush=True)
     if fixture:
         fixture.check(host)
-        print(f"passed {module}")
+        print(f"skipped part of {module}: {next(iter(host.missing.values()))}" if host.missing else f"passed {module}")
 
 
 if __name__ == "__main__":

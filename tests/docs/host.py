@@ -15,6 +15,7 @@ import urllib.request
 
 WAIT_S = 300
 LISTEN = "127.0.0.1:8350"
+KEPT_VARIABLES = r"SQL_SERVER_|VERBOSE|DROVER_TEST_(SERVERS|\w+_BIN)"
 
 
 def same(found, expected):
@@ -98,7 +99,10 @@ class Host:
         self.top, self.page = top, page
         self.addresses = {}
         self.output = ""  # of the last example
-        kept = {name: value for name, value in os.environ.items() if name.startswith(("SQL_SERVER_", "VERBOSE"))}
+        self.missing = {}  # a pattern for the examples that need a server which is not installed, and the reason
+        cache = os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache"
+        os.environ.setdefault("DROVER_TEST_SERVERS", f"{cache}/drover/servers")
+        kept = {name: value for name, value in os.environ.items() if re.match(KEPT_VARIABLES, name)}
         path = f"{build}:{os.environ['PATH']}"
         os.environ.clear()
         os.environ.update(kept, PATH=path, HOME=str(top), TMPDIR=str(top), TZ="Europe/Berlin", LANG="C.UTF-8",

@@ -57,8 +57,10 @@ def stats(host):
 
 
 def acme(host):
-    """mongodb://router with 200 documents in the sharded collection acme.orders."""
+    """mongodb://router with 200 documents in the sharded collection acme.orders. None without MongoDB."""
     tool = servers.mongodb(host, "router")
+    if not tool:
+        return None
     tool("run", "admin", '{"enableSharding": "acme"}', '{"shardCollection": "acme.orders", "key": {"customer": 1}}')
     tool("fill", "acme", "orders", "0", "200", '{"customer": "$n"}')
     return tool

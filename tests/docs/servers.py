@@ -51,7 +51,10 @@ def redis(host, name):
 
 
 def mongodb(host, name):
-    """A real cluster if mongod is on PATH, else the stand-in. Returns a function that runs mongo_tool.py."""
+    """A sharded cluster. Returns a function that runs mongo_tool.py, or None if MongoDB is not installed."""
+    if reason := host.run(f"{SUPPORT}/mongo_server.sh available || true").strip():
+        host.missing["mongo"] = reason
+        return None
     port = re.search(r"ROUTER=.*:(\d+)", host.run(f"{SUPPORT}/mongo_server.sh start {host.top}/mongodb-{name}"))[1]
     host.publish(name, 27017, int(port))
     return lambda *words: host.run(f"python3 -S {SUPPORT}/mongo_tool.py 127.0.0.1:{port} {shlex.join(words)}").strip()

@@ -67,7 +67,9 @@ def check(host):
     same(samples.sessions_left(host), 1900)
     same([host.db.number(f"SELECT count(*) FROM {table}")
           for table in ("acme.visits", "sessions", "users", "events", "crm.notes")], [0, 50, 99, 99, 1])
-    same((host.redis("DBSIZE"), host.mongodb("left", "acme")), (["2"], "100"))
+    same(host.redis("DBSIZE"), ["2"])
+    if host.mongodb:
+        same(host.mongodb("left", "acme"), "100")
     host.daemon()
     check_keys(host)
     check_tuning_defaults(host)

@@ -28,4 +28,6 @@ def marks_of(command):
 
 def check(host):
     same((samples.sessions_left(host), host.db.number("SELECT count(*) FROM sessions")), (2000, 50))
-    same((host.redis("DBSIZE"), host.mongodb("left", "acme"), host.tokens.left()), (["2"], "0", 0))
+    same((host.redis("DBSIZE"), host.tokens.left()), (["2"], 0))
+    if host.mongodb:
+        same(host.mongodb("left", "acme"), "0")

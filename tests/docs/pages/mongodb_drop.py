@@ -9,5 +9,7 @@ def prepare(host):
 
 
 def check(host):
+    if not host.mongodb:
+        return
     same((host.statuses(), host.mongodb("left", "acme")), (["rolled back", "done"], "0"))
     assert "completed 200/200" in host.mongodb("status", "alcatraz", "acme")
