@@ -147,11 +147,11 @@ def queued_writes(cluster):
 
 # --- cases ---
 
-def waits(cluster, drover, trouble, reason):
+def waits(cluster, drover, trouble, name, **fields):
     refill(cluster)
     with trouble(cluster):
         drover.start(*drover.live(cluster.uri, writeConcern=SHORT_CONCERN))
-        drover.wait_until_explained(reason)
+        drover.wait_until_explained(name, **fields)
         same(cluster.left(), DOCUMENTS)
     drover.finish()
     same((cluster.left(), drover.items_done()), (0, DOCUMENTS))
@@ -164,7 +164,7 @@ def unconfirmed_batch(cluster, drover, *options):
     with hidden_secondary(cluster), contextlib.ExitStack() as stack:
         with before(cluster, DELETE, lambda _: stack.enter_context(stopped_replication(cluster))) as proxy:
             drover.start(*drover.live(proxy.uri, writeConcern=SHORT_CONCERN, irreversible=True), *options)
-            drover.wait_until_explained("write concern")
+            drover.wait_until_explained("write concern", cause="confirmation")
             gone = DOCUMENTS - cluster.left()
             assert gone > 100, gone
             same(drover.items_done(), 0)
@@ -192,15 +192,16 @@ def stop_after_missed_concern(cluster, drover):
 
 partial = functools.partial
 CASES = {
-    "explain names the replication lag": partial(waits, trouble=lag, reason="secondary lags"),
-    "explain names the write concern": partial(waits, trouble=missed_concern, reason="write concern"),
-    "explain names flow control": partial(waits, trouble=flow_control, reason="flow control"),
-    "explain names the tickets": partial(waits, trouble=queued_writes, reason="tickets"),
+    "explain names the replication lag": partial(waits, trouble=lag, name="secondary", brake="replica_lag"),
+    "explain names the write concern": partial(waits, trouble=missed_concern, name="write concern", cause="retry",
+                                               error_code="BUSY"),
+    "explain names flow control": partial(waits, trouble=flow_control, name="flow control", brake="flow_control"),
+    "explain names the tickets": partial(waits, trouble=queued_writes, name="tickets", brake="write_queue"),
     "a span that missed its write concern counts once": failover_after_missed_concern,
     "ids that missed their write concern count once": partial(failover_after_missed_concern,
                                                               options=[f"--max-items={DOCUMENTS}"]),
     "a stop ends the wait for the write concern and counts the batch": stop_after_missed_concern,
-    "explain names the dirty cache": partial(waits, trouble=dirty_cache, reason="dirty"),
+    "explain names the dirty cache": partial(waits, trouble=dirty_cache, name="cache", brake="dirty_cache"),
 }
 
 if __name__ == "__main__":

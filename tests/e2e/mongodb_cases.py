@@ -150,13 +150,14 @@ class Drover:
             self.background.kill()
             self.background.wait()
 
-    def wait_until_explained(self, pattern):
-        """Waits until `explain` names the pattern as the reason for a wait, or as a step's last error."""
+    def wait_until_explained(self, name, **fields):
+        """Waits until `explain --json` has these fields, and its sentences contain the name."""
         def is_explained():
-            assert self.background.poll() is None, f"drover ended before explain named {pattern}: {self.ending()}"
+            assert self.background.poll() is None, f"drover ended before explain named {name}: {self.ending()}"
             done = subprocess.run(self.command("explain", "1", "--json"), capture_output=True, text=True, check=False)
-            return done.returncode == 0 and re.search(pattern, "\n".join(json.loads(done.stdout)["explanation"]))
-        wait_for(f"explain to name {pattern}", is_explained)
+            answer = json.loads(done.stdout or "{}")
+            return fields.items() <= answer.items() and any(name in line for line in answer["explanation"])
+        wait_for(f"explain to name {name}", is_explained)
 
 
 @contextlib.contextmanager

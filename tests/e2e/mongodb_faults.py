@@ -173,7 +173,7 @@ def orphans(cluster, drover):
         move(cluster.router, 10, target)
         same(stored(cluster), DOCUMENTS + 100)
         drover.start(*drover.live(direct(cluster), **JOB))
-        drover.wait_until_explained("orphanCleanupDelaySecs")
+        drover.wait_until_explained("orphanCleanupDelaySecs", cause="hold")
         same((cluster.left(), drover.items_done(), stored(cluster)), (0, DOCUMENTS, 100))
     drover.finish()
     same((drover.items_done(), stored(cluster)), (DOCUMENTS, 0))
@@ -192,7 +192,7 @@ def slow_move(cluster, drover):
             point.wait_until_hit()
             assert "rebalancing" in drover.json(*drover.drop(direct(cluster), **JOB))["parts"][0]["warning"]
             drover.start(*drover.live(direct(cluster), **JOB))
-            drover.wait_until_explained(f"rebalancing.*{NS}")
+            drover.wait_until_explained(NS, brake="chunk_migration")
             same(cluster.left(), DOCUMENTS)
         moving.result()
     drover.finish()

@@ -66,7 +66,9 @@ def no_right_to_delete(cluster, drover):
     same(cluster.status_documents("ranged"), {"a": "completed 32/32 2/2 -", "b": "completed 31/31 1/1 -"})
     failed = cluster.status_documents("hashed")
     same([(text.split()[0], UNAUTHORIZED in text) for text in failed.values()], [("failed", True)] * 2)
-    assert any(UNAUTHORIZED in line for line in drover.json("explain", "1")["explanation"])
+    answer = drover.json("explain", "1")
+    same((answer["cause"], answer["error_code"]), ("quarantine", "DENIED"))
+    assert any(UNAUTHORIZED in line for line in answer["explanation"]), answer
 
     cluster.router.admin(grantPrivilegesToRole="partly", privileges=[privilege(TENANT, "hashed", "remove")])
     drover.run("quarantine", "retry", "1")
