@@ -7,6 +7,7 @@
 
 #include "api/rest_private.h"
 #include "base/mem.h"
+#include "base/secret.h"
 
 static double seconds_since(const struct dr_call *c)
 {
@@ -46,6 +47,8 @@ char *dr_rest_text(json_t *reply, bool has_numeric_ids)
 
 void dr_rest_fail(struct dr_call *c, unsigned status, const char *text)
 {
+    char shown[2 * DR_ERR_BYTES];
+    text = dr_secret_hide(text, strlen(text), shown, sizeof shown);
     json_decref(c->reply);
     c->reply = json_pack("{s:{s:s}, s:f}", "status", "error", text, "time", seconds_since(c));
     if (c->reply == NULL) { /* the text may quote a name that is not UTF-8 */

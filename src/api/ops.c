@@ -5,6 +5,7 @@
 
 #include "api/api_private.h"
 #include "base/mem.h"
+#include "base/secret.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
@@ -169,9 +170,11 @@ static enum dr_code read_wish_body(const struct dr_call *c, const char **reason,
 static enum dr_code set_wish(struct dr_call *c, enum dr_wish wish, const char *reason,
                              struct dr_err *err)
 {
+    char shown[DR_REASON_BYTES];
     c->place = DR_AT_DATA;
     int64_t begin = dr_mono_us();
-    enum dr_code rc = dr_queue_wish(queue_of(c), c->op_id, wish, c->who, reason, err);
+    (void)dr_secret_hide(reason, strlen(reason), shown, sizeof shown);
+    enum dr_code rc = dr_queue_wish(queue_of(c), c->op_id, wish, c->who, shown, err);
     dr_api_count_commit(c->api, begin);
     if (rc == DR_OK) {
         rc = answer_op(c, err);
@@ -227,9 +230,11 @@ enum dr_code dr_api_stop_op(struct dr_call *c, struct dr_err *err)
 static enum dr_code rollback_to(struct dr_call *c, int64_t step_id, const char *reason,
                                 struct dr_err *err)
 {
+    char shown[DR_REASON_BYTES];
     c->place = DR_AT_DATA;
     int64_t begin = dr_mono_us();
-    enum dr_code rc = dr_queue_rollback_to(queue_of(c), c->op_id, step_id, c->who, reason, err);
+    (void)dr_secret_hide(reason, strlen(reason), shown, sizeof shown);
+    enum dr_code rc = dr_queue_rollback_to(queue_of(c), c->op_id, step_id, c->who, shown, err);
     dr_api_count_commit(c->api, begin);
     if (rc == DR_OK) {
         rc = answer_op(c, err);

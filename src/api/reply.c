@@ -5,6 +5,7 @@
 
 #include "api/api_private.h"
 #include "base/mem.h"
+#include "base/secret.h"
 
 static unsigned status_at_data(enum dr_code code)
 {
@@ -129,6 +130,8 @@ void dr_api_field_of(const char *message, char *buf, size_t buf_bytes)
 void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const char *message)
 {
     char field[API_FIELD_BYTES] = "";
+    char shown[DR_ERR_BYTES];
+    message = dr_secret_hide(message, strlen(message), shown, sizeof shown);
     if (c->is_catalog) {
         dr_rest_fail_early(c, status, code, message);
         return;

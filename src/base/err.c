@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The texts of result codes, and the mapping from errno. No state. */
+/* The texts of result codes, and the mapping from errno. Messages get no passwords: see
+ * base/secret.h. No state. */
 #include "base/err.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+
+#include "base/secret.h"
 
 static const struct {
     const char *name;
@@ -85,11 +88,8 @@ enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...
     char text[DR_ERR_BYTES];
     va_list args;
     va_start(args, fmt);
-    int length = vsnprintf(text, sizeof text, fmt, args);
+    (void)dr_secret_vformat(text, sizeof text, fmt, args);
     va_end(args);
-    if (length < 0) {
-        text[0] = '\0';
-    }
     err->code = code;
     memcpy(err->msg, text, sizeof text);
     return code;
@@ -104,17 +104,11 @@ void dr_wrap(struct dr_err *err, const char *fmt, ...)
     char text[DR_ERR_BYTES];
     va_list args;
     va_start(args, fmt);
-    int length = vsnprintf(text, sizeof text, fmt, args);
+    const size_t used = dr_secret_vformat(text, sizeof text, fmt, args);
     va_end(args);
-    if (length < 0) {
-        return;
-    }
-
-    size_t used = (size_t)length < sizeof text ? (size_t)length : sizeof text - 1;
     if (err->msg[0] != '\0') {
         /* A long chain loses its tail, not its head: the head says what the user asked for. */
-        length = snprintf(text + used, sizeof text - used, ": %s", err->msg);
-        if (length < 0) {
+        if (snprintf(text + used, sizeof text - used, ": %s", err->msg) < 0) {
             return;
         }
     }

@@ -4,12 +4,14 @@
 #include "base/json.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/secret.h"
 #include "base/str.h"
 #include "base/text.h"
 
@@ -83,6 +85,21 @@ static const char *likely_cause(const json_error_t *error)
     return "";
 }
 
+/* jansson quotes the token at the mistake. After a stray quote or backslash that is a part of a
+ * password, so only a single punctuation mark or a repeated key is shown. */
+static void drop_quoted_token(json_error_t *error)
+{
+    static const char lead[] = " near '";
+    char *near = strstr(error->text, lead);
+    if (near == NULL || json_error_code(error) == json_error_duplicate_key) {
+        return;
+    }
+    const char *token = near + strlen(lead);
+    if (!ispunct((unsigned char)token[0]) || strcmp(token + 1, "'") != 0) {
+        *near = '\0';
+    }
+}
+
 enum dr_code dr_json_parse(const char *name, const char *text, size_t bytes, json_t **out,
                            struct dr_err *err)
 {
@@ -111,13 +128,15 @@ enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes
     if (json_error_code(&error) == json_error_out_of_memory) {
         return dr_fail_nomem(err);
     }
+    const char *cause = likely_cause(&error);
+    drop_quoted_token(&error);
     for (char *at = error.text; *at != '\0'; at++) { /* it quotes the document */
         if ((unsigned char)*at < ' ' || *at == 0x7f) {
             *at = ' ';
         }
     }
     return dr_fail(err, DR_INPUT, "%s:%d:%d: %s%s", name, error.line, error.column, error.text,
-                   likely_cause(&error));
+                   cause);
 }
 
 enum dr_code dr_json_parse_saved(const char *name, const char *data, size_t bytes, size_t bytes_max,
@@ -185,14 +204,14 @@ char *dr_json_text_in_order(const json_t *j)
 /* A key from the document, safe to print: cut at a character's border, no control characters. */
 static const char *show_text(const char *text, char *buf, size_t buf_bytes)
 {
-    dr_copy_text(buf, buf_bytes, text);
+    char shown[2 * SHOWN_BYTES];
+    assert(buf_bytes < sizeof shown);
+    dr_copy_text(buf, buf_bytes, dr_secret_hide(text, strlen(text), shown, sizeof shown));
     size_t length = strlen(buf);
-    if (text[length] != '\0') {
-        while (length > 0 && ((unsigned char)text[length] & 0xc0) == 0x80) {
-            length--;
-        }
-        buf[length] = '\0';
+    while (length > 0 && ((unsigned char)shown[length] & 0xc0) == 0x80) {
+        length--;
     }
+    buf[length] = '\0';
     for (char *at = buf; *at != '\0'; at++) {
         if ((unsigned char)*at < ' ' || *at == 0x7f || *at == '"') {
             *at = '?';

@@ -21,6 +21,14 @@ struct dr_url_part dr_url_next(struct dr_url_part *rest, char separator)
     return first;
 }
 
+/* The bytes in which an @ can end the login: not those of an option's password. */
+static size_t login_bytes(struct dr_url_part text)
+{
+    const char *options = memchr(text.at, '?', text.len);
+    const char *password = options == NULL ? NULL : strcasestr(options, "password=");
+    return password == NULL ? text.len : (size_t)(password - text.at);
+}
+
 struct dr_url dr_url_split(const char *text, bool has_options)
 {
     struct dr_url u = {.path = {text, strlen(text)}};
@@ -33,7 +41,7 @@ struct dr_url dr_url_split(const char *text, bool has_options)
         u.options = u.path;
         u.path = dr_url_next(&u.options, '?');
     }
-    const char *at = memrchr(u.path.at, '@', u.path.len);
+    const char *at = memrchr(u.path.at, '@', login_bytes(u.path));
     if (at != NULL) {
         u.password = (struct dr_url_part){u.path.at, (size_t)(at - u.path.at)};
         u.path = (struct dr_url_part){at + 1, u.path.len - u.password.len - 1};
@@ -70,6 +78,24 @@ const char *dr_url_address(struct dr_url_part address, struct dr_url_part *host_
     }
     *port = (uint32_t)number;
     return NULL;
+}
+
+static bool has_sign(struct dr_url_part part)
+{
+    return part.at != NULL && memchr(part.at, '@', part.len) != NULL;
+}
+
+bool dr_url_has_stray_password(const char *text)
+{
+    struct dr_url u = dr_url_split(text, true);
+    struct dr_url_part host;
+    uint32_t port = 0;
+    while (u.hosts.at != NULL) {
+        if (dr_url_address(dr_url_next(&u.hosts, ','), &host, &port) != NULL) {
+            return true;
+        }
+    }
+    return has_sign(u.options) && (u.path.at == NULL || has_sign(dr_url_next(&u.options, '=')));
 }
 
 enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *err)

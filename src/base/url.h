@@ -21,7 +21,8 @@ struct dr_url {
 };
 
 /* Never fails. A URL without "//" (sqlite:app.db) has only a scheme and a path. The last @ before
- * the options ends the password; without `has_options`, a ? is an ordinary character. */
+ * the options ends the password; without `has_options`, a ? is an ordinary character,
+ * unless "password=" follows it. */
 struct dr_url dr_url_split(const char *text, bool has_options);
 /* Removes and returns what stands before the next `separator`. rest->at is NULL after the last. */
 struct dr_url_part dr_url_next(struct dr_url_part *rest, char separator);
@@ -30,6 +31,9 @@ bool dr_url_part_is(struct dr_url_part part, const char *text);
  * wrong, or NULL. */
 const char *dr_url_address(struct dr_url_part address, struct dr_url_part *host_out,
                            uint32_t *port);
+/* Whether a part of the password may stand where dr_url_split(text, true) sees a host or a path,
+ * because "@host" is missing or the password has a plain "?". Such parts must not be shown. */
+bool dr_url_has_stray_password(const char *text);
 /* Replaces *text (dr_free) by the decoded part, unless that is absent. DR_INPUT for a broken escape
  * or DR_NOMEM; the message does not show the part, which may be a password. */
 DR_MUST enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *err);

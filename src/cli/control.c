@@ -5,13 +5,22 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/secret.h"
 #include "cli/cli_private.h"
 
 enum { HOLDER_BYTES = 256 };
 
-static const char *reason_of(const struct dr_cli *c)
+struct reason {
+    char text[DR_ERR_BYTES];
+};
+
+/* Status, reports and notifications show it, so a URL in it loses its password. */
+static struct reason reason_of(const struct dr_cli *c)
 {
-    return dr_args_text(c->args, "reason", "");
+    struct reason shown;
+    const char *given = dr_args_text(c->args, "reason", "");
+    (void)dr_secret_hide(given, strlen(given), shown.text, sizeof shown.text);
+    return shown;
 }
 
 /* Say what will happen now, and who will do it. */
@@ -48,7 +57,7 @@ static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const cha
     struct dr_op op;
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {
-        rc = dr_queue_wish(c->queue, op.id, wish, c->who, reason_of(c), err);
+        rc = dr_queue_wish(c->queue, op.id, wish, c->who, reason_of(c).text, err);
     }
     return rc == DR_OK ? show_after(c, op.id, what, "run", err) : rc;
 }
@@ -69,7 +78,7 @@ enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
         rc = dr_cli_approve_op(c, &op, err);
     }
     if (rc == DR_OK) {
-        rc = dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, reason_of(c), err);
+        rc = dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, reason_of(c).text, err);
     }
     return rc == DR_OK ? show_after(c, op.id, "it continues", "run", err) : rc;
 }
@@ -131,9 +140,9 @@ static enum dr_code undo(struct dr_cli *c, const char *reason_default, int *exit
     if (rc == DR_OK && op.wish != DR_WISH_ROLLBACK) {
         rc = dr_cli_approve_rollback(c, &op, 0, err);
         if (rc == DR_OK) {
-            const char *reason = reason_of(c);
+            const struct reason reason = reason_of(c);
             rc = dr_queue_wish(c->queue, op.id, DR_WISH_ROLLBACK, c->who,
-                               reason[0] != '\0' ? reason : reason_default, err);
+                               reason.text[0] != '\0' ? reason.text : reason_default, err);
         }
     }
     if (rc == DR_OK) {
@@ -163,7 +172,7 @@ static enum dr_code undo_part(struct dr_cli *c, int64_t to, int *exit_out, struc
         rc = dr_cli_approve_rollback(c, &op, to, err);
     }
     if (rc == DR_OK) {
-        rc = dr_queue_rollback_to(c->queue, op.id, to, c->who, reason_of(c), err);
+        rc = dr_queue_rollback_to(c->queue, op.id, to, c->who, reason_of(c).text, err);
     }
     if (rc == DR_OK) {
         rc = undo_to_the_end(c, op.id, err);

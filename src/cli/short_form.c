@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/secret.h"
 #include "cli/names.h"
 #include "cli/remote_private.h"
 #include "engine/draft.h"
@@ -116,9 +117,13 @@ static enum dr_code open_log(struct dr_cli *c, const struct dr_draft *d, struct 
 static void say_start(struct dr_cli *c, const json_t *job)
 {
     char url[URL_BYTES];
+    char name[URL_BYTES];
     char when[WHEN_BYTES];
     const char *store = json_string_value(json_object_get(job, "store"));
     const char *database = json_string_value(json_object_get(job, "database"));
+    if (database != NULL) { /* not checked yet: it may be the URL, in the wrong option */
+        database = dr_secret_hide(database, strlen(database), name, sizeof name);
+    }
     dr_cli_say(c, "%s of %s on %s: %s, started %s", c->command->kind->form->title,
                database == NULL ? "?" : database,
                dr_url_redact(store == NULL ? "?" : store, url, sizeof url),

@@ -11,10 +11,10 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/secret.h"
 
 enum {
     RECENT_MAX = 16,
@@ -63,6 +63,7 @@ struct value {
     char real_form; /* f, g, e */
     int precision;
     char one[2];
+    char shown[DR_LOG_VALUE_BYTES_MAX + 2]; /* a text without its passwords, a bit more than fits */
 };
 
 static void put_bytes(struct text_buf *b, const char *data, size_t bytes)
@@ -325,7 +326,9 @@ static const char *take_value(const char *spec, va_list *args, struct value *v)
     case 's': {
         const char *text = va_arg(*args, const char *);
         text = text == NULL ? "-" : text;
-        set_text(v, text, precision < 0 ? strlen(text) : strnlen(text, (size_t)precision));
+        (void)dr_secret_hide(text, precision < 0 ? strlen(text) : strnlen(text, (size_t)precision),
+                             v->shown, sizeof v->shown);
+        set_text(v, v->shown, strlen(v->shown));
         break;
     }
     default:
@@ -619,60 +622,7 @@ bool dr_log_level_parse(const char *text, enum dr_log_level *level_out)
     return false;
 }
 
-/* Length of "password=" or the like at `text`, or 0. A URI inside a URL is escaped, so that its own
- * password cannot be told apart: it is hidden whole. */
-static size_t secret_key_length(const char *text)
-{
-    static const char *const keys[] = {"password=", "passwd=", "passphrase=", "pass=",   "pwd=",
-                                       "secret=",   "token=",  "uri=",        "replica="};
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        if (strncasecmp(text, keys[i], strlen(keys[i])) == 0) {
-            return strlen(keys[i]);
-        }
-    }
-    return 0;
-}
-
-/* Where the secret value ends; a quoted value ends with its quote. */
-static size_t secret_length(const char *value)
-{
-    if (*value == '\'' || *value == '"') {
-        const char *at = value + 1;
-        while (*at != '\0' && *at != *value) {
-            at += *at == '\\' && at[1] != '\0' ? 2 : 1;
-        }
-        return (size_t)(at - value) + (*at == '\0' ? 0 : 1);
-    }
-    return strcspn(value, "& \t;");
-}
-
 char *dr_url_redact(const char *url, char *buf, size_t buf_bytes)
 {
-    assert(buf_bytes > 0);
-    struct text_buf out = {.data = buf, .room = buf_bytes - 1};
-    const char *scheme_end = strstr(url, "://");
-    const char *user = scheme_end == NULL ? url : scheme_end + 3;
-    /* The last @: a password may hold @, / and ? although it should not, and must stay hidden. */
-    const char *host = strrchr(user, '@');
-    const char *colon = host == NULL ? NULL : memchr(user, ':', (size_t)(host - user));
-
-    const char *at = url;
-    while (*at != '\0' && !out.is_full) {
-        if (colon != NULL && at >= colon && at < host) {
-            put_text(&out, ":***");
-            at = host;
-            continue;
-        }
-        size_t key_len = secret_key_length(at);
-        if (key_len > 0) {
-            put_bytes(&out, at, key_len);
-            put_text(&out, "***");
-            at += key_len + secret_length(at + key_len);
-            continue;
-        }
-        put_bytes(&out, at, 1);
-        at++;
-    }
-    buf[out.len] = '\0';
-    return buf;
+    return dr_secret_hide_url(url, buf, buf_bytes);
 }

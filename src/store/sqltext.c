@@ -87,6 +87,17 @@ static const char *find_forbidden(const char *at, bool is_postgres)
     return *at == '\\' ? "a backslash" : NULL;
 }
 
+/* No expression begins with "name:". A database would quote a part of such a URL in its error. */
+static bool begins_like_url(const char *text)
+{
+    const char *name = text + strspn(text, " \t\r\n");
+    const char *at = name;
+    while (isalnum((unsigned char)*at) || *at == '_' || *at == '+' || *at == '/') {
+        at++;
+    }
+    return at > name && at[0] == ':' && at[1] != ':' && at[1] != '=';
+}
+
 enum dr_code dr_sql_check_where(const char *where, const char *text, bool is_postgres,
                                 struct dr_err *err)
 {
@@ -96,6 +107,9 @@ enum dr_code dr_sql_check_where(const char *where, const char *text, bool is_pos
     if (strlen(text) > DR_SQL_EXPRESSION_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "%s: longer than %d bytes", where,
                        DR_SQL_EXPRESSION_BYTES_MAX);
+    }
+    if (begins_like_url(text)) {
+        return dr_fail(err, DR_INPUT, "%s: expected an SQL expression, found a URL", where);
     }
     for (const char *at = text; *at != '\0';) {
         const char *forbidden = find_forbidden(at, is_postgres);

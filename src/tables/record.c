@@ -5,7 +5,10 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/secret.h"
 #include "base/url.h"
+
+enum { SHOWN_BYTES = 128 };
 
 const char *dr_record_text(const json_t *object, const char *key)
 {
@@ -89,6 +92,11 @@ const char *dr_table_engine_of(const char *url)
 const char *dr_table_name_of_url(struct dr_arena *a, const char *url)
 {
     bool is_file = strncmp(url, "sqlite:", 7) == 0;
+    if (!is_file &&
+        dr_url_has_stray_password(url)) { /* it cannot be opened, but is named in errors */
+        char shown[SHOWN_BYTES];
+        return dr_arena_strdup(a, dr_secret_hide_url(url, shown, sizeof shown));
+    }
     const char *from = is_file ? NULL : dr_url_split(url, true).hosts.at;
     if (from == NULL) {
         from = strchr(url, ':') + 1;

@@ -6,9 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/secret.h"
+#include "base/url.h"
 #include "obs/log.h"
 
-enum { URL_BYTES = 1024, HASH_BYTES = 17 };
+enum { URL_BYTES = 1024, HASH_BYTES = 17, COMMAND_TEXT_BYTES = 8192 };
 
 /* Sets a key to a new value; a NULL value is a failed allocation of it. */
 static bool set(json_t *o, const char *key, json_t *value)
@@ -21,32 +23,60 @@ static bool set_text(json_t *o, const char *key, const char *text)
     return set(o, key, text == NULL ? json_null() : json_string(text));
 }
 
+/* Only a text with a URL in it is changed: "password = ..." may be a part of an SQL expression. */
+static json_t *hide_in_text(const char *text)
+{
+    char shown[COMMAND_TEXT_BYTES];
+    const bool has_url = strstr(text, "://") != NULL;
+    if (has_url && dr_url_engine(text) != NULL) {
+        return json_string(dr_secret_hide_url(text, shown, sizeof shown));
+    }
+    return json_string(has_url && dr_secret_is_in(text)
+                           ? dr_secret_hide(text, strlen(text), shown, sizeof shown)
+                           : text);
+}
+
+/* A copy without passwords; NULL when memory is short. */
+static json_t *hide_in_json(json_t *j)
+{
+    const char *key;
+    json_t *value;
+    if (json_is_string(j)) {
+        return hide_in_text(json_string_value(j));
+    }
+    json_t *copy = json_copy(j);
+    int bad = 0;
+    for (size_t i = 0; i < json_array_size(j); i++) {
+        bad |= json_array_set_new(copy, i, hide_in_json(json_array_get(j, i)));
+    }
+    json_object_foreach(j, key, value)
+    {
+        bad |= json_object_set_new(copy, key, hide_in_json(value));
+    }
+    if (bad != 0) {
+        json_decref(copy);
+        return NULL;
+    }
+    return copy;
+}
+
 /* Commands may hold the URLs of nodes, so passwords are hidden. */
 static bool set_command(json_t *o, const char *key, const char *text)
 {
-    struct dr_str clean;
-    if (text == NULL) {
-        return set_text(o, key, NULL);
+    json_t *command = NULL;
+    if (text == NULL || strstr(text, "://") == NULL) {
+        return set_text(o, key, text);
     }
-    dr_str_init(&clean);
-    for (const char *at = text; *at != '\0';) {
-        const char *url = strstr(at, "://");
-        if (url == NULL) {
-            dr_str_add(&clean, at);
-            break;
-        }
-        size_t host = strcspn(url + 3, "/\"'? ");
-        const char *sign = memchr(url + 3, '@', host);
-        const char *colon = sign == NULL ? NULL : memchr(url + 3, ':', (size_t)(sign - url - 3));
-        const char *upto = colon != NULL ? colon + 1 : url + 3;
-        dr_str_addn(&clean, at, (size_t)(upto - at));
-        if (colon != NULL) {
-            dr_str_add(&clean, "***");
-        }
-        at = colon != NULL ? sign : upto;
+    enum dr_code rc = dr_json_parse("command", text, strlen(text), &command, NULL);
+    if (rc != DR_OK) {
+        return rc != DR_NOMEM && set(o, key, hide_in_text(text));
     }
-    bool is_set = !clean.is_short && set_text(o, key, dr_str_text(&clean));
-    dr_str_fini(&clean);
+    json_t *clean = hide_in_json(command);
+    char *shown = clean == NULL ? NULL : dr_json_text_in_order(clean);
+    const bool is_set = shown != NULL && set_text(o, key, shown);
+    dr_free(shown);
+    json_decref(clean);
+    json_decref(command);
     return is_set;
 }
 

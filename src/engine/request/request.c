@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/secret.h"
 #include "base/str.h"
 
 enum {
@@ -40,6 +41,9 @@ enum dr_code dr_request_check_name(const char *where, const char *name, struct d
         return dr_fail(err, DR_INPUT,
                        "%s: expected a name without control characters (line ends, tabs ...)",
                        where);
+    }
+    if (strstr(name, "://") != NULL && dr_secret_is_in(name)) { /* plans and logs show names */
+        return dr_fail(err, DR_INPUT, "%s: expected a name, found a URL with a password", where);
     }
     return DR_OK;
 }
@@ -107,7 +111,8 @@ static void read_note(struct dr_jr *jr, struct dr_request *r)
                          DR_REQUEST_NOTE_BYTES_MAX);
         return;
     }
-    copy_text(jr, note, r->arena, &r->note);
+    char shown[DR_REQUEST_NOTE_BYTES_MAX + 1];
+    copy_text(jr, dr_secret_hide(note, strlen(note), shown, sizeof shown), r->arena, &r->note);
 }
 
 static void read_tuning(struct dr_jr *jr, struct dr_request *r)
@@ -156,8 +161,7 @@ static void read_common(struct dr_jr *jr, struct dr_request *r)
 /* Shortened and sanitised for a message. */
 static const char *show_text(const char *text, char *buf, size_t buf_bytes)
 {
-    dr_copy_text(buf, buf_bytes, text);
-    for (char *at = buf; *at != '\0'; at++) {
+    for (char *at = dr_secret_hide(text, strlen(text), buf, buf_bytes); *at != '\0'; at++) {
         if ((unsigned char)*at < ' ' || (unsigned char)*at >= 0x7f || *at == '"') {
             *at = '?';
         }
@@ -246,7 +250,7 @@ enum dr_code dr_request_warn(struct dr_request *r, struct dr_err *err, const cha
     char text[DR_ERR_BYTES];
     va_list args;
     va_start(args, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, args);
+    (void)dr_secret_vformat(text, sizeof text, fmt, args);
     va_end(args);
     for (uint32_t i = 0; i < r->warning_count; i++) {
         if (strcmp(r->warning[i], text) == 0) {

@@ -260,6 +260,14 @@ static const char *choose_proxy(const struct dr_http *h, const char *url)
     return proxy != NULL && proxy[0] != '\0' ? proxy : NULL;
 }
 
+/* With "user:pass@word/x@host" libcurl takes "word" for the host, and its messages name the host.
+ */
+static bool has_unclear_host(const char *url)
+{
+    const char *sign = strchr(url, '@');
+    return sign != NULL && strchr(sign + 1, '@') != NULL;
+}
+
 static bool set_options(const struct dr_http *h, struct open_request *r,
                         const struct dr_http_request *request)
 {
@@ -270,7 +278,8 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
         curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, request->method),
         curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, request->is_once ? 1L : 0L),
         curl_easy_setopt(e, CURLOPT_PRIVATE, r),
-        curl_easy_setopt(e, CURLOPT_ERRORBUFFER, r->failure),
+        curl_easy_setopt(e, CURLOPT_ERRORBUFFER,
+                         has_unclear_host(request->url) ? NULL : r->failure),
         curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_answer),
         curl_easy_setopt(e, CURLOPT_WRITEDATA, r),
         curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, timeout_ms),

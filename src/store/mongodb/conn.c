@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/url.h"
 #include "store/mongodb/survey_private.h"
 
 enum {
@@ -19,11 +20,19 @@ enum {
     SCRATCH_BLOCK_BYTES = 64 * 1024,
 };
 
+/* The library would take a part of such a password for a host, and name it in its messages. */
+static bool has_unclear_password(const char *text)
+{
+    const struct dr_url_part password = dr_url_split(text, true).password;
+    return dr_url_has_stray_password(text) ||
+           (password.at != NULL && memchr(password.at, '@', password.len) != NULL);
+}
+
 static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t **out,
                               struct dr_err *err)
 {
     bson_error_t e;
-    *out = mongoc_uri_new_with_error(text, &e);
+    *out = has_unclear_password(text) ? NULL : mongoc_uri_new_with_error(text, &e);
     if (*out == NULL) { /* the library's text may quote parts of the URI, so it is not shown */
         return dr_fail(err, DR_INPUT,
                        "mongodb: %s is not a valid URI; write "

@@ -190,7 +190,7 @@ static enum dr_code parse_address(struct rd_store *s, const char *url, struct dr
         return dr_fail(err, DR_INPUT, "redis URL: cacert, cert, key and sni need rediss://");
     }
     if (parts.user.at != NULL && parts.password.at == NULL) {
-        return fail_url(err, url, "a user without a password");
+        return fail_url(err, url, "a password needs a colon before it, also without a user");
     }
     if (parts.path.len > 0 && (!dr_parse_u64(parts.path.at, &db) || db > RD_DB_MAX)) {
         return fail_url(err, url, "the database is not a number");
@@ -208,7 +208,7 @@ static enum dr_code parse_address(struct rd_store *s, const char *url, struct dr
 
 enum dr_code rd_url_parse(struct rd_store *s, const char *url, struct dr_err *err)
 {
-    const char *hosts = strrchr(url, '@'); /* a password may contain a plain "?" */
+    const char *hosts = dr_url_split(url, false).hosts.at; /* a password may contain a plain "?" */
     const char *end = strchrnul(hosts == NULL ? url : hosts, '?');
     struct dr_url_part rest = {end, strlen(end)};
     char *address = dr_strndup(url, (size_t)(end - url));

@@ -3,7 +3,6 @@
  * hashes of the front and of the node's URL. */
 #include <string.h>
 
-#include "obs/log.h"
 #include "store/shard_admin/front_private.h"
 
 #include <xxhash.h>
@@ -66,8 +65,7 @@ static const json_t *find_servers(struct adm_script *x, const json_t *urls, enum
     json_t *known = upkeep == NAME_ONLY ? NULL : adm_query(x, engine_of(x)->list_servers);
     json_t *names = adm_keep(x, json_array());
     for (size_t i = 0; x->rc == DR_OK && i < json_array_size(urls); i++) {
-        char shown[4096];
-        unsigned long long hash = hash_of(dr_url_redact(adm_at(urls, i), shown, sizeof shown));
+        unsigned long long hash = adm_hash_of_url(adm_at(urls, i));
         json_t *name = adm_keep(x, json_sprintf("%s%016llx", prefix, hash));
         if (json_array_append(names, name) != 0) {
             x->rc = dr_fail_nomem(x->err);

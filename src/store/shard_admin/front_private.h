@@ -32,4 +32,7 @@ const json_t *adm_grants(struct adm_script *x);
 /* The URL with only this host, and with `option` unless that is "". Release it with dr_free. */
 char *adm_url_at(const char *url, struct dr_url_part host, const char *option);
 
+/* front_name.c: the same for every password. */
+unsigned long long adm_hash_of_url(const char *url);
+
 #endif

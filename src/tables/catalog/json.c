@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/secret.h"
 #include "base/str.h"
+#include "base/url.h"
 #include "tables/catalog/table_private.h"
 
-enum { DECODE_BLOCK_BYTES = 64 * 1024 };
+enum { DECODE_BLOCK_BYTES = 64 * 1024, URL_BYTES = 4096 };
 
 /* --- for others --- */
 
@@ -29,18 +31,30 @@ static const char *find_secret_end(const char *from)
     return is_port || from[0] == '[' || later == NULL ? NULL : later + 1;
 }
 
+/* Where the host begins. In a URL that names a database, the adapter's reading counts, since that
+ * accepts a password with a plain / or @. */
+static const char *find_host(const char *url, const char *login)
+{
+    const struct dr_url parts = dr_url_split(url, true);
+    const char *end = find_secret_end(login);
+    const bool is_login_clear = parts.user.at != NULL && (parts.path.len > 0 || end != NULL);
+    return is_login_clear ? parts.hosts.at : end != NULL ? end : login;
+}
+
 /* The URL without user and password; NULL: memory is short. */
 static json_t *show_url(const char *engine, const char *url, bool with_secrets)
 {
     const char *slashes = strcmp(engine, "sqlite") == 0 ? NULL : strstr(url, "://");
-    const char *end = slashes == NULL || with_secrets ? NULL : find_secret_end(slashes + 3);
-    if (end == NULL) {
+    if (slashes == NULL || with_secrets) {
         return json_string(url);
     }
-    char *shown = dr_asprintf("%.*s%s", (int)(slashes + 3 - url), url, end);
-    json_t *j = shown == NULL ? NULL : json_string(shown);
-    dr_free(shown);
-    return j;
+    char options[URL_BYTES];
+    const char *host = find_host(url, slashes + 3);
+    const char *query = strchrnul(host, '?');
+    const char *shown_query =
+        dr_secret_is_in(url) ? dr_secret_hide_url(query, options, sizeof options) : query;
+    return json_sprintf("%.*s%.*s%s", (int)(slashes + 3 - url), url, (int)(query - host), host,
+                        shown_query);
 }
 
 static json_t *show_nodes(const struct dr_table_info *t, bool with_secrets)
