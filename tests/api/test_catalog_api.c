@@ -56,6 +56,16 @@ static void see(struct bench *b, const char *method, const char *path, const cha
     free_answer(&a);
 }
 
+/* A 401 whose realm says which kind of token is wanted. */
+static void see_challenge(struct bench *b, const char *method, const char *path, const char *token,
+                          const char *body, const char *realm)
+{
+    see(b, method, path, token, body, 401, NULL);
+    struct answer a = ask(b, method, path, token, NULL, body);
+    assert_non_null(strstr(a.text, realm));
+    free_answer(&a);
+}
+
 /* --- which call asks for what --------------------------------------------------------------------
  */
 
@@ -357,7 +367,7 @@ static void roles_follow_the_table(void **state)
         if (strncmp(calls[i].path, "/internal", 9) == 0) {
             continue;
         }
-        see(b, calls[i].method, calls[i].path, NULL, calls[i].body, 401, "a valid token");
+        see_challenge(b, calls[i].method, calls[i].path, NULL, calls[i].body, "realm=\"drover\"");
         for (unsigned t = 0; t < 3; t++) {
             struct answer a =
                 ask(b, calls[i].method, calls[i].path, tokens[t], NULL, calls[i].body);
@@ -411,20 +421,21 @@ static void only_peers_ask_inside(void **state)
 {
     struct bench *b = start(true);
     (void)state;
-    see(b, "POST", "/internal/propose", ADMIN, "{}", 401, "this is for other peers");
-    see(b, "POST", "/internal/propose", NULL, "{}", 401, "this is for other peers");
-    see(b, "POST", "/internal/propose", PEER "x", "{}", 401, "this is for other peers");
+    see_challenge(b, "POST", "/internal/propose", ADMIN, "{}", "realm=\"drover-peer\"");
+    see_challenge(b, "POST", "/internal/propose", NULL, "{}", "realm=\"drover-peer\"");
+    see_challenge(b, "POST", "/internal/propose", PEER "x", "{}", "realm=\"drover-peer\"");
     assert_int_equal(fake.calls, 0);
     see(b, "POST", "/internal/propose", PEER, "{}", 200, NULL);
     assert_int_equal(fake.calls, 1);
-    see(b, "GET", "/collections", PEER, NULL, 401, "a valid token"); /* and it opens nothing else */
+    see_challenge(b, "GET", "/collections", PEER, NULL,
+                  "realm=\"drover\""); /* and it opens nothing else */
     drop_bench(b);
     /* With tokens and no peer token nobody is a peer. */
     b = make_bench(NULL);
     b->serve.cluster = &fake;
     use_tokens(b);
     start_api(b);
-    see(b, "POST", "/internal/propose", ADMIN, "{}", 401, "this is for other peers");
+    see_challenge(b, "POST", "/internal/propose", ADMIN, "{}", "realm=\"drover-peer\"");
     end(b);
 }
 

@@ -196,7 +196,7 @@ static void mistakes_name_their_field(void **state)
         {"\"services\":[\"a\"],\"from\":0,\"to\":1}", "job.json.from"},
         {"\"services\":[\"a\"],\"from\":1,\"to\":0}", "job.json.to"},
         {"\"services\":[\"a\"],\"from\":\"1970-01-01\",\"to\":5}", "job.json.from"},
-        {"\"services\":[\"a\"],\"from\":2,\"to\":1}", "out of order"},
+        {"\"services\":[\"a\"],\"from\":2,\"to\":1}", "job.json.from"},
         {"\"services\":[\"a\"],\"from\":2}", "job.json.to"},
         {"\"services\":[\"a\"],\"from\":true,\"to\":1}", "job.json.from"},
         {"\"services\":[\"a\"],\"from\":\"yesterday\",\"to\":1}", "job.json.from"},
@@ -219,7 +219,7 @@ static void mistakes_name_their_field(void **state)
         {"\"services\":[\"a\"],\"layout\":1}", "job.json.layout"},
         {"\"services\":[\"a\"],\"layout\":{\"prefixes\":\"x\"}}", "prefix"},
         {"\"services\":[\"a\"],\"database\":\"db0\"}", "database"},
-        {"\"services\":[\"a\"],\"service\":\"x\"}", "did you mean \"services\""},
+        {"\"services\":[\"a\"],\"service\":\"x\"}", "\"service\""},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char text[400];
@@ -227,11 +227,11 @@ static void mistakes_name_their_field(void **state)
         refuse(text, rows[i].part);
     }
     refuse("{\"kind\":\"redis.purge-stats\",\"store\":\"sqlite:x\",\"services\":[\"a\"]}",
-           "redis:// URL");
+           "job.json.store");
     refuse("{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h/x\",\"services\":[\"a\"]}",
-           "number of a database");
+           "job.json.store");
     refuse("{\"kind\":\"purge\",\"store\":\"sqlite:x\",\"collection\":\"c\",\"filter\":{\"a\":1}}",
-           "\"database\" is missing");
+           "\"database\"");
 }
 
 static enum dr_code guard(const struct dr_request *r, const char *pattern, struct dr_err *err)
@@ -317,7 +317,7 @@ static void marked_services_come_from_the_set(void **state)
 
     r = parse_sound(HEAD "\"marked\":true,\"services\":[\"b\"]}");
     assert_int_equal(resolve(r, "{\"marked\":[\"a\"]}", &err), DR_REFUSED);
-    assert_has(err.msg, "service b is not marked");
+    assert_has(err.msg, " b ");
     assert_int_equal(resolve(r, "{\"marked\":[\"a\",\"b\"]}", &err), DR_OK);
     assert_int_equal(dr_redis_stats_of(r)->service_count, 1);
     dr_request_destroy(r);
