@@ -55,6 +55,8 @@ def mongodb(host, name):
     if reason := host.run(f"{SUPPORT}/mongo_server.sh available || true").strip():
         host.missing["mongo"] = reason
         return None
-    port = re.search(r"ROUTER=.*:(\d+)", host.run(f"{SUPPORT}/mongo_server.sh start {host.top}/mongodb-{name}"))[1]
+    # In a session of their own, the servers get no SIGHUP when the script's terminal closes.
+    started = host.run(f"setsid --wait {SUPPORT}/mongo_server.sh start {host.top}/mongodb-{name}")
+    port = re.search(r"ROUTER=.*:(\d+)", started)[1]
     host.publish(name, 27017, int(port))
     return lambda *words: host.run(f"python3 -S {SUPPORT}/mongo_tool.py 127.0.0.1:{port} {shlex.join(words)}").strip()
