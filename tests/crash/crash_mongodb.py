@@ -2,12 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """crash.py's trials on MongoDB: kill at every fault point and at random moments, go on, compare.
 
-usage: crash_mongodb.py BUILD [--random N] [--documents N] [--seed N] [--only POINT]
+usage: crash_mongodb.py BUILD [--random N] [--documents N] [--seed N] [--only POINT] [--long]
 
 Three jobs take turns: a database is emptied; emptied and dropped, with balancing stopped meanwhile; one of its
 collections loses what a filter selects, with a temporary index. One cluster of support/mongo_server.sh
 serves all trials: each puts its documents back where they were, by the rollback that is tested. The tests' own client
 checks the results.
+
+Each fault point kills when it is first passed. Those around MongoDB's own writes also kill at a later passing; with
+--long all do, as in crash.py.
 """
 import argparse
 import os
@@ -32,6 +35,7 @@ KINDS = ("drop", "tables", "purge")
 # tenant that every "tables" trial drops and recreates has fewer of them.
 COLLECTIONS = {TENANT: ("ranged", "hashed", "compound", "mixed", "plain"), SMALL_TENANT: ("ranged", "plain"),
                NEIGHBOUR: ("hashed", "plain")}
+LOCAL_POINTS = ("queue.", "archive.", "worker.")  # in the data folder, the same for every store
 PURGED = {"v": {"$lt": 2}, "k": {"$lt": 60}}
 JOBS = {
     "drop": f'"status_database": "{STATUS}"',
@@ -169,6 +173,7 @@ def main():
     p.add_argument("--documents", type=int, default=90)
     p.add_argument("--seed", type=int, default=1)
     p.add_argument("--only")
+    p.add_argument("--long", action="store_true")
     args = p.parse_args()
     available = subprocess.run([SERVER_SCRIPT, "available"], capture_output=True, text=True, check=False)
     if available.returncode != 0:
@@ -185,10 +190,12 @@ def main():
             points[kind], took[kind] = learn_points(lanes[0], kind)
         print(f"crash: {len(points['drop'][0])} fault points in a run, {len(points['drop'][1])} in a rollback")
         beyond = {kind: [points[kind][i] - points["drop"][i] for i in (0, 1)] for kind in KINDS if kind != "drop"}
-        for kind, where, nths in (("drop", points["drop"], (1, 4)), ("tables", beyond["tables"], (1, 2)),
-                                  ("purge", beyond["purge"], (1, 2))):
-            done, bad, killed = kill_at_points(lanes, kind, where, args.only, nths, paired=True)
-            passed, failed, kills = passed + done, failed + bad, kills + killed
+        for kind, where, later in (("drop", points["drop"], 4), ("tables", beyond["tables"], 2),
+                                   ("purge", beyond["purge"], 2)):
+            again = [{p for p in found if args.long or not p.startswith(LOCAL_POINTS)} for found in where]
+            for chosen, nth in ((where, 1), (again, later)):
+                done, bad, killed = kill_at_points(lanes, kind, chosen, args.only, [nth], paired=True)
+                passed, failed, kills = passed + done, failed + bad, kills + killed
         done, bad, killed = kill_at_random(lanes, args.seed, took, 0 if args.only else args.random)
         passed, failed = passed + done, failed + bad
         print(f"crash: {kills + killed} kills, {killed} of them at random (seed {args.seed})")
