@@ -4,6 +4,8 @@
 #include "jobs/sql_family/model_private.h"
 
 enum set { CHOSEN, REACHED, HELD };
+/* What a copy of a set is for. The links of a leaf take one number each, from COPY_LINK on. */
+enum { COPY_TARGET, COPY_HELD, COPY_LINK };
 
 static const char *set_name(const struct fam_model *m, const struct fam_table *t, enum set set)
 {
@@ -38,6 +40,21 @@ static void create_set(const struct fam_model *m, const struct fam_table *t, enu
     }
 }
 
+/* A name for a set in a statement that may name the set elsewhere too. On MySQL that is a copy,
+ * which lasts until the next call with the same `number`. */
+static const char *second_name(const struct fam_model *m, const struct fam_table *t, enum set set,
+                               size_t number)
+{
+    struct fam_db *db = m->db;
+    if (!db->names_temporary_once) {
+        return set_name(m, t, set);
+    }
+    const char *copy = fam_text(db, "%s.drover_copy_%zu", fam_quote(db, m->database), number);
+    fam_exec(db, "DROP TEMPORARY TABLE IF EXISTS %s", copy);
+    fam_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT * FROM %s", copy, set_name(m, t, set));
+    return copy;
+}
+
 static const char *is_in(struct fam_db *db, const struct fam_columns *own,
                          const struct fam_columns *theirs, const char *source)
 {
@@ -68,9 +85,11 @@ static uint64_t extend(const struct fam_model *m, const struct fam_table *t, enu
 {
     struct fam_db *db = m->db;
     const char *name = set_name(m, t, set);
+    const char *is_new =
+        *size == 0 ? "1 = 1"
+                   : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
     uint64_t added = fam_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s", name,
-                              t->handle.text, source, condition,
-                              *size == 0 ? "1 = 1" : is_not_in(db, &t->key, &t->key, name, ""));
+                              t->handle.text, source, condition, is_new);
     if (added > *size && db->sql->engine == FAM_POSTGRES) {
         fam_exec(db, "ANALYZE %s", name);
     }
@@ -78,10 +97,13 @@ static uint64_t extend(const struct fam_model *m, const struct fam_table *t, enu
     return added;
 }
 
-static const char *is_reached(const struct fam_model *m, const struct fam_link *l)
+/* `t` is the table whose set of reached rows the statement names elsewhere, or NULL. */
+static const char *is_reached(const struct fam_model *m, const struct fam_link *l,
+                              const struct fam_table *t)
 {
-    return fam_text(m->db, "%s%s", is_in(m->db, &l->from, &l->to, set_name(m, l->parent, REACHED)),
-                    l->when);
+    const char *parents =
+        l->parent == t ? second_name(m, t, REACHED, COPY_LINK) : set_name(m, l->parent, REACHED);
+    return fam_text(m->db, "%s%s", is_in(m->db, &l->from, &l->to, parents), l->when);
 }
 
 /* Calls `grow` for each table that has children, parents first if `is_down`. The tables of a
@@ -108,7 +130,7 @@ static uint64_t grow_reached(struct fam_model *m, struct fam_table *t)
     uint64_t before = t->rows;
     for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
         if (l->action == FAM_DELETE && l->parent->rows > 0) {
-            l->rows += extend(m, t, REACHED, t->quoted, is_reached(m, l), &t->rows);
+            l->rows += extend(m, t, REACHED, t->quoted, is_reached(m, l, t), &t->rows);
         }
     }
     return t->rows - before;
@@ -143,9 +165,11 @@ static uint64_t grow_held(struct fam_model *m, struct fam_table *t)
         if (l->action != FAM_KEEP && (l->action != FAM_DELETE || c->held == 0)) {
             continue;
         }
-        const char *staying = fam_text(
-            db, "%s WHERE %s AND %s", c->quoted, is_reached(m, l),
-            l->action == FAM_KEEP ? "1 = 1" : is_in(db, &c->key, &c->key, set_name(m, c, HELD)));
+        const char *staying =
+            fam_text(db, "%s WHERE %s AND %s", c->quoted, is_reached(m, l, t),
+                     l->action == FAM_KEEP
+                         ? "1 = 1"
+                         : is_in(db, &c->key, &c->key, second_name(m, c, HELD, COPY_HELD)));
         l->rows += extend(m, t, HELD, set_name(m, t, REACHED), is_in(db, &l->to, &l->from, staying),
                           &t->held);
     }
@@ -205,15 +229,16 @@ static const char *count_leaf(const struct fam_model *m, struct fam_table *t)
 {
     struct fam_db *db = m->db;
     const char *stays = t->seed == NULL ? "1 = 1" : fam_text(db, "(%s) IS NOT TRUE", t->seed);
+    size_t copy = COPY_LINK;
     t->rows = t->chosen;
     for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
         if (l->action == FAM_DELETE && l->parent->rows > 0) {
             l->rows = fam_number(db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
-                                 is_reached(m, l), stays);
+                                 is_reached(m, l, NULL), stays);
             t->rows += l->rows;
+            const char *parents = second_name(m, l->parent, REACHED, copy++);
             stays =
-                fam_text(db, "%s AND %s", stays,
-                         is_not_in(db, &l->from, &l->to, set_name(m, l->parent, REACHED), l->when));
+                fam_text(db, "%s AND %s", stays, is_not_in(db, &l->from, &l->to, parents, l->when));
         }
     }
     return stays;
@@ -224,13 +249,14 @@ void fam_census_count(struct fam_model *m)
     find_reached(m);
     for (size_t i = 0; i < m->table_count; i++) {
         struct fam_table *t = m->table[i];
-        const char *stays = t->links == NULL
-                                ? count_leaf(m, t)
-                                : is_not_in(m->db, &t->key, &t->key, set_name(m, t, REACHED), "");
+        const char *stays =
+            t->links == NULL
+                ? count_leaf(m, t)
+                : is_not_in(m->db, &t->key, &t->key, second_name(m, t, REACHED, COPY_TARGET), "");
         for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
             if (l->action >= FAM_SET_NULL && l->parent->rows > 0) {
                 l->rows = fam_number(m->db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
-                                     is_reached(m, l), stays);
+                                     is_reached(m, l, NULL), stays);
             }
         }
     }

@@ -21,6 +21,7 @@ static void open_server(struct fam_db *db, const char *url)
     bool is_postgres = info->dialect == DR_SQL_POSTGRES;
     db->sql = fam_dialect_of(is_postgres ? FAM_POSTGRES : FAM_MARIADB);
     db->has_returning = !info->is_mysql;
+    db->names_temporary_once = info->is_mysql;
     db->has_skip_locked =
         is_postgres || info->version >= (info->is_mysql ? SKIP_LOCKED_MYSQL : SKIP_LOCKED_MARIADB);
     /* Long lists of keys should be neither compiled nor turned into subqueries. */

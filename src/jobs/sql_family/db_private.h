@@ -33,8 +33,9 @@ struct fam_db {
     struct dr_sqldb *server;
     struct dr_sqlfile *file;
     bool has_returning, has_skip_locked;
-    struct dr_arena *arena; /* of fam_alloc and fam_text; reset for each batch */
-    struct dr_value *param; /* of the next statement */
+    bool names_temporary_once; /* MySQL: a statement cannot name a temporary table twice */
+    struct dr_arena *arena;    /* of fam_alloc and fam_text; reset for each batch */
+    struct dr_value *param;    /* of the next statement */
     size_t param_count, param_room;
     /* SQLite: since when other writers have had no turn, and when the write lock was released */
     dr_mono_ms locked_at, unlocked_at;

@@ -94,7 +94,7 @@ static void add_warnings(struct dr_plan *p)
     if (fam_flag(p->extra, "may_miss_links")) {
         dr_plan_add_scope(
             p, "warning",
-            "children in tables that this user may not see are not found; with MariaDB's PROCESS "
+            "children in tables that this user may not see are not found; with the PROCESS "
             "privilege, drover checks for such tables and runs faster");
     }
     if (fam_count(p->facts, "kept") > 0) {

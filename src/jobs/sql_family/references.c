@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds MariaDB's foreign keys that the model lacks: those of tables that the user may not see, and
- * those added since the model was read. The other databases hide none, and a new one changes the
- * table's stamp. */
+/* Finds the foreign keys of MariaDB and MySQL that the model lacks: those of tables that the user
+ * may not see, and those added since the model was read. The other databases hide none, and a new
+ * one changes the table's stamp. */
 #include "jobs/sql_family/model_private.h"
 
 #include <string.h>
 
 #include <text/jobs/sql_family/sql/mariadb_references.sql.h>
 #include <text/jobs/sql_family/sql/mariadb_visible_references.sql.h>
+#include <text/jobs/sql_family/sql/mysql_references.sql.h>
 
-/* The columns of both queries, which have a row for each foreign key and keep equal rows together.
- */
+/* The columns of the queries. Each has a row for each foreign key and keeps equal rows together. */
 enum { PARENT, CHILD_SCHEMA, CHILD };
 
 bool fam_references_may_be_hidden(struct fam_db *db)
@@ -18,10 +18,8 @@ bool fam_references_may_be_hidden(struct fam_db *db)
     if (db->sql->engine != FAM_MARIADB || !fam_ok(db)) {
         return false;
     }
-    if (dr_sqldb_info(db->server)->is_mysql) {
-        return true;
-    }
-    fam_number(db, "SELECT 1 FROM information_schema.innodb_sys_foreign LIMIT 1");
+    fam_number(db, "SELECT 1 FROM information_schema.%s LIMIT 1",
+               dr_sqldb_info(db->server)->is_mysql ? "innodb_foreign" : "innodb_sys_foreign");
     return (db->rc == DR_DENIED || db->rc == DR_NOT_FOUND) && fam_result(db, NULL) != DR_OK;
 }
 
@@ -45,9 +43,10 @@ static size_t count_known(const struct fam_model *m, const struct fam_table *par
 
 static const char *find_in_schema(const struct fam_model *m, const char *schema)
 {
+    const char *all_sql =
+        dr_sqldb_info(m->db->server)->is_mysql ? mysql_references_sql : mariadb_references_sql;
     struct fam_rows keys = fam_catalog(
-        m->db, m->may_miss_links ? mariadb_visible_references_sql : mariadb_references_sql, schema,
-        schema);
+        m->db, m->may_miss_links ? mariadb_visible_references_sql : all_sql, schema, schema);
     size_t count = 0; /* of keys between the same two tables */
     for (size_t i = 0; i < keys.count; i++) {
         const struct dr_value *v = keys.at[i];
