@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Real redis-servers for tests: each on a free loopback port with its own folder, stopped at the
- * end of the test whatever happens. Also a raw client, to set the stage and to look afterwards. */
+ * end of the test whatever happens. Also a raw client, to set the stage and to look afterwards.
+ * DROVER_TEST_REDIS_SERVER names another server program, such as Valkey's. */
 #ifndef DR_TESTS_REDIS_HELP_H
 #define DR_TESTS_REDIS_HELP_H
 
@@ -37,7 +38,7 @@
 #include "support/asserts.h"
 #include "support/ports.h"
 
-enum { SERVERS_MAX = 12, WAIT_MS_MAX = 20000 };
+enum { SERVERS_MAX = 12, WAIT_MS_MAX = 120000 };
 
 struct server {
     int port;
@@ -52,6 +53,7 @@ struct server {
 static struct server servers[SERVERS_MAX];
 static int server_count;
 static struct dr_err err;
+static char chosen_program[512]; /* of this test alone, or "" */
 
 static DR_UNUSED void must(enum dr_code rc)
 {
@@ -156,6 +158,31 @@ static DR_UNUSED bool is_answering(void *arg)
     return ok || needs_password;
 }
 
+static DR_UNUSED const char *server_program(void)
+{
+    const char *given = getenv("DROVER_TEST_REDIS_SERVER");
+    return chosen_program[0] != '\0' ? chosen_program : given != NULL ? given : "redis-server";
+}
+
+/* The servers of this test will be Valkey's. Skips the test if Valkey is not installed. */
+static DR_UNUSED void choose_valkey(void)
+{
+    char command[512];
+    char answer[400] = "";
+    const char *file = __FILE__;
+    (void)snprintf(command, sizeof command, "'%.*s/../support/conda.sh' bin valkey",
+                   (int)(strrchr(file, '/') - file), file);
+    FILE *f = popen(command, "r"); /* NOLINT(cert-env33-c) */
+    assert_non_null(f);
+    assert_non_null(fgets(answer, sizeof answer, f));
+    answer[strcspn(answer, "\n")] = '\0';
+    if (pclose(f) != 0) {
+        print_message("SKIP a case on Valkey: %s\n", answer);
+        skip();
+    }
+    (void)snprintf(chosen_program, sizeof chosen_program, "%s/valkey-server", answer);
+}
+
 static DR_UNUSED void run_server(struct server *v)
 {
     char port[16];
@@ -163,7 +190,7 @@ static DR_UNUSED void run_server(struct server *v)
     v->pid = fork();
     assert_true(v->pid >= 0);
     if (v->pid == 0) {
-        char *argv[64] = {(char *)"redis-server",
+        char *argv[64] = {(char *)server_program(),
                           (char *)"--port",
                           port,
                           (char *)"--bind",
@@ -183,7 +210,7 @@ static DR_UNUSED void run_server(struct server *v)
             argv[argc++] = v->options[i];
         }
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        execvp("redis-server", argv);
+        execvp(argv[0], argv);
         _exit(127);
     }
 }
@@ -191,7 +218,7 @@ static DR_UNUSED void run_server(struct server *v)
 static DR_UNUSED void wait_for_server(struct server *v)
 {
     if (!dr_wait_ms(WAIT_MS_MAX, is_answering, v)) {
-        fail_msg("redis-server on port %d does not answer", v->port);
+        fail_msg("%s on port %d does not answer", server_program(), v->port);
     }
 }
 
@@ -245,6 +272,7 @@ static DR_UNUSED int stop_servers(void **state)
         (void)!system(command);
     }
     server_count = 0;
+    chosen_program[0] = '\0';
     return 0;
 }
 

@@ -186,6 +186,34 @@ static void each_lane_scans_its_own_primary(void **state)
     close_store();
 }
 
+/* In a Valkey cluster the cursor goes slot by slot, so it does not tell how far a scan is. */
+static void a_scans_progress_on_valkey_follows_the_keys(void **state)
+{
+    (void)state;
+    choose_valkey();
+    (void)set_up();
+    const uint64_t set = fill(&servers[0], spec_of(0, 1, ""), 1);
+    for (uint64_t i = 0, others = 0; others < set; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof key, "other:%" PRIu64, i);
+        if (owner_of(key) == &servers[0]) {
+            tell(&servers[0], "SET %s 1", key);
+            others++;
+        }
+    }
+    const struct dr_range r = by_scan(&servers[0], spec_of(0, 1, ""));
+    double scanned = 0;
+    int batches = 0;
+    for (scan_one(&r, 50, false); !batch->is_end; scan_one(&r, 50, false)) {
+        assert_true(batch->scanned >= scanned);
+        scanned = batch->scanned;
+        at = batch->after;
+        batches++;
+    }
+    assert_true(batches > 5 && scanned > 0.5);
+    close_store();
+}
+
 /* Half of a slot has gone to another server, the other half not: ASK, TRYAGAIN. */
 static void a_slot_on_its_way_is_followed(void **state)
 {
@@ -385,6 +413,7 @@ int main(void)
         T(survey_shows_primaries_with_their_slots),
         T(keys_of_all_servers_are_erased_and_put_back),
         T(each_lane_scans_its_own_primary),
+        T(a_scans_progress_on_valkey_follows_the_keys),
         T(a_slot_on_its_way_is_followed),
         T(a_slot_that_moved_between_read_and_erase_is_followed),
         T(a_scan_under_which_slots_move_finds_everything),

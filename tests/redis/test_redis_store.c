@@ -529,7 +529,12 @@ static void a_payload_the_server_cannot_read_is_unsupported(void **state)
      */
     ((uint8_t *)(uintptr_t)batch->item[0].value)[batch->item[0].value_len - 4] ^= 1;
     assert_int_equal(dr_store_restore(store, &r, batch, &tally, &err), DR_UNSUPPORTED);
-    assert_has(err.msg, "version 7.0.15");
+    char version[32];
+    const char *info = text_of(v, "INFO server");
+    const char *field = strstr(info, strstr(info, "valkey_version:") != NULL ? "valkey_version:"
+                                                                             : "redis_version:");
+    assert_int_equal(sscanf(field, "%*[^:]:%31s", version), 1);
+    assert_has(err.msg, version);
     assert_int_equal(number(v, "DBSIZE"), 0);
     close_store();
 }

@@ -60,7 +60,10 @@ static void note_info(struct rd_node *n, const char *info)
     char text[32];
     n->lacks_info = false;
     (void)rd_info_field(info, "run_id", n->run_id, sizeof n->run_id);
-    (void)rd_info_field(info, "redis_version", n->version, sizeof n->version);
+    /* Valkey keeps redis_version at 7.2.4, whatever its own version is. */
+    if (rd_info_field(info, "valkey_version", n->version, sizeof n->version)[0] == '\0') {
+        (void)rd_info_field(info, "redis_version", n->version, sizeof n->version);
+    }
     n->is_replica = strcmp(rd_info_field(info, "role", text, sizeof text), "slave") == 0;
     n->is_cluster = strcmp(rd_info_field(info, "cluster_enabled", text, sizeof text), "1") == 0;
     n->is_loading = strcmp(rd_info_field(info, "loading", text, sizeof text), "1") == 0;
