@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """As crash.py does on SQLite: kill drover at every fault point and at random moments while it purges
-a table on MariaDB or PostgreSQL, go on, compare.
+a table on MariaDB and PostgreSQL, or on each KIND that sql_server.sh knows, go on, compare.
 
-usage: crash_sql.py BUILD [--random N] [--rows N] [--seed N] [--only POINT] [--kind mariadb|postgres] [--lanes N]
+usage: crash_sql.py BUILD [--random N] [--rows N] [--seed N] [--only POINT] [--kind KIND]... [--lanes N]
 
 After a run the table holds what the database's own DELETE leaves; after a rollback all of it is as
 before, column for column. --random is the number of random kills on each database. Trials go in lanes
@@ -21,7 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "support")]
 from crash import Failed, Trial, folder, kill_at_points, kill_at_random, learn_points  # noqa: E402
-from sql_database import Database  # noqa: E402
+from sql_database import Database, why_missing  # noqa: E402
 
 WHERE = {"number": "due < 7000", "text": "due >= 5000 OR kept IS NULL"}
 JOBS = ("number", "text")  # by a number, and by two columns of which one is text: two ways to walk
@@ -34,11 +34,11 @@ CREATE TABLE base_number (id bigint unsigned NOT NULL AUTO_INCREMENT PRIMARY KEY
 INSERT INTO base_number (due, kept, amount, at, flags, raw, body, ratio, small)
     SELECT seq * 7919 % 10000, IF(seq % 5 = 0, NULL, CONCAT('ä€𝄞 ', seq)), seq / 7, '2020-01-01' + INTERVAL seq SECOND,
     seq % 512, IF(seq % 3 = 0, '', UNHEX(MD5(seq))), CONCAT(seq, REPEAT('x\\n\\0''\\\\', seq % 50)), seq / 3, seq / 9
-    FROM seq_1_to_ROWS;
+    FROM SERIES;
 CREATE TABLE base_text (area varchar(20) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL, nr int NOT NULL,
     due int NOT NULL, kept date, mode enum('a','b'), PRIMARY KEY (area, nr)) ENGINE=InnoDB;
 INSERT INTO base_text SELECT CONCAT(ELT(seq % 4 + 1, 'Öst', 'ost', 'West', 'süd'), seq % 11), seq, seq * 7919 % 10000,
-    IF(seq % 6 = 0, NULL, '2021-02-03'), IF(seq % 2, 'a', 'b') FROM seq_1_to_ROWS;
+    IF(seq % 6 = 0, NULL, '2021-02-03'), IF(seq % 2, 'a', 'b') FROM SERIES;
 """
 POSTGRES = """
 CREATE TABLE base_number (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, due int NOT NULL, kept varchar(40),
@@ -49,12 +49,12 @@ INSERT INTO base_number (due, kept, amount, at, flags, raw, body, ratio, small, 
     SELECT n * 7919 % 10000, CASE WHEN n % 5 <> 0 THEN 'ä€𝄞 ' || n END, n::numeric / 7, timestamptz '2020-01-01 UTC' +
     n * interval '1.000001 second', (n % 512)::bit(9), CASE WHEN n % 3 = 0 THEN '' ELSE decode(md5(n::text), 'hex') END,
     n || repeat(E'x\\n\\t''\\\\', n % 50), n / 3.0, n / 9.0, jsonb_build_object('n', n), ARRAY[n, NULL, -n]
-    FROM generate_series(1, ROWS) n;
+    FROM (SELECT seq AS n FROM SERIES) numbers;
 CREATE TABLE base_text (area varchar(20) NOT NULL, nr int NOT NULL, due int NOT NULL, kept date, mode text,
     PRIMARY KEY (area, nr));
 INSERT INTO base_text SELECT (ARRAY['Öst', 'ost', 'West', 'süd'])[n % 4 + 1] || n % 11, n, n * 7919 % 10000,
     CASE WHEN n % 6 <> 0 THEN date '2021-02-03' END, CASE WHEN n % 2 = 1 THEN 'a' ELSE 'b' END
-    FROM generate_series(1, ROWS) n;
+    FROM (SELECT seq AS n FROM SERIES) numbers;
 """
 COLUMNS = {"number": "id, due, kept, amount, at, flags, raw, body, ratio, small",
            "text": "area, nr, due, kept, mode"}
@@ -72,9 +72,9 @@ class SqlBench:
         self.restored = set()  # tables that were just found complete, and need no refill
         os.chmod(self.top, 0o755)
         self.db = Database(kind, os.path.join(self.top, "server"))
-        self.is_mariadb = kind == "mariadb"
+        self.is_mariadb = self.db.dialect == "mariadb"
         try:
-            self.db.sql((MARIADB if self.is_mariadb else POSTGRES).replace("ROWS", str(rows)))
+            self.db.sql((MARIADB if self.is_mariadb else POSTGRES).replace("SERIES", self.db.series(rows)))
             self.whole, self.purged = {}, {}
             for name in self.kinds:
                 self.refill(name)
@@ -164,6 +164,10 @@ class SqlTrial(Trial):
 
 
 def crash(build, kind, args):
+    """Returns the numbers of passed, failed and skipped trials."""
+    if reason := why_missing(kind):
+        print(f"SKIP kills on {kind}: {reason}")
+        return 0, 0, 1
     bench = SqlBench(build, kind, args.rows)
     passed = failed = kills = 0
     try:
@@ -186,7 +190,7 @@ def crash(build, kind, args):
         print(f"crash: FAILED: {kind}: {e}")
     finally:
         bench.close()
-    return passed, failed
+    return passed, failed, 0
 
 
 def main():
@@ -197,15 +201,15 @@ def main():
     p.add_argument("--seed", type=int, default=1)
     p.add_argument("--only")
     p.add_argument("--lanes", type=int, default=LANES)
-    p.add_argument("--kind", choices=("mariadb", "postgres"))
+    p.add_argument("--kind", action="append")
     args = p.parse_args()
-    kinds = [args.kind] if args.kind else ["mariadb", "postgres"]
-    # Both at the same time: most of it is waiting for the servers.
+    kinds = args.kind or ["mariadb", "postgres"]
+    # All at the same time: most of it is waiting for the servers.
     with ThreadPoolExecutor(len(kinds)) as pool:
         counts = list(pool.map(lambda kind: crash(os.path.abspath(args.build), kind, args), kinds))
-    passed, failed = (sum(column) for column in zip(*counts))
-    print(f"{passed} passed, {failed} failed")
-    return 1 if failed or not passed else 0
+    passed, failed, skipped = (sum(column) for column in zip(*counts))
+    print(f"{passed} passed, {failed} failed, {skipped} skipped")
+    return 1 if failed or not passed + skipped else 0
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`sql purge` on schemas and servers as people run them: foreign keys, unusual keys, locks, settings, standbys.
-sql_servers.py BUILD [--long] [NAME...]; a NAME is a part of "dialect case". --long adds the cases with replicas."""
+sql_servers.py BUILD [--long] [NAME...]; see support/sql_cases.py."""
 import contextlib
 import json
 import os
@@ -8,24 +8,16 @@ import pathlib
 import shutil
 import subprocess
 import sys
-import tempfile
 import time
-import traceback
 
 SUPPORT = pathlib.Path(__file__).resolve().parent.parent / "support"
 sys.path.insert(0, str(SUPPORT))
+from sql_cases import ALL, INNODB, SERVERS, case, run_cases  # noqa: E402
 from sql_database import Database  # noqa: E402
 
 DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
-SERVERS = ("mariadb", "postgres")
-ALL = ("sqlite", *SERVERS)
-OPTIONS = {"mariadb": ("--log-bin=binlog", "--server-id=1"), "postgres": ()}
+BINARY_LOG = ("--log-bin=binlog", "--server-id=1")
 REFUSED, NOT_FOUND, KILLED = 3, 11, -9
-CASES = []
-
-
-def case(*dialects, long=False):
-    return lambda function: CASES.append((function, dialects, long))
 
 
 def until(condition):
@@ -40,14 +32,21 @@ class Site(Database):
 
     def __init__(self, kind, folder, options=()):
         if kind == "sqlite":
-            self.kind, self.folder, self.url = kind, folder, f"sqlite:{folder}"
+            self.kind, self.dialect, self.folder, self.url = kind, kind, folder, f"sqlite:{folder}"
             self.shell, self.env = ["sqlite3", "-bail", folder], None
         else:
-            super().__init__(kind, folder, OPTIONS[kind] + options)
+            super().__init__(kind, folder, (BINARY_LOG if kind in INNODB else ()) + options)
         self.data = folder + "-data"
 
+    def reset(self):
+        """Each case has tables of its own, so there is nothing to remove."""
+
+    def close(self):
+        if self.kind != "sqlite":
+            self.stop()
+
     def admin(self, text):
-        user = "-uroot" if self.kind == "mariadb" else "-Upostgres"
+        user = "-uroot" if self.dialect == "mariadb" else "-Upostgres"
         return subprocess.run([*self.shell, user], input=text, env=self.env, stdout=subprocess.PIPE, text=True,
                               check=True).stdout
 
@@ -72,15 +71,19 @@ class Site(Database):
         return self.drover(*self.job(table, where, url), "--batch-max", str(batch), "--target-ms", "30000", *options,
                            **expected)
 
+    def plan(self, table, where, *options, url=None):
+        said = self.purge(table, where, *options, "--dry-run", "--json", url=url)
+        return json.JSONDecoder().raw_decode(said)[0]["parts"][0]
+
     def items(self):
         return json.loads(self.drover("--json", "status", "1"))["items"]
 
     def there_and_back(self, table, where, *options, stays=None, columns="*", batch=100):
-        quoted = f"`{table}`" if self.kind == "mariadb" else f'"{table}"'
+        quoted = f"`{table}`" if self.dialect == "mariadb" else f'"{table}"'
         whole, kept = self.rows(quoted, columns=columns), self.rows(quoted, stays or f"({where}) IS NOT TRUE", columns)
         assert kept != whole
         said = self.purge(table, where, *options, batch=batch)
-        assert "will be retried" not in said, said
+        assert " in_ms=" not in said, said  # the log line of a retry
         assert self.rows(quoted, columns=columns) == kept
         assert self.items()["done"] == len(whole) - len(kept)
         self.drover("rollback", "1", "--yes")
@@ -117,11 +120,11 @@ def parents_go_unless_something_refers_to_them(db):
     children = [db.rows(table) for table in ("orders", "notes", "bills")]
     assert "--with-children" in db.purge("users", "id = 150", code=REFUSED)
     db.there_and_back("users", "id <= 400", stays="id > 400 OR id IN (2, 7, 150, 300)")
-    assert "4 of the selected rows will stay" in db.purge("users", "id <= 400", "--dry-run")
+    assert {"4", "--with-children"} <= set(db.plan("users", "id <= 400")["warning"].split())
     assert children == [db.rows(table) for table in ("orders", "notes", "bills")]
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def a_tree_goes_leaves_first_and_comes_back_root_first(db):
     for table, rule in (("tree", ""), ("falling", "ON DELETE CASCADE")):
         db.fill(table, f"id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES {table} (id) {rule}",
@@ -137,7 +140,7 @@ def a_tree_goes_leaves_first_and_comes_back_root_first(db):
     db.drover("rollback", "1", "--yes")
     assert db.rows("tree") == whole
     if db.kind in SERVERS:
-        db.drover("purge", "--store", db.url, "--database", "drover" if db.kind == "mariadb" else "public",
+        db.drover("purge", "--store", db.url, "--database", "drover" if db.dialect == "mariadb" else "public",
                   "--collection", "tree", "--filter", '{"id": {"ne": 256}}', "--whole-collection",
                   "--allow-scan", "--yes")
         assert db.rows("tree") == kept
@@ -153,8 +156,9 @@ def a_cascade_into_hidden_rows_or_from_a_partition_never_runs(db):
     db.purge("whole", "id < 3", code=REFUSED)
 
 
-@case(*SERVERS)
+@case("mariadb", "postgres")
 def a_batch_that_is_deleted_first_survives_every_failure(db):
+    """MySQL has no DELETE ... RETURNING, so it always archives first."""
     db.fill("dense", "id smallint PRIMARY KEY, v int", "32167 + n, n % 3")
     db.there_and_back("dense", "id < 32500")
     whole, kept = db.rows("dense"), db.rows("dense", "v = 0")
@@ -169,7 +173,7 @@ def a_batch_that_is_deleted_first_survives_every_failure(db):
     assert (db.rows("dense"), db.items()["done"]) == (kept, 400)
 
 
-@case("mariadb")
+@case("mariadb", long=INNODB)
 def a_table_without_transactions_is_archived_first(db):
     db.fill("old", "id int PRIMARY KEY", "n")
     db.sql("ALTER TABLE old ENGINE=MyISAM;")
@@ -179,6 +183,7 @@ def a_table_without_transactions_is_archived_first(db):
 
 @case("mariadb")
 def the_application_wins_a_row_that_it_reached_by_another_index(db):
+    """MySQL cannot switch off the wait for an index entry."""
     db.fill("live", "id int PRIMARY KEY, name int UNIQUE, old int", "n, n, n <= 300")
     with contextlib.ExitStack() as stack:
         with db.transaction("SELECT id FROM live WHERE name = 150 LOCK IN SHARE MODE") as send:
@@ -189,14 +194,14 @@ def the_application_wins_a_row_that_it_reached_by_another_index(db):
     assert db.rows("live", "id <= 300", "id") == ["150"]
 
 
-@case(*SERVERS)
+@case("mariadb", "postgres", long=SERVERS)
 def a_subquery_selects_by_a_composite_key(db):
     db.fill("runs", "id int PRIMARY KEY", "n * 2", 10)
     db.fill("tasks", "run int, name varchar(20), PRIMARY KEY (run, name)", "n % 5, CONCAT('t', n)")
     db.there_and_back("tasks", "run IN (SELECT id FROM runs)")
 
 
-@case("mariadb")
+@case("mariadb", long=INNODB)
 def set_and_bit_columns_serve_as_keys(db):
     db.fill("odd", "s set('z', 'it''s', 'a'), b bit(64), e enum('y', 'x'), v int, PRIMARY KEY (s, b, e)",
             "n % 8, IF(n % 3, n, ~n), 1 + n % 2, n", 90)
@@ -205,13 +210,13 @@ def set_and_bit_columns_serve_as_keys(db):
     db.there_and_back("bits", "v % 5 > 0", columns="HEX(b), v")
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def a_dot_in_a_name_and_a_backslash_in_a_pattern_work(db):
-    db.fill("`log.2024`" if db.kind == "mariadb" else '"log.2024"', "id int PRIMARY KEY, name text",
+    db.fill("`log.2024`" if db.dialect == "mariadb" else '"log.2024"', "id int PRIMARY KEY, name text",
             "n, CASE n WHEN 1 THEN '_x1' WHEN 2 THEN 'ax2' ELSE '\\ax' END", 3)
     db.there_and_back("log.2024", r"name LIKE '\_x%'")
     if db.kind in SERVERS:
-        assert "single quotes" in db.purge("log.2024", 'name = "ax2"', code=NOT_FOUND)
+        assert "ax2" in db.purge("log.2024", 'name = "ax2"', code=NOT_FOUND)
         assert "database" in db.purge("drover.log", "id = 1", code=NOT_FOUND)
 
 
@@ -233,7 +238,7 @@ def a_delete_trigger_on_one_partition_is_refused(db):
     assert "trigger" in db.purge("split", "id = 1", code=REFUSED)
 
 
-@case(*SERVERS)
+@case("mariadb", "postgres", long=SERVERS)
 def identical_rows_without_a_key_all_come_back(db):
     db.fill("twins", "v int, padded char(5)", "n % 3, 'a'", 60)
     whole, kept = db.rows("twins"), db.rows("twins", "v = 0")
@@ -263,6 +268,7 @@ def a_filter_on_the_integer_primary_key_needs_no_other_index(db):
 @case(*SERVERS)
 def the_users_time_limit_does_not_apply(db):
     limit, lifted = {"mariadb": ("ALTER USER drover WITH MAX_STATEMENT_TIME 500", "@@max_statement_time = 0"),
+                     "mysql": ("SET GLOBAL max_execution_time = 500000", "@@max_execution_time = 0"),
                      "postgres": ("ALTER ROLE drover SET statement_timeout = '500s'",
                                   "current_setting('statement_timeout') = '0'")}[db.kind]
     db.admin(limit)
@@ -272,12 +278,13 @@ def the_users_time_limit_does_not_apply(db):
     assert db.rows("limited") == ["2"]
 
 
-@case("mariadb")
+@case(*INNODB)
 def statement_logging_is_refused_or_switched_and_ignored_indexes_are_left_out(db):
-    db.fill("logged", "id int PRIMARY KEY, v int, KEY a (v) IGNORED, KEY b (v, id)", "n, n")
+    ignored, right = ("INVISIBLE", "SESSION_VARIABLES_ADMIN") if db.kind == "mysql" else ("IGNORED", "BINLOG ADMIN")
+    db.fill("logged", f"id int PRIMARY KEY, v int, KEY a (v) {ignored}, KEY b (v, id)", "n, n")
     db.admin("SET GLOBAL binlog_format = 'STATEMENT'")
-    assert "BINLOG ADMIN" in db.purge("logged", "v < 5", code=REFUSED)
-    db.admin("GRANT BINLOG ADMIN ON *.* TO drover")
+    assert right in db.purge("logged", "v < 5", code=REFUSED)
+    db.admin(f"GRANT {right} ON *.* TO drover")
     db.there_and_back("logged", "v < 5", "--key", "v")
 
 
@@ -291,11 +298,11 @@ def a_published_table_needs_a_replica_identity(db):
 
 
 def must_wait(db, table, *options, query=""):
-    return "will have to wait" in db.purge(table, "id = 1", "--dry-run", *options,
-                                           url=f"{db.url}?drover.maxLag=1{query}")
+    """The plans of these tables have no other reason for a warning."""
+    return db.plan(table, "id = 1", *options, url=f"{db.url}?drover.maxLag=1{query}")["warning"] is not None
 
 
-@case("postgres", long=True)
+@case(long=["postgres"])
 def only_standbys_that_are_really_behind_are_waited_for(db):
     def seem_behind():
         db.sql("UPDATE wal SET id = id;")
@@ -330,48 +337,61 @@ def only_standbys_that_are_really_behind_are_waited_for(db):
     standby.stop()
 
 
-@case("mariadb", long=True)
+@contextlib.contextmanager
+def replica_of(db, delay_s=0):
+    """A replica that gets what is written from now on."""
+    is_mysql = db.kind == "mysql"
+    file, position = db.admin("SHOW BINARY LOG STATUS" if is_mysql else "SHOW MASTER STATUS").split()[:2]
+    settings = (f"TO MASTER_HOST='127.0.0.1', MASTER_PORT={db.port}, MASTER_USER='root', MASTER_SSL=0,"
+                f" MASTER_PASSWORD='{db.password}', MASTER_LOG_FILE='{file}', MASTER_LOG_POS={position},"
+                f" MASTER_DELAY={delay_s}")
+    change = (f"REPLICATION SOURCE {settings.replace('MASTER_', 'SOURCE_')}, GET_SOURCE_PUBLIC_KEY=1" if is_mysql
+              else f"MASTER {settings}")
+    with contextlib.closing(Site(db.kind, db.folder + "2", ("--server-id=2",))) as replica:
+        replica.admin(f"CHANGE {change}; START REPLICA;")
+        yield replica
+
+
+def is_behind(replica):
+    return replica.admin("SHOW REPLICA STATUS").split("\t")[32] not in ("NULL", "0", "1", "2")
+
+
+@case("mysql", long=INNODB)
+def a_replica_that_is_behind_is_waited_for(db):
+    with replica_of(db) as replica:
+        db.fill("followed", "id int PRIMARY KEY", "n", 5)
+        until(lambda: replica.sql("SHOW TABLES") and len(replica.rows("followed")) == 5)
+        with contextlib.closing(replica.connect()) as reader:
+            reader.query("LOCK TABLES followed READ")
+            db.sql("DELETE FROM followed WHERE id = 5")
+            until(lambda: is_behind(replica))
+            assert must_wait(db, "followed", "--replica", replica.url)
+        db.purge("followed", "id = 1", "--replica", replica.url, url=f"{db.url}?drover.maxLag=1")
+        until(lambda: replica.rows("followed") == ["2", "3", "4"])
+
+
+@case(long=INNODB)
 def a_delayed_replica_is_not_waited_for(db):
-    replica = Site("mariadb", db.folder + "2", ("--server-id=2",))
-    replica.admin(f"CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT={db.port}, MASTER_USER='root',"
-                  f" MASTER_PASSWORD='{db.password}', MASTER_DELAY=3600; START SLAVE;")
-    db.fill("copied", "id int PRIMARY KEY", "n", 5)
-    until(lambda: replica.admin("SHOW SLAVE STATUS").split("\t")[32] not in ("NULL", "0", "1", "2"))
-    assert not must_wait(db, "copied", "--replica", replica.url)
-    replica.stop()
+    with replica_of(db, delay_s=3600) as replica:
+        db.fill("copied", "id int PRIMARY KEY", "n", 5)
+        until(lambda: is_behind(replica))
+        assert not must_wait(db, "copied", "--replica", replica.url)
 
 
-@case("mariadb", long=True)
+@case(long=INNODB)
 def lock_waits_are_noticed_east_of_utc(db):
     db.fill("wanted", "id int PRIMARY KEY", "n", 5)
+    assert not must_wait(db, "wanted")
     with contextlib.ExitStack() as stack, db.transaction("SELECT id FROM wanted WHERE id = 5 FOR UPDATE"):
         for _ in range(21):
             stack.enter_context(running(*db.shell, "-e", "DELETE FROM wanted WHERE id = 5", env=db.env))
         until(lambda: must_wait(db, "wanted"))
 
 
-def main():
-    names = [word for word in sys.argv[2:] if word != "--long"] or [""]
-    passed = failed = 0
-    os.environ["TZ"] = "JST-9"
-    with tempfile.TemporaryDirectory() as top:
-        os.chmod(top, 0o755)
-        for kind in ALL:
-            chosen = [test for test, dialects, long in CASES if kind in dialects and (not long or "--long" in sys.argv)
-                      if any(name in f"{kind} {test.__name__}" for name in names)]
-            db = Site(kind, os.path.join(top, kind)) if chosen else None
-            for test in chosen:
-                try:
-                    test(db)
-                    passed += 1
-                except Exception:
-                    failed += 1
-                    print(f"FAIL {kind} {test.__name__}\n{traceback.format_exc()}", flush=True)
-            if chosen and kind in SERVERS:
-                db.stop()
-    print(f"{passed} passed, {failed} failed")
-    return 1 if failed or not passed else 0
+def open_site(kind, folder):
+    return Site(kind, os.path.join(folder, kind))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    os.environ["TZ"] = "JST-9"
+    sys.exit(run_cases(open_site))

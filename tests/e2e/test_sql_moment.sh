@@ -72,8 +72,8 @@ stands_still() {
 clocks_agree() {
     for clock in "$@"; do
         before=$(q "SELECT $clock")
-        fixed=$(purge --table due --where "$clock IS NULL OR id = 3" --whole-table --allow-scan --dry-run |
-            sed -n 's/^evaluated as: \(.*\) IS NULL OR.*/\1/p')
+        fixed=$(purge --table due --where "$clock IS NULL OR id = 3" --whole-table --allow-scan --dry-run --json |
+            jq -r '.scope[] | select(.label == "evaluated as").text | sub(" IS NULL OR.*"; "")')
         truth "$dialect: $clock is $fixed" is_between "$before" "$(q "SELECT $fixed")" "$(q "SELECT $clock")"
     done
 }
@@ -86,11 +86,11 @@ finds_index() {
     if [ "$dialect" = mariadb ]; then q "CREATE INDEX hidden ON log(other) IGNORED"; else q "ANALYZE log"; fi
     fresh
     expect 0 "$dialect: the first night" -- purge --table log --where 'age <= 2500'
-    expect 0 "$dialect: the second finds its index" 'index by_age: an index serves' -- \
+    expect_json 0 "$dialect: the second finds its index" '.parts[0] | .strategy == "indexed" and (.why | test("by_age"))' -- \
         purge --table log --where 'age <= 2510' --dry-run
     like_delete log 'age <= 2530 AND kind >= 1'
     expect 0 "$dialect: nothing due" -- purge --table log --where 'other < 0'
-    expect 3 "$dialect: an index that is named but does not serve" 'allow-scan' -- purge --table log --where 'age % 100 = 1'
+    expect_error 3 "$dialect: an index that is named but does not serve" REFUSED 'allow-scan' -- purge --table log --where 'age % 100 = 1'
     like_delete log 'age % 100 = 1' --allow-scan
     submit log 'age <= 2510'
     q "INSERT INTO log VALUES (4000, 2505, 0, 0)"
@@ -101,11 +101,11 @@ finds_index() {
 # The table `autumn` has a row every ten minutes around the change; row 20 is at the change itself.
 named_zones() { # named_zones LOCAL_TIME_OF_THE_ROW
     for named in "UTC 09:00" "UTC+5:30 14:30" "-03:00 06:00"; do
-        expect 0 "$dialect: in $named" ' 19 of 40 rows' -- purge --table autumn --dry-run \
+        expect_json 0 "$dialect: in $named" '.estimated == 19 and .total == 40' -- purge --table autumn --dry-run \
             --where "$1 < '2023-11-05 ${named#* }:00'" --where-timezone="${named% *}"
     done
     for named in Mars/Olympus "x' y" +25:00; do
-        expect 4 "$dialect: $named is not a zone" 'where.timezone' -- purge --table autumn --where 'id < 9' --where-timezone "$named"
+        expect_error 4 "$dialect: $named is not a zone" INPUT 'where.timezone' -- purge --table autumn --where 'id < 9' --where-timezone "$named"
     done
 }
 

@@ -1,26 +1,25 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The purge with children on one database: cases.py PROGRAM mariadb|postgres|sqlite [--long] [PART_OF_NAME...]
+"""The purge with children: cases.py BUILD [--long] [NAME...]
 
---long prints the trees, draws more schemas, uses smaller batches, and kills at the queue's fault points too."""
+--long runs each case on every kind of database that it suits. It also prints the trees, draws more schemas, uses
+smaller batches, and kills at the queue's fault points too."""
 import json
 import os
 import pathlib
 import re
 import socket
 import sys
-import tempfile
 import time
-import traceback
 import urllib.request
 
 from drawn import Drawn
 from schema import Schema
-from shop import CHILDREN, Application, Site, SqlError, create_shop
+from shop import CHILDREN, Application, Site, SqlError, create_shop, kind_of
 from ports import reserve_port
+from sql_cases import ALL, INNODB, IS_LONG, POOLS, SERVERS, case, run_cases
 from tcp_proxy import Rule, TcpProxy
 
-IS_LONG = "--long" in sys.argv
 LEFT = ["--table", "users", "--where", "has_left = 1", "--with-children"]
 GO_ON = ["run", "1", "--yes"]
 ROLLBACK = ["rollback", "1", "--yes"]
@@ -70,6 +69,7 @@ def interrupt(site, *options):
     site.purge(*options, code=KILLED, DROVER_FAULT="family.changed=kill")
 
 
+@case("sqlite", "mariadb", "mysql", "pgbouncer-session", long=ALL + POOLS)
 def test_schemas_end_as_after_plain_sql_and_come_back(site):
     for name, batch in dict(zabbix=50, woocommerce=9, magento=500, airflow=7, odoo=12, cycle=3).items():
         site.reset()
@@ -104,8 +104,9 @@ def purge_drawn(site, schema):
     check_restored(site, schema.before)
 
 
+@case("sqlite", "postgres", long=ALL)
 def test_drawn_schemas_end_as_worked_out_and_come_back(site):
-    first = int(os.environ.get("SEED", time.time() if IS_LONG else 0))
+    first = int(os.environ.get("SEED", 0))
     for seed in range(first, first + (300 if IS_LONG else 4)):
         site.reset()
         try:
@@ -114,6 +115,7 @@ def test_drawn_schemas_end_as_worked_out_and_come_back(site):
             raise AssertionError(f"SEED={seed}") from error
 
 
+@case("sqlite", *INNODB, *POOLS, long=ALL)
 def test_kills_at_fault_points_change_nothing(site):
     schema = Schema("cycle").load(site)
     options = [*schema.options, "--batch-max", "40"]
@@ -139,7 +141,9 @@ def test_kills_at_fault_points_change_nothing(site):
     roll_back(site, schema.before)
 
 
+@case("sqlite", long=("mariadb", "postgres"))
 def test_a_row_written_again_after_a_crash_costs_no_others(site):
+    """The children have no key, so the parent is the only row that could show whether the batch was committed."""
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); CREATE TABLE log (u int REFERENCES users (id));"
              "INSERT INTO users VALUES (1, 1), (2, 0), (3, 1); INSERT INTO log VALUES (1), (1), (2), (3)")
     before = site.content()
@@ -148,7 +152,8 @@ def test_a_row_written_again_after_a_crash_costs_no_others(site):
     roll_back(site, before)
 
 
-def server_test_a_lost_commit_is_counted_once(site):
+@case(*SERVERS)
+def test_a_lost_commit_is_counted_once(site):
     schema = Schema("cycle").load(site)
     proxy = TcpProxy(site.server.port)
     url = site.url_through(proxy)
@@ -162,6 +167,7 @@ def server_test_a_lost_commit_is_counted_once(site):
     assert all(rule.done for rule in rules)
 
 
+@case(*ALL)
 def test_odd_values_rings_and_large_families_come_back(site):
     columns, values = {
         "mariadb": ("a float, b bit(9), c bigint unsigned, d text CHARSET latin1, e timestamp(6) DEFAULT now(6) "
@@ -169,7 +175,7 @@ def test_odd_values_rings_and_large_families_come_back(site):
         "postgres": ("a float4, b json, c int GENERATED ALWAYS AS IDENTITY, d bytea, e bool[]",
                      "'NaN', '{\"a\":  1}', DEFAULT, '\\x00ff', '{t,NULL}'"),
         "sqlite": ("a, b, c, d, e", "0.1 + 0.2, x'00ff', -9223372036854775808, 'a' || char(0) || 'b', 2.0"),
-    }[site.kind]
+    }[site.dialect]
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int, friend int REFERENCES users (id));"
              f"CREATE TABLE log (u int REFERENCES users (id), {columns}, big text, g int GENERATED ALWAYS AS (u) "
              f"STORED); CREATE TABLE notes (id int PRIMARY KEY, u int REFERENCES users (id) ON DELETE SET NULL, "
@@ -184,8 +190,9 @@ def test_odd_values_rings_and_large_families_come_back(site):
     roll_back(site, before)
 
 
-def server_test_odd_keys_names_and_operators(site):
-    if site.kind == "postgres":
+@case(*SERVERS)
+def test_odd_keys_names_and_operators(site):
+    if site.dialect == "postgres":
         site.sql("CREATE TYPE size AS ENUM ('2', '1')")
         table, size, doc, where = '"a.b?"', "size", "jsonb", "doc ? '_x'"
     else:
@@ -200,6 +207,7 @@ def server_test_odd_keys_names_and_operators(site):
     roll_back(site, before)
 
 
+@case("sqlite", "mysql", long=ALL)
 def test_kept_and_referenced_rows_stay_whole(site):
     create_shop(site, 8)
     site.sql("CREATE TABLE invoices (o int REFERENCES orders (id)); INSERT INTO invoices VALUES (3)")
@@ -215,6 +223,7 @@ def test_kept_and_referenced_rows_stay_whole(site):
     same(site.numbers("SELECT id FROM users"), [2, 3, 4, 5, 6, 7, 8])
 
 
+@case("sqlite", long=ALL)
 def test_a_new_user_does_not_inherit_in_a_rollback(site):
     create_shop(site, 6)
     site.sql("CREATE UNIQUE INDEX one_note ON users (note)")
@@ -234,7 +243,8 @@ def test_a_new_user_does_not_inherit_in_a_rollback(site):
     assert '{"id":3}' in site.drover("report", "1")
 
 
-def server_test_a_ring_with_a_conflict_does_not_cost_the_others(site):
+@case(*SERVERS)
+def test_a_ring_with_a_conflict_does_not_cost_the_others(site):
     site.sql("CREATE TABLE teams (id int PRIMARY KEY); INSERT INTO teams VALUES (1), (2);"
              "CREATE TABLE users (id int PRIMARY KEY, has_left int, mail int UNIQUE, team int REFERENCES teams (id), "
              "friend int REFERENCES users (id))")
@@ -246,6 +256,7 @@ def server_test_a_ring_with_a_conflict_does_not_cost_the_others(site):
     same((site.numbers("SELECT id FROM users"), site.report()["conflicts"]), ([3, 4, 7], 4))
 
 
+@case(*ALL)
 def test_a_tenant_goes_and_others_stay(site):
     site.sql("CREATE TABLE projects (id int PRIMARY KEY, account int); CREATE TABLE audit (account int);"
              "CREATE TABLE tasks (id int PRIMARY KEY, account int, p int REFERENCES projects (id));"
@@ -263,12 +274,14 @@ def test_a_tenant_goes_and_others_stay(site):
     roll_back(site, before)
 
 
+@case(*ALL)
 def test_a_live_application_loses_nothing(site):
     create_shop(site, 200)
     with Application(site, 200) as application:
         site.purge(*LEFT, "--batch-max", "200", "--drift", "100")
     print(f"{site.kind}: the application had {application}")
-    assert set(application.errors) <= {"foreign key"}
+    # MySQL cannot switch lock waits off, so there the application may be chosen to end a deadlock.
+    assert set(application.errors) <= {"foreign key", *(["deadlock"] if site.kind == "mysql" else [])}
     same(site.numbers("SELECT id FROM users WHERE has_left = 1"), [])
     for table, parent, _ in CHILDREN:
         same(site.numbers(f"SELECT id FROM {table} WHERE parent NOT IN (SELECT id FROM {parent})"), [])
@@ -276,7 +289,8 @@ def test_a_live_application_loses_nothing(site):
     same(site.numbers("SELECT id FROM items WHERE note = 'new'"), application.orders)
 
 
-def server_test_a_locked_family_does_not_hold_up_the_others(site):
+@case(*SERVERS)
+def test_a_locked_family_does_not_hold_up_the_others(site):
     create_shop(site, 200)
     other = site.connect()
     other.query("BEGIN; INSERT INTO orders VALUES (9999, 1, 'late'); UPDATE items SET note = 'x' WHERE id = 3")
@@ -289,7 +303,8 @@ def server_test_a_locked_family_does_not_hold_up_the_others(site):
     same(site.report()["erased"], 2001)
 
 
-def mariadb_test_no_child_slips_in_by_a_unique_index(site):
+@case(*INNODB)
+def test_no_child_slips_in_by_a_unique_index(site):
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int, name int UNIQUE);"
              "CREATE TABLE posts (name int REFERENCES users (name) ON DELETE CASCADE);"
              "INSERT INTO users VALUES (1, 1, 7), (2, 0, 8)")
@@ -303,13 +318,14 @@ def mariadb_test_no_child_slips_in_by_a_unique_index(site):
         site.insert("posts", [[7]])
         raise AssertionError("a child arrived after the children were archived")
     except SqlError as error:
-        assert "foreign key" in str(error)
+        same(kind_of(error), "foreign key")
     finally:
         site.finish(purge)
         proxy.close()
 
 
-def mariadb_test_hidden_foreign_keys_never_cascade(site):
+@case(*INNODB)
+def test_hidden_foreign_keys_never_cascade(site):
     create_shop(site, 4)
     site.as_root("CREATE DATABASE `se-cret`; CREATE TABLE `se-cret`.a (o int REFERENCES drover.orders (id));"
                  "CREATE TABLE `se-cret`.b (i int REFERENCES drover.items (id) ON DELETE CASCADE);"
@@ -318,6 +334,9 @@ def mariadb_test_hidden_foreign_keys_never_cascade(site):
     try:
         assert "se-cret.b" in site.purge(*LEFT, code=DENIED)
         site.as_root("REVOKE PROCESS ON *.* FROM drover")
+        if site.kind == "mysql":  # it lists its foreign keys to every user
+            assert "se-cret.b" in site.purge(*LEFT, code=DENIED)
+            return same(site.content(), before)
         assert "PROCESS" in site.purge(*LEFT, "--dry-run")
         site.purge(*LEFT, code=BLOCKED)
         same(site.content(), before)
@@ -330,19 +349,34 @@ def mariadb_test_hidden_foreign_keys_never_cascade(site):
         site.as_root("DROP DATABASE `se-cret`; GRANT PROCESS ON *.* TO drover")
 
 
-def mariadb_test_hidden_columns_and_ignored_indexes_are_named(site):
+@case(*INNODB)
+def test_a_user_who_sees_all_foreign_keys_is_not_warned_and_may_run_triggers(site):
     create_shop(site, 4)
-    site.sql("ALTER TABLE items ALTER INDEX parent IGNORED")
+    site.sql("CREATE TRIGGER touch BEFORE INSERT ON items FOR EACH ROW SET NEW.note = NEW.note")
+    before = site.content()
+    plan = json.loads(site.purge(*LEFT, "--allow-triggers", "--dry-run", "--json"))
+    same([line for line in plan["scope"] if "PROCESS" in line["text"]], [])
+    site.purge(*LEFT, "--allow-triggers")
+    assert site.report()["erased"] == 40 and "not_checked" not in site.report()["certificate"]
+    roll_back(site, before)
+
+
+@case(*INNODB)
+def test_hidden_columns_and_ignored_indexes_are_named(site):
+    create_shop(site, 4)
+    ignored = "INVISIBLE" if site.kind == "mysql" else "IGNORED"
+    site.sql(f"ALTER TABLE items ALTER INDEX parent {ignored}")
     same(follow_advice(site), ["items"])
-    site.as_root("CREATE DATABASE crm; CREATE TABLE crm.cards (u int, number int);"
+    site.as_root("CREATE DATABASE crm; CREATE TABLE crm.cards (u int PRIMARY KEY, number int);"
                  "GRANT DELETE, SELECT (u) ON crm.cards TO drover")
     assert "crm.cards" in site.purge(*LEFT, "--relation", "crm.cards.u=users", code=DENIED)
     site.sql("CREATE UNIQUE INDEX note ON users (note); CREATE TABLE posts (note varchar(40) REFERENCES users (note));"
-             "ALTER TABLE users ALTER INDEX note IGNORED")
+             f"ALTER TABLE users ALTER INDEX note {ignored}")
     site.purge(*LEFT, code=REFUSED)
 
 
-def server_test_a_foreign_key_added_between_batches_costs_no_row(site):
+@case(*SERVERS)
+def test_a_foreign_key_added_between_batches_costs_no_row(site):
     """The key is added after the worker has read the catalog, just before it begins its transaction."""
     create_shop(site, 4)
 
@@ -353,12 +387,13 @@ def server_test_a_foreign_key_added_between_batches_costs_no_row(site):
     proxy = Migrating(site.server.port)
     errors = site.drover("sql", "purge", "--url", site.url_through(proxy), "--yes", *LEFT, code=BLOCKED)
     proxy.close()
-    assert "will be retried" in errors  # noticed by the batch, not by reading the catalog
+    assert " in_ms=" in errors  # a retry: noticed by the batch, not by reading the catalog
     same((site.numbers("SELECT i FROM x"), site.numbers("SELECT id FROM users")), ([1], [1, 2, 3, 4]))
 
 
-def server_test_links_cross_schemas_but_not_tenants(site):
-    if site.kind == "mariadb":
+@case(*SERVERS)
+def test_links_cross_schemas_but_not_tenants(site):
+    if site.dialect == "mariadb":
         site.as_root("GRANT ALL ON billing.* TO drover")
     site.sql("CREATE SCHEMA billing; CREATE TABLE users (id int PRIMARY KEY, account int);"
              "CREATE TABLE billing.users (id int PRIMARY KEY, account int, "
@@ -375,6 +410,7 @@ def server_test_links_cross_schemas_but_not_tenants(site):
     site.sql("DROP TABLE cards, billing.users")
 
 
+@case("sqlite", long=ALL)
 def test_late_orphans_go_at_every_level_and_no_new_row_inherits_them(site):
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); CREATE TABLE orders (id int PRIMARY KEY, u int);"
              "CREATE TABLE items (id int PRIMARY KEY, o int); CREATE TABLE tags (i int); CREATE TABLE claims (i int);"
@@ -397,12 +433,13 @@ def test_late_orphans_go_at_every_level_and_no_new_row_inherits_them(site):
          [("items", 5), ("orders", 3), ("orders", 5)])
 
 
+@case(*ALL)
 def test_changed_definitions_are_noticed(site):
     create_shop(site, 4)
     interrupt(site, *LEFT)
     site.sql("ALTER TABLE items ADD size int; UPDATE items SET size = id")
     before = site.content()
-    site.db.query("CREATE TABLE extra (u int REFERENCES users (id) ON DELETE CASCADE)")
+    site.db.query(*site.statements("CREATE TABLE extra (u int REFERENCES users (id) ON DELETE CASCADE)"))
     site.drover(*GO_ON, code=BLOCKED)
     site.sql("DROP TABLE extra")
     site.drover("quarantine", "retry", "1")
@@ -411,10 +448,11 @@ def test_changed_definitions_are_noticed(site):
     roll_back(site, before)
 
 
+@case(*ALL)
 def test_the_expression_has_its_zone_and_late_orphans_go(site):
     now = "datetime('now', 'localtime')" if site.kind == "sqlite" else "now()"
     hours = [time.strftime("%F %T", time.gmtime(time.time() + 3600 * h)) for h in (4, 6)]
-    site.sql(f"CREATE TABLE users (id int PRIMARY KEY, due {'datetime' if site.kind == 'mariadb' else 'timestamp'});"
+    site.sql(f"CREATE TABLE users (id int PRIMARY KEY, due {'datetime' if site.dialect == 'mariadb' else 'timestamp'});"
              "CREATE TABLE events (u int); INSERT INTO events VALUES (1), (2), (3)")
     site.insert("users", enumerate(hours, 1))
     site.purge("--table", "users", "--where", f"due < {now}", "--where-timezone", "+05:00", "--with-children",
@@ -425,7 +463,8 @@ def test_the_expression_has_its_zone_and_late_orphans_go(site):
     same(os.listdir(f"{site.data}/archive"), [])
 
 
-def postgres_test_schemas_partitions_and_defaults(site):
+@case("postgres")
+def test_schemas_partitions_and_defaults(site):
     create_shop(site, 4)
     site.sql("CREATE SCHEMA other; CREATE TABLE other.log (u int REFERENCES users) PARTITION BY LIST (u);"
              "CREATE TABLE other.a PARTITION OF other.log FOR VALUES IN (1);"
@@ -437,7 +476,8 @@ def postgres_test_schemas_partitions_and_defaults(site):
     same(site.numbers("SELECT u FROM other.log"), [1] * 20 + [2] * 20)
 
 
-def sqlite_test_defaults(site):
+@case("sqlite")
+def test_defaults(site):
     create_shop(site, 4)
     check_set_default(site)
 
@@ -451,7 +491,8 @@ def check_set_default(site):
     roll_back(site, before)
 
 
-def sqlite_test_it_runs_again_after_a_partial_rollback(site):
+@case("sqlite")
+def test_it_runs_again_after_a_partial_rollback(site):
     schema = Schema("cycle").load(site)
     site.purge(*schema.options)
     site.drover(*ROLLBACK, "--to", "1")
@@ -462,7 +503,8 @@ def sqlite_test_it_runs_again_after_a_partial_rollback(site):
     roll_back(site, schema.before)
 
 
-def sqlite_test_guards(site):
+@case("sqlite")
+def test_guards(site):
     create_shop(site, 4)
     site.sql("DROP INDEX items_parent")
     assert 'CREATE INDEX "items_parent" ON "items" ("parent")' in site.purge(*LEFT, "--dry-run")
@@ -486,7 +528,8 @@ def sqlite_test_guards(site):
     same(site.report()["erased"], 40)
 
 
-def sqlite_test_over_http_with_certificate(site):
+@case("sqlite")
+def test_over_http_with_certificate(site):
     create_shop(site, 4)
     address = ("127.0.0.1", reserve_port())
 
@@ -508,24 +551,8 @@ def sqlite_test_over_http_with_certificate(site):
     same(pathlib.Path(site.data, "certificates", "op-1.html").read_text(), page)
 
 
-def main():
-    program, kind, *parts = (word for word in sys.argv[1:] if word != "--long")
-    prefixes = ("test_", f"{kind}_test_", *(["server_test_"] if kind != "sqlite" else []))
-    tests = [f for name, f in globals().items() if name.startswith(prefixes) and any(p in name for p in parts or [""])]
-    failed = 0
-    with tempfile.TemporaryDirectory() as folder:
-        os.chmod(folder, 0o755)
-        site = Site(program, kind, folder)
-        for test in tests:
-            try:
-                site.reset()
-                test(site)
-            except Exception:
-                failed += 1
-                print(f"FAIL {kind} {test.__name__}\n{traceback.format_exc()}", flush=True)
-        site.close()
-    print(f"{kind}: {len(tests) - failed} passed, {failed} failed")
-    return int(failed > 0)
+def open_site(kind, folder):
+    return Site(os.path.abspath(f"{sys.argv[1]}/drover"), kind, folder)
 
 
-sys.exit(main())
+sys.exit(run_cases(open_site))

@@ -59,7 +59,7 @@ class Schema:
     def load(self, site):
         """Servers get their foreign keys last, because of cycles."""
         for table, definition in self.tables.items():
-            definition = definition.replace('"', "`") if site.kind == "mariadb" else definition
+            definition = definition.replace('"', "`") if site.dialect == "mariadb" else definition
             site.sql(definition if site.kind == "sqlite" else FOREIGN_KEY.sub("", definition))
             site.insert(table, self.before[table])
         for table in self.tables if site.kind != "sqlite" else ():

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A database of any of the three kinds, a shop of six tables in it, and an application that uses the shop."""
+"""A database of any kind, a shop of six tables in it, and an application that uses the shop."""
 import collections
 import contextlib
 import json
@@ -15,34 +15,51 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 from sql_database import Database  # noqa: E402
-from sql_wire import MariaDb, Postgres, SqlError, Sqlite  # noqa: E402
+from sql_wire import SqlError, Sqlite  # noqa: E402
 
 # Table, parent, and rows for each user: 20 with the user's own.
 CHILDREN = [("orders", "users", 3), ("items", "orders", 9), ("payments", "orders", 3), ("sessions", "users", 3),
             ("addresses", "users", 1)]
+ERROR_KINDS = {1452: "foreign key", "23503": "foreign key", "SQLITE_CONSTRAINT_FOREIGNKEY": "foreign key",
+               1213: "deadlock"}
+
+
+def for_mysql(statement):
+    """Moves each REFERENCES into a FOREIGN KEY clause, because MySQL ignores it after a column. Gives tables without a
+    key an invisible one, because drover needs a key in every table on MySQL."""
+    if not statement.lstrip().startswith("CREATE TABLE"):
+        return statement
+    statement = re.sub(r"\b(\w+) (int|varchar\(\d+\))( UNIQUE)? REFERENCES", r"\1 \2\3, FOREIGN KEY (\1) REFERENCES",
+                       statement)
+    if "PRIMARY KEY" in statement:
+        return statement
+    return statement.replace("(", "(row_id int AUTO_INCREMENT INVISIBLE PRIMARY KEY, ", 1)
 
 
 class Site:
     def __init__(self, program, kind, folder, options=()):
         self.program, self.kind, self.folder = program, kind, folder
-        self.database = {"mariadb": "drover", "postgres": "public", "sqlite": "main"}[kind]
         self.server = None if kind == "sqlite" else Database(kind, f"{folder}/server", options)
+        self.dialect = self.server.dialect if self.server else kind
+        self.database = {"mariadb": "drover", "postgres": "public", "sqlite": "main"}[self.dialect]
         self.url = self.server.url if self.server else f"sqlite:{folder}/app.db"
+        if kind == "mysql":  # its TLS would hide statements from proxies, and costs more than most cases
+            self.url += "?sslmode=disable"
         pathlib.Path(folder, "app.db").touch()
         self.db = self.connect()
         self.tables = []
         self.reset()
 
     def connect(self):
-        if self.server is None:
-            return Sqlite(f"{self.folder}/app.db", 300)
-        client = MariaDb if self.kind == "mariadb" else Postgres
-        return client(self.server.port, "drover", "drover", self.server.password, 900)
+        return self.server.connect() if self.server else Sqlite(f"{self.folder}/app.db", 300)
+
+    def statements(self, text):
+        return [for_mysql(part) if self.kind == "mysql" else part for part in text.split(";")]
 
     def as_root(self, text):
-        """MariaDB only."""
-        with contextlib.closing(MariaDb(self.server.port, "drover", "root", self.server.password, 900)) as root:
-            return [root.query(statement) for statement in text.split(";")][-1]
+        """MariaDB and MySQL only."""
+        with contextlib.closing(self.server.connect("root")) as root:
+            return [root.query(statement) for statement in self.statements(text)][-1]
 
     def url_through(self, proxy):
         return self.url.replace(f":{self.server.port}/", f":{proxy.port}/")
@@ -60,20 +77,20 @@ class Site:
         self.sql({"mariadb": "DROP DATABASE drover; CREATE DATABASE drover CHARSET utf8mb4; USE drover",
                   "postgres": "DROP SCHEMA public CASCADE; CREATE SCHEMA public",
                   "sqlite": "".join(f"DROP TABLE IF EXISTS {t};" for t in self.tables)
-                  + "PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF"}[self.kind])
+                  + "PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF"}[self.dialect])
         self.tables = []
         self.forget()
 
     def sql(self, text):
         self.tables += re.findall(r"CREATE TABLE (\S+)", text)
-        return [self.db.query(statement) for statement in text.split(";")][-1]
+        return [self.db.query(statement) for statement in self.statements(text)][-1]
 
     def numbers(self, text):
         return sorted(int(row[0]) for row in self.sql(text))
 
     def insert(self, table, rows):
         def literal(value):
-            text = str(value).replace("'", "''").replace("\\", "\\\\" if self.kind == "mariadb" else "\\")
+            text = str(value).replace("'", "''").replace("\\", "\\\\" if self.dialect == "mariadb" else "\\")
             return "NULL" if value is None else f"'{text}'"
         self.db.query(f"INSERT INTO {table} VALUES " + ",".join(f"({','.join(map(literal, row))})" for row in rows))
 
@@ -106,22 +123,26 @@ class Site:
 def create_shop(site, users, rule="CASCADE"):
     """The users with odd numbers have left."""
     def series(count):
-        return {"mariadb": f"seq_1_to_{count}", "postgres": f"generate_series(1, {count}) seq",
-                "sqlite": f"(WITH s(seq) AS (SELECT 1 UNION ALL SELECT seq + 1 FROM s LIMIT {count}) SELECT * FROM s)"
-                }[site.kind]
+        if site.server:
+            return site.server.series(count)
+        return f"(WITH s(seq) AS (SELECT 1 UNION ALL SELECT seq + 1 FROM s LIMIT {count}) SELECT * FROM s)"
     note = "printf('%032d', seq)" if site.kind == "sqlite" else "md5(concat(seq))"
     site.sql("CREATE TABLE users (id integer PRIMARY KEY, has_left int, note varchar(40));"
              f"INSERT INTO users SELECT seq, seq % 2, {note} FROM {series(users)}")
     for table, parent, each in CHILDREN:
         key = f"FOREIGN KEY (parent) REFERENCES {parent} (id) ON DELETE {rule}"
-        inline = "" if site.kind == "postgres" else ", " + key
+        inline = "" if site.dialect == "postgres" else ", " + key
         site.sql(f"CREATE TABLE {table} (id integer PRIMARY KEY, parent int NOT NULL, note varchar(40){inline});"
                  f"INSERT INTO {table} SELECT seq, (seq - 1) % {users * (3 if parent == 'orders' else 1)} + 1, {note} "
                  f"FROM {series(users * each)}")
-        if site.kind != "mariadb":
+        if site.dialect != "mariadb":
             site.sql(f"CREATE INDEX {table}_parent ON {table} (parent)")
         if not inline:
             site.sql(f"ALTER TABLE {table} ADD {key}")
+
+
+def kind_of(error):
+    return ERROR_KINDS.get(error.code, str(error))
 
 
 class Application(threading.Thread):
@@ -132,6 +153,7 @@ class Application(threading.Thread):
         self.db, self.users, self.number = site.connect(), users, first_id
         if site.kind == "sqlite":
             self.db.query("PRAGMA foreign_keys = ON")
+        self.random = random.Random(first_id)
         self.ending = threading.Event()
         self.ms, self.orders, self.errors = [], [], collections.Counter()
 
@@ -152,7 +174,7 @@ class Application(threading.Thread):
             return True
         except SqlError as error:
             self.db.query("ROLLBACK")
-            self.errors["foreign key" if "foreign key" in str(error).lower() else str(error)] += 1
+            self.errors[kind_of(error)] += 1
             return False
         finally:
             self.ms.append((time.monotonic() - start) * 1000)
@@ -160,7 +182,7 @@ class Application(threading.Thread):
     def run(self):
         while not self.ending.wait(0.005) or not self.orders:
             n = self.number = self.number + 1
-            user = random.randint(1, self.users)
+            user = self.random.randint(1, self.users)
             self.attempt(f"INSERT INTO users VALUES ({n}, 0, 'new')")
             if self.attempt(f"INSERT INTO orders VALUES ({n}, {user}, 'new')",
                             f"INSERT INTO items VALUES ({n}, {n}, 'new')"):

@@ -213,10 +213,9 @@ static DR_UNUSED void make_numbers(struct side *s, const char *table, int count)
     }
 }
 
-#define ON_BOTH(f)                                                                                 \
-    {#f " on mariadb", f, fresh, done, &sides[0]},                                                 \
-    {                                                                                              \
-#f " on postgres", f, fresh, done, &sides[1]                                               \
-    }
+#define ON_SIDE(f, kind, number)                                                                   \
+    ((struct CMUnitTest){#f " on " kind, f, fresh, done, &sides[number]})
+#define ON_POSTGRES(f) ON_SIDE(f, "postgres", 1)
+#define ON_BOTH(f) ON_SIDE(f, "mariadb", 0), ON_POSTGRES(f)
 
 #endif

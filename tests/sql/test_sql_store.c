@@ -540,9 +540,6 @@ static void an_old_snapshot_is_a_brake(void **state)
 static void a_slot_that_holds_wal_is_a_brake(void **state)
 {
     struct side *s = *state;
-    if (!s->is_pg) {
-        skip();
-    }
     run(s, "SELECT pg_create_physical_replication_slot('lagging', true)");
     reopen(s, "drover.maxSlotLag=100000");
     make_numbers(s, "w", 20000);
@@ -554,9 +551,6 @@ static void a_slot_that_holds_wal_is_a_brake(void **state)
 static void a_prepared_transaction_holds_the_horizon(void **state)
 {
     struct side *s = *state;
-    if (!s->is_pg) {
-        skip();
-    }
     make_numbers(s, "w", 10);
     reopen(s, "drover.maxHorizonAge=50");
     run(s, "BEGIN");
@@ -634,8 +628,8 @@ int main(void)
         ON_BOTH(other_commands_are_refused),
         cmocka_unit_test(each_brake_is_judged_by_its_limit),
         ON_BOTH(an_old_snapshot_is_a_brake),
-        ON_BOTH(a_slot_that_holds_wal_is_a_brake),
-        ON_BOTH(a_prepared_transaction_holds_the_horizon),
+        ON_POSTGRES(a_slot_that_holds_wal_is_a_brake),
+        ON_POSTGRES(a_prepared_transaction_holds_the_horizon),
         ON_BOTH(a_read_only_server_is_a_brake),
         ON_BOTH(a_replica_that_cannot_be_asked_is_a_reason_to_wait),
         ON_BOTH(a_replica_that_does_not_replicate_is_a_reason_to_wait),
