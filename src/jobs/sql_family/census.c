@@ -101,8 +101,8 @@ static uint64_t extend(const struct fam_model *m, const struct fam_table *t, enu
 static const char *is_reached(const struct fam_model *m, const struct fam_link *l,
                               const struct fam_table *t)
 {
-    const char *parents =
-        l->parent == t ? second_name(m, t, REACHED, COPY_LINK) : set_name(m, l->parent, REACHED);
+    const char *parents = l->parent == t ? second_name(m, l->parent, REACHED, COPY_LINK)
+                                         : set_name(m, l->parent, REACHED);
     return fam_text(m->db, "%s%s", is_in(m->db, &l->from, &l->to, parents), l->when);
 }
 
