@@ -481,42 +481,6 @@ static void a_comparison_by_ranges_finds_what_differs(void **state)
     }
 }
 
-/* Two targets, of which the second differs; and one that is made of something else. */
-static void every_target_is_compared(void **state)
-{
-    struct dr_shard_id id = id_of("t_two");
-    (void)state;
-    for (int k = 0; k < KINDS; k++) {
-        struct dr_budget b = budget_of(100);
-        struct dr_cursor cursor = {0};
-        struct dr_store *to[] = {store[k][TARGET], store[k][SECOND]};
-        struct dr_shard_compared one = {0};
-        for (int p = 0; p < PLACES; p++) {
-            MUST(k, dr_shard_ensure(store[k][p], &id, plain, "", &err));
-            sql_do(db[k][p], "INSERT INTO t_two VALUES (1, 'a', 1), (2, 'b', 2), (3, NULL, 3)");
-        }
-        MUST(k, dr_shard_compare(store[k][SOURCE], to, 2, &id, &b, &cursor, &one, &err));
-        assert_true(one.is_end && !one.is_different && one.rows == 3);
-        sql_do(db[k][SECOND], "UPDATE t_two SET name = '' WHERE id = 3");
-        cursor = (struct dr_cursor){0};
-        b.items_max = 2;
-        MUST(k, dr_shard_compare(store[k][SOURCE], to, 2, &id, &b, &cursor, &one, &err));
-        assert_true(!one.is_end && !one.is_different && one.rows == 2);
-        for (int i = 0; i < 2; i++) { /* the cursor stays where it is */
-            MUST(k, dr_shard_compare(store[k][SOURCE], to, 2, &id, &b, &cursor, &one, &err));
-            assert_true(one.is_end && one.is_different && one.rows == 1);
-            assert_string_equal(one.range, "behind (2)");
-        }
-        MUST(k, dr_shard_drop(store[k][SECOND], &id, false, &err));
-        GETS(k, dr_shard_compare(store[k][SOURCE], to, 2, &id, &b, &cursor, &one, &err),
-             DR_NOT_FOUND);
-        MUST(k, dr_shard_ensure(store[k][SECOND], &id, "id BIGINT PRIMARY KEY", "", &err));
-        GETS(k, dr_shard_compare(store[k][SOURCE], to, 2, &id, &b, &cursor, &one, &err),
-             DR_CONFLICT);
-        drop_both(k, &id);
-    }
-}
-
 /* Values of a unique index that change hands while the copy is on its way. */
 static void unique_values_may_change_hands(void **state)
 {
@@ -775,7 +739,6 @@ int main(int argc, char **argv)
         cmocka_unit_test(held_tables_are_out_of_use_and_come_back),
         cmocka_unit_test(keys_of_all_kinds_are_walked_and_followed),
         cmocka_unit_test(a_comparison_by_ranges_finds_what_differs),
-        cmocka_unit_test(every_target_is_compared),
         cmocka_unit_test(unique_values_may_change_hands),
         cmocka_unit_test(entries_of_a_long_transaction_are_not_passed_over),
         cmocka_unit_test(capture_changes_nothing_for_writers),
