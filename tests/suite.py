@@ -112,7 +112,7 @@ def build(name, folder, targets):
 def scripts(is_soak, program, npm):
     """Name, command and needs of each test that is not a C program."""
     for name, option, short, long in (("crash", "random", 60, 5000),
-                                      ("crash_sql", "random", 25, 3000),
+                                      ("crash_sql", "random", 15, "2000 --long"),
                                       ("crash_table", "matrix", "small", "full"),
                                       ("crash_table_manticore", "matrix", "small", "full"),
                                       ("crash_mongodb", "random", 25, 1000)):

@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """As crash.py does on SQLite: kill drover at every fault point and at random moments while it purges
-a table on MariaDB and PostgreSQL, or on each KIND that sql_server.sh knows, go on, compare.
+a table on an SQL server, go on, compare.
 
-usage: crash_sql.py BUILD [--random N] [--rows N] [--seed N] [--only POINT] [--kind KIND]... [--lanes N]
+usage: crash_sql.py BUILD [--long] [--random N] [--rows N] [--seed N] [--only POINT] [--kind KIND]... [--lanes N]
 
 After a run the table holds what the database's own DELETE leaves; after a rollback all of it is as
 before, column for column. --random is the number of random kills on each database. Trials go in lanes
 beside each other, each with tables of its own.
+
+A KIND is one that sql_server.sh knows; the default is MariaDB and PostgreSQL, and with --long MySQL too.
+Without --long, the points that do not depend on the database are tried only on the first kind.
 """
 import argparse
 import copy
@@ -25,6 +28,7 @@ from sql_database import Database, why_missing  # noqa: E402
 
 WHERE = {"number": "due < 7000", "text": "due >= 5000 OR kept IS NULL"}
 JOBS = ("number", "text")  # by a number, and by two columns of which one is text: two ways to walk
+SAME_ON_ALL = ("queue.", "worker.")  # fault points that are passed outside the database's transactions
 LANES = 2  # on each server
 MARIADB = """
 CREATE TABLE base_number (id bigint unsigned NOT NULL AUTO_INCREMENT PRIMARY KEY, due int NOT NULL,
@@ -175,6 +179,9 @@ def crash(build, kind, args):
         points, took = {}, {}
         for name in bench.kinds:
             points[name], took[name] = learn_points(lanes[0], name)
+            if not args.long and not args.only and kind != args.kind[0]:
+                points[name] = [{point for point in found if not point.startswith(SAME_ON_ALL)}
+                                for found in points[name]]
         print(f"crash: {kind}: {len(points['number'][0])} fault points in a run, "
               f"{len(points['number'][1])} in a rollback")
         beyond = [points["text"][i] - points["number"][i] for i in (0, 1)]
@@ -199,11 +206,12 @@ def main():
     p.add_argument("--random", type=int, default=100)
     p.add_argument("--rows", type=int, default=1000)
     p.add_argument("--seed", type=int, default=1)
+    p.add_argument("--long", action="store_true")
     p.add_argument("--only")
     p.add_argument("--lanes", type=int, default=LANES)
     p.add_argument("--kind", action="append")
     args = p.parse_args()
-    kinds = args.kind or ["mariadb", "postgres"]
+    kinds = args.kind = args.kind or ["mariadb", "postgres", *["mysql"] * args.long]
     # All at the same time: most of it is waiting for the servers.
     with ThreadPoolExecutor(len(kinds)) as pool:
         counts = list(pool.map(lambda kind: crash(os.path.abspath(args.build), kind, args), kinds))
