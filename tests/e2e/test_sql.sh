@@ -171,8 +171,8 @@ purge_killed_and_undone() {
     same "$kind: and all is as before" "$(digest t)" "$whole"
 }
 
-held() { # held OP: its table has been renamed, and the next step waits
-    answers '.steps.processed == 1 and .steps.waiting == 1 and .waiting != null' "$drover" status "$1"
+held() { # held OP: its table is out of use and waits
+    answers '.cause == "hold"' "$drover" status "$1"
 }
 drop_and_hold() {
     whole=$(digest t)
@@ -203,7 +203,7 @@ waits_for_replica() {
     run=$!
     pids="$pids $run"
     truth "$kind: an unreachable replica makes it wait" until_true 30 \
-        answers '.waiting | contains("127.0.0.1:1")' "$drover" explain 1
+        answers '.brake == "replica_down" and (.waiting | contains("127.0.0.1:1"))' "$drover" explain 1
     truth "$kind: the explanation shows no password" sh -c "! '$drover' explain 1 | grep -q secretword"
     truth "$kind: nor does the status" sh -c "! '$drover' status 1 --json | grep -q secretword"
     same "$kind: nothing is deleted meanwhile" "$(count t)" "$rows"

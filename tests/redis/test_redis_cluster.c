@@ -294,7 +294,7 @@ static void a_scan_under_which_slots_move_finds_everything(void **state)
     for (int i = 0; !is_end && i < 100000; i++) {
         enum dr_code rc = dr_store_scan(store, &r, &budget, &at, batch, &err);
         if (rc == DR_BUSY) { /* not the end while the slot is open */
-            assert_has(err.msg, "slot is being moved");
+            assert_has(text_of(&servers[2], "CLUSTER NODES"), "->-");
             set_moved(slot, &servers[2], &servers[0]);
             continue;
         }

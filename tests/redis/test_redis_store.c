@@ -117,7 +117,7 @@ static void a_replica_a_wrong_password_and_a_missing_database_are_refused(void *
     struct server *replica = start_replica_of(primary);
     open_on(replica);
     assert_int_equal(dr_store_survey_spec(store, job_s1, &survey, &err), DR_REFUSED);
-    assert_has(err.msg, "is a replica");
+    assert_has(err.msg, replica->name);
     struct dr_range r = by_scan(replica, job_s1);
     const struct dr_budget budget = {.items_max = 10, .bytes_max = 1 << 20};
     assert_int_equal(dr_store_scan(store, &r, &budget, &at, batch, &err), DR_REFUSED);
@@ -311,13 +311,22 @@ static void a_restarted_server_is_scanned_from_the_start(void **state)
     restart_server(v);
     const struct dr_budget budget = {.items_max = 1000000, .bytes_max = 1 << 26};
     assert_int_equal(dr_store_scan(store, &r, &budget, &at, batch, &err), DR_UNREACHABLE);
-    must(dr_store_scan(store, &r, &budget, &at, batch, &err));
-    assert_int_equal(batch->count, set);
-    assert_true(batch->is_end);
+    uint64_t found = 0;
+    do { /* a batch also ends when its search has taken long */
+        must(dr_store_scan(store, &r, &budget, &at, batch, &err));
+        found += batch->count;
+        at = batch->after;
+    } while (!batch->is_end && found <= set);
+    assert_int_equal(found, set);
     close_store();
 }
 
 /* ---- values, undo ---- */
+
+static bool has_clock_expired(void *server)
+{
+    return number(server, "EXISTS clock") == 0;
+}
 
 static void values_and_absolute_expiry_survive_undo(void **state)
 {
@@ -331,7 +340,8 @@ static void values_and_absolute_expiry_survive_undo(void **state)
     tell(v, "SET %s 17", expiring);
     tell(v, "PEXPIREAT %s 4000000000123", expiring);
     tell(v, "SET %s 18", short_lived);
-    tell(v, "PEXPIRE %s 300", short_lived);
+    tell(v, "PEXPIRE %s 3000", short_lived);
+    const long long end = number(v, "PEXPIRETIME %s", short_lived);
     open_on(v);
     struct dr_range r = by_keys(v, job_s1);
     scan_one(&r, 1000, true);
@@ -344,7 +354,8 @@ static void values_and_absolute_expiry_survive_undo(void **state)
     assert_int_equal(number(v, "DBSIZE"), 0);
     must(dr_store_probe(store, &r, batch, &tally, &err));
     assert_int_equal(tally.absent, 3);
-    (void)dr_wait_ms(400, NULL, NULL);
+    tell(v, "SET clock 1 PXAT %lld", end);
+    assert_true(dr_wait_ms(WAIT_MS_MAX, has_clock_expired, v));
     must(dr_store_restore(store, &r, batch, &tally, &err));
     assert_int_equal(tally.restored, 2);
     assert_int_equal(tally.same, 1);

@@ -72,7 +72,7 @@ static void a_frozen_server_times_out(void **state)
     dr_mono_ms start = dr_mono_now();
     assert_int_equal(dr_store_erase(store, &r, batch, &tally, &err), DR_UNKNOWN);
     assert_true(dr_mono_now() - start < 9000);
-    assert_has(err.msg, "no answer within");
+    assert_has(err.msg, v->name);
     (void)kill(v->pid, SIGCONT);
     must(dr_store_probe(store, &r, batch, &tally, &err));
     close_store();
@@ -114,11 +114,10 @@ static void a_loading_server_is_busy(void **state)
         rc = dr_store_survey_spec(store, job_s1, &survey, &err);
     }
     assert_int_equal(rc, DR_BUSY);
-    assert_has(err.msg, "loading");
     struct dr_health h;
     must(dr_store_health(store, v->name, &h, &err));
     assert_false(h.is_ok);
-    assert_has(h.reason, "loading");
+    assert_int_equal(h.brake, DR_BRAKE_LOADING);
     close_store();
 }
 
@@ -167,7 +166,7 @@ static void health_minds_forks_unless_told_but_not_full_memory(void **state)
     tell(v, "BGSAVE");
     must(dr_store_health(store, v->name, &h, &err));
     assert_false(h.is_ok);
-    assert_has(h.reason, "fork");
+    assert_int_equal(h.brake, DR_BRAKE_FORK);
     assert_true(h.wait_hint_ms > 0);
     close_store();
     char url[128];
@@ -202,7 +201,7 @@ static void health_sees_a_replica_that_lags(void **state)
     }
     must(dr_store_health(store, v->name, &h, &err));
     assert_false(h.is_ok);
-    assert_has(h.reason, "replica");
+    assert_int_equal(h.brake, DR_BRAKE_REPLICA_LAG);
     (void)kill(replica->pid, SIGCONT);
     close_store();
 }

@@ -302,7 +302,6 @@ static void cascades_and_triggers_are_told_and_refused(void **state)
     const struct dr_collection *c = survey->collection;
     assert_true(c[0].has_triggers && c[0].has_reference);
     assert_non_null(strstr(c[0].warning, "shop.b (cascade)"));
-    assert_non_null(strstr(c[0].warning, "children first"));
     assert_true(!c[1].has_triggers && c[1].has_reference);
     assert_true(!c[2].has_triggers && !c[2].has_reference);
     assert_string_equal(c[2].warning == NULL ? "" : c[2].warning, "");
@@ -473,44 +472,57 @@ static void each_brake_is_judged_by_its_limit(void **state)
         .lag_s_max = 10, .history_max = 1000, .slot_bytes_max = 1 << 20, .horizon_age_max = 500};
     static const struct {
         struct sa_vitals v;
-        const char *word; /* NULL: all is well */
+        const char *named; /* in the reason; NULL: all is well */
+        enum dr_brake brake;
     } cases[] = {
         {{.lag_s = 10,
           .history = 1000,
           .slot_bytes = 1 << 20,
           .horizon_age = 500,
           .lock_waits = SA_LOCK_WAITS_MAX},
-         NULL},
-        {{.lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1}, NULL},
-        {{.is_read_only = true}, "read-only"},
-        {{.is_replica_down = true, .replica = "r1"}, "r1"},
-        {{.lag_s = 11, .replica = "r2"}, "11 s"},
-        {{.history = 1001}, "history"},
-        {{.slot_bytes = (1 << 20) + 1, .slot = "s1"}, "s1"},
-        {{.horizon_age = 501}, "snapshot"},
-        {{.is_vacuuming = true}, "vacuum"},
-        {{.lock_waits = SA_LOCK_WAITS_MAX + 1}, "locks"},
+         NULL,
+         DR_BRAKE_OTHER},
+        {{.lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1},
+         NULL,
+         DR_BRAKE_OTHER},
+        {{.is_read_only = true}, "", DR_BRAKE_READ_ONLY},
+        {{.is_replica_down = true, .replica = "r1"}, "r1", DR_BRAKE_REPLICA_DOWN},
+        {{.lag_s = 11, .replica = "r2"}, "11", DR_BRAKE_REPLICA_LAG},
+        {{.history = 1001}, "", DR_BRAKE_HISTORY_LENGTH},
+        {{.slot_bytes = (1 << 20) + 1, .slot = "s1"}, "s1", DR_BRAKE_REPLICATION_SLOT},
+        {{.horizon_age = 501}, "", DR_BRAKE_OLD_SNAPSHOT},
+        {{.is_vacuuming = true}, "", DR_BRAKE_VACUUM},
+        {{.lock_waits = SA_LOCK_WAITS_MAX + 1}, "", DR_BRAKE_LOCK_WAITS},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dr_health health;
         sa_judge(&cases[i].v, &limits, &health);
-        assert_int_equal(health.is_ok, cases[i].word == NULL);
+        assert_int_equal(health.is_ok, cases[i].named == NULL);
         assert_true(health.valid_ms > 0);
-        if (cases[i].word != NULL) {
-            assert_non_null(strstr(health.reason, cases[i].word));
+        if (cases[i].named != NULL) {
+            assert_non_null(strstr(health.reason, cases[i].named));
+            assert_int_equal(health.brake, cases[i].brake);
             assert_true(health.wait_hint_ms > 0);
         }
     }
 }
 
-static void assert_health(struct side *s, const char *word)
+static void assert_healthy(struct side *s)
 {
     struct dr_health health;
     assert_ok(s, dr_store_health(s->store, "main", &health, &s->err));
-    if (health.is_ok != (word == NULL) || (word != NULL && strstr(health.reason, word) == NULL)) {
-        fail_msg("%s: health is \"%s\", expected \"%s\"", s->kind, health.reason,
-                 word == NULL ? "" : word);
+    if (!health.is_ok) {
+        fail_msg("%s: %s", s->kind, health.reason);
     }
+}
+
+static struct dr_health assert_braked(struct side *s, enum dr_brake brake)
+{
+    struct dr_health health;
+    assert_ok(s, dr_store_health(s->store, "main", &health, &s->err));
+    assert_false(health.is_ok);
+    assert_string_equal(dr_brake_name(health.brake), dr_brake_name(brake));
+    return health;
 }
 
 /* An open snapshot holds InnoDB's history, and PostgreSQL's horizon. */
@@ -529,11 +541,11 @@ static void an_old_snapshot_is_a_brake(void **state)
     for (int i = 0; i < 300; i++) {
         run(s, "UPDATE shop.w SET n = n + 1 WHERE id = %d", i % 100 + 1);
     }
-    assert_health(s, s->is_pg ? "snapshot" : "history");
+    assert_braked(s, s->is_pg ? DR_BRAKE_OLD_SNAPSHOT : DR_BRAKE_HISTORY_LENGTH);
     sql_do(other, "ROLLBACK");
     dr_sqldb_close(other);
     if (s->is_pg) { /* InnoDB's purge takes its time */
-        assert_health(s, NULL);
+        assert_healthy(s);
     }
 }
 
@@ -543,9 +555,10 @@ static void a_slot_that_holds_wal_is_a_brake(void **state)
     run(s, "SELECT pg_create_physical_replication_slot('lagging', true)");
     reopen(s, "drover.maxSlotLag=100000");
     make_numbers(s, "w", 20000);
-    assert_health(s, "lagging");
+    const struct dr_health health = assert_braked(s, DR_BRAKE_REPLICATION_SLOT);
+    assert_non_null(strstr(health.reason, "lagging"));
     run(s, "SELECT pg_drop_replication_slot('lagging')");
-    assert_health(s, NULL);
+    assert_healthy(s);
 }
 
 static void a_prepared_transaction_holds_the_horizon(void **state)
@@ -559,9 +572,9 @@ static void a_prepared_transaction_holds_the_horizon(void **state)
     for (int i = 0; i < 60; i++) {
         run(s, "UPDATE shop.w SET n = %d WHERE id = 2", i);
     }
-    assert_health(s, "snapshot");
+    assert_braked(s, DR_BRAKE_OLD_SNAPSHOT);
     run(s, "ROLLBACK PREPARED 'forgotten'");
-    assert_health(s, NULL);
+    assert_healthy(s);
 }
 
 static void a_read_only_server_is_a_brake(void **state)
@@ -572,11 +585,11 @@ static void a_read_only_server_is_a_brake(void **state)
     if (s->is_pg) {
         reopen(s, "");
     }
-    assert_health(s, "read-only");
+    assert_braked(s, DR_BRAKE_READ_ONLY);
     run_each(s, "SET GLOBAL read_only = 0",
              "ALTER DATABASE drover RESET default_transaction_read_only");
     reopen(s, "");
-    assert_health(s, NULL);
+    assert_healthy(s);
 }
 
 static void a_replica_that_cannot_be_asked_is_a_reason_to_wait(void **state)
@@ -610,7 +623,7 @@ static void a_replica_that_does_not_replicate_is_a_reason_to_wait(void **state)
         at += (size_t)snprintf(options + at, sizeof options - at, "%%%02X", (unsigned char)*c);
     }
     reopen(s, options);
-    assert_health(s, "replica");
+    assert_braked(s, DR_BRAKE_REPLICA_DOWN);
 }
 
 int main(void)

@@ -108,7 +108,7 @@ static void the_best_strict_unique_index_names_the_rows(void **state)
     struct dr_range r = {.node = "main", .collection = "shop.u", .access = DR_BY_SCAN};
     struct dr_budget b = {.items_max = 9, .bytes_max = 1 << 20, .ms_max = 1000};
     assert_fails(s, DR_UNSUPPORTED, dr_store_scan(s->store, &r, &b, NULL, s->batch, &s->err));
-    assert_says(s, "no usable key");
+    assert_says(s, "shop.u");
     run(s, "CREATE UNIQUE INDEX u_cd ON shop.u (c, d)");
     run(s, "CREATE UNIQUE INDEX u_a ON shop.u (a)");
     run(s, "INSERT INTO shop.u VALUES (1, NULL, 1, 1), (2, NULL, 1, 2), (3, 5, 2, 2)");
