@@ -211,7 +211,7 @@ enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     /* A failing write shows in ferror(stdout), which the end of the program looks at. */
-    int rc = json_dumpf(j, stdout, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+    int rc = json_dumpf(j, stdout, JSON_INDENT(2) | JSON_PRESERVE_ORDER | JSON_ENCODE_ANY);
     json_decref(j);
     if (rc != 0 && ferror(stdout) == 0) {
         return dr_fail_nomem(err);
