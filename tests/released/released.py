@@ -2,9 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that a build keeps what was released, or records that with the released program.
 
-    released.py check|record PROGRAM [PREFIX...]
+    released.py check PROGRAM [PREFIX...]
+    released.py record PROGRAM RELEASE/[PREFIX]...
 
-A PREFIX selects cases by name, for example "redis" or "table-move-held".
+A PREFIX selects cases by name, with or without the release: "redis", "0.2.0/table-move-held".
 """
 import concurrent.futures
 import contextlib
@@ -18,47 +19,73 @@ import traceback
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "support"))
 
+import cases  # noqa: E402
 import catalog  # noqa: E402
+import fronts  # noqa: E402
 import operations  # noqa: E402
+import snapshot  # noqa: E402
+import stores  # noqa: E402
 import surface  # noqa: E402
-from program import Drover  # noqa: E402
+from program import HERE, Drover, Skipped, same  # noqa: E402
 
 GROUPS_AT_ONCE = 4
+# The cases of a group run one after another on its server, whichever release they are of. Slow groups come first.
+GROUPS = {"mongodb": stores.MongoDb, "manticore": stores.Manticore, "spider": fronts.Spider, "fdw": fronts.PostgresFdw,
+          "surface": stores.Redis, "mariadb": stores.MariaDb, "postgres": stores.Postgres, "table": stores.SqliteNodes,
+          "sqlite": stores.Sqlite, "sharded": stores.ShardedSqlite, "redis": stores.Redis, "catalog": stores.Store}
+
+
+def all_cases(mode):
+    """Maps RELEASE/GROUP-CASE to a function of (new_drover, store, name)."""
+    found = {}
+    for release, groups in cases.RELEASES.items():
+        for group, members in groups.items():
+            for case in members:
+                found[f"{release}/{group}-{case.name}"] = functools.partial(getattr(operations, mode), case=case)
+        found |= {f"{release}/{name}": getattr(catalog, mode) for name in catalog.NAMES[release]}
+        found |= {f"{release}/{name}": getattr(surface, mode) for name in surface.NAMES[release]}
+    same("folders without a case", set(HERE.glob("*/folders/*.txt")) - set(map(snapshot.path_of, found)), set())
+    return found
 
 
 def attempt(name, function, *args):
     try:
-        function(*args)
-        return True
+        function(*args, name)
+        return "passed"
     except Exception as error:
         print(f"FAIL {name}: {error if isinstance(error, AssertionError) else traceback.format_exc()}", flush=True)
-        return False
+        return "failed"
 
 
-def run_group(mode, program, prefixes, top, group):
-    new_drover = functools.partial(Drover, program, top)
-    if group in (catalog, surface):
-        return [attempt(name, getattr(group, mode), new_drover, name)
-                for name in group.NAMES if name.startswith(prefixes)]
-    store_class, cases = operations.GROUPS[group]
-    chosen = {name: case for case in cases if (name := f"{group}-{case.name}").startswith(prefixes)}
-    if not chosen:
+def run_group(program, top, chosen, group):
+    members = {name: function for name, function in chosen.items() if f"/{group}-" in name}
+    if not members:
         return []
-    with contextlib.closing(store_class(top)) as store:
-        return [attempt(name, getattr(operations, mode), new_drover, store, name, case)
-                for name, case in chosen.items()]
+    try:
+        store = GROUPS[group](top)
+    except Skipped as reason:
+        print("".join(f"SKIP released {name}: {reason}\n" for name in members), end="", flush=True)
+        return ["skipped"] * len(members)
+    with contextlib.closing(store):
+        return [attempt(name, function, functools.partial(Drover, program, top), store)
+                for name, function in members.items()]
 
 
 def main():
     if len(sys.argv) < 3 or sys.argv[1] not in ("check", "record"):
         sys.exit(__doc__)
     mode, program, prefixes = sys.argv[1], os.path.abspath(sys.argv[2]), tuple(sys.argv[3:]) or ""
-    groups = [*operations.GROUPS, catalog] + ([surface] if mode == "check" else [])
+    chosen = {name: function for name, function in all_cases(mode).items()
+              if name.startswith(prefixes) or name.split("/")[1].startswith(prefixes)}
     with tempfile.TemporaryDirectory() as top, concurrent.futures.ThreadPoolExecutor(GROUPS_AT_ONCE) as pool:
         os.chmod(top, 0o755)  # SQL servers may run as another user.
-        results = sum(pool.map(functools.partial(run_group, mode, program, prefixes, pathlib.Path(top)), groups), [])
-    print(f"{results.count(True)} passed, {results.count(False)} failed")
-    return 0 if results and all(results) else 1
+        if mode == "record":
+            version = Drover(program, top).json("version")["version"]
+            same("the releases to record", {name.split("/")[0] for name in chosen}, {version})
+        results = sum(pool.map(functools.partial(run_group, program, pathlib.Path(top), chosen), GROUPS), [])
+    same("cases that ran", len(results), len(chosen))
+    print(", ".join(f"{results.count(result)} {result}" for result in ("passed", "failed", "skipped")))
+    return 0 if results and "failed" not in results else 1
 
 
 if __name__ == "__main__":

@@ -2,13 +2,13 @@
 """The databases that the stored operations work on. All are read without drover's help."""
 import contextlib
 import hashlib
+import itertools
 import json
 import os
 import re
 import socket
 import sqlite3
 import subprocess
-import sys
 
 import manticore_nodes
 import mongo_client
@@ -17,15 +17,42 @@ import sql_database
 import sql_wire
 from mongo_bson import Date, ejson, from_ejson
 from ports import reserve_ports
-from program import LIMIT_S, wait_for
-from snapshot import load_sqlite
+from program import LIMIT_S, Skipped, wait_for
+from snapshot import facts_of, load_sqlite
 
 manticore_nodes.START_S = LIMIT_S
+
+
+SHOP = """
+    CREATE TABLE users(id INT PRIMARY KEY, account INT, gone INT, name VARCHAR(20), invited_by INT,
+                       FOREIGN KEY (invited_by) REFERENCES users(id) ON DELETE SET NULL);
+    CREATE TABLE orders(id INT PRIMARY KEY, account INT, user_id INT, total DECIMAL(6, 2),
+                        FOREIGN KEY (user_id) REFERENCES users(id) ON DELETE CASCADE);
+    CREATE TABLE items(order_id INT, line INT, seen DATE, PRIMARY KEY (order_id, line),
+                       FOREIGN KEY (order_id) REFERENCES orders(id) ON DELETE CASCADE);
+    CREATE TABLE invoices(id INT PRIMARY KEY, order_id INT, FOREIGN KEY (order_id) REFERENCES orders(id));
+    CREATE TABLE reviews(id INT PRIMARY KEY, user_id INT,
+                         FOREIGN KEY (user_id) REFERENCES users(id) ON DELETE SET NULL);
+    CREATE TABLE events(user_id INT, what VARCHAR(20));
+""" + "".join(f"""
+    INSERT INTO users VALUES ({n}, {n % 2}, {int(n != 4)}, 'it''s {n}', {n - 1 or 'NULL'});
+    INSERT INTO orders VALUES ({10 * n}, {n % 2}, {n}, {n / 4});
+    INSERT INTO items VALUES ({10 * n}, 1, '2020-02-0{n}'), ({10 * n}, 2, NULL);
+    INSERT INTO reviews VALUES ({n}, {n});
+    INSERT INTO events VALUES ({n}, 'twin'), ({n}, 'twin');
+""" for n in range(1, 7)) + "INSERT INTO invoices VALUES (1, 50);"
 
 
 def digest(items):
     lines = sorted(map(repr, items))
     return f"{len(lines)} items, {hashlib.sha256(repr(lines).encode()).hexdigest()[:12]}"
+
+
+def fnv1a(text):
+    value = 14695981039346656037
+    for byte in text.encode():
+        value = (value ^ byte) * 1099511628211 % 2 ** 64
+    return value
 
 
 class Store:
@@ -37,6 +64,10 @@ class Store:
 
     def prepare(self, folder):
         """Called with each new working folder, before `ports` is read."""
+
+    def facts(self, folder):
+        """Values other than ports that drover stores about this server, by name."""
+        return {}
 
     def save(self, folder):
         """Writes the server's data into the folder."""
@@ -52,12 +83,21 @@ class Sqlite(Store):
     url = "sqlite:app.db"
     OBJECTS = """SELECT type, name FROM sqlite_schema
                  WHERE tbl_name NOT IN ('drover_shards', 'drover_collections', 'drover_pass', 'drover_owners',
-                                        'sqlite_sequence')"""
+                                        'drover_changes', 'drover_fences', 'sqlite_sequence')"""
 
     def seed(self, folder):
         rows = ",".join(f"({n}, {n % 4}, 'it''s {n}', x'00ff{n:02x}', {n / 4 if n % 5 else 'NULL'})" for n in range(12))
         load_sqlite(folder / "app.db", "CREATE TABLE log(id INTEGER PRIMARY KEY, age INT, note TEXT, raw BLOB, f REAL);"
                                        f"INSERT INTO log VALUES {rows};")
+
+    def seed_shop(self, folder):
+        load_sqlite(folder / "app.db", SHOP)
+
+    def hide_row(self, folder):
+        load_sqlite(folder / "app.db", "UPDATE log SET age = age + 10 WHERE id IN (1, 2);")
+
+    def show_row(self, folder):
+        load_sqlite(folder / "app.db", "UPDATE log SET age = age - 10 WHERE id IN (1, 2);")
 
     def contents(self, folder):
         found = {}
@@ -126,7 +166,11 @@ class SqlServer(Store):
         return [row[0] for row in rows]
 
     def replace(self, script):
-        self.query("".join(f"DROP TABLE {name};" for name in self.tables()) + script + "SELECT 1")
+        drops = "".join(f"DROP TABLE {name} CASCADE;" for name in self.tables())
+        self.query(self.before_load + drops + script + "SELECT 1")
+
+    def seed_shop(self, folder):
+        self.replace(SHOP)
 
     def seed(self, folder):
         rows = ",".join(f"({n}, {n % 4}, 'it''s {n}', {n / 4 if n % 5 else 'NULL'}, '2020-02-{n + 1:02}')"
@@ -152,18 +196,21 @@ class SqlServer(Store):
 
 class MariaDb(SqlServer):
     kind, schema, client = "mariadb", "drover", sql_wire.MariaDb
+    before_load = "SET foreign_key_checks = 0;"
     dump = ["mariadb-dump", "--no-defaults", "--compact", "-udrover"]
     indexes = "SELECT index_name FROM information_schema.statistics WHERE table_schema = 'drover'"
 
 
 class Postgres(SqlServer):
     kind, schema, client = "postgres", "public", sql_wire.Postgres
+    before_load = ""
     dump = ["pg_dump", "--rows-per-insert=100", "--no-owner", "--no-privileges", "-Udrover"]
     indexes = "SELECT indexname FROM pg_indexes WHERE schemaname = 'public'"
 
 
 class Redis(Store):
     MARKED = "set_with_services_marked_for_deletion"
+    HOT = "stats/{service:7}/uinstance:u/metric:m/hour:201912161"
 
     def __init__(self, top):
         self.ports = reserve_ports(1)
@@ -185,9 +232,32 @@ class Redis(Store):
         keys += [f"stats/{{service:{service}}}/metric:m/eternity" for service in ("8", 'a "b')]
         self.call("FLUSHALL", f"SADD {self.MARKED} 7 'a \"b'", *(f"SET '{key}' {n}" for n, key in enumerate(keys)))
 
+    def facts(self, folder):
+        """A plan notes a hash of the server's ids. While that stays the same, verification may only spot-check."""
+        info = subprocess.check_output(["redis-cli", "-p", str(self.ports[0]), "INFO"], text=True)
+        ids = "".join(re.findall(r"(?:run_id|master_replid):(\w+)", info))
+        return {"servers": f"{fnv1a(ids):016x}"}
+
+    def seed_crowded(self, folder):
+        """A small server is never spot-checked. The filler is not recorded."""
+        self.seed(folder)
+        self.call("EVAL \"for n = 1, 100000 do redis.call('SET', 'filler' .. n, 1) end\" 0")
+
+    def start_writer(self, folder):
+        """Keeps changing a key that comes too late in the generated sequence for a spot check."""
+        self.old_value, = self.call(f"GET {self.HOT}")
+        self.writer = subprocess.Popen(["redis-cli", "-p", str(self.ports[0]), "-r", "-1", "INCR", self.HOT],
+                                       stdout=subprocess.DEVNULL)
+        wait_for("the writer", lambda: self.call(f"GET {self.HOT}") != [self.old_value])
+
+    def stop_writer(self, folder):
+        self.writer.kill()
+        self.writer.wait()
+        self.call(f"SET {self.HOT} {self.old_value}")
+
     def commands(self):
         keys, marked = map(sorted, self.call("KEYS *", f"SMEMBERS {self.MARKED}"))
-        keys = [key for key in keys if key != self.MARKED]
+        keys = [key for key in keys if key != self.MARKED and not key.startswith("filler")]
         values = self.call(*(f"GET '{key}'" for key in keys))
         return ([f"SET '{key}' {value}" for key, value in zip(keys, values, strict=True)]
                 + [f"SADD {self.MARKED} '{service}'" for service in marked])
@@ -207,21 +277,26 @@ class Redis(Store):
 
 
 class MongoDb(Store):
-    """Always the stand-in."""
+    """A cluster of its own, because the folders name the shards a and b and a router on loopback."""
+    SERVER = sql_database.HERE / "mongo_server.sh"
 
     def __init__(self, top):
-        self.process = subprocess.Popen([sys.executable, sql_database.HERE / "mongo_standin.py", "--with-parent"],
-                                        stdout=subprocess.PIPE)
-        self.ports = [json.loads(self.process.stdout.readline())["port"]]
+        self.folder = top / "mongodb"
+        env = {name: value for name, value in os.environ.items() if name != "DROVER_TEST_MONGODB_URI"}
+        found = subprocess.run([self.SERVER, "available"], env=env, text=True, stdout=subprocess.PIPE, check=False)
+        if found.returncode != 0:
+            raise Skipped(found.stdout.strip())
+        started = subprocess.check_output([self.SERVER, "start", self.folder], env=env, text=True)
+        self.ports = [int(re.search(r"ROUTER=.*:(\d+)", started)[1])]
         self.url = f"mongodb://127.0.0.1:{self.ports[0]}"
-        self.client = mongo_client.Client(self.ports[0])
+        self.client = mongo_client.Client(self.ports[0], timeout=LIMIT_S)
 
     def replace(self, collections):
         client = self.client
         for database in ("acme", "status"):
             client.run(database, {"dropDatabase": 1})
         for name, c in collections.items():
-            client.admin(enableSharding="acme")
+            client.admin(enableSharding="acme", primaryShard="a")
             client.run("acme", {"create": name, **c["options"]})
             if c["key"]:
                 client.admin(shardCollection=f"acme.{name}", key=c["key"])
@@ -263,8 +338,7 @@ class MongoDb(Store):
         return {name: c | {"documents": digest(c["documents"])} for name, c in self.collections().items()}
 
     def close(self):
-        self.process.kill()
-        self.process.wait()
+        subprocess.run([self.SERVER, "stop", self.folder], check=True)
 
 
 class Manticore(Store):
@@ -301,6 +375,14 @@ class Manticore(Store):
         wait_for("the clusters", lambda: all((c["status"], c["node_state"]) == ("primary", "synced")
                                              for node in self.nodes.values() for c in node.clusters().values()))
 
+    def facts(self, folder):
+        """The name of a cluster has a hash of its owner and one of its members' addresses."""
+        found = {"clusters": f"drover_{fnv1a(facts_of(folder)['owner']) & 0xffffff:06x}_"}
+        for names in (*itertools.combinations(self.nodes, 1), *itertools.combinations(self.nodes, 2), self.nodes):
+            hashes = (fnv1a(self.nodes[name].binary) for name in names)
+            found[" ".join(names)] = f"{sum((h ^ h >> 29) * (h | 1) for h in hashes) % 2 ** 64 >> 16:012x}"
+        return found
+
     def node_url(self, name):
         return f"manticore://{self.nodes[name].sql}"
 
@@ -319,8 +401,11 @@ class Manticore(Store):
     def contents(self, folder):
         found = {}
         for name, node in self.nodes.items():
-            found |= {f"{name} {t}": digest(node.rows(t).items()) for t in node.tables() | node.tables(True)}
+            found |= {f"{name} {t}": digest(node.rows(t).items()) for t in node.tables() | node.tables(True)
+                      if not t.endswith("_drover")}
             found |= {f"{name} cluster {cluster}": sorted(c["tables"]) for cluster, c in node.clusters().items()}
+        for fact, value in self.facts(folder).items():
+            found = {key.replace(value, f"({fact})"): content for key, content in found.items()}
         return found
 
     def close(self):

@@ -1,31 +1,49 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tries every line of the lists in surface/ on a build."""
+"""Tries every line of a release's lists in surface/ on a build.
+
+The indented words below a line are the shape of the release's answer (shape.py). A line that starts with "~" gets
+its answer while a daemon works on the operation. One with "!" failed in the release, by a fault that has been fixed
+since. Recording rewrites the shapes and commands.txt.
+"""
 import ast
 import contextlib
 import json
-import pathlib
 import re
+import shlex
 import signal
 import socket
+import ssl
 import string
-import struct
+import subprocess
+import textwrap
+import threading
 import time
 
+import cases
+import grpc_calls
 import operations
+import shape
+import sql_database
 import stores
-from ports import reserve_ports
-from program import LIMIT_S, request, same, wait_for
+from ports import reserve_port, reserve_ports
+from program import HERE, LIMIT_S, request, same, wait_for
 from snapshot import DAY_MS
 
-LISTS = pathlib.Path(__file__).resolve().parent / "surface"
-NAMES = ("surface",)
+NAMES = {"0.1.0": ("surface-commands", "surface-daemon", "mongodb-surface"),
+         "0.2.0": ("surface-commands", "surface-daemon", "surface-answers", "mongodb-surface", "postgres-surface")}
 TOKENS = {role: f"{role}-0123456789abcdef" for role in ("read", "operate", "admin", "peer")}
-DATA, HEADERS, SETTINGS = 0, 1, 4  # HTTP/2 frames
-END_STREAM, END_HEADERS = 1, 4  # and their flags
 SAMPLES = {"N": "2", "S": "2", "R": "0.5", "STEP": "2", "UID": "2", "PORT": "8125", "AGE": "2h", "DURATION": "2s",
            "T": "2019-12-16", "Z": "UTC", "WINDOW": "Mon-Fri 08:00-18:00", "LEVEL": "warn", "JSON": "{}",
-           "EXTJSON": "{}", "FILE": "drover-data/drover.json", "URL": "sqlite:app.db"}
+           "EXTJSON": "{}", "FILE": "drover-data/drover.json", "URL": "sqlite:app.db", "DAYS": "2w", "MS": "2s",
+           "SIZE": "4MB"}
+WRITING = threading.Lock()  # Several cases record into one list.
+COMMANDS_HEAD = """\
+# A command and all its options, from the release's help. The line without a command has the options of every command.
+# Words in capitals stand for the sample values in surface.py.
+"""
 
+
+# --- one line; each function returns the answer whose shape counts ---
 
 def try_command(drover, line):
     """With --help the options are parsed and the command is not run."""
@@ -39,131 +57,230 @@ def try_command(drover, line):
 
 def try_job(drover, line):
     code, job = line.split(" ", 1)
-    drover.run("plan", drover.write("job.json", job), code=int(code))
+    return drover.run("plan", drover.write("job.json", job), "--json", code=int(code))
+
+
+def try_config(drover, line):
+    code, config = line.split(" ", 1)
+    drover.run("status", "--config", drover.write("config.json", config), code=int(code))
 
 
 def try_exit(drover, line):
+    if line.startswith("sqlite "):
+        _, file, statement = line.split(" ", 2)
+        return stores.load_sqlite(drover.folder / file, f"{statement};")
+    line, _, mentioned = line.partition(" => ")
     first, _, second = line.partition(" & ")
-    code, *words = first.split()
+    code, *words = shlex.split(first)
     env = dict(word.split("=", 1) for word in words if re.match("[A-Z_]+=", word))
+    words = words[len(env):]
     if not second:
-        drover.run(*words[len(env):], code=int(code), **env)
-        return
-    with drover.background(*words) as process:
-        wait_for("the start", lambda: process.poll() is not None or is_working(drover, words[1]))
+        return drover.run(*words, code=int(code), mentions=mentioned, **env)
+    with drover.background(*words, **env) as process:
+        log = drover.folder / "drover.log"
+        wait_for("the start", lambda: process.poll() is not None or (
+            mentioned in log.read_text() if mentioned else drover.is_holding(words[1])))
         if second == "interrupt":
             process.send_signal(signal.SIGINT)
         else:
             drover.run(*second.split())
         same("exit code", process.wait(LIMIT_S), int(code))
-
-
-def is_working(drover, op):
-    status = drover.json("status", op)
-    return status["wish"] == "run" and status["steps"]["waiting"] > 0
+        assert mentioned in log.read_text(), f"the log does not mention {mentioned}"
+    return None
 
 
 def try_route(port, line):
+    if line.startswith("until "):
+        _, path, wanted = line.split(" ", 2)
+        wait_for(line, lambda: wanted in json.dumps(json.loads(request(port, "GET", path, None, TOKENS["read"])[1])))
+        return None
     expected, role, method, path, *body = line.split(" ", 4)
     status, text = request(port, method, path, json.loads(body[0]) if body else None, TOKENS.get(role))
     same(text[:300], status, int(expected))
-
-
-def protobuf(message):
-    """Encodes field numbers below 16, and numbers and lengths below 128."""
-    out = b""
-    for number, value in message.items():
-        if isinstance(value, int):
-            out += bytes([number << 3, value])
-        else:
-            data = value.encode() if isinstance(value, str) else protobuf(value)
-            out += bytes([number << 3 | 2, len(data)]) + data
-    return out
-
-
-def frame(kind, flags, stream, payload=b""):
-    return len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload
+    return text
 
 
 def try_grpc(port, line):
-    """Only a call that succeeds gets a message in reply. Uses bare HTTP/2, because curl loses early replies."""
     expected, call, message = line.split(" ", 2)
-    data = protobuf(ast.literal_eval(message))
-    headers = {":method": "POST", ":scheme": "http", ":path": f"/{call}", ":authority": "localhost", "te": "trailers",
-               "content-type": "application/grpc", "api-key": TOKENS["admin"]}
-    block = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in headers.items()).encode()
-    with socket.create_connection(("127.0.0.1", port), LIMIT_S) as connection, connection.makefile("rb") as reply:
-        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
-                           + frame(HEADERS, END_HEADERS, 1, block)
-                           + frame(DATA, END_STREAM, 1, struct.pack(">BI", 0, len(data)) + data))
-        kind, flags, outcome = None, 0, "fails"
-        while not (kind == HEADERS and flags & END_STREAM):
-            length, kind, flags, _ = struct.unpack(">3sBBI", reply.read(9))
-            payload = reply.read(int.from_bytes(length, "big"))
-            if kind == DATA:
-                outcome = "succeeds"
-    same(payload, outcome, expected)
+    outcome, reply = grpc_calls.send(port, call, ast.literal_eval(message), TOKENS["admin"])
+    same(reply, outcome, expected)
 
 
-def read(name, values):
-    return string.Template((LISTS / name).read_text()).safe_substitute(values)
+# --- the lists ---
+
+class Lists:
+    """The lines that one case runs. A line that names $MONGODB or $POSTGRES belongs to the case with that server."""
+
+    def __init__(self, name, values, is_recording):
+        self.folder = HERE / name.split("/")[0] / "surface"
+        self.values, self.is_recording, self.failures = values, is_recording, []
+
+    def fill(self, text):
+        return string.Template(text).safe_substitute(self.values)
+
+    def read(self, name):
+        """Pairs of a line and its shape. Earlier releases lack some lists."""
+        text = (self.folder / name).read_text() if (self.folder / name).exists() else ""
+        return [(line, words.split()) for line, words in re.findall(r"(?m)^(\S.*)\n((?: .*\n)*)", text)]
+
+    def is_mine(self, line):
+        return not line.startswith("#") and all(
+            (f"${server}" in line) == (server in self.values) for server in ("MONGODB", "POSTGRES"))
+
+    def run(self, name, try_line, target):
+        shapes = {}
+        for number, (line, recorded) in enumerate(self.read(name)):
+            if not self.is_mine(line):
+                continue
+            try:
+                shapes[number] = shape.of(try_line(target, self.fill(line.lstrip("~! "))) or "")
+                lost = [] if self.is_recording else shape.lost(recorded, shapes[number], line.startswith("~"))
+                assert not lost, f"the answer has lost {' '.join(lost)}"
+            except AssertionError as error:
+                if self.is_recording and line.startswith("!"):
+                    continue
+                self.failures.append(f"{name}: {line[:100]}: {error}")
+        if self.is_recording and any(shapes.values()):
+            with WRITING:
+                self.write(name, shapes)
+
+    def write(self, name, shapes):
+        text = ""
+        for number, (line, recorded) in enumerate(self.read(name)):
+            words = shape.shortest(shapes[number]) if number in shapes else recorded
+            rows = textwrap.wrap(" ".join(words), 116, break_long_words=False, break_on_hyphens=False)
+            text += f"{line}\n" + "".join(f"    {row}\n" for row in rows)
+        (self.folder / name).write_text(text)
 
 
-def failures(name, values, try_line, target):
-    for line in read(name, values).splitlines():
-        try:
-            if not line.startswith("#"):
-                try_line(target, line)
-        except AssertionError as error:
-            yield f"{name}: {line[:100]}: {error}"
+def list_commands(drover):
+    def options(text):
+        """A second line has the other spelling of an option, since both at once would be refused."""
+        found = re.findall(r"(?m)^  (--[\w-]+)(?: ([A-Z[]\S*|\w+\|\S+))? +(the same as --idem)?", text)
+        return [[f"{name}={value}" if value else name for name, value, alias in found if bool(alias) == is_alias]
+                for is_alias in (False, True)]
+    commands, _, common = drover.run("help").partition("options of all commands:")
+    lines = options(common)[:1]
+    for command in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+(?= ))?) ", commands):
+        text = drover.run("help", *command.split()).partition("options of all commands:")[0]
+        own, aliases = options(text.partition("\noptions:\n")[2])
+        lines += [[command, *own], [command, *aliases]] if aliases else [[command, *own]]
+    return COMMANDS_HEAD + "".join(" ".join(line) + "\n" for line in lines)
 
+
+def unanswered_commands(lists):
+    """Every command takes --json, so each needs a line that succeeds with it, and one more if it has a dry run."""
+    lines = [line for name in ("answers.txt", "daemon_answers.txt") for line, _ in lists.read(name) if "--json" in line]
+    for line, _ in lists.read("commands.txt"):
+        command = line.partition("--")[0].strip()
+        if command and not line.startswith("#"):
+            found = {"--dry-run" in answer for answer in lines if re.match(rf"([~!] )?0 {command} ", answer)}
+            if not found >= {False, "--dry-run" in line}:
+                yield f"the answers lack drover {command} --json, or its dry run"
+
+
+# --- the cases ---
 
 def prepare(drover, values):
     """Makes the files and the three operations that the lists refer to."""
     plain, sharded, nodes = (kind(None) for kind in (stores.Sqlite, stores.ShardedSqlite, stores.SqliteNodes))
     for store in (plain, sharded, nodes):
         store.seed(drover.folder)
+    stores.load_sqlite(drover.folder / "shop.db", stores.SHOP)
     drover.write("garbage", "neither JSON nor a database\n" * 40)
-    drover.run("run", operations.write_job(drover, nodes, operations.RF1), "--yes")
+    for name, job in (("none", cases.ROWS | {"table": "users", "where": "id = 0"}), ("family", cases.FAMILY),
+                      ("lost", cases.ROWS | {"table": "lost", "where": "id = 1"})):
+        drover.write(f"{name}.json", json.dumps(job | {"store": "sqlite:shop.db"}))
+    drover.write("move.json", json.dumps(cases.ADD | {"add": [{"name": "n3", "url": "sqlite:n3.db"}]}))
+    drover.run("run", operations.write_job(drover, nodes, cases.RF1), "--yes")
     drover.run("purge", "--store", sharded.url, "--database", "acme", "--collection", "orders",
                "--filter", '{"k": {"lt": 3}}', "--yes")
-    drover.run("submit", operations.write_job(drover, plain, operations.DROP | {"hold_days": 7}), "--yes")
+    drover.run("submit", operations.write_job(drover, plain, cases.DROP | {"hold_days": 7}), "--yes")
     drover.write("drover-data/drover.json", json.dumps({
         "protect": ["billing*"], "threads": 2, "log_level": "info", "defaults": {"rate": 1000}, "alerts": {},
         "tend": {}, "redis_stats": {"store": values["REDIS"], "allow_scan": True}}))
     return drover
 
 
-def command_line_failures(drover, values):
-    yield from failures("commands.txt", values, try_command, drover)
-    yield from failures("jobs.txt", values, try_job, drover)
-    drover.write("uri", values["MONGODB"])
-    drover.run("mongodb", "drop", "--config", drover.write("drop.json", read("mongodb_config.json", values)),
-               ROUTER=values["MONGODB"])
+def damage_archives(drover):
     for segment in drover.folder.rglob("*.dra"):
         segment.write_bytes(segment.read_bytes()[::-1])
-    yield from failures("exits.txt", values, try_exit, drover)
 
 
-def daemon_failures(drover, values):
-    http, raft, grpc = reserve_ports(3)
+def run_commands(drover, store, lists):
+    if lists.is_recording:
+        (lists.folder / "commands.txt").write_text(list_commands(drover))
+    prepare(drover, lists.values)
+    lists.run("commands.txt", try_command, drover)
+    lists.run("jobs.txt", try_job, drover)
+    lists.run("config.txt", try_config, drover)
+    damage_archives(drover)
+    lists.run("exits.txt", try_exit, drover)
+
+
+def run_answers(drover, store, lists):
+    lists.run("answers.txt", try_exit, prepare(drover, lists.values))
+    lists.failures += unanswered_commands(lists)
+
+
+@contextlib.contextmanager
+def tls_daemon(drover, port):
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                    "-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "tls.key",
+                    "-out", "tls.crt"], cwd=drover.folder, check=True, capture_output=True)
+    with drover.background("serve", "--data", "tls", "--listen", f"127.0.0.1:{port}", "--tls-cert", "tls.crt",
+                           "--tls-key", "tls.key"):
+        context = ssl.create_default_context(cafile=drover.folder / "tls.crt")
+        wait_for("the daemon", lambda: request(port, "GET", "/readyz", tls=context)[0] == 200)
+        yield
+
+
+def run_daemon(drover, store, lists):
+    prepare(drover, lists.values)
+    http, raft, grpc, https = reserve_ports(4)
+    lists.values |= {"SERVER": f"http://127.0.0.1:{http}", "TLS_SERVER": f"https://127.0.0.1:{https}"}
     drover.write("tokens", "".join(f"{role}:{TOKENS[role]}\n" for role in ("read", "operate", "admin")))
+    drover.write("admin", TOKENS["admin"])
     with drover.serve(http, "--tokens", "tokens", "--peer-token-file", drover.write("peer", TOKENS["peer"]),
                       "--raft-listen", f"127.0.0.1:{raft}", "--bootstrap", "--grpc-listen", f"127.0.0.1:{grpc}"):
-        yield from failures("routes.txt", values, try_route, http)
-        yield from failures("grpc.txt", values, try_grpc, grpc)
-        yield from failures("environment.txt", values | {"SERVER": f"http://127.0.0.1:{http}"}, try_exit, drover)
+        lists.run("routes.txt", try_route, http)
+        lists.run("grpc.txt", try_grpc, grpc)
+        lists.run("daemon_answers.txt", try_exit, drover)
+        with tls_daemon(drover, https):
+            lists.run("environment.txt", try_exit, drover)
 
 
-def check(new_drover, name):
-    top = new_drover().folder
-    with (contextlib.closing(stores.Redis(top)) as redis, contextlib.closing(stores.MongoDb(top)) as mongodb,
-          socket.socket() as refusing):
+def run_mongodb(drover, store, lists):
+    drover.write("uri", store.url)
+    config = drover.write("drop.json", lists.fill((lists.folder / "mongodb_config.json").read_text()))
+    drover.run("mongodb", "drop", "--config", config, ROUTER=store.url)
+    lists.run("jobs.txt", try_job, drover)
+    lists.run("answers.txt", try_exit, drover)
+
+
+def run_postgres(drover, store, lists):
+    store.query((sql_database.HERE / "tokenserver_schema.postgres.sql").read_text())
+    lists.run("answers.txt", try_exit, drover)
+    lists.run("environment.txt", try_exit, drover)
+
+
+PARTS = {"surface-commands": ("REDIS", run_commands), "surface-answers": ("REDIS", run_answers),
+         "surface-daemon": ("REDIS", run_daemon), "mongodb-surface": ("MONGODB", run_mongodb),
+         "postgres-surface": ("POSTGRES", run_postgres)}
+
+
+def check(new_drover, store, name, is_recording=False):
+    server, run = PARTS[name.split("/")[1]]
+    drover = new_drover()
+    store.seed(drover.folder)
+    with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))
-        redis.seed(top)
-        mongodb.seed(top)
-        values = {"REDIS": redis.url, "MONGODB": mongodb.url, "REFUSED": f"127.0.0.1:{refusing.getsockname()[1]}",
-                  "TOMORROW_MS": int(time.time() * 1000) + DAY_MS}
-        found = [*command_line_failures(prepare(new_drover(), values), values),
-                 *daemon_failures(prepare(new_drover(), values), values)]
-    assert not found, "\n".join(found)
+        ports = {"REFUSED": refusing.getsockname()[1], "FREE": reserve_port(), "FREE_TOO": reserve_port()}
+        values = {key: f"127.0.0.1:{port}" for key, port in ports.items()}
+        lists = Lists(name, values | {server: store.url, "TOMORROW_MS": int(time.time() * 1000) + DAY_MS}, is_recording)
+        run(drover, store, lists)
+    assert not lists.failures, "\n".join(lists.failures)
+
+
+def record(new_drover, store, name):
+    check(new_drover, store, name, is_recording=True)

@@ -1,0 +1,221 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The operations that each release left behind: a job, where it was interrupted, and what a later build does with it.
+
+The cases of a release describe its recorded folders. Do not change them.
+"""
+import dataclasses
+
+FINISH_AND_UNDO = ("run rollback",)
+FINISH_OR_UNDO = ("run", "rollback")  # for operations with a point of no return
+FINISH, UNDO, OPEN = ("run",), ("rollback",), ("open",)
+
+
+@dataclasses.dataclass
+class Case:
+    name: str
+    job: dict
+    history: str  # What the released program does after `submit`; see operations.play_history().
+    futures: tuple = FINISH_AND_UNDO  # What the new build does, each on a fresh copy.
+    table: dict = None  # A sharded table to create and fill first.
+    dead: str = None  # A node that does not answer until the operation has ended.
+    setup: tuple = ()  # Jobs that run after `table`.
+    then: dict = None  # A new job that the future "run" runs, because the operation has ended.
+    asks: tuple = ()  # Commands that must answer as the release did when the folder is opened.
+    seed: str = "seed"  # The store's method that makes the first data.
+    stores: tuple = ()  # Texts without which the recording has missed its purpose.
+    conflicts: int = 0  # Of the rollback.
+
+
+PURGE = {"kind": "purge", "database": "main", "collection": "log", "filter": {"age": {"lt": 3}}, "temp_index": True}
+TENANT = {"kind": "tenant.drop", "database": "acme", "drop_when_empty": True, "allow_scan": True}
+ROWS = {"kind": "sql.purge", "table": "log", "where": "age < 3 AND note <> 'it''s 9'", "allow_scan": True}
+DROP = {"kind": "sql.purge", "table": "log", "mode": "drop", "hold_days": 1, "irreversible": True}
+TRUNCATE = {"kind": "sql.purge", "table": "log", "mode": "truncate", "irreversible": True}
+SCAN = {"kind": "redis.purge-stats", "services": ["7"], "strategy": "scan"}
+KEYS = SCAN | {"strategy": "keys", "applications": ["a"], "metrics": ["m"], "users": ["u"], "partition_keys": 70,
+               "from": "2019-12-16T10:00:00Z", "to": "2019-12-16T11:00:00Z", "tuning": {"batch_items_max": 4}}
+MARKED = {"kind": "redis.purge-stats", "marked": True}
+MONGO = {"kind": "mongodb.drop", "database": "acme", "stop_balancer": True, "drop_when_empty": True,
+         "status_database": "status", "allow_scan": True}
+MONGO_FILTER = {"kind": "mongodb.drop", "database": "acme", "collections": ["ranged"], "filter": {"age": {"$lt": 2}},
+                "temp_index": True, "stop_balancer": True}
+RF1 = {"kind": "table.create", "table": "users", "shards": 2, "rf": 1, "nodes": ["n1"], "timeout_s": 600}
+RF2 = RF1 | {"rf": 2, "nodes": ["n1", "n2"]}
+ADD = {"kind": "table.rebalance", "table": "users", "add": ["n3"], "fence_ms": 60000}
+DROP_TABLE = {"kind": "table.drop", "table": "users"}
+
+
+# --- 0.1.0 ---
+
+def sql_cases():
+    return [Case("rows-killed", ROWS, "run:erase.after@2"),
+            Case("drop-queued", DROP, "", FINISH),
+            Case("drop-held", DROP, "run:worker.leased@2", FINISH_OR_UNDO)]
+
+
+def sql_server_cases(database):
+    return [*sql_cases(),
+            Case("rows-half-undone", ROWS, "run rollback:restore.after@2", UNDO),
+            Case("truncate-queued", TRUNCATE, "", FINISH),
+            Case("purge-killed", PURGE | {"database": database}, "run:worker.leased@1"),
+            Case("tenant-paused", TENANT | {"database": database}, "run:worker.saved@2 pause")]
+
+
+def table_cases():
+    return [Case("create-queued", RF2, "", FINISH),
+            Case("create-killed", RF2, "run:no-return", UNDO),
+            Case("move-queued", ADD, "", FINISH, RF1),
+            Case("move-held", ADD, "run:fleet.hold-until", FINISH_OR_UNDO, RF1),
+            Case("replica-paused", ADD, "run:worker.finished@1 pause", FINISH, RF2),
+            Case("replica-half-undone", ADD, "run:fleet.hold-until rollback:worker.finished@1", UNDO, RF2),
+            Case("dead-node", ADD | {"remove": ["n2"]}, "run:worker.finished@1", FINISH, RF2, "n2"),
+            Case("drop-killed", DROP_TABLE, "run:worker.finished@2", FINISH_OR_UNDO, RF2)]
+
+
+FIRST = {
+    "manticore": table_cases(),
+    "mariadb": sql_server_cases("drover"),
+    "postgres": sql_server_cases("public"),
+    "table": [
+        *table_cases(),
+        Case("move-copying", ADD, "run:fleet.copy.done@2", FINISH_OR_UNDO, RF1),
+        Case("move-fenced", ADD, "run:fleet.cutover.fenced", FINISH_OR_UNDO, RF1)],
+    "sqlite": [
+        *sql_cases(),
+        Case("drop-held-a-week", DROP | {"hold_days": 7}, "run:worker.leased@2", ("wait rollback",)),
+        Case("purge-queued", PURGE, ""),
+        Case("purge-killed", PURGE, "run:erase.after@2", FINISH_AND_UNDO + UNDO),
+        Case("purge-torn-archive", PURGE, "run:archive.put.half@3"),
+        Case("purge-paused", PURGE, "run:worker.saved@2 pause"),
+        Case("purge-finished", PURGE, "run", UNDO),
+        Case("purge-half-undone", PURGE, "run rollback:restore.after@2", UNDO)],
+    "sharded": [
+        Case("tenant-killed", TENANT, "run:erase.archived@2"),
+        Case("tenant-finished", TENANT, "run", UNDO),
+        Case("tenant-half-undone", TENANT, "run rollback:restore.after@2", UNDO)],
+    "redis": [
+        Case("keys-killed", KEYS, "run:erase.after@3"),
+        Case("keys-half-undone", KEYS, "run rollback:restore.after@2", UNDO),
+        # A cursor of SCAN means nothing to another server process, so scans are killed before they save one.
+        Case("scan-killed", SCAN, "run:erase.after@1"),
+        Case("marked-paused", MARKED, "run:erase.after@1 pause"),
+        Case("marked-finished", MARKED, "run", UNDO)],
+    "mongodb": [
+        Case("drop-killed", MONGO, "run:erase.after@3"),
+        Case("drop-half-undone", MONGO, "run rollback:restore.after@2", UNDO),
+        Case("filter-queued", MONGO_FILTER, ""),
+        Case("filter-paused", MONGO_FILTER, "run:worker.saved@1 pause", FINISH_AND_UNDO + UNDO)],
+}
+
+
+# --- 0.2.0 ---
+
+FAMILY = {"kind": "sql.purge-family", "table": "users", "where": "gone = 1", "keep": ["invoices"], "allow_scan": True,
+          "relations": [{"table": "events", "column": "user_id", "of": "users"}], "tuning": {"batch_items_max": 8}}
+FAMILY_TENANT = {"kind": "sql.purge-family", "tenant": {"column": "account", "value": 1}, "allow_scan": True,
+                 "skip_referenced": True}
+ZONED_ROWS = ROWS | {"where_timezone": "+05:30"}
+MONTH = KEYS | {"from": "2019-12-01", "to": "2019-12-31", "partition_keys": 100000, "tuning": {}}
+ADD_NOW, ADD_FOR_A_WEEK = ADD | {"hold_s": 0}, ADD | {"hold_s": 7 * 86400}
+EXEC = {"kind": "table.exec", "table": "users", "fence_ms": 60000,
+        "do": "ALTER TABLE {shard} ADD COLUMN n INT DEFAULT 5", "undo": "ALTER TABLE {shard} DROP COLUMN n"}
+DOWN, UP = {"kind": "table.node-down", "node": "n2"}, {"kind": "table.node-up", "node": "n2"}
+ADOPT = {"kind": "table.adopt", "table": "users"}
+FAILOVER = {"kind": "table.node-failover", "node": "n1"}
+FRONTED = RF1 | {"fronts": ["f1"]}
+FORGET = ("cleanup --groups",)
+
+
+def three_states(name, job, point="erase.after@2"):
+    return [Case(f"{name}-killed", job, f"run:{point}"),
+            Case(f"{name}-finished", job, "run", UNDO),
+            Case(f"{name}-half-undone", job, "run rollback:restore.after@2", UNDO)]
+
+
+def family_cases():
+    """A frame is synced before its transaction commits. The collected keys are the run's first frame."""
+    return [Case("family-framed", FAMILY, "run:archive.put.synced@3", FINISH_AND_UNDO + UNDO),
+            Case("family-voided", FAMILY, "run:archive.put.synced@3 run:family.changed@1"),
+            Case("family-committed", FAMILY, "run:family.committed@2", FINISH_AND_UNDO + UNDO),
+            Case("family-finished", FAMILY, "run", UNDO),
+            Case("family-undo-framed", FAMILY, "run rollback:archive.put.synced@2", UNDO),
+            Case("family-half-undone", FAMILY, "run rollback:family.committed@2", UNDO),
+            Case("family-tenant-killed", FAMILY_TENANT, "run:family.committed@1")]
+
+
+def second_sql_server_cases(database):
+    return [*family_cases(), *three_states("rows", ZONED_ROWS),
+            Case("purge-killed", PURGE | {"database": database}, "run:erase.after@2"),
+            Case("tenant-finished", TENANT | {"database": database}, "run", UNDO),
+            Case("drop-held", DROP, "run:worker.leased@2", FINISH_OR_UNDO),
+            Case("truncate-queued", TRUNCATE, "", FINISH)]
+
+
+def second_table_cases(table):
+    return [Case("create-killed", table, "run:no-return", FINISH_OR_UNDO),
+            Case("move-held", ADD, "hold", FINISH_OR_UNDO, table),
+            Case("move-half-undone", ADD, "hold rollback:worker.finished@2", UNDO, table),
+            Case("drop-held", DROP_TABLE, "hold", FINISH_OR_UNDO, table)]
+
+
+def front_cases():
+    return [*second_table_cases(FRONTED),
+            Case("move-fenced", ADD_NOW, "run:fleet.cutover.fenced", FINISH_OR_UNDO, FRONTED),
+            Case("exec-killed", EXEC, "run:fleet.exec.done@1", FINISH_OR_UNDO, FRONTED),
+            Case("failover-killed", FAILOVER, "run:worker.finished@1", FINISH, FRONTED),
+            Case("failover-finished", FAILOVER, "run", FINISH, FRONTED, then=ADD_NOW)]
+
+
+SECOND = {
+    "manticore": second_table_cases(RF2),
+    "mariadb": second_sql_server_cases("drover"),
+    "postgres": second_sql_server_cases("public"),
+    "spider": front_cases(),
+    "fdw": front_cases(),
+    "table": [
+        *second_table_cases(RF1),
+        Case("create-finished", RF2, "run", FINISH, then=DROP_TABLE | {"hold_s": 0}),
+        Case("create-half-undone", RF2, "run:no-return rollback:worker.finished@2", UNDO),
+        Case("create-undone-by-user", RF2, "run:no-return rollback", OPEN, asks=FORGET),
+        # The reason makes it a failed operation, which the cleanup removes sooner than one that a user rolled back.
+        Case("create-undone-as-cleanup", RF2, "run:no-return undo-as-cleanup", OPEN, asks=FORGET),
+        Case("move-copying", ADD_NOW, "run:fleet.copy.done@2", FINISH_OR_UNDO, RF1),
+        Case("move-held-a-week", ADD_FOR_A_WEEK, "hold", ("wait rollback",), RF1),
+        Case("move-hold-ended", ADD_FOR_A_WEEK, "hold end-hold", FINISH, RF1),
+        Case("move-finished", ADD_NOW, "run", FINISH, RF2, then=EXEC),
+        Case("drop-half-undone", DROP_TABLE, "hold rollback:worker.finished@2", UNDO, RF2),
+        Case("drop-finished", DROP_TABLE | {"hold_s": 0}, "run", FINISH, RF2, then=RF1),
+        Case("exec-killed", EXEC, "run:fleet.exec.done@1", FINISH_OR_UNDO, RF2),
+        Case("exec-half-undone", EXEC | {"hold_s": 60}, "hold rollback:worker.finished@2", UNDO, RF2),
+        Case("exec-finished", EXEC, "run", FINISH, RF1, then=ADD_NOW),
+        Case("down-killed", DOWN, "run:worker.finished@1", FINISH, RF2),
+        Case("down-finished", DOWN, "run", FINISH, RF2, then=UP),
+        Case("up-killed", UP, "run:worker.leased@1", FINISH, RF2, setup=(DOWN,)),
+        Case("up-finished", UP, "run", FINISH, RF2, setup=(DOWN,), then=ADD_NOW),
+        Case("adopt-killed", ADOPT, "run:worker.finished@1", FINISH, RF2),
+        Case("adopt-finished", ADOPT, "run", FINISH, RF1, then=ADD_NOW)],
+    "sqlite": [
+        *family_cases(), *three_states("purge", PURGE), *three_states("rows", ROWS),
+        Case("family-queued", FAMILY, ""),
+        Case("family-collected", FAMILY, "run:family.collected"),
+        Case("family-torn-archive", FAMILY, "run:archive.put.half@3"),
+        Case("family-paused", FAMILY, "run:worker.saved@3 pause"),
+        Case("family-certified", FAMILY, "run:family.certified"),
+        Case("rows-late", ROWS, "+hide_row run:worker.leased@2 +show_row run", UNDO, stores=("2 late items",)),
+        Case("rows-late-killed", ROWS, "+hide_row run:worker.leased@2 +show_row run:worker.finished@1",
+             stores=("2 late items",)),
+        Case("drop-held", DROP, "run:worker.leased@2", FINISH_OR_UNDO)],
+    "sharded": three_states("tenant", TENANT),
+    "redis": [
+        *three_states("keys", KEYS | {"overlapping": True}),
+        Case("scan-killed", SCAN, "run:erase.after@1"),
+        Case("marked-finished", MARKED, "run", UNDO),
+        Case("rewritten-killed", MONTH, "+start_writer run:worker.leased@2 +stop_writer", seed="seed_crowded",
+             stores=("were rewritten", "<servers>"), conflicts=1),
+        Case("rewritten-finished", MONTH, "+start_writer run +stop_writer", UNDO, seed="seed_crowded",
+             stores=("were rewritten", "1 late items"), conflicts=1)],
+    "mongodb": [*three_states("drop", MONGO, "erase.after@3"),
+                Case("filter-paused", MONGO_FILTER, "run:worker.saved@1 pause")],
+}
+
+RELEASES = {"0.1.0": FIRST, "0.2.0": SECOND}
