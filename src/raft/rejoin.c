@@ -88,7 +88,7 @@ enum dr_code dr_rejoin_prepare(struct dr_node *n, struct dr_err *err)
         c->is_bootstrap = false;
         dr_log(c->log, DR_LOG_WARN,
                "a cluster already has this peer: rejoining it instead of starting a new one",
-               "raft=%s", n->address);
+               "raft=%s rejoining=yes", n->address);
     }
     /* The file keeps a restart from taking a log that is half refilled for a whole one. */
     bool was_abstaining = access(n->abstain_path, F_OK) == 0;

@@ -126,16 +126,30 @@ static void drop_link(struct link *l, int status)
     uv_close((uv_handle_t *)l->tcp, on_link_closed);
 }
 
-/* Say why, once: the log counts what repeats. */
-static void refuse_link(struct link *l, const char *why)
+/* The part of the handshake that the link is waiting for. */
+static const char *stage_of(const struct link *l)
+{
+    if (l->is_incoming) {
+        return l->got > HELLO_HEAD_BYTES ? "answer" : "head";
+    }
+    if (!l->is_connected) {
+        return "connect";
+    }
+    return l->into == l->challenge ? "challenge" : "welcome";
+}
+
+/* Logs the refusal. `cause` is for programs and `why` for people. The log counts repeats. */
+static void refuse_link(struct link *l, const char *cause, const char *why)
 {
     if (l->is_dropped) {
         return;
     }
     if (l->is_incoming) {
-        dr_log(l->t->log, DR_LOG_WARN, "raft connection refused", "from=%s why=%s", l->other, why);
+        dr_log(l->t->log, DR_LOG_WARN, "raft connection refused",
+               "from=%s why=%s stage=%s cause=%s", l->other, why, stage_of(l), cause);
     } else {
-        dr_log(l->t->log, DR_LOG_WARN, "raft peer not reached", "to=%s why=%s", l->other, why);
+        dr_log(l->t->log, DR_LOG_WARN, "raft peer not reached", "to=%s why=%s stage=%s cause=%s",
+               l->other, why, stage_of(l), cause);
     }
     drop_link(l, RAFT_NOCONNECTION);
 }
@@ -159,7 +173,7 @@ static void hand_over_if_ready(struct link *l)
         stream = dr_tls_relay_start(&t->relays, l->tcp, l->is_incoming, t->secret_text, l->answer,
                                     sizeof l->answer);
         if (stream == NULL) {
-            refuse_link(l, "TLS could not be started: out of memory, files or threads");
+            refuse_link(l, "io", "TLS could not be started: out of memory, files or threads");
             return;
         }
         uv_close((uv_handle_t *)l->tcp, free_handle);
@@ -181,7 +195,7 @@ static void on_written(uv_write_t *write, int status)
         return;
     }
     if (status != 0) {
-        refuse_link(l, uv_strerror(status));
+        refuse_link(l, "io", uv_strerror(status));
         return;
     }
     hand_over_if_ready(l);
@@ -245,7 +259,9 @@ static enum dr_code take_challenge(struct link *l, struct dr_err *err)
     if (rc == DR_OK) {
         rc = write_message(l, l->answer, sizeof l->answer, err);
     }
-    read_next(l, l->welcome, sizeof l->welcome);
+    if (rc == DR_OK) {
+        read_next(l, l->welcome, sizeof l->welcome);
+    }
     return rc;
 }
 
@@ -300,7 +316,7 @@ static void on_read(uv_stream_t *stream, ssize_t bytes, const uv_buf_t *buf)
         return;
     }
     if (bytes < 0) {
-        refuse_link(l, explain_end(l, false));
+        refuse_link(l, "closed", explain_end(l, false));
         return;
     }
     l->got += (size_t)bytes;
@@ -309,7 +325,7 @@ static void on_read(uv_stream_t *stream, ssize_t bytes, const uv_buf_t *buf)
         return;
     }
     if (take_message(l, &err) != DR_OK) {
-        refuse_link(l, err.msg);
+        refuse_link(l, "handshake", err.msg);
         return;
     }
     if (l->is_proved) {
@@ -351,7 +367,7 @@ static void push_out_oldest(struct transport *t)
 {
     for (struct link *l = t->first; l != NULL; l = l->after) {
         if (l->is_incoming) {
-            refuse_link(l, "too many connections without a proof at the same time");
+            refuse_link(l, "crowded", "too many connections without a proof at the same time");
             return;
         }
     }
@@ -388,7 +404,7 @@ static void accept_one(struct transport *t)
         rc = dr_fail(&err, DR_IO, "the connection cannot be read");
     }
     if (rc != DR_OK) {
-        refuse_link(l, err.msg);
+        refuse_link(l, "io", err.msg);
     }
 }
 
@@ -408,7 +424,7 @@ static void on_sweep(uv_timer_t *timer)
         accept_one(t);
     }
     while (t->first != NULL && t->first->deadline <= now) { /* the oldest are first */
-        refuse_link(t->first, explain_end(t->first, true));
+        refuse_link(t->first, "timeout", explain_end(t->first, true));
     }
     if (t->first == NULL && !t->is_stalled) {
         (void)uv_timer_stop(timer);
@@ -430,7 +446,7 @@ static void on_connected(uv_connect_t *connect, int status)
     l->is_connected = true;
     read_next(l, l->challenge, sizeof l->challenge);
     if (uv_read_start((uv_stream_t *)l->tcp, give_buffer, on_read) != 0) {
-        refuse_link(l, "the connection cannot be read");
+        refuse_link(l, "io", "the connection cannot be read");
     }
 }
 

@@ -176,7 +176,8 @@ static enum dr_code erase_some(struct dr_tokenserver *t, enum dr_purge_kind kind
         dr_purge_drop_claim(t, e.gone[i].uid);
     }
     for (uint32_t i = 0; kind == DR_PURGE_NODELESS && i < e.count; i++) {
-        dr_log(t->log, DR_LOG_INFO, "deleted a record without a node", "uid=%" PRId64, e.uid[i]);
+        dr_log(t->log, DR_LOG_INFO, "deleted a record without a node",
+               "uid=%" PRId64 " action=delete_nodeless", e.uid[i]);
     }
     if (e.count > 0) {
         count_erased(t, kind, e.count);

@@ -63,8 +63,8 @@ enum dr_code dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row
         dr_fault_mark("tokenserver.confirmed");
         rc = keep_gone(t, row, kind, err);
     } else if (kind == DR_PURGE_NODELESS) {
-        dr_log(t->log, DR_LOG_INFO, "would delete a record without a node", "uid=%" PRId64,
-               row->uid);
+        dr_log(t->log, DR_LOG_INFO, "would delete a record without a node",
+               "uid=%" PRId64 " action=delete_nodeless", row->uid);
         t->result.nodeless++;
     } else {
         t->result.purged++;
@@ -167,8 +167,8 @@ static enum dr_code spare_data(struct dr_tokenserver *t, struct dr_purge_row *ro
                                struct dr_err *err)
 {
     dr_statsd_count(t->statsd, "override", 1, NULL);
-    dr_log(t->log, DR_LOG_INFO, "data is in use; deleting only the record", "uid=%" PRId64,
-           row->uid);
+    dr_log(t->log, DR_LOG_INFO, "data is in use; deleting only the record",
+           "uid=%" PRId64 " action=delete_record", row->uid);
     if (row->is_probe) {
         dr_breaker_forget_probe(&row->node->breaker);
     }
@@ -187,8 +187,10 @@ static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row
     dr_err_clear(err);
     const char *event =
         is_active ? "would delete only the record, its data is in use" : "would purge";
+    const char *action = is_active ? "delete_record" : "purge";
     dr_log(t->log, DR_LOG_INFO, rc == DR_OK ? event : "would defer, the key id is not valid",
-           "uid=%" PRId64 " node=%s forced=%d", row->uid, row->node->url, row->is_forced);
+           "uid=%" PRId64 " node=%s forced=%d action=%s", row->uid, row->node->url, row->is_forced,
+           rc == DR_OK ? action : "defer");
     return dr_purge_confirm(t, row, kind_of(row), err);
 }
 
@@ -235,8 +237,8 @@ enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *r
         row->tries++;
         row->node->in_flight++;
         note_flying(t, row);
-        dr_log(t->log, DR_LOG_DEBUG, "purging", "uid=%" PRId64 " node=%s forced=%d", row->uid,
-               row->node->url, row->is_forced);
+        dr_log(t->log, DR_LOG_DEBUG, "purging", "uid=%" PRId64 " node=%s forced=%d action=purge",
+               row->uid, row->node->url, row->is_forced);
         return DR_OK;
     }
     if (rc == DR_INPUT) {

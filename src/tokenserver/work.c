@@ -316,7 +316,7 @@ static void wait_for_other_purgers(struct dr_tokenserver *t)
     uint64_t wait_ms = PASS_WAIT_MS_MIN + c->waited_ms / 2;
     wait_ms = wait_ms < PASS_WAIT_MS_MAX ? wait_ms : PASS_WAIT_MS_MAX;
     if (c->waited_ms == 0) {
-        dr_log_event(t->log, DR_LOG_INFO, "waiting for records that another purger holds");
+        dr_log(t->log, DR_LOG_INFO, "waiting for records that another purger holds", "action=wait");
     }
     (void)dr_wait_ms(wait_ms, t->should_stop, t->stop_arg);
     c->waited_ms += wait_ms;

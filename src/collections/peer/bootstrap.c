@@ -115,7 +115,7 @@ static enum dr_code ask_others(struct dr_cluster *c, struct other_peers *others,
         if (json_integer_value(json_object_get(call->reply.result, "term")) > 0) {
             dr_log(c->log, DR_LOG_WARN,
                    "the other peers have a cluster: rejoining it instead of starting a new one",
-                   "through=%s", call->uri);
+                   "through=%s rejoining=yes", call->uri);
             c->join_uri = dr_strdup(call->uri);
             rc = c->join_uri == NULL ? dr_fail_nomem(err) : DR_OK;
             break;

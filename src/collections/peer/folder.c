@@ -172,7 +172,7 @@ enum dr_code dr_folder_open(struct dr_cluster *c, bool *is_stale_out, struct dr_
     if (*is_stale_out) {
         dr_log(c->log, DR_LOG_WARN,
                "the data folder is an older copy: not voting until a leader has sent the rest",
-               "dir=%s", c->dir);
+               "dir=%s voting=no", c->dir);
     }
     return rc;
 }
