@@ -19,7 +19,7 @@ def main():
     answered = False
     limit = time.monotonic() + 60
     while time.monotonic() < limit:
-        ready, _, _ = select.select([fd], [], [], 0.2)
+        ready, _, _ = select.select([fd], [], [], 0.05)
         if ready:
             try:
                 data = os.read(fd, 65536)
@@ -28,7 +28,7 @@ def main():
             if not data:
                 break
             shown += data
-        if not answered and b"type" in shown.lower() and shown.rstrip().endswith((b":", b">", b"?")):
+        if not answered and not ready and shown.endswith((b": ", b"> ", b"? ")):  # an open line, then silence
             os.write(fd, answer.encode() + b"\n")
             answered = True
     _, status = os.waitpid(pid, 0)

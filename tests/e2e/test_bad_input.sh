@@ -44,7 +44,7 @@ expect 2 "an operation number that is none" -- "$drover" pause seven
 cp -r "$DROVER_DATA" "$top/keep"
 restore_data() { chmod -R u+w "$DROVER_DATA"; rm -rf "$DROVER_DATA"; cp -r "$top/keep" "$DROVER_DATA"; }
 sqlite3 "$DROVER_DATA/queue.db" 'PRAGMA user_version=999'
-expect 7 "a data folder of a newer version" 'newer' -- "$drover" status
+expect_error 7 "a data folder of a newer version" UNSUPPORTED 'queue.db' '\b999\b' -- "$drover" status
 restore_data
 rm -f "$DROVER_DATA"/queue.db*
 echo 'not a queue at all, but some text of a fair length indeed' >"$DROVER_DATA/queue.db"

@@ -48,15 +48,15 @@ truth "an application's day over gRPC" node "$top/day_grpc.mjs" "http://127.0.0.
 # --- the command line, and a kill in between ------------------------------------------------------------
 # shellcheck disable=SC2086
 {
-    expect 0 "create" created -- "$drover" collection create shop --shard-number 4 $ask
-    expect 4 "create again" 'already exists' -- "$drover" collection create shop $ask
+    expect_json 0 "create" '. == true' -- "$drover" collection create shop --shard-number 4 $ask
+    expect_error 4 "create again" EXISTS shop -- "$drover" collection create shop $ask
     expect 0 "list" '^shop$' -- "$drover" collection list $ask
-    expect 0 "show" 'sharding auto, shard_number 4' -- "$drover" collection show shop $ask
+    expect 0 "show" '\bauto\b.*shard_number 4\b' -- "$drover" collection show shop $ask
     "$drover" collection route shop 1 2 3 4 5 6 7 8 --json $ask | grep -E "\"(id|shard_id)\"" | tr -d , >"$top/before"
-    expect 3 "no promotion without a yes" -- "$drover" collection promote shop $ask
-    expect 5 "no promotion with a reader's token" 'Forbidden' -- env DROVER_TOKEN=$reader "$drover" collection promote shop --yes --server "$url"
-    expect 0 "promote" 'promoted: 4 shards' -- "$drover" collection promote shop --yes $ask
-    expect 0 "promote again" 'already' -- "$drover" collection promote shop --yes $ask
+    expect_error 3 "no promotion without a yes" REFUSED '--yes' -- "$drover" collection promote shop $ask
+    expect_error 5 "no promotion with a reader's token" DENIED Forbidden -- env DROVER_TOKEN=$reader "$drover" collection promote shop --yes --server "$url"
+    expect_json 0 "promote" '.promoted and .shards == 4' -- "$drover" collection promote shop --yes $ask
+    expect_json 0 "promote again" '.promoted == false and .shards == 4' -- "$drover" collection promote shop --yes $ask
     expect 3 "promote with another key" -- "$drover" collection promote shop --default-shard-key other --yes $ask
 }
 kill -9 "$pid"
@@ -64,11 +64,12 @@ wait "$pid" 2>/dev/null
 start
 # shellcheck disable=SC2086
 {
-    expect 0 "custom after kill -9" 'sharding custom' -- "$drover" collection show shop $ask
+    expect_json 0 "custom after kill -9" '.info.config.params.sharding_method == "custom"' -- \
+        "$drover" collection show shop $ask
     expect 0 "its key" '^"default"$' -- "$drover" collection keys shop $ask
     "$drover" collection route shop 1 2 3 4 5 6 7 8 --json $ask | grep -E "\"(id|shard_id)\"" | tr -d , >"$top/after"
     truth "no id has moved" cmp "$top/before" "$top/after"
-    expect 0 "delete" deleted -- "$drover" collection delete shop --yes $ask
+    expect_json 0 "delete" '. == true' -- "$drover" collection delete shop --yes $ask
     expect 11 "delete again" -- "$drover" collection delete shop --yes $ask
 }
 kill -TERM "$pid"

@@ -14,6 +14,6 @@ expect 0 "the right name" 'acme' -- python3 "$here/confirm.py" acme "$drover" ru
 truth "it is done" status_is 1 done
 truth "and acme is gone" [ "$(sums '%')" != "$before" ]
 expect 0 "status counts late items" '"late": 0' -- "$drover" status 1 --json
-expect 0 "the rollback question shows the scope" '^archive: kept' -- python3 "$here/confirm.py" acme "$drover" rollback 1
+expect 0 "the rollback question shows the scope" '^archive: .*\b30\b' -- python3 "$here/confirm.py" acme "$drover" rollback 1
 same "everything is back" "$(sums '%')" "$before"
 finish

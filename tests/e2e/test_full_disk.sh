@@ -34,7 +34,7 @@ if mount -t tmpfs -o size=1200k tmpfs "$disk" 2>/dev/null; then
     if kill -0 "$pid" 2>/dev/null; then
         kill -INT "$pid"
         wait "$pid" && code=0 || code=$?
-        truth "an interrupted wait ends with 130 or 12 ($code)" [ "$code" = 130 ] || [ "$code" = 12 ]
+        truth "an interrupted wait ends with 130 or 12 ($code)" [ $((code == 130 || code == 12)) = 1 ]
     else
         wait "$pid" && code=0 || code=$?
         same "it ended with 12" "$code" 12

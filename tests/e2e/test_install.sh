@@ -22,14 +22,14 @@ block json docs/jobs.md >job.json
 expect 0 "the sample job and configuration" "100/100" -- drover run job.json --yes --config etc/drover/drover.json
 
 mkdir drover-data
-expect 11 "a folder in the working directory comes first" "in ./drover-data" -- drover status 1
+expect 11 "a folder in the working directory comes first" ' \./drover-data' -- drover status 1
 
 # Nothing listens on this port, so a module that loads ends with "unreachable".
 port=$(reserve_port)
 module() { # module PACKAGE ARGUMENT...
     package=drover-$1
     shift
-    expect 4 "$package is asked for" "install the package $package" -- drover "$@" --dry-run
+    expect_error 4 "$package is asked for" UNSUPPORTED " $package\\b" -- drover "$@" --dry-run
     dpkg-deb -x "debs/$package"_*.deb .
     expect 5 "$package loads" -- drover "$@" --dry-run
 }
@@ -39,7 +39,7 @@ module redis redis purge-stats --url "redis://127.0.0.1:$port" --service 1
 module mongodb mongodb drop --uri "mongodb://127.0.0.1:$port/?serverSelectionTimeoutMS=100" --database acme
 module manticore tenant drop --store "manticore://127.0.0.1:$port" --database acme
 set -- serve --listen "127.0.0.1:$port" --grpc-listen 127.0.0.1:0
-expect 4 "gRPC is asked for" "install the package drover-collections" -- timeout 60 drover "$@"
+expect_error 4 "gRPC is asked for" UNSUPPORTED ' drover-collections\b' -- timeout 60 drover "$@"
 dpkg-deb -x debs/drover-collections_*.deb .
 drover "$@" 2>serve.log &
 pids=$!

@@ -38,8 +38,8 @@ fill
 
 # --- plans and questions --------------------------------------------------------------------------------
 expect 0 "a plan shows its moment" "^as of: $day" -- d plan quiet --save
-truth "the end of its archive" has "^archive: kept for 30 days, until $day"
-truth "and the end of the quiet hours" has "would start at $day.${window#*-}:00"
+truth "the end of its archive" has "^archive: .*\\b30 days.*$day"
+truth "and the end of the quiet hours" has "^quiet hours: .*$day.${window#*-}:00"
 moment=$(grep '^as of' "$out")
 expect 3 "the question for a stored plan shows its filter" '^where .*601' -- \
     python3 "$here/confirm.py" no "$drover" run 1
@@ -47,27 +47,27 @@ truth "and the moment it was planned" grep -qF "$moment" "$out"
 sqlite3 "$DROVER_DATA/queue.db" "UPDATE texts SET summary_json = json_remove(summary_json, '$.scope')"
 expect 3 "a plan stored without a scope shows its job" '^filter: .*601' -- \
     python3 "$here/confirm.py" no "$drover" run 1
-expect 3 "--quiet keeps the scope in the question" '^archive: kept' -- \
+expect 3 "--quiet keeps the scope in the question" '^archive: .*\b30 days' -- \
     python3 "$here/confirm.py" no "$drover" run fast --quiet
 
 # --- idempotency keys and nothing due -------------------------------------------------------------------
 fresh
 expect 0 "a run with a key" -- d run fast --yes --idempotency-key monday
-expect 0 "its repeat finds the operation" '"id": 1' -- d run fast --yes --json --idempotency-key monday
-expect 4 "another job with that key" 'another job' -- d run slow --yes --idempotency-key monday
+expect_json 0 "its repeat finds the operation" '.id == 1' -- d run fast --yes --idempotency-key monday
+expect_error 4 "another job with that key" EXISTS '"monday"' -- d run slow --yes --idempotency-key monday
 job none '{"kind":"table.drop","table":"absent","if_exists":true}'
 for verb in run submit; do
-    expect 0 "$verb: nothing due needs no --yes" '^nothing due' -- d "$verb" none --idempotency-key tuesday
+    expect 0 "$verb: nothing due needs no --yes" 'table.drop.*absent' -- d "$verb" none --idempotency-key tuesday
     same "$verb: in one line" "$(wc -l <"$out")" 1
     expect 0 "$verb: as JSON" '"nothing_due": true' -- d "$verb" none --json
 done
-expect 0 "plan --save with nothing due" '^nothing due' -- d plan none --save
+expect_json 0 "plan --save with nothing due" '.nothing_due' -- d plan none --save
 expect 0 "nothing due, quietly" -- d run none --quiet --report report.json
 truth "prints nothing" [ ! -s "$out" ]
 truth "and reports success" has '"status": *"done"' report.json
 expect 11 "none of these was stored" -- d status 2
 fill
-expect 0 "the key is still free" '^operation 2' -- d submit fast --yes --idempotency-key tuesday
+expect_json 0 "the key is still free" '.operation == 2' -- d submit fast --yes --idempotency-key tuesday
 fresh
 for night in 1 2; do
     fill
@@ -82,9 +82,9 @@ start run slow --yes
 truth "it runs" eventually done_at_least 1 1
 expect 6 "a second job is told about submit" 'drover submit' -- d run fast --yes
 expect 0 "pause" -- d pause 1 --reason lunch
-truth "the run gives the reason" eventually has 'paused by .*: lunch; waiting for: drover resume 1' run.out
+truth "the run gives the reason" eventually has 'lunch.*drover resume 1' run.out
 expect 0 "tune" -- d tune 1 --rate 0
-expect 0 "run in another terminal resumes and follows" 'is done' -- d run 1
+expect_json 0 "run in another terminal resumes and follows" '.status == "done"' -- d run 1
 ended 0 "the first run went on to the end"
 same "and erased the rows" "$(rows)" 400
 
@@ -96,7 +96,7 @@ expect 0 "set a limit" -- d tune 1 --max-items 500 --rate 0
 ended 8 "a run that pauses itself ends"
 expect 0 "throttle the purge" -- d tune 1 --rate 1 --quiet-hours "$window"
 start rollback 1 --yes --throttled
-truth "a throttled rollback keeps the quiet hours" eventually has 'quiet hours until' run.out
+truth "a throttled rollback keeps the quiet hours" eventually has "$day.${window#*-}:00" run.out
 kill "$pid"
 ended 130 "and can be interrupted"
 
@@ -124,15 +124,16 @@ expect 0 "throttle that purge" -- d tune 2 --rate 1 --quiet-hours "$window"
 expect 0 "limit, rate and quiet hours do not hold up its rollback" -- d rollback 2 --yes
 same "all rows are back" "$(rows)" 1000
 
-expect 0 "run --server follows to the end" 'is done: 600' -- d run fast --yes --server "$url" --idempotency-key k
+expect_json 0 "run --server follows to the end" '.status == "done" and .items.done == 600' -- \
+    d run fast --yes --server "$url" --idempotency-key k
 same "its paths are the daemon's" "$(rows) $(rows elsewhere/app.db)" "1000 400"
-expect 0 "the key reaches the daemon" '^operation 3' -- d submit fast --yes --server "$url" --key k
-expect 0 "nothing due at the daemon" '^nothing due' -- d run none --yes --server "$url"
+expect_json 0 "the key reaches the daemon" '(.operation // .id) == 3' -- d submit fast --yes --server "$url" --key k
+expect_json 0 "nothing due at the daemon" '.nothing_due' -- d run none --yes --server "$url"
 : >node.db
-expect 0 "a table job goes to the daemon" 'is done' -- \
+expect_json 0 "a table job goes to the daemon" '.status == "done"' -- \
     d table create logs --columns 'id BIGINT PRIMARY KEY' --shards 1 --rf 1 --node sqlite:node.db --yes
 expect 0 "and makes the table here" 'logs_s0' -- sqlite3 node.db .tables
-expect 3 "its question shows the hold" "^hold: held for 90 minutes, until $day" -- \
+expect 3 "its question shows the hold" "^hold: .*\\b90 minutes.*$day" -- \
     python3 "$here/confirm.py" no "$drover" table drop logs --hold 90m
 
 start run slow --yes
@@ -141,5 +142,5 @@ kill "$daemon"
 wait "$daemon"
 ended 1 "following ends when the daemon does"
 truth "and says how to go on" has 'drover run 5' run.out
-expect 0 "a table's plan shows the hold" "^hold: held for 7 days, until $day" -- d table drop logs --hold 7d --dry-run
+expect 0 "a table's plan shows the hold" "^hold: .*\\b7 days.*$day" -- d table drop logs --hold 7d --dry-run
 finish

@@ -39,9 +39,10 @@ http() {
 }
 has() { grep -Eq -- "$1" "$out"; }
 is() { http 200 GET "/operations/$1" && has "\"status\":\"$2\""; }
-erased() { http 200 GET "/operations/$1" && has '"done":[1-9][0-9][0-9]'; }
+erased() { http 200 GET "/operations/$1" && has '"done":[1-9][0-9]'; }
 drop='{"kind":"tenant.drop","store":"'$cluster'","database":"acme"'
-slow='"tuning":{"rate":4000,"batch_items_max":200}}'
+# Slow enough that it cannot end by itself before the test's time limit.
+slow='"tuning":{"rate":17,"batch_items_max":5}}'
 
 # --- refusals before anything is served ---------------------------------------------------------------
 expect 3 "all addresses without tokens" 'tokens' -- "$drover" serve --listen 0.0.0.0:$port
@@ -65,18 +66,18 @@ truth "the key again gives the same one" http 200 POST /operations "$drop,$slow"
 truth "and says so" has '"repeated":true'
 truth "the key for another job is refused" http 409 POST /operations "$drop}" "Idempotency-Key: night-1"
 truth "rows go" until_true 20 erased 1
-expect 0 "status from another process" 'running' -- "$drover" status 1
+expect_json 0 "status from another process" '.status == "running"' -- "$drover" status 1
 expect 0 "the audit names the token" 'api:console' -- "$drover" audit 1
 truth "pause" http 202 POST /operations/1/pause '{"reason":"lunch"}'
 truth "it pauses" until_true 5 is 1 paused
 expect 0 "explain says who and why" 'api:console.*lunch' -- "$drover" explain 1
-truth "tune" http 200 POST /operations/1/tune '{"rate":3000}'
-truth "tune shows the whole" has '"rate":3000'
+truth "tune" http 200 POST /operations/1/tune '{"rate":16}'
+truth "tune shows the whole" has '"rate":16'
 truth "max_items needs more than operate" http 403 POST /operations/1/tune '{"max_items":7}'
 expect 0 "resume from the command line" -- "$drover" resume 1
 truth "it goes on" until_true 5 is 1 running
 truth "explain over HTTP" http 200 GET /operations/1/explain
-truth "names the limit" has '3,000 items per second'
+truth "names the limit" has '\b16\b[^"]*--rate'
 truth "stop now" http 202 POST /operations/1/stop '{"now":true}'
 truth "it rolls back" until_true 30 is 1 'rolled back'
 same "all rows are back" "$(sums 'acme.%')" "$acme"
@@ -166,7 +167,7 @@ if "$drover" version | grep -qw redis && command -v redis-server >/dev/null; the
         "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://127.0.0.1:$redis\",\"marked\":true}"
     truth "with nothing due" has '"nothing_due":true'
     truth "an unknown service, without a body" http 404 DELETE /services/nobody/stats
-    truth "is called so" has 'service not found'
+    holds "is called so" '.error | .code == "NOT_FOUND" and (.message | contains("nobody"))' "$out"
     truth "nothing was stored" http 404 GET /operations/5
     truth "one application" http 202 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}" "Idempotency-Key: s-1"
     truth "the next ones" http 202 DELETE /services/1006/stats "{\"applications\":[\"a2\",\"a3\"],$span}" "Idempotency-Key: s-2"

@@ -5,7 +5,6 @@ set -u
 . "$(dirname "$0")/lib.sh"
 make_cluster 200
 drop() { "$drover" tenant drop --store "sqlite:$top/cluster/cluster.db" --database acme "$@"; }
-lacks() { ! grep -Eq -- "$1" "$out"; }
 windows() { sed 's/$/ \r/' | iconv -f UTF-8 -t UTF-16; }
 from() { # from FILE COMMAND...
     input=$1
@@ -15,17 +14,19 @@ from() { # from FILE COMMAND...
 
 # --- units ---
 expect 0 "weeks as days" '"archive_days": 14' -- drop --archive-days 2w --batch-bytes 4MB --dry-run --json
-expect 2 "a part of a day" 'whole days' -- drop --archive-days 36h --dry-run
+expect_error 2 "a part of a day" USAGE '--archive-days' '36h' -- drop --archive-days 36h --dry-run
 expect 4 "a mistake names the option" '--batch-max: ' -- drop --batch-max 2M --dry-run
 touch "$top/a.db"
 expect 0 "a table" -- "$drover" table create logs --columns 'id BIGINT PRIMARY KEY' --shards 2 --rf 1 \
     --node "sqlite:$top/a.db" --give-up 5m --yes
-bare='held for 7 seconds, until .*for days write 7d'
+bare='^warning: --hold 7\b.*\b7d\b'
 expect 0 "a bare hold in the plan" "$bare" -- "$drover" table drop logs --hold 7 --dry-run
-expect 3 "and before the question" "$bare" -- "$drover" table drop logs --hold 7
-expect 0 "a hold with a unit" '7 days' -- "$drover" table drop logs --hold 1w --dry-run
-truth "needs no warning" lacks 'for days write'
-expect 0 "a bare age" 'means 30 seconds' -- "$drover" cleanup --older-than 30 --dry-run
+hold_s='[.step_list[].query | fromjson | .hold_s // empty]'
+expect_json 0 "is in seconds" "$hold_s == [7]" -- "$drover" table drop logs --hold 7 --dry-run
+expect 3 "and named before the question" "$bare" -- "$drover" table drop logs --hold 7
+expect_json 0 "a hold with a unit" "$hold_s == [604800]" -- "$drover" table drop logs --hold 1w --dry-run
+holds "needs no warning" 'all(.scope[]; .label != "warning")'
+expect 0 "a bare age" '^warning: --older-than 30\b.*\b30s\b' -- "$drover" cleanup --older-than 30 --dry-run
 
 # --- lists ---
 seq 5000 | windows >"$top/ids"
@@ -33,10 +34,10 @@ seq 5000 | windows >"$top/ids"
 "$drover" table route logs $(seq 5000) >"$top/routes"
 expect 0 "ids from standard input" '^5000: shard' -- from ids "$drover" table route logs -
 truth "are routed like words" cmp -s "$out" "$top/routes"
-expect 4 "no ids" 'empty' -- "$drover" table route logs -
+expect_error 4 "no ids" INPUT -- "$drover" table route logs -
 expect 0 "a dash as an id" '^-: shard' -- "$drover" table route logs -- -
 printf ' \r\n\n' >"$top/blank"
-expect 4 "no names are not all names" 'empty' -- from blank drop --collection - --yes
+expect_error 4 "no names are not all names" INPUT '^drover: --collection: ' -- from blank drop --collection - --yes
 echo orders | windows >"$top/names"
 expect 0 "names from standard input" 'orders' -- from names drop --collection - --dry-run
 
@@ -53,9 +54,9 @@ expect 4 "another encoding is named" 'UTF-8' -- "$drover" plan "$top/latin"
 
 # --- accents ---
 job decomposed '{"kind":"tenant.drop","store":"@","database":"cafe\u0301"}'
-expect 11 "decomposed accents are named" 'decomposed' -- "$drover" plan "$top/decomposed"
+expect 11 "decomposed accents are named" 'NFD' -- "$drover" plan "$top/decomposed"
 printf '%s\n' '{"protect":["caf\u00e9"]}' | windows >"$top/config"
-expect 3 "both spellings are protected" 'protected' -- "$drover" plan "$top/decomposed" --config "$top/config"
+expect_error 3 "both spellings are protected" REFUSED '"café"' -- "$drover" plan "$top/decomposed" --config "$top/config"
 
 # --- token files and a daemon ---
 token=admin-0123456789abcdef
