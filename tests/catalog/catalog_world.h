@@ -16,6 +16,7 @@
 
 #include "base/mem.h"
 #include "collections/catalog/catalog.h"
+#include "support/names.h"
 #include "tables/catalog/table.h"
 
 struct world {
@@ -41,14 +42,6 @@ static inline json_t *quoted(const char *text)
     }
     dr_free(copy);
     return j;
-}
-
-static inline void assert_says(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL) {
-        print_error("expected to find \"%s\" in \"%s\"\n", part, text);
-        fail();
-    }
 }
 
 /* Apply an entry; the answer's code. */

@@ -112,7 +112,7 @@ static void wrong_bodies_are_refused_by_the_maker(void **state)
     world_close(&w);
     world_open(&w, 0);
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_REFUSED);
-    assert_says(w.message, "no peer");
+    assert_names(w.message, "peer");
     world_close(&w);
 }
 
@@ -128,7 +128,7 @@ static void a_name_is_taken_once(void **state)
     assert_int_equal(apply(&w, first), DR_OK); /* the same again is no mistake */
     assert_false(w.changed);
     assert_int_equal(apply(&w, second), DR_EXISTS);
-    assert_says(w.message, "already exists!");
+    assert_names(w.message, "already exists!"); /* wording: Qdrant's */
     dr_free(first);
     dr_free(second);
     world_close(&w);
@@ -151,7 +151,7 @@ static void what_was_asked_of_one_collection_is_not_done_to_its_successor(void *
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
     for (unsigned i = 0; i < 3; i++) {
         assert_int_equal(apply(&w, late[i]), DR_CONFLICT);
-        assert_says(w.message, "again");
+        assert_names(w.message, "again");
         dr_free(late[i]);
     }
     assert_int_equal(find(&w, "c")->method, DR_SHARDING_AUTO);
@@ -272,7 +272,7 @@ static void wrong_keys_are_refused(void **state)
         assert_int_equal(call(&w, CREATE_KEY, "c", bad[i]), DR_INPUT);
     }
     assert_int_equal(call(&w, CREATE_KEY, "auto", "{'shard_key':'a'}"), DR_INPUT);
-    assert_says(w.message, "Auto sharding method");
+    assert_names(w.message, "Auto sharding method"); /* wording: Qdrant's */
     assert_int_equal(call(&w, CREATE_KEY, "none", "{'shard_key':'a'}"), DR_NOT_FOUND);
     assert_int_equal(call(&w, DROP_KEY, "auto", "{'shard_key':'a'}"), DR_INPUT);
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'a'}"), DR_INPUT);
@@ -287,7 +287,7 @@ static void the_last_key_stays_and_ids_are_never_used_again(void **state)
     assert_int_equal(call(&w, CREATE, "c", "{'sharding_method':'custom'}"), DR_OK);
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'a'}"), DR_OK);
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'a'}"), DR_REFUSED);
-    assert_says(w.message, "last");
+    assert_names(w.message, "last");
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'b'}"), DR_OK);
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'b'}"), DR_OK);
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'b'}"), DR_OK);
@@ -304,11 +304,11 @@ static void custom_never_becomes_auto(void **state)
     assert_int_equal(call(&w, CREATE, "c", "{'sharding_method':'custom'}"), DR_OK);
     assert_int_equal(call(&w, CREATE, "a", "{}"), DR_OK);
     assert_int_equal(call(&w, UPDATE, "c", "{'params':{'sharding_method':'auto'}}"), DR_REFUSED);
-    assert_says(w.message, "one-way");
+    assert_names(w.message, "one-way");
     assert_int_equal(call(&w, UPDATE, "c", "{'sharding_method':'auto'}"), DR_REFUSED);
     assert_int_equal(call(&w, UPDATE, "c", "{'params':{'sharding_method':'custom'}}"), DR_OK);
     assert_int_equal(call(&w, UPDATE, "a", "{'params':{'sharding_method':'custom'}}"), DR_REFUSED);
-    assert_says(w.message, "promot");
+    assert_names(w.message, "promot");
     assert_int_equal(call(&w, UPDATE, "a", "{'params':{'shard_number':9}}"), DR_REFUSED);
     world_close(&w);
 }

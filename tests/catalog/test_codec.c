@@ -111,7 +111,7 @@ static void cut_or_flipped_texts_are_refused_or_another_sound_state(void **state
         struct dr_err err = {0};
         assert_int_equal(dr_catalog_decode(NULL, text, cut, &c, &err), DR_CORRUPT);
         assert_null(c);
-        assert_says(err.msg, "catalog snapshot");
+        assert_names(err.msg, "snapshot");
     }
     unsigned refused = 0;
     for (size_t at = 0; at < bytes; at++) {
@@ -197,7 +197,7 @@ static void a_newer_format_is_not_called_damage(void **state)
     struct dr_catalog *c = NULL;
     struct dr_err err = {0};
     assert_int_equal(dr_catalog_decode(NULL, text, strlen(text), &c, &err), DR_UNSUPPORTED);
-    assert_says(err.msg, "update");
+    assert_names(err.msg, "update");
 }
 
 static void what_is_kept_is_bounded(void **state)
@@ -216,7 +216,7 @@ static void what_is_kept_is_bounded(void **state)
     deep[at++] = '}';
     deep[at] = '\0';
     assert_int_equal(call(&w, CREATE, "c", deep), DR_INPUT);
-    assert_says(w.message, "deeper");
+    assert_names(w.message, "deeper");
     const size_t bytes = 300 * 1024;
     char *big = dr_malloc(bytes + 64);
     (void)snprintf(big, 64, "{'metadata':{'x':'");
@@ -224,7 +224,7 @@ static void what_is_kept_is_bounded(void **state)
     memset(big + at, 'y', bytes);
     (void)snprintf(big + at + bytes, 8, "'}}");
     assert_int_equal(call(&w, CREATE, "c", big), DR_INPUT);
-    assert_says(w.message, "bytes");
+    assert_names(w.message, "bytes");
     dr_free(big);
     world_close(&w);
 }

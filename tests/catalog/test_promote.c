@@ -23,7 +23,7 @@ static void every_shard_and_replica_set_gets_the_key(void **state)
     const struct dr_collection_info *old = dr_catalog_find(before, "c");
     assert_int_equal(call(&w, PROMOTE, "c", "{'default_shard_key':'main'}"), DR_OK);
     assert_true(w.changed);
-    assert_says(w.message, "shard_number stays 5");
+    assert_names(w.message, "shard_number*5");
     const struct dr_collection_info *c = find(&w, "c");
     struct dr_shard_key key = text_key("main");
     assert_int_equal(c->method, DR_SHARDING_CUSTOM);
@@ -97,9 +97,9 @@ static void repeating_it_changes_nothing_and_another_key_is_refused(void **state
     uint64_t hash = state_hash(w.c);
     assert_int_equal(apply(&w, first), DR_OK); /* the same entry twice in the log */
     assert_false(w.changed);
-    assert_says(w.message, "already");
+    assert_names(w.message, "already");
     assert_int_equal(apply(&w, rival), DR_REFUSED); /* proposed at the same time, came second */
-    assert_says(w.message, "\"a\"");
+    assert_names(w.message, "\"a\"");
     assert_int_equal(call(&w, PROMOTE, "c", "{'default_shard_key':'a'}"), DR_OK);
     assert_false(w.changed);
     assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_REFUSED); /* "default" is another key */
@@ -134,7 +134,7 @@ static void only_an_auto_collection_is_promoted(void **state)
     assert_int_equal(call(&w, CREATE, "c", "{'sharding_method':'custom'}"), DR_OK);
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'default'}"), DR_OK);
     assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_REFUSED);
-    assert_says(w.message, "not in Auto sharding mode");
+    assert_names(w.message, "not in Auto sharding mode"); /* wording: prescribed */
     assert_int_equal(call(&w, CREATE, "a", "{}"), DR_OK);
     assert_int_equal(call(&w, PROMOTE, "a", "{'default_shard_key':''}"), DR_INPUT);
     assert_int_equal(call(&w, PROMOTE, "a", "{'default_shard_key':[1]}"), DR_INPUT);
@@ -157,7 +157,7 @@ static void transfers_are_in_the_way_wherever_they_come_in_the_log(void **state)
     char *late_move = text_of(&w, CLUSTER, "c", transfer);
     assert_int_equal(apply(&w, late_move), DR_OK);
     assert_int_equal(apply(&w, late), DR_CONFLICT); /* validated again when it is applied */
-    assert_says(w.message, "transferred");
+    assert_names(w.message, "transferred");
     assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_CONFLICT);
     assert_int_equal(find(&w, "c")->method, DR_SHARDING_AUTO);
     dr_free(late_move);
@@ -190,11 +190,11 @@ static void resharding_is_in_the_way_at_every_stage(void **state)
     for (unsigned i = 0; i < 3; i++) {
         assert_int_equal(call(&w, CLUSTER, "c", step[i]), DR_OK);
         assert_int_equal(apply(&w, late), DR_CONFLICT);
-        assert_says(w.message, "resharded");
+        assert_names(w.message, "resharded");
     }
     assert_int_equal(call(&w, CLUSTER, "c", "{'finish_resharding':{}}"), DR_OK);
     assert_int_equal(apply(&w, late), DR_CONFLICT); /* there is a shard it has not seen */
-    assert_says(w.message, "other shards");
+    assert_names(w.message, "`c`*shards");
     assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
     assert_int_equal(find(&w, "c")->shard_count, 3);
     dr_free(late);
@@ -226,8 +226,8 @@ static void unsettled_replicas_are_in_the_way_and_dead_ones_are_not(void **state
         assert_int_equal(set_state(&w, "c", 2, 1, row[i].state), DR_OK);
         assert_int_equal(apply(&w, late), row[i].is_settled ? DR_OK : DR_CONFLICT);
         if (!row[i].is_settled) {
-            assert_says(w.message, "shard 2 on peer 1");
-            assert_says(w.message, dr_replica_state_name(row[i].state));
+            assert_names(w.message, "shard 2*peer 1");
+            assert_names(w.message, dr_replica_state_name(row[i].state));
         }
         dr_free(late);
         world_close(&w);
@@ -284,10 +284,10 @@ static void dropping_the_promoted_key_needs_a_word(void **state)
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':2}"), DR_OK);
     assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'default','confirm':true}"), DR_REFUSED);
-    assert_says(w.message, "last");
+    assert_names(w.message, "last");
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'t'}"), DR_OK);
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'default'}"), DR_REFUSED);
-    assert_says(w.message, "confirm");
+    assert_names(w.message, "confirm");
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'default','confirm':false}"),
                      DR_REFUSED);
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'default','confirm':1}"), DR_INPUT);
@@ -305,7 +305,7 @@ static void a_peer_that_does_not_know_it_is_waited_for(void **state)
     assert_int_equal(add_peer(&w, 3, 0), DR_OK);
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
     assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_REFUSED);
-    assert_says(w.message, "peer 3");
+    assert_names(w.message, "peer 3");
     assert_int_equal(add_peer(&w, 3, 1), DR_OK);
     assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
     world_close(&w);
@@ -367,8 +367,8 @@ static void a_peer_too_old_for_a_promoted_collection_is_not_let_in(void **state)
     assert_int_equal(remove_peer(&w, 9, false), DR_OK);
     assert_int_equal(call(&w, PROMOTE, "c", "{}"), DR_OK);
     assert_int_equal(add_peer(&w, 9, 0), DR_REFUSED);
-    assert_says(w.message, "peer 9 understands entries up to format 0");
-    assert_says(w.message, "`c` is promoted, which needs format 1");
+    assert_names(w.message, "peer 9*format 0");
+    assert_names(w.message, "`c`*format 1");
     assert_null(dr_catalog_peer(w.c, 9));
     /* Nor may one that is in come back with an older program. */
     assert_int_equal(add_peer(&w, 2, 0), DR_REFUSED);

@@ -123,8 +123,8 @@ static void a_snapshot_that_leads_from_custom_to_auto_is_refused(void **state)
     assert_int_equal(restore(&m, w.c, w.index, &err), DR_OK);
     uint64_t hash = machine_hash(&m);
     assert_int_not_equal(restore(&m, before, LATER, &err), DR_OK);
-    assert_says(err.msg, "c");
-    assert_says(err.msg, "ustom");
+    assert_names(err.msg, "c");
+    assert_names(err.msg, "ustom");
     assert_int_equal(machine_hash(&m), hash); /* nothing of it was taken */
     assert_int_equal(m.shown, 1);
     assert_true(has_in_file(&m, "collection_config.json", "\"custom\""));

@@ -9,8 +9,11 @@
 #include <sys/resource.h>
 
 #include "raft/hello.h"
+#include "support/names.h"
 
 #define SECRET "0123456789abcdef-secret"
+#define OTHER_SECRET "secret*stage=answer cause=handshake"
+#define NO_SECRET "--raft-secret-file*stage=head cause=handshake"
 #define OPTIONS "toy election=1000 secret=" SECRET
 enum { STRANGER_MS = 10000, CROWD = 1000 };
 
@@ -89,7 +92,7 @@ static unsigned count_lines(const char *path, const char *text)
     unsigned count = 0;
     FILE *f = fopen(path, "r");
     while (f != NULL && fgets(line, sizeof line, f) != NULL) {
-        count += strstr(line, text) != NULL;
+        count += text_names(line, text);
     }
     if (f != NULL) {
         (void)fclose(f);
@@ -232,9 +235,9 @@ static void a_peer_with_another_secret_or_none_cannot_join(void **state)
     (void)state;
     static const char *const options[] = {"toy election=1000 secret=not-the-secret-of-them",
                                           "toy election=1000"};
-    static const char *const joiner_hears[] = {"it refused this peer", NULL};
-    static const char *const leader_says[] = {"it refused this peer",
-                                              "that peer asks for no secret"};
+    static const char *const joiner_hears[] = {OTHER_SECRET, NULL};
+    static const char *const leader_says[] = {"stage=welcome cause=closed",
+                                              "--raft-secret-file*stage=challenge cause=timeout"};
     struct guarded g;
     start_guarded(&g, 3);
     unsigned leader = find_leader(&g.c, 0);
@@ -249,7 +252,7 @@ static void a_peer_with_another_secret_or_none_cannot_join(void **state)
         assert_false(is_answer(&g.c, "OK"));
         assert_logged(g.log[leader], leader_says[i]);
         if (joiner_hears[i] != NULL) {
-            assert_logged(g.log[id], "why=\"this peer has another secret\"");
+            assert_logged(g.log[id], joiner_hears[i]);
         }
         (void)ask(&g.c, id, "status");
         assert_int_equal(number_of(&g.c, "applied"), 0);
@@ -282,10 +285,10 @@ static void a_member_that_lost_its_secret_is_told_so_once(void **state)
     kill_peer(&g.c, away);
     g.c.peer[away].options = "toy election=1000";
     start_ready(&g.c, away);
-    assert_logged(g.log[leader], "this peer has no secret");
+    assert_logged(g.log[leader], NO_SECRET);
     (void)propose(&g.c, away, "they go on");
     /* It tries four times a second; the log writes one line and counts. */
-    assert_int_equal(count_lines(g.log[leader], "this peer has no secret"), 1);
+    assert_int_equal(count_lines(g.log[leader], NO_SECRET), 1);
     (void)ask(&g.c, away, "status");
     assert_int_equal(number_of(&g.c, "leader"), 0);
     kill_peer(&g.c, away);
@@ -309,7 +312,7 @@ static void a_stranger_is_refused_whatever_he_sends(void **state)
     struct hello_ends ends = ends_of(&g.c, 2, 1);
     /* Wrong secret. */
     assert_thrown_out(say_hello(&g.c, &other_secret, &ends, 1, challenge, answer));
-    assert_logged(g.log[1], "this peer has another secret");
+    assert_logged(g.log[1], OTHER_SECRET);
     /* The right one is heard: the tests below fail for their own reasons. */
     int fd = say_hello(&g.c, &secret, &ends, 1, challenge, answer);
     struct dr_err err;
@@ -345,7 +348,7 @@ static void a_stranger_is_refused_whatever_he_sends(void **state)
     send_all(fd, "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\377\377\377\377\377\377\377\177", 24);
     assert_true(receive(fd, challenge, sizeof challenge));
     assert_thrown_out(fd);
-    assert_logged(g.log[1], "this peer has no secret");
+    assert_logged(g.log[1], NO_SECRET);
     assert_int_equal(count_lines(g.log[1], SECRET), 0);
     (void)assert_equal_states(&g.c, propose(&g.c, 0, "they go on"));
     end_cluster(&g.c);
@@ -364,7 +367,7 @@ static void a_half_handshake_is_ended_by_the_clock(void **state)
     send_all(half, "DRRH\1\0\0\0and no more", 19);
     assert_thrown_out(silent);
     assert_thrown_out(half);
-    assert_logged(g.log[1], "it sent no answer to the challenge in time");
+    assert_logged(g.log[1], "from=*cause=timeout");
     (void)assert_equal_states(&g.c, propose(&g.c, 0, "they go on"));
     end_cluster(&g.c);
 }
@@ -408,7 +411,7 @@ static void a_crowd_of_strangers_does_not_stop_the_cluster(void **state)
     start_ready(&g.c, back);
     uint64_t index = propose(&g.c, 0, "and with the one that came back");
     (void)assert_equal_states(&g.c, index);
-    assert_logged(g.log[leader], "too many connections without a proof");
+    assert_logged(g.log[leader], "cause=crowded");
     for (int i = 0; i < CROWD; i++) {
         (void)close(crowd[i]);
     }
@@ -474,7 +477,7 @@ static void a_listener_without_the_secret_gets_nothing_from_us(void **state)
     assert_int_equal(dr_hello_put_welcome(&other_secret, challenge, answer, welcome, &err), DR_OK);
     send_all(caller, welcome, sizeof welcome);
     assert_thrown_out(caller); /* and not one byte of the log */
-    assert_logged(g.log[leader], "the listener has another secret");
+    assert_logged(g.log[leader], "secret*stage=welcome cause=handshake");
     (void)close(fd);
     start_ready(&g.c, away);
     (void)assert_equal_states(&g.c, propose(&g.c, 0, "the true one is back"));

@@ -25,7 +25,7 @@ static void a_move_ends_on_the_other_peer(void **state)
     assert_string_equal(t->method, "stream_records");
     assert_int_equal(replica_state(&w, "c", 0, 2), DR_REPLICA_PARTIAL);
     assert_int_equal(call(&w, CLUSTER, "c", "{'move_shard':" ENDS "}"), DR_CONFLICT);
-    assert_says(w.message, "already involved in transfer 1 -> 2");
+    assert_names(w.message, "already involved in transfer 1 -> 2"); /* wording: Qdrant's */
     assert_int_equal(call(&w, CLUSTER, "c",
                           "{'restart_transfer':{'shard_id':0,'from_peer_id':1,'to_peer_id':2,"
                           "'method':'wal_delta'}}"),
@@ -110,7 +110,7 @@ static void the_last_whole_copy_stays(void **state)
     open_one(&w, 2);
     assert_int_equal(call(&w, CLUSTER, "c", "{'drop_replica':{'shard_id':0,'peer_id':1}}"),
                      DR_REFUSED);
-    assert_says(w.message, "must have at least one active replica");
+    assert_names(w.message, "must have at least one active replica"); /* wording: Qdrant's */
     assert_int_equal(set_state(&w, "c", 0, 1, DR_REPLICA_DEAD), DR_REFUSED);
     assert_int_equal(call(&w, CLUSTER, "c", "{'replicate_shard':" ENDS "}"), DR_OK);
     assert_int_equal(call(&w, CLUSTER, "c", "{'drop_replica':{'shard_id':0,'peer_id':1}}"),
@@ -175,7 +175,7 @@ static void a_peer_with_shards_is_removed_by_force_only(void **state)
     assert_int_equal(call(&w, CREATE, "both", "{'shard_number':1,'replication_factor':2}"), DR_OK);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':2}"), DR_OK);
     assert_int_equal(remove_peer(&w, 1, false), DR_CONFLICT);
-    assert_says(w.message, "as there are shards on it");
+    assert_names(w.message, "as there are shards on it"); /* wording: Qdrant's */
     assert_int_equal(remove_peer(&w, 1, true), DR_OK);
     assert_null(dr_catalog_peer(w.c, 1));
     assert_int_equal(replica_state(&w, "both", 0, 1), DR_REPLICA_STATE_COUNT);
@@ -278,7 +278,7 @@ static void resharding_down_drops_the_last_shard_of_the_key(void **state)
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'a'}"), DR_OK); /* shards 1 and 2 */
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'b'}"), DR_OK); /* shards 3 and 4 */
     assert_int_equal(call(&w, CLUSTER, "c", "{'start_resharding':{'direction':'down'}}"), DR_INPUT);
-    assert_says(w.message, "must specify shard key");
+    assert_names(w.message, "must specify shard key"); /* wording: Qdrant's */
     assert_int_equal(
         call(&w, CLUSTER, "c", "{'start_resharding':{'direction':'down','shard_key':'a'}}"), DR_OK);
     assert_int_equal(find(&w, "c")->resharding->shard_id, 2);

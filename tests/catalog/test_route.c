@@ -64,7 +64,7 @@ static void an_auto_collection_has_one_way(void **state)
     assert_int_equal(route_all(&w, NULL, true).count, 3);
     struct answer a = route_point(&w, "'k'", true);
     assert_int_equal(a.code, DR_INPUT);
-    assert_says(a.message, "Shard key \"k\" not found");
+    assert_names(a.message, "Shard key \"k\" not found"); /* wording: Qdrant's */
     assert_int_equal(route_all(&w, "'k'", false).code, DR_INPUT);
     world_close(&w);
 }
@@ -77,7 +77,7 @@ static void without_keys_writes_are_refused_and_reads_find_nothing(void **state)
     assert_int_equal(call(&w, CREATE, "c", "{'sharding_method':'custom'}"), DR_OK);
     struct answer a = route_point(&w, NULL, true);
     assert_int_equal(a.code, DR_INPUT);
-    assert_says(a.message, "Shard key not specified");
+    assert_names(a.message, "Shard key not specified"); /* wording: Qdrant's */
     a = route_point(&w, NULL, false);
     assert_int_equal(a.code, DR_OK);
     assert_int_equal(a.count, 0);
@@ -103,7 +103,7 @@ static void after_a_promotion_old_clients_go_on(void **state)
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'eu','shards_number':1}"), DR_OK);
     struct answer a = route_point(&w, NULL, true);
     assert_int_equal(a.code, DR_INPUT);
-    assert_says(a.message, "\"default\", \"eu\""); /* the list of what there is to choose */
+    assert_names(a.message, "\"default\", \"eu\""); /* the list of what there is to choose */
     assert_int_equal(route_all(&w, NULL, true).code, DR_INPUT);
     a = route_point(&w, NULL, false); /* an id may live under each key */
     assert_int_equal(a.count, 2);
@@ -129,7 +129,7 @@ static void a_list_of_keys_goes_to_each_once(void **state)
     assert_int_equal(route_all(&w, "7", false).shard[0], 2);
     struct answer a = route_point(&w, "[]", true);
     assert_int_equal(a.code, DR_INPUT);
-    assert_says(a.message, "Empty shard keys selection");
+    assert_names(a.message, "Empty shard keys selection"); /* wording: Qdrant's */
     world_close(&w);
 }
 

@@ -91,7 +91,7 @@ static void refuses(const char *entry, enum dr_code code, const char *part)
         print_error("%s: %s %s\n", entry, dr_code_name(got), w.message);
     }
     assert_int_equal(got, code);
-    assert_says(w.message, part);
+    assert_names(w.message, part);
 }
 
 static void make_ready(void)
@@ -145,12 +145,12 @@ static void only_its_maker_releases_a_ready_table_and_only_while_nothing_happene
 {
     (void)state;
     make_ready();
-    refuses(MOVE("table_release", "t", U1, OP2), DR_CONFLICT, "drop it instead");
+    refuses(MOVE("table_release", "t", U1, OP2), DR_CONFLICT, "`t`*drop");
     moves(BEGIN(N3, "[]"));
     refuses(MOVE("table_release", "t", U1, OP2), DR_CONFLICT, "changing");
     moves(SWITCH(OP2, "0", "['n1']", "['n3']"));
     moves(MOVE("table_end", "t", U1, OP2));
-    refuses(MOVE("table_release", "t", U1, OP1), DR_CONFLICT, "drop it instead");
+    refuses(MOVE("table_release", "t", U1, OP1), DR_CONFLICT, "`t`*drop");
 }
 
 static void the_maker_takes_back_what_nobody_changed(void **state)
@@ -171,9 +171,9 @@ static void a_rebalance_moves_shards_one_at_a_time(void **state)
     assert_string_equal(t->what, "rebalance");
     assert_true(t->node[0].is_leaving && !t->node[0].is_coming);
     assert_true(t->node[2].is_coming && !t->node[2].is_leaving);
-    refuses(MOVE("table_end", "t", U1, OP2), DR_REFUSED, "n1 still holds shard 0");
+    refuses(MOVE("table_end", "t", U1, OP2), DR_REFUSED, "n1*shard 0");
     moves(SWITCH(OP2, "0", "['n1']", "['n3']"));
-    refuses(MOVE("table_cancel", "t", U1, OP2), DR_REFUSED, "n3 still holds shard 0");
+    refuses(MOVE("table_cancel", "t", U1, OP2), DR_REFUSED, "n3*shard 0");
     moves(SWITCH(OP2, "2", "['n1']", "['n3','n2']"));
     assert_int_equal(table()->version, 3);
     assert_int_equal(table()->shard[2].holder_count, 2);
@@ -215,7 +215,7 @@ static void a_drop_can_be_taken_back_until_it_is_done(void **state)
     assert_string_equal(table()->what, "drop");
     moves(MOVE("table_undrop", "t", U1, OP2));
     assert_int_equal(table()->state, DR_TABLE_READY);
-    refuses(MOVE("table_remove", "t", U1, OP2), DR_CONFLICT, "drop it first");
+    refuses(MOVE("table_remove", "t", U1, OP2), DR_CONFLICT, "`t`*ready*removed");
     moves(MOVE("table_drop", "t", U1, OP2));
     moves(MOVE("table_remove", "t", U1, OP2));
     assert_int_equal(dr_table_set_count(dr_catalog_section(w.c)), 0);
@@ -227,16 +227,16 @@ static void a_switch_is_a_compare_and_set(void **state)
 {
     (void)state;
     make_ready();
-    refuses(SWITCH(OP2, "0", "['n1']", "['n2']"), DR_CONFLICT, "begin a change first");
+    refuses(SWITCH(OP2, "0", "['n1']", "['n2']"), DR_CONFLICT, "`t`*ready*switched");
     moves(BEGIN("[]", "[]"));
-    refuses(SWITCH(OP2, "0", "['n2']", "['n2','n1']"), DR_CONFLICT, "is on n1 now");
-    refuses(SWITCH(OP2, "0", "['n1','n2']", "['n2']"), DR_CONFLICT, "is on n1 now");
-    refuses(SWITCH(OP2, "0", "[]", "['n2']"), DR_CONFLICT, "is on n1 now");
+    refuses(SWITCH(OP2, "0", "['n2']", "['n2','n1']"), DR_CONFLICT, "shard 0* n1 ");
+    refuses(SWITCH(OP2, "0", "['n1','n2']", "['n2']"), DR_CONFLICT, "shard 0* n1 ");
+    refuses(SWITCH(OP2, "0", "[]", "['n2']"), DR_CONFLICT, "shard 0* n1 ");
     refuses(SWITCH(OP2, "0", "['n1']", "[]"), DR_INPUT, "holders");
     refuses(SWITCH(OP2, "0", "['n1']", "['n2','n2']"), DR_INPUT, "twice");
     refuses(SWITCH(OP2, "0", "['n1']", "['n9']"), DR_INPUT, "n9");
-    refuses(SWITCH(OP2, "0", "['n1']", "[7]"), DR_INPUT, "no node");
-    refuses(SWITCH(OP2, "3", "['n1']", "['n2']"), DR_INPUT, "no shard 3");
+    refuses(SWITCH(OP2, "0", "['n1']", "[7]"), DR_INPUT, "node");
+    refuses(SWITCH(OP2, "3", "['n1']", "['n2']"), DR_INPUT, "shard 3");
     refuses(SWITCH(OP1, "0", "['n1']", "['n2']"), DR_CONFLICT, OP2);
     assert_int_equal(table()->version, 1);
 }
@@ -286,12 +286,12 @@ static void one_operation_at_a_time_holds_a_table(void **state)
                                          SWITCH(OP2, "0", "['n1']", "['n2']")};
     moves(RESERVE("t", U1, OP1));
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        refuses(others[i], DR_CONFLICT, "being made by operation " OP1 " (create)");
+        refuses(others[i], DR_CONFLICT, OP1 "*create");
     }
     moves(MOVE("table_ready", "t", U1, OP1));
     moves(MOVE("table_drop", "t", U1, OP1));
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        refuses(others[i], DR_CONFLICT, "being dropped by operation " OP1 " (drop)");
+        refuses(others[i], DR_CONFLICT, OP1 "*drop");
     }
 }
 
@@ -300,29 +300,29 @@ static void moves_that_the_drawing_has_not_are_refused(void **state)
 {
     (void)state;
     moves(RESERVE("t", U1, OP2));
-    refuses(BEGIN("[]", "[]"), DR_CONFLICT, "is making");
-    refuses(MOVE("table_end", "t", U1, OP2), DR_CONFLICT, "is making");
-    refuses(MOVE("table_cancel", "t", U1, OP2), DR_CONFLICT, "is making");
-    refuses(MOVE("table_drop", "t", U1, OP2), DR_CONFLICT, "is making");
-    refuses(MOVE("table_undrop", "t", U1, OP2), DR_CONFLICT, "is making");
-    refuses(MOVE("table_remove", "t", U1, OP2), DR_CONFLICT, "is making");
-    refuses(SWITCH(OP2, "0", "['n1']", "['n2']"), DR_CONFLICT, "is making");
+    refuses(BEGIN("[]", "[]"), DR_CONFLICT, "`t`*making");
+    refuses(MOVE("table_end", "t", U1, OP2), DR_CONFLICT, "`t`*making");
+    refuses(MOVE("table_cancel", "t", U1, OP2), DR_CONFLICT, "`t`*making");
+    refuses(MOVE("table_drop", "t", U1, OP2), DR_CONFLICT, "`t`*making");
+    refuses(MOVE("table_undrop", "t", U1, OP2), DR_CONFLICT, "`t`*making");
+    refuses(MOVE("table_remove", "t", U1, OP2), DR_CONFLICT, "`t`*making");
+    refuses(SWITCH(OP2, "0", "['n1']", "['n2']"), DR_CONFLICT, "`t`*making");
     moves(MOVE("table_ready", "t", U1, OP2));
     moves(BEGIN("[]", "[]"));
-    refuses(MOVE("table_ready", "t", U1, OP2), DR_CONFLICT, "is changing");
-    refuses(MOVE("table_drop", "t", U1, OP2), DR_CONFLICT, "is changing");
-    refuses(MOVE("table_undrop", "t", U1, OP2), DR_CONFLICT, "is changing");
-    refuses(MOVE("table_remove", "t", U1, OP2), DR_CONFLICT, "is changing");
-    refuses(MOVE("table_release", "t", U1, OP2), DR_CONFLICT, "is changing");
-    refuses(BEGIN(N3, "[]"), DR_CONFLICT, "another way");
-    refuses(BEGIN("[]", "['n1']"), DR_CONFLICT, "another way");
+    refuses(MOVE("table_ready", "t", U1, OP2), DR_CONFLICT, "`t`*changing");
+    refuses(MOVE("table_drop", "t", U1, OP2), DR_CONFLICT, "`t`*changing");
+    refuses(MOVE("table_undrop", "t", U1, OP2), DR_CONFLICT, "`t`*changing");
+    refuses(MOVE("table_remove", "t", U1, OP2), DR_CONFLICT, "`t`*changing");
+    refuses(MOVE("table_release", "t", U1, OP2), DR_CONFLICT, "`t`*changing");
+    refuses(BEGIN(N3, "[]"), DR_CONFLICT, "`t`*changing*operation");
+    refuses(BEGIN("[]", "['n1']"), DR_CONFLICT, "`t`*changing*operation");
     moves(MOVE("table_end", "t", U1, OP2));
     moves(MOVE("table_drop", "t", U1, OP2));
-    refuses(MOVE("table_ready", "t", U1, OP2), DR_CONFLICT, "is dropping");
-    refuses(BEGIN("[]", "[]"), DR_CONFLICT, "is dropping");
-    refuses(MOVE("table_end", "t", U1, OP2), DR_CONFLICT, "is dropping");
-    refuses(MOVE("table_cancel", "t", U1, OP2), DR_CONFLICT, "is dropping");
-    refuses(SWITCH(OP2, "0", "['n1']", "['n2']"), DR_CONFLICT, "is dropping");
+    refuses(MOVE("table_ready", "t", U1, OP2), DR_CONFLICT, "`t`*dropping");
+    refuses(BEGIN("[]", "[]"), DR_CONFLICT, "`t`*dropping");
+    refuses(MOVE("table_end", "t", U1, OP2), DR_CONFLICT, "`t`*dropping");
+    refuses(MOVE("table_cancel", "t", U1, OP2), DR_CONFLICT, "`t`*dropping");
+    refuses(SWITCH(OP2, "0", "['n1']", "['n2']"), DR_CONFLICT, "`t`*dropping");
 }
 
 static void a_namesake_is_never_taken_for_the_table(void **state)
@@ -336,7 +336,7 @@ static void a_namesake_is_never_taken_for_the_table(void **state)
     for (size_t i = 0; i < sizeof gone / sizeof gone[0]; i++) {
         char entry[512];
         (void)snprintf(entry, sizeof entry, "{'v':1,'op':'%s'," HEAD("t", U2, OP1) "}", gone[i]);
-        refuses(entry, DR_CONFLICT, "made again");
+        refuses(entry, DR_CONFLICT, "`t`*dropped");
     }
     assert_int_equal(apply_quoted(&w, MOVE("table_remove", "t", U2, OP1)), DR_OK);
     assert_false(w.changed);
@@ -344,7 +344,7 @@ static void a_namesake_is_never_taken_for_the_table(void **state)
     refuses(RESERVE("t", U2, OP2), DR_EXISTS, "already");
     refuses(RESERVE("t", U1, OP2), DR_EXISTS, "already");
     moves(MOVE("table_drop", "t", U1, OP1));
-    refuses(RESERVE("t", U2, OP2), DR_CONFLICT, "being dropped by operation " OP1);
+    refuses(RESERVE("t", U2, OP2), DR_CONFLICT, OP1 "*drop");
 }
 
 static void nodes_come_and_leave_only_as_they_can(void **state)
@@ -352,12 +352,12 @@ static void nodes_come_and_leave_only_as_they_can(void **state)
     (void)state;
     make_ready();
     refuses(BEGIN("[{'name':'n1','url':'mysql://h/x'}]", "[]"), DR_INPUT, "twice");
-    refuses(BEGIN("[{'name':'n4','url':'postgres://h/x'}]", "[]"), DR_REFUSED, "one engine");
+    refuses(BEGIN("[{'name':'n4','url':'postgres://h/x'}]", "[]"), DR_REFUSED, "n4*engine");
     refuses(BEGIN("[{'name':'','url':'mysql://h/x'}]", "[]"), DR_INPUT, "name");
     refuses(BEGIN("[{'name':'a'}]", "[]"), DR_INPUT, "url");
     refuses(BEGIN("[]", "['n7']"), DR_INPUT, "n7");
     refuses(BEGIN("[]", "['n1','n1']"), DR_INPUT, "twice");
-    refuses(BEGIN("[]", "['n1','n2']"), DR_REFUSED, "no node");
+    refuses(BEGIN("[]", "['n1','n2']"), DR_REFUSED, "node");
     refuses("{'v':1,'op':'table_begin'," HEAD("t", U1, OP2) ",'what':'dance','add':[],'remove':[]}",
             DR_INPUT, "what");
     moves(BEGIN(N3, "['n1','n2']"));
@@ -411,7 +411,7 @@ static void new_tables_are_checked_in_all_their_parts(void **state)
             print_error("%s: %s\n", text, dr_code_name(code));
             fail();
         }
-        assert_says(w.message, wrong[i].says);
+        assert_names(w.message, wrong[i].says);
         dr_free(text);
         json_decref(list);
         json_decref(entry);
@@ -531,14 +531,14 @@ static void a_state_without_tables_has_the_text_it_always_had(void **state)
     dr_catalog_unref(c);
     make_ready();
     assert_int_equal(dr_catalog_encode(w.c, &text, &bytes, &err), DR_OK);
-    assert_says(text, "\"tables\":[");
-    assert_says(text, ",\"v\":2}"); /* an old program refuses to start from it */
+    assert_names(text, "\"tables\":[");
+    assert_names(text, ",\"v\":2}"); /* an old program refuses to start from it */
     dr_free(text);
     moves(MOVE("table_drop", "t", U1, OP1));
     moves(MOVE("table_remove", "t", U1, OP1));
     assert_int_equal(dr_catalog_encode(w.c, &text, &bytes, &err), DR_OK);
     assert_null(strstr(text, "tables"));
-    assert_says(text, ",\"v\":1}");
+    assert_names(text, ",\"v\":1}");
     dr_free(text);
 }
 

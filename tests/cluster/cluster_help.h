@@ -24,6 +24,7 @@
 #include "base/fault.h"
 #include "collections/points/points.h"
 #include "obs/metrics.h"
+#include "support/names.h"
 #include "support/ports.h"
 #include "tables/catalog/table.h"
 
@@ -303,7 +304,7 @@ static inline void refuse(struct dr_cluster *c, dr_cluster_verb *verb, const cha
                           const char *body, enum dr_cluster_class cls, const char *part)
 {
     struct dr_cluster_reply r = ask(c, verb, collection, body);
-    if (r.class != cls || strstr(r.message, part) == NULL) {
+    if (r.class != cls || !text_names(r.message, part)) {
         print_error("%s: class %d, \"%s\"; expected %d, \"%s\"\n", body == NULL ? "" : body,
                     (int)r.class, r.message, (int)cls, part);
         fail();

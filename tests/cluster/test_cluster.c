@@ -149,11 +149,11 @@ static void a_promotion_is_refused_for_each_reason_and_repeated_without_harm(voi
     want(c, dr_cluster_create_collection, "native", "{'sharding_method':'custom'}", "true");
     refuse(c, dr_cluster_promote, "none", "{}", DR_CLASS_NOT_FOUND, "`none` doesn't exist");
     assert_string_equal(first_phase(c, phase, sizeof phase), "failed");
-    refuse(c, dr_cluster_promote, "native", "{}", DR_CLASS_BAD_REQUEST, "not in Auto sharding");
+    refuse(c, dr_cluster_promote, "native", "{}", DR_CLASS_BAD_REQUEST, "Auto");
     refuse(c, dr_cluster_promote, "a", "{'default_shard_key':''}", DR_CLASS_BAD_INPUT,
            "default_shard_key");
     want(c, dr_cluster_cluster_op, "a", "{'start_resharding':{'direction':'up'}}", "true");
-    refuse(c, dr_cluster_promote, "a", "{}", DR_CLASS_BAD_REQUEST, "being resharded");
+    refuse(c, dr_cluster_promote, "a", "{}", DR_CLASS_BAD_REQUEST, "`a`*resharded");
     want(c, dr_cluster_cluster_op, "a", "{'abort_resharding':{}}", "true");
     want(c, dr_cluster_promote, "a", "{'default_shard_key':'eu'}",
          "{'default_shard_key':'eu','promoted':true,'shard_number':3,"
@@ -162,7 +162,7 @@ static void a_promotion_is_refused_for_each_reason_and_repeated_without_harm(voi
     want(c, dr_cluster_promote, "a", "{'default_shard_key':'eu'}",
          "{'default_shard_key':'eu','promoted':false,'shard_number':3,"
          "'shard_number_means':'shards per key','shards':3}");
-    refuse(c, dr_cluster_promote, "a", "{}", DR_CLASS_BAD_REQUEST, "promoted with the key \"eu\"");
+    refuse(c, dr_cluster_promote, "a", "{}", DR_CLASS_BAD_REQUEST, "`a`*\"eu\"");
     want(c, dr_cluster_cluster_op, "a", "{'promote_to_custom_sharding':{'default_shard_key':'eu'}}",
          "true");
     refuse(c, dr_cluster_update_collection, "a", "{'params':{'sharding_method':'auto'}}",
@@ -187,12 +187,13 @@ static void without_a_key_a_request_finds_its_shard_while_there_is_one_key(void 
     assert_true(put_points(c, "a", 100, 150, "default"));
     assert_int_equal(got_points(c, "a", 0, 150), 150);
     refuse(c, dr_cluster_drop_key, "a", "{'shard_key':'default'}", DR_CLASS_BAD_REQUEST,
-           "the last shard key");
+           "last*key");
     want(c, dr_cluster_create_key, "a", "{'shard_key':7,'shards_number':1}", "true");
     want(c, dr_cluster_list_keys, "a", NULL, "{'shard_keys':[{'key':7},{'key':'default'}]}");
     refuse(c, dr_cluster_create_key, "a", "{'shard_key':7}", DR_CLASS_EXISTS, "already exists");
     refuse(c, dr_points_upsert, "a", "{'points':[{'id':1}]}", DR_CLASS_BAD_INPUT, "7, \"default\"");
-    refuse(c, dr_points_delete, "a", "{'points':[1]}", DR_CLASS_BAD_INPUT, "Shard key not");
+    refuse(c, dr_points_delete, "a", "{'points':[1]}", DR_CLASS_BAD_INPUT,
+           "Shard key not"); /* wording: Qdrant's */
     want(c, dr_points_upsert, "a", "{'points':[{'id':1000}],'shard_key':7}", NULL);
     want(c, dr_points_get, "a", "{'ids':[1000],'with_payload':false}",
          "[{'id':1000,'shard_key':7}]");
@@ -290,7 +291,7 @@ static void a_promotion_needs_all_peers_and_a_quorum(void **state)
     const struct dr_cluster_caller hurried = {.who = "tester", .timeout_ms = 1500};
     dr_cluster_promote(w.peer[leader], &hurried, "a", NULL, &r);
     assert_int_equal(r.class, DR_CLASS_UNAVAILABLE);
-    assert_non_null(strstr(r.message, "no quorum"));
+    assert_non_null(strstr(r.message, "quorum"));
     dr_cluster_reply_fini(&r);
     world_stop(&w);
 }
@@ -443,7 +444,7 @@ static void a_promotion_is_refused_while_a_shard_is_transferred(void **state)
                    3 - from);
     want(w.peer[1], dr_cluster_cluster_op, "a", op, "true");
     until(transfer_count(w.peer[2], "a") == 1);
-    refuse(w.peer[2], dr_cluster_promote, "a", "{}", DR_CLASS_BAD_REQUEST, "being transferred");
+    refuse(w.peer[2], dr_cluster_promote, "a", "{}", DR_CLASS_BAD_REQUEST, "`a`*transfer");
     atomic_store(&w.are_writes_held, false);
     until(transfer_count(w.peer[2], "a") == 0); /* the copy goes on where it failed */
     dr_fault_arm(NULL);
@@ -633,7 +634,7 @@ static void peers_join_and_leave(void **state)
     until(world_is_voter(&w, 4) && world_peer_count(&w, 1) == 4 && world_peer_count(&w, 4) == 4);
     dr_cluster_remove_peer(w.peer[2], &tester, 3, false, &r);
     assert_int_equal(r.class, DR_CLASS_BAD_REQUEST);
-    assert_non_null(strstr(r.message, "there are shards on it"));
+    assert_non_null(strstr(r.message, "there are shards on it")); /* wording: Qdrant's */
     dr_cluster_reply_fini(&r);
     dr_cluster_remove_peer(w.peer[2], &tester, 4, false, &r);
     if (r.class != DR_CLASS_OK) {

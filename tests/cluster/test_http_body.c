@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include "cluster/cluster_help.h"
+#include "support/names.h"
 
 static struct {
     int fd;
@@ -211,7 +212,7 @@ static void a_body_goes_and_comes_back_whole_up_to_its_limit(void **state)
     a = run_request(h, "/echo", large, LARGE - 1, false);
     assert_int_equal(a.failure, DR_HTTP_BROKEN);
     assert_null(a.body);
-    assert_non_null(strstr(a.detail, "longer than 2097151 bytes"));
+    assert_names(a.detail, "2097151");
     a = run_request(h, "/echo", "not kept", 0, false);
     assert_null(a.body);
     assert_string_equal(a.detail, "not kept");

@@ -139,7 +139,7 @@ static void refusals_come_through_with_their_reason(void **state)
     dr_cluster_port(c, &port);
     must_change(&port, RESERVE);
     assert_int_equal(change(&port, BEGIN, &err), DR_CONFLICT);
-    assert_non_null(strstr(err.msg, "being made by operation " OP1));
+    assert_names(err.msg, OP1 "*create");
     assert_int_equal(change(&port, "{'op':'table_ready','name':'x'}", &err), DR_INPUT);
     assert_int_equal(change(&port, "{'op':'teleport'}", &err), DR_UNSUPPORTED);
     assert_int_equal(change(&port, "[1]", &err), DR_INPUT);
@@ -283,7 +283,7 @@ static void the_verbs_show_tables_and_where_rows_are(void **state)
     refuse(c, dr_cluster_route_table, "t", "{'ids':[1]}", DR_CLASS_NOT_FOUND, "Not found: Table");
     must_change(&port, RESERVE);
     refuse(c, dr_cluster_route_table, "t", "{'ids':[1]}", DR_CLASS_UNAVAILABLE,
-           "Shard temporarily unavailable: table `t` is being made");
+           "Shard temporarily unavailable: *`t`");
     must_change(&port, READY);
     want(c, dr_cluster_list_tables, NULL, NULL,
          "{'tables':[{'engine':'mysql','name':'t','nodes':2,'rf':1,'shards':3,'state':'ready',"

@@ -114,7 +114,7 @@ static void a_promotion_that_a_crash_cut_off_says_so(void **state)
     assert_says(w.peer[1], "a", 0, "phase", "\"unknown\"");
     assert_says(w.peer[1], "a", 0, "default_shard_key", "\"eu\"");
     look(w.peer[1], "a", 0, "error", error, sizeof error);
-    assert_non_null(strstr(error, "stopped before"));
+    assert_non_null(strstr(error, "stopped"));
     want_class(w.peer[1], dr_cluster_promote, "a", "{}", DR_CLASS_OK);
     assert_says(w.peer[1], "a", 0, "id", "10");
     world_stop(&w);

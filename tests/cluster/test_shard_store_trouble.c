@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "cluster/shard_store_help.h"
+#include "support/names.h"
 
 /* --- a server that is killed
  * ------------------------------------------------------------------------------------------ */
@@ -163,7 +164,7 @@ static void want_refused(struct shop *s, uint64_t peer_id, const char *store, co
 {
     struct dr_err err = {0};
     assert_int_equal(try_open(s, peer_id, store, &err), DR_CONFLICT);
-    if (strstr(err.msg, said) == NULL) {
+    if (!text_names(err.msg, said)) {
         fail_msg("\"%s\" is not in: %s", said, err.msg);
     }
     assert_null(strstr(err.msg, "dr@ver"));
@@ -175,10 +176,10 @@ static void a_database_of_another_peer_is_refused(void **state)
     (void)state;
     struct shop other = {.kind = shop.kind};
     new_dir(&other);
-    want_refused(&other, PEER + 1, store_of(shop.kind), "holds the points of peer 7");
+    want_refused(&other, PEER + 1, store_of(shop.kind), "peer 7*8");
     drop_dir(&other);
     new_dir(&other);
-    want_refused(&other, PEER, store_of(shop.kind), "of another data folder's peer 7");
+    want_refused(&other, PEER, store_of(shop.kind), "folder*peer 7");
     drop_dir(&other);
 }
 
@@ -189,8 +190,8 @@ static void points_do_not_vanish_by_changing_the_store(void **state)
     put(r, 1, 10, "a");
     dr_shards_give(&shop.set, r);
     close_shop(&shop);
-    want_refused(&shop, PEER, NULL, "are in a database");
-    want_refused(&shop, PEER, "sqlite:", "are in a database");
+    want_refused(&shop, PEER, NULL, "points-store.json*--points-store");
+    want_refused(&shop, PEER, "sqlite:", "points-store.json*--points-store");
     open_shop(&shop);
     r = take(shard_a);
     want_all(r, N1 ":10:a;");
@@ -203,7 +204,7 @@ static void points_do_not_vanish_by_changing_the_store(void **state)
     sql_must(dr_shards_take(&files.set, uuid_a, 1, true, &r, &err), &err);
     dr_shards_give(&files.set, r);
     close_shop(&files);
-    want_refused(&files, PEER, store_of(shop.kind), "are in files");
+    want_refused(&files, PEER, store_of(shop.kind), "files*--points-store");
     open_shop(&files);
     close_shop(&files);
     drop_dir(&files);
@@ -218,7 +219,7 @@ static void an_emptied_database_is_not_taken_for_one_without_points(void **state
     dr_shards_give(&shop.set, r);
     close_shop(&shop);
     empty_database(shop.kind);
-    want_refused(&shop, PEER, store_of(shop.kind), "does not hold the points of peer 7 any more");
+    want_refused(&shop, PEER, store_of(shop.kind), "peer 7*drover_points_owner*points-store.json");
     /* Only a shard's table: an error too, and a way out of it. */
     drop_dir(&shop);
     new_dir(&shop);

@@ -26,6 +26,7 @@
 #include "base/json.h"
 #include "base/str.h"
 #include "store/store.h"
+#include "support/names.h"
 
 enum { MT_NODES = 3, MT_TEXT = 160 };
 
@@ -178,7 +179,7 @@ static DR_UNUSED enum dr_code give(struct nodes *n, int k, struct dr_err *e, con
     do {                                                                                           \
         struct dr_err e_ = {0};                                                                    \
         enum dr_code rc_ = give(n, k, &e_, __VA_ARGS__);                                           \
-        if (rc_ != (code) || strstr(e_.msg, part) == NULL) {                                       \
+        if (rc_ != (code) || !text_names(e_.msg, part)) {                                          \
             fail_msg("%s:%d: wanted %s with \"%s\", got %s: %s", __FILE__, __LINE__,               \
                      dr_code_name(code), part, dr_code_name(rc_), e_.msg);                         \
         }                                                                                          \

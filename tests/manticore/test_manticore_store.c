@@ -9,6 +9,8 @@
 
 #define SHARD "system.users_s0"
 #define COLUMNS "id bigint, name string"
+#define IN_CLUSTER "unable to drop a cluster table" /* wording: Manticore's */
+#define UNKNOWN_TABLE "unknown local table"         /* wording: Manticore's */
 #define WRAPPER "CREATE TABLE `users` (" COLUMNS ") type='shard' "
 #define RETRY "[retry_count=2,ha_strategy=noerrors]"
 
@@ -89,8 +91,7 @@ static void only_its_own_vocabulary_is_sent(void **state)
         }
     }
     /* A mistake in the second of two commands keeps the first from being run. */
-    FAILS(DR_REFUSED, "none of the commands", n, 0, "CREATE TABLE %s (%s)\nGRANT ALL", SHARD,
-          COLUMNS);
+    FAILS(DR_REFUSED, "\"GRANT ALL\"", n, 0, "CREATE TABLE %s (%s)\nGRANT ALL", SHARD, COLUMNS);
     assert_int_equal(count_of(n, 0, SHARD), -1);
 }
 
@@ -101,8 +102,8 @@ static void everything_can_be_repeated(void **state)
     make_pair(n);
     must_sql(n, 1, "INSERT INTO users (id, name) VALUES (1, 'a')");
     wait_rows(n, 0, 1);
-    FAILS(DR_EXISTS, "other columns", n, 0, "CREATE TABLE " SHARD " (id bigint, age int)");
-    FAILS(DR_EXISTS, "other columns or parts", n, 0, WRAPPER "local='" SHARD "'");
+    FAILS(DR_EXISTS, SHARD "*columns", n, 0, "CREATE TABLE " SHARD " (id bigint, age int)");
+    FAILS(DR_EXISTS, "users *parts", n, 0, WRAPPER "local='" SHARD "'");
     MUST(n, 0, "ALTER CLUSTER users_s0 UPDATE nodes");
     MUST(n, 0, "SET CLUSTER users_s0 GLOBAL 'pc.bootstrap' = 1");
     MUST(n, 0, "{\"manticore\":\"wait-synced\",\"cluster\":\"users_s0\",\"size\":2}");
@@ -149,7 +150,7 @@ static void a_lost_reply_is_unknown_and_the_repetition_settles_it(void **state)
     for (int after = 0; after < 2; after++) {
         for (size_t i = 0; i < sizeof step / sizeof step[0]; i++) {
             nodes_hook(n, step[i].node, after ? "drop_after" : "drop_before", step[i].match);
-            FAILS(DR_UNKNOWN, "may have been done", n, step[i].node, step[i].text, n->binary[0]);
+            FAILS(DR_UNKNOWN, "Manticore node", n, step[i].node, step[i].text, n->binary[0]);
             MUST(n, step[i].node, step[i].text, n->binary[0]);
         }
     }
@@ -163,11 +164,11 @@ static void an_error_is_never_taken_for_already_so(void **state)
     FAILS(DR_INPUT, "on demand", n, 0, "ALTER CLUSTER users_s0 DROP " SHARD);
     FAILS(DR_CONFLICT, "in cluster users_s0", n, 0,
           "{\"manticore\":\"drop-shard\",\"table\":\"" SHARD "\"}");
-    FAILS(DR_CONFLICT, "unable to drop a cluster table", n, 0, "DROP TABLE IF EXISTS " SHARD);
+    FAILS(DR_CONFLICT, IN_CLUSTER, n, 0, "DROP TABLE IF EXISTS " SHARD);
     FAILS(DR_NOT_FOUND, "no cluster other", n, 0, "ALTER CLUSTER other ADD " SHARD);
     MUST(n, 2, "CREATE TABLE system.users_s1 (" COLUMNS ")");
     FAILS(DR_BUSY, "donor", n, 2, "JOIN CLUSTER nowhere AT '%s' 'nowhere' as path", n->binary[0]);
-    FAILS(DR_REFUSED, "rows of its own", n, 2,
+    FAILS(DR_REFUSED, "users *rows", n, 2,
           "{\"manticore\":\"withdraw\",\"table\":\"system.users_s1\"}");
 }
 
@@ -179,11 +180,11 @@ static void no_last_good_copy_goes(void **state)
     FAILS(DR_INPUT, "needs \"node\"", n, 1,
           "{\"manticore\":\"leave\",\"cluster\":\"users_s0\",\"table\":\"" SHARD "\"}");
     /* Node 2 has no copy: node 1 must not leave for its sake. */
-    FAILS(DR_NOT_FOUND, "unknown local table", n, 1,
+    FAILS(DR_NOT_FOUND, UNKNOWN_TABLE, n, 1,
           "{\"manticore\":\"leave\",\"cluster\":\"users_s0\",\"table\":\"" SHARD
           "\",\"node\":\"%s\"}",
           n->sql[2]);
-    FAILS(DR_REFUSED, "rows already", n, 0,
+    FAILS(DR_REFUSED, "drover table drop", n, 0,
           "{\"manticore\":\"withdraw\",\"table\":\"users\",\"only_empty\":true}");
     for (int again = 0; again < 2; again++) {
         MUST(n, 1,
@@ -195,16 +196,16 @@ static void no_last_good_copy_goes(void **state)
     assert_int_equal(count_of(n, 0, SHARD), 2);
     /* Outside of a cluster: a copy elsewhere that is empty, or not in the cluster, is none. */
     MUST(n, 1, "CREATE TABLE " SHARD " (" COLUMNS ")");
-    FAILS(DR_REFUSED, "has none", n, 0,
+    FAILS(DR_REFUSED, SHARD "*rows*none", n, 0,
           "{\"manticore\":\"leave\",\"cluster\":\"users_s0\",\"table\":\"" SHARD
           "\",\"node\":\"%s\"}",
           n->sql[1]);
     must_sql(n, 1, "INSERT INTO " SHARD " (id, name) VALUES (1, 'a'), (2, 'x')");
-    FAILS(DR_REFUSED, "primary and synced", n, 0,
+    FAILS(DR_REFUSED, SHARD "*primary*synced", n, 0,
           "{\"manticore\":\"leave\",\"cluster\":\"users_s0\",\"table\":\"" SHARD
           "\",\"node\":\"%s\"}",
           n->sql[1]);
-    FAILS(DR_CONFLICT, "other contents", n, 0,
+    FAILS(DR_CONFLICT, "row*contents", n, 0,
           "{\"manticore\":\"same-count\",\"table\":\"" SHARD "\",\"node\":\"%s\"}", n->sql[1]);
 }
 
@@ -361,7 +362,7 @@ static void a_dead_node_is_replaced_and_cleaned_later(void **state)
     nodes_tell(n, "crash", 0, "");
     FAILS(DR_UNREACHABLE, "connect", n, 0, "DELETE CLUSTER users_s0");
     wait_status(n, 1, "non-primary");
-    FAILS(DR_REFUSED, "may still be running", n, 1,
+    FAILS(DR_REFUSED, "drover table rebalance --remove", n, 1,
           "{\"manticore\":\"bootstrap\",\"cluster\":\"users_s0\",\"node\":\"%s\"}", n->sql[2]);
     char heal[512];
     (void)snprintf(heal, sizeof heal,
@@ -420,8 +421,7 @@ static void statements_on_the_old_wrapper_are_waited_for(void **state)
     assert_int_equal(pthread_create(&thread, NULL, write_slowly, n), 0);
     dr_mono_ms start = dr_mono_now();
     (void)dr_wait_ms(300, NULL, NULL);
-    FAILS(DR_BUSY, "1 statements on the former users", n, 0,
-          "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
+    FAILS(DR_BUSY, " 1 *users", n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
     /* Another table's name is not this one's, though it begins alike. */
     MUST(n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"user\"}");
     until_done(n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
@@ -448,7 +448,7 @@ static void pages_of_rows_are_all_compared(void **state)
     MUST(n, 0, "DELETE CLUSTER users_s0");
     same(n, 0, 1);
     must_sql(n, 1, "UPDATE " SHARD " SET name = 'x' WHERE id = 3000");
-    FAILS(DR_CONFLICT, "other contents", n, 0,
+    FAILS(DR_CONFLICT, "row*contents", n, 0,
           "{\"manticore\":\"same-count\",\"table\":\"" SHARD "\",\"node\":\"%s\"}", n->sql[1]);
     must_sql(n, 1, "DELETE FROM " SHARD " WHERE id = 2500");
     FAILS(DR_CONFLICT, "3000 rows", n, 0,
@@ -475,7 +475,7 @@ static void a_row_on_its_way_is_no_difference(void **state)
     MUST(n, 0, "{\"manticore\":\"same-count\",\"table\":\"" SHARD "\",\"node\":\"%s\"}", n->sql[1]);
     (void)pthread_join(thread, NULL);
     must_sql(n, 1, "INSERT INTO " SHARD " (id, name) VALUES (8, 'b')");
-    FAILS(DR_CONFLICT, "row 8 is missing on the first", n, 0,
+    FAILS(DR_CONFLICT, "row 8*missing*first", n, 0,
           "{\"manticore\":\"same-count\",\"table\":\"" SHARD "\",\"node\":\"%s\"}", n->sql[1]);
 }
 

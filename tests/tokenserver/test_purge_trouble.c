@@ -3,6 +3,7 @@
  * each test is named for one promise. */
 #include "tokenserver/purge_help.h"
 
+#include "support/names.h"
 #include "support/ports.h"
 
 static void one_row(int i)
@@ -207,7 +208,7 @@ static void secrets_reach_no_log_and_no_message(void **state)
     bool has_node = false;
     while ((bytes = fread(text, 1, sizeof text - 1, w.log_file)) > 0) {
         text[bytes] = '\0';
-        has_node |= strstr(text, "refuses our signature") != NULL;
+        has_node |= text_names(text, "error*secret*node=*status=401");
         assert_null(strstr(text, "S3CR3T"));
         assert_null(strstr(text, "Hawk"));
         assert_null(strstr(text, "mac="));

@@ -365,6 +365,7 @@ static bool write_all(struct writer *w, sqlite3 **db, int64_t id, int64_t value)
             continue;
         }
         const char *why = sqlite3_errmsg(db[at[1] - '0']);
+        /* wording: clients match the first text, and the other is SQLite's */
         bool is_moved = strstr(why, "drover: shard moved, ask the catalog") != NULL ||
                         strstr(why, "no such table") != NULL;
         if (!is_moved && (rc & 0xff) != SQLITE_BUSY && (rc & 0xff) != SQLITE_LOCKED) {

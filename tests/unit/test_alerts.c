@@ -10,6 +10,7 @@
 #include "base/backoff.h"
 #include "base/file.h"
 #include "obs/metrics.h"
+#include "support/names.h"
 #include "unit/health_help.h"
 
 /* --- thresholds ------------------------------------------------------------------------------- */
@@ -90,7 +91,7 @@ static void zero_switches_one_off_and_mistakes_are_named(void **state)
     assert_false(alert[2].is_firing);
     json_decref(j);
     assert_int_equal(parse("{\"orphan\":1}", &rules, &j, &err), DR_INPUT);
-    assert_has(err.msg, "alerts: unknown key \"orphan\"");
+    assert_names(err.msg, "alerts: *\"orphan\"");
     json_decref(j);
     assert_int_equal(parse("{\"webhook\":\"file:///etc/passwd\"}", &rules, &j, &err), DR_INPUT);
     assert_has(err.msg, "alerts.webhook");
@@ -380,8 +381,8 @@ static void a_wrong_schedule_is_named(void **state)
     } wrong[] = {
         {"{\"tend\":{\"daily_at\":\"25:00\"}}", "tend.daily_at"},
         {"{\"tend\":{\"weekly_at\":\"02:00\"}}", "tend.weekly_at"},
-        {"{\"tend\":{\"ages\":{\"qeue\":\"1d\"}}}", "tend.ages: unknown key \"qeue\""},
-        {"{\"tend\":{\"health\":\"1m\"}}", "tend: unknown key \"health\""},
+        {"{\"tend\":{\"ages\":{\"qeue\":\"1d\"}}}", "tend.ages: *\"qeue\""},
+        {"{\"tend\":{\"health\":\"1m\"}}", "tend: *\"health\""},
         {"{\"alerts\":{\"orphans\":-1}}", "alerts.orphans"},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
@@ -389,7 +390,7 @@ static void a_wrong_schedule_is_named(void **state)
         json_t *j = NULL;
         assert_int_equal(dr_json_parse("t", wrong[i].json, strlen(wrong[i].json), &j, &err), DR_OK);
         assert_int_equal(dr_scheduler_check(j, &err), DR_INPUT);
-        assert_has(err.msg, wrong[i].part);
+        assert_names(err.msg, wrong[i].part);
         json_decref(j);
     }
     struct dr_err err = {0};

@@ -18,6 +18,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "engine/archive/archive.h"
+#include "support/names.h"
 #include "unit/archive_sample.h"
 
 /* ---- damage ---- */
@@ -138,7 +139,9 @@ static void damage_before_a_whole_frame_is_never_cut_off(void **state)
         memset(copy + from, rubbish == 0 ? 0x5a : 0, upto - from);
         store(copy, image.bytes);
         assert_int_equal(open_writer(0, &w, &err), DR_CORRUPT);
-        assert_has(err.msg, "a whole frame follows at offset");
+        char offsets[64]; /* of the damage, and of the next whole frame */
+        (void)snprintf(offsets, sizeof offsets, "%zu*%zu", from, upto);
+        assert_names(err.msg, offsets);
         assert_int_equal(dr_archive_check_image(copy, image.bytes, &err), DR_CORRUPT);
         assert_stored(copy, image.bytes);
     }
@@ -240,7 +243,8 @@ static void a_missing_file_is_not_made_when_acknowledged(void **state)
     struct dr_archive_writer *w = NULL;
     struct dr_archive_reader *r = NULL;
     assert_int_equal(open_writer(100, &w, &err), DR_CORRUPT);
-    assert_has(err.msg, "is missing");
+    assert_has(err.msg, segment);
+    assert_names(err.msg, " 100 ");
     assert_int_equal(bytes_of(segment), UINT64_MAX);
     assert_int_equal(dr_archive_read_open(segment, &r, &err), DR_NOT_FOUND);
     assert_int_equal(dr_archive_verify(segment, 0, NULL, NULL, NULL, &err), DR_NOT_FOUND);

@@ -15,6 +15,7 @@
 #include "cli/help.h"
 #include "cli/options.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 static const struct dr_option global_options[] = {
     {"data", "DIR", "folder", .type = DR_OPT_TEXT},
@@ -116,9 +117,10 @@ static void unknown_options_name_the_nearest_known_one(void **state)
     assert_has(err.msg, "--jsno");
     assert_has(err.msg, "--json");
     assert_int_equal(PARSE(&a, &err, "tune", "--ratee=4"), DR_USAGE);
-    assert_has(err.msg, "did you mean --rate");
+    assert_names(err.msg, "--ratee*--rate");
     assert_int_equal(PARSE(&a, &err, "tune", "--zzzzzzzz"), DR_USAGE);
-    assert_null(strstr(err.msg, "did you mean"));
+    assert_has(err.msg, "--zzzzzzzz");
+    assert_false(text_names(err.msg, "--*--")); /* no second option is suggested */
     /* An option of one command is unknown to another. */
     assert_int_equal(PARSE(&a, &err, "status", "--priority", "1"), DR_USAGE);
 }
@@ -280,7 +282,8 @@ static void unknown_commands_name_the_nearest_or_the_second_words(void **state)
     assert_has(err.msg, "verify");
     assert_has(err.msg, "expire");
     assert_int_equal(dr_command_unknown((const char *const[]){"zzzzzzzz"}, 1, &err), DR_USAGE);
-    assert_null(strstr(err.msg, "did you mean"));
+    assert_has(err.msg, "\"zzzzzzzz\"");
+    assert_false(text_names(err.msg, "\"*\"*\"")); /* no second command is suggested */
     assert_int_equal(dr_command_unknown(NULL, 0, &err), DR_USAGE);
 }
 

@@ -18,6 +18,7 @@
 #include "base/str.h"
 #include "cli/cli.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 static char folder[64];
 
@@ -259,7 +260,7 @@ static void a_plan_is_stored_approved_and_steered(void **state)
     assert_int_equal(DRIVE("run", job, "--dry-run", "--json"), 0);
     assert_false(is_there("data"));
     assert_int_equal(DRIVE("plan", job, "--save"), 0);
-    assert_has(said, "stored as operation 1");
+    assert_has(said, "operation 1");
     assert_int_equal(DRIVE("status", "1"), 0);
     assert_has(said, "planned");
     assert_int_equal(DRIVE("steps", "1", "--status", "nonsense"), 2);
@@ -276,7 +277,7 @@ static void a_plan_is_stored_approved_and_steered(void **state)
     assert_has(said, "77");
     assert_int_equal(DRIVE("tune", "2", "--quiet-hours", "8-9"), 4);
     assert_int_equal(DRIVE("explain", "2"), 0);
-    assert_has(said, "rate is limited to 77 ");
+    assert_names(said, " 77 *--rate");
     assert_int_equal(DRIVE("archive", "expire", "2", "--yes"), 3);
     assert_int_equal(DRIVE("audit", "2"), 0);
     assert_has(said, "lunch");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Comparing before the fence: whatever differs is found, what is only late is followed, and the
  * writers of a big shard are held no longer than those of a small one. */
+#include "support/names.h"
 #include "unit/fleet_world.h"
 
 enum { BIG = 200000, OVER_DIGEST = 60000, BIG_ID = 1000000, SMALL = 40000 };
@@ -123,8 +124,7 @@ static void what_differs_is_found_and_named(void **state)
         run_sql(1, cases[i].sql);
         for (uint64_t items = 5; items <= 500; items *= 100) {
             assert_int_equal(try_steps("verify", "\"n0\"", "\"n1\"", items), DR_CONFLICT);
-            assert_has(err.msg, "row contents differ: node n1");
-            assert_has(err.msg, "TRUNCATE or a change of columns?");
+            assert_names(err.msg, "users_s0*n1*n0*TRUNCATE");
             if (items == 5 && strstr(err.msg, cases[i].range) == NULL) {
                 print_error("%s: %s\n", cases[i].sql, err.msg);
                 fail();
@@ -194,7 +194,8 @@ static void a_big_holder_with_half_a_write_is_named(void **state)
     run_sql(0, "INSERT INTO users_s0 VALUES(6, 6, 'half a write')");
     bring_to("n2", "\"n2\"");
     assert_int_equal(try_steps("verify", "\"n0\"", "\"n2\",\"n1\"", 20000), DR_CONFLICT);
-    assert_has(err.msg, "node n1, a holder that stays");
+    assert_names(err.msg, "users_s0*n1*n0");
+    assert_lacks(err.msg, "TRUNCATE"); /* the advice for a new copy */
     run_sql(1, "INSERT INTO users_s0 VALUES(6, 6, 'half a write')");
     do_steps("verify", "\"n0\"", "\"n2\",\"n1\"", 20000);
 }
@@ -303,7 +304,7 @@ static void a_big_shard_that_was_emptied_after_the_comparison_is_not_switched(vo
         must_run("n0", simple_text("capture"));
         assert_int_equal(try_command("n0", turn_text("cutover", "\"n0\"", "\"n1\"", 2000)),
                          DR_CONFLICT);
-        assert_has(err.msg, "row contents differ");
+        assert_names(err.msg, "users_s0*n1*n0*TRUNCATE");
         assert_string_equal(holders_now(), "n0");
         run_sql(0, "INSERT INTO users_s0 VALUES(3, 3, 'writes go on')");
     }

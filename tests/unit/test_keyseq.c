@@ -17,6 +17,7 @@
 #include "base/str.h"
 #include "jobs/redis_stats/keyseq.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 enum { HOUR = 3600, DAY = 86400 };
 
@@ -50,7 +51,7 @@ static void refuse(const char *text, const char *part)
     struct dr_keyseq *s = NULL;
     json_t *j = parse(text);
     enum dr_code rc = dr_keyseq_create(j, "job", &s, &err);
-    if (rc != DR_INPUT || s != NULL || strstr(err.msg, part) == NULL) {
+    if (rc != DR_INPUT || s != NULL || !text_names(err.msg, part)) {
         print_error("%s: expected \"%s\", found code %d \"%s\"\n", text, part, rc, err.msg);
         fail();
     }
@@ -519,7 +520,7 @@ static void wrong_descriptions_are_refused_by_name(void **state)
         {"{\"services\":\"1\"}", "job.services"},
         {"{\"services\":[1]}", "job.services[0]"},
         {"{\"services\":[\"\"]}", "job.services[0]"},
-        {"{\"services\":[\"1\",\"2\",\"1\"]}", "job.services[2]: \"1\" is named twice"},
+        {"{\"services\":[\"1\",\"2\",\"1\"]}", "job.services[2]: \"1\""},
         {"{\"services\":[\"a/b\"]}", "\"/\""},
         {"{\"services\":[\"a}b\"]}", "\"}\""},
         {"{\"services\":[\"a\\nb\"]}", "control"},
@@ -537,7 +538,7 @@ static void wrong_descriptions_are_refused_by_name(void **state)
         {"{\"services\":[\"1\"],\"from\":-5,\"to\":5}", "job.from"},
         {"{\"services\":[\"1\"],\"from\":\"x\",\"to\":5}", "job.from"},
         {"{\"services\":[\"1\"],\"from\":1.5,\"to\":5}", "job.from"},
-        {"{\"services\":[\"1\"],\"from\":6,\"to\":5}", "out of order"},
+        {"{\"services\":[\"1\"],\"from\":6,\"to\":5}", "job.from: *\"to\""},
         {"{\"services\":[\"1\"],\"from\":6,\"to\":999999999999999}", "job.to"},
         {"{\"services\":[\"1\"],\"layout\":[]}", "job.layout"},
         {"{\"services\":[\"1\"],\"layout\":{\"section\":[]}}", "sections"},
@@ -572,26 +573,28 @@ static void refuse_sections(const char *sections, const char *part)
 static void layouts_with_two_meanings_are_refused(void **state)
 {
     (void)state;
-    refuse_sections("{\"path\":\"stats/m:$metric\"" DAYS, "$service must be the first");
-    refuse_sections("{\"path\":\"stats/$metric/$service\"" DAYS, "$service must be the first");
-    refuse_sections("{\"path\":\"stats/$service$metric\"" DAYS, "without a \"/\"");
-    refuse_sections("{\"path\":\"stats/$service/$metric/$metric\"" DAYS, "named twice");
-    refuse_sections("{\"path\":\"stats/$service/$colour\"" DAYS, "\"$colour\" is not a dimension");
-    refuse_sections("{\"path\":\"stats/$service//$metric\"" DAYS, "nothing between");
-    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[]}", "no period");
-    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"decade\"]}", "known periods");
-    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"day\",\"day\"]}", "named twice");
+    refuse_sections("{\"path\":\"stats/m:$metric\"" DAYS, "sections[0]*$service");
+    refuse_sections("{\"path\":\"stats/$metric/$service\"" DAYS, "sections[0]*$service");
+    refuse_sections("{\"path\":\"stats/$service$metric\"" DAYS, "sections[0]*\"/\"");
+    refuse_sections("{\"path\":\"stats/$service/$metric/$metric\"" DAYS, "sections[0]*\"$metric\"");
+    refuse_sections("{\"path\":\"stats/$service/$colour\"" DAYS, "sections[0]*\"$colour\"");
+    refuse_sections("{\"path\":\"stats/$service//$metric\"" DAYS, "sections[0]*\"/\"");
+    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[]}", "sections[0]: *period");
+    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"decade\"]}",
+                    "sections[0].periods*eternity*hour");
+    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"day\",\"day\"]}",
+                    "sections[0].periods*\"day\"");
     refuse_sections("{\"path\":\"" S "/m\"}", "periods");
     refuse_sections("{\"path\":\"" S "/m:$metric\"" DAYS ",{\"path\":\"" S "/m:$user\"" DAYS,
-                    "the same key");
+                    "/m:$metric*/m:$user");
     refuse_sections("{\"path\":\"" S "/m:$metric\"" DAYS ",{\"path\":\"" S "/m:x\"" DAYS,
-                    "the same key");
+                    "/m:$metric*/m:x");
     refuse_sections("{\"path\":\"" S "/m:$metric\"" DAYS ",{\"path\":\"" S "/$user\"" DAYS,
-                    "the same key");
+                    "/m:$metric*/$user");
     refuse_sections("{\"path\":\"" S "/$metric-x\"" DAYS ",{\"path\":\"" S "/$user:a-x\"" DAYS,
-                    "the same key");
+                    "/$metric-x*/$user:a-x");
     refuse_sections("{\"path\":\"" S "/m\"" DAYS ",{\"path\":\"stats/s:$service/n\"" DAYS,
-                    "begin alike");
+                    "sections*$service");
     char job[3000];
     char dims[2400] = "";
     for (int i = 0; i < 600; i++) {
@@ -599,7 +602,7 @@ static void layouts_with_two_meanings_are_refused(void **state)
     }
     (void)snprintf(job, sizeof job, "{\"services\":[\"%.500s\"],\"metrics\":[\"%.500s\"]}", dims,
                    dims);
-    refuse(job, "longer than 1024");
+    refuse(job, "1024");
 }
 
 static void a_layout_of_ones_own_is_followed(void **state)
@@ -693,7 +696,7 @@ static void a_sequence_without_end_saturates_and_can_be_sought(void **state)
     dr_str_addc(&job, '{');
     add_names(&job, "services", 100001);
     dr_str_add(&job, "\"from\":1,\"to\":2}");
-    refuse(dr_str_text(&job), "job.services: expected at most 100000");
+    refuse(dr_str_text(&job), "job.services: *100000");
     dr_str_fini(&job);
 }
 

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "engine/worker/worker_private.h"
+#include "support/names.h"
 
 static struct dr_tuning tuning_of(uint64_t min, uint64_t max, uint64_t target_ms)
 {
@@ -292,10 +293,10 @@ static void test_reservations_never_add_up_to_more_than_max_items(void **state)
     assert_int_equal(op_of(&r).wish, DR_WISH_RUN);
     dr_control_spent(r.c, r.op);
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 0);
-    assert_non_null(strstr(why, "max_items reached"));
+    assert_names(why, "max_items*--max-items");
     struct dr_op op = op_of(&r);
     assert_int_equal(op.wish, DR_WISH_PAUSE);
-    assert_non_null(strstr(op.wish_reason, "max_items reached"));
+    assert_names(op.wish_reason, "max_items*--max-items");
     assert_false(dr_control_may_start(r.c, r.op, "memory:none", "s1"));
     free_room(&r);
 }

@@ -16,6 +16,7 @@
 #include "base/str.h"
 #include "engine/plan/plan.h"
 #include "engine/request/request.h"
+#include "support/names.h"
 #include "tables/manticore/command.h"
 
 #define OPERATION "5f2a9c3e-1111-4222-8333-444455556666"
@@ -235,7 +236,7 @@ static void expect(struct scene *s, const char *job, const char *name)
 static void refuse(struct scene *s, const char *job, enum dr_code code, const char *part)
 {
     enum dr_code rc = make(s, job);
-    if (rc != code || strstr(s->err.msg, part) == NULL) {
+    if (rc != code || !text_names(s->err.msg, part)) {
         fail_msg("wanted %s with \"%s\", got %s: %s", dr_code_name(code), part, dr_code_name(rc),
                  s->err.msg);
     }
@@ -332,7 +333,7 @@ static void what_could_lose_rows_is_refused(void **state)
                                     {"n4", "alive", ""},
                                     {"n5", "alive", ""}};
     set_survey(&s, two_dead, 5, "n1 n2 n3", 3);
-    refuse(&s, REBALANCE ",\"remove\":[\"n1\",\"n2\"]}", DR_REFUSED, "may still have a quorum");
+    refuse(&s, REBALANCE ",\"remove\":[\"n1\",\"n2\"]}", DR_REFUSED, "drover table node down");
     const struct seen dead[] = {{"n1", "dead", ""}, {"n2", "alive", ""}};
     set_survey(&s, dead, 2, "n1;n2", 1);
     refuse(&s, REBALANCE REMOVE("n1"), DR_REFUSED, "shard 0");
@@ -340,7 +341,7 @@ static void what_could_lose_rows_is_refused(void **state)
                                  {"n2", "alive", ""},
                                  {"n3", "new", ",\"system_tables\":[\"system.users_s0\"]"}};
     set_survey(&s, taken, 3, "n1;n1;n2;n2", 1);
-    refuse(&s, REBALANCE ADD("n3"), DR_EXISTS, "system.users_s0 already");
+    refuse(&s, REBALANCE ADD("n3"), DR_EXISTS, " system.users_s0 ");
 }
 
 static void what_is_there_already_is_not_made_over(void **state)
@@ -348,9 +349,9 @@ static void what_is_there_already_is_not_made_over(void **state)
     (void)state;
     static const struct {
         const char *facts, *part;
-    } bad[] = {{",\"tables\":[\"users\"]", "a table users already"},
-               {",\"system_tables\":[\"system.users_s1\"]", "system.users_s1 already"},
-               {",\"system_tables\":[\"system.USERS_s0\"]", "system.users_s0 already"}};
+    } bad[] = {{",\"tables\":[\"users\"]", " users "},
+               {",\"system_tables\":[\"system.users_s1\"]", " system.users_s1 "},
+               {",\"system_tables\":[\"system.USERS_s0\"]", " system.users_s0 "}};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct scene s = {0};
         const struct seen seen[] = {

@@ -13,6 +13,7 @@
 #include "engine/plan/plan.h"
 #include "engine/request/request.h"
 #include "store/store.h"
+#include "support/names.h"
 #include "tables/plan/kinds.h"
 
 static const char create_job[] =
@@ -71,7 +72,7 @@ static void refuse(const char *job, const char *extra, enum dr_code code, const 
 {
     struct scene s;
     enum dr_code rc = make(&s, job, extra);
-    if (rc != code || strstr(s.err.msg, part) == NULL) {
+    if (rc != code || !text_names(s.err.msg, part)) {
         print_error("wanted %s with \"%s\", got %s: %s\n", dr_code_name(code), part,
                     dr_code_name(rc), s.err.msg);
         fail();
@@ -162,7 +163,7 @@ static void bad_jobs_are_refused_with_the_place(void **state)
          DR_REFUSED, "rf 2"},
         {"{\"kind\":\"table.create\",\"table\":\"x\",\"columns\":\"a INT\",\"shards\":1,\"rf\":1,"
          "\"nodes\":[\"sqlite:/a\",\"mysql://h/d\"]}",
-         DR_REFUSED, "one kind"},
+         DR_REFUSED, "sqlite*mysql"},
         {"{\"kind\":\"table.create\",\"table\":\"x\",\"columns\":\"a INT\",\"shards\":1,\"rf\":1,"
          "\"nodes\":[\"sqlite:/a\",\"sqlite:/a\"]}",
          DR_INPUT, "twice"},
@@ -177,7 +178,7 @@ static void bad_jobs_are_refused_with_the_place(void **state)
          DR_INPUT, "weight"},
         {"{\"kind\":\"table.rebalance\",\"table\":\"x\",\"add\":[\"sqlite:/a\"],\"remove\":"
          "[\"sqlite:/a\"]}",
-         DR_INPUT, "both added and removed"},
+         DR_INPUT, "added*removed"},
         {"{\"kind\":\"table.drop\",\"table\":\"x\",\"irreversible\":true}", DR_INPUT,
          "irreversible"},
         {"{\"kind\":\"table.drop\",\"table\":\"x\",\"shards\":3}", DR_INPUT, "shards"},
@@ -232,12 +233,12 @@ static void the_texts_for_people_hide_passwords(void **state)
     assert_int_equal(dr_plan_print(s.plan, true, 0, &out, &s.err), DR_OK);
     assert_null(strstr(dr_str_text(&out), "secret"));
     assert_non_null(strstr(dr_str_text(&out), "shard 0: "));
-    assert_non_null(strstr(dr_str_text(&out), "rolls the whole operation back"));
+    assert_true(dr_plan_is_atomic(s.plan));
     dr_str_fini(&out);
     assert_int_equal(dr_plan_to_json(s.plan, true, &j, &s.err), DR_OK);
     char *text = dr_json_text(j);
     assert_null(strstr(text, "secret"));
-    assert_non_null(strstr(text, "ann:***@db1"));
+    assert_names(text, "ann:***@db1");
     assert_non_null(strstr(text, "\"layout\""));
     dr_free(text);
     json_decref(j);
@@ -252,7 +253,7 @@ static void a_table_that_is_there_is_refused_or_left_alone(void **state)
         CREATE_EXTRA("{\"name\":\"users\",\"uuid\":\"t-0\",\"engine\":\"postgres\",\"columns\":\"id"
                      " INT\",\"extra\":\"\",\"rf\":1,\"state\":\"ready\",\"shards\":[{\"shard\":0,"
                      "\"holders\":[\"two\"]}]}");
-    refuse(create_job, there, DR_EXISTS, "exists already");
+    refuse(create_job, there, DR_EXISTS, "users");
     char job[1024];
     (void)snprintf(job, sizeof job, "%.*s,\"if_not_exists\":true}", (int)strlen(create_job) - 1,
                    create_job);
@@ -268,7 +269,7 @@ static void a_node_that_does_not_answer_is_named_before_anything_is_queued(void 
            "{\"operation\":\"o\",\"uuid\":\"t\",\"now\":1,\"engine\":\"postgres\",\"record\":null,"
            "\"nodes\":[{\"name\":\"db1:5432/shop\",\"url\":\"postgres://x\",\"is_alive\":false,"
            "\"why\":\"connection refused\"}]}",
-           DR_UNREACHABLE, "db1:5432/shop does not answer: connection refused");
+           DR_UNREACHABLE, "db1:5432/shop*connection refused");
 }
 
 /* --- rebalance -------------------------------------------------------------------------------- */
@@ -325,8 +326,7 @@ static void a_dead_node_is_given_up_only_when_named(void **state)
         REBALANCE_EXTRA("2", "ready", SHARD("0", "\"a\",\"b\"") "," SHARD("1", "\"b\",\"c\""),
                         SEEN("a", "false", "false", "") "," SEEN("b", "true", "false", "") "," SEEN(
                             "c", "true", "false", ""));
-    refuse("{\"kind\":\"table.rebalance\",\"table\":\"users\"}", extra, DR_REFUSED,
-           "give up its copies with --remove a");
+    refuse("{\"kind\":\"table.rebalance\",\"table\":\"users\"}", extra, DR_REFUSED, "--remove a");
     expect_made(
         &s, "{\"kind\":\"table.rebalance\",\"table\":\"users\",\"remove\":[\"a\"],\"hold_s\":0}",
         extra);
@@ -447,7 +447,7 @@ static void a_table_that_somebody_holds_is_refused_with_the_holder(void **state)
            DR_REFUSED, "op-0");
     refuse("{\"kind\":\"table.rebalance\",\"table\":\"users\"}",
            "{\"operation\":\"o\",\"uuid\":\"u\",\"record\":null,\"nodes\":[]}", DR_NOT_FOUND,
-           "no sharded table");
+           "users");
 }
 
 static void too_few_nodes_for_rf_are_refused(void **state)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The promises of what plan/ writes: the codec of a step's command, the table for people, the JSON.
  */
+#include "support/names.h"
 #include "unit/plan_world.h"
 
 /* --- codec ----------------------------------------------------------------------------------- */
@@ -112,6 +113,7 @@ static void print_is_aligned_and_hides_secrets(void **state)
     plan_ok(w);
     struct dr_str text;
     print_plan(w, true, 3, &text);
+    /* wording: the one test of the plan's whole layout, whose columns follow the titles */
     char expected[4096];
     (void)snprintf(
         expected, sizeof expected,
@@ -163,8 +165,8 @@ static void print_says_what_cannot_be_undone(void **state)
     assert_has(dr_str_text(&text), "note: ticket 5\n");
     assert_has(dr_str_text(&text), "where status = 5\n");
     assert_has(dr_str_text(&text), "  NONE\n");
-    assert_has(dr_str_text(&text), ">= 1 of 5 items");
-    assert_has(dr_str_text(&text), "IRREVERSIBLE: point of no return is step 1\n");
+    assert_names(dr_str_text(&text), ">= 1 *5 ");
+    assert_names(dr_str_text(&text), "IRREVERSIBLE*1\n");
     assert_null(strstr(dr_str_text(&text), "more\n"));
     dr_str_fini(&text);
     free_world(w);
@@ -175,7 +177,7 @@ static void print_says_what_cannot_be_undone(void **state)
     }
     plan_ok(w);
     print_plan(w, true, 0, &text);
-    assert_has(dr_str_text(&text), "nothing to do: 0 steps\n");
+    assert_has(dr_str_text(&text), " 0 steps\n");
     dr_str_fini(&text);
     free_world(w);
 }
@@ -199,7 +201,7 @@ static void print_cuts_titles_at_a_character(void **state)
     assert_non_null(cut); /* after a whole character */
     assert_non_null(title);
     assert_int_equal(cut + 2 - title, 11 + 2 * (90 - 11 - 3)); /* the column is full */
-    assert_has(cut, "...      5  from the archive\n");
+    assert_has(cut, "...      5  ");
     dr_str_fini(&text);
     free_world(w);
 }

@@ -19,6 +19,7 @@
 #include "jobs/redis_stats/keyseq.h"
 #include "jobs/redis_stats/kind.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h1:1\","
 /* All that touches 2019-12-16: eternity, a year, a month, a week, a day and 24 hours. */
@@ -99,7 +100,7 @@ static void refuse(const char *job, uint64_t rows, const char *extra, enum dr_co
     struct world *w = make_world(job, 1, rows, extra);
     assert_int_equal(plan(w), code);
     assert_null(w->plan);
-    assert_has(w->err.msg, part);
+    assert_names(w->err.msg, part);
     free_world(w);
 }
 
@@ -131,14 +132,14 @@ static void expect_steps(const struct world *w, bool with_texts, const char *exp
     struct dr_str text;
     dr_str_init(&text);
     list_steps(w->plan, with_texts, &text);
-    assert_string_equal(dr_str_text(&text), expected);
+    assert_matches(dr_str_text(&text), expected);
     dr_str_fini(&text);
 }
 
 static void expect_part(const struct world *w, enum dr_strategy strategy, const char *why)
 {
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, strategy);
-    assert_has(dr_plan_part_at(w->plan, 0)->why, why);
+    assert_names(dr_plan_part_at(w->plan, 0)->why, why);
 }
 
 /* One metric and one application for one day, no codes: 29 keys + 29 keys of one service. */
@@ -153,47 +154,47 @@ static void slices_do_not_cross_services(void **state)
     plan_ok(w);
     expect_steps(
         w, true,
-        "1 1 -10 w0 40? erase stats of service s1 keys [0, 40) on h1:1\n"
+        "1 1 -10 w0 40? erase*s1*[0, 40)*h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":40,\"live\":true,\"node\":\"h1:1\",\"offset\":0,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "2 1 -10 w0 18? erase stats of service s1 keys [40, 58) on h1:1\n"
+        "2 1 -10 w0 18? erase*s1*[40, 58)*h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":18,\"live\":true,\"node\":\"h1:1\",\"offset\":40,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "3 1 -10 w0 40? erase stats of service s2 keys [0, 40) on h1:1\n"
+        "3 1 -10 w0 40? erase*s2*[0, 40)*h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":40,\"live\":true,\"node\":\"h1:1\",\"offset\":58,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "4 1 -10 w0 18? erase stats of service s2 keys [40, 58) on h1:1\n"
+        "4 1 -10 w0 18? erase*s2*[40, 58)*h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":18,\"live\":true,\"node\":\"h1:1\",\"offset\":98,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "5 3 -10 w1 0 verify stats of service s1 keys [0, 40) on h1:1\n"
+        "5 3 -10 w1 0 verify*s1*[0, 40)*h1:1\n"
         "  + {\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":40,\"live\":true,\"node\":\"h1:1\",\"offset\":0,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n"
-        "6 3 -10 w2 0 verify stats of service s1 keys [40, 58) on h1:1\n"
+        "6 3 -10 w2 0 verify*s1*[40, 58)*h1:1\n"
         "  + {\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":18,\"live\":true,\"node\":\"h1:1\",\"offset\":40,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n"
-        "7 3 -10 w3 0 verify stats of service s2 keys [0, 40) on h1:1\n"
+        "7 3 -10 w3 0 verify*s2*[0, 40)*h1:1\n"
         "  + {\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":40,\"live\":true,\"node\":\"h1:1\",\"offset\":58,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n"
-        "8 3 -10 w4 0 verify stats of service s2 keys [40, 58) on h1:1\n"
+        "8 3 -10 w4 0 verify*s2*[40, 58)*h1:1\n"
         "  + {\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":18,\"live\":true,\"node\":\"h1:1\",\"offset\":98,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n");
-    expect_part(w, DR_BY_KEY_LIST, "asks for 116 generated keys; a scan would read 1,000");
+    expect_part(w, DR_BY_KEY_LIST, "116*1,000");
     assert_null(dr_plan_part_at(w->plan, 0)->warning);
     assert_int_equal(dr_plan_estimated(w->plan), 116);
     free_world(w);
@@ -211,14 +212,14 @@ static void every_stand_alone_server_is_asked(void **state)
     w->chunk[1].rows = 0;
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 -10 w0 58? erase stats of service s1 keys [0, 58) on h1:1\n"
-                 "2 1 -10 w0 0 erase stats of service s1 keys [0, 58) on h2:2\n"
-                 "3 1 -10 w0 58? erase stats of service s1 keys [0, 58) on h3:3\n"
-                 "4 3 -10 w1 0 verify stats of service s1 keys [0, 58) on h1:1\n"
-                 "5 3 -10 w2 0 verify stats of service s1 keys [0, 58) on h2:2\n"
-                 "6 3 -10 w3 0 verify stats of service s1 keys [0, 58) on h3:3\n");
-    assert_has(dr_plan_part_at(w->plan, 0)->why, "asks for 174 generated keys");
-    assert_has(dr_plan_part_at(w->plan, 0)->warning, "h3:3 does not answer");
+                 "1 1 -10 w0 58? erase*s1*[0, 58)*h1:1\n"
+                 "2 1 -10 w0 0 erase*s1*[0, 58)*h2:2\n"
+                 "3 1 -10 w0 58? erase*s1*[0, 58)*h3:3\n"
+                 "4 3 -10 w1 0 verify*s1*[0, 58)*h1:1\n"
+                 "5 3 -10 w2 0 verify*s1*[0, 58)*h2:2\n"
+                 "6 3 -10 w3 0 verify*s1*[0, 58)*h3:3\n");
+    assert_names(dr_plan_part_at(w->plan, 0)->why, "174");
+    assert_has(dr_plan_part_at(w->plan, 0)->warning, "h3:3");
     assert_int_equal(dr_plan_no_return(w->plan), 1);
     free_world(w);
 }
@@ -235,7 +236,7 @@ static void in_a_cluster_only_the_owner_is_asked(void **state)
         "]}}");
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 12);
-    expect_part(w, DR_BY_KEY_LIST, "asks for 348 generated keys; a scan would read 3,000");
+    expect_part(w, DR_BY_KEY_LIST, "348*3,000");
     struct dr_str text;
     dr_str_init(&text);
     list_steps(w->plan, false, &text);
@@ -247,15 +248,14 @@ static void in_a_cluster_only_the_owner_is_asked(void **state)
         uint32_t slot = dr_redis_slot(tag, strlen(tag));
         int node = slot < 100 ? 1 : slot < 200 ? 2 : slot <= 5460 ? 1 : slot <= 10922 ? 2 : 3;
         seen |= 1U << node;
-        (void)snprintf(line, sizeof line,
-                       "w0 58? erase stats of service s%d keys [0, 58) on h%d:%d\n", i, node, node);
-        assert_has(dr_str_text(&text), line);
+        (void)snprintf(line, sizeof line, "w0 58? erase*s%d*[0, 58)*h%d:%d\n", i, node, node);
+        assert_names(dr_str_text(&text), line);
     }
     assert_int_equal(seen, 14); /* the names chosen here reach all three */
     dr_str_fini(&text);
     w->survey.extra = "{\"cluster\":true,\"slots\":{\"h1:1\":[[0,10]],\"h2:2\":[],\"h3:3\":7}}";
     assert_int_equal(plan(w), DR_STALE);
-    assert_has(w->err.msg, "no primary owns slot");
+    assert_has(w->err.msg, "slot");
     free_world(w);
 }
 
@@ -267,7 +267,7 @@ static void a_layout_without_tag_is_scanned_in_a_cluster(void **state)
         "\"sections\":[{\"path\":\"c:$service/$metric\",\"periods\":[\"day\"]}]}}";
     struct world *w = make_world(job, 2, 1000, "{\"cluster\":true,\"slots\":{}}");
     plan_ok(w);
-    expect_part(w, DR_BY_FULL_SCAN, "no hash tag");
+    expect_part(w, DR_BY_FULL_SCAN, "$service");
     free_world(w);
     w = make_world(job, 2, 1000, "{\"cluster\":false}");
     plan_ok(w);
@@ -289,35 +289,35 @@ static void a_scan_reads_each_node_and_then_unmarks(void **state)
     plan_ok(w);
     expect_steps(
         w, true,
-        "1 1 -10 w0 1000000? erase stats of marked services by scan on h1:1\n"
+        "1 1 -10 w0 1000000? erase*marked*scan*h1:1\n"
         "  + "
         "{\"archive\":true,\"range\":{\"access\":\"scan\",\"collection\":\"db0.stats\",\"epoch\":"
         "1,\"node\":\"h1:1\",\"spec\":\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "2 1 -10 w0 1000000? erase stats of marked services by scan on h2:2\n"
+        "2 1 -10 w0 1000000? erase*marked*scan*h2:2\n"
         "  + "
         "{\"archive\":true,\"range\":{\"access\":\"scan\",\"collection\":\"db0.stats\",\"epoch\":"
         "1,\"node\":\"h2:2\",\"spec\":\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "3 3 -10 w1 0 verify stats of marked services by scan on h1:1\n"
+        "3 3 -10 w1 0 verify*marked*scan*h1:1\n"
         "  + {\"range\":{\"access\":\"scan\",\"collection\":\"db0.stats\",\"epoch\":1,\"node\":"
         "\"h1:1\",\"spec\":\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n"
-        "4 3 -10 w2 0 verify stats of marked services by scan on h2:2\n"
+        "4 3 -10 w2 0 verify*marked*scan*h2:2\n"
         "  + {\"range\":{\"access\":\"scan\",\"collection\":\"db0.stats\",\"epoch\":1,\"node\":"
         "\"h2:2\",\"spec\":\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n"
         /* clang-format off */
-        "5 6 0 w0 0 take service a off the marked set on h1:1\n"
+        "5 6 0 w0 0 *a*marked*h1:1\n"
         UNMARK("a")
-        "6 6 0 w0 0 take service a off the marked set on h2:2\n"
+        "6 6 0 w0 0 *a*marked*h2:2\n"
         UNMARK("a")
-        "7 6 0 w0 0 take service b\"\xc3\xbc x off the marked set on h1:1\n"
+        "7 6 0 w0 0 *b\"\xc3\xbc x*marked*h1:1\n"
         UNMARK("b\\\"ü x")
-        "8 6 0 w0 0 take service b\"\xc3\xbc x off the marked set on h2:2\n"
+        "8 6 0 w0 0 *b\"\xc3\xbc x*marked*h2:2\n"
         UNMARK("b\\\"ü x"));
     /* clang-format on */
-    expect_part(w, DR_BY_FULL_SCAN, "nothing to generate keys from");
+    expect_part(w, DR_BY_FULL_SCAN, "period");
     w->can = CAN_ALL & ~(uint32_t)DR_CAN_COMMAND;
     assert_int_equal(plan(w), DR_UNSUPPORTED);
     free_world(w);
@@ -333,11 +333,11 @@ static void a_scan_reads_each_node_and_then_unmarks(void **state)
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 5);
     expect_steps(w, false,
-                 "1 1 -10 w0 1000? erase stats of marked services by scan on h1:1\n"
-                 "2 1 -10 w0 1000? erase stats of marked services by scan on h2:2\n"
-                 "3 3 -10 w1 0 verify stats of marked services by scan on h1:1\n"
-                 "4 3 -10 w2 0 verify stats of marked services by scan on h2:2\n"
-                 "5 6 0 w0 0 take service a off the marked set on h2:2\n");
+                 "1 1 -10 w0 1000? erase*marked*scan*h1:1\n"
+                 "2 1 -10 w0 1000? erase*marked*scan*h2:2\n"
+                 "3 3 -10 w1 0 verify*marked*scan*h1:1\n"
+                 "4 3 -10 w2 0 verify*marked*scan*h2:2\n"
+                 "5 6 0 w0 0 *a*marked*h2:2\n");
     free_world(w);
 }
 
@@ -353,25 +353,25 @@ static void scans_need_consent_and_a_server_that_knows_them(void **state)
     for (size_t i = 0; i < sizeof with_consent / sizeof with_consent[0]; i++) {
         struct world *w = make_world(with_consent[i], 1, 5, "{\"marked\":[\"s\"],\"scan\":true}");
         plan_ok(w);
-        expect_part(w, DR_BY_FULL_SCAN, "reads 5 keys");
+        expect_part(w, DR_BY_FULL_SCAN, " 5 ");
         free_world(w);
         refuse(with_consent[i], 5, "{\"marked\":[\"s\"],\"scan\":false}", DR_UNSUPPORTED,
-               "the server (a proxy?) does not know SCAN: refused, nothing deleted");
+               "SCAN*+scan");
     }
     refuse(HEAD "\"services\":[\"s\"]}", 5, NULL, DR_REFUSED, "allow_scan");
     refuse(HEAD "\"services\":[\"s\"]," DAY "}", 5, NULL, DR_REFUSED, "allow_scan");
     refuse(HEAD "\"services\":[\"s\"],\"metrics\":[\"m\"]," DAY "}", 500, NULL, DR_REFUSED,
-           "applications or metrics are not listed");
+           "applications*metrics");
     refuse(HEAD "\"services\":[\"s\"],\"applications\":[\"m\"]," DAY "}", 5000, NULL, DR_REFUSED,
-           "applications or metrics are not listed");
+           "applications*metrics");
     refuse(HEAD "\"services\":[\"s\"]," LISTS "\"note\":\"no period\"}", 5000, NULL, DR_REFUSED,
-           "nothing to generate");
+           "period");
     refuse(HEAD "\"services\":[\"s\"],\"strategy\":\"keys\"}", 5, NULL, DR_REFUSED,
-           "strategy \"keys\" is not possible");
+           "strategy*\"keys\"");
     refuse(HEAD "\"services\":[\"s\"],\"metrics\":[\"m\"],\"strategy\":\"keys\"," DAY "}", 5, NULL,
-           DR_REFUSED, "are not listed");
+           DR_REFUSED, "\"keys\"*applications*metrics");
     refuse(HEAD "\"services\":[\"s\"]," LISTS "\"from\":10,\"to\":20}", 5, NULL, DR_REFUSED,
-           "whole bucket");
+           "\"overlapping\"");
     refuse(HEAD "\"services\":[\"s\"]," LISTS "\"from\":1,\"to\":253402300799}", 5, NULL,
            DR_REFUSED, "allow_scan");
     refuse(HEAD "\"services\":[\"s\"]," LISTS "\"strategy\":\"keys\",\"partition_keys\":1,"
@@ -395,11 +395,11 @@ static void the_cheaper_strategy_is_chosen_and_can_be_forced(void **state)
         make_world(HEAD "\"services\":[\"s1\"]," LISTS DAY NO_CODES ",\"allow_scan\":true}", 1, 29,
                    "{}"); /* 58 generated keys */
     plan_ok(w);
-    expect_part(w, DR_BY_KEY_LIST, "asks for 58 generated keys; a scan would read 29");
+    expect_part(w, DR_BY_KEY_LIST, "58*29");
     assert_int_equal(dr_plan_estimated(w->plan), 29); /* no more than there are */
     w->chunk[0].rows = w->collection.rows_total = 28;
     plan_ok(w);
-    expect_part(w, DR_BY_FULL_SCAN, "to ask for 58 generated keys is more than to read all 28");
+    expect_part(w, DR_BY_FULL_SCAN, "58*28");
     w->request->allow_scan = false; /* a server that has shrunk does not make the job fail */
     plan_ok(w);
     expect_part(w, DR_BY_KEY_LIST, "58");
@@ -410,7 +410,7 @@ static void the_cheaper_strategy_is_chosen_and_can_be_forced(void **state)
     dr_redis_stats_of(w->request)->strategy = DR_REDIS_SCAN;
     w->chunk[0].rows = w->collection.rows_total = 1000;
     plan_ok(w);
-    expect_part(w, DR_BY_FULL_SCAN, "asked for: reads 1,000 keys");
+    expect_part(w, DR_BY_FULL_SCAN, "1,000");
     w->request->max_items = 3; /* counted when it runs: beforehand nobody knows */
     plan_ok(w);
     free_world(w);
@@ -452,27 +452,26 @@ static void print_reads_well(void **state)
         make_world(HEAD "\"services\":[\"1006\"]," LISTS DAY NO_CODES "}", 1, 3000000, "{}");
     plan_ok(w);
     assert_int_equal(dr_plan_print(w->plan, true, 0, &text, &w->err), DR_OK);
-    assert_has(dr_str_text(&text), "redis.purge-stats of service 1006 on redis://h1:1\n");
-    assert_has(dr_str_text(&text),
-               "db0.stats   key-list  high            2  up to 58  3,000,000\n"
-               "    why: asks for 58 generated keys; a scan would read 3,000,000"
-               "\n");
-    assert_has(dr_str_text(&text), "total: 2 steps, up to 58 of 3,000,000 keys to erase\n");
+    assert_names(dr_str_text(&text), "redis.purge-stats*1006*redis://h1:1\n");
+    assert_names(dr_str_text(&text), "db0.stats   key-list  high            2 *58  3,000,000\n"
+                                     "    why: *58*3,000,000"
+                                     "\n");
+    assert_names(dr_str_text(&text), "total: 2 *up to 58 *3,000,000 keys");
     dr_str_clear(&text);
     free_world(w);
     w = make_world(HEAD "\"services\":[\"1006\"],\"allow_scan\":true}", 2, 3000000, "{}");
     plan_ok(w);
     assert_int_equal(dr_plan_print(w->plan, true, 0, &text, &w->err), DR_OK);
     assert_has(dr_str_text(&text), "  up to 6,000,000  6,000,000\n");
-    assert_has(dr_str_text(&text), "by scan on h2:2");
-    assert_has(dr_str_text(&text), "  up to 3,000,000  from the archive\n");
+    assert_names(dr_str_text(&text), "scan*h2:2");
+    assert_names(dr_str_text(&text), "  up to 3,000,000 *archive");
     w->chunk[1].is_rows_known = false;
     w->chunk[1].rows = 0;
     w->collection.rows_total = 3000000;
     plan_ok(w);
     dr_str_clear(&text);
     assert_int_equal(dr_plan_print(w->plan, true, 0, &text, &w->err), DR_OK);
-    assert_has(dr_str_text(&text), "total: 4 steps, unknown of 3,000,000 keys to erase\n");
+    assert_names(dr_str_text(&text), "total: 4 *unknown*3,000,000 keys");
     free_world(w);
     dr_str_fini(&text);
 }

@@ -124,8 +124,8 @@ static void what_a_rollback_command_leaves_behind_is_named(void **state)
     OK(h->t->r, rehearse(h, create_job(h), &op, &out));
     assert_int_equal(out.differing, 1);
     char *text = json_dumps(json_array_get(out.differences, 0), JSON_SORT_KEYS);
-    assert_has(text, "catalog: no such table"); /* missing */
-    assert_has(text, "catalog: record");        /* left */
+    assert_has(text, "\"missing\": [\"catalog: ");
+    assert_has(text, "\"left\": [\"catalog: record");
     assert_null(strstr(text, "sqlite:"));
     free(text);
     dr_rehearsal_fini(&out);

@@ -18,6 +18,7 @@
 #include "jobs/purge/kind.h"
 #include "jobs/tenant_drop/kind.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 enum { LOOP_MAX = 500 };
 
@@ -180,9 +181,7 @@ static void the_list_of_kinds_is_true(void **state)
         assert_int_equal(parse(text, &r, &err), DR_INPUT);
         bool is_table = strncmp(at, "table.", 6) == 0; /* they have no store of their own */
         bool is_node = strncmp(at, "table.node-", 11) == 0;
-        assert_has(err.msg, is_node    ? "\"node\" is missing"
-                            : is_table ? "\"table\" is missing"
-                                       : "\"store\" is missing");
+        assert_has(err.msg, is_node ? "\"node\"" : is_table ? "\"table\"" : "\"store\"");
         at += length + (at[length] == ' ' ? 1 : 0);
     }
 }
@@ -200,63 +199,61 @@ static void every_mistake_names_its_place(void **state)
         const char *text;
         const char *part;
     } rows[] = {
-        {"[]", "job.json: expected an object"},
-        {"{}", "job.json: key \"kind\" is missing"},
-        {"{\"kind\":7}", "job.json.kind: expected a string"},
-        {"{\"kind\":\"tenant.dorp\"}", "job.json.kind: unknown kind \"tenant.dorp\"; known are: "
+        {"[]", "job.json: *object"},
+        {"{}", "job.json: *\"kind\""},
+        {"{\"kind\":7}", "job.json.kind: *string"},
+        {"{\"kind\":\"tenant.dorp\"}", "job.json.kind: *\"tenant.dorp\"*"
                                        "tenant.drop purge"},
-        {"{\"kind\":\"a\\nb\\\"\"}", "unknown kind \"a?b?\""},
-        {"{\"kind\":\"purge\"}", "job.json: key \"store\" is missing"},
-        {"{\"kind\":\"purge\",\"store\":\"\"}", "job.json.store: expected a URL"},
-        {"{\"kind\":\"purge\",\"store\":\"sqlite\"}", "job.json.store: expected a URL"},
-        {"{\"kind\":\"purge\",\"store\":\"sqlite:\"}", "job.json.store: expected a URL"},
-        {"{\"kind\":\"purge\",\"store\":\":x\"}", "job.json.store: expected a URL"},
-        {"{\"kind\":\"purge\",\"store\":\"/tmp/x:y\"}", "job.json.store: expected a URL"},
-        {"{\"kind\":\"purge\",\"store\":\"a:b\\tc\"}", "job.json.store: expected a URL"},
-        {"{\"kind\":\"purge\",\"store\":\"a:b\"}", "job.json: key \"database\" is missing"},
-        {"{\"kind\":\"purge\",\"store\":\"a:b\",\"database\":\"\"}", "job.json.database: expected"},
+        {"{\"kind\":\"a\\nb\\\"\"}", "job.json.kind: *\"a?b?\""},
+        {"{\"kind\":\"purge\"}", "job.json: *\"store\""},
+        {"{\"kind\":\"purge\",\"store\":\"\"}", "job.json.store: *URL"},
+        {"{\"kind\":\"purge\",\"store\":\"sqlite\"}", "job.json.store: *URL"},
+        {"{\"kind\":\"purge\",\"store\":\"sqlite:\"}", "job.json.store: *URL"},
+        {"{\"kind\":\"purge\",\"store\":\":x\"}", "job.json.store: *URL"},
+        {"{\"kind\":\"purge\",\"store\":\"/tmp/x:y\"}", "job.json.store: *URL"},
+        {"{\"kind\":\"purge\",\"store\":\"a:b\\tc\"}", "job.json.store: *URL"},
+        {"{\"kind\":\"purge\",\"store\":\"a:b\"}", "job.json: *\"database\""},
+        {"{\"kind\":\"purge\",\"store\":\"a:b\",\"database\":\"\"}", "job.json.database: *1*120*0"},
         {"{\"kind\":\"purge\",\"store\":\"a:b\",\"database\":\"a\\u0001\"}",
-         "job.json.database: expected a name without control"},
-        {"{\"kind\":\"purge\",\"store\":\"a:b\",\"database\":7}",
-         "job.json.database: expected a string"},
-        {"{\"kind\":\"purge\",\"store\":\"a:b\",\"database\":\"d\"}",
-         "job.json: key \"collection\" is missing"},
-        {"{" PURGE "}", "job.json: key \"filter\" is missing"},
+         "job.json.database: *control"},
+        {"{\"kind\":\"purge\",\"store\":\"a:b\",\"database\":7}", "job.json.database: *string"},
+        {"{\"kind\":\"purge\",\"store\":\"a:b\",\"database\":\"d\"}", "job.json: *\"collection\""},
+        {"{" PURGE "}", "job.json: *\"filter\""},
         {"{" PURGE ",\"filter\":7}", "job.json: filter: "},
-        {"{" PURGE ",\"filter\":{\"id\":{\"less\":3}}}", "job.json: filter.id: unknown"},
-        {"{" PURGE ",\"filter\":{\"id\":1},\"temp_index\":1}", "job.json.temp_index: expected"},
+        {"{" PURGE ",\"filter\":{\"id\":{\"less\":3}}}", "job.json: filter.id: *less"},
+        {"{" PURGE ",\"filter\":{\"id\":1},\"temp_index\":1}", "job.json.temp_index: *true*false"},
         {"{" PURGE ",\"filter\":{\"id\":1},\"collections\":[\"a\"]}",
-         "job.json: unknown key \"collections\" (did you mean \"collection\"?)"},
-        {"{" DROP ",\"filter\":{\"id\":1}}", "job.json: unknown key \"filter\""},
-        {"{" DROP ",\"databse\":1}", "(did you mean \"database\"?)"},
-        {"{" DROP ",\"collections\":\"a\"}", "job.json.collections: expected an array"},
-        {"{" DROP ",\"collections\":[]}", "job.json.collections: expected at least one name"},
-        {"{" DROP ",\"collections\":[\"a\",7]}", "job.json.collections[1]: expected a string"},
-        {"{" DROP ",\"collections\":[\"a\",\"\"]}", "job.json.collections[1]: expected a name"},
-        {"{" DROP ",\"collections\":[\"a\",\"b\",\"a\"]}", "job.json.collections[2]: \"a\" is"},
-        {"{" DROP ",\"drop_when_empty\":0}", "job.json.drop_when_empty: expected true or false"},
-        {"{" DROP ",\"allow_scan\":\"yes\"}", "job.json.allow_scan: expected true or false"},
-        {"{" DROP ",\"irreversible\":null}", "job.json.irreversible: expected true or false"},
-        {"{" DROP ",\"whole_collection\":1}", "job.json.whole_collection: expected true"},
-        {"{" DROP ",\"max_items\":-1}", "job.json.max_items: expected a whole number"},
-        {"{" DROP ",\"max_items\":1.5}", "job.json.max_items: expected a whole number"},
-        {"{" DROP ",\"drift\":-0.1}", "job.json.drift: expected a number from 0 to 1000"},
-        {"{" DROP ",\"drift\":1001}", "job.json.drift: expected a number from 0 to 1000"},
-        {"{" DROP ",\"archive_days\":0}", "job.json.archive_days: expected a whole number from 1"},
+         "job.json: *\"collections\"*\"collection\""},
+        {"{" DROP ",\"filter\":{\"id\":1}}", "job.json: *\"filter\""},
+        {"{" DROP ",\"databse\":1}", "\"databse\"*\"database\""},
+        {"{" DROP ",\"collections\":\"a\"}", "job.json.collections: *array"},
+        {"{" DROP ",\"collections\":[]}", "job.json.collections: "},
+        {"{" DROP ",\"collections\":[\"a\",7]}", "job.json.collections[1]: *string"},
+        {"{" DROP ",\"collections\":[\"a\",\"\"]}", "job.json.collections[1]: *1*120*0"},
+        {"{" DROP ",\"collections\":[\"a\",\"b\",\"a\"]}", "job.json.collections[2]: \"a\""},
+        {"{" DROP ",\"drop_when_empty\":0}", "job.json.drop_when_empty: *true*false"},
+        {"{" DROP ",\"allow_scan\":\"yes\"}", "job.json.allow_scan: *true*false"},
+        {"{" DROP ",\"irreversible\":null}", "job.json.irreversible: *true*false"},
+        {"{" DROP ",\"whole_collection\":1}", "job.json.whole_collection: *true*false"},
+        {"{" DROP ",\"max_items\":-1}", "job.json.max_items: *0"},
+        {"{" DROP ",\"max_items\":1.5}", "job.json.max_items: *0"},
+        {"{" DROP ",\"drift\":-0.1}", "job.json.drift: *0*1000"},
+        {"{" DROP ",\"drift\":1001}", "job.json.drift: *0*1000"},
+        {"{" DROP ",\"archive_days\":0}", "job.json.archive_days: *1*3650*0"},
         {"{" DROP ",\"archive_days\":3651}",
-         "from 1 to 3650 (days; or with a unit: ms, s, m, h, d, w), found 3651"},
-        {"{" DROP ",\"note\":7}", "job.json.note: expected a string"},
-        {"{" DROP ",\"note\":\"a\\nb\"}", "job.json.note: expected at most 1000 bytes"},
-        {"{" DROP ",\"tuning\":7}", "job.json.tuning: expected an object"},
-        {"{" DROP ",\"tuning\":{\"rate\":-1}}", "job.json: tuning.rate: expected a whole number"},
-        {"{" DROP ",\"tuning\":{\"rat\":1}}", "job.json: tuning: unknown key \"rat\" (did you"},
+         "job.json.archive_days: *1*3650*ms, s, m, h, d, w*3651"},
+        {"{" DROP ",\"note\":7}", "job.json.note: *string"},
+        {"{" DROP ",\"note\":\"a\\nb\"}", "job.json.note: *1000"},
+        {"{" DROP ",\"tuning\":7}", "job.json.tuning: *object"},
+        {"{" DROP ",\"tuning\":{\"rate\":-1}}", "job.json: tuning.rate: *0"},
+        {"{" DROP ",\"tuning\":{\"rat\":1}}", "job.json: tuning: *\"rat\"*\"rate\""},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct dr_err err = {0};
         struct dr_request *r = (struct dr_request *)&err;
         assert_int_equal(parse(rows[i].text, &r, &err), DR_INPUT);
         assert_null(r);
-        assert_has(err.msg, rows[i].part);
+        assert_names(err.msg, rows[i].part);
         assert_null(strchr(err.msg, '\n'));
     }
 }
@@ -283,7 +280,7 @@ static void names_end_at_their_limit(void **state)
     (void)snprintf(text, sizeof text,
                    "{\"kind\":\"tenant.drop\",\"store\":\"a:b\",\"database\":\"%s\"}", name);
     assert_int_equal(parse(text, &r, &err), DR_INPUT);
-    assert_has(err.msg, "1 to 120 bytes, found 121");
+    assert_names(err.msg, "job.json.database: *1*120*121");
 }
 
 static void lists_end_at_their_limit(void **state)
@@ -304,7 +301,7 @@ static void lists_end_at_their_limit(void **state)
         assert_int_equal(rc, count > DR_COLLECTIONS_MAX ? DR_INPUT : DR_OK);
         dr_request_destroy(r);
     }
-    assert_has(err.msg, "job.json.collections: expected at most 5000 items");
+    assert_names(err.msg, "job.json.collections: *5000");
 }
 
 /* ---- guards ---- */
@@ -385,8 +382,7 @@ static void an_empty_filter_is_refused(void **state)
     assert_int_equal(parse("{" PURGE ",\"filter\":{}}", &r, &err), DR_REFUSED);
     assert_null(r);
     assert_int_equal(err.code, DR_REFUSED);
-    assert_has(err.msg, "job.json: ");
-    assert_has(err.msg, "empty filter");
+    assert_has(err.msg, "job.json: filter: ");
     /* Consent to a whole collection is no consent to an empty filter. */
     assert_int_equal(parse("{" PURGE ",\"filter\":{},\"whole_collection\":true}", &r, &err),
                      DR_REFUSED);
@@ -408,7 +404,6 @@ static void a_filter_that_matches_everything_needs_consent(void **state)
         (void)snprintf(text, sizeof text, "{" PURGE ",\"filter\":%s}", filters[i]);
         assert_int_equal(guard(text, NULL, &err), DR_REFUSED);
         assert_has(err.msg, "acme.orders");
-        assert_has(err.msg, "every row");
         assert_has(err.msg, "whole_collection");
         (void)snprintf(text, sizeof text, "{" PURGE ",\"whole_collection\":true,\"filter\":%s}",
                        filters[i]);

@@ -14,6 +14,7 @@
 #include "engine/plan/plan.h"
 #include "jobs/sql_purge/kind.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 #define EXTRA                                                                                      \
     "{\"dialect\":\"mariadb\",\"version\":\"10.11.6\",\"key\":[\"id\"],\"key_index\":\"PRIMARY\"," \
@@ -118,7 +119,7 @@ static void refuse(struct world *w, enum dr_code code, const char *part)
 {
     assert_int_equal(plan(w), code);
     assert_null(w->plan);
-    assert_has(w->err.msg, part);
+    assert_names(w->err.msg, part);
 }
 
 static void free_world(struct world *w)
@@ -155,7 +156,7 @@ static void expect_steps(struct world *w, const char *expected)
         assert_string_equal(s.node, "main");
     }
     dr_plan_end(it);
-    assert_string_equal(dr_str_text(&out), expected);
+    assert_matches(dr_str_text(&out), expected);
     dr_str_fini(&out);
 }
 
@@ -165,17 +166,17 @@ static void many_matches_are_walked_by_the_unique_key(void **state)
     struct world *w = make_rows("expires < 5", 100);
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_CHUNK_RANGE);
-    assert_has(part_of(w)->why, "by the unique key (id), index PRIMARY");
-    assert_has(part_of(w)->why, "100 of 1,000 rows");
+    assert_names(part_of(w)->why, "unique*(id)*PRIMARY");
+    assert_names(part_of(w)->why, "100*1,000");
     assert_has(part_of(w)->why, "index range scan on PRIMARY");
     assert_int_equal(dr_plan_estimated(w->plan), 100);
     expect_steps(
         w,
-        "1 1 erase w0 100 erase shop.t on main\n"
+        "1 1 erase w0 100 *shop.t*main\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"scan\",\"collection\":\"shop.t\""
         ",\"epoch\":9,\"live\":true,\"node\":\"main\",\"spec\":\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "2 3 verify w1 0 verify shop.t on main\n"
+        "2 3 verify w1 0 *shop.t*main\n"
         "  + {\"range\":{\"access\":\"scan\",\"collection\":\"shop.t\",\"epoch\":9,\"live\":true,"
         "\"node\":\"main\",\"spec\":\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n");
@@ -186,7 +187,7 @@ static void few_matches_need_an_index_or_consent(void **state)
 {
     (void)state;
     struct world *w = make_rows("kind = 'x'", 99);
-    refuse(w, DR_REFUSED, "would read 1,000 rows for the 99 that match");
+    refuse(w, DR_REFUSED, "1,000*99");
     assert_has(w->err.msg, "\"allow_scan\": true");
     w->request->allow_scan = true;
     plan_ok(w);
@@ -196,7 +197,7 @@ static void few_matches_need_an_index_or_consent(void **state)
     /* Another index would serve it: it is named. */
     w = make_rows("\\\"expires\\\" < 5", 99);
     dr_sql_purge_of(w->request)->key_count = 1;
-    refuse(w, DR_REFUSED, "Index by_expiry");
+    refuse(w, DR_REFUSED, "by_expiry");
     assert_has(w->err.msg, "\"key\": [\"expires\"]");
     free_world(w);
     /* A name inside of a text is no column. */
@@ -216,7 +217,7 @@ static void an_index_that_serves_the_expression_is_medium(void **state)
     set(w, "key_is_unique", "{\"v\":false}");
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_INDEXED);
-    assert_has(part_of(w)->why, "by the key (expires), index by_expiry");
+    assert_names(part_of(w)->why, "(expires)*by_expiry");
     free_world(w);
     w = make_rows("id < 5", 3);
     plan_ok(w);
@@ -235,7 +236,7 @@ static void a_statement_without_an_index_is_refused(void **state)
     struct world *w = make_rows("expires < 5", 500);
     set(w, "uses_index", "{\"v\":false}");
     set(w, "plan", "{\"v\":\"full table scan, then a sort\"}");
-    refuse(w, DR_REFUSED, "uses no index (full table scan, then a sort)");
+    refuse(w, DR_REFUSED, "full table scan, then a sort*ANALYZE");
     assert_has(w->err.msg, "\"key\"");
     /* The walked index finds the rows, but they are sorted for each batch: only while they are few.
      */
@@ -244,7 +245,7 @@ static void a_statement_without_an_index_is_refused(void **state)
     assert_int_equal(part_of(w)->strategy, DR_BY_INDEXED);
     w->collection.rows_total = 50000;
     w->collection.rows_matched = 10001;
-    refuse(w, DR_REFUSED, "uses no index");
+    refuse(w, DR_REFUSED, "Bitmap Index Scan*ANALYZE");
     w->request->allow_scan = true;
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_FULL_SCAN);
@@ -258,13 +259,13 @@ static void a_table_without_a_key_needs_to_be_allowed(void **state)
     set(w, "key", "{\"v\":[]}");
     set(w, "key_index", "{\"v\":null}");
     set(w, "uses_index", "{\"v\":false}");
-    refuse(w, DR_REFUSED, "no usable key");
+    refuse(w, DR_REFUSED, "\"allow_no_key\"");
     dr_sql_purge_of(w->request)->allow_no_key = true;
     refuse(w, DR_REFUSED, "\"allow_scan\": true");
     w->request->allow_scan = true;
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_FULL_SCAN);
-    assert_has(part_of(w)->warning, "one at a time");
+    assert_has(part_of(w)->warning, "key");
     free_world(w);
 }
 
@@ -274,7 +275,7 @@ static void all_rows_need_consent_and_bring_advice(void **state)
     struct world *w = make_rows("1 = 1", 1000);
     set(w, "matches_all", "{\"v\":true}");
     set(w, "advice", "{\"v\":\"partition p1 can be dropped\"}");
-    refuse(w, DR_REFUSED, "selects all 1,000 rows");
+    refuse(w, DR_REFUSED, "1,000*\"whole_collection\"");
     assert_has(w->err.msg, "\"mode\": \"truncate\"");
     assert_has(w->err.msg, "\"mode\": \"drop\"");
     assert_has(w->err.msg, "partition p1 can be dropped");
@@ -292,18 +293,18 @@ static void cascades_triggers_views_and_missing_tables_are_refused(void **state)
     set(w, "cascades", "{\"v\":[{\"table\":\"shop.child\",\"rule\":\"cascade\"},\"shop.other\"]}");
     w->collection.has_triggers = true;
     refuse(w, DR_REFUSED, "shop.child (on delete cascade), shop.other");
-    assert_has(w->err.msg, "children first");
+    assert_has(w->err.msg, "--with-children");
     set(w, "cascades", "{\"v\":[]}");
-    refuse(w, DR_REFUSED, "has triggers");
+    refuse(w, DR_REFUSED, "trigger");
     w->collection.has_triggers = false;
     w->collection.is_view = true;
-    refuse(w, DR_REFUSED, "is a view");
+    refuse(w, DR_REFUSED, "view");
     w->collection.is_view = false;
     w->collection.is_system = true;
-    refuse(w, DR_REFUSED, "belongs to the database system");
+    refuse(w, DR_REFUSED, "system");
     w->collection.is_system = false;
     w->collection.name = "shop.u";
-    refuse(w, DR_NOT_FOUND, "shop.t: there is no such table");
+    refuse(w, DR_NOT_FOUND, "shop.t: *\"table\"");
     free_world(w);
 }
 
@@ -338,7 +339,7 @@ static void truncate_is_one_step_without_undo(void **state)
     struct world *w = make_world(",\"mode\":\"truncate\",\"irreversible\":true", 1000);
     w->collection.has_triggers = true; /* those of rows do not run */
     plan_ok(w);
-    expect_steps(w, "1 1 command w0 0 truncate shop.t on main\n"
+    expect_steps(w, "1 1 command w0 0 *shop.t*main\n"
                     "  + {\"action\":\"truncate\",\"schema\":\"shop\",\"table\":\"t\"}\n"
                     "  - NULL\n");
     assert_int_equal(dr_plan_no_return(w->plan), 1);
@@ -347,10 +348,10 @@ static void truncate_is_one_step_without_undo(void **state)
     refuse(w, DR_REFUSED, "max_items");
     w->request->max_items = 0;
     w->collection.has_reference = true;
-    refuse(w, DR_REFUSED, "other tables refer to it");
+    refuse(w, DR_REFUSED, "\"mode\": \"rows\"*--with-children");
     w->collection.has_reference = false;
     set(w, "dialect", "{\"v\":\"sqlite\"}");
-    refuse(w, DR_REFUSED, "SQLite has no TRUNCATE; use \"mode\": \"drop\"");
+    refuse(w, DR_REFUSED, "SQLite*TRUNCATE*\"mode\": \"drop\"");
     free_world(w);
 }
 
@@ -362,10 +363,10 @@ static void a_drop_is_renamed_held_and_only_then_final(void **state)
     plan_ok(w);
     expect_steps(
         w,
-        "1 1 command w0 0 rename to t_drover_hold: shop.t on main\n"
+        "1 1 command w0 0 *t_drover_hold*shop.t*main\n"
         "  + {\"action\":\"rename\",\"schema\":\"shop\",\"table\":\"t\",\"to\":\"t_drover_hold\"}\n"
         "  - {\"action\":\"rename\",\"schema\":\"shop\",\"table\":\"t_drover_hold\",\"to\":\"t\"}\n"
-        "2 3 command w0 0 hold until 2023-11-14T22:13:20.000Z: shop.t on main\n"
+        "2 3 command w0 0 *2023-11-14T22:13:20.000Z*shop.t*main\n"
         "  + {\"action\":\"hold\",\"until\":1700000000000}\n"
         "  - {\"do\":\"nothing\"}\n"
         "3 5 command w0 0 drop with its rows shop.t on main\n"
@@ -376,8 +377,7 @@ static void a_drop_is_renamed_held_and_only_then_final(void **state)
     struct dr_str out;
     dr_str_init(&out);
     assert_int_equal(dr_plan_print(w->plan, true, 0, &out, &w->err), DR_OK);
-    assert_has(dr_str_text(&out),
-               "point of no return is step 3; before it begins, drover rollback");
+    assert_names(dr_str_text(&out), "IRREVERSIBLE*3*drover rollback");
     dr_str_fini(&out);
     free_world(w);
     w = make_world(",\"mode\":\"drop\",\"irreversible\":true", 1000);

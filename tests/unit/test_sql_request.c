@@ -16,6 +16,7 @@
 #include "engine/request/request.h"
 #include "jobs/sql_purge/kind.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 #define LITE "{\"kind\":\"sql.purge\",\"store\":\"sqlite:/a.db\",\"table\":\"t\""
 #define MARIA "{\"kind\":\"sql.purge\",\"store\":\"mysql://u:p@h:3306/shop\",\"table\":\"t\""
@@ -53,7 +54,7 @@ static void refuse(const char *text, const char *part)
         fail();
     }
     assert_null(r);
-    assert_has(err.msg, part);
+    assert_names(err.msg, part);
 }
 
 static void refuse_guard(const char *text, const char *part)
@@ -62,7 +63,7 @@ static void refuse_guard(const char *text, const char *part)
     const struct dr_protect protect = {.count = 1, .pattern = {"vip*"}};
     struct dr_request *r = parse_sound(text);
     assert_int_equal(dr_request_guard(r, &protect, &err), DR_REFUSED);
-    assert_has(err.msg, part);
+    assert_names(err.msg, part);
     dr_request_destroy(r);
 }
 
@@ -110,9 +111,9 @@ static void the_database_has_a_default_in_each_dialect(void **state)
 static void mistakes_are_named(void **state)
 {
     (void)state;
-    refuse(LITE "}", "\"where\" is missing");
-    refuse(LITE ",\"where\":\"\"}", "job.json.where: empty");
-    refuse(LITE ",\"where\":\"a=1; DROP TABLE t\"}", "job.json.where: a semicolon");
+    refuse(LITE "}", "job.json: *\"where\"");
+    refuse(LITE ",\"where\":\"\"}", "job.json.where: ");
+    refuse(LITE ",\"where\":\"a=1; DROP TABLE t\"}", "job.json.where: *4");
     refuse(LITE ",\"where\":\"a=1) OR (1=1\"}", "job.json.where");
     refuse(LITE ",\"where\":7}", "job.json.where");
     refuse(LITE ",\"where\":\"a=1\",\"key\":[]}", "job.json.key");
@@ -123,7 +124,7 @@ static void mistakes_are_named(void **state)
     refuse(LITE ",\"where\":\"a=1\",\"hold_until\":3}", "job.json.hold_until");
     refuse(LITE ",\"mode\":\"drop\",\"hold_until\":\"soon\"}", "job.json.hold_until");
     refuse(LITE ",\"mode\":\"drop\",\"hold_days\":99999}", "job.json.hold_days");
-    refuse(LITE ",\"mode\":\"drop\",\"where\":\"a=1\"}", "applies to the whole table");
+    refuse(LITE ",\"mode\":\"drop\",\"where\":\"a=1\"}", "where*\"drop\"");
     refuse(LITE ",\"mode\":\"truncate\",\"where\":\"a=1\"}", "\"truncate\"");
     refuse(LITE ",\"where\":\"a=1\",\"wehre\":\"a=2\"}", "wehre");
     refuse("{\"kind\":\"sql.purge\",\"store\":\"sqlite:/a.db\",\"where\":\"a=1\"}", "table");
@@ -163,7 +164,7 @@ static void whole_tables_need_consent_and_protected_names_stay(void **state)
 {
     (void)state;
     refuse_guard(LITE ",\"mode\":\"drop\"}", "irreversible");
-    refuse_guard(LITE ",\"mode\":\"truncate\"}", "TRUNCATE cannot be undone");
+    refuse_guard(LITE ",\"mode\":\"truncate\"}", "TRUNCATE*irreversible");
     refuse_guard("{\"kind\":\"sql.purge\",\"store\":\"sqlite:/a.db\",\"table\":\"vip_users\","
                  "\"where\":\"a=1\"}",
                  "protected");
@@ -189,7 +190,7 @@ static void replicas_travel_in_the_url(void **state)
     refuse(MARIA ",\"where\":\"a=1\",\"replicas\":[\"r1:3306\"]}", "job.json.replicas[0]");
     refuse(MARIA ",\"where\":\"a=1\",\"replicas\":[\"postgres://r1\"]}", "job.json.replicas[0]");
     refuse(MARIA ",\"where\":\"a=1\",\"replicas\":[5]}", "job.json.replicas[0]");
-    refuse(LITE ",\"where\":\"a=1\",\"replicas\":[\"mysql://h\"]}", "an SQLite file has none");
+    refuse(LITE ",\"where\":\"a=1\",\"replicas\":[\"mysql://h\"]}", "job.json.replicas: *SQLite");
 }
 
 static void the_survey_fills_in_key_and_last_key(void **state)

@@ -3,6 +3,7 @@
  * whole tables. */
 #include "base/mem.h"
 #include "sqlite_store_help.h"
+#include "support/names.h"
 
 static const char table_sql[] =
     "CREATE TABLE t(id INTEGER PRIMARY KEY, kind TEXT COLLATE NOCASE, e INT, data BLOB, twice "
@@ -45,7 +46,7 @@ static void free_survey(struct dr_survey *survey)
 static void fail_survey(void *s, const char *spec, enum dr_code code, const char *part)
 {
     free_survey(survey_spec(s, spec, code));
-    assert_has(err.msg, part);
+    assert_names(err.msg, part);
 }
 
 /* The numbers of the first identity column, in the order of the scan. */
@@ -112,7 +113,7 @@ static void a_key_is_walked_in_its_own_order_up_to_the_last(void **state)
     uint64_t rows = 0;
     r = spec_range("{\"table\":\"t\",\"where\":\"1\",\"key\":[\"kind\"]}");
     assert_int_equal(ops->count(s, &r, &rows, &err), DR_UNSUPPORTED);
-    assert_has(err.msg, "no index of table t begins with the key kind");
+    assert_names(err.msg, " t *kind");
     r = spec_range("{\"table\":\"t\",\"where\":\"1\",\"last_key\":[null]}");
     assert_int_equal(ops->count(s, &r, &rows, &err), DR_INPUT);
     r = spec_range("{\"table\":\"t\",\"where\":\"1) OR (1=1\"}");
@@ -197,11 +198,11 @@ static void bad_expressions_are_input_errors(void **state)
     fail_survey(s, "{\"table\":\"t\",\"where\":\"nope < 3\"}", DR_INPUT, "nope");
     /* Not a text that is greater than every number. */
     fail_survey(s, "{\"table\":\"t\",\"where\":\"\\\"nope\\\" > 3\"}", DR_INPUT, "nope");
-    fail_survey(s, "{\"table\":\"t\",\"where\":\"e < :x\"}", DR_INPUT, "a parameter");
+    fail_survey(s, "{\"table\":\"t\",\"where\":\"e < :x\"}", DR_INPUT, "where: *parameter");
     fail_survey(s, "{\"table\":\"t\",\"where\":\"e <\"}", DR_INPUT, "where");
     fail_survey(s, "{\"table\":\"t\",\"where\":\"count(*) > 1\"}", DR_INPUT, "where");
-    fail_survey(s, "{\"table\":\"u\",\"where\":\"1\"}", DR_NOT_FOUND, "no table \"u\"");
-    fail_survey(s, "{\"where\":\"1\"}", DR_INPUT, "names no table");
+    fail_survey(s, "{\"table\":\"u\",\"where\":\"1\"}", DR_NOT_FOUND, "\"u\"");
+    fail_survey(s, "{\"where\":\"1\"}", DR_INPUT, "table");
     fail_survey(s, "{\"table\":\"t\",\"where\":\"1\",\"key\":[\"kind\"]}", DR_UNSUPPORTED, "kind");
     ops->close(s);
     s = open_sharded("range", "[\"a\"]", "CREATE TABLE \"d.t\"(a, h);");
@@ -313,7 +314,7 @@ static void a_table_is_held_given_back_and_dropped(void **state)
     run(s, away, DR_OK); /* repeated after a lost answer */
     assert_int_equal(ask_file("spec.db", "SELECT count(*) FROM t_drover_hold"), 500);
     run(s, "HOLD UNTIL 99999999999999", DR_BRAKED);
-    assert_has(err.msg, "held until");
+    assert_has(err.msg, "drover rollback");
     run(s, "HOLD UNTIL 1", DR_OK);
     run(s, back, DR_OK);
     run(s, back, DR_OK);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The promises of store/sqlite that are its own: rows come back bit for bit, what changed is left
  * alone, failures are told apart. tests/conform has what all stores share. */
+#include "support/names.h"
 #include "unit/sqlite_store_help.h"
 
 /* ---- round trips ---- */
@@ -225,7 +226,7 @@ static void restoring_leaves_others_alone(void **state)
     assert_int_equal(ask_file("f.db", "SELECT count(*) FROM t WHERE b IN ('other', 'y')"), 2);
     change_file("f.db", "DELETE FROM t; ALTER TABLE t ADD COLUMN c;");
     assert_int_equal(ops->restore(s, &r, b, &t, &err), DR_UNSUPPORTED);
-    assert_has(err.msg, "restore the columns first");
+    assert_names(err.msg, " t *columns");
     change_file("f.db", "DROP TABLE t; CREATE TABLE t(a INTEGER PRIMARY KEY);");
     assert_int_equal(ops->restore(s, &r, b, &t, &err), DR_UNSUPPORTED);
     change_file("f.db", "DROP TABLE t;");
@@ -411,7 +412,7 @@ static void commands_may_be_repeated(void **state)
     change_file("f.db", "INSERT INTO full VALUES(1)");
     assert_int_equal(run_command(s, "main", "CREATE TABLE u(a); DROP TABLE full", &err),
                      DR_REFUSED);
-    assert_has(err.msg, "still has rows");
+    assert_names(err.msg, " full *rows");
     assert_int_equal(ask_file("f.db", "SELECT count(*) FROM sqlite_master"), 2); /* no u either */
     assert_int_equal(run_command(s, "other", "DROP TABLE u", &err), DR_NOT_FOUND);
     ops->close(s);
@@ -472,7 +473,7 @@ static void a_survey_of_a_plain_file_tells_what_may_be_erased(void **state)
     assert_string_equal(p->drop_text, "{\"action\":\"drop_table\",\"table\":\"p\"}");
     const struct dr_collection *c = find_collection(&got, "main.c");
     assert_true(!c->has_reference && c->has_triggers);
-    assert_has(c->warning, "has no field \"b\"");
+    assert_has(c->warning, "\"b\"");
     assert_int_equal(c->rows_matched, 0);
     assert_true(find_collection(&got, "main.v")->is_view);
     assert_true(find_collection(&got, "main.sqlite_sequence")->is_system);
@@ -497,7 +498,7 @@ static void a_survey_of_a_layout_warns_of_what_is_odd(void **state)
     assert_int_equal(c->epoch, 7);
     assert_int_equal(c->rows_total, 4);
     assert_int_equal(c->chunk[0].rows, 2);
-    assert_has(c->warning, "node s1 holds 2 rows outside its chunks");
+    assert_names(c->warning, "s1*2*orphans");
     dr_arena_destroy(got.arena);
     change_file("layout.db", "INSERT INTO drover_shards VALUES('gone', 'gone.db');"
                              "INSERT INTO drover_chunks VALUES('d', 't', 'gone', '[5]', '[7]'),"
@@ -510,7 +511,7 @@ static void a_survey_of_a_layout_warns_of_what_is_odd(void **state)
     assert_has(c->warning, "gap");
     dr_arena_destroy(got.arena);
     assert_int_equal(survey(s, "e", NULL, &got), DR_NOT_FOUND);
-    assert_has(err.msg, "it has: d");
+    assert_names(err.msg, "\"*\"*: d");
     dr_arena_destroy(got.arena);
     change_file("layout.db", "UPDATE drover_chunks SET min = '[[1]]'");
     assert_int_not_equal(survey(s, "d", NULL, &got), DR_OK);
@@ -545,7 +546,7 @@ static void what_is_missing_is_named(void **state)
     struct dr_batch *b = new_batch();
     r.filter = &f;
     assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_INPUT);
-    assert_has(err.msg, "main.t has no field \"nope\"");
+    assert_names(err.msg, "main.t*\"nope\"");
     r = plain_range("main.t");
     r.access = DR_BY_INDEX;
     r.index = "nope";

@@ -14,6 +14,7 @@
 #include "base/str.h"
 #include "store/sqltext.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 static struct dr_err err;
 
@@ -33,7 +34,7 @@ static void refuse(const char *text, const char *why)
         fail();
     }
     assert_has(err.msg, "job.where: ");
-    assert_has(err.msg, why);
+    assert_names(err.msg, why);
 }
 
 static void plain_expressions_pass(void **state)
@@ -54,22 +55,22 @@ static void plain_expressions_pass(void **state)
 static void whatever_could_leave_the_parentheses_is_refused(void **state)
 {
     (void)state;
-    refuse("1=1; DROP TABLE t", "a semicolon at byte 4");
-    refuse("a = 1) OR (1 = 1", "a closing parenthesis too many at byte 6");
-    refuse(")", "a closing parenthesis too many at byte 1");
-    refuse("(a = 1", "1 parentheses are not closed");
-    refuse("a = 1 -- the rest", "a comment");
-    refuse("a = 1 # the rest", "a comment");
-    refuse("a /* b */ = 1", "a comment");
-    refuse("a /*! OR 1=1 */ = 1", "a comment");
-    refuse("a = 'b", "a quote that is not closed at byte 5");
-    refuse("a = \"b", "a quote that is not closed");
-    refuse("a = 'b\\' OR 1=1 --'", "a backslash inside quotes");
-    refuse("a = \\'b", "a backslash at byte 5");
-    refuse("a = $$b$$", "a dollar sign");
-    refuse("a = $1", "a dollar sign");
-    refuse("a = ?", "a parameter sign");
-    refuse("@x := 1", "an assignment");
+    refuse("1=1; DROP TABLE t", "semicolon*4");
+    refuse("a = 1) OR (1 = 1", "parenthesis*6");
+    refuse(")", "parenthesis*1");
+    refuse("(a = 1", "where: *1*parenthes");
+    refuse("a = 1 -- the rest", "comment*7");
+    refuse("a = 1 # the rest", "comment*7");
+    refuse("a /* b */ = 1", "comment*3");
+    refuse("a /*! OR 1=1 */ = 1", "comment*3");
+    refuse("a = 'b", "quote*5");
+    refuse("a = \"b", "quote*5");
+    refuse("a = 'b\\' OR 1=1 --'", "backslash*ESCAPE");
+    refuse("a = \\'b", "backslash*5");
+    refuse("a = $$b$$", "dollar*5");
+    refuse("a = $1", "dollar*5");
+    refuse("a = ?", "parameter");
+    refuse("@x := 1", "assignment*4");
     refuse("", "empty");
     refuse(" \n\t", "empty");
 }
@@ -78,14 +79,14 @@ static void whatever_could_leave_the_parentheses_is_refused(void **state)
 static void quotes_that_only_some_know_are_refused(void **state)
 {
     (void)state;
-    refuse("a ` ) OR (1=1 ` b", "a backtick");
-    refuse("`a` = 1", "double quotes");
+    refuse("a ` ) OR (1=1 ` b", "backtick*3");
+    refuse("`a` = 1", "backtick*1");
     refuse("[a(] = 1) OR (1 = 1", "brackets");
     refuse("[a'] = 1 ) OR (1 = [b']", "brackets");
     refuse("[a\"] = 1 ) OR (1 = [b\"]", "brackets");
     refuse("[a;b] = 1", "brackets");
     refuse("[a--b] = 1", "brackets");
-    refuse("[a = 1", "a bracket that is not closed");
+    refuse("[a = 1", "bracket*1");
 }
 
 static void operators_of_postgres_pass_only_there(void **state)
@@ -93,7 +94,7 @@ static void operators_of_postgres_pass_only_there(void **state)
     (void)state;
     static const char where[] = "\"a?\" ?| array['?', 'it''s?'] AND a #>> '{b}' ? 'c'";
     struct dr_str sql;
-    refuse(where, "a parameter sign");
+    refuse(where, "parameter");
     assert_int_equal(dr_sql_check_where("w", where, true, &err), DR_OK);
     assert_int_equal(dr_sql_check_where("w", "a[1) OR (b]", true, &err), DR_INPUT);
     assert_int_equal(dr_sql_check_where("w", "a #-- b", true, &err), DR_INPUT);
@@ -120,7 +121,9 @@ static void length_has_a_limit(void **state)
     assert_non_null(text);
     memset(text, '1', DR_SQL_EXPRESSION_BYTES_MAX + 1);
     text[DR_SQL_EXPRESSION_BYTES_MAX + 1] = '\0';
-    refuse(text, "longer than");
+    char limit[16];
+    (void)snprintf(limit, sizeof limit, "%d", DR_SQL_EXPRESSION_BYTES_MAX);
+    refuse(text, limit);
     text[DR_SQL_EXPRESSION_BYTES_MAX] = '\0';
     accept(text);
     dr_free(text);

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "engine/request/tuning.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 enum { LOOP_MAX = 500 };
 
@@ -119,7 +120,7 @@ static void tuning_changes_only_what_it_names(void **state)
                      DR_INPUT);
     assert_same_tuning(&t, &want);
     assert_int_equal(tune("{\"batch_items_max\":9}", &t, &err), DR_INPUT);
-    assert_has(err.msg, "job: tuning.batch_items_min: expected at most batch_items_max (9)");
+    assert_names(err.msg, "job: tuning.batch_items_min: *batch_items_max*9");
     assert_same_tuning(&t, &want);
     assert_int_equal(tune("{\"batch_items_max\":9,\"batch_items_min\":9}", &t, &err), DR_OK);
 }
@@ -131,7 +132,7 @@ static void every_tuning_mistake_names_its_place(void **state)
         const char *text;
         const char *part;
     } rows[] = {
-        {"[]", "job: tuning: expected an object"},
+        {"[]", "job: tuning: *object"},
         {"{\"rate\":1000000001}", "job: tuning.rate: "},
         {"{\"rate\":\"5x\"}", "job: tuning.rate: "},
         {"{\"batch_items_min\":0}", "job: tuning.batch_items_min: "},
@@ -143,7 +144,7 @@ static void every_tuning_mistake_names_its_place(void **state)
         {"{\"per_node\":0}", "job: tuning.per_node: "},
         {"{\"lanes\":1025}", "job: tuning.lanes: "},
         {"{\"priority\":101}", "job: tuning.priority: "},
-        {"{\"quiet\":\"08:00-09:00\"}", "job: tuning.quiet: expected an array"},
+        {"{\"quiet\":\"08:00-09:00\"}", "job: tuning.quiet: *array"},
         {"{\"quiet\":[7]}", "job: tuning.quiet[0]: "},
         {"{\"quiet\":[\"08:00-09:00\",\"x\\ty\"]}", "job: tuning.quiet[1]: "},
         {"{\"timezone\":\"Europe/Nowhere\"}", "job: tuning.timezone: "},
@@ -151,14 +152,14 @@ static void every_tuning_mistake_names_its_place(void **state)
         {"{\"timezone\":\"+18:01\"}", "job: tuning.timezone: "},
         {"{\"timezone\":\"+2:00\"}", "job: tuning.timezone: "},
         {"{\"timezone\":\"+02:00x\"}", "job: tuning.timezone: "},
-        {"{\"prioritty\":1}", "(did you mean \"priority\"?)"},
+        {"{\"prioritty\":1}", "\"prioritty\"*\"priority\""},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct dr_err err = {0};
         struct dr_tuning t;
         dr_tuning_default(&t);
         assert_int_equal(tune(rows[i].text, &t, &err), DR_INPUT);
-        assert_has(err.msg, rows[i].part);
+        assert_names(err.msg, rows[i].part);
         assert_null(strchr(err.msg, '\t'));
     }
 }
