@@ -135,9 +135,9 @@ def case_without_a_majority_nothing_changes():
     in_parallel(
         lambda: refused(stays, "promotion", "POST",
                         "/collections/kept/sharding/promote_to_custom?timeout=2", {},
-                        ("no quorum",), 2),
+                        ("quorum",), 2),
         lambda: refused(stays, "creation", "PUT", "/collections/new?timeout=2", {},
-                        ("leader is not established", "commit failed"), 2),
+                        ("leader is not established", "commit failed"), 2),  # wording: Qdrant's
         lambda: refused(stays, "write", "PUT", "/collections/kept/points?timeout=2", points,
                         ("peer", "quorum", "leader", "replica"), 6))
     truth("still auto", not is_custom(stays, "kept"))
@@ -246,7 +246,7 @@ def case_five_peers_lose_two_and_change_members():
     rest = [p for p in c.peers if p is not leaving]
     path = f"/cluster/peer/{leaving.number}"
     status, _, error = rest[0].ask("DELETE", path)
-    truth("a peer with shards stays", status == 400 and "shards on it" in error, (status, error))
+    truth("a peer with shards stays", status == 400 and "shards on it" in error, (status, error))  # wording: Qdrant's
     wait_for("no copy is missing", lambda: rest[0].get("/collections/five")["status"] == "green")
     same("by force it goes", rest[0].ask("DELETE", f"{path}?force=true")[0], 200)
     leaving.kill()

@@ -56,7 +56,7 @@ def kill_leader_at(c, victim, point, is_promoted, asked=None):
     else:
         status, _, error = promote(asked, name)
         truth(f"{point}: the one that is not dead says what it knows", status == 200 or (
-            status == 500 and "Waiting for consensus operation commit failed" in error),
+            status == 500 and "Waiting for consensus operation commit failed" in error),  # wording: Qdrant's
               (status, error))
     wait_for(f"{victim} dies at {point}", victim.has_died)
     rest = c.alive()
@@ -99,11 +99,11 @@ def case_a_full_disk_stops_one_peer_until_it_is_started_again():
     same("the others promote", promote(other, "full")[0], 200)
     wait_for("the peer stops", lambda: "err" in victim.info()["consensus_thread_status"])
     wait_for("and is not ready", lambda: not victim.is_ready())
-    truth("it says why", "full disk" in victim.info()["consensus_thread_status"]["err"])
+    truth("it says why", "DROVER_FAULT" in victim.info()["consensus_thread_status"]["err"])
     c.create("next", shards=1, peer=other)
     status, _, error = promote(other, "next")
-    truth("no promotion while it is stopped", status == 503 and f"peer {victim.number}" in error
-          or "stopped its consensus" in error, (status, error))
+    truth("no promotion while it is stopped", status == 503 and
+          (f"peer {victim.number}" in error or "consensus" in error), (status, error))
     restart(victim)
     c.agree_on("started again", "full")
 
@@ -244,7 +244,7 @@ def points_here(peer, name):
 
 def restored_index(peer):
     with open(peer.log, encoding="utf-8", errors="replace") as f:
-        found = re.findall(r"raft snapshot restored.*?index\D+(\d+)", f.read())
+        found = re.findall(r" id=\d+ index=(\d+) bytes=", f.read())
     return int(found[-1]) if found else 0
 
 
@@ -379,7 +379,7 @@ def check_cut_off(old, asker):
     there = "/collections/cut"
     points = {"points": [{"id": i, "vector": [1, 1], "payload": {"v": 0}} for i in range(1000, 1040)]}
     to_custom = "/collections/cut2/sharding/promote_to_custom"
-    quorum = ("no quorum", "commit failed", "leader", "reachable", "replica", "peer")
+    quorum = ("quorum", "commit failed", "leader", "reachable", "replica", "peer")
     for failure in in_parallel(
             lambda: refused_here(old, "promotion", "POST", f"{to_custom}?timeout=2", {}, quorum, 2),
             lambda: refused_here(old, "creation", "PUT", "/collections/ghost?timeout=2", {}, quorum, 2),

@@ -164,7 +164,7 @@ def case_the_manual_way_back_by_the_whole_catalog():
         wait_for(f"{p} is ready", p.is_ready)
     m.says("`drover collection show NAME` on each must say `sharding auto`; compare the count of points.")
     for p in c.peers:
-        truth(f"auto at {p}", "sharding auto" in works(p, "collection", "show", "whole"))
+        truth(f"auto at {p}", '"sharding_method": "custom"' not in works(p, "collection", "show", "whole", "--json"))
         same(f"count at {p}", count(p, "whole"), 300)
         same(f"routes at {p}", routes(p, "whole", range(300)), before)
     params = c.agree_on("put back", "whole")
@@ -239,15 +239,15 @@ def case_the_command_line_promotes_through_any_peer():
     exits("no promotion without a yes", 3, "", *promote_cli, "cli")
     exits("nor with a reader's token", 5, "Forbidden", *promote_cli, "cli", "--yes", token=READER)
     exits("nor without one", 5, "", *promote_cli, "cli", "--yes", token="wrong")
-    exits("nor of what there is not", 11, "doesn't exist", *promote_cli, "none", "--yes")
+    exits("nor of what there is not", 11, "`none`", *promote_cli, "none", "--yes")
     exits("nor with an empty key", 4, "", *promote_cli, "cli", "--yes", "--default-shard-key", "")
     truth("nothing has happened", not is_custom(follower, "cli"))
-    exits("by a follower", 0, "promoted: 3 shards under the key \"?eu", *promote_cli, "cli", "--yes",
-          "--default-shard-key", "eu")
-    exits("repeated, by the leader", 0, "was promoted already", *promote_cli, "cli", "--yes",
+    exits("by a follower", 0, r'(?s)(?=.*"promoted": true)(?=.*"shards": 3\b).*"default_shard_key": "eu"',
+          *promote_cli, "cli", "--yes", "--json", "--default-shard-key", "eu")
+    exits("repeated, by the leader", 0, '"promoted": false', *promote_cli, "cli", "--yes", "--json",
           "--default-shard-key", "eu", peer=c.leader())
     exits("with another key", 3, "eu", *promote_cli, "cli", "--yes")
-    exits("shown", 0, "sharding custom", "collection", "show", "cli")
+    exits("shown", 0, r"\bcustom\b", "collection", "show", "cli")
     c.agree_on("by the command line", "cli")
     gone = c.peers[2]
     gone.kill()

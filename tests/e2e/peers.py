@@ -2,6 +2,7 @@
 """Peers with empty, older and foreign data folders, and replicas that differ. peers.py DROVER [--long] [CASE...]"""
 import os
 import pathlib
+import re
 import signal
 import socket
 import ssl
@@ -14,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cluster_lib import ADMIN, Cluster, Counted, close_all, count, promote, same, truth, upsert, values, wait_for
 from cluster_lib import DROVER, Asker, reserve_ports
-from peers_lib import HEAL_SECONDS, back_up, has_logged, replace_folder, run_sql, stored, wait_healed
+from peers_lib import HEAL_SECONDS, back_up, has_logged, logged, replace_folder, run_sql, stored, wait_healed
 from peers_random import Run
 
 IDS = range(60)
@@ -36,7 +37,7 @@ def metric(peer, name):
 
 
 def has_stopped(peer):
-    return has_logged(peer, "belongs to another cluster") and not peer.is_ready()
+    return has_logged(peer, "CONFLICT.*--data") and not peer.is_ready()
 
 
 def lose_machine(peer):
@@ -50,8 +51,8 @@ def finds_its_cluster(peer, options=()):
     lose_machine(peer)
     os.unlink(peer.log)
     peer.start(more=options)
-    wait_for("it starts", lambda: has_logged(peer, "catalog peer started"))
-    return has_logged(peer, "rejoining it")
+    wait_for("it starts", lambda: has_logged(peer, r"peer=\d+ raft=\S+ api="))
+    return has_logged(peer, "rejoining=yes")
 
 
 def case_empty_and_older_folders_are_filled_again():
@@ -99,7 +100,7 @@ def case_two_peers_survive_the_loss_of_the_first_folder():
     second.kill()
     replace_folder(first)
     truth("--bootstrap refuses while the others are down",
-          first.start().process.wait(60) > 0 and has_logged(first, "Start the other peers first"))
+          first.start().process.wait(60) > 0 and has_logged(first, "--bootstrap: .*http"))
     wait_for("the intact peer runs", second.start().does_answer)
     same("no election is forced while a peer is down", force_election(second), 503)
     replace_folder(first)
@@ -152,7 +153,7 @@ def case_a_first_peer_without_any_trace_yields_to_its_cluster():
 
     wait_for("--bootstrap finds the running cluster", lambda: finds_its_cluster(first))
     wait_for("its only copy is lost", lambda: second.get("/collections/c")["status"] == "red")
-    truth("no answer has holes", "no active replica" in count(second, "c"))
+    truth("no answer has holes", re.search(r"shard \d+ .*replica", count(second, "c")))
     shard = next(s for s in second.get("/collections/c/cluster")["remote_shards"] if s["peer_id"] == 1)
     accept = {"activate_replica": {"shard_id": shard["shard_id"], "peer_id": 1}}
     same("the loss is accepted", second.ask("POST", "/collections/c/cluster", accept)[0], 200)
@@ -172,7 +173,7 @@ def case_a_peer_with_an_older_folder_does_not_vote():
     replace_folder(second, backup)
     wait_for("no leader is left", lambda: "leader" not in first.info()["raft_info"])
     second.start(first)
-    wait_for("it says why it abstains", lambda: has_logged(second, "older copy"))
+    wait_for("it says why it abstains", lambda: has_logged(second, "voting=no"))
     wait_for("it runs", second.does_answer)
     same("the two elect nobody", first.ask("PUT", "/collections/c?timeout=4", {})[0], 500)
     first.kill()
@@ -218,7 +219,7 @@ def case_a_resharding_survives_the_loss_of_its_source():
     replace_folder(lost)
     same("a transfer from the lost peer", run("replicate_shard", **transfer(lost)), 200)
     lost.start(intact)
-    wait_for("the transfer is tried twice", lambda: lost.tail(100000).count("no longer a whole copy") >= 2)
+    wait_for("the transfer is tried twice", lambda: len(logged(lost, r"shard=0 to=\d+ failures=.*whole")) >= 2)
     same("it does not look complete", run("commit_read_hash_ring"), 400)
     same("it is aborted", run("abort_transfer", **transfer(lost)), 200)
     same("and repeated from the other replica", run("replicate_shard", **transfer(intact)), 200)
@@ -270,7 +271,7 @@ def case_everything_runs_over_tls():
     wait_healed(c, "c")
     same("a graceful end", third.stop(), 0)
     third.start(more=secret)
-    wait_for("a peer without TLS is not heard", lambda: has_logged(third, "raft connection refused"))
+    wait_for("a peer without TLS is not heard", lambda: has_logged(third, r"from=.* stage=head"))
     return c
 
 

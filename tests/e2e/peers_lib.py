@@ -3,6 +3,7 @@
 import contextlib
 import glob
 import json
+import re
 import shutil
 import sqlite3
 
@@ -55,5 +56,9 @@ def stored(peer):
     return {int.from_bytes(key, "big"): json.loads(doc)["payload"]["v"] for key, doc in rows}
 
 
-def has_logged(peer, text):
-    return text in peer.tail(100000)
+def logged(peer, pattern):
+    return re.findall(pattern, peer.tail(100000))
+
+
+def has_logged(peer, pattern):
+    return bool(logged(peer, pattern))

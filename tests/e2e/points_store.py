@@ -6,6 +6,7 @@ back, is killed, a peer is killed; every replica holds everything in the end.
 points_store.py DROVER SQL_SERVER_SH POSTGRES_FOLDER POSTGRES_URL MARIADB_FOLDER MARIADB_URL
 Started by test_points_store.sh."""
 import os
+import re
 import signal
 import sqlite3
 import subprocess
@@ -253,13 +254,14 @@ def stores_that_are_refused(cluster):
                               f"{cluster.top}/tokens", "--peer-token-file", f"{cluster.top}/peer",
                               *options], capture_output=True, text=True, timeout=60, check=False,
                              env={**os.environ, "POINTS_PASSWORD": PASSWORD})
-        truth(f"{what} is refused", got.returncode != 0 and said in got.stderr,
+        truth(f"{what} is refused", got.returncode != 0 and re.search(said, got.stderr),
               (got.returncode, got.stderr))
         truth(f"{what}: without the password", not any(s in got.stderr for s in SECRETS))
-    refused("peer 2 without its database", two.dir, (), "are in a database")
-    refused("peer 2 with peer 3's database", two.dir, ("--points-store", MARIA_URL), "of peer 3")
+    refused("peer 2 without its database", two.dir, (), r"points-store\.json.*--points-store")
+    refused("peer 2 with peer 3's database", two.dir, ("--points-store", MARIA_URL), r"peer 3\b.*peer 2\b")
     refused("a new peer with peer 2's database", os.path.join(cluster.top, "new"),
-            store_options(two), "of peer 2", ("--raft-id", "9", "--bootstrap"))
+            store_options(two), r"peer 2\b.*peer 9\b",
+            ("--raft-id", "9", "--bootstrap"))
     two.start(env={"POINTS_PASSWORD": PASSWORD}, more=store_options(two))
     wait_for("peer 2 is ready", two.is_ready, 60)
     wait_for("all is whole", all_active(cluster), 90)

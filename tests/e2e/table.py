@@ -6,6 +6,7 @@ import os
 import shutil
 import socket
 import subprocess
+import re
 import sys
 import tempfile
 import time
@@ -86,8 +87,7 @@ def make_twice(case):
 def undo_a_creation(case):
     """A table that is open is dropped, not unmade; one that could not be opened leaves nothing."""
     case.create(4, 2).fill(50)
-    code, out = case.drover.run("rollback", 1, "--yes", "--quiet")
-    must(code == REFUSED and "no return" in out, f"exit {code}: {out[-300:]}")
+    case.drover.must_refuse_late_rollback(1)
     case.check_all()
     fault = ",".join(f"fleet.ensure@{n}=error" for n in range(5, 30))
     args = case.create_args(4, 2, (1, 2, 3), "--give-up", "1s", table="other")
@@ -186,7 +186,8 @@ def race(case, there):
     if len(ended) == 2 and won == 1:
         loser = next(o["id"] for o in case.drover.json("status") if o["status"] == "rolled back")
         text = case.drover.must("report", loser) + str(case.drover.json("steps", loser))
-        must("is being changed by operation" in text, f"the loser is not told who holds the table: {text[:400]}")
+        must(re.search(r"`users`.*[0-9a-f-]{36}.*rebalance", text),
+             f"the loser is not told who holds the table: {text[:400]}")
 
 
 # --- the list ------------------------------------------------------------------------------------

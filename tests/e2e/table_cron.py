@@ -32,7 +32,7 @@ def frozen(case, *args):
 def running_a_job(case):
     with case.drover.start("table", "drop", "other", "--hold", "1h", *YES) as job:
         try:
-            case.until(lambda: "held until" in case.drover.run("explain", case.drover.last_op())[1], 120, pause=0.1)
+            case.until(lambda: case.drover.is_held(case.drover.last_op()), 120, pause=0.1)
             yield
         finally:
             job.terminate()
@@ -72,7 +72,8 @@ def an_alert_outlasts_a_job(case):
     with dead(case.nodes.all[3]):
         case.drover.must("alerts", "check", wanted=UNHEALTHY)
         with running_a_job(case):
-            case.drover.must("alerts", "check", wanted=UNHEALTHY, says="1 shards")
+            case.drover.must("alerts", "check", wanted=UNHEALTHY)
+            must(case.drover.alerts("--dry-run").get("lost_copies") == 1, "the lost copy is not counted")
             case.drover.must("work", wanted=IN_USE)
             pathlib.Path(case.drover.data, "cluster/tables/users.json").write_text("damaged")
             alerts = {one["alert"]: one for one in case.drover.json("alerts", "check")}

@@ -48,7 +48,7 @@ def a_lost_front_is_rebuilt(case, gateway):
 
 def a_numbering_front_is_replaced(case, gateway):
     replace = case.rebalance_args(*front(gateway, "f2"), "--remove", "f1")
-    case.drover.must(*replace, wanted=ROLLED_BACK, says="the same numbers")
+    case.drover.must(*replace, wanted=ROLLED_BACK, says="f1*--remove")
     case.drover.must("table", "node", "down", "f1", *YES)
     case.drover.must(*replace)
     ask(gateway, "f2", INSERT_EIGHT)
@@ -96,7 +96,7 @@ def no_shard_moves_out_of_reach(case, gateway):
     url = node.url.replace(f"127.0.0.1:{node.server.proxy.port}", f"localhost:{node.server.port}")
     before = layout(case)
     case.drover.must(*case.rebalance_args("--add", f"n4={url}&{socket}", "--give-up", "1s"),
-                     wanted=ROLLED_BACK, says="f1 cannot reach node n4")
+                     wanted=ROLLED_BACK, says="f1 *node n4")
     must(layout(case) == before and ask(gateway, "f1", "SELECT count(*) FROM users") == [("0",)], "a shard has moved")
 
 

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """For tests of sharded tables: drover's command line, a table with rows and writers, and an audit
 that compares all nodes with the catalog."""
+import contextlib
 import json
 import os
 import pathlib
+import re
 import shutil
+import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -23,6 +26,17 @@ ENDED = ("done", "rolled back")
 
 class Failed(Exception):
     pass
+
+
+def names(text, pattern):
+    """Whether a line has the parts of the pattern in their order. "*" stands for any wording."""
+    return re.search(".*".join(map(re.escape, pattern.split("*"))), text) is not None
+
+
+def verb_of(command):
+    """The verb of a step's stored command, or the name of its catalog entry. None for other commands."""
+    parsed = json.loads(command) if command.startswith("{") else {}
+    return parsed["entry"]["op"] if parsed.get("fleet") == "catalog" else parsed.get("fleet")
 
 
 class Drover:
@@ -53,7 +67,7 @@ class Drover:
         code, out = self.run(*args, env=env)
         if code not in (wanted if isinstance(wanted, tuple) else (wanted,)):
             raise Failed(f"exit {code}, not {wanted}: drover {' '.join(map(str, args))}: {out[-700:]}")
-        if says and says not in out:
+        if says and not names(out, says):
             raise Failed(f"does not say \"{says}\": drover {' '.join(map(str, args))}: {out[-700:]}")
         return out
 
@@ -73,6 +87,37 @@ class Drover:
 
     def status(self, op):
         return self.json("status", op)["status"]
+
+    def steps(self, op, *options):
+        """The steps of an operation, each with the "verb" of its command. Empty before it is stored."""
+        code, out = self.run("steps", op, "--json", "--limit", 0, *options)
+        if code != DONE:
+            return []
+        steps = json.loads(out)
+        with contextlib.closing(sqlite3.connect(f"file:{self.data}/queue.db?mode=ro", SECONDS_MAX, uri=True)) as db:
+            commands = dict(db.execute("SELECT id, query FROM steps WHERE op_id = ?", (op,)))
+        return [dict(step, verb=verb_of(commands[step["id"]])) for step in steps]
+
+    def is_held(self, op):
+        return any(step["verb"] == "hold-until" for step in self.steps(op, "--status", "waiting"))
+
+    def has_step_error(self, op, code, pattern):
+        return any(step["last_error_code"] == code and names(step["last_error"], pattern) for step in self.steps(op))
+
+    def alerts(self, *options):
+        """The values of the alerts that fire."""
+        return {a["alert"]: a["value"] for a in self.json("alerts", "check", *options) if a["firing"]}
+
+    def findings(self, kind):
+        """The details that `health` gives for one type of issue or warning."""
+        report = self.json("health")
+        return [d for found in report["issues"] + report["warnings"] if found["type"] == kind for d in found["details"]]
+
+    def must_refuse_late_rollback(self, op):
+        before = self.json("status", op)
+        self.must("rollback", op, "--yes", "--quiet", wanted=REFUSED, says=f"operation {op} *step ")
+        if not before["past_no_return"] or self.status(op) != before["status"]:
+            raise Failed(f"not refused for the point of no return: {before}")
 
     def last_op(self):
         ops = self.json("status")

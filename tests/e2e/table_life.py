@@ -44,7 +44,7 @@ def another_folder_cleans_nothing(case):
     op = leave_held(case, "table", "drop", "users", *YES)
     case.nodes.all[0].ask("DROP TABLE drover_held_users_s0")
     case.drover.must("rollback", op, *YES, wanted=BLOCKED)
-    case.drover.must("quarantine", "list", says="is gone")
+    must(case.drover.has_step_error(op, "CONFLICT", "users_s0*backup"), "the lost table is not named")
 
 
 def a_copy_needs_to_adopt(case):
@@ -54,7 +54,7 @@ def a_copy_needs_to_adopt(case):
     case.drover.must("table", "adopt", "users", *YES)
     case.drover.must(*case.rebalance_args(add=(2,)))
     original.must("table", "drop", "users", *YES, wanted=REFUSED)
-    original.must("table", "adopt", "users", *YES, wanted=REFUSED, says="out of date")
+    original.must("table", "adopt", "users", *YES, wanted=REFUSED, says="map*users_s*n1")
     case.check_all()
 
 
@@ -211,8 +211,8 @@ def a_node_dies_and_comes_back(case):
     asleep.close()
     with dead(node):
         must(isinstance(fails(put, case, client(case, 0), 2, "lost"), drover_table.GaveUp), "it did not give up")
-        alerts = case.drover.must("alerts", "check", "--dry-run", wanted=UNHEALTHY)
-        must("1 nodes" in alerts and "1 shards" in alerts, alerts)
+        alerts = case.drover.alerts("--dry-run")
+        must((alerts.get("dead_nodes"), alerts.get("lost_copies")) == (1, 1), alerts)
         case.drover.must("table", "node", "down", case.nodes.all[0].name, *YES, wanted=REFUSED)
         case.drover.must("table", "node", "down", "nowhere", *YES, wanted=NOT_FOUND)
         case.drover.must("table", "node", "down", node.name, *YES)
@@ -392,7 +392,7 @@ def a_move_brings_everything(case):
         case.drover.must(*ADD_AGE[:3], "--do", COMMENT[case.kind] % "people", "--undo", COMMENT[case.kind] % "", *YES)
     ask(old, "CREATE UNIQUE INDEX users_s0_v ON users_s0 (v)", *changes, "CREATE VIEW few AS SELECT id FROM users_s0")
     move = case.rebalance_args("--add", option(new), remove=(1,))
-    case.drover.must(*move, "--dry-run", says="not moved with users_s0: view few")
+    case.drover.must(*move, "--dry-run", says="users_s0*view few")
     before = ask(old, "DROP VIEW few", look)[1:]
     case.drover.must(*move)
     must(ask(new, look) == before, f"{before} became {ask(new, look)}")

@@ -100,8 +100,8 @@ def lose_the_primary(case, apps, gateway, pair):
         case.drover.must(*FAILOVER)
     pair.primary.again()  # and it believes that it is the primary
     code, out = case.drover.run(*FAILOVER, "--url", pair.url(pair.primary, pair.standby))
-    must(code != 0 and "take writes" in out, f"two primaries were accepted: {out}")
-    case.drover.must(*FAILOVER, "--url", case.nodes.all[2].url, wanted=REFUSED, says="lacks users_s")
+    must(code != 0 and "failover NODE --url" in out, f"two primaries were accepted: {out}")
+    case.drover.must(*FAILOVER, "--url", case.nodes.all[2].url, wanted=REFUSED, says="node pair: *users_s")
     let_work(case, apps)
     for key in failed - set().union(*(app.acknowledged for app in apps)):
         ask(gateway, "f1", f"DELETE FROM users WHERE id = {key}; INSERT INTO users (id, v) VALUES ({key}, 'x')")

@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 import table_manticore_care
 import table_manticore_transfer
 from table_manticore_lib import Case, Nodes, must
-from table_lib import DONE, EARLY, INPUT_OR_REFUSED, REFUSED, ROLLED_BACK, UNHEALTHY, Failed
+from table_lib import DONE, EARLY, INPUT_OR_REFUSED, REFUSED, ROLLED_BACK, UNHEALTHY, Failed, names
 from manticore_real import is_available
 
 SHARDS = 3
@@ -147,10 +147,10 @@ def unusual_name(case, name, rf):
 
 
 def unfit_nodes(case):
-    for settings, part in (({"version": "26.0.9"}, "26.1.0"), ({"replication_ports": 3}, "4 replication ports")):
+    for settings, part in (({"version": "26.0.9"}, "26.1.0"), ({"replication_ports": 3}, "n2*4*3*:replication")):
         case.node(2).configure(**settings)
         code, out = case.drover.run(*case.create_args(6, 2, (1, 2, 3)))
-        must(code != DONE and part in out and not case.met("CREATE"), f"{settings}: exit {code}: {out[-300:]}")
+        must(code != DONE and names(out, part) and not case.met("CREATE"), f"{settings}: exit {code}: {out[-300:]}")
 
 
 def drop_and_undo(case, rf):
@@ -276,8 +276,8 @@ def what_health_sees(case):
     left = "temp_move_users_s1_0123456789abc"
     os.makedirs(os.path.join(holder.folder, left))
     holder.ask(f"CREATE CLUSTER {left} '{left}' as path")
-    code, out = case.drover.run("health")
-    must(left in out and "move that is over" in out, f"a cluster of no move: exit {code}: {out[-400:]}")
+    orphans = case.drover.findings("orphaned_resources")
+    must(("cluster", left) in [(o["kind"], o["name"]) for o in orphans], f"a cluster of no move: {orphans}")
     case.drover.run("cleanup", "--clusters", "--yes")
     must(left in holder.clusters(), "a cluster was removed because of its name")
     holder.ask(f"DELETE CLUSTER {left}")
@@ -382,7 +382,7 @@ def long_join(case, is_undone):
     new = case.node(4)
     new.hook("hold:1:^JOIN CLUSTER")
     runs = [case.drover.start(*case.rebalance_args("--add", f"n4=manticore://{new.sql}?read_timeout=2", remove=(1,)))]
-    case.until(lambda: "still running JOIN" in case.drover.run("explain", 2)[1], 90)
+    case.until(lambda: case.drover.has_step_error(2, "BRAKED", "JOIN CLUSTER"), 90)
     if is_undone:
         runs.append(case.drover.start("rollback", 2, "--yes", "--quiet"))
         case.until(lambda: case.drover.status(2) == "rolling back")
@@ -399,8 +399,7 @@ def long_join(case, is_undone):
 def roll_back_too_late(case):
     ready(case, 2)
     case.drover.must(*case.rebalance_args(add=(4,)))
-    code, out = case.drover.run("rollback", 2, "--yes", "--quiet")
-    must(code == REFUSED and ("no return" in out or "dropped" in out), f"exit {code}: {out[-300:]}")
+    case.drover.must_refuse_late_rollback(2)
     case.check_all()
 
 

@@ -10,7 +10,7 @@ import operations
 import program
 import stores
 from manticore_nodes import TROUBLE
-from table_lib import DONE, REFUSED, ROLLED_BACK, UNHEALTHY, Drover
+from table_lib import DONE, REFUSED, ROLLED_BACK, UNHEALTHY, Drover, names
 
 YES = ("--yes", "--quiet")
 LONG = {"power loss rf 3", "node down rf 3", "exec rf 1", "node down in a hold rf 2", "power loss in a hold",
@@ -57,6 +57,12 @@ def crash(case, rf):
         case.check_all()
 
 
+def must_report(case, node, status):
+    case.drover.must("health", wanted=UNHEALTHY)
+    flaws = case.drover.findings("non_primary_clusters")
+    must((node, status) in [(flaw["node"], flaw["status"]) for flaw in flaws], f"{status} is not reported: {flaws}")
+
+
 def crash_under_a_daemon(case):
     case.create(3, 2).fill()
     daemon = case.drover.start("serve", "--listen", "127.0.0.1:0")
@@ -67,7 +73,7 @@ def crash_under_a_daemon(case):
     finally:
         daemon.terminate()
         code, out = case.drover.finish(daemon)
-    must(code == DONE and "quorum restored" in out, f"the daemon: exit {code}: {out[-600:]}")
+    must(code == DONE and names(out, "warn * clusters="), f"the daemon: exit {code}: {out[-600:]}")
     case.node(3).start()
     case.check_all()
 
@@ -149,7 +155,7 @@ def diverged(case):
               ", m = (1,2)" * case.nodes.is_real + " WHERE id = 101")
     row = first.ask("SELECT * FROM system.users_s0 WHERE id = 101").rows
     first.ask("DROP TABLE users OPTION force=1")
-    case.drover.must("health", wanted=UNHEALTHY, says="wrapper missing")
+    must_report(case, "n1", "wrapper missing")
     case.drover.must("health", "--recover")
     aside = take_aside(case)
     must(aside == {1: "small", 101: "it's"}, f"set aside: {aside}")
@@ -185,7 +191,7 @@ def large_ids_are_compared(case):
 
 def diverged_without_stored_text(case):
     first, _ = split_copies(case, ", body text indexed")
-    case.drover.must("health", "--recover", wanted=UNHEALTHY, says="not stored")
+    case.drover.must("health", "--recover", wanted=UNHEALTHY, says="users_s0*n1*n2*stored")
     must(101 in first.rows("system.users_s0") and try_write(case, 1, 999), "a copy was lost, or writes fail")
     first.ask("INSERT INTO users (id, v) VALUES (101, 'it\\'s')")
     first.ask("DROP TABLE system.users_s0")
@@ -206,7 +212,7 @@ def node_down(case, rf):
     case.node(3).start()
     for key in range(100, 120):
         try_write(case, 3, key)
-    case.drover.must("health", wanted=UNHEALTHY, says="node that is down")
+    must_report(case, "n3", "wrapper on a node that is down")  # wording: a documented status
     case.node_is("up", 3)
     if case.nodes.is_real:  # one that has not rejoined yet looks like one that takes stray writes
         take_aside(case)

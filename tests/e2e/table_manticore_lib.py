@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """For tests of Manticore's sharded tables: a table with rows and writers on nodes that are wiped,
 and everything that has to be so when an operation has ended."""
+import json
 import os
 import pathlib
 import shutil
@@ -172,9 +173,9 @@ class Case:
     def until_held(self, op):
         def is_held():
             time.sleep(0.1)
-            out = self.drover.run("explain", op)[1]
-            must("is rolled back" not in out, f"it failed before its hold: {out[-900:]}")
-            return "held until" in out
+            code, out = self.drover.run("explain", op, "--json")
+            must(code != DONE or json.loads(out)["status"] != "rolled back", f"it failed before its hold: {out[-900:]}")
+            return self.drover.is_held(op)
         try:
             self.until(is_held)
         except Failed as e:

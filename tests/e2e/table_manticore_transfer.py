@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from table_manticore_lib import TROUBLE, must
-from table_lib import DONE, REFUSED, ROLLED_BACK
+from table_lib import DONE, REFUSED, ROLLED_BACK, names
 
 NO_LOCK = ("--fence-ms", 10)
 LOOKS = 40  # questions to a node that show that drover is waiting there
@@ -61,7 +61,7 @@ def updates_during_a_move(case):
         updating = pool.submit(update_rows, case, ending, has_begun)
         try:
             case.until(has_begun.is_set)
-            case.drover.must(*case.rebalance_args(*NO_LOCK, "--dry-run", remove=(3,)), says="can deadlock")
+            case.drover.must(*case.rebalance_args(*NO_LOCK, "--dry-run", remove=(3,)), says="UPDATE*--fence-ms")
             case.read_meanwhile(lambda: case.drover.must(*case.rebalance_args(add=(4,), remove=(3,))))
         finally:
             ending.set()
@@ -103,7 +103,7 @@ def first_update_during_a_lock(case):
     case.node(1).ask(f"UPDATE {case.TABLE} SET v = 'new' WHERE id = 0")
     for node in case.nodes.all[:2]:
         node.hook()
-    must("repeat the UPDATEs" in must_finish(case, run, ROLLED_BACK), "the reason is not given")
+    must(names(must_finish(case, run, ROLLED_BACK), "UPDATE*users_s"), "the reason is not given")
     case.drover.must(*case.rebalance_args(remove=(3,)))
     case.check_all()
 
@@ -113,7 +113,7 @@ def first_update_during_a_lock(case):
 def one_cluster_per_new_set(case):
     """Shards that go to one set of nodes enter its cluster together, so even large ones need only one."""
     case.create(12, 2).fill().write()
-    case.drover.must(*case.rebalance_args("--dry-run", add=(4,)), says=" on disk")
+    case.drover.must(*case.rebalance_args("--dry-run", add=(4,)), says="size: ")
     case.drover.must(*case.rebalance_args(*NO_LOCK, "--rehearse", add=(4,)))
     case.drover.must(*case.rebalance_args(*NO_LOCK, add=(4,)))
     sets = [frozenset(c["members"]) for c in case.node(4).clusters().values()]
@@ -127,11 +127,11 @@ def ports_of_additional_clusters(case):
     case.create(6, 2).fill()
     node, args = case.node(1), case.rebalance_args(*NO_LOCK, remove=(3,))
     node.configure(replication_ports=2 * len(node.clusters()))
-    needed = int(re.search(r"needs (\d+) replication ports", case.drover.must(*args, wanted=REFUSED))[1])
+    needed = int(re.search(r"\bn1\D+(\d+).*:replication", case.drover.must(*args, wanted=REFUSED))[1])
     node.configure(replication_ports=needed)
     node.changes(clear=True)
     before = len(node.clusters())
-    case.drover.must(*args, says="a rollback may need")
+    case.drover.must(*args, says=f"warning: *rollback*n1*{needed}")
     taken = sum(sql.startswith(("CREATE CLUSTER", "JOIN CLUSTER")) for sql in node.changes())
     must(needed == 2 * (before + taken), f"{needed} ports were asked for, for {before} + {taken} clusters")
     case.check_all()
@@ -139,13 +139,17 @@ def ports_of_additional_clusters(case):
 
 # --- writes on their way -------------------------------------------------------------------------
 
+def is_waiting_for_writes(case):
+    return case.drover.has_step_error(2, "BUSY", "writes*cluster")
+
+
 def late_writes(case):
     """A real node aborts if a write arrives for a copy that it has dropped."""
     case.create(1, 1, (1,)).fill(5)
     old = case.node(1)
     old.configure(lag=1)
     run = case.drover.start(*case.rebalance_args(add=(2,), remove=(1,)))
-    case.until(lambda: run.poll() is not None or "yet to apply" in case.drover.run("explain", 2)[1])
+    case.until(lambda: run.poll() is not None or is_waiting_for_writes(case))
     must("system.users_s0" in old.tables(True), "the copy was dropped while writes were on their way")
     old.configure()
     must_finish(case, run)
@@ -183,7 +187,7 @@ def lagging_new_member(case):
     old.ask(f"INSERT INTO {case.TABLE} (id, v) VALUES (77, 'late')")
     case.base[77] = "late"
     new.hook()
-    case.until(lambda: run.poll() is not None or "yet to apply" in case.drover.run("explain", 2)[1])
+    case.until(lambda: run.poll() is not None or is_waiting_for_writes(case))
     new.configure()
     must_finish(case, run)
     case.check_all()

@@ -148,7 +148,7 @@ def roll_back_before_the_switch(case):
 
 
 def until_held(case, op):
-    case.until(lambda: "held until" in case.drover.run("explain", op)[1], 40)
+    case.until(lambda: case.drover.is_held(op), 40)
 
 
 def roll_back_after_the_switch(case, rf):
@@ -171,9 +171,7 @@ def roll_back_after_the_switch(case, rf):
 def roll_back_too_late(case):
     ready(case)
     case.drover.must(*case.rebalance_args(add=(4,)))
-    code, out = case.drover.run("rollback", 2, "--yes", "--quiet")
-    must(code == REFUSED, f"exit {code}: {out[-300:]}")
-    must("no return" in out or "dropped" in out, f"it gives no reason: {out[-300:]}")
+    case.drover.must_refuse_late_rollback(2)
     finished(case)
 
 
@@ -183,8 +181,7 @@ def roll_back_in_part(case):
     run = case.drover.start(*case.rebalance_args(add=(4,), hold="1h"))
     until_held(case, 2)
     case.drover.must("pause", 2)
-    steps = case.drover.json("steps", 2)
-    first = next(s["id"] for s in steps if s["title"].startswith("switch shard"))
+    first = next(s["id"] for s in case.drover.steps(2) if s["verb"] == "cutover")
     switched = layout(case)
     case.drover.must("rollback", 2, "--to", first, "--yes", "--quiet", wanted=rolled_in_part(case))
     must(case.drover.finish(run)[0] == EARLY, "the paused run does not end as stopped")

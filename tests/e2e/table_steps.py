@@ -25,7 +25,7 @@ def leave_held(case, *args, op=None):
     op = op or case.drover.last_op() + 1
     run = case.drover.start(*args)
     try:
-        case.until(lambda: "held until" in case.drover.run("explain", op)[1], 300, pause=0.15)
+        case.until(lambda: case.drover.is_held(op), 300, pause=0.15)
     finally:
         run.terminate()
         case.drover.finish(run)

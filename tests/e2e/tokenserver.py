@@ -79,7 +79,7 @@ def case_defaults_are_those_of_the_table():
     fetched = [line for line in w.statsd.lines if "batch.fetched" in line]
     truth("ten at a time", all(int(re.search(r":(\d+)", f)[1]) <= 10 for f in fetched)
           and "tokenserver.purge.batch.fetched:10|c" in fetched, fetched)
-    sleeps = [line["ms"] for line in e.events("sleeping")]
+    sleeps = [line["ms"] for line in e.events("ms", severity="DEBUG")]
     truth("it sleeps an hour, 30 % more or less", len(sleeps) == 1 and 2520e3 <= sleeps[0] <= 4680e3,
           sleeps)
     lives = [p["expires"] - time.time() for p in w.nodes.report(0)["payloads"]]
@@ -147,15 +147,15 @@ def case_logs_are_json_or_for_people():
     same("exit", e.code, DONE)
     severities = {line["severity"] for line in e.lines()}
     truth("every severity", severities == {"DEBUG", "INFO", "WARNING"}, severities)
-    truth("-v names every record", len(e.events("purging")) == 4)
+    truth("-v names every record", len(e.events(action="purge", severity="DEBUG")) == 4)
     w.old(range(11, 13), node=0)
     e = end(begin("--oneshot", "--human_logs"))
-    truth("for people", e.code == DONE and "{" not in e.log and "2 records purged" in e.log, e.log)
+    truth("for people", e.code == DONE and "{" not in e.log and re.search(r"\bpurged=2\b|\b2 records\b", e.log), e.log)
     truth("without -v no record is named", "uid=11" not in e.log, e.log)
     w.old([21], node=0)
     e = end(begin("--oneshot"))
     truth("without --json standard output stays empty", e.code == DONE and e.out == "", e.out)
-    same("JSON to the last line", e.lines()[-1]["message"], "purge run ended")
+    same("JSON to the last line", (e.lines()[-1]["code"], e.lines()[-1]["purged"]), ("OK", 1))
 
 
 def case_metrics_have_names_and_tags():
@@ -179,7 +179,7 @@ def case_metrics_have_names_and_tags():
           s.lines)
     same("every confirmed DELETE, without a tag", s.counted("delete_data"), 6)
     same("records without a node are named",
-         sorted(x["uid"] for x in e.events("deleted a record without a node")), [21, 22])
+         sorted(x["uid"] for x in e.events(action="delete_nodeless")), [21, 22])
 
 
 # ---- which records ----
@@ -190,9 +190,9 @@ def case_dry_run_counts_and_touches_nothing():
     before = w.db.sql("SELECT * FROM users ORDER BY uid;")
     e = once("--dryrun")
     same("counts", (e.code, e.result()["purged"], e.result()["nodeless"]), (DONE, 7, 1))
-    same("records and nodes are named", sorted((x["uid"], x["node"]) for x in e.events("would purge")),
+    same("records and nodes are named", sorted((x["uid"], x["node"]) for x in e.events(action="purge")),
          [(uid, w.nodes.url(0)) for uid in range(1, 8)])
-    same("so is the one without a node", [x["uid"] for x in e.events("would delete a record without a node")], [21])
+    same("so is the one without a node", [x["uid"] for x in e.events(action="delete_nodeless")], [21])
     same("no slot is freed", w.freed(), 0)
     same("no request", w.requests(), 0)
     same("no write", w.db.sql("SELECT * FROM users ORDER BY uid;"), before)
@@ -284,7 +284,7 @@ def case_loop_comes_again_and_ends_between_runs():
     p.terminate()
     e = end(p)
     same("exit", e.code, INTERRUPTED)
-    said = e.events("stopped")
+    said = e.events("exit", code="STOPPED")
     truth("it is said, and is no error", [x["severity"] for x in said] == ["INFO"], e.log)
 
 
@@ -322,8 +322,7 @@ def case_a_node_that_stays_broken_is_left_out():
     same("exit", e.code, DONE)
     same("270 are purged", (e.result()["purged"], w.left(), w.data_left()), (270, 30, 30))
     truth("some are deferred, the rest waits", 1 <= e.result()["deferred"] <= 10, e.out)
-    truth("it is said which node", any(w.nodes.url(3) in str(x) for x in
-                                       e.events("node left out for the rest of this run")), e.log)
+    truth("it is said which node", e.events("rows_left", node=w.nodes.url(3)), e.log)
     deferred = w.left(f"replaced_at > {int((time.time() - DAY_S) * 1000)}")
     same("deferred by their date", deferred, e.result()["deferred"])
     w.nodes.tell(3, status=0)
@@ -339,8 +338,7 @@ def case_timeout_is_asked_again():
     e = once("--request-timeout", 3, "--metric_host", "127.0.0.1", "--metric_port", w.statsd.port)
     same("both", (e.code, e.result()["purged"], w.left(), w.data_left()), (DONE, 2, 0, 0))
     same("three requests", w.nodes.report(0)["requests"], 3)
-    truth("the reason is told", any(x["reason"] == "timeout" for x in e.events("deletion failed")),
-          e.log)
+    truth("the reason is told", e.events("uid", reason="timeout"), e.log)
 
 
 def case_lying_or_lost_answers_do_not_lose_records():
@@ -386,7 +384,7 @@ def case_wrong_secret_ends_early():
     same("exit", e.code, STORE)
     truth("few are asked", w.requests() <= 40, w.requests())
     same("nothing goes", (w.left(), w.data_left()), (200, 200))
-    said = e.events("purge failed")
+    said = e.events("exit", severity="ERROR")
     truth("what to do is said, the secret is not", len(said) == 1 and "secret" in said[0]["msg"]
           and "wrong-secret-word" not in e.log, e.log)
 
@@ -428,7 +426,7 @@ def case_lost_answers_of_the_database():
         e = once(url=url)
         same(f"{do}: the proxy lost one", rule.done, 1)
         truth("the run repeats the statement, or says that it failed", e.code == DONE or (
-            e.code in (FAILED, STORE) and e.events("purge failed")), (e.code, e.log))
+            e.code in (FAILED, STORE) and e.events("exit", severity="ERROR")), (e.code, e.log))
         truth("no record went before its data", w.data_left() <= w.left())
         e = once(url=url)
         same("in the end", (e.code, w.left(), w.data_left()), (DONE, 0, 0))

@@ -33,8 +33,9 @@ class Ended:
             assert isinstance(line["message"], str) and line["message"], line
         return found
 
-    def events(self, message):
-        return [line for line in self.lines() if line["message"] == message]
+    def events(self, *keys, **values):
+        """The lines that have these keys, and these values."""
+        return [line for line in self.lines() if line.keys() >= set(keys) and line.items() >= values.items()]
 
     def result(self):
         return json.loads(self.out)

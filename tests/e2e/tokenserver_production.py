@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cases of tokenserver.py for an existing deployment: its environment, Spanner, several purgers."""
 import pathlib
+import re
 import signal
 import ssl
 import subprocess
@@ -50,7 +51,7 @@ def case_documented_grants_are_enough():
     w.old([1, 2], node=0)
     e = once(url=url)
     same("without the grant on nodes", (e.code, w.left(), w.freed()), (DONE, 0, 0))
-    truth("the grant is named", e.events("slots are not freed; grant UPDATE on nodes"), e.log)
+    truth("the grant is named", any(re.search("UPDATE.*nodes", x["message"]) for x in e.events(code="DENIED")), e.log)
     as_admin(for_slots)
     w.old([1, 2, 3], node=0)
     w.nodes.tell(0, status=503, times=1)
@@ -71,7 +72,7 @@ def case_spanner_keeps_the_data_of_active_records():
     for wrong in ("99", "spanner"):
         same("a wrong node id", (once(env=dict.fromkeys(SPANNER, wrong)).code, w.requests()), (INPUT, 0))
     e = once("--dryrun", env=SPANNER)
-    same("the dry run", sorted(x["uid"] for x in e.events("would purge")), [2, 3, 5, 6])
+    same("the dry run", sorted(x["uid"] for x in e.events(action="purge")), [2, 3, 5, 6])
     same("records go, slots stay", (once(env=SPANNER).code, w.left("uid < 100"), w.freed()), (DONE, 0, 0))
     same("active data stays", w.nodes.report(0)["accounts"], [f"user1 {KEY_ID}", f"user4 {KEY_ID}"])
     same("other nodes keep data by uid", w.nodes.report(1)["deleted"], [6])
@@ -94,7 +95,7 @@ def case_common_replaced_at_is_sorted_a_few_times():
     w.users([(uid, 77, 2 * DAY_S) for uid in range(1, 2501)])
     e = once("-vv")
     same("a removed node's records", (e.code, e.result()["nodeless"], w.left()), (DONE, 2500, 0))
-    same("pages", [x["keys"] for x in e.events("keys listed")], [10, 160, 2330])
+    same("pages", [x["keys"] for x in e.events("keys")], [10, 160, 2330])
 
 
 def begin_holder():
@@ -111,7 +112,7 @@ def begin_holder():
 def case_records_of_a_killed_purger_are_taken_over():
     holder = begin_holder()
     other = begin("--oneshot")
-    read_until(other, "waiting for records that another purger holds")
+    read_until(other, '"action":"wait"')
     same("claims are respected", w.requests(), 1)
     holder.kill()
     end(holder)
@@ -142,7 +143,7 @@ def case_backoff_with_a_200_rests_the_node():
     w.nodes.tell(0, backoff="3600")
     p = begin("--per-node", 1, "--purge-interval", 0, "--log-level", "info")
     for _ in range(2):
-        read_until(p, "purge run ended")
+        read_until(p, '"fetched":')
     stop(p)
     same("also in the next run", (w.nodes.report(0)["requests"], w.left()), (1, 2))
 
@@ -157,7 +158,7 @@ def case_metrics_and_log_level_come_from_the_environment():
     wait_for("its metric", lambda: w.statsd.counted("delete_data") == 1)
     w.old([1], node=0)
     e = once(env={"SYNC_STATSD_HOST": "not..a name"})  # refused without asking a name server
-    same("without metrics", (e.code, w.left(), len(e.events("the metrics server was not found"))), (DONE, 0, 1))
+    same("without metrics", (e.code, w.left(), len(e.events(severity="WARNING", code="UNREACHABLE"))), (DONE, 0, 1))
 
 
 def case_command_lines_are_read_as_by_optparse():

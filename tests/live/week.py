@@ -23,6 +23,7 @@ WEEKS = [("America/Los_Angeles", "2031-03-06"), ("UTC", "2031-03-27"), ("Asia/Ko
          ("America/Los_Angeles", "2031-10-30")]
 DAY = datetime.timedelta(days=1)
 RUN_SECONDS_MAX = 240
+INPUT = 4  # the exit code
 
 # A filter of a `purge` job, and the ids it must leave or the column that its refusal must name.
 FILTERS = [({"n": {"lt": "10"}}, [3]), ({"n": {"lt": "8.5"}}, [2, 3]), ({"n": {"ne": "9"}, "id": {"lt": 3}}, [2, 3]),
@@ -137,7 +138,7 @@ class Production:
             code, output = self.run(["run", job])
             left = [int(row[0]) for row in store.query("SELECT id FROM typed ORDER BY id")]
             if isinstance(wanted, str):
-                self.check(selection, code > 0 and f'column "{wanted}" is of type' in output and len(left) == 3, output)
+                self.check(selection, code == INPUT and f'"{wanted}"' in output and len(left) == 3, output)
             else:
                 self.check(selection, code == 0 and left == wanted, f"{output} left {left}")
 
