@@ -205,7 +205,7 @@ static void a_leader_cut_off_answers_truthfully(void **state)
             assert_int_equal(kill(c.peer[id].pid, SIGCONT), 0);
         }
     }
-    uint64_t index = propose(&c, old, "the others go on");
+    uint64_t index = propose(&c, old, "from the majority");
     assert_int_equal(kill(c.peer[old].pid, SIGCONT), 0);
     read_line(&c, &c.peer[old]); /* what the old leader tells its client */
     /* The others may have got it after all (it was in their sockets when they were stopped). */

@@ -151,7 +151,7 @@ def a_dump_does_not_keep_the_fence_up(case):
             write(10000)
             kill_at(case, "fleet.cutback.followed", "rollback", op, *YES)
             refusal = fails(case.nodes.all[1].ask, "DELETE FROM users_s0 WHERE id = 1")
-            must("shard moved" in str(refusal), f"the fence did not go up again: {refusal}")
+            must("drover: shard moved" in str(refusal), f"the fence did not go up again: {refusal}")
             rollback = case.drover.start("rollback", op, *YES)
             write(10001)
         case.drover.finish(rollback)

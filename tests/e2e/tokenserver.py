@@ -124,7 +124,7 @@ def case_usage_is_checked_before_anything_is_done():
     for what, args, how in (
             ("no secret", [], {"secret": None}), ("an empty secret", [], {"secret": ""}),
             ("the secret twice", ["--secret-file", "/dev/null", SECRET], {}),
-            ("no database", [], {"url": False}), ("an unknown option", ["--range-start", 1], {}),
+            ("no database", [], {"url": False}), ("a foreign option", ["--range-start", 1], {}),
             ("no number", ["--grace-period", "soon"], {}), ("no port", ["--metric_port", 0], {}),
             ("no batch", ["--max-per-loop", 0], {}), ("no time", ["--request-timeout", 0], {}),
             ("an empty range", ["--range_start", 9, "--range_end", 9], {}),

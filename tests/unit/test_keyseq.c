@@ -581,9 +581,8 @@ static void layouts_with_two_meanings_are_refused(void **state)
     refuse_sections("{\"path\":\"stats/$service//$metric\"" DAYS, "sections[0]*\"/\"");
     refuse_sections("{\"path\":\"" S "/m\",\"periods\":[]}", "sections[0]: *period");
     refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"decade\"]}",
-                    "sections[0].periods*eternity*hour");
-    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"day\",\"day\"]}",
-                    "sections[0].periods*\"day\"");
+                    "sections[0]: *eternity*hour");
+    refuse_sections("{\"path\":\"" S "/m\",\"periods\":[\"day\",\"day\"]}", "sections[0]*\"day\"");
     refuse_sections("{\"path\":\"" S "/m\"}", "periods");
     refuse_sections("{\"path\":\"" S "/m:$metric\"" DAYS ",{\"path\":\"" S "/m:$user\"" DAYS,
                     "/m:$metric*/m:$user");

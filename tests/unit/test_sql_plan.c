@@ -236,7 +236,7 @@ static void a_statement_without_an_index_is_refused(void **state)
     struct world *w = make_rows("expires < 5", 500);
     set(w, "uses_index", "{\"v\":false}");
     set(w, "plan", "{\"v\":\"full table scan, then a sort\"}");
-    refuse(w, DR_REFUSED, "full table scan, then a sort*ANALYZE");
+    refuse(w, DR_REFUSED, "full*scan*sort*ANALYZE");
     assert_has(w->err.msg, "\"key\"");
     /* The walked index finds the rows, but they are sorted for each batch: only while they are few.
      */

@@ -292,7 +292,7 @@ static void a_fence_refuses_every_write_and_lets_reads_through(void **state)
     must(dr_sql_open(&s, node_path(0), 0, 100, &err));
     for (size_t i = 0; i < sizeof writes / sizeof writes[0]; i++) {
         assert_int_not_equal(dr_sql_exec(&s, writes[i], &err), DR_OK);
-        assert_has(err.msg, "drover: shard moved, ask the catalog"); /* wording: clients match it */
+        assert_has(err.msg, "drover: shard moved, ask the catalog");
     }
     assert_int_equal(ask_sql(0, "SELECT n FROM users_s0 WHERE id = 1"), 1);
     must(dr_shard_fence(node[0], &users_s0, false, 500, &err));
