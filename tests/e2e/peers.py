@@ -271,7 +271,7 @@ def case_everything_runs_over_tls():
     wait_healed(c, "c")
     same("a graceful end", third.stop(), 0)
     third.start(more=secret)
-    wait_for("a peer without TLS is not heard", lambda: has_logged(third, r"from=.* stage=head"))
+    wait_for("a peer without TLS is not heard", lambda: has_logged(third, r"from=.* cause=handshake"))
     return c
 
 

@@ -191,7 +191,7 @@ def large_ids_are_compared(case):
 
 def diverged_without_stored_text(case):
     first, _ = split_copies(case, ", body text indexed")
-    case.drover.must("health", "--recover", wanted=UNHEALTHY, says="users_s0*n1*n2*stored")
+    case.drover.must("health", "--recover", wanted=UNHEALTHY, says="failed: *system.users_s0*stored")
     must(101 in first.rows("system.users_s0") and try_write(case, 1, 999), "a copy was lost, or writes fail")
     first.ask("INSERT INTO users (id, v) VALUES (101, 'it\\'s')")
     first.ask("DROP TABLE system.users_s0")

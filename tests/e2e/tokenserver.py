@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The cases of test_tokenserver.sh on one database: tokenserver.py DROVER mariadb|postgres [CASE]"""
+import json
 import os
 import re
 import signal
@@ -130,8 +131,9 @@ def case_usage_is_checked_before_anything_is_done():
             ("an empty range", ["--range_start", 9, "--range_end", 9], {}),
             ("two secrets", ["a", "b"], {})):
         e = once(*args, **how)
-        truth(what, e.code == USAGE and len(e.log.splitlines()) == 1 and e.log.startswith("drover: "),
-              (e.code, e.log))
+        message, *for_programs = e.log.splitlines()
+        truth(what, e.code == USAGE and message.startswith("drover: ") and
+              [json.loads(line)["error"]["code"] for line in for_programs] == ["USAGE"], (e.code, e.log))
     e = once("--secret-file", "/dev/null", secret=None)
     same("an empty secret file", e.code, INPUT)
     e = once("--secret-file", os.path.join(w.top, "none"), secret=None)

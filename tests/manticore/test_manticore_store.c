@@ -168,7 +168,7 @@ static void an_error_is_never_taken_for_already_so(void **state)
     FAILS(DR_NOT_FOUND, "no cluster other", n, 0, "ALTER CLUSTER other ADD " SHARD);
     MUST(n, 2, "CREATE TABLE system.users_s1 (" COLUMNS ")");
     FAILS(DR_BUSY, "donor", n, 2, "JOIN CLUSTER nowhere AT '%s' 'nowhere' as path", n->binary[0]);
-    FAILS(DR_REFUSED, "users *rows", n, 2,
+    FAILS(DR_REFUSED, "system.users_s1 *rows", n, 2,
           "{\"manticore\":\"withdraw\",\"table\":\"system.users_s1\"}");
 }
 

@@ -331,19 +331,20 @@ static bool are_others_done(void *arg)
 static void one_slow_node_among_ten_holds_up_nobody(void **state)
 {
     (void)state;
-    for (int i = 0; i < 10; i++) {
+    add_node_row(0, false);
+    add_users(0, 1001, 1801, 2 * DAY_S + 10);
+    for (int i = 1; i < 10; i++) {
         add_node_row(i, false);
         add_users(i, 1 + i * 100, 101 + i * 100, 2 * DAY_S + 10 - i);
     }
-    tell_node(0, "{\"slow_ms\": 1500}"); /* 100 rows, 4 at once: 37 seconds alone */
+    tell_node(0, "{\"slow_ms\": 1500}"); /* 800 rows, 4 at once: five minutes alone */
     struct dr_statsd *statsd = NULL;
     struct dr_tokenserver *t = make_purger(&statsd);
-    dr_mono_ms looked = dr_mono_now(), start = looked;
+    dr_mono_ms looked = dr_mono_now();
     enum dr_code rc = dr_tokenserver_run_once(t, are_others_done, &looked, &w.result, &w.err);
     assert_int_equal(rc, DR_STOPPED);
-    assert_true(dr_mono_now() - start < 15000);
     assert_true(w.result.purged >= 900);
-    assert_true(node_number(0, "data") > 50);
+    assert_true(node_number(0, "data") > 400);
     assert_true(w.result.fetched - w.result.purged <= 40); /* its queue is short, too */
     assert_int_equal(number_of("SELECT COUNT(*) FROM users"), node_number(0, "data"));
     dr_tokenserver_destroy(t);
