@@ -377,8 +377,13 @@ static void breaker_rests_over_runs(void **state)
     struct dr_tokenserver *t = make_purger(&statsd);
     sql_must(dr_tokenserver_run_once(t, NULL, NULL, &w.result, &w.err), &w.err);
     assert_int_equal(node_number(0, "requests"), 6); /* five, a rest, the probe */
+    struct dr_breaker *breaker = &t->node[0]->breaker;
+    assert_int_equal(breaker->state, DR_BREAKER_OPEN);
+    assert_int_equal(breaker->openings, 2);
+    breaker->open_until_ms +=
+        3600 * 1000; /* the second rest outlasts the next run on any machine */
     sql_must(dr_tokenserver_run_once(t, NULL, NULL, &w.result, &w.err), &w.err);
-    assert_int_equal(node_number(0, "requests"), 6); /* it rests for 1200 ms now */
+    assert_int_equal(node_number(0, "requests"), 6);
     assert_int_equal(w.result.deferred, 0);
     dr_tokenserver_destroy(t);
     dr_statsd_destroy(statsd);
