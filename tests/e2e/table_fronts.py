@@ -48,7 +48,7 @@ def a_lost_front_is_rebuilt(case, gateway):
 
 def a_numbering_front_is_replaced(case, gateway):
     replace = case.rebalance_args(*front(gateway, "f2"), "--remove", "f1")
-    case.drover.must(*replace, wanted=ROLLED_BACK, says="f1*--remove")
+    case.drover.must(*replace, wanted=ROLLED_BACK, says="f2: users *--remove")
     case.drover.must("table", "node", "down", "f1", *YES)
     case.drover.must(*replace)
     ask(gateway, "f2", INSERT_EIGHT)

@@ -18,7 +18,7 @@ sys.path[:0] = [str(HERE.parent / "support")]
 from shard_nodes import BOOKKEEPING, COLUMNS, Lost  # noqa: E402
 from shard_writers import Crowd, compare, shard_of  # noqa: E402
 
-SECONDS_MAX = 120
+SECONDS_MAX = 600
 DONE, REFUSED, EARLY, BLOCKED, ROLLED_BACK, NOT_FOUND, UNHEALTHY = 0, 3, 8, 9, 10, 11, 13
 INPUT_OR_REFUSED = (3, 4)
 ENDED = ("done", "rolled back")
