@@ -41,6 +41,9 @@ def lost(recorded, found, is_racing):
     """The recorded words that `found` lacks. In a race, a field may or may not have its value yet."""
     def is_kept(word):
         path, _, kind = word.rpartition(":")
+        if word == "steps:int" and {"nothing_due:bool", "id:null"} <= set(recorded):
+            # The only exception: 0.2.0 had retyped this field, which is an object in 0.1.0 and on all other runs.
+            return word in found or "steps.total:int" in found
         if is_racing and kind == "null":
             return any(other.startswith(f"{path}:") for other in found)
         return word in found or (is_racing and f"{path}:null" in found)
