@@ -17,7 +17,7 @@ struct reason {
 /* Status, reports and notifications show it, so a URL in it loses its password. */
 static struct reason reason_of(const struct dr_cli *c)
 {
-    struct reason shown;
+    struct reason shown = {0};
     const char *given = dr_args_text(c->args, "reason", "");
     (void)dr_secret_hide(given, strlen(given), shown.text, sizeof shown.text);
     return shown;
