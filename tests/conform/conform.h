@@ -84,6 +84,8 @@ struct conform_fixture {
     void (*unhash)(const char *node, int64_t id);     /* no hash stored at all; NULL: cannot be */
     void (*set_health)(const char *node, bool is_ok); /* NULL: cannot be made unwell */
     const char *(*table)(enum conform_collection of); /* as a CREATE INDEX names it, quoted */
+    bool has_typed_columns; /* a column cannot hold both numbers and texts */
+    bool cannot_drop;       /* its survey has no commands to drop and create a collection */
     /* Of stores that are no SQL database; NULL: as the others do it. */
     bool is_routed; /* one walk reaches all nodes, orphans are never seen, and a chunk's bounds
                        have all parts of the key */
@@ -99,9 +101,10 @@ extern const struct conform_fixture conform_sqlite_sharded;
 extern const struct conform_fixture conform_mariadb;
 extern const struct conform_fixture conform_postgres;
 extern const struct conform_fixture conform_mongodb_plain;
-extern const struct conform_fixture conform_mongodb_sharded;     /* 4.0: chunks by ns */
-extern const struct conform_fixture conform_mongodb_sharded_new; /* 7.0: chunks by uuid */
-const struct conform_fixture *conform_mongodb_real(void);        /* NULL without mongod on PATH */
+extern const struct conform_fixture conform_mongodb_sharded;
+/* Starts the fixture's server. Returns false, after a SKIP line, if MongoDB is not installed. */
+bool conform_mongodb_start(const struct conform_fixture *f);
+void conform_mongodb_stop(void);
 
 /* ---- conform_data.c ---- */
 const struct conform_shape *conform_shape(enum conform_collection of);
@@ -159,6 +162,20 @@ bool conform_has(const struct conform *c, enum conform_collection of, int64_t id
     } while (0)
 
 /* ---- the promises ---- */
+/* What a store must have for a promise to apply to it. Other stores do not run the promise. */
+enum conform_need {
+    NEEDS_NOTHING,
+    NEEDS_SHARDS,
+    NEEDS_SET_HEALTH,
+    NEEDS_LIE,
+    NEEDS_UNHASH,
+    NEEDS_MIXED_TYPES,
+    NEEDS_DROP,
+};
+#define PROMISE_IF(need, f)                                                                        \
+    cmocka_unit_test_prestate_setup_teardown(f, conform_setup, conform_teardown, (void *)(need))
+#define PROMISE(f) PROMISE_IF(NEEDS_NOTHING, f)
+
 extern const struct CMUnitTest conform_reading[];
 extern const size_t conform_reading_count;
 extern const struct CMUnitTest conform_changing[];

@@ -116,4 +116,5 @@ const struct conform_fixture conform_memory = {
     .lie = lie_about,
     .set_health = set_health,
     .table = quoted_table,
+    .cannot_drop = true,
 };

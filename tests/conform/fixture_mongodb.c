@@ -1,42 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The fixtures of MongoDB, on the stand-in: one shard without sharding, and two shards with a
- * range-sharded, a compound, a hash-sharded and an unsharded collection, on an old version (chunks
- * by ns) and a new one (by uuid). One stand-in per fixture serves all its promises. */
+/* The fixtures of MongoDB: a replica set, and two shards with a range-sharded, a compound, a
+ * hash-sharded and an unsharded collection. Chunks are costly to lay out, so they are made once and
+ * only the rows are renewed for each promise. */
 #include "conform/conform.h"
 
 #ifdef DROVER_STORE_MONGODB
 
-#include "base/backoff.h"
-#include "mongodb/standin_help.h"
-#include "store/mongodb/mongodb_private.h"
+#include "mongodb/cluster_help.h"
 
-static struct standin standin;
-static const char *running; /* what the stand-in was started as; NULL: it was not */
-static int splits;
-
-static void stop_standin(void)
-{
-    standin_stop(&standin);
-}
-
-static void use_standin(const char *version, const char *shards)
-{
-    static char started[64];
-    char wanted[64];
-    (void)snprintf(wanted, sizeof wanted, "%s %s", version, shards);
-    if (running == NULL || strcmp(running, wanted) != 0) {
-        standin_stop(&standin);
-        standin_start(&standin, "lying_standin.py", version, shards);
-        if (running == NULL) {
-            assert_int_equal(atexit(stop_standin), 0);
-        }
-        dr_copy_text(started, sizeof started, wanted);
-        running = started;
-    }
-    standin_do(standin.control, "admin", "{\"standin\": 1, \"clear\": \"all\"}");
-    standin_do(standin.control, "admin", "{\"standin\": 1, \"set\": {\"lag_s\": 0}}");
-    standin_do(standin.router, "shop", "{\"dropDatabase\": 1}");
-}
+static int splits; /* made by bump_epoch and not merged again */
+static struct {
+    const char *node; /* NULL: the index is sound */
+    int64_t id;
+    int32_t value;
+} damage;
 
 /* ---- rows as documents ---- */
 
@@ -116,7 +93,7 @@ static void insert_all(enum conform_collection of)
         append_row(&documents, digits, &row);
     }
     assert_true(bson_append_array_end(&command, &documents));
-    bson_destroy(standin_reply(standin.router, "shop", &command));
+    bson_destroy(run_on(server.client, "shop", bson_copy(&command)));
     bson_destroy(&command);
 }
 
@@ -124,9 +101,8 @@ static void insert_all(enum conform_collection of)
 
 static void make_index(enum conform_collection of, const char *pattern)
 {
-    standin_do(standin.router, "shop",
-               "{\"createIndexes\": \"%s\", \"indexes\": [{\"key\": %s, \"name\": \"%s\"}]}",
-               conform_shape(of)->name, pattern, conform_shape(of)->index_name);
+    tell("shop", "{'createIndexes': '%s', 'indexes': [{'key': %s, 'name': '%s'}]}",
+         conform_shape(of)->name, pattern, conform_shape(of)->index_name);
 }
 
 static void append_bound(bson_t *command, const char *name, enum conform_collection of,
@@ -153,7 +129,7 @@ static void split_at(enum conform_collection of, const struct dr_bound *bound)
     (void)snprintf(name, sizeof name, "shop.%s", conform_shape(of)->name);
     assert_true(bson_append_utf8(&command, "split", -1, name, -1));
     append_bound(&command, "middle", of, bound);
-    bson_destroy(standin_reply(standin.control, "admin", &command));
+    bson_destroy(run_on(server.client, "admin", bson_copy(&command)));
     bson_destroy(&command);
 }
 
@@ -168,88 +144,106 @@ static void move_to(enum conform_collection of, const struct conform_chunk *chun
     append_bound(&bounds, "1", of, &chunk->upto);
     assert_true(bson_append_array_end(&command, &bounds));
     assert_true(bson_append_utf8(&command, "to", -1, chunk->node, -1));
-    bson_destroy(standin_reply(standin.control, "admin", &command));
+    assert_true(bson_append_bool(&command, "_waitForDelete", -1, true));
+    bson_destroy(run_on(server.client, "admin", bson_copy(&command)));
     bson_destroy(&command);
 }
 
-static void shard(enum conform_collection of, const char *pattern)
+/* The collection starts as one chunk on NODE_A. */
+static void spread(enum conform_collection of)
 {
     const struct conform_shape *shape = conform_shape(of);
-    standin_do(standin.control, "admin", "{\"shardCollection\": \"shop.%s\", \"key\": %s%s}",
-               shape->name, pattern, of == C_EVENTS ? ", \"numInitialChunks\": 1" : "");
     for (uint32_t i = 1; i < shape->chunk_count; i++) {
         split_at(of, &shape->chunk[i].from);
     }
     for (uint32_t i = 0; i < shape->chunk_count; i++) {
-        move_to(of, &shape->chunk[i]);
+        if (strcmp(shape->chunk[i].node, NODE_A) != 0) {
+            move_to(of, &shape->chunk[i]);
+        }
     }
+}
+
+static void make_indexes(void)
+{
+    make_index(C_ORDERS, "{'customer': 1}");
+    make_index(C_PAIRS, "{'tenant': 1, 'seq': 1}");
+    make_index(C_SETTINGS, "{'name': 1}");
+}
+
+static void make_chunks(void)
+{
+    tell("admin", "{'shardCollection': 'shop.orders', 'key': {'customer': 1}}");
+    tell("admin", "{'shardCollection': 'shop.pairs', 'key': {'tenant': 1, 'seq': 1}}");
+    shard_by_hash_in_one_chunk("shop.events", "user");
+    spread(C_ORDERS);
+    spread(C_PAIRS);
+    spread(C_EVENTS);
+}
+
+bool conform_mongodb_start(const struct conform_fixture *f)
+{
+    bool is_there = f->plain_node != NULL ? start_server(f->name, "set", f->plain_node, NULL)
+                                          : start_server(f->name, "cluster", NODE_A, NODE_B);
+    if (is_there && server.is_cluster) {
+        reset_cluster("shop");
+        make_indexes();
+        make_chunks();
+    } else if (is_there) {
+        make_indexes();
+    }
+    return is_there;
+}
+
+void conform_mongodb_stop(void)
+{
+    stop_server();
+}
+
+static void delete_all(mongoc_client_t *client, enum conform_collection of)
+{
+    tell_on(client, "shop", "{'delete': '%s', 'deletes': [{'q': {}, 'limit': 0}]}",
+            conform_shape(of)->name);
 }
 
 static void make_rows(void)
 {
     for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+        delete_all(shard_client(server.shard_name[0]), of);
+        if (server.is_cluster) {
+            delete_all(shard_client(NODE_B), of);
+        }
         insert_all(of);
     }
 }
 
-static void make_plain(void)
-{
-    use_standin("4.4.0", "main");
-    make_index(C_ORDERS, "{\"customer\": 1}");
-    make_index(C_PAIRS, "{\"tenant\": 1, \"seq\": 1}");
-    make_index(C_SETTINGS, "{\"name\": 1}");
-    make_rows();
-}
-
-static void make_sharded(void)
-{
-    standin_do(standin.control, "admin",
-               "{\"enableSharding\": \"shop\", \"primaryShard\": \"" NODE_A "\"}");
-    make_index(C_ORDERS, "{\"customer\": 1}");
-    make_index(C_PAIRS, "{\"tenant\": 1, \"seq\": 1}");
-    make_index(C_SETTINGS, "{\"name\": 1}");
-    shard(C_ORDERS, "{\"customer\": 1}");
-    shard(C_PAIRS, "{\"tenant\": 1, \"seq\": 1}");
-    shard(C_EVENTS, "{\"user\": \"hashed\"}");
-    make_rows();
-}
-
-static void make_old(void)
-{
-    use_standin("4.0.3", NODE_A "," NODE_B);
-    make_sharded();
-}
-
-static void make_new(void)
-{
-    use_standin("7.0.5", NODE_A "," NODE_B);
-    make_sharded();
-}
-
-static void make_real(void)
-{
-    standin_stop(&standin);
-    assert_true(standin_use_real(&standin, "4.2", NODE_A "," NODE_B));
-    make_sharded();
-}
-
-/* The stand-in stays: the next promise empties it. */
 static void clean(void)
 {
+    if (server.is_cluster) {
+        clear_proxy();
+    }
+    if (splits > 0) {
+        tell("admin", "{'mergeChunks': 'shop.orders', 'bounds': [{'customer': ''}, {'customer': "
+                      "{'$maxKey': 1}}]}");
+        splits = 0;
+    }
+    if (damage.node != NULL) {
+        repair_index(damage.node, "shop.events", damage.id, "user", damage.value);
+        damage.node = NULL;
+    }
 }
 
 static const char *url(void)
 {
-    return standin.url;
+    return server.is_cluster ? server.proxy_uri : server.uri;
 }
 
 /* ---- behind the adapter's back, on one shard directly ---- */
 
 static void remove_row(enum conform_collection of, const char *node, int64_t id)
 {
-    standin_do(standin_shard(&standin, node), "shop",
-               "{\"delete\": \"%s\", \"deletes\": [{\"q\": {\"_id\": %lld}, \"limit\": 0}]}",
-               conform_shape(of)->name, (long long)id);
+    tell_on(shard_client(node), "shop",
+            "{'delete': '%s', 'deletes': [{'q': {'_id': %" PRId64 "}, 'limit': 0}]}",
+            conform_shape(of)->name, id);
 }
 
 static void put_row(const struct conform_row *row, const char *node)
@@ -260,16 +254,15 @@ static void put_row(const struct conform_row *row, const char *node)
     assert_true(bson_append_array_begin(&command, "documents", -1, &documents));
     append_row(&documents, "0", row);
     assert_true(bson_append_array_end(&command, &documents));
-    bson_destroy(standin_reply(standin_shard(&standin, node), "shop", &command));
+    bson_destroy(run_on(shard_client(node), "shop", bson_copy(&command)));
     bson_destroy(&command);
 }
 
 static uint64_t count_where(enum conform_collection of, const char *node, const char *query)
 {
-    return (uint64_t)standin_number(standin_ask(standin_shard(&standin, node), "shop",
-                                                "{\"count\": \"%s\", \"query\": %s}",
-                                                conform_shape(of)->name, query),
-                                    "n");
+    bson_t *reply = ask_on(shard_client(node), "shop", "{'count': '%s', 'query': %s}",
+                           conform_shape(of)->name, query);
+    return (uint64_t)take_number(reply, "n");
 }
 
 static bool has_row(enum conform_collection of, const char *node, int64_t id)
@@ -279,7 +272,6 @@ static bool has_row(enum conform_collection of, const char *node, int64_t id)
     return count_where(of, node, query) > 0;
 }
 
-/* What moved away is left to the range deleter of the donor; nobody counts it. */
 static uint64_t count_rows(enum conform_collection of, const char *node)
 {
     return count_where(of, node, "{}");
@@ -296,19 +288,15 @@ static void bump_epoch(enum conform_collection of)
 
 static void lie_about(const char *node, int64_t id, int64_t hash)
 {
-    standin_do(
-        standin.control, "admin",
-        "{\"standin\": 1, \"lie\": {\"ns\": \"shop.events\", \"shard\": \"%s\", \"id\": %lld,"
-        " \"hash\": %lld}}",
-        node, (long long)id, (long long)hash);
+    damage.value = damage_index(node, "shop.events", id, "user", hash);
+    damage.node = strcmp(node, NODE_A) == 0 ? NODE_A : NODE_B; /* `node` ends with the survey */
+    damage.id = id;
 }
 
 static void set_health(const char *node, bool is_ok)
 {
-    standin_do(standin.control, "admin",
-               "{\"standin\": 1, \"set\": {\"shard\": \"%s\", \"lag_s\": %d}}", node,
-               is_ok ? 0 : 120);
-    (void)dr_wait_ms(1100, NULL, NULL); /* the reading before this one is good for a second */
+    proxy("{'node': '%s', 'command': 'serverStatus', 'set': {'flowControl.isLagged': %s}}", node,
+          is_ok ? "false" : "true");
 }
 
 static const char *index_command(enum conform_collection of, bool is_drop)
@@ -325,37 +313,18 @@ static const char *index_command(enum conform_collection of, bool is_drop)
 }
 
 #define MONGODB_FIXTURE                                                                            \
-    .prefix = "", .database = "shop", .clean = clean, .url = url, .put = put_row,                  \
-    .remove = remove_row, .has = has_row, .count = count_rows, .is_routed = true, .id = id_of,     \
-    .hash = hash_value, .index_command = index_command
+    .prefix = "", .database = "shop", .make = make_rows, .clean = clean, .url = url,               \
+    .put = put_row, .remove = remove_row, .has = has_row, .count = count_rows, .is_routed = true,  \
+    .id = id_of, .hash = hash_value, .index_command = index_command
 
-/* No fixture has `unhash`: a hashed index holds a hash for every document, also for a missing
- * field.
- */
 const struct conform_fixture conform_mongodb_plain = {
-    .name = "mongodb, one shard", .plain_node = "main", .make = make_plain, MONGODB_FIXTURE};
+    .name = "mongodb, a replica set", .plain_node = "main", MONGODB_FIXTURE};
 
-const struct conform_fixture conform_mongodb_sharded = {.name = "mongodb 4.0, two shards",
-                                                        .make = make_old,
+/* There is no `unhash`: a hashed index holds a hash even for a missing field. */
+const struct conform_fixture conform_mongodb_sharded = {.name = "mongodb, two shards",
                                                         .bump_epoch = bump_epoch,
                                                         .lie = lie_about,
                                                         .set_health = set_health,
                                                         MONGODB_FIXTURE};
-
-const struct conform_fixture conform_mongodb_sharded_new = {.name = "mongodb 7.0, two shards",
-                                                            .make = make_new,
-                                                            .bump_epoch = bump_epoch,
-                                                            .lie = lie_about,
-                                                            .set_health = set_health,
-                                                            MONGODB_FIXTURE};
-
-const struct conform_fixture *conform_mongodb_real(void)
-{
-    static const struct conform_fixture real = {.name = "mongodb, a real cluster",
-                                                .make = make_real,
-                                                .bump_epoch = bump_epoch,
-                                                MONGODB_FIXTURE};
-    return real_cluster("4.2", NODE_A "," NODE_B) != NULL ? &real : NULL;
-}
 
 #endif

@@ -265,6 +265,7 @@ const struct conform_fixture conform_mariadb = {
     .count = count,
     .bump_epoch = bump_epoch,
     .table = table_of,
+    .has_typed_columns = true,
 };
 
 const struct conform_fixture conform_postgres = {
@@ -281,6 +282,7 @@ const struct conform_fixture conform_postgres = {
     .count = count,
     .bump_epoch = bump_epoch,
     .table = table_of,
+    .has_typed_columns = true,
 };
 
 #endif

@@ -198,9 +198,6 @@ static void keys_alone_spare_a_row_that_left_the_chunk(void **state)
     struct conform *c = *state;
     struct dr_tally tally;
     struct conform_row row;
-    if (c->f->plain_node != NULL) {
-        skip();
-    }
     struct dr_range range = conform_range(c, C_ORDERS, 1);
     conform_read(c, &range, 6, false);
     uint64_t count = c->batch->count;
@@ -460,9 +457,7 @@ static void an_empty_collection_is_dropped_and_made_again(void **state)
     struct dr_tally tally;
     struct dr_range range = conform_range(c, C_SETTINGS, 0);
     const struct dr_collection *settings = conform_collection(c, C_SETTINGS);
-    if (settings->drop_text == NULL || settings->create_text == NULL) {
-        skip();
-    }
+    assert_true(settings->drop_text != NULL && settings->create_text != NULL);
     conform_read(c, &range, 1000, true);
     uint64_t count = c->batch->count;
     uint32_t indexes = settings->index_count;
@@ -536,7 +531,6 @@ static void short_memory_is_said_and_changes_nothing(void **state)
     assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
 }
 
-#define PROMISE(f) cmocka_unit_test_setup_teardown(f, conform_setup, conform_teardown)
 const struct CMUnitTest conform_changing[] = {
     PROMISE(erase_removes_exactly_the_batch),
     PROMISE(a_repeated_erase_erases_nothing_more),
@@ -545,7 +539,7 @@ const struct CMUnitTest conform_changing[] = {
     PROMISE(a_row_changed_after_the_read_is_left_alone),
     PROMISE(a_row_erased_by_others_is_absent_and_the_rest_goes),
     PROMISE(keys_alone_erase_only_what_is_still_selected),
-    PROMISE(keys_alone_spare_a_row_that_left_the_chunk),
+    PROMISE_IF(NEEDS_SHARDS, keys_alone_spare_a_row_that_left_the_chunk),
     PROMISE(an_erase_for_another_layout_is_stale_and_removes_nothing),
     PROMISE(two_erasers_of_one_batch_erase_each_row_once),
     PROMISE(probe_tells_same_absent_and_changed_and_touches_nothing),
@@ -557,7 +551,7 @@ const struct CMUnitTest conform_changing[] = {
     PROMISE(creating_and_dropping_an_index_is_idempotent),
     PROMISE(a_dropped_index_is_not_walked),
     PROMISE(an_unknown_command_is_refused),
-    PROMISE(an_empty_collection_is_dropped_and_made_again),
+    PROMISE_IF(NEEDS_DROP, an_empty_collection_is_dropped_and_made_again),
     PROMISE(a_collection_with_rows_is_not_dropped),
     PROMISE(short_memory_is_said_and_changes_nothing),
 };

@@ -263,7 +263,6 @@ static void faults_can_be_nested(void **state)
     assert_ok(c, dr_store_health(c->s, node, &health, &c->err));
 }
 
-#define PROMISE(f) cmocka_unit_test_setup_teardown(f, conform_setup, conform_teardown)
 const struct CMUnitTest conform_faults[] = {
     PROMISE(a_lost_reply_of_a_done_erase_is_probed_as_absent),
     PROMISE(a_lost_erase_is_probed_as_same),

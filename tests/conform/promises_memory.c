@@ -291,7 +291,6 @@ static void short_memory_while_making_a_store_is_said(void **state)
     dr_memory_remove("short");
 }
 
-#define PROMISE(f) cmocka_unit_test_setup_teardown(f, conform_setup, conform_teardown)
 const struct CMUnitTest conform_memory_alone[] = {
     PROMISE(a_moved_chunk_takes_its_rows_and_makes_the_layout_another),
     PROMISE(a_chunk_is_not_moved_onto_other_rows),

@@ -204,9 +204,6 @@ static void health_of_an_unwell_node_says_why_and_how_long_to_wait(void **state)
 {
     struct conform *c = *state;
     struct dr_health health;
-    if (c->f->set_health == NULL) {
-        skip();
-    }
     c->f->set_health(NODE_B, false);
     assert_ok(c, dr_store_health(c->s, NODE_B, &health, &c->err));
     assert_false(health.is_ok);
@@ -318,9 +315,6 @@ static void an_elapsed_time_budget_still_makes_progress(void **state)
 static void null_and_mixed_keys_lie_in_the_chunk_their_order_says(void **state)
 {
     struct conform *c = *state;
-    if (c->f->plain_node != NULL) {
-        skip();
-    }
     static const enum conform_collection all[] = {C_ORDERS, C_PAIRS, C_EVENTS};
     for (size_t k = 0; k < sizeof all / sizeof all[0]; k++) {
         for (uint32_t chunk = 0; chunk < conform_shape(all[k])->chunk_count; chunk++) {
@@ -344,9 +338,6 @@ static void a_row_on_a_node_without_its_chunk_is_in_no_chunk(void **state)
     struct conform *c = *state;
     struct conform_row row;
     struct dr_budget budget = conform_budget(9, true);
-    if (c->f->plain_node != NULL) {
-        skip();
-    }
     for (enum conform_collection of = C_EVENTS; of <= C_PAIRS; of++) {
         conform_row(of, 2, &row);
         row.id = 900; /* an orphan of an interrupted migration */
@@ -451,10 +442,6 @@ static void lying_hashes_are_never_skipped(void **state)
     struct dr_budget budget = conform_budget(10, true);
     struct dr_cursor *at = calloc(1, sizeof *at);
     assert_non_null(at);
-    if (c->f->lie == NULL || c->f->plain_node != NULL) {
-        free(at);
-        skip();
-    }
     /* The first row of chunk 0 says that it belongs to chunk 2, which lies on the same node. */
     struct dr_range home = conform_range(c, C_EVENTS, 0);
     struct dr_range away = conform_range(c, C_EVENTS, 2);
@@ -474,9 +461,6 @@ static void a_lie_within_the_chunk_is_found_too(void **state)
 {
     struct conform *c = *state;
     struct dr_budget budget = conform_budget(1000, false);
-    if (c->f->lie == NULL || c->f->plain_node != NULL) {
-        skip();
-    }
     /* The last one comes first by its lie, so that a walk in the order of hashes can tell. */
     struct dr_range range = conform_range(c, C_EVENTS, 2);
     conform_read(c, &range, 1000, false);
@@ -489,9 +473,6 @@ static void a_row_without_a_stored_hash_is_not_skipped_quietly(void **state)
 {
     struct conform *c = *state;
     struct dr_budget budget = conform_budget(1000, true);
-    if (c->f->unhash == NULL || c->f->plain_node != NULL) {
-        skip();
-    }
     for (uint64_t home = 0; home < 4; home++) {
         struct dr_range range = conform_range(c, C_EVENTS, home);
         bool is_found = false;
@@ -688,7 +669,6 @@ static void filters_count_alike_in_a_survey(void **state)
     dr_survey_destroy(survey);
 }
 
-#define PROMISE(f) cmocka_unit_test_setup_teardown(f, conform_setup, conform_teardown)
 const struct CMUnitTest conform_reading[] = {
     PROMISE(survey_lists_exactly_the_collections_in_order),
     PROMISE(survey_tells_the_layout),
@@ -698,23 +678,23 @@ const struct CMUnitTest conform_reading[] = {
     PROMISE(survey_of_an_unknown_database_has_no_collections),
     PROMISE(epoch_is_the_surveyed_one_until_the_layout_changes),
     PROMISE(health_of_each_node_has_a_term),
-    PROMISE(health_of_an_unwell_node_says_why_and_how_long_to_wait),
+    PROMISE_IF(NEEDS_SET_HEALTH, health_of_an_unwell_node_says_why_and_how_long_to_wait),
     PROMISE(unknown_nodes_are_refused),
     PROMISE(missing_collections_are_not_found),
     PROMISE(chunks_give_each_row_exactly_once_whatever_the_budget),
     PROMISE(a_tiny_byte_budget_still_gives_one_item),
     PROMISE(an_elapsed_time_budget_still_makes_progress),
-    PROMISE(null_and_mixed_keys_lie_in_the_chunk_their_order_says),
-    PROMISE(a_row_on_a_node_without_its_chunk_is_in_no_chunk),
+    PROMISE_IF(NEEDS_SHARDS, null_and_mixed_keys_lie_in_the_chunk_their_order_says),
+    PROMISE_IF(NEEDS_SHARDS, a_row_on_a_node_without_its_chunk_is_in_no_chunk),
     PROMISE(a_scan_of_the_nodes_gives_each_row_exactly_once),
     PROMISE(an_index_walk_gives_each_row_exactly_once),
     PROMISE(an_empty_range_ends_at_once),
-    PROMISE(a_row_without_a_stored_hash_is_not_skipped_quietly),
+    PROMISE_IF(NEEDS_UNHASH, a_row_without_a_stored_hash_is_not_skipped_quietly),
     PROMISE(a_damaged_position_is_refused),
     PROMISE(a_position_is_good_for_another_handle),
-    PROMISE(lying_hashes_are_never_skipped),
-    PROMISE(a_lie_within_the_chunk_is_found_too),
-    PROMISE(filters_select_exactly_what_they_say),
+    PROMISE_IF(NEEDS_LIE, lying_hashes_are_never_skipped),
+    PROMISE_IF(NEEDS_LIE, a_lie_within_the_chunk_is_found_too),
+    PROMISE_IF(NEEDS_MIXED_TYPES, filters_select_exactly_what_they_say),
     PROMISE(filters_count_alike_in_a_survey),
 };
 const size_t conform_reading_count = sizeof conform_reading / sizeof conform_reading[0];

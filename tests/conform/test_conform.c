@@ -9,20 +9,52 @@
 enum { TESTS_MAX = 128 };
 
 static const char *wanted = "";
+static bool is_server_missing;
 
-/* Copies the tests, because each run gives them another fixture as their first state. */
-static int run_list(const char *what, const struct CMUnitTest *list, size_t count,
+static bool applies(enum conform_need need, const struct conform_fixture *f)
+{
+    switch (need) {
+    case NEEDS_NOTHING:
+        return true;
+    case NEEDS_SHARDS:
+        return f->plain_node == NULL;
+    case NEEDS_SET_HEALTH:
+        return f->set_health != NULL;
+    case NEEDS_LIE:
+        return f->lie != NULL;
+    case NEEDS_UNHASH:
+        return f->unhash != NULL;
+    case NEEDS_MIXED_TYPES:
+        return !f->has_typed_columns; /* tests/sql/test_sql_store.c covers their filters */
+    case NEEDS_DROP:
+        return !f->cannot_drop;
+    }
+    return true;
+}
+
+static void skip_promise(void **state)
+{
+    (void)state;
+    skip();
+}
+
+/* Copies the promises that apply, and gives each the fixture as its first state. */
+static int run_list(const char *what, const struct CMUnitTest *list, size_t list_count,
                     const struct conform_fixture *f)
 {
     struct CMUnitTest test[TESTS_MAX];
+    size_t count = 0;
     char name[96];
     if (strstr(f->name, wanted) == NULL) {
         return 0;
     }
-    assert_true(count <= TESTS_MAX);
-    for (size_t i = 0; i < count; i++) {
-        test[i] = list[i];
-        test[i].initial_state = (void *)(uintptr_t)f;
+    assert_true(list_count <= TESTS_MAX);
+    for (size_t i = 0; i < list_count; i++) {
+        if (applies((enum conform_need)(uintptr_t)list[i].initial_state, f)) {
+            const struct CMUnitTest skipped = {.name = list[i].name, .test_func = skip_promise};
+            test[count] = is_server_missing ? skipped : list[i];
+            test[count++].initial_state = (void *)(uintptr_t)f;
+        }
     }
     (void)snprintf(name, sizeof name, "%s: %s", f->name, what);
     int failed = _cmocka_run_group_tests(name, test, count, NULL, NULL);
@@ -36,21 +68,17 @@ static int run_promises(const struct conform_fixture *f)
            run_list("changing", conform_changing, conform_changing_count, f);
 }
 
-#if defined DROVER_STORE_MARIADB && defined DROVER_STORE_POSTGRES
-/* Stores whose columns have types cannot hold a number and a text in the same one, which is what
- * this promise compares; tests/sql/test_sql_store.c has its like. */
-static int run_typed_promises(const struct conform_fixture *f)
+#ifdef DROVER_STORE_MONGODB
+static int run_on_mongodb(const struct conform_fixture *f)
 {
-    struct CMUnitTest test[TESTS_MAX];
-    size_t count = 0;
-    for (size_t i = 0; i < conform_reading_count; i++) {
-        if (strcmp(conform_reading[i].name, "filters_select_exactly_what_they_say") != 0) {
-            test[count++] = conform_reading[i];
-        }
+    if (strstr(f->name, wanted) == NULL) {
+        return 0;
     }
-    assert_int_equal(count, conform_reading_count - 1);
-    return run_list("looking", test, count, f) +
-           run_list("changing", conform_changing, conform_changing_count, f);
+    is_server_missing = !conform_mongodb_start(f);
+    int failed = run_promises(f);
+    is_server_missing = false;
+    conform_mongodb_stop();
+    return failed;
 }
 #endif
 
@@ -65,17 +93,12 @@ int main(int argc, char **argv)
     failed += run_promises(&conform_sqlite_sharded);
 #endif
 #if defined DROVER_STORE_MARIADB && defined DROVER_STORE_POSTGRES
-    failed += run_typed_promises(&conform_mariadb);
-    failed += run_typed_promises(&conform_postgres);
+    failed += run_promises(&conform_mariadb);
+    failed += run_promises(&conform_postgres);
 #endif
 #ifdef DROVER_STORE_MONGODB
-    failed += run_promises(&conform_mongodb_plain);
-    failed += run_promises(&conform_mongodb_sharded);
-    failed += run_promises(&conform_mongodb_sharded_new);
-    const struct conform_fixture *real = conform_mongodb_real();
-    if (real != NULL) {
-        failed += run_promises(real);
-    }
+    failed += run_on_mongodb(&conform_mongodb_plain);
+    failed += run_on_mongodb(&conform_mongodb_sharded);
     conform_hash_by(NULL);
 #endif
 #ifdef DROVER_FAULTS

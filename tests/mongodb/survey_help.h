@@ -1,45 +1,71 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Handles on the stand-in cluster and surveys of it, for tests of metadata. */
+/* Handles on the cluster and surveys of it, for tests of metadata. */
 #ifndef DR_TESTS_MONGODB_SURVEY_HELP_H
 #define DR_TESTS_MONGODB_SURVEY_HELP_H
 
-#include "mongodb/mongodb_help.h"
-
-#include "base/clock.h"
-#include "store/mongodb/mongodb_private.h"
+#include "base/json.h"
+#include "mongodb/cluster_help.h"
 #include "store/store.h"
 
 static struct dr_store *store;
 static struct mg_store *impl; /* a second handle, to look behind the table of functions */
 static struct dr_survey *survey;
 static json_t *extra;
+static struct dr_err err;
 
-static DR_UNUSED void open_store(const char *options)
+static DR_UNUSED void must(enum dr_code rc)
+{
+    if (rc != DR_OK) {
+        fail_msg("%s: %s", dr_code_name(rc), err.msg);
+    }
+}
+
+static DR_UNUSED void close_store(void)
+{
+    dr_store_close(store);
+    dr_store_mongodb_ops()->close(impl);
+    store = NULL;
+    impl = NULL;
+}
+
+static DR_UNUSED void open_store(const char *uri, const char *options)
 {
     char url[512];
     void *opened = NULL;
-    (void)snprintf(url, sizeof url, "%s%s", cluster.uri, options);
+    (void)snprintf(url, sizeof url, "%s%s", uri, options);
+    close_store();
     must(dr_store_open(url, &store, &err));
     must(dr_store_mongodb_ops()->open(url, &opened, &err));
     impl = opened;
 }
 
-static DR_UNUSED void start(const char *version)
+/* The database "t" is empty, and its primary shard is "a". */
+static DR_UNUSED void start(void)
 {
-    start_cluster(version);
-    open_store("?drover.rebalanceCheck=7");
+    reset_cluster("t");
+    open_store(server.uri, "?drover.rebalanceCheck=7");
 }
 
-/* For tests without faults: a real cluster if there is one of this version or newer. */
-static DR_UNUSED void start_any(const char *version)
+static DR_UNUSED void start_with_proxy(void)
 {
-    const char *line = real_cluster(version, "a,b");
-    if (line == NULL) {
-        start(version);
-        return;
-    }
-    connect_cluster(line);
-    open_store("?drover.rebalanceCheck=7");
+    reset_cluster("t");
+    open_store(server.proxy_uri, "?drover.rebalanceCheck=7");
+}
+
+/* Forgets the proxy's other rules. */
+static DR_UNUSED void reopen_as(const char *version, int wire)
+{
+    clear_proxy();
+    pretend_version(version, wire);
+    open_store(server.proxy_uri, "?drover.rebalanceCheck=7");
+}
+
+/* From here on the store sees MongoDB 4.0, and the present chunks of `ns` as 4.0 stores them. */
+static DR_UNUSED void reopen_as_4_0(const char *ns)
+{
+    copy_as_old_metadata(ns);
+    pretend_version("4.0.3", 7);
+    open_store(server.proxy_uri, "?drover.configDb=" OLD_CONFIG);
 }
 
 static DR_UNUSED void forget_survey(void)
@@ -54,24 +80,15 @@ static DR_UNUSED int stop(void **state)
 {
     (void)state;
     forget_survey();
-    dr_store_close(store);
-    dr_store_mongodb_ops()->close(impl);
-    store = NULL;
-    impl = NULL;
-    stop_cluster();
+    close_store();
     return 0;
 }
 
 /* Survey by the text of a mongodb.drop job; ' stands for ". */
 static DR_UNUSED void look(const char *job)
 {
-    char spec[1024];
     forget_survey();
-    dr_copy_text(spec, sizeof spec, job);
-    for (char *at = spec; *at != '\0'; at++) {
-        *at = *at == '\'' ? '"' : *at;
-    }
-    must(dr_store_survey_spec(store, spec, &survey, &err));
+    must(dr_store_survey_spec(store, quote("%s", job), &survey, &err));
     extra = json_loads(survey->extra, 0, NULL);
     assert_non_null(extra);
 }
@@ -112,32 +129,35 @@ static DR_UNUSED uint64_t epoch_of(const char *name)
     return epoch;
 }
 
-/* t.r: range-sharded by k, 100 documents k = 0..99, split at 30 and 60; the last chunk on b. */
+/* Shards a filled or empty collection by `key`, which is JSON. */
+static DR_UNUSED void shard_collection(const char *database, const char *name, const char *key)
+{
+    tell(database, "{'createIndexes': '%s', 'indexes': [{'key': %s, 'name': 'shard_key'}]}", name,
+         key);
+    tell("admin", "{'shardCollection': '%s.%s', 'key': %s}", database, name, key);
+}
+
+/* t.r: range-sharded by k, 100 documents k = 0..99, split at 30 and 60, all on a. */
 static DR_UNUSED void make_ranged(void)
 {
     shard_collection("t", "r", "{'k': 1}");
-    tell("admin", "{'standin': 1, 'fill': {'ns': 't.r', 'count': 100, 'fields': {'k': '$n', 's': "
-                  "{'$mod': 10}, 'rare': '$n'}}}");
+    fill("t.r", 0, 100, "{'k': '$n', 's': {'$mod': 10}, 'rare': '$n'}");
     tell("admin", "{'split': 't.r', 'middle': {'k': 30}}");
     tell("admin", "{'split': 't.r', 'middle': {'k': 60}}");
-    json_t *layout = ask("admin", "{'standin': 1, 'layout': 't.r'}");
-    json_t *chunks = json_object_get(layout, "chunks");
-    const char *first = json_string_value(json_object_get(json_array_get(chunks, 0), "shard"));
-    tell("admin", "{'moveChunk': 't.r', 'find': {'k': 99}, 'to': '%s'}",
-         strcmp(first, "a") == 0 ? "b" : "a");
-    json_decref(layout);
+}
+
+/* The same, with the last chunk on b. */
+static DR_UNUSED void make_spread(void)
+{
+    make_ranged();
+    move_chunk("t.r", "'find': {'k': 99}", "b");
 }
 
 static DR_UNUSED void command(const char *text, enum dr_code expected)
 {
-    char line[1024];
-    dr_copy_text(line, sizeof line, text);
-    for (char *at = line; *at != '\0'; at++) {
-        *at = *at == '\'' ? '"' : *at;
-    }
-    enum dr_code rc = dr_store_command(store, "a", line, &err);
+    enum dr_code rc = dr_store_command(store, "a", quote("%s", text), &err);
     if (rc != expected) {
-        fail_msg("%s: %s %s", line, dr_code_name(rc), rc == DR_OK ? "" : err.msg);
+        fail_msg("%s: %s %s", text, dr_code_name(rc), rc == DR_OK ? "" : err.msg);
     }
 }
 

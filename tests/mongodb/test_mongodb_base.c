@@ -1,12 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of the MongoDB adapter that need no server: hashes, order, values, URLs, errors,
  * queries. */
-#include "mongodb/mongodb_help.h"
+#include <netdb.h>
 
+#include <inttypes.h>
+
+#include "base/json.h"
 #include "obs/log.h"
 #include "store/mongodb/mongodb_private.h"
+#include "support/asserts.h"
 
 static struct dr_arena *arena;
+static struct dr_err err;
+
+static void must(enum dr_code rc)
+{
+    if (rc != DR_OK) {
+        fail_msg("%s: %s", dr_code_name(rc), err.msg);
+    }
+}
 
 static int make_arena(void **state)
 {
@@ -36,13 +48,11 @@ static bson_t *parse(const char *text)
 
 static void hashes_are_those_of_a_real_server(void **state)
 {
-    char path[512];
     json_t *vectors = NULL;
     size_t i = 0;
     json_t *one = NULL;
     (void)state;
-    must(dr_json_load(repository_path("tests/vectors/mongodb-hashed-keys.json", path, sizeof path),
-                      &vectors, &err));
+    must(dr_json_load(DROVER_TESTS_DIR "/vectors/mongodb-hashed-keys.json", &vectors, &err));
     assert_true(json_array_size(vectors) >= 30);
     json_array_foreach(vectors, i, one)
     {

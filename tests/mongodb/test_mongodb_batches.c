@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How batches are made cheap: spans of keys, reading ahead, and few commands. */
+/* How batches are made cheap: spans of keys, open cursors, and few commands. */
 #include "mongodb/walk_help.h"
 
 enum { BATCH = 150 };
 
 static struct dr_range make_ranged(struct world *w, int count)
 {
-    admin(w, "{\"shardCollection\": \"shop.c\", \"key\": {\"k\": 1}}");
-    fill(w, "shop.c", 0, count, "{\"k\": \"$n\"}");
+    tell("admin", "{'shardCollection': 'shop.c', 'key': {'k': 1}}");
+    fill("shop.c", 0, count, "{'k': '$n'}");
     return key_range(w, "shop.c", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
 }
 
@@ -48,17 +48,17 @@ static uint64_t take(struct world *w, const struct dr_range *r)
 static void spans_stay_inside_their_range_and_budget(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
+    struct world *w = begin();
     struct dr_range r = make_ranged(w, 500);
-    fill(w, "shop.c", 1000, 20, "{\"k\": 240}");
-    fill(w, "shop.c", 2000, 200, "{\"k\": \"text\"}");
+    fill("shop.c", 1000, 20, "{'k': 240}");
+    fill("shop.c", 2000, 200, "{'k': 'text'}");
     r.from = at_number(100);
     r.upto = at_number(400);
     assert_int_equal(take(w, &r), 140); /* it cannot end among the equal keys */
     assert_int_equal(take(w, &r), BATCH);
     assert_int_equal(take(w, &r), 0);
     assert_int_equal(count_of(w, &r), 30);
-    assert_int_equal(owned(w, "shop.c"), 430);
+    assert_int_equal(owned("shop.c"), 430);
 
     r.upto = highest(1);
     assert_int_equal(take(w, &r), 129); /* up to the last number */
@@ -66,7 +66,7 @@ static void spans_stay_inside_their_range_and_budget(void **state)
     assert_int_equal(take(w, &r), 0); /* more equal keys than a batch may hold */
     assert_int_equal(count_of(w, &r), 200);
 
-    fill(w, "shop.plain", 0, 200, "{\"x\": 1}");
+    fill("shop.plain", 0, 200, "{'x': 1}");
     r = scan_range(w, "shop.plain");
     w->at.len = 0;
     assert_int_equal(take(w, &r), BATCH);
@@ -78,7 +78,7 @@ static void spans_stay_inside_their_range_and_budget(void **state)
 static void a_span_is_not_used_where_documents_must_be_named(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
+    struct world *w = begin();
     struct dr_range r = make_ranged(w, 400), filtered = r;
     filtered.spec = "{\"filter\": {\"k\": {\"$ne\": 7}}}";
     filtered.is_spec_of_request = true;
@@ -86,102 +86,71 @@ static void a_span_is_not_used_where_documents_must_be_named(void **state)
     assert_int_equal(take_with(w, &r, loose_budget(true), DR_OK, DR_OK), 0);
     assert_int_equal(take_with(w, &r, budget_of(BATCH, false), DR_OK, DR_OK), 0);
     assert_int_equal(take_with(w, &r, loose_budget(false), DR_LOST, DR_LOST), 0);
-    admin(w, "{\"split\": \"shop.c\", \"middle\": {\"k\": 100}}");
+    tell("admin", "{'split': 'shop.c', 'middle': {'k': 100}}");
     assert_int_equal(take(w, &r), 0); /* the epoch has changed */
-    admin(w, "{\"moveChunk\": \"shop.c\", \"find\": {\"k\": 0}, \"to\": \"b\"}");
+    move_chunk("shop.c", "'find': {'k': 0}", "b");
     renew_epoch(w, &r);
     assert_int_equal(take(w, &r), 0); /* it is on two shards */
-    assert_int_equal(owned(w, "shop.c"), 400);
+    assert_int_equal(owned("shop.c"), 400);
     finish(w);
 }
 
 static void an_archived_span_loses_only_what_was_read(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
+    struct world *w = begin();
     struct dr_range r = make_ranged(w, 250);
-    fill(w, "shop.c", 1000, 1, "{\"k\": {\"$numberDouble\": \"NaN\"}}"); /* no span starts here */
-    fill(w, "shop.c", 1001, 1, "{\"k\": \"text\"}");
+    fill("shop.c", 1000, 1, "{'k': {'$numberDouble': 'NaN'}}"); /* no span starts here */
+    fill("shop.c", 1001, 1, "{'k': 'text'}");
     read_first(w, &r, 300, true);
-    fill(w, "shop.c", 2000, 1, "{\"k\": 150.5}");
-    fill(w, "shop.c", 2001, 1, "{\"k\": 160}");
+    fill("shop.c", 2000, 1, "{'k': 150.5}");
+    fill("shop.c", 2001, 1, "{'k': 160}");
     erase_batch(w, &r);
     assert_tally(w, 252, 0, 0);
-    assert_int_equal(owned(w, "shop.c"), 2);
+    assert_int_equal(owned("shop.c"), 2);
     finish(w);
 }
 
 static void an_index_that_only_begins_with_the_shard_key_is_walked(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    shop(w, "{\"createIndexes\": \"c\", \"indexes\": "
-            "[{\"key\": {\"k\": 1, \"down\": -1, \"up\": 1}, \"name\": \"longer\"}]}");
-    fill(w, "shop.c", 0, 400, "{\"k\": \"$n\", \"down\": \"$n\"}");
-    fill(w, "shop.c", 1000, 10, "{\"k\": 100, \"down\": \"$n\"}");
-    fill(w, "shop.c", 2000, 10, "{\"k\": 350, \"down\": \"$n\"}");
-    fill(w, "shop.c", 3000, 2, "{\"k\": {\"$maxKey\": 1}}");
-    admin(w, "{\"shardCollection\": \"shop.c\", \"key\": {\"k\": 1}}");
+    struct world *w = begin();
+    tell("shop", "{'createIndexes': 'c', 'indexes': "
+                 "[{'key': {'k': 1, 'down': -1, 'up': 1}, 'name': 'longer'}]}");
+    fill("shop.c", 0, 400, "{'k': '$n', 'down': '$n'}");
+    fill("shop.c", 1000, 10, "{'k': 100, 'down': '$n'}");
+    fill("shop.c", 2000, 10, "{'k': 350, 'down': '$n'}");
+    fill("shop.c", 3000, 2, "{'k': {'$maxKey': 1}}");
+    tell("admin", "{'shardCollection': 'shop.c', 'key': {'k': 1}}");
     struct dr_range r =
         key_range(w, "shop.c", DR_BY_SHARD_RANGE, "k", at_number(100), at_number(350));
-    const int64_t at_max_key = owned(w, "shop.c") - 420; /* old shards do not own that key */
-    assert_true(at_max_key == 2 || (at_max_key == 0 && !has_counters(w)));
+    assert_int_equal(owned("shop.c"), 422);
     assert_int_equal(walk_all(w, &r, 7), 260);
     w->at.len = 0;
     assert_int_equal(take(w, &r), BATCH);
     assert_int_equal(erase_all(w, &r, BATCH, true), 110);
-    assert_int_equal(owned(w, "shop.c"), 160 + at_max_key);
+    assert_int_equal(owned("shop.c"), 162);
     r.upto = highest(1);
-    assert_int_equal(count_of(w, &r), 60 + at_max_key);
+    assert_int_equal(count_of(w, &r), 62);
     finish(w);
 }
 
 static void a_failed_span_is_counted_and_confirmed_before_the_next(void **state)
 {
-    static const char lose[] =
-        "{\"standin\": 1, \"fault\": {\"command\": \"delete\", \"close\": \"%s\"}}";
     (void)state;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_with_proxy();
     struct dr_range r = make_ranged(w, 4 * BATCH);
-    admin(w, lose, "before");
+    read_first(w, &r, 1, false); /* confirms earlier writes, which takes a delete too */
+    w->at.len = 0;
+    (void)fail_command(server.client, ONCE, "delete", "'closeConnection': true");
     assert_int_equal(take_with(w, &r, loose_budget(false), DR_OK, DR_UNKNOWN), 0);
-    admin(w, lose, "after");
+    read_first(w, &r, 1, false);
+    w->at.len = 0;
+    proxy("{'command': 'delete', 'times': 1, 'lose': true}");
     assert_int_equal(take_with(w, &r, loose_budget(false), DR_OK, DR_UNKNOWN), BATCH);
-    admin(w, "{\"standin\": 1, \"set\": {\"unreplicated\": true}}");
+    miss_write_concern("a", "shop.c");
     assert_int_equal(take_with(w, &r, loose_budget(false), DR_OK, DR_BUSY), 0);
-    assert_int_equal(owned(w, "shop.c"), 3 * BATCH);
-    finish(w);
-}
-
-static void the_next_batch_is_read_during_the_delete(void **state)
-{
-    (void)state;
-    struct world *w = begin_any("4.0.3");
-    struct dr_range r = make_ranged(w, 100);
-    read_first(w, &r, 40, true);
-    erase_batch(w, &r);
-    shop(w,
-         "{\"update\": \"c\", \"updates\": [{\"q\": {\"k\": 50}, \"u\": {\"$set\": {\"x\": 1}}}]}");
-    read_on(w, &r, 40, true);
-    erase_batch(w, &r);
-    assert_tally(w, 39, 0, 1); /* read before the update, so it must stay */
-    read_on(w, &r, 40, true);
-    assert_int_equal(w->batch->count, 20);
-    assert_true(w->batch->is_end);
-    finish(w);
-}
-
-static void a_failed_read_ahead_skips_nothing(void **state)
-{
-    (void)state;
-    struct world *w = begin("4.0.3");
-    struct dr_range r = make_ranged(w, 100);
-    read_first(w, &r, 40, true);
-    admin(w, "{\"standin\": 1, \"fault\": {\"command\": \"getMore\", \"code\": 43}}");
-    erase_batch(w, &r);
-    assert_int_equal(counter(w, "faults"), 1);
-    read_on(w, &r, 100, true);
-    assert_int_equal(w->batch->count, 60);
+    assert_int_equal(owned("shop.c"), 3 * BATCH);
     finish(w);
 }
 
@@ -189,57 +158,57 @@ static void waiting_for_a_move_closes_the_cursor_that_would_block_it(void **stat
 {
     (void)state;
     struct dr_health health;
-    struct world *w = begin("4.0.3");
+    struct world *w = begin_with_proxy();
     struct dr_range r = make_ranged(w, 100);
     read_first(w, &r, 10, true);
-    admin(w, "{\"standin\": 1, \"begin_move\": {\"ns\": \"shop.c\", \"find\": {\"k\": 1}, \"to\": "
-             "\"b\"}}");
-    forget_counters(w);
+    begin_move("shop.c", "{'k': 1}");
+    start_counting();
     must(w, dr_store_health(w->s, "a", &health, &w->err));
     assert_false(health.is_ok);
-    assert_int_equal(counter(w, "commands.router.killCursors"), 1);
+    assert_int_equal(counter("killCursors"), 1);
+    finish_move(); /* waits until the donor has deleted its copy */
+    assert_int_equal(count_on(shard_client("a"), "shop.c"), 0);
     finish(w);
 }
 
 static void a_batch_is_one_command_unless_its_statements_do_not_fit(void **state)
 {
     (void)state;
-    struct world *w = begin("4.4.0");
+    struct world *w = begin_with_proxy();
     struct dr_range r = make_ranged(w, 1400);
     read_first(w, &r, 1200, false);
-    forget_counters(w);
+    start_counting();
     erase_batch(w, &r);
     assert_tally(w, 1200, 0, 0);
-    assert_int_equal(counter(w, "commands.router.delete"), 1);
-    assert_int_equal(counter(w, "statements.delete"), 2);
+    assert_int_equal(counter("delete"), 1);
+    assert_int_equal(counter("statements"), 2);
 
-    admin(w, "{\"split\": \"shop.c\", \"middle\": {\"k\": 1300}}");
-    admin(w, "{\"moveChunk\": \"shop.c\", \"find\": {\"k\": 0}, \"to\": \"b\"}");
+    tell("admin", "{'split': 'shop.c', 'middle': {'k': 1300}}");
+    move_chunk("shop.c", "'find': {'k': 0}", "b");
     renew_epoch(w, &r);
     char *long_filter = dr_asprintf("{\"filter\": {\"x\": {\"$ne\": \"%100000s\"}}}", "");
     r.spec = long_filter;
     r.is_spec_of_request = true;
     read_first(w, &r, 200, false);
-    forget_counters(w);
+    start_counting();
     erase_batch(w, &r);
     assert_tally(w, 200, 0, 0);
-    assert_int_equal(counter(w, "commands.router.delete"), 5);
+    assert_int_equal(counter("delete"), 5);
     dr_free(long_filter);
     finish(w);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
+    struct CMUnitTest tests[] = {
         cmocka_unit_test(spans_stay_inside_their_range_and_budget),
         cmocka_unit_test(a_span_is_not_used_where_documents_must_be_named),
         cmocka_unit_test(an_archived_span_loses_only_what_was_read),
         cmocka_unit_test(an_index_that_only_begins_with_the_shard_key_is_walked),
         cmocka_unit_test(a_failed_span_is_counted_and_confirmed_before_the_next),
-        cmocka_unit_test(the_next_batch_is_read_during_the_delete),
-        cmocka_unit_test(a_failed_read_ahead_skips_nothing),
         cmocka_unit_test(waiting_for_a_move_closes_the_cursor_that_would_block_it),
         cmocka_unit_test(a_batch_is_one_command_unless_its_statements_do_not_fit),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    (void)argc;
+    return run_tests_on("cluster", tests, sizeof tests / sizeof tests[0], argv);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Metadata of the stand-in cluster: chunks, epochs, moves, connections. */
+/* Metadata of a cluster: chunks, epochs, moves, connections. */
 #include "mongodb/survey_help.h"
 
 /* ---- layout ---- */
@@ -32,8 +32,9 @@ static void expect_chunks_of_ranged(void)
 static void chunks_are_found_by_the_name_of_their_collection_up_to_4x(void **state)
 {
     (void)state;
-    start("4.0.3");
-    make_ranged();
+    start();
+    make_spread();
+    reopen_as_4_0("t.r");
     expect_chunks_of_ranged();
     assert_int_equal(json_integer_value(json_object_get(extra, "wire")), 7);
     assert_string_equal(json_string_value(json_object_get(extra, "version")), "4.0.3");
@@ -47,8 +48,8 @@ static void chunks_are_found_by_the_name_of_their_collection_up_to_4x(void **sta
 static void chunks_are_found_by_uuid_from_5_on(void **state)
 {
     (void)state;
-    start("5.0.9");
-    make_ranged();
+    start();
+    make_spread();
     expect_chunks_of_ranged();
     must(mg_coll_use(impl, "t.r", &err));
     assert_true(impl->coll.has_uuid);
@@ -57,7 +58,7 @@ static void chunks_are_found_by_uuid_from_5_on(void **state)
 static void a_hashed_and_a_compound_key_are_told_apart(void **state)
 {
     (void)state;
-    start_any("4.4.1");
+    start();
     shard_collection("t", "h", "{'k': 'hashed'}");
     shard_collection("t", "c", "{'a.x': 1, 'b': 1}");
     tell("admin", "{'split': 't.c', 'middle': {'a.x': 5, 'b': 'm'}}");
@@ -79,30 +80,28 @@ static void a_hashed_and_a_compound_key_are_told_apart(void **state)
 static void an_unsharded_collection_is_one_chunk_on_its_primary(void **state)
 {
     (void)state;
-    start_any("4.0.3");
+    start();
+    tell("admin", "{'enableSharding': 'u', 'primaryShard': 'b'}");
     tell("u", "{'insert': 'one', 'documents': [{'_id': 1}, {'_id': 2}]}");
-    json_t *db = ask("config", "{'find': 'databases', 'filter': {'_id': 'u'}}");
-    const char *primary = json_string_value(json_object_get(
-        json_array_get(json_object_get(json_object_get(db, "cursor"), "firstBatch"), 0),
-        "primary"));
     look("{'database': 'u'}");
     const struct dr_collection *c = collection("u.one");
     assert_int_equal(c->sharding, DR_UNSHARDED);
     assert_int_equal(c->chunk_count, 1);
-    assert_string_equal(c->chunk[0].node, primary);
+    assert_string_equal(c->chunk[0].node, "b");
     assert_int_equal(c->chunk[0].from.parts, 0);
     assert_int_equal(c->chunk[0].rows, 2);
     assert_true(c->chunk[0].is_rows_known);
     assert_string_equal(extra_text("u.one", "kind"), "plain");
-    json_decref(db);
 }
 
 static void what_a_dropped_collection_left_behind_is_ignored(void **state)
 {
     (void)state;
-    start("4.0.3");
-    tell("config", "{'insert': 'collections', 'documents': [{'_id': 't.gone', 'dropped': true, "
-                   "'key': {'k': 1}, 'lastmodEpoch': {'$oid': '507f1f77bcf86cd799439011'}}]}");
+    start();
+    shard_collection("t", "r", "{'k': 1}");
+    reopen_as_4_0("t.r");
+    tell(OLD_CONFIG, "{'insert': 'collections', 'documents': [{'_id': 't.gone', 'dropped': true, "
+                     "'key': {'k': 1}, 'lastmodEpoch': {'$oid': '507f1f77bcf86cd799439011'}}]}");
     tell("t", "{'insert': 'gone', 'documents': [{'_id': 1}]}");
     look("{'database': 't'}");
     assert_int_equal(collection("t.gone")->sharding, DR_UNSHARDED);
@@ -115,7 +114,7 @@ static void what_a_dropped_collection_left_behind_is_ignored(void **state)
 static void a_database_that_is_not_there_is_not_found(void **state)
 {
     (void)state;
-    start_any("4.0.3");
+    start();
     struct dr_survey *none = NULL;
     assert_int_equal(dr_store_survey_spec(store, "{\"database\": \"nil\"}", &none, &err),
                      DR_NOT_FOUND);
@@ -123,40 +122,49 @@ static void a_database_that_is_not_there_is_not_found(void **state)
     assert_has(err.msg, "nil");
 }
 
-static void check_epochs(const char *version)
+static uint64_t epoch_now(bool is_old)
 {
-    start_any(version);
+    if (is_old) {
+        copy_as_old_metadata("t.r");
+    }
+    return epoch_of("t.r");
+}
+
+static void check_epochs(bool is_old)
+{
+    start();
     make_ranged();
-    uint64_t first = epoch_of("t.r");
-    assert_true(epoch_of("t.r") == first); /* nothing happened */
+    if (is_old) {
+        reopen_as_4_0("t.r");
+    }
+    uint64_t first = epoch_now(is_old);
+    assert_true(epoch_now(is_old) == first); /* nothing happened */
     tell("t", "{'insert': 'r', 'documents': [{'_id': 1000, 'k': 5}]}");
-    assert_true(epoch_of("t.r") == first);
+    assert_true(epoch_now(is_old) == first);
     tell("admin", "{'split': 't.r', 'middle': {'k': 80}}");
-    uint64_t split = epoch_of("t.r");
+    uint64_t split = epoch_now(is_old);
     assert_true(split != first);
-    must(mg_coll_use(impl, "t.r", &err));
-    tell("admin", "{'moveChunk': 't.r', 'find': {'k': 5}, 'to': '%s'}", "b");
-    tell("admin", "{'moveChunk': 't.r', 'find': {'k': 5}, 'to': '%s'}", "a");
-    uint64_t moved = epoch_of("t.r");
+    move_chunk("t.r", "'find': {'k': 5}", "b");
+    move_chunk("t.r", "'find': {'k': 5}", "a");
+    uint64_t moved = epoch_now(is_old);
     assert_true(moved != split && moved != first);
     tell("t", "{'drop': 'r'}");
     shard_collection("t", "r", "{'k': 1}");
-    uint64_t anew = epoch_of("t.r");
+    uint64_t anew = epoch_now(is_old);
     assert_true(anew != moved && anew != split && anew != first);
 }
 
 static void the_epoch_changes_with_every_split_move_and_drop(void **state)
 {
     (void)state;
-    check_epochs("4.0.3");
-    (void)stop(NULL);
-    check_epochs("5.0.9");
+    check_epochs(false);
+    check_epochs(true);
 }
 
 static void the_epoch_of_an_unsharded_collection_changes_when_it_is_made_anew(void **state)
 {
     (void)state;
-    start_any("4.0.3");
+    start();
     tell("t", "{'insert': 'u', 'documents': [{'_id': 1}]}");
     uint64_t first = epoch_of("t.u");
     assert_true(epoch_of("t.u") == first);
@@ -171,8 +179,8 @@ static void the_epoch_of_an_unsharded_collection_changes_when_it_is_made_anew(vo
 static void a_range_says_on_how_many_shards_it_lies(void **state)
 {
     (void)state;
-    start_any("4.0.3");
-    make_ranged();
+    start();
+    make_spread();
     must(mg_coll_use(impl, "t.r", &err));
     struct dr_range r = {.collection = "t.r",
                          .access = DR_BY_SHARD_RANGE,
@@ -195,7 +203,7 @@ static void a_range_says_on_how_many_shards_it_lies(void **state)
     r.key[0] = "k";
     r.access = DR_BY_SHARD_HASHED;
     assert_int_equal(mg_check_key(&impl->coll, &r, &err), DR_CONFLICT);
-    assert_has(err.msg, "plan the job again");
+    assert_has(err.msg, "t.r");
 }
 
 /* ---- moving ---- */
@@ -207,88 +215,98 @@ static bool is_moving(const char *ns, char *what, size_t what_bytes)
     return is;
 }
 
-static void check_moving(const char *version)
+/* From 5.0 on, only currentOp shows a move. */
+static void a_running_move_is_seen_and_a_running_round_is_none(void **state)
 {
     char what[200];
-    start(version);
+    (void)state;
+    start_with_proxy();
     make_ranged();
     shard_collection("t", "other", "{'k': 1}");
+    proxy("{'command': 'balancerStatus', 'set': {'mode': 'full', 'inBalancerRound': true}}");
     assert_false(is_moving(NULL, what, sizeof what));
-    tell("admin", "{'standin': 1, 'set': {'balancer': {'mode': 'full', 'round': true}}}");
-    assert_false(is_moving(NULL, what, sizeof what)); /* a round is no move */
     look("{'database': 't'}");
     assert_true(json_is_true(json_object_get(json_object_get(extra, "balancer"), "is_running")));
     assert_int_equal(json_array_size(json_object_get(json_object_get(extra, "balancer"), "moving")),
                      0);
-    tell("admin", "{'standin': 1, 'set': {'migrating': 't.other'}}");
+
+    begin_move("t.other", "{'k': 0}");
     assert_true(is_moving("t.other", what, sizeof what));
     assert_has(what, "t.other");
     assert_true(is_moving(NULL, what, sizeof what));
-    assert_false(is_moving("t.nothing", what, sizeof what));
+    assert_false(is_moving("t.r", what, sizeof what));
     look("{'database': 't'}");
-    const json_t *moving = json_object_get(json_object_get(extra, "balancer"), "moving");
-    assert_true(json_array_size(moving) > 0);
-    assert_has(json_string_value(json_array_get(moving, 0)), "t.other: chunk moves");
-    tell("admin", "{'standin': 1, 'set': {'migrating': null}}");
+    char *moving = json_dumps(json_object_get(json_object_get(extra, "balancer"), "moving"), 0);
+    assert_has(moving, "t.other");
+    free(moving);
+    finish_move();
     assert_false(is_moving("t.other", what, sizeof what));
 }
 
-static void a_running_move_is_seen_and_a_running_round_is_none(void **state)
-{
-    (void)state;
-    check_moving("4.0.3");
-    (void)stop(NULL);
-    check_moving("5.0.9");
-}
-
-/* Each means alone: the others are taken away. */
+/* Up to 4.x the metadata shows moves too. Each source is tried without the others. */
 static void a_move_is_seen_by_each_means_alone(void **state)
 {
     char what[200];
     (void)state;
-    start("4.0.3");
-    tell("config", "{'insert': 'locks', 'documents': [{'_id': 't.l', 'state': 2, 'why': 'Migrating "
-                   "chunk(s) in collection t.l'}, {'_id': 't.d', 'state': 2, 'why': "
-                   "'dropCollection'}, {'_id': 't.free', 'state': 0, 'why': 'Migrating chunk(s) in "
-                   "collection t.free'}]}");
+    start();
+    shard_collection("t", "r", "{'k': 1}");
+    reopen_as_4_0("t.r");
+    tell(OLD_CONFIG,
+         "{'insert': 'locks', 'documents': [{'_id': 't.l', 'state': 2, 'why': 'Migrating "
+         "chunk(s) in collection t.l'}, {'_id': 't.d', 'state': 2, 'why': "
+         "'dropCollection'}, {'_id': 't.free', 'state': 0, 'why': 'Migrating chunk(s) in "
+         "collection t.free'}]}");
     assert_true(is_moving("t.l", what, sizeof what));
     assert_has(what, "config.locks");
     assert_false(is_moving("t.d", what, sizeof what));
     assert_false(is_moving("t.free", what, sizeof what));
-    tell("config", "{'delete': 'locks', 'deletes': [{'q': {'_id': 't.l'}, 'limit': 1}]}");
-    tell("config", "{'insert': 'migrations', 'documents': [{'_id': 'm', 'ns': 't.m', 'fromShard': "
-                   "'a', 'toShard': 'x'}]}");
+    tell(OLD_CONFIG, "{'delete': 'locks', 'deletes': [{'q': {'_id': 't.l'}, 'limit': 1}]}");
+    tell(OLD_CONFIG,
+         "{'insert': 'migrations', 'documents': [{'_id': 'm', 'ns': 't.m', 'fromShard': "
+         "'a', 'toShard': 'x'}]}");
     assert_true(is_moving("t.m", what, sizeof what));
     assert_has(what, "config.migrations");
     assert_false(is_moving("t.none", what, sizeof what));
+    proxy("{'command': 'currentOp', 'set': {'inprog': [{'shard': 'a', 'desc': 'conn7', 'command': "
+          "{'moveChunk': 't.o', 'fromShard': 'a', 'toShard': 'b'}}]}}");
+    assert_true(is_moving("t.o", what, sizeof what));
+    assert_has(what, "currentOp");
 }
 
-static void missing_rights_are_told_and_are_no_no(void **state)
+static void deny_reading(const char *ns)
+{
+    char data[96];
+    (void)snprintf(data, sizeof data, "'errorCode': 13, 'namespace': '%s'", ns);
+    (void)fail_command(server.client, ALWAYS, "find", data);
+}
+
+static void missing_rights_are_reported_and_do_not_hide_a_move(void **state)
 {
     char what[300];
     bool is = true;
     (void)state;
-    start("4.0.3");
-    tell("admin", "{'standin': 1, 'deny': ['find config.migrations']}");
+    start_with_proxy();
+    reopen_as("4.4.1", 9); /* it reads config.locks too */
+    deny_reading("config.migrations");
     assert_int_equal(mg_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
     assert_has(err.msg, "migrations");
-    assert_has(err.msg, "roles");
     struct dr_health health;
     assert_int_equal(dr_store_health(store, "a", &health, &err), DR_DENIED);
     assert_false(health.is_ok);
-    tell("admin", "{'standin': 1, 'deny': ['find config.locks']}");
+    deny_reading("config.locks");
     assert_int_equal(mg_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
-    tell("admin", "{'standin': 1, 'deny': ['currentOp', 'balancerStatus']}");
+    tell("admin", "{'configureFailPoint': 'failCommand', 'mode': 'alwaysOn', 'data': "
+                  "{'failCommands': ['currentOp', 'balancerStatus'], 'errorCode': 13}}");
     must(mg_is_moving(impl, NULL, &is, what, sizeof what, &err));
     assert_false(is);
-    assert_has(what, "currentOp is not permitted");
+    assert_has(what, "currentOp");
     tell("t", "{'insert': 'u', 'documents': [{'_id': 1}]}");
     look("{'database': 't'}");
     const json_t *balancer = json_object_get(extra, "balancer");
     assert_string_equal(json_string_value(json_object_get(balancer, "mode")), "unknown");
     assert_has(json_string_value(json_object_get(balancer, "note")), "balancerStatus");
     uint64_t epoch = 0;
-    tell("admin", "{'standin': 1, 'deny': ['find config.collections']}");
+    deny_reading("config.collections");
     assert_int_equal(dr_store_epoch(store, "t.u", &epoch, &err), DR_DENIED);
 }
 
@@ -298,68 +316,39 @@ static void metadata_may_be_read_from_an_address_of_its_own(void **state)
 {
     char options[512];
     (void)state;
-    start_cluster("4.0.3");
+    start();
     (void)snprintf(
         options, sizeof options,
-        "?drover.configUri=mongodb%%3A%%2F%%2F127.0.0.1%%3A%d%%2F&drover.configDb=config",
-        cluster.port);
-    open_store(options);
+        "?drover.configUri=mongodb%%3A%%2F%%2F127.0.0.1%%3A%u%%2F&drover.configDb=config",
+        server.port);
+    open_store(server.proxy_uri, options);
     assert_ptr_not_equal(impl->config, impl->client);
-    make_ranged();
+    make_spread();
     expect_chunks_of_ranged();
+    start_counting();
+    (void)epoch_of("t.r");
+    assert_int_equal(counter("find"), 0);
 }
 
 static void reads_go_to_primaries_and_writes_are_confirmed_by_the_majority(void **state)
 {
     (void)state;
-    start_cluster("4.0.3");
-    open_store("?readPreference=secondary");
+    start();
+    open_store(server.proxy_uri, "?readPreference=secondary");
     assert_int_equal(mongoc_read_prefs_get_mode(mongoc_client_get_read_prefs(impl->client)),
                      MONGOC_READ_PRIMARY);
+    start_counting();
     command("{'db': 't', 'command': {'create': 'c'}}", DR_OK);
-    json_t *last = ask("admin", "{'standin': 1, 'last': 'create'}");
-    char *text = json_dumps(last, 0);
-    assert_has(text, "majority");
-    free(text);
-    json_decref(last);
-}
-
-static void a_replica_set_is_one_node_with_its_own_name(void **state)
-{
-    void *opened = NULL;
-    char what[64];
-    bool is = true;
-    (void)state;
-    start_cluster("4.0.3");
-    must(dr_store_mongodb_ops()->open(cluster.shard_uri[0], &opened, &err));
-    impl = opened;
-    assert_false(impl->is_router);
-    assert_int_equal(impl->shard_count, 1);
-    assert_string_equal(impl->shard[0].name, "a");
-    must(mg_is_moving(impl, NULL, &is, what, sizeof what, &err));
-    assert_false(is);
-    struct dr_health health;
-    must(mg_health(impl, "a", &health, &err));
-    assert_true(health.is_ok);
+    assert_int_equal(counter("create w=majority"), 1);
 }
 
 /* Its own server says whose shard it is; there orphaned documents show. */
 static void a_shard_past_its_router_is_refused(void **state)
 {
     void *opened = NULL;
-    bson_t reply;
-    bson_error_t e;
     (void)state;
-    start_cluster("4.0.3");
-    mongoc_client_t *shard = mongoc_client_new(cluster.shard_uri[0]);
-    bson_t *insert = BCON_NEW("insert", BCON_UTF8("system.version"), "documents", "[", "{", "_id",
-                              BCON_UTF8("shardIdentity"), "shardName", BCON_UTF8("a"), "}", "]");
-    assert_true(mongoc_client_command_simple(shard, "admin", insert, NULL, &reply, &e));
-    bson_destroy(insert);
-    bson_destroy(&reply);
-    mongoc_client_destroy(shard);
-    assert_int_equal(dr_store_mongodb_ops()->open(cluster.shard_uri[0], &opened, &err), DR_REFUSED);
-    assert_has(err.msg, "router");
+    assert_int_equal(dr_store_mongodb_ops()->open(server.shard_uri[0], &opened, &err), DR_REFUSED);
+    assert_has(err.msg, "mongos");
     assert_null(opened);
 }
 
@@ -368,7 +357,7 @@ static void memory_that_runs_short_ends_a_survey_cleanly(void **state)
     static const char job[] = "{\"database\": \"t\", \"filter\": {\"k\": {\"$gt\": 5}}, "
                               "\"status_database\": \"alcatraz\", \"collections\": [\"r\"]}";
     (void)state;
-    start_any("4.0.3");
+    start();
     make_ranged();
     enum dr_code rc = DR_NOMEM;
     uint64_t n = 1;
@@ -382,9 +371,9 @@ static void memory_that_runs_short_ends_a_survey_cleanly(void **state)
     assert_int_equal(survey->collection[0].chunk_count, 3);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
+    struct CMUnitTest tests[] = {
         T(chunks_are_found_by_the_name_of_their_collection_up_to_4x),
         T(chunks_are_found_by_uuid_from_5_on),
         T(a_hashed_and_a_compound_key_are_told_apart),
@@ -396,12 +385,12 @@ int main(void)
         T(a_range_says_on_how_many_shards_it_lies),
         T(a_running_move_is_seen_and_a_running_round_is_none),
         T(a_move_is_seen_by_each_means_alone),
-        T(missing_rights_are_told_and_are_no_no),
+        T(missing_rights_are_reported_and_do_not_hide_a_move),
         T(metadata_may_be_read_from_an_address_of_its_own),
         T(reads_go_to_primaries_and_writes_are_confirmed_by_the_majority),
-        T(a_replica_set_is_one_node_with_its_own_name),
         T(a_shard_past_its_router_is_refused),
         T(memory_that_runs_short_ends_a_survey_cleanly),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    (void)argc;
+    return run_tests_on("cluster", tests, sizeof tests / sizeof tests[0], argv);
 }

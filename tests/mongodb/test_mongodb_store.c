@@ -1,25 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the MongoDB adapter reads and erases, on the stand-in router. The first tests repeat what
- * was measured on a real cluster; each is named for the promise. */
+/* What the MongoDB adapter reads and erases in a sharded cluster. */
 #include "mongodb/walk_help.h"
 
 /* ---- bounds are places in an index ---- */
 
-/* The collection `ranged` of the facts: 0..999, null, "zz", -5, split at 0 and 500. */
-static void make_ranged(struct world *w)
+/* The keys are 0..999, null, "zz", -5, split at 0 and 500. */
+static void make_ranged(void)
 {
-    admin(w, "{\"shardCollection\": \"shop.ranged\", \"key\": {\"k\": 1}}");
-    fill(w, "shop.ranged", 0, 1000, "{\"k\": \"$n\", \"body\": \"text\"}");
-    shop(w, "{\"insert\": \"ranged\", \"documents\": [{\"_id\": 1000, \"k\": null}, "
-            "{\"_id\": 1001, \"k\": \"zz\"}, {\"_id\": 1002, \"k\": -5}]}");
-    admin(w, "{\"split\": \"shop.ranged\", \"middle\": {\"k\": 0}}");
-    admin(w, "{\"split\": \"shop.ranged\", \"middle\": {\"k\": 500}}");
+    tell("admin", "{'shardCollection': 'shop.ranged', 'key': {'k': 1}}");
+    fill("shop.ranged", 0, 1000, "{'k': '$n', 'body': 'text'}");
+    tell("shop", "{'insert': 'ranged', 'documents': [{'_id': 1000, 'k': null}, "
+                 "{'_id': 1001, 'k': 'zz'}, {'_id': 1002, 'k': -5}]}");
+    tell("admin", "{'split': 'shop.ranged', 'middle': {'k': 0}}");
+    tell("admin", "{'split': 'shop.ranged', 'middle': {'k': 500}}");
 }
 
-static void check_ranged(const char *version)
+static void check_ranged(bool is_old)
 {
-    struct world *w = begin_any(version);
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
+    if (is_old) {
+        reopen_as_4_0(w, "shop.ranged");
+    }
     const struct {
         struct dr_bound from, upto;
         uint64_t count;
@@ -34,65 +36,60 @@ static void check_ranged(const char *version)
         assert_int_equal(erase_all(w, &r, 90, i % 2 == 0), chunks[i].count);
         assert_int_equal(walk_all(w, &r, 70), 0);
     }
-    assert_int_equal(owned(w, "shop.ranged"), 0);
+    assert_int_equal(owned("shop.ranged"), 0);
     finish(w);
 }
 
 static void range_chunks_hold_null_and_other_types(void **state)
 {
     (void)state;
-    check_ranged("4.0.3");
-    check_ranged("7.0.5"); /* chunks are found by uuid there */
+    check_ranged(false);
+    check_ranged(true);
 }
 
 struct chunk_list {
     uint32_t count;
     struct dr_bound from[CHUNKS_MAX], upto[CHUNKS_MAX];
-    char node[CHUNKS_MAX][16];
 };
 
-static struct dr_bound hash_bound(const bson_iter_t *chunk, const char *name)
+static struct dr_bound hash_bound(const bson_t *chunk, const char *path)
 {
-    bson_iter_t it, part;
-    struct dr_bound b = {.parts = 1};
-    assert_true(bson_iter_recurse(chunk, &it) && bson_iter_find(&it, name));
-    assert_true(bson_iter_recurse(&it, &part) && bson_iter_next(&part));
-    if (BSON_ITER_HOLDS_MINKEY(&part) || BSON_ITER_HOLDS_MAXKEY(&part)) {
-        b.part[0].type = BSON_ITER_HOLDS_MINKEY(&part) ? DR_V_MIN : DR_V_MAX;
-    } else {
-        b.part[0] = number(bson_iter_as_int64(&part));
+    bson_iter_t it = field_at(chunk, path);
+    if (BSON_ITER_HOLDS_MINKEY(&it)) {
+        return lowest(1);
     }
-    return b;
+    return BSON_ITER_HOLDS_MAXKEY(&it) ? highest(1) : at_number(bson_iter_as_int64(&it));
 }
 
-static void list_chunks(struct world *w, const char *ns, struct chunk_list *out)
+static void list_chunks(const char *ns, struct chunk_list *out)
 {
-    bson_iter_t it, chunk, shard;
+    bson_t chunk;
+    bson_t *reply = find_chunks(ns);
     *out = (struct chunk_list){0};
-    bson_t *reply = standin_ask(w->d.control, "admin", "{\"standin\": 1, \"layout\": \"%s\"}", ns);
-    assert_true(bson_iter_init_find(&it, reply, "chunks") && bson_iter_recurse(&it, &chunk));
-    while (bson_iter_next(&chunk)) {
+    for (bson_iter_t it = first_batch(reply); next_document(&it, &chunk); out->count++) {
         assert_true(out->count < CHUNKS_MAX);
-        out->from[out->count] = hash_bound(&chunk, "min");
-        out->upto[out->count] = hash_bound(&chunk, "max");
-        assert_true(bson_iter_recurse(&chunk, &shard) && bson_iter_find(&shard, "shard"));
-        dr_copy_text(out->node[out->count++], 16, bson_iter_utf8(&shard, NULL));
+        out->from[out->count] = hash_bound(&chunk, "min.k");
+        out->upto[out->count] = hash_bound(&chunk, "max.k");
     }
     bson_destroy(reply);
 }
 
 /* 1003 documents in 4 chunks; every one is in exactly one, though no bound is a value of k. */
-static void check_hashed(const char *version)
+static void check_hashed(bool is_old)
 {
-    struct world *w = begin(version);
+    struct world *w = begin_with_proxy();
     struct chunk_list chunks;
     uint64_t total = 0;
-    admin(w, "{\"shardCollection\": \"shop.hashed\", \"key\": {\"k\": \"hashed\"}, "
-             "\"numInitialChunks\": 4}");
-    fill(w, "shop.hashed", 0, 1000, "{\"k\": \"$n\"}");
-    shop(w, "{\"insert\": \"hashed\", \"documents\": [{\"_id\": 1000, \"k\": null}, "
-            "{\"_id\": 1001, \"k\": \"zz\"}, {\"_id\": 1002, \"k\": -5}]}");
-    list_chunks(w, "shop.hashed", &chunks);
+    tell("admin", "{'shardCollection': 'shop.hashed', 'key': {'k': 'hashed'}}");
+    tell("admin", "{'split': 'shop.hashed', 'middle': {'k': %" PRId64 "}}", INT64_MIN / 2);
+    tell("admin", "{'split': 'shop.hashed', 'middle': {'k': %" PRId64 "}}", INT64_MAX / 2);
+    fill("shop.hashed", 0, 1000, "{'k': '$n'}");
+    tell("shop", "{'insert': 'hashed', 'documents': [{'_id': 1000, 'k': null}, "
+                 "{'_id': 1001, 'k': 'zz'}, {'_id': 1002, 'k': -5}]}");
+    if (is_old) {
+        reopen_as_4_0(w, "shop.hashed");
+    }
+    list_chunks("shop.hashed", &chunks);
     assert_int_equal(chunks.count, 4);
     for (uint32_t i = 0; i < 4; i++) {
         struct dr_range r =
@@ -100,22 +97,23 @@ static void check_hashed(const char *version)
         uint64_t given = walk_all(w, &r, 37);
         assert_in_range(given, 200, 300);
         assert_int_equal(count_of(w, &r), given);
-        forget_counters(w);
+        start_counting();
         assert_int_equal(erase_all(w, &r, 100, true), given);
-        assert_true(counter(w, "deletes.targeted") > 0);
-        assert_int_equal(counter(w, "deletes.broadcast"), 0);
+        assert_true(counter("targeted") > 0);
+        assert_int_equal(counter("broadcast"), 0);
+        assert_int_equal(counter("hints") > 0, !is_old); /* before 4.4 a hint is an error */
         total += given;
     }
     assert_int_equal(total, 1003);
-    assert_int_equal(owned(w, "shop.hashed"), 0);
+    assert_int_equal(owned("shop.hashed"), 0);
     finish(w);
 }
 
 static void hashed_chunks_hold_what_hashes_into_them(void **state)
 {
     (void)state;
-    check_hashed("4.0.3");
-    check_hashed("5.0.9");
+    check_hashed(false);
+    check_hashed(true);
 }
 
 static struct dr_bound pair(int64_t a, struct dr_value b)
@@ -127,13 +125,14 @@ static struct dr_bound pair(int64_t a, struct dr_value b)
 static void compound_chunks_go_by_every_field(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    admin(w, "{\"shardCollection\": \"shop.compound\", \"key\": {\"a\": 1, \"b\": 1}}");
-    fill(w, "shop.compound", 0, 300, "{\"a\": 1, \"b\": \"$n\"}");
-    admin(w, "{\"split\": \"shop.compound\", \"middle\": {\"a\": 1, \"b\": 100}}");
-    admin(w, "{\"split\": \"shop.compound\", \"middle\": {\"a\": 1, \"b\": 200}}");
-    admin(w, "{\"moveChunk\": \"shop.compound\", \"find\": {\"a\": 1, \"b\": 150}, \"to\": \"b\"}");
+    struct world *w = begin_with_proxy();
+    tell("admin", "{'shardCollection': 'shop.compound', 'key': {'a': 1, 'b': 1}}");
+    fill("shop.compound", 0, 300, "{'a': 1, 'b': '$n'}");
+    tell("admin", "{'split': 'shop.compound', 'middle': {'a': 1, 'b': 100}}");
+    tell("admin", "{'split': 'shop.compound', 'middle': {'a': 1, 'b': 200}}");
+    move_chunk("shop.compound", "'find': {'a': 1, 'b': 150}", "b");
     struct dr_bound ends[] = {lowest(2), pair(1, number(100)), pair(1, number(200)), highest(2)};
+    start_counting();
     for (int i = 0; i < 3; i++) {
         struct dr_range r = {.node = i == 1 ? "b" : "a",
                              .collection = "shop.compound",
@@ -145,11 +144,9 @@ static void compound_chunks_go_by_every_field(void **state)
         renew_epoch(w, &r);
         assert_int_equal(walk_all(w, &r, 9), 100);
         assert_int_equal(erase_all(w, &r, 40, i % 2 == 0), 100);
-        assert_int_equal(owned(w, "shop.compound"), 200 - 100 * i);
+        assert_int_equal(owned("shop.compound"), 200 - 100 * i);
     }
-    if (has_counters(w)) {
-        assert_int_equal(counter(w, "deletes.broadcast"), 0);
-    }
+    assert_int_equal(counter("broadcast"), 0);
     finish(w);
 }
 
@@ -157,11 +154,10 @@ static void compound_chunks_go_by_every_field(void **state)
 static void a_hashed_part_behind_a_plain_one_is_walked(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.4.0");
-    admin(w, "{\"shardCollection\": \"shop.mixed\", \"key\": {\"a\": 1, \"b\": \"hashed\"}}");
-    fill(w, "shop.mixed", 0, 400, "{\"a\": {\"$mod\": 4}, \"b\": \"$n\"}");
-    admin(w,
-          "{\"split\": \"shop.mixed\", \"middle\": {\"a\": 2, \"b\": {\"$numberLong\": \"0\"}}}");
+    struct world *w = begin();
+    tell("admin", "{'shardCollection': 'shop.mixed', 'key': {'a': 1, 'b': 'hashed'}}");
+    fill("shop.mixed", 0, 400, "{'a': {'$mod': 4}, 'b': '$n'}");
+    tell("admin", "{'split': 'shop.mixed', 'middle': {'a': 2, 'b': {'$numberLong': '0'}}}");
     struct dr_bound middle = pair(2, number(0));
     struct dr_range r = {.node = "a",
                          .collection = "shop.mixed",
@@ -176,17 +172,17 @@ static void a_hashed_part_behind_a_plain_one_is_walked(void **state)
     r.from = middle;
     r.upto = highest(2);
     assert_int_equal(erase_all(w, &r, 33, false), 400 - low);
-    assert_int_equal(owned(w, "shop.mixed"), 0);
+    assert_int_equal(owned("shop.mixed"), 0);
     finish(w);
 }
 
 static void a_document_whose_key_is_maxkey_is_in_the_last_chunk(void **state)
 {
     (void)state;
-    struct world *w = begin_any("8.0.0"); /* routers up to 4.2 refuse this key */
-    admin(w, "{\"shardCollection\": \"shop.ends\", \"key\": {\"k\": 1}}");
-    shop(w, "{\"insert\": \"ends\", \"documents\": [{\"_id\": 1, \"k\": {\"$maxKey\": 1}}, "
-            "{\"_id\": 2, \"k\": {\"$minKey\": 1}}, {\"_id\": 3, \"k\": 7}]}");
+    struct world *w = begin();
+    tell("admin", "{'shardCollection': 'shop.ends', 'key': {'k': 1}}");
+    tell("shop", "{'insert': 'ends', 'documents': [{'_id': 1, 'k': {'$maxKey': 1}}, "
+                 "{'_id': 2, 'k': {'$minKey': 1}}, {'_id': 3, 'k': 7}]}");
     struct dr_range r = key_range(w, "shop.ends", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     assert_int_equal(walk_all(w, &r, 1), 3);
     struct dr_range upper = r;
@@ -225,19 +221,19 @@ static const char *const every_id[] = {
 };
 enum { EVERY_ID = sizeof every_id / sizeof every_id[0] };
 
-static void insert_every_id(struct world *w, const char *name, const char *more)
+static void insert_every_id(const char *name)
 {
     for (size_t i = 0; i < EVERY_ID; i++) {
-        shop(w, "{\"insert\": \"%s\", \"documents\": [{\"_id\": %s, \"n\": %zu%s}]}", name,
-             every_id[i], i, more);
+        tell("shop", "{'insert': '%s', 'documents': [{'_id': %s, 'n': %zu}]}", name, every_id[i],
+             i);
     }
 }
 
 static void ids_of_every_type_are_walked_erased_and_put_back(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    insert_every_id(w, "ids", "");
+    struct world *w = begin();
+    insert_every_id("ids");
     struct dr_range r = scan_range(w, "shop.ids");
     for (uint64_t items = 1; items < 4; items++) {
         assert_int_equal(walk_all(w, &r, items), EVERY_ID);
@@ -249,7 +245,7 @@ static void ids_of_every_type_are_walked_erased_and_put_back(void **state)
         assert_int_equal(w->batch->count, 1);
         erase_batch(w, &r);
         assert_tally(w, 1, 0, 0);
-        assert_int_equal(owned(w, "shop.ids"), EVERY_ID - 1);
+        assert_int_equal(owned("shop.ids"), EVERY_ID - 1);
         must(w, dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err));
         assert_int_equal(w->tally.restored, 1);
     }
@@ -260,10 +256,9 @@ static void ids_of_every_type_are_walked_erased_and_put_back(void **state)
 static void ids_of_every_type_are_hashed_as_the_server_does(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    admin(w, "{\"shardCollection\": \"shop.idhash\", \"key\": {\"_id\": \"hashed\"}, "
-             "\"numInitialChunks\": 2}");
-    insert_every_id(w, "idhash", "");
+    struct world *w = begin();
+    tell("admin", "{'shardCollection': 'shop.idhash', 'key': {'_id': 'hashed'}}");
+    insert_every_id("idhash");
     uint64_t erased = 0;
     for (int half = 0; half < 2; half++) {
         struct dr_range r =
@@ -274,7 +269,7 @@ static void ids_of_every_type_are_hashed_as_the_server_does(void **state)
         erased += given;
     }
     assert_int_equal(erased, EVERY_ID);
-    assert_int_equal(owned(w, "shop.idhash"), 0);
+    assert_int_equal(owned("shop.idhash"), 0);
     finish(w);
 }
 
@@ -282,10 +277,10 @@ static void ids_of_every_type_are_hashed_as_the_server_does(void **state)
 static void missing_and_null_shard_keys_are_one_place(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.4.0");
-    admin(w, "{\"shardCollection\": \"shop.holes\", \"key\": {\"k\": 1}}");
-    shop(w, "{\"insert\": \"holes\", \"documents\": [{\"_id\": 1}, {\"_id\": 2, \"k\": null}, "
-            "{\"_id\": 3, \"k\": 1}, {\"_id\": 4}, {\"_id\": 5, \"k\": \"x\"}]}");
+    struct world *w = begin();
+    tell("admin", "{'shardCollection': 'shop.holes', 'key': {'k': 1}}");
+    tell("shop", "{'insert': 'holes', 'documents': [{'_id': 1}, {'_id': 2, 'k': null}, "
+                 "{'_id': 3, 'k': 1}, {'_id': 4}, {'_id': 5, 'k': 'x'}]}");
     for (int with_values = 0; with_values < 2; with_values++) {
         struct dr_range r =
             key_range(w, "shop.holes", DR_BY_SHARD_RANGE, "k", lowest(1), at_number(5));
@@ -293,9 +288,9 @@ static void missing_and_null_shard_keys_are_one_place(void **state)
         read_first(w, &r, 10, true);
         struct dr_range all = r;
         assert_int_equal(erase_all(w, &r, 3, with_values == 1), 4);
-        assert_int_equal(owned(w, "shop.holes"), 1);
-        shop(w, "{\"insert\": \"holes\", \"documents\": [{\"_id\": 1}, {\"_id\": 2, \"k\": null}, "
-                "{\"_id\": 3, \"k\": 1}, {\"_id\": 4}]}");
+        assert_int_equal(owned("shop.holes"), 1);
+        tell("shop", "{'insert': 'holes', 'documents': [{'_id': 1}, {'_id': 2, 'k': null}, "
+                     "{'_id': 3, 'k': 1}, {'_id': 4}]}");
         assert_int_equal(walk_all(w, &all, 2), 4);
     }
     finish(w);
@@ -305,26 +300,26 @@ static void missing_and_null_shard_keys_are_one_place(void **state)
 static void a_null_key_does_not_take_others_along(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.4.0");
-    admin(w, "{\"shardCollection\": \"shop.holes\", \"key\": {\"k\": 1}}");
-    shop(w, "{\"insert\": \"holes\", \"documents\": [{\"_id\": 1, \"k\": null}]}");
+    struct world *w = begin();
+    tell("admin", "{'shardCollection': 'shop.holes', 'key': {'k': 1}}");
+    tell("shop", "{'insert': 'holes', 'documents': [{'_id': 1, 'k': null}]}");
     struct dr_range r = key_range(w, "shop.holes", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     read_first(w, &r, 10, false);
-    shop(w, "{\"insert\": \"holes\", \"documents\": [{\"_id\": 2}, {\"_id\": 3, \"k\": null}]}");
+    tell("shop", "{'insert': 'holes', 'documents': [{'_id': 2}, {'_id': 3, 'k': null}]}");
     erase_batch(w, &r);
     assert_tally(w, 1, 0, 0);
-    assert_int_equal(owned(w, "shop.holes"), 2);
+    assert_int_equal(owned("shop.holes"), 2);
     finish(w);
 }
 
 static void a_regular_expression_as_key_is_a_value(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    admin(w, "{\"shardCollection\": \"shop.regex\", \"key\": {\"k\": 1}}");
-    shop(w, "{\"insert\": \"regex\", \"documents\": ["
-            "{\"_id\": 1, \"k\": {\"$regularExpression\": {\"pattern\": \"a.*\", \"options\": "
-            "\"\"}}}, {\"_id\": 2, \"k\": \"abc\"}, {\"_id\": 3, \"k\": \"axe\"}]}");
+    struct world *w = begin();
+    tell("admin", "{'shardCollection': 'shop.regex', 'key': {'k': 1}}");
+    tell("shop", "{'insert': 'regex', 'documents': ["
+                 "{'_id': 1, 'k': {'$regularExpression': {'pattern': 'a.*', 'options': "
+                 "''}}}, {'_id': 2, 'k': 'abc'}, {'_id': 3, 'k': 'axe'}]}");
     struct dr_range r = key_range(w, "shop.regex", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     assert_int_equal(walk_all(w, &r, 1), 3);
     w->at.len = 0;
@@ -333,7 +328,7 @@ static void a_regular_expression_as_key_is_a_value(void **state)
     } while (w->batch->count == 0 || id_number(&w->batch->item[0]) != 1);
     erase_batch(w, &r);
     assert_tally(w, 1, 0, 0);
-    assert_int_equal(owned(w, "shop.regex"), 2);
+    assert_int_equal(owned("shop.regex"), 2);
     assert_int_equal(erase_all(w, &r, 10, false), 2);
     finish(w);
 }
@@ -341,17 +336,18 @@ static void a_regular_expression_as_key_is_a_value(void **state)
 static void dotted_shard_keys_are_read_from_within(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    admin(w, "{\"shardCollection\": \"shop.deep\", \"key\": {\"who.id\": 1, \"who.at\": 1}}");
+    struct world *w = begin_with_proxy();
+    tell("admin", "{'shardCollection': 'shop.deep', 'key': {'who.id': 1, 'who.at': 1}}");
     for (int i = 0; i < 60; i++) {
-        shop(w,
-             "{\"insert\": \"deep\", \"documents\": [{\"_id\": %d, \"who\": {\"id\": %d, \"at\": "
-             "\"t%d\", \"x\": 1}}]}",
+        tell("shop",
+             "{'insert': 'deep', 'documents': [{'_id': %d, 'who': {'id': %d, 'at': "
+             "'t%d', 'x': 1}}]}",
              i, i / 20, i % 7);
     }
-    admin(w, "{\"split\": \"shop.deep\", \"middle\": {\"who.id\": 1, \"who.at\": \"t3\"}}");
+    tell("admin", "{'split': 'shop.deep', 'middle': {'who.id': 1, 'who.at': 't3'}}");
     struct dr_bound middle = pair(1, (struct dr_value){.type = DR_V_TEXT, .data = "t3", .len = 2});
     uint64_t erased = 0;
+    start_counting();
     for (int half = 0; half < 2; half++) {
         struct dr_range r = {.node = "a",
                              .collection = "shop.deep",
@@ -366,43 +362,39 @@ static void dotted_shard_keys_are_read_from_within(void **state)
         erased += given;
     }
     assert_int_equal(erased, 60);
-    if (has_counters(w)) {
-        assert_int_equal(counter(w, "deletes.broadcast"), 0);
-    }
+    assert_int_equal(counter("broadcast"), 0);
     finish(w);
 }
 
 /* ---- thousands of equal keys ---- */
 
-static void make_equal(struct world *w, const char *name, const char *key)
+static void make_equal(const char *name, const char *key)
 {
-    admin(w, "{\"shardCollection\": \"shop.%s\", \"key\": {\"k\": %s}}", name, key);
+    tell("admin", "{'shardCollection': 'shop.%s', 'key': {'k': %s}}", name, key);
     char ns[64];
     (void)snprintf(ns, sizeof ns, "shop.%s", name);
-    fill(w, ns, 0, 4000, "{\"k\": 7}");
-    fill(w, ns, 4000, 20, "{\"k\": \"$n\"}");
+    fill(ns, 0, 4000, "{'k': 7}");
+    fill(ns, 4000, 20, "{'k': '$n'}");
 }
 
 static void equal_keys_are_given_once_within_a_process(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_equal(w, "same", "1");
+    struct world *w = begin_with_proxy();
+    make_equal("same", "1");
     struct dr_range r = key_range(w, "shop.same", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
-    forget_counters(w);
+    start_counting();
     assert_int_equal(walk_all(w, &r, 50), 4020);
     /* The server's cursor went on from batch to batch: the equal keys were read once. */
-    if (has_counters(w)) {
-        assert_true(counter(w, "commands.router.getMore") >= 75);
-    }
+    assert_true(counter("getMore") >= 75);
     finish(w);
 }
 
 static void equal_keys_go_on_after_a_restart(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_equal(w, "same", "\"hashed\"");
+    struct world *w = begin();
+    make_equal("same", "\"hashed\"");
     struct dr_range r = key_range(w, "shop.same", DR_BY_SHARD_HASHED, "k", lowest(1), highest(1));
     char *seen = calloc(4020, 1);
     uint64_t given = 0;
@@ -430,7 +422,7 @@ static void equal_keys_go_on_after_a_restart(void **state)
         erased += w->tally.erased;
     }
     assert_int_equal(erased, 4020);
-    assert_int_equal(owned(w, "shop.same"), 0);
+    assert_int_equal(owned("shop.same"), 0);
     finish(w);
 }
 
@@ -438,8 +430,8 @@ static void equal_keys_go_on_after_a_restart(void **state)
 static void a_long_list_of_equal_keys_skips_nothing(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_equal(w, "same", "1");
+    struct world *w = begin();
+    make_equal("same", "1");
     struct dr_range r = key_range(w, "shop.same", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     char *seen = calloc(4020, 1);
     assert_non_null(seen);
@@ -466,14 +458,13 @@ static void a_long_list_of_equal_keys_skips_nothing(void **state)
 static void an_index_is_walked_whatever_its_direction(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    shop(w,
-         "{\"createIndexes\": \"plain\", \"indexes\": ["
-         "{\"key\": {\"at\": -1}, \"name\": \"down\"}, {\"key\": {\"at\": 1}, \"name\": \"up\"}, "
-         "{\"key\": {\"tags\": 1}, \"name\": \"tags\"}, "
-         "{\"key\": {\"at\": 1, \"x\": 1}, \"name\": \"holes\", \"sparse\": true}, "
-         "{\"key\": {\"x\": \"hashed\"}, \"name\": \"hash\"}]}");
-    fill(w, "shop.plain", 0, 200, "{\"at\": {\"$mod\": 9}, \"tags\": [1, 5, \"x\"]}");
+    struct world *w = begin();
+    tell("shop", "{'createIndexes': 'plain', 'indexes': ["
+                 "{'key': {'at': -1}, 'name': 'down'}, {'key': {'at': 1}, 'name': 'up'}, "
+                 "{'key': {'tags': 1}, 'name': 'tags'}, "
+                 "{'key': {'at': 1, 'x': 1}, 'name': 'holes', 'sparse': true}, "
+                 "{'key': {'x': 'hashed'}, 'name': 'hash'}]}");
+    fill("shop.plain", 0, 200, "{'at': {'$mod': 9}, 'tags': [1, 5, 'x']}");
     struct dr_range r = {.node = "a", .collection = "shop.plain", .access = DR_BY_INDEX};
     renew_epoch(w, &r);
     static const char *const good[] = {"down", "up", "tags", "_id_"};
@@ -507,15 +498,15 @@ static void an_index_is_walked_whatever_its_direction(void **state)
 static void a_filter_of_the_request_selects(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
     struct dr_range r = key_range(w, "shop.ranged", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     r.spec = "{\"kind\": \"mongodb.drop\", \"filter\": {\"k\": {\"$gte\": 100, \"$lt\": 150}}}";
     r.is_spec_of_request = true;
     assert_int_equal(walk_all(w, &r, 8), 50);
     assert_int_equal(count_of(w, &r), 50);
     assert_int_equal(erase_all(w, &r, 8, false), 50);
-    assert_int_equal(owned(w, "shop.ranged"), 953);
+    assert_int_equal(owned("shop.ranged"), 953);
     finish(w);
 }
 
@@ -523,10 +514,10 @@ static void a_filter_of_the_request_selects(void **state)
 static void rare_matches_are_looked_for_in_windows(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    admin(w, "{\"shardCollection\": \"shop.rare\", \"key\": {\"k\": 1}}");
-    fill(w, "shop.plain", 0, 23000, "{\"k\": 1}");
-    fill(w, "shop.rare", 0, 23000, "{\"k\": \"$n\"}");
+    struct world *w = begin();
+    tell("admin", "{'shardCollection': 'shop.rare', 'key': {'k': 1}}");
+    fill("shop.plain", 0, 23000, "{'k': 1}");
+    fill("shop.rare", 0, 23000, "{'k': '$n'}");
     for (int sharded = 0; sharded < 2; sharded++) {
         struct dr_range r =
             sharded == 0 ? scan_range(w, "shop.plain")
@@ -560,33 +551,33 @@ static void rare_matches_are_looked_for_in_windows(void **state)
 static void a_broadcast_walk_erases_on_every_shard(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
-    admin(w, "{\"moveChunk\": \"shop.ranged\", \"find\": {\"k\": 600}, \"to\": \"b\"}");
-    shop(w, "{\"createIndexes\": \"ranged\", \"indexes\": [{\"key\": {\"body\": 1}, \"name\": "
-            "\"by_body\"}]}");
+    struct world *w = begin_with_proxy();
+    make_ranged();
+    move_chunk("shop.ranged", "'find': {'k': 600}", "b");
+    tell("shop", "{'createIndexes': 'ranged', 'indexes': [{'key': {'body': 1}, 'name': "
+                 "'by_body'}]}");
     struct dr_range r = {
         .node = "a", .collection = "shop.ranged", .access = DR_BY_INDEX, .index = "by_body"};
     r.spec = "{\"filter\": {\"body\": \"text\"}}";
     r.is_spec_of_request = true;
     renew_epoch(w, &r);
-    forget_counters(w);
+    start_counting();
     assert_int_equal(erase_all(w, &r, 150, true), 1000);
-    if (has_counters(w)) {
-        assert_int_equal(counter(w, "deletes.broadcast"), 0);
-    }
-    assert_int_equal(owned(w, "shop.ranged"), 3);
+    assert_int_equal(counter("broadcast"), 0);
+    assert_int_equal(owned("shop.ranged"), 3);
     finish(w);
 }
 
 static void views_and_system_collections_are_refused(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
-    fill(w, "shop.plain", 0, 5, "{\"x\": 1}");
-    shop(w, "{\"create\": \"window\", \"viewOn\": \"plain\", \"pipeline\": []}");
-    shop(w, "{\"create\": \"ring\", \"capped\": true, \"size\": 100000}");
-    fill(w, "shop.ring", 0, 5, "{\"x\": 1}");
+    struct world *w = begin_with_proxy();
+    pretend_version("4.0.3", 7); /* it cannot delete from a capped collection */
+    reopen(w);
+    fill("shop.plain", 0, 5, "{'x': 1}");
+    tell("shop", "{'create': 'window', 'viewOn': 'plain', 'pipeline': []}");
+    tell("shop", "{'create': 'ring', 'capped': true, 'size': 100000}");
+    fill("shop.ring", 0, 5, "{'x': 1}");
     struct dr_budget budget = budget_of(5, true);
     static const char *const names[] = {"shop.window", "shop.system.views", "shop.ring"};
     for (size_t i = 0; i < 3; i++) {
@@ -602,18 +593,17 @@ static void views_and_system_collections_are_refused(void **state)
 static void big_documents_are_sent_in_slices(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
+    struct world *w = begin_with_proxy();
     enum { BODY = 900 * 1024, COUNT = 24 };
     char *body = malloc(BODY + 1);
     assert_non_null(body);
     memset(body, 'x', BODY);
     body[BODY] = '\0';
-    admin(w, "{\"shardCollection\": \"shop.big\", \"key\": {\"k\": 1}}");
+    tell("admin", "{'shardCollection': 'shop.big', 'key': {'k': 1}}");
     for (int i = 0; i < COUNT; i++) {
         bson_t *command = BCON_NEW("insert", "big", "documents", "[", "{", "_id", BCON_INT32(i),
                                    "k", BCON_INT32(i / 3), "body", BCON_UTF8(body), "}", "]");
-        bson_destroy(standin_reply(w->d.router, "shop", command));
-        bson_destroy(command);
+        bson_destroy(run_on(server.client, "shop", command));
     }
     free(body);
     struct dr_range r = key_range(w, "shop.big", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
@@ -626,12 +616,10 @@ static void big_documents_are_sent_in_slices(void **state)
     read_on(w, &r, 1000, true);
     assert_int_equal(w->batch->count, COUNT - 5); /* the one held back is not lost */
     read_first(w, &r, 1000, true);
-    forget_counters(w);
+    start_counting();
     erase_batch(w, &r);
     assert_tally(w, COUNT, 0, 0);
-    if (has_counters(w)) {
-        assert_int_equal(counter(w, "commands.router.delete"), 3); /* 9 fit 8 MiB */
-    }
+    assert_int_equal(counter("delete"), 3); /* 9 fit 8 MiB */
     must(w, dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err));
     assert_int_equal(w->tally.restored, COUNT);
     finish(w);
@@ -641,9 +629,9 @@ static void big_documents_are_sent_in_slices(void **state)
 static void statements_of_compound_keys_stay_small(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    admin(w, "{\"shardCollection\": \"shop.grid\", \"key\": {\"a\": 1, \"b\": 1}}");
-    fill(w, "shop.grid", 0, 700, "{\"a\": \"$n\", \"b\": \"$n\"}");
+    struct world *w = begin_with_proxy();
+    tell("admin", "{'shardCollection': 'shop.grid', 'key': {'a': 1, 'b': 1}}");
+    fill("shop.grid", 0, 700, "{'a': '$n', 'b': '$n'}");
     struct dr_range r = {.node = "a",
                          .collection = "shop.grid",
                          .access = DR_BY_SHARD_RANGE,
@@ -653,13 +641,11 @@ static void statements_of_compound_keys_stay_small(void **state)
                          .upto = highest(2)};
     renew_epoch(w, &r);
     read_first(w, &r, 700, false);
-    forget_counters(w);
+    start_counting();
     erase_batch(w, &r);
     assert_tally(w, 700, 0, 0);
-    if (has_counters(w)) {
-        assert_int_equal(counter(w, "commands.router.delete"), 1);
-        assert_int_equal(counter(w, "statements.delete"), 11); /* 64 x 64 combinations each */
-    }
+    assert_int_equal(counter("delete"), 1);
+    assert_int_equal(counter("statements"), 11); /* 64 x 64 combinations each */
     finish(w);
 }
 
@@ -667,32 +653,34 @@ static void statements_of_compound_keys_stay_small(void **state)
 static void a_batch_costs_a_handful_of_commands(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
+    struct world *w = begin_with_proxy();
+    make_ranged();
     struct dr_range r =
         key_range(w, "shop.ranged", DR_BY_SHARD_RANGE, "k", at_number(0), at_number(500));
-    forget_counters(w);
+    start_counting();
     read_first(w, &r, 500, true);
     erase_batch(w, &r);
     assert_tally(w, 500, 0, 0);
-    if (has_counters(w)) {
-        assert_int_equal(counter(w, "commands.router.delete"), 1);
-        assert_int_equal(counter(w, "statements.delete"), 5); /* 100 documents each */
-        assert_int_equal(counter(w, "deletes.targeted"), 5);
-    }
+    assert_int_equal(counter("delete"), 1);
+    assert_int_equal(counter("statements"), 5); /* 100 documents each */
+    assert_int_equal(counter("targeted"), 5);
     /* Metadata twice for the read and twice for the erase, its chunks, and the read itself. */
-    if (has_counters(w)) {
-        assert_true(counter(w, "commands.router.find") <= 7);
-    }
+    assert_true(counter("find") <= 7);
     finish(w);
 }
 
 /* ---- the neighbours ---- */
 
-static char *digest_of(struct world *w, const char *ns)
+/* All documents as canonical JSON, which shows types and the order of fields. */
+static char *dump(const char *ns)
 {
-    bson_t *reply = standin_ask(w->d.control, "admin", "{\"standin\": 1, \"digest\": \"%s\"}", ns);
-    char *text = bson_as_canonical_extended_json(reply, NULL);
+    bson_t *reply = ask(database_of(ns), "{'find': '%s', 'sort': {'_id': 1}, 'batchSize': 2000}",
+                        collection_of(ns));
+    bson_iter_t batch = field_at(reply, "cursor.firstBatch");
+    bson_t *documents = BCON_NEW("documents", BCON_ITER(&batch));
+    char *text = bson_as_canonical_extended_json(documents, NULL);
+    (void)field_at(documents, "documents.99");
+    bson_destroy(documents);
     bson_destroy(reply);
     return text;
 }
@@ -700,32 +688,32 @@ static char *digest_of(struct world *w, const char *ns)
 static void neighbours_stay_byte_for_byte(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
-    fill(w, "shop.ranged2", 0, 1000, "{\"k\": \"$n\", \"body\": \"text\"}");
-    fill(w, "shop.range", 0, 100, "{\"k\": \"$n\"}");
-    fill(w, "shopping.ranged", 0, 1000, "{\"k\": \"$n\", \"body\": \"text\"}");
-    static const char *const others[] = {"shop.ranged2", "shop.range", "shopping"};
+    struct world *w = begin();
+    make_ranged();
+    fill("shop.ranged2", 0, 1000, "{'k': '$n', 'body': 'text'}");
+    fill("shop.range", 0, 100, "{'k': '$n'}");
+    fill("shopping.ranged", 0, 1000, "{'k': '$n', 'body': 'text'}");
+    static const char *const others[] = {"shop.ranged2", "shop.range", "shopping.ranged"};
     char *before[3];
     for (size_t i = 0; i < 3; i++) {
-        before[i] = digest_of(w, others[i]);
+        before[i] = dump(others[i]);
     }
     struct dr_range r =
         key_range(w, "shop.ranged", DR_BY_SHARD_RANGE, "k", at_number(0), at_number(500));
     assert_int_equal(erase_all(w, &r, 100, true), 500);
     for (size_t i = 0; i < 3; i++) {
-        char *after = digest_of(w, others[i]);
+        char *after = dump(others[i]);
         assert_string_equal(before[i], after);
         bson_free(after);
         bson_free(before[i]);
     }
-    assert_int_equal(owned(w, "shop.ranged"), 503); /* the chunks beside it as well */
+    assert_int_equal(owned("shop.ranged"), 503); /* the chunks beside it as well */
     finish(w);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
+    struct CMUnitTest tests[] = {
         cmocka_unit_test(range_chunks_hold_null_and_other_types),
         cmocka_unit_test(hashed_chunks_hold_what_hashes_into_them),
         cmocka_unit_test(compound_chunks_go_by_every_field),
@@ -750,5 +738,6 @@ int main(void)
         cmocka_unit_test(a_batch_costs_a_handful_of_commands),
         cmocka_unit_test(neighbours_stay_byte_for_byte),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    (void)argc;
+    return run_tests_on("cluster", tests, sizeof tests / sizeof tests[0], argv);
 }

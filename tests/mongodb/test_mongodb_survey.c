@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Survey, strategies of filters, health, commands and status documents, on the stand-in cluster. */
+/* Survey, strategies of filters, health, commands and status documents. */
 #include "mongodb/survey_help.h"
 
 /* ---- survey ---- */
@@ -7,7 +7,7 @@
 static void views_and_the_like_are_never_erased(void **state)
 {
     (void)state;
-    start("5.0.9");
+    start();
     tell("k", "{'insert': 'plain', 'documents': [{'_id': 1}]}");
     tell("k", "{'create': 'v', 'viewOn': 'plain', 'pipeline': []}");
     tell("k", "{'create': 'ts', 'timeseries': {'timeField': 'at'}}");
@@ -22,7 +22,7 @@ static void views_and_the_like_are_never_erased(void **state)
     assert_non_null(extra_text("k.ts", "why_not"));
     assert_non_null(collection("k.ts")->warning);
     assert_string_equal(extra_text("k.cap", "kind"), "capped");
-    assert_null(extra_text("k.cap", "why_not")); /* 5.0.9 erases from capped collections */
+    assert_null(extra_text("k.cap", "why_not"));
     assert_null(extra_text("k.plain", "why_not"));
     assert_false(collection("k.plain")->is_view || collection("k.plain")->is_system);
 }
@@ -30,20 +30,24 @@ static void views_and_the_like_are_never_erased(void **state)
 static void a_capped_collection_cannot_be_erased_before_5_0_7(void **state)
 {
     (void)state;
-    start("5.0.3");
-    tell("k", "{'create': 'cap', 'capped': true, 'size': 4096}");
-    look("{'database': 'k'}");
-    assert_has(extra_text("k.cap", "why_not"), "5.0");
-    assert_has(collection("k.cap")->warning, "capped");
+    start();
+    tell("t", "{'create': 'cap', 'capped': true, 'size': 4096}");
+    reopen_as("5.0.3", 13);
+    look("{'database': 't'}");
+    assert_has(extra_text("t.cap", "why_not"), "5.0.7");
+    assert_has(collection("t.cap")->warning, "capped");
+    reopen_as("5.0.10", 13);
+    look("{'database': 't'}");
+    assert_null(extra_text("t.cap", "why_not"));
 }
 
 static void a_size_that_cannot_be_had_is_a_warning_and_the_chunk_stays(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_with_proxy();
     make_ranged();
-    tell("admin", "{'standin': 1, 'fault': {'command': 'dataSize', 'skip': 1, 'code': 96, "
-                  "'codeName': 'OperationFailed', 'errmsg': 'cannot say'}}");
+    proxy("{'command': 'dataSize', 'skip': 1, 'times': 1, 'set': {'ok': 0, 'code': 96, 'errmsg': "
+          "'cannot say'}}");
     look("{'database': 't'}");
     const struct dr_collection *c = collection("t.r");
     assert_int_equal(c->chunk_count, 3);
@@ -51,7 +55,7 @@ static void a_size_that_cannot_be_had_is_a_warning_and_the_chunk_stays(void **st
     assert_false(c->chunk[1].is_rows_known);
     assert_true(c->chunk[2].is_rows_known);
     assert_int_equal(c->chunk[2].rows, 40);
-    assert_has(c->warning, "1 of 3 chunks");
+    assert_has(c->warning, "dataSize");
     assert_has(c->warning, "cannot say");
     assert_int_equal(c->rows_total, 100);
 }
@@ -59,28 +63,25 @@ static void a_size_that_cannot_be_had_is_a_warning_and_the_chunk_stays(void **st
 static void sizes_are_not_asked_for_when_not_wanted(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_with_proxy();
     make_ranged();
+    start_counting();
     look("{'database': 't', 'chunk_sizes': false}");
     const struct dr_collection *c = collection("t.r");
     assert_int_equal(c->chunk_count, 3);
     assert_false(c->chunk[0].is_rows_known);
     assert_int_equal(c->rows_total, 100);
-    json_t *counters = ask("admin", "{'standin': 1, 'counters': 1}");
-    char *text = json_dumps(counters, 0);
-    assert_null(strstr(text, "dataSize"));
-    free(text);
-    json_decref(counters);
+    assert_int_equal(counter("dataSize"), 0);
 }
 
 static void shards_that_cannot_be_asked_are_told(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start();
     tell("t", "{'insert': 'u', 'documents': [{'_id': 1}]}");
-    tell("admin", "{'standin': 1, 'deny': ['serverStatus']}");
+    (void)fail_command(shard_client("a"), ALWAYS, "serverStatus", "'errorCode': 13");
     look("{'database': 't'}");
-    assert_has(collection("t.u")->warning, "serverStatus cannot be read");
+    assert_has(collection("t.u")->warning, "serverStatus");
     assert_non_null(json_object_get(json_object_get(extra, "unreadable"), "a"));
     struct dr_health health;
     must(dr_store_health(store, "a", &health, &err));
@@ -91,7 +92,7 @@ static void completed_shards_are_read_back(void **state)
 {
     static const char job[] = "{\"database\": \"t\", \"status_database\": \"alcatraz\"}";
     (void)state;
-    start_any("4.0.3");
+    start();
     make_ranged();
     must(
         dr_store_publish(store, job,
@@ -112,21 +113,24 @@ static void completed_shards_are_read_back(void **state)
 static void a_status_document_cannot_be_inserted_twice(void **state)
 {
     (void)state;
-    start("4.0.3");
-    tell("admin", "{'standin': 1, 'fault': {'command': 'update', 'code': 11000}}");
+    start();
+    (void)fail_command(
+        server.client, ONCE, "update",
+        "'errorCode': 11000, 'errorExtraInfo': {'keyPattern': {'_id': 1}, 'keyValue': {'_id': 1}}");
     must(dr_store_publish(store, "{\"database\": \"t\", \"status_database\": \"alcatraz\"}",
                           "[{\"collection\": \"t.r\", \"node\": \"a\", \"status\": \"pending\"}]",
                           &err));
-    assert_true(ask_number("alcatraz",
-                           "{'count': 't_decomm_status_tracking', "
-                           "'query': {'_id': {'collection_name': 'r', 'shard': 'a'}}}",
-                           "n") == 1);
+    assert_int_equal(
+        take_number(ask("alcatraz", "{'count': 't_decomm_status_tracking', 'query': "
+                                    "{'_id': {'collection_name': 'r', 'shard': 'a'}}}"),
+                    "n"),
+        1);
 }
 
 static void creating_commands_make_the_collection_again(void **state)
 {
     (void)state;
-    start_any("4.0.3");
+    start();
     shard_collection("t", "c", "{'b': 1, 'a': 1}");
     tell("t", "{'createIndexes': 'c', 'indexes': [{'key': {'z': -1, 'y': 1}, 'name': 'zy', "
               "'sparse': true}]}");
@@ -151,11 +155,17 @@ static void creating_commands_make_the_collection_again(void **state)
                             strcmp(c->index[i].field[0], "z") == 0);
     }
     assert_true(has_zy);
+    look("{'database': 't', 'drop_when_empty': true}");
+    assert_has(collection("t.c")->create_text, "primaryShard");
+    reopen_as("4.0.3", 7);
+    look("{'database': 't', 'drop_when_empty': true}");
+    assert_lacks(collection("t.c")->create_text, "primaryShard");
 }
 
 /* ---- the strategy of a filter ---- */
 
-static void expect_use(const char *name, const char *filter, const char *use, const char *why,
+/* `named` is the key or index that the explanation must name, or "". */
+static void expect_use(const char *name, const char *filter, const char *use, const char *named,
                        uint64_t chunks)
 {
     char job[512];
@@ -168,11 +178,18 @@ static void expect_use(const char *name, const char *filter, const char *use, co
         fail_msg("%s: %s, because %s; expected %s", filter, filter_text(ns, "use"),
                  filter_text(ns, "why"), use);
     }
-    assert_has(filter_text(ns, "why"), why);
+    assert_has(filter_text(ns, "why"), named);
     if (collection(ns)->chunk_count != chunks) {
         fail_msg("%s: %" PRIu64 " chunks, expected %" PRIu64, filter, collection(ns)->chunk_count,
                  chunks);
     }
+}
+
+static bool has_index(const char *ns)
+{
+    const json_t *has = json_object_get(json_object_get(extra_of(ns), "filter"), "has_index");
+    assert_true(json_is_boolean(has));
+    return json_is_true(has);
 }
 
 static uint64_t matched(const char *ns)
@@ -184,9 +201,9 @@ static uint64_t matched(const char *ns)
 static void a_filter_on_the_shard_key_picks_the_chunks_that_can_match(void **state)
 {
     (void)state;
-    start_any("4.0.3");
-    make_ranged();
-    expect_use("r", "{'k': 35}", "shard-range", "shard key", 1);
+    start();
+    make_spread();
+    expect_use("r", "{'k': 35}", "shard-range", "k", 1);
     assert_int_equal(matched("t.r"), 1);
     assert_int_equal(collection("t.r")->rows_matched, 1);
     assert_int_equal(collection("t.r")->rows_total, 100);
@@ -203,17 +220,17 @@ static void a_filter_on_the_shard_key_picks_the_chunks_that_can_match(void **sta
     expect_use("r", "{'k': {'$gte': 'a'}}", "shard-range", "k", 1);
     expect_use("r", "{'k': {'$lt': 'a'}}", "shard-range", "k", 1);
     /* null finds missing fields, patterns find more than they say: nothing is pruned by these */
-    expect_use("r", "{'k': null}", "broadcast", "does not narrow", 3);
-    expect_use("r", "{'k': {'$in': [5, null]}}", "broadcast", "does not narrow", 3);
-    expect_use("r", "{'k': {'$gte': {'$minKey': 1}}}", "scan", "does not narrow", 3);
-    expect_use("r", "{'k': {'$ne': 5}}", "scan", "does not narrow", 3);
-    expect_use("r", "{'$or': [{'k': 5}, {'s': 1}]}", "scan", "does not narrow", 3);
+    expect_use("r", "{'k': null}", "broadcast", "", 3);
+    expect_use("r", "{'k': {'$in': [5, null]}}", "broadcast", "", 3);
+    expect_use("r", "{'k': {'$gte': {'$minKey': 1}}}", "scan", "", 3);
+    expect_use("r", "{'k': {'$ne': 5}}", "scan", "", 3);
+    expect_use("r", "{'$or': [{'k': 5}, {'s': 1}]}", "scan", "", 3);
 }
 
 static void a_compound_key_prunes_by_its_first_field(void **state)
 {
     (void)state;
-    start_any("4.0.3");
+    start();
     shard_collection("t", "c", "{'a': 1, 'b': 1}");
     tell("admin", "{'split': 't.c', 'middle': {'a': 1, 'b': 100}}");
     tell("admin", "{'split': 't.c', 'middle': {'a': 2, 'b': 0}}");
@@ -224,34 +241,33 @@ static void a_compound_key_prunes_by_its_first_field(void **state)
     expect_use("c", "{'a': {'$gt': 2}}", "shard-range", "a", 1);
     expect_use("c", "{'a': {'$lt': 1}}", "shard-range", "a", 1);
     expect_use("c", "{'a': {'$lte': 1}}", "shard-range", "a", 2);
-    expect_use("c", "{'b': 3}", "scan", "does not narrow", 3);
+    expect_use("c", "{'b': 3}", "scan", "", 3);
 }
 
 static void a_hashed_key_prunes_by_the_hash_of_equalities_only(void **state)
 {
     (void)state;
-    start_any("4.0.3");
+    start();
     shard_collection("t", "h", "{'k': 'hashed'}");
     tell("admin", "{'split': 't.h', 'middle': {'k': {'$numberLong': '4854801880128277513'}}}");
     tell("admin", "{'split': 't.h', 'middle': {'k': {'$numberLong': '4854801880128277514'}}}");
     look("{'database': 't'}");
     uint64_t all = collection("t.h")->chunk_count;
-    expect_use("h", "{'k': 0}", "shard-hashed", "hashed shard key", 1);
+    expect_use("h", "{'k': 0}", "shard-hashed", "k", 1);
     const struct dr_chunk *chunk = &collection("t.h")->chunk[0];
     assert_true(chunk->from.part[0].i == INT64_C(4854801880128277513));
-    expect_use("h", "{'k': {'$in': [0, 1]}}", "shard-hashed", "hashed", 2);
+    expect_use("h", "{'k': {'$in': [0, 1]}}", "shard-hashed", "k", 2);
     /* a double hashes as cut to 0, a decimal that equals it as rounded to 1: both chunks count */
-    expect_use("h", "{'k': 0.7}", "shard-hashed", "hashed", 2);
-    expect_use("h", "{'k': {'$gt': 0}}", "scan", "does not narrow", all);
-    expect_use("h", "{'k': {'$numberDecimal': '0'}}", "scan", "does not narrow", all);
+    expect_use("h", "{'k': 0.7}", "shard-hashed", "k", 2);
+    expect_use("h", "{'k': {'$gt': 0}}", "scan", "", all);
+    expect_use("h", "{'k': {'$numberDecimal': '0'}}", "scan", "", all);
 }
 
 static void an_index_serves_where_the_server_would_use_it(void **state)
 {
     (void)state;
-    start_any("4.0.3");
-    tell("admin", "{'standin': 1, 'fill': {'ns': 't.u', 'count': 50, 'fields': {'s': {'$mod': 10}, "
-                  "'p': '$n', 'q': '$n', 'm': '$n'}}}");
+    start();
+    fill("t.u", 0, 50, "{'s': {'$mod': 10}, 'p': '$n', 'q': '$n', 'm': '$n'}");
     tell("t", "{'createIndexes': 'u', 'indexes': [{'key': {'s': 1}, 'name': 's_1'}, {'key': {'p': "
               "'hashed'}, 'name': 'p_hashed'}, {'key': {'m': 1}, 'name': 'm_1'}]}");
     tell("t", "{'insert': 'u', 'documents': [{'_id': 'many', 'm': [1, 2]}]}");
@@ -261,37 +277,39 @@ static void an_index_serves_where_the_server_would_use_it(void **state)
     assert_int_equal(collection("t.u")->chunk[0].rows, 5);
     expect_use("u", "{'_id': 7}", "indexed", "_id_", 1);
     assert_string_equal(filter_text("t.u", "index"), "_id_");
-    expect_use("u", "{'p': 3}", "scan", "plain directions", 1);
-    assert_true(
-        json_is_false(json_object_get(json_object_get(extra_of("t.u"), "filter"), "has_index")));
-    expect_use("u", "{'m': 3}", "scan", "array", 1);
-    expect_use("u", "{'q': 3}", "scan", "no index", 1);
+    expect_use("u", "{'p': 3}", "scan", "p_hashed", 1);
+    assert_false(has_index("t.u"));
+    expect_use("u", "{'m': 3}", "scan", "m_1", 1);
+    assert_false(has_index("t.u"));
+    expect_use("u", "{'q': 3}", "scan", "", 1);
+    assert_false(has_index("t.u"));
     assert_null(filter_text("t.u", "index"));
 }
 
 static void a_sharded_collection_is_asked_everywhere_only_for_few_matches(void **state)
 {
     (void)state;
-    start_any("4.0.3");
-    make_ranged();
+    start();
+    make_spread();
     tell("t", "{'createIndexes': 'r', 'indexes': [{'key': {'rare': 1}, 'name': 'rare_1'}]}");
     expect_use("r", "{'rare': 7}", "broadcast", "rare_1", 3);
     assert_string_equal(filter_text("t.r", "index"), "rare_1");
-    expect_use("r", "{'rare': {'$gte': 9}}", "scan", "large part", 3);
-    expect_use("r", "{'s': 3}", "scan", "no index", 3);
+    expect_use("r", "{'rare': {'$gte': 9}}", "scan", "rare_1", 3);
+    assert_true(has_index("t.r"));
+    expect_use("r", "{'s': 3}", "scan", "", 3);
+    assert_false(has_index("t.r"));
 }
 
 static void a_collation_keeps_texts_from_pruning(void **state)
 {
     (void)state;
-    start_any("4.0.3");
+    start();
     tell("t", "{'create': 'l', 'collation': {'locale': 'en', 'strength': 2}}");
-    tell("admin", "{'enableSharding': 't'}");
     tell("t", "{'createIndexes': 'l', 'indexes': [{'key': {'k': 1}, 'name': 'k', 'collation': "
               "{'locale': 'simple'}}]}");
     tell("admin", "{'shardCollection': 't.l', 'key': {'k': 1}, 'collation': {'locale': 'simple'}}");
     tell("admin", "{'split': 't.l', 'middle': {'k': 'a'}}");
-    expect_use("l", "{'k': 'B'}", "scan", "does not narrow", 2);
+    expect_use("l", "{'k': 'B'}", "scan", "", 2);
     expect_use("l", "{'k': 5}", "shard-range", "k", 1);
 
     tell("t", "{'insert': 'l', 'documents': [{'k': 'b'}, {'k': 'B'}, {'k': 'c'}]}");
@@ -318,65 +336,144 @@ static void expect_health(const char *node, bool is_ok, const char *reason, uint
     }
 }
 
+/* An idle cluster shows no load, so the proxy writes it into the replies of shard a. */
+static void set_status(const char *path, const char *value)
+{
+    proxy("{'node': 'a', 'command': 'serverStatus', 'set': {'%s': %s}}", path, value);
+}
+
+/* `options` are the fields of the lagging secondary in the replica set's configuration. */
+static void set_lag(int seconds, const char *options)
+{
+    proxy("{'node': 'a', 'command': 'replSetGetStatus', 'set': {'members': ["
+          "{'name': 'p', 'state': 1, 'optimeDate': {'$date': %d}}, "
+          "{'name': 's', 'state': 2, 'optimeDate': {'$date': 0}}]}}",
+          seconds * 1000);
+    proxy("{'node': 'a', 'command': 'replSetGetConfig', 'set': {'config.members': "
+          "[{'host': 'p'}, {'host': 's', %s}]}}",
+          options);
+}
+
+#define TICKETS "wiredTiger.concurrentTransactions.write"
+#define QUEUE_OF_8_0 "queues.execution.write.normalPriority.queueLength"
+#define DIRTY "wiredTiger.cache.tracked dirty bytes in the cache"
+#define CACHE "wiredTiger.cache.maximum bytes configured"
+
+/* The proxy would add a field that the server does not have, and hide a wrong name. */
+static void the_server_has_the_figures_that_brakes_read(void **state)
+{
+    (void)state;
+    bson_t *status = ask_on(shard_client("a"), "admin", "{'serverStatus': 1}");
+    bson_t *members = ask_on(shard_client("a"), "admin", "{'replSetGetStatus': 1}");
+    bson_t *config = ask_on(shard_client("a"), "admin", "{'replSetGetConfig': 1}");
+    (void)field_at(status, QUEUE_OF_8_0);
+    (void)field_at(status, DIRTY);
+    (void)field_at(status, CACHE);
+    (void)field_at(status, "flowControl.isLagged");
+    (void)field_at(members, "members.0.optimeDate");
+    (void)field_at(config, "config.members.0.secondaryDelaySecs");
+    assert_string_equal(text_at(members, "members.0.name"),
+                        text_at(config, "config.members.0.host"));
+    bson_destroy(status);
+    bson_destroy(members);
+    bson_destroy(config);
+}
+
 static void what_hurts_nobody_is_not_a_brake(void **state)
 {
-    static const char *const versions[] = {"4.2.0", "7.0.0", "8.0.0"};
-    for (size_t i = 0; i < sizeof versions / sizeof versions[0]; i++) {
-        (void)stop(state);
-        start(versions[i]);
-        make_ranged();
-        shard_collection("other", "r", "{'k': 1}");
-        tell("admin", "{'standin': 1, 'set': {'migrating': 'other.r'}}");
+    static const struct {
+        const char *version;
+        int wire;
+        const char *delay;
+        const char
+            *queue; /* from 7.0 on the number of tickets adapts, and only their queue counts */
+    } rows[] = {{"4.2.0", 8, "'slaveDelay': 3600", NULL},
+                {"7.0.0", 21, "'secondaryDelaySecs': 3600", TICKETS ".queueLength"},
+                {"8.0.0", 25, "'secondaryDelaySecs': 3600", QUEUE_OF_8_0}};
+    (void)state;
+    start();
+    shard_collection("t", "r", "{'k': 1}");
+    shard_collection("t", "other", "{'k': 1}");
+    begin_move("t.other", "{'k': 0}");
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        reopen_as(rows[i].version, rows[i].wire);
         expect_health("a", true, "", 0);
         expect_health("b", true, "", 0);
-        tell("admin", "{'standin': 1, 'set': {'lag_s': 3600, 'delay_s': 3600}}");
+        set_lag(3600, "'hidden': false");
+        expect_health("a", false, "3600", 5000);
+        set_lag(3600, rows[i].delay);
         expect_health("a", true, "", 0);
-        tell("admin", "{'standin': 1, 'set': {'hidden': true, 'delay_s': 0}}");
+        set_lag(3600, "'hidden': true");
         expect_health("a", true, "", 0);
-        tell("admin", "{'standin': 1, 'set': {'tickets': 128}}");
-        expect_health("a", i > 0, "tickets", 5000); /* from 7.0 only their queue counts */
-        tell("admin", "{'standin': 1, 'set': {'queued': 100}}");
-        expect_health("a", false, "tickets", 5000);
+        set_status(TICKETS, "{'out': 128, 'totalTickets': 128}");
+        expect_health("a", rows[i].queue != NULL, "128", 5000);
+        if (rows[i].queue != NULL) {
+            set_status(rows[i].queue, "100");
+            expect_health("a", false, "100", 5000);
+        }
     }
+    finish_move();
 }
+
+static const char cleanup[] = "{'db': 'admin', 'command': {'cleanupOrphaned': 't.r'}}";
 
 static void orphans_are_waited_for_from_4_4_on(void **state)
 {
-    static const char cleanup[] = "{'db': 'admin', 'command': {'cleanupOrphaned': 't.r'}}";
     (void)state;
-    start("8.0.0");
+    start();
     make_ranged();
-    tell("admin",
-         "{'standin': 1, 'moveChunk': 't.r', 'find': {'k': 99}, 'to': 'a', 'keep_orphans': true}");
+    (void)fail_point(shard_client("a"), "suspendRangeDeletion", ALWAYS);
+    tell("admin", "{'moveChunk': 't.r', 'find': {'k': 99}, 'to': 'b'}");
     look("{'database': 't'}");
     assert_int_equal(json_integer_value(json_object_get(extra_of("t.r"), "orphans")), 40);
     command(cleanup, DR_BRAKED);
-    tell("admin", "{'standin': 1, 'clear_orphans': 't.r'}");
+    (void)fail_point(shard_client("a"), "suspendRangeDeletion", "'off'");
+    tell_on(shard_client("a"), "admin", "{'cleanupOrphaned': 't.r'}"); /* waits for the deletion */
     command(cleanup, DR_OK);
+}
+
+/* Up to 4.2 each call cleans one range. Here none is cleaned, because 8.0 did not leave them. */
+static void cleanup_goes_on_from_where_it_stopped_and_reports_what_stays(void **state)
+{
+    (void)state;
+    start();
+    make_spread();
+    tell_on(shard_client("a"), "t", "{'insert': 'r', 'documents': [{'_id': 5000, 'k': 70}]}");
+    reopen_as("4.2.0", 8);
+    proxy("{'node': 'a', 'command': 'cleanupOrphaned', 'times': 2, 'set': {'stoppedAtKey': {'k': "
+          "60}}}");
+    start_counting();
+    command(cleanup, DR_IO);
+    assert_int_equal(counter("cleanupOrphaned"), 3);
 }
 
 static void each_brake_stops_its_shard_and_lets_go(void **state)
 {
     (void)state;
-    start("4.4.1");
-    make_ranged();
+    start();
+    shard_collection("t", "r", "{'k': 1}");
     expect_health("a", true, "", 0);
-    tell("admin", "{'standin': 1, 'set': {'shard': 'a', 'lag_s': 30}}");
-    expect_health("a", false, "lags by 30", 5000);
+    begin_move("t.r", "{'k': 0}");
+    expect_health("a", false, "t.r", 7000);
+    finish_move();
+    expect_health("a", true, "", 0);
+
+    reopen_as("4.4.1", 9);
+    set_lag(30, "'hidden': false");
+    expect_health("a", false, "30.0", 5000);
     expect_health("b", true, "", 0);
-    tell("admin", "{'standin': 1, 'set': {'shard': 'a', 'lag_s': 9}}");
+    set_lag(9, "'hidden': false");
     expect_health("a", true, "", 0);
-    tell("admin", "{'standin': 1, 'set': {'shard': 'a', 'flow_lagged': true}}");
+    set_status("flowControl.isLagged", "true");
     expect_health("a", false, "flow control", 5000);
-    tell("admin", "{'standin': 1, 'set': {'shard': 'a', 'flow_lagged': false, 'dirty': 0.21}}");
-    expect_health("a", false, "21% of its cache", 5000);
-    tell("admin", "{'standin': 1, 'set': {'shard': 'a', 'dirty': 0.19, 'tickets': 120}}");
-    expect_health("a", false, "120 of 128", 5000);
-    tell("admin", "{'standin': 1, 'set': {'shard': 'a', 'tickets': 100}}");
-    expect_health("a", true, "", 0);
-    tell("admin", "{'standin': 1, 'set': {'migrating': 't.r'}}");
-    expect_health("a", false, "rebalancing: t.r", 7000);
-    tell("admin", "{'standin': 1, 'set': {'migrating': null}}");
+    set_status("flowControl.isLagged", "false");
+    set_status(CACHE, "1000");
+    set_status(DIRTY, "210");
+    expect_health("a", false, "21%", 5000);
+    set_status(DIRTY, "190");
+    set_status(TICKETS, "{'out': 120, 'totalTickets': 128}");
+    expect_health("a", false, "120", 5000);
+    set_status(TICKETS ".out", "100");
     expect_health("a", true, "", 0);
     struct dr_health health;
     assert_int_equal(dr_store_health(store, "nowhere", &health, &err), DR_NOT_FOUND);
@@ -388,7 +485,7 @@ static void each_brake_stops_its_shard_and_lets_go(void **state)
 static void what_is_so_already_is_done(void **state)
 {
     (void)state;
-    start_any("4.0.3");
+    start();
     for (int i = 0; i < 2; i++) {
         command("{'db': 't', 'command': {'create': 'c'}}\n\n"
                 "{'db': 't', 'command': {'createIndexes': 'c', 'indexes': [{'key': {'x': 1}, "
@@ -411,18 +508,15 @@ static void what_is_so_already_is_done(void **state)
 static void a_filled_collection_is_not_dropped(void **state)
 {
     (void)state;
-    start("4.0.3");
-    make_ranged();
+    start();
+    make_spread();
     command("{'drop_if_empty': 't.r'}", DR_REFUSED);
-    assert_has(err.msg, "not empty");
+    assert_has(err.msg, "t.r");
     command("{'drop_database_if_empty': 't'}", DR_REFUSED);
-    assert_has(err.msg, "r");
+    assert_has(err.msg, "(r)");
     tell("t", "{'delete': 'r', 'deletes': [{'q': {}, 'limit': 0}]}");
     /* documents a shard does not own do not keep an empty collection */
-    tell("admin", "{'standin': 1, 'orphan': {'ns': 't.r', 'shard': 'b', 'documents': [{'_id': "
-                  "5000, 'k': 1}]}}");
-    json_t *layout = ask("admin", "{'standin': 1, 'layout': 't.r'}");
-    json_decref(layout);
+    tell_on(shard_client("b"), "t", "{'insert': 'r', 'documents': [{'_id': 5000, 'k': 1}]}");
     command("{'drop_if_empty': 't.r'}", DR_OK);
     command("{'drop_if_empty': 't.r'}", DR_OK);
     command("{'drop_database_if_empty': 't'}", DR_OK);
@@ -438,7 +532,7 @@ static void no_balance_is_set_and_unset(void **state)
     static const char unset[] = "{'db': 'config', 'command': {'update': 'collections', 'updates': "
                                 "[{'q': {'_id': 't.r'}, 'u': {'$unset': {'noBalance': ''}}}]}}";
     (void)state;
-    start_any("4.0.3");
+    start();
     make_ranged();
     uint64_t epoch = epoch_of("t.r");
     command(set, DR_OK);
@@ -455,12 +549,12 @@ static void no_balance_is_set_and_unset(void **state)
 static void a_command_whose_answer_is_lost_is_unknown(void **state)
 {
     (void)state;
-    start("4.0.3");
+    start_with_proxy();
     command("{'db': 't', 'command': {'create': 'c'}}", DR_OK);
-    tell("admin", "{'standin': 1, 'fault': {'command': 'drop', 'close': 'after'}}");
+    proxy("{'command': 'drop', 'times': 1, 'lose': true}");
     command("{'db': 't', 'command': {'drop': 'c'}}", DR_UNKNOWN);
     command("{'db': 't', 'command': {'drop': 'c'}}", DR_OK);
-    tell("admin", "{'standin': 1, 'fault': {'command': 'create', 'write_concern_error': true}}");
+    (void)fail_command(server.client, ONCE, "create", WRITE_CONCERN_ERROR);
     command("{'db': 't', 'command': {'create': 'c'}}", DR_UNKNOWN);
     command("{'db': 't', 'command': {'create': 'c'}}", DR_OK);
 }
@@ -469,9 +563,13 @@ static void a_command_whose_answer_is_lost_is_unknown(void **state)
 
 static json_t *status_documents(void)
 {
-    json_t *reply = ask("alcatraz", "{'find': 't_decomm_status_tracking', 'sort': {'shard': 1}}");
+    bson_t *found = ask("alcatraz", "{'find': 't_decomm_status_tracking', 'sort': {'shard': 1}}");
+    char *text = bson_as_relaxed_extended_json(found, NULL);
+    json_t *reply = json_loads(text, 0, NULL);
     json_t *list = json_incref(json_object_get(json_object_get(reply, "cursor"), "firstBatch"));
     json_decref(reply);
+    bson_free(text);
+    bson_destroy(found);
     return list;
 }
 
@@ -488,7 +586,7 @@ static void there_is_one_status_document_for_each_collection_and_shard(void **st
         "\"done\": 31, \"steps\": 2, \"steps_done\": 1, \"last\": \"[0, 30)\", \"error\": "
         "\"why\"}]";
     (void)state;
-    start_any("4.0.3");
+    start();
     must(dr_store_publish(store, job, first, &err));
     must(dr_store_publish(store, job, first, &err));
     must(dr_store_publish(store, job, then, &err));
@@ -517,11 +615,11 @@ static void status_documents_go_where_the_request_says(void **state)
 {
     char job[512];
     (void)state;
-    start_any("4.0.3");
+    start();
     (void)snprintf(job, sizeof job,
                    "{\"database\": \"t\", \"status_database\": \"alcatraz\", \"status_store\": "
                    "\"%s?appname=elsewhere\"}",
-                   cluster.uri);
+                   server.uri);
     must(dr_store_publish(
         store, job, "[{\"collection\": \"r\", \"node\": \"a\", \"status\": \"pending\"}]", &err));
     json_t *list = status_documents();
@@ -538,9 +636,9 @@ static void status_documents_go_where_the_request_says(void **state)
     assert_null(strstr(err.msg, "geheim"));
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
+    struct CMUnitTest tests[] = {
         T(views_and_the_like_are_never_erased),
         T(a_capped_collection_cannot_be_erased_before_5_0_7),
         T(a_size_that_cannot_be_had_is_a_warning_and_the_chunk_stays),
@@ -555,8 +653,10 @@ int main(void)
         T(an_index_serves_where_the_server_would_use_it),
         T(a_sharded_collection_is_asked_everywhere_only_for_few_matches),
         T(a_collation_keeps_texts_from_pruning),
+        T(the_server_has_the_figures_that_brakes_read),
         T(what_hurts_nobody_is_not_a_brake),
         T(orphans_are_waited_for_from_4_4_on),
+        T(cleanup_goes_on_from_where_it_stopped_and_reports_what_stays),
         T(each_brake_stops_its_shard_and_lets_go),
         T(what_is_so_already_is_done),
         T(a_filled_collection_is_not_dropped),
@@ -565,5 +665,6 @@ int main(void)
         T(there_is_one_status_document_for_each_collection_and_shard),
         T(status_documents_go_where_the_request_says),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    (void)argc;
+    return run_tests_on("cluster", tests, sizeof tests / sizeof tests[0], argv);
 }

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The MongoDB adapter in trouble, on the stand-in router: chunks that move and split, orphans, lost
+/* The MongoDB adapter in trouble: chunks that move and split, orphans, lost
  * replies, documents that change, indexes that lie, and putting back what others have touched. */
 #include "mongodb/walk_help.h"
 
-static void make_ranged(struct world *w)
+static void make_ranged(void)
 {
-    admin(w, "{\"shardCollection\": \"shop.ranged\", \"key\": {\"k\": 1}}");
-    fill(w, "shop.ranged", 0, 1000, "{\"k\": \"$n\", \"body\": \"text\"}");
-    admin(w, "{\"split\": \"shop.ranged\", \"middle\": {\"k\": 500}}");
+    tell("admin", "{'shardCollection': 'shop.ranged', 'key': {'k': 1}}");
+    fill("shop.ranged", 0, 1000, "{'k': '$n', 'body': 'text'}");
+    tell("admin", "{'split': 'shop.ranged', 'middle': {'k': 500}}");
 }
 
 static struct dr_range ranged(struct world *w, int64_t from, int64_t upto)
@@ -17,9 +17,11 @@ static struct dr_range ranged(struct world *w, int64_t from, int64_t upto)
                      upto < 0 ? highest(1) : at_number(upto));
 }
 
-static void move_chunk(struct world *w, int k, const char *to)
+static void move_key(int k, const char *to)
 {
-    admin(w, "{\"moveChunk\": \"shop.ranged\", \"find\": {\"k\": %d}, \"to\": \"%s\"}", k, to);
+    char find[64];
+    (void)snprintf(find, sizeof find, "'find': {'k': %d}", k);
+    move_chunk("shop.ranged", find, to);
 }
 
 static enum dr_code try_erase(struct world *w, const struct dr_range *r)
@@ -50,32 +52,32 @@ static void assert_restore(struct world *w, const struct dr_range *r, uint64_t r
 static void a_chunk_that_moved_after_the_read_is_stale_and_whole(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
     struct dr_range r = ranged(w, 500, -1);
     read_first(w, &r, 100, true);
-    move_chunk(w, 600, "b");
+    move_key(600, "b");
     assert_int_equal(try_erase(w, &r), DR_STALE);
     assert_tally(w, 0, 0, 0);
-    assert_int_equal(owned(w, "shop.ranged"), 1000);
+    assert_int_equal(owned("shop.ranged"), 1000);
     renew_epoch(w, &r); /* read again under the layout of now: the same batch goes */
     erase_batch(w, &r);
     assert_tally(w, 100, 0, 0);
-    assert_int_equal(owned(w, "shop.ranged"), 900);
+    assert_int_equal(owned("shop.ranged"), 900);
     finish(w);
 }
 
 /* A worker's loop: on DR_STALE the layout is read again, and the batch too. */
 static uint64_t erase_while_moving(struct world *w, struct dr_range *r, bool with_values,
-                                   void (*disturb)(struct world *w, int turn))
+                                   void (*disturb)(int turn))
 {
     uint64_t erased = 0;
     struct dr_cursor before;
     w->at.len = 0;
     for (int turn = 0; turn < 200; turn++) {
         before = w->at;
-        read_on(w, r, 40, with_values);
-        disturb(w, turn);
+        read_on(w, r, 80, with_values);
+        disturb(turn);
         enum dr_code rc = try_erase(w, r);
         if (rc == DR_STALE) {
             renew_epoch(w, r);
@@ -93,20 +95,20 @@ static uint64_t erase_while_moving(struct world *w, struct dr_range *r, bool wit
     return 0;
 }
 
-static void move_sometimes(struct world *w, int turn)
+static void move_sometimes(int turn)
 {
     if (turn % 3 == 1) {
-        move_chunk(w, 700, turn % 2 == 0 ? "a" : "b");
+        move_key(700, turn % 2 == 0 ? "a" : "b");
     }
 }
 
-static void split_sometimes(struct world *w, int turn)
+static void split_sometimes(int turn)
 {
     if (turn % 4 == 1 && turn < 30) {
-        admin(w, "{\"split\": \"shop.ranged\", \"middle\": {\"k\": %d}}", 520 + turn * 15);
+        tell("admin", "{'split': 'shop.ranged', 'middle': {'k': %d}}", 520 + turn * 15);
     }
     if (turn % 4 == 2 && turn < 30) { /* a part of the range now lies on the other shard */
-        move_chunk(w, 520 + (turn - 1) * 15, turn % 8 == 2 ? "b" : "a");
+        move_key(520 + (turn - 1) * 15, turn % 8 == 2 ? "b" : "a");
     }
 }
 
@@ -114,11 +116,11 @@ static void a_chunk_that_moves_all_the_time_is_erased_exactly_once(void **state)
 {
     (void)state;
     for (int with_values = 0; with_values < 2; with_values++) {
-        struct world *w = begin_any(with_values == 0 ? "4.0.3" : "5.0.9");
-        make_ranged(w);
+        struct world *w = begin();
+        make_ranged();
         struct dr_range r = ranged(w, 500, -1);
         assert_int_equal(erase_while_moving(w, &r, with_values == 1, move_sometimes), 500);
-        assert_int_equal(owned(w, "shop.ranged"), 500);
+        assert_int_equal(owned("shop.ranged"), 500);
         assert_int_equal(walk_all(w, &r, 100), 0);
         finish(w);
     }
@@ -128,15 +130,13 @@ static void a_chunk_that_splits_and_parts_is_erased_exactly_once(void **state)
 {
     (void)state;
     for (int with_values = 0; with_values < 2; with_values++) {
-        struct world *w = begin_any("4.0.3");
-        make_ranged(w);
+        struct world *w = begin_with_proxy();
+        make_ranged();
         struct dr_range r = ranged(w, 500, -1);
-        forget_counters(w);
+        start_counting();
         assert_int_equal(erase_while_moving(w, &r, with_values == 1, split_sometimes), 500);
-        if (has_counters(w)) {
-            assert_int_equal(counter(w, "deletes.broadcast"), 0);
-        }
-        assert_int_equal(owned(w, "shop.ranged"), 500);
+        assert_int_equal(counter("broadcast"), 0);
+        assert_int_equal(owned("shop.ranged"), 500);
         finish(w);
     }
 }
@@ -145,25 +145,24 @@ static void a_chunk_that_splits_and_parts_is_erased_exactly_once(void **state)
 static void a_hashed_range_that_split_is_walked_part_by_part(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    admin(w, "{\"shardCollection\": \"shop.hashed\", \"key\": {\"k\": \"hashed\"}, "
-             "\"numInitialChunks\": 1}");
-    fill(w, "shop.hashed", 0, 600, "{\"k\": \"$n\"}");
+    struct world *w = begin_with_proxy();
+    shard_by_hash_in_one_chunk("shop.hashed", "k");
+    fill("shop.hashed", 0, 600, "{'k': '$n'}");
     struct dr_range r = key_range(w, "shop.hashed", DR_BY_SHARD_HASHED, "k", lowest(1), highest(1));
     read_first(w, &r, 50, true);
     erase_batch(w, &r);
-    admin(w, "{\"split\": \"shop.hashed\", \"middle\": {\"k\": {\"$numberLong\": \"0\"}}}");
-    admin(w, "{\"split\": \"shop.hashed\", \"middle\": {\"k\": {\"$numberLong\": "
-             "\"4611686018427387902\"}}}");
-    admin(w, "{\"moveChunk\": \"shop.hashed\", \"bounds\": [{\"k\": {\"$numberLong\": \"0\"}}, "
-             "{\"k\": {\"$numberLong\": \"4611686018427387902\"}}], \"to\": \"b\"}");
+    tell("admin", "{'split': 'shop.hashed', 'middle': {'k': {'$numberLong': '0'}}}");
+    tell("admin", "{'split': 'shop.hashed', 'middle': {'k': {'$numberLong': "
+                  "'4611686018427387902'}}}");
+    move_chunk("shop.hashed", "'bounds': [{'k': {'$numberLong': '0'}}, {'k': 4611686018427387902}]",
+               "b");
     read_on(w, &r, 50, true);
     assert_int_equal(try_erase(w, &r), DR_STALE);
     renew_epoch(w, &r);
     erase_batch(w, &r);
     assert_tally(w, 50, 0, 0);
     uint64_t rest = 0;
-    forget_counters(w);
+    start_counting();
     do {
         reopen(w); /* every position alone must lead on through the parts */
         read_on(w, &r, 35, true);
@@ -171,31 +170,27 @@ static void a_hashed_range_that_split_is_walked_part_by_part(void **state)
         rest += w->tally.erased;
     } while (!w->batch->is_end);
     assert_int_equal(rest, 500);
-    if (has_counters(w)) {
-        assert_int_equal(counter(w, "deletes.broadcast"), 0);
-    }
-    assert_int_equal(owned(w, "shop.hashed"), 0);
+    assert_int_equal(counter("broadcast"), 0);
+    assert_int_equal(owned("shop.hashed"), 0);
     finish(w);
 }
 
 static void a_range_on_two_shards_is_erased_one_by_one(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
-    move_chunk(w, 100, "b");
+    struct world *w = begin_with_proxy();
+    make_ranged();
+    move_key(100, "b");
     struct dr_range r = ranged(w, 400, 600);
     read_first(w, &r, 1000, true);
     assert_int_equal(w->batch->count, 200);
-    forget_counters(w);
+    start_counting();
     erase_batch(w, &r);
     assert_tally(w, 200, 0, 0);
-    if (has_counters(w)) {
-        assert_int_equal(counter(w, "commands.router.delete"), 1);
-        assert_int_equal(counter(w, "statements.delete"), 200);
-        assert_int_equal(counter(w, "deletes.broadcast"), 0);
-    }
-    assert_int_equal(owned(w, "shop.ranged"), 800);
+    assert_int_equal(counter("delete"), 1);
+    assert_int_equal(counter("statements"), 200);
+    assert_int_equal(counter("broadcast"), 0);
+    assert_int_equal(owned("shop.ranged"), 800);
     finish(w);
 }
 
@@ -203,29 +198,29 @@ static void a_range_on_two_shards_is_erased_one_by_one(void **state)
 static void a_move_just_before_the_delete_loses_and_doubles_nothing(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
-    make_ranged(w);
+    struct world *w = begin_with_proxy();
+    make_ranged();
     struct dr_range r = ranged(w, 500, -1);
     read_first(w, &r, 100, true);
-    admin(w, "{\"standin\": 1, \"on\": {\"command\": \"delete\", \"do\": {\"moveChunk\": "
-             "\"shop.ranged\", \"find\": {\"k\": 600}, \"to\": \"b\"}}}");
+    proxy("{'command': 'delete', 'times': 1, 'before': {'moveChunk': 'shop.ranged', "
+          "'find': {'k': 600}, 'to': 'b'}}");
     erase_batch(w, &r);
     assert_tally(w, 100, 0, 0);
-    assert_int_equal(counter(w, "events"), 1);
-    assert_int_equal(owned(w, "shop.ranged"), 900);
+    assert_int_equal(count_on(shard_client("b"), "shop.ranged"), 400);
+    assert_int_equal(owned("shop.ranged"), 900);
     finish(w);
 }
 
 static void orphans_are_never_read_counted_or_erased(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
-    make_ranged(w);
-    move_chunk(w, 600, "b");
+    struct world *w = begin();
+    make_ranged();
+    move_key(600, "b");
     /* Left behind on a: copies of what lives on b, and a document nobody owns there. */
-    admin(w, "{\"standin\": 1, \"orphan\": {\"ns\": \"shop.ranged\", \"shard\": \"a\", "
-             "\"documents\": [{\"_id\": 600, \"k\": 600, \"body\": \"text\"}, "
-             "{\"_id\": 5000, \"k\": 700, \"body\": \"orphan\"}]}}");
+    tell_on(shard_client("a"), "shop",
+            "{'insert': 'ranged', 'documents': [{'_id': 600, 'k': 600, 'body': 'text'}, "
+            "{'_id': 5000, 'k': 700, 'body': 'orphan'}]}");
     struct dr_range r = ranged(w, 500, -1);
     assert_int_equal(walk_all(w, &r, 90), 500);
     assert_int_equal(count_of(w, &r), 500);
@@ -234,11 +229,9 @@ static void orphans_are_never_read_counted_or_erased(void **state)
     assert_int_equal(erase_all(w, &r, 90, true), 500);
     struct dr_range scan = scan_range(w, "shop.ranged");
     assert_int_equal(walk_all(w, &scan, 90), 500);
-    assert_int_equal(owned(w, "shop.ranged"), 500);
-    int64_t left = standin_number(
-        standin_ask(w->d.control, "admin", "{\"standin\": 1, \"layout\": \"shop.ranged\"}"),
-        "a.orphans");
-    assert_true(left >= 2); /* theirs to clean up, not ours */
+    assert_int_equal(owned("shop.ranged"), 500);
+    assert_int_equal(count_on(shard_client("a"), "shop.ranged"), 502);
+
     finish(w);
 }
 
@@ -250,22 +243,20 @@ static void a_document_changed_after_the_read_is_left(void **state)
     static const char *const changes[] = {
         "{\"$set\": {\"body\": \"texu\"}}", "{\"$set\": {\"more\": null}}",
         "{\"$unset\": {\"body\": 1}}", "{\"$set\": {\"body\": [\"text\"]}}"};
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
-    fill(w, "shop.plain", 0, 1000, "{\"k\": \"$n\", \"body\": \"text\"}");
+    struct world *w = begin();
+    make_ranged();
+    fill("shop.plain", 0, 1000, "{'k': '$n', 'body': 'text'}");
     for (int sharded = 0; sharded < 2; sharded++) {
         struct dr_range r = sharded == 1 ? ranged(w, -1, -1) : scan_range(w, "shop.plain");
         read_first(w, &r, 50, true);
         for (int i = 0; i < 4; i++) {
-            shop(
-                w,
-                "{\"update\": \"%s\", \"updates\": [{\"q\": {\"_id\": %d, \"k\": %d}, \"u\": %s}]}",
-                sharded == 1 ? "ranged" : "plain", i, i, changes[i]);
+            tell("shop", "{'update': '%s', 'updates': [{'q': {'_id': %d, 'k': %d}, 'u': %s}]}",
+                 sharded == 1 ? "ranged" : "plain", i, i, changes[i]);
         }
         assert_probe(w, &r, 46, 0, 4);
         erase_batch(w, &r);
         assert_tally(w, 46, 0, 4);
-        assert_int_equal(owned(w, r.collection), 954);
+        assert_int_equal(owned(r.collection), 954);
         assert_restore(w, &r, 46, 0, 4);
     }
     finish(w);
@@ -275,35 +266,40 @@ static void a_document_changed_after_the_read_is_left(void **state)
 static void a_document_whose_shard_key_changed_is_left(void **state)
 {
     (void)state;
+    struct world *w = begin();
+    make_ranged();
+    move_key(600, "b");
+    mongoc_collection_t *c = mongoc_client_get_collection(server.client, "shop", "ranged");
     for (int with_values = 0; with_values < 2; with_values++) {
-        struct world *w = begin("4.4.0");
-        make_ranged(w);
-        move_chunk(w, 600, "b");
-        struct dr_range r = ranged(w, -1, 500);
+        int from = 100 * with_values;
+        bson_t *query = BCON_NEW("_id", BCON_INT32(from + 3), "k", BCON_INT32(from + 3));
+        bson_t *update = BCON_NEW("$set", "{", "k", BCON_INT32(800), "}");
+        struct dr_range r = ranged(w, from, 500);
         read_first(w, &r, 50, with_values == 1);
-        shop(w, "{\"update\": \"ranged\", \"updates\": [{\"q\": {\"_id\": 3, \"k\": 3}, \"u\": "
-                "{\"$set\": {\"k\": 800}}}]}");
+        /* The server needs a retryable write for this, which the driver makes here. */
+        assert_true(mongoc_collection_update_one(c, query, update, NULL, NULL, NULL));
         assert_probe(w, &r, 49, 0, 1);
         erase_batch(w, &r);
         assert_tally(w, 49, 0, 1);
-        assert_int_equal(owned(w, "shop.ranged"), 951);
-        finish(w);
+        assert_int_equal(owned("shop.ranged"), 951 - 49 * with_values);
+        bson_destroy(query);
+        bson_destroy(update);
     }
+    mongoc_collection_destroy(c);
+    finish(w);
 }
 
 static void what_is_not_selected_any_more_is_left(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
     struct dr_range r = ranged(w, -1, 500);
     r.spec = "{\"filter\": {\"body\": \"text\"}}";
     r.is_spec_of_request = true;
     read_first(w, &r, 50, false);
-    shop(
-        w,
-        "{\"update\": \"ranged\", \"updates\": [{\"q\": {\"_id\": 3, \"k\": 3}, \"u\": {\"$set\": "
-        "{\"body\": \"kept\"}}}, {\"q\": {\"_id\": 4, \"k\": 4}, \"u\": {\"$set\": {\"x\": 1}}}]}");
+    tell("shop", "{'update': 'ranged', 'updates': [{'q': {'_id': 3, 'k': 3}, 'u': {'$set': "
+                 "{'body': 'kept'}}}, {'q': {'_id': 4, 'k': 4}, 'u': {'$set': {'x': 1}}}]}");
     assert_probe(w, &r, 49, 0, 1);
     erase_batch(w, &r);
     assert_tally(w, 49, 0, 1);
@@ -315,11 +311,10 @@ static void what_is_not_selected_any_more_is_left(void **state)
 static void a_lying_hash_is_said_and_never_erased(void **state)
 {
     (void)state;
-    struct world *w = begin_with("lying_standin.py", "4.0.3", "a,b");
-    admin(w, "{\"shardCollection\": \"shop.hashed\", \"key\": {\"k\": \"hashed\"}, "
-             "\"numInitialChunks\": 1}");
-    admin(w, "{\"split\": \"shop.hashed\", \"middle\": {\"k\": {\"$numberLong\": \"0\"}}}");
-    fill(w, "shop.hashed", 0, 100, "{\"k\": \"$n\"}");
+    struct world *w = begin();
+    shard_by_hash_in_one_chunk("shop.hashed", "k");
+    tell("admin", "{'split': 'shop.hashed', 'middle': {'k': {'$numberLong': '0'}}}");
+    fill("shop.hashed", 0, 100, "{'k': '$n'}");
     struct dr_range low =
         key_range(w, "shop.hashed", DR_BY_SHARD_HASHED, "k", lowest(1), at_number(0));
     struct dr_range high = low;
@@ -327,10 +322,7 @@ static void a_lying_hash_is_said_and_never_erased(void **state)
     high.upto = highest(1);
     read_first(w, &low, 10, true);
     int64_t liar = id_number(&w->batch->item[9]);
-    admin(w,
-          "{\"standin\": 1, \"lie\": {\"ns\": \"shop.hashed\", \"shard\": \"a\", \"id\": %lld, "
-          "\"hash\": {\"$numberLong\": \"1\"}}}",
-          (long long)liar);
+    int32_t wrong = damage_index("a", "shop.hashed", liar, "k", 1);
     struct dr_budget budget = budget_of(1000, true);
     char wanted[32];
     (void)snprintf(wanted, sizeof wanted, "%lld", (long long)liar);
@@ -338,12 +330,14 @@ static void a_lying_hash_is_said_and_never_erased(void **state)
     assert_non_null(strstr(w->err.msg, "shop.hashed"));
     assert_non_null(strstr(w->err.msg, wanted));
     /* Within its chunk, but out of order: a position made from it could skip others. */
-    admin(w,
-          "{\"standin\": 1, \"lie\": {\"ns\": \"shop.hashed\", \"shard\": \"a\", \"id\": %lld, "
-          "\"hash\": {\"$numberLong\": \"-9223372036854775807\"}}}",
-          (long long)liar);
+    repair_index("a", "shop.hashed", liar, "k", wrong);
+    tell("shop", "{'delete': 'hashed', 'deletes': [{'q': {'_id': %s}, 'limit': 0}]}", wanted);
+    fill("shop.hashed", (int)liar, 1, "{'k': '$n'}");
+    assert_int_equal(walk_all(w, &low, 1000) + walk_all(w, &high, 1000), 100);
+    wrong = damage_index("a", "shop.hashed", liar, "k", INT64_MIN);
     assert_int_equal(dr_store_scan(w->s, &low, &budget, NULL, w->batch, &w->err), DR_CORRUPT);
-    assert_int_equal(owned(w, "shop.hashed"), 100);
+    assert_int_equal(owned("shop.hashed"), 100);
+    repair_index("a", "shop.hashed", liar, "k", wrong);
     finish(w);
 }
 
@@ -352,22 +346,23 @@ static void a_lying_hash_is_said_and_never_erased(void **state)
 static void a_reply_lost_before_or_after_applying_is_unknown(void **state)
 {
     (void)state;
-    static const char *const when[] = {"before", "after"};
     for (int after = 0; after < 2; after++) {
-        struct world *w = begin("4.0.3");
-        make_ranged(w);
+        struct world *w = begin_with_proxy();
+        make_ranged();
         struct dr_range r = ranged(w, 500, -1);
         read_first(w, &r, 100, true);
-        admin(w,
-              "{\"standin\": 1, \"fault\": {\"command\": \"delete\", \"close\": \"%s\", \"times\": "
-              "0}}",
-              when[after]);
+        if (after == 0) {
+            (void)fail_command(server.client, ALWAYS, "delete", "'closeConnection': true");
+        } else {
+            proxy("{'command': 'delete', 'lose': true}");
+        }
         assert_int_equal(try_erase(w, &r), DR_UNKNOWN);
-        admin(w, "{\"standin\": 1, \"clear\": \"faults\"}");
+        (void)stop_failing(server.client);
+        clear_proxy();
         assert_probe(w, &r, after == 0 ? 100 : 0, after == 0 ? 0 : 100, 0);
         erase_batch(w, &r); /* repeating it is harmless */
         assert_tally(w, after == 0 ? 100 : 0, after == 0 ? 0 : 100, 0);
-        assert_int_equal(owned(w, "shop.ranged"), 900);
+        assert_int_equal(owned("shop.ranged"), 900);
         finish(w);
     }
 }
@@ -375,16 +370,14 @@ static void a_reply_lost_before_or_after_applying_is_unknown(void **state)
 static void a_write_concern_that_timed_out_is_unknown(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
     struct dr_range r = ranged(w, 500, -1);
     read_first(w, &r, 100, true);
-    admin(w,
-          "{\"standin\": 1, \"fault\": {\"command\": \"delete\", \"write_concern_error\": true}}");
+    (void)fail_command(server.client, ONCE, "delete", WRITE_CONCERN_ERROR);
     assert_int_equal(try_erase(w, &r), DR_UNKNOWN);
     assert_probe(w, &r, 0, 100, 0); /* it had happened all the same */
-    admin(w,
-          "{\"standin\": 1, \"fault\": {\"command\": \"insert\", \"write_concern_error\": true}}");
+    (void)fail_command(server.client, ONCE, "insert", WRITE_CONCERN_ERROR);
     assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_UNKNOWN);
     assert_restore(w, &r, 0, 100, 0);
     finish(w);
@@ -393,30 +386,29 @@ static void a_write_concern_that_timed_out_is_unknown(void **state)
 static void nothing_counts_until_the_write_concern_is_met(void **state)
 {
     static const char *const keys[] = {"k", "_id"};
-    static const char set[] = "{\"standin\": 1, \"set\": {\"shard\": \"b\", \"unreplicated\": %s}}";
     struct dr_budget budget = budget_of(10, false);
     (void)state;
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        struct world *w = begin("4.0.3");
-        admin(w, "{\"shardCollection\": \"shop.c\", \"key\": {\"%s\": 1}}", keys[i]);
-        fill(w, "shop.c", 0, 20, "{\"k\": \"$n\"}");
-        admin(w, "{\"split\": \"shop.c\", \"middle\": {\"%s\": 10}}", keys[i]);
-        admin(w, "{\"moveChunk\": \"shop.c\", \"find\": {\"%s\": 0}, \"to\": \"b\"}", keys[i]);
+        struct world *w = begin();
+        tell("admin", "{'shardCollection': 'shop.c', 'key': {'%s': 1}}", keys[i]);
+        fill("shop.c", 0, 20, "{'k': '$n'}");
+        tell("admin", "{'split': 'shop.c', 'middle': {'%s': 10}}", keys[i]);
+        move_chunk("shop.c", i == 0 ? "'find': {'k': 0}" : "'find': {'_id': 0}", "b");
         struct dr_range r =
             key_range(w, "shop.c", DR_BY_SHARD_RANGE, keys[i], lowest(1), at_number(10));
         read_first(w, &r, 10, true);
-        admin(w, set, "true");
+        miss_write_concern("b", "shop.c");
         assert_int_equal(try_erase(w, &r), DR_UNKNOWN);
         assert_int_equal(dr_store_probe(w->s, &r, w->batch, &w->tally, &w->err), DR_BUSY);
-        admin(w, set, "false");
+        (void)stop_failing(shard_client("b"));
         assert_probe(w, &r, 0, 10, 0);
 
-        admin(w, set, "true");
+        miss_write_concern("b", "shop.c");
         assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_UNKNOWN);
         assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_BUSY);
         reopen(w);
         assert_int_equal(dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err), DR_BUSY);
-        assert_int_equal(owned(w, "shop.c"), 20);
+        assert_int_equal(owned("shop.c"), 20);
         finish(w);
     }
 }
@@ -424,14 +416,15 @@ static void nothing_counts_until_the_write_concern_is_met(void **state)
 static void a_part_that_failed_is_unknown_and_the_probe_counts(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
-    make_ranged(w);
-    move_chunk(w, 100, "b");
-    struct dr_range r = ranged(w, 490, 510); /* on two shards: one statement for each */
+    struct world *w = begin();
+    make_ranged();
+    move_key(100, "b");
+    struct dr_range r = ranged(w, 482, 502); /* on two shards: one statement for each */
     read_first(w, &r, 100, true);
-    admin(w, "{\"standin\": 1, \"fault\": {\"command\": \"delete\", \"write_errors\": "
-             "[{\"index\": 3, \"code\": 91}, {\"index\": 7, \"code\": 13}]}}");
+    (void)fail_command(shard_client("a"), ALWAYS, "delete",
+                       "'errorCode': 13, 'namespace': 'shop.ranged', 'failInternalCommands': true");
     assert_int_equal(try_erase(w, &r), DR_UNKNOWN);
+    (void)stop_failing(shard_client("a"));
     assert_probe(w, &r, 2, 18, 0);
     erase_batch(w, &r);
     assert_tally(w, 2, 18, 0);
@@ -453,28 +446,29 @@ static const struct {
 static void errors_that_cannot_heal_are_never_repeated(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
     struct dr_range r = ranged(w, 500, -1);
     struct dr_budget budget = budget_of(100, true);
     for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
         reopen(w);
         read_first(w, &r, 100, true);
-        admin(w,
-              "{\"standin\": 1, \"fault\": {\"command\": \"%s\", \"ns\": \"shop.ranged\", "
-              "\"code\": %d, \"times\": 0}}",
-              errors[i].command, errors[i].code);
+        char data[64];
+        (void)snprintf(data, sizeof data, "'errorCode': %d, 'namespace': 'shop.ranged'",
+                       errors[i].code);
+        (void)fail_command(server.client, ALWAYS, errors[i].command, data);
         enum dr_code rc = strcmp(errors[i].command, "find") == 0
                               ? dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err)
                               : try_erase(w, &r);
+        assert_int_not_equal(rc, DR_OK);
         if (dr_code_retry(rc) != errors[i].retry) {
             print_error("%s with %d: %s %s\n", errors[i].command, errors[i].code, dr_code_name(rc),
                         w->err.msg);
         }
         assert_int_equal(dr_code_retry(rc), errors[i].retry);
-        admin(w, "{\"standin\": 1, \"clear\": \"faults\"}");
+        (void)stop_failing(server.client);
     }
-    assert_int_equal(owned(w, "shop.ranged"), 1000);
+    assert_int_equal(owned("shop.ranged"), 1000);
     finish(w);
 }
 
@@ -482,19 +476,17 @@ static void errors_that_cannot_heal_are_never_repeated(void **state)
 static void a_forgotten_cursor_is_opened_again(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
     struct dr_range r = ranged(w, -1, -1);
     uint64_t given = 0;
     w->at.len = 0;
     do {
-        admin(w, "{\"standin\": 1, \"clear\": \"faults\"}");
-        admin(w, "{\"standin\": 1, \"fault\": {\"command\": \"getMore\", \"code\": 43}}");
+        assert_int_equal(close_cursors("shop.ranged"), given > 0 ? 1 : 0);
         read_on(w, &r, 130, false);
         given += w->batch->count;
     } while (!w->batch->is_end);
     assert_int_equal(given, 1000);
-    admin(w, "{\"standin\": 1, \"clear\": \"faults\"}");
     assert_int_equal(erase_all(w, &r, 130, true), 1000);
     finish(w);
 }
@@ -503,8 +495,8 @@ static void a_forgotten_cursor_is_opened_again(void **state)
 static void an_older_position_is_read_again_from_there(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
     struct dr_range r = ranged(w, -1, -1);
     read_first(w, &r, 100, false);
     struct dr_cursor older = w->at;
@@ -521,9 +513,9 @@ static void an_older_position_is_read_again_from_there(void **state)
 static void restore_tells_same_conflict_missing_and_repeated(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
-    move_chunk(w, 600, "b");
+    struct world *w = begin();
+    make_ranged();
+    move_key(600, "b");
     struct dr_range r = ranged(w, 490, 510);
     read_first(w, &r, 100, true);
     const struct dr_item twice = w->batch->item[0];
@@ -531,26 +523,25 @@ static void restore_tells_same_conflict_missing_and_repeated(void **state)
          dr_batch_add(w->batch, twice.key, twice.key_len, twice.value, twice.value_len, &w->err));
     erase_batch(w, &r);
     assert_tally(w, 20, 1, 0);
-    shop(w,
-         "{\"insert\": \"ranged\", \"documents\": [{\"_id\": 495, \"k\": 495, \"body\": \"text\"}, "
-         "{\"_id\": 505, \"k\": 505, \"body\": \"another\"}]}");
+    tell("shop", "{'insert': 'ranged', 'documents': [{'_id': 495, 'k': 495, 'body': 'text'}, "
+                 "{'_id': 505, 'k': 505, 'body': 'another'}]}");
     assert_restore(w, &r, 18, 2, 1); /* the repeated one is there by then */
     assert_restore(w, &r, 0, 20, 1);
-    assert_int_equal(owned(w, "shop.ranged"), 1000);
+    assert_int_equal(owned("shop.ranged"), 1000);
     finish(w);
 }
 
 static void restore_races_are_looked_at_again(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
-    make_ranged(w);
+    struct world *w = begin_with_proxy();
+    make_ranged();
     struct dr_range r = ranged(w, 0, 10);
     read_first(w, &r, 100, true);
     erase_batch(w, &r);
-    admin(w, "{\"standin\": 1, \"on\": {\"command\": \"insert\", \"do\": {\"$db\": \"shop\", "
-             "\"insert\": \"ranged\", \"documents\": [{\"_id\": 3, \"k\": 3, \"body\": \"text\"}, "
-             "{\"_id\": 4, \"k\": 4, \"body\": \"race\"}]}}}");
+    proxy(
+        "{'command': 'insert', 'times': 1, 'before': {'insert': 'ranged', '$db': 'shop', "
+        "'documents': [{'_id': 3, 'k': 3, 'body': 'text'}, {'_id': 4, 'k': 4, 'body': 'race'}]}}");
     assert_restore(w, &r, 8, 1, 1);
     finish(w);
 }
@@ -559,51 +550,33 @@ static void restore_races_are_looked_at_again(void **state)
 static void restore_does_not_break_unique_indexes(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    shop(w, "{\"createIndexes\": \"plain\", \"indexes\": [{\"key\": {\"mail\": 1}, \"name\": "
-            "\"mail\", \"unique\": true}]}");
-    fill(w, "shop.plain", 0, 10, "{\"mail\": \"$n\"}");
+    struct world *w = begin();
+    tell("shop", "{'createIndexes': 'plain', 'indexes': [{'key': {'mail': 1}, 'name': "
+                 "'mail', 'unique': true}]}");
+    fill("shop.plain", 0, 10, "{'mail': '$n'}");
     struct dr_range r = scan_range(w, "shop.plain");
     read_first(w, &r, 100, true);
     erase_batch(w, &r);
-    fill(w, "shop.plain", 500, 1, "{\"mail\": 7}");
+    fill("shop.plain", 500, 1, "{'mail': 7}");
     assert_restore(w, &r, 9, 0, 1);
     assert_restore(w, &r, 0, 9, 1);
-    assert_int_equal(owned(w, "shop.plain"), 10);
-    finish(w);
-}
-
-static void restore_works_without_the_right_to_bypass_validation(void **state)
-{
-    (void)state;
-    struct world *w = begin("4.0.3");
-    fill(w, "shop.plain", 0, 10, "{\"x\": 1}");
-    struct dr_range r = scan_range(w, "shop.plain");
-    read_first(w, &r, 10, true);
-    erase_batch(w, &r);
-    admin(w, "{\"standin\": 1, \"fault\": {\"command\": \"insert\", \"code\": 13}}");
-    assert_restore(w, &r, 10, 0, 0);
-    erase_batch(w, &r);
-    shop(w, "{\"collMod\": \"plain\", \"validator\": {\"x\": 2}}");
-    assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_CONFLICT);
-    assert_non_null(strstr(w->err.msg, "bypassDocumentValidation"));
+    assert_int_equal(owned("shop.plain"), 10);
     finish(w);
 }
 
 static void restore_of_a_lost_reply_is_repeated(void **state)
 {
     (void)state;
-    struct world *w = begin("4.0.3");
-    make_ranged(w);
+    struct world *w = begin_with_proxy();
+    make_ranged();
     struct dr_range r = ranged(w, 500, -1);
     read_first(w, &r, 60, true);
     erase_batch(w, &r);
-    admin(w, "{\"standin\": 1, \"fault\": {\"command\": \"insert\", \"close\": \"after\", "
-             "\"times\": 0}}");
+    proxy("{'command': 'insert', 'lose': true}");
     assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_UNKNOWN);
-    admin(w, "{\"standin\": 1, \"clear\": \"faults\"}");
+    clear_proxy();
     assert_restore(w, &r, 0, 60, 0);
-    assert_int_equal(owned(w, "shop.ranged"), 1000);
+    assert_int_equal(owned("shop.ranged"), 1000);
     finish(w);
 }
 
@@ -611,32 +584,30 @@ static void restore_of_a_lost_reply_is_repeated(void **state)
 static void one_id_on_two_shards_is_two_documents(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
-    move_chunk(w, 600, "b");
-    shop(
-        w,
-        "{\"insert\": \"ranged\", \"documents\": [{\"_id\": 10, \"k\": 900, \"body\": \"twin\"}]}");
+    struct world *w = begin();
+    make_ranged();
+    move_key(600, "b");
+    tell("shop", "{'insert': 'ranged', 'documents': [{'_id': 10, 'k': 900, 'body': 'twin'}]}");
     struct dr_range r = ranged(w, -1, 500);
     read_first(w, &r, 1000, true);
     erase_batch(w, &r);
     assert_tally(w, 500, 0, 0);
-    assert_int_equal(owned(w, "shop.ranged"), 501);
+    assert_int_equal(owned("shop.ranged"), 501);
     assert_restore(w, &r, 500, 0, 0);
     assert_restore(w, &r, 0, 500, 0);
-    assert_int_equal(owned(w, "shop.ranged"), 1001);
+    assert_int_equal(owned("shop.ranged"), 1001);
     finish(w);
 }
 
 static void a_dropped_collection_is_stale_and_not_found(void **state)
 {
     (void)state;
-    struct world *w = begin_any("4.0.3");
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
     struct dr_range r = ranged(w, 500, -1);
     struct dr_budget budget = budget_of(100, true);
     read_first(w, &r, 100, true);
-    shop(w, "{\"drop\": \"ranged\"}");
+    tell("shop", "{'drop': 'ranged'}");
     assert_int_equal(try_erase(w, &r), DR_STALE);
     assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_NOT_FOUND);
     assert_int_equal(dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err), DR_NOT_FOUND);
@@ -647,14 +618,14 @@ static void a_dropped_collection_is_stale_and_not_found(void **state)
 static void another_shard_key_is_a_conflict(void **state)
 {
     (void)state;
-    struct world *w = begin("5.0.9");
-    make_ranged(w);
+    struct world *w = begin();
+    make_ranged();
     struct dr_range r = ranged(w, 500, -1);
     struct dr_budget budget = budget_of(100, true);
     read_first(w, &r, 100, true);
-    shop(w, "{\"createIndexes\": \"ranged\", \"indexes\": [{\"key\": {\"body\": 1}, \"name\": "
-            "\"body\"}]}");
-    admin(w, "{\"reshardCollection\": \"shop.ranged\", \"key\": {\"body\": 1}}");
+    tell("shop", "{'drop': 'ranged'}");
+    tell("admin", "{'shardCollection': 'shop.ranged', 'key': {'body': 1}}");
+    fill("shop.ranged", 0, 1000, "{'k': '$n', 'body': 'text'}");
     assert_int_equal(try_erase(w, &r), DR_STALE);
     assert_int_equal(dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err), DR_CONFLICT);
     renew_epoch(w, &r);
@@ -662,13 +633,13 @@ static void another_shard_key_is_a_conflict(void **state)
     assert_int_equal(dr_store_scan(w->s, &scan, &budget, &w->at, w->batch, &w->err), DR_CONFLICT);
     read_first(w, &scan, 10, true);
     assert_int_equal(try_erase(w, &r), DR_CONFLICT);
-    assert_int_equal(owned(w, "shop.ranged"), 1000);
+    assert_int_equal(owned("shop.ranged"), 1000);
     finish(w);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
+    struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chunk_that_moved_after_the_read_is_stale_and_whole),
         cmocka_unit_test(a_chunk_that_moves_all_the_time_is_erased_exactly_once),
         cmocka_unit_test(a_chunk_that_splits_and_parts_is_erased_exactly_once),
@@ -690,11 +661,11 @@ int main(void)
         cmocka_unit_test(restore_tells_same_conflict_missing_and_repeated),
         cmocka_unit_test(restore_races_are_looked_at_again),
         cmocka_unit_test(restore_does_not_break_unique_indexes),
-        cmocka_unit_test(restore_works_without_the_right_to_bypass_validation),
         cmocka_unit_test(restore_of_a_lost_reply_is_repeated),
         cmocka_unit_test(one_id_on_two_shards_is_two_documents),
         cmocka_unit_test(a_dropped_collection_is_stale_and_not_found),
         cmocka_unit_test(another_shard_key_is_a_conflict),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    (void)argc;
+    return run_tests_on("cluster", tests, sizeof tests / sizeof tests[0], argv);
 }

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A store on a stand-in, ranges as a plan would make them, and walks that count what they gave. */
+/* A store, ranges as a plan would make them, and walks that count what they gave. */
 #ifndef DR_TESTS_MONGODB_WALK_HELP_H
 #define DR_TESTS_MONGODB_WALK_HELP_H
 
-#include "mongodb/standin_help.h"
+#include "mongodb/cluster_help.h"
 #include "store/store.h"
 
 enum { BATCHES_MAX = 20000, CHUNKS_MAX = 16 };
 
 struct world {
-    struct standin d;
+    char url[2 * URI_BYTES];
     struct dr_store *s;
     struct dr_batch *batch;
     struct dr_cursor at;
@@ -26,54 +26,54 @@ struct world {
         assert_int_equal(rc_, DR_OK);                                                              \
     } while (0)
 
-#define admin(w, ...) standin_do((w)->d.control, "admin", __VA_ARGS__)
-#define shop(w, ...) standin_do((w)->d.router, "shop", __VA_ARGS__)
-
 static DR_UNUSED void reopen(struct world *w)
 {
     dr_store_close(w->s);
     w->s = NULL;
-    must(w, dr_store_open(w->d.url, &w->s, &w->err));
+    must(w, dr_store_open(w->url, &w->s, &w->err));
 }
 
-static DR_UNUSED struct world *begin_with(const char *file, const char *version, const char *shards)
+/* The database "shop" is empty. In a cluster, its primary shard is "a". */
+static DR_UNUSED struct world *begin_at(const char *url)
 {
     struct world *w = calloc(1, sizeof *w);
     assert_non_null(w);
-    if (file != NULL || !standin_use_real(&w->d, version, shards)) {
-        standin_start(&w->d, file != NULL ? file : "../support/mongo_standin.py", version, shards);
+    if (server.is_cluster) {
+        reset_cluster("shop");
+    } else {
+        (void)stop_failing(server.client);
+        tell("shop", "{'dropDatabase': 1}");
     }
-    must(w, dr_store_open(w->d.url, &w->s, &w->err));
+    dr_copy_text(w->url, sizeof w->url, url);
+    reopen(w);
     must(w, dr_batch_create(&w->batch, &w->err));
-    admin(w, "{\"enableSharding\": \"shop\", \"primaryShard\": \"a\"}");
     return w;
 }
 
-static DR_UNUSED struct world *begin(const char *version)
+static DR_UNUSED struct world *begin(void)
 {
-    return begin_with("../support/mongo_standin.py", version, "a,b");
+    return begin_at(server.uri);
 }
 
-/* For tests without faults: a real cluster if there is one of this version or newer. */
-static DR_UNUSED struct world *begin_any(const char *version)
+static DR_UNUSED struct world *begin_with_proxy(void)
 {
-    return begin_with(NULL, version, "a,b");
+    return begin_at(server.proxy_uri);
+}
+
+/* From here on the store sees MongoDB 4.0, and the present chunks of `ns` as 4.0 stores them. */
+static DR_UNUSED void reopen_as_4_0(struct world *w, const char *ns)
+{
+    copy_as_old_metadata(ns);
+    pretend_version("4.0.3", 7);
+    (void)snprintf(w->url, sizeof w->url, "%s?drover.configDb=" OLD_CONFIG, server.proxy_uri);
+    reopen(w);
 }
 
 static DR_UNUSED void finish(struct world *w)
 {
     dr_store_close(w->s);
     dr_batch_destroy(w->batch);
-    standin_stop(&w->d);
     free(w);
-}
-
-static DR_UNUSED void fill(struct world *w, const char *ns, int from, int count, const char *fields)
-{
-    admin(
-        w,
-        "{\"standin\": 1, \"fill\": {\"ns\": \"%s\", \"from\": %d, \"count\": %d, \"fields\": %s}}",
-        ns, from, count, fields);
 }
 
 /* An integer, or one end, as a bound of one part; compound ones are put together by the test. */
@@ -205,60 +205,6 @@ static DR_UNUSED void assert_tally(const struct world *w, uint64_t erased, uint6
 static DR_UNUSED void erase_batch(struct world *w, const struct dr_range *r)
 {
     must(w, dr_store_erase(w->s, r, w->batch, &w->tally, &w->err));
-}
-
-/* Documents that the shards own, orphans left out. */
-static DR_UNUSED int64_t owned(struct world *w, const char *ns)
-{
-    char *name = dr_asprintf("digest.%s.count", ns);
-    bson_iter_t it, digest, one, count;
-    bson_t *reply = standin_ask(w->d.control, "admin", "{\"standin\": 1, \"digest\": \"%s\"}", ns);
-    dr_free(name);
-    assert_true(bson_iter_init_find(&it, reply, "digest") && bson_iter_recurse(&it, &digest));
-    int64_t n = 0;
-    if (bson_iter_find(&digest, ns)) {
-        one = digest;
-        assert_true(bson_iter_recurse(&one, &count) && bson_iter_find(&count, "count"));
-        n = bson_iter_as_int64(&count);
-    }
-    bson_destroy(reply);
-    return n;
-}
-
-static DR_UNUSED bool has_counters(const struct world *w)
-{
-    return w->d.pid > 0;
-}
-
-/* A counter of the stand-in, by its path. 0 when it is not there. */
-static DR_UNUSED int64_t counter(struct world *w, const char *path)
-{
-    bson_iter_t it, found;
-    bson_t *reply = standin_ask(w->d.control, "admin", "{\"standin\": 1, \"counters\": 1}");
-    assert_true(bson_iter_init(&it, reply));
-    int64_t n = bson_iter_find_descendant(&it, path, &found) ? bson_iter_as_int64(&found) : 0;
-    bson_destroy(reply);
-    return n;
-}
-
-static DR_UNUSED void forget_counters(struct world *w)
-{
-    if (has_counters(w)) {
-        admin(w, "{\"standin\": 1, \"counters\": \"reset\"}");
-    }
-}
-
-/* The _id of an item as extended JSON, {"_id": ...}; bson_free it. */
-static DR_UNUSED char *id_text(const struct dr_item *item)
-{
-    bson_t key, id = BSON_INITIALIZER;
-    bson_iter_t it;
-    assert_true(bson_init_static(&key, item->key, item->key_len));
-    assert_true(bson_iter_init_find(&it, &key, "_id"));
-    assert_true(bson_append_iter(&id, "_id", 3, &it));
-    char *text = bson_as_canonical_extended_json(&id, NULL);
-    bson_destroy(&id);
-    return text;
 }
 
 static DR_UNUSED int64_t id_number(const struct dr_item *item)

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""A real MongoDB cluster for a C test program: mongo_real.py SHARD,SHARD
+"""The MongoDB of a C test program (tests/mongodb/server_help.h). It runs until standard input ends.
 
-Each line of standard input names the oldest version that a test can use.
-It then empties the cluster and prints its ports, or "none" without such a mongod and mongos on
-PATH. The cluster is always its own, and is stopped at the end of the input. The adapter talks to the router. Tests
-set the stage through "control_port", which adds the stand-in's fill, layout and digest to the router's commands.
+  mongo_real.py cluster SHARD SHARD   a sharded cluster, and tests/mongodb/wire_proxy.py in front of it
+  mongo_real.py set NAME              a replica set of one member
+  mongo_real.py locked-set NAME       the same with access control; the login is root:root
+
+The first line of output is "SKIP reason", or the ports of the server, the proxy and both shards. After that, each
+line of input is a request to the proxy, and is answered with a number.
 """
 import json
 import os
@@ -13,92 +15,85 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import types
+import time
+from pathlib import Path
 
+HERE = Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
+sys.path.insert(0, str(HERE.parent / "mongodb"))
 
-import mongo_tool  # noqa: E402
-from mongo_standin import filled, listen  # noqa: E402
+from mongo_bson import from_ejson  # noqa: E402
+from mongo_client import Client  # noqa: E402
+from ports import reserve_port  # noqa: E402
+from wire_proxy import WireProxy  # noqa: E402
 
-
-class Stage:
-    connections = 0
-
-    def __init__(self, address):
-        self.router = mongo_tool.connect(address)
-
-    def answer(self, node, db, body):
-        c = self.router
-        if "standin" in body:
-            return {**self.control(body), "ok": 1.0}
-        body = {k: v for k, v in body.items() if k not in ("client", "$clusterTime")}
-        if "moveChunk" in body:
-            body["_waitForDelete"] = True  # as on the stand-in, the chunk can move back at once
-            self.close_cursors(body["moveChunk"])
-        reply = c.call(db, body)
-        if body.get("numInitialChunks") == 1:
-            self.merge(body["shardCollection"])
-        return reply
-
-    def close_cursors(self, ns):
-        """The donor deletes its copy only after older cursors have closed, and a test cannot close them meanwhile."""
-        db, name = ns.split(".", 1)
-        pipeline = [{"$currentOp": {"localOps": True, "idleCursors": True}},
-                    {"$match": {"type": "idleCursor", "ns": ns}}]
-        for op in self.router.all("admin", {"aggregate": 1, "pipeline": pipeline, "cursor": {}}):
-            self.router.run(db, {"killCursors": name, "cursors": [op["cursor"]["cursorId"]]})
-
-    def merge(self, ns):
-        """8.0 ignores numInitialChunks and gives each shard one chunk."""
-        found = mongo_tool.chunks(self.router, ns)
-        if len(found) > 1:
-            for d in found:
-                self.router.admin(moveChunk=ns, bounds=[d["min"], d["max"]], to=found[0]["shard"], _waitForDelete=True)
-            self.router.admin(mergeChunks=ns, bounds=[found[0]["min"], found[-1]["max"]])
-
-    def control(self, body):
-        if "fill" in body:
-            self.router.insert(*body["fill"]["ns"].split(".", 1), list(filled(body["fill"])))
-            return {}
-        if "layout" in body:
-            return {"chunks": mongo_tool.chunks(self.router, body["layout"])}
-        db, _, only = body["digest"].partition(".")
-        return {"digest": {f"{db}.{name}": {"count": count, "sha256": sha}
-                           for name, (count, sha) in mongo_tool.digest(self.router, db, only or None).items()}}
-
-    def empty(self):
-        for d in self.router.find("config", "databases"):
-            self.router.run(d["_id"], {"dropDatabase": 1})
+SERVER_SCRIPT = HERE / "mongo_server.sh"
+START_SECONDS_MAX = 600
 
 
-def serve(address):
-    stage, node = Stage(address), types.SimpleNamespace()
-    listen(stage, node, "127.0.0.1", 0)
-    shards = {d["_id"]: int(d["host"].rsplit(":", 1)[1]) for d in stage.router.find("config", "shards")}
-    ports = {"port": int(address.rsplit(":", 1)[1]), "control_port": node.port, "shard_ports": shards}
-    info = stage.router.admin(buildInfo=1)
-    print("mongodb: real", info["version"], file=sys.stderr)
-    for oldest in sys.stdin:
-        stage.empty()
-        is_new_enough = info["versionArray"] >= [int(part) for part in oldest.split(".")[:2]]
-        print(json.dumps(ports) if is_new_enough else "none", flush=True)
+def serve_cluster(folder, *shard_names):
+    try:
+        output = subprocess.check_output([SERVER_SCRIPT, "start", folder, *shard_names], text=True)
+        port = int(output.rsplit(":", 1)[1])
+        hosts = {shard["_id"]: shard["host"] for shard in Client(port).find("config", "shards")}
+        shard_ports = {name: int(hosts[name].rsplit(":", 1)[1]) for name in shard_names}
+        proxy = WireProxy({"router": port, **shard_ports})
+        print(port, proxy.ports["router"], *shard_ports.values(), flush=True)
+        for line in sys.stdin:
+            print(proxy.control(from_ejson(json.loads(line))), flush=True)
+    finally:
+        subprocess.run([SERVER_SCRIPT, "stop", folder], check=True)
+
+
+def wait_for(server, attempt):
+    deadline = time.monotonic() + START_SECONDS_MAX
+    while server.poll() is None and time.monotonic() < deadline:
+        try:
+            if result := attempt():
+                return result
+        except ConnectionRefusedError:
+            pass
+        time.sleep(0.05)
+    sys.exit("mongod did not start")
+
+
+def serve_set(folder, name, is_locked):
+    found = subprocess.run([HERE / "conda.sh", "bin", "mongodb"], capture_output=True, text=True)
+    program = f"{found.stdout.strip()}/mongod" if found.returncode == 0 else shutil.which("mongod")
+    key_file, port = Path(folder, "key"), reserve_port()
+    key_file.touch(0o600)
+    key_file.write_text("onlyfortests")
+    server = subprocess.Popen(
+        [program, "--replSet", name, "--dbpath", folder, "--port", str(port), "--bind_ip", "127.0.0.1",
+         "--nounixsocket", "--logpath", f"{folder}/log", "--wiredTigerCacheSizeGB", "0.25", "--oplogSize", "990",
+         "--setParameter", "enableTestCommands=1", "--setParameter", "diagnosticDataCollectionEnabled=false",
+         *(["--keyFile", key_file] if is_locked else [])], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+    try:
+        client = wait_for(server, lambda: Client(port, timeout=START_SECONDS_MAX))
+        client.admin(replSetInitiate={"_id": name, "members": [{"_id": 0, "host": f"127.0.0.1:{port}"}]})
+        wait_for(server, lambda: client.admin(isMaster=1)["ismaster"])
+        if is_locked:
+            client.admin(createUser="root", pwd="root", roles=["root"])
+        print(port, 0, 0, 0, flush=True)
+        sys.stdin.read()
+    finally:
+        server.kill()
+        server.wait()
 
 
 def main():
-    if not (shutil.which("mongod") and shutil.which("mongos")):
-        for _ in sys.stdin:
-            print("none", flush=True)
+    kind, *names = sys.argv[1:]
+    os.environ.pop("DROVER_TEST_MONGODB_URI", None)  # these tests drop every database
+    os.environ.pop("DROVER_TEST_MONGODB_SECONDARIES", None)
+    available = subprocess.run([SERVER_SCRIPT, "available"], capture_output=True, text=True)
+    if available.returncode != 0:
+        print("SKIP", available.stdout.strip(), flush=True)
         return
-    os.environ.pop("DROVER_TEST_MONGODB_URI", None)  # somebody's cluster must never be emptied
-    script = os.path.join(HERE, "mongo_server.sh")
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-        try:
-            said = subprocess.check_output([script, "start", folder, *sys.argv[1].split(",")], text=True)
-            serve(said.split("ROUTER=")[1].strip())
-        finally:
-            subprocess.run([script, "stop", folder], check=True)
+        if kind == "cluster":
+            serve_cluster(folder, *names)
+        else:
+            serve_set(folder, *names, kind == "locked-set")
 
 
 if __name__ == "__main__":
