@@ -10,7 +10,7 @@ serves all trials: each puts its documents back where they were, by the rollback
 checks the results.
 
 Each fault point kills when it is first passed. Those around MongoDB's own writes also kill at a later passing; with
---long all do, as in crash.py.
+--long all do, and each job meets all kinds of collections instead of two.
 """
 import argparse
 import os
@@ -29,12 +29,11 @@ import mongo_tool  # noqa: E402
 from crash import Failed, kill_at_points, kill_at_random, learn_points  # noqa: E402
 
 SERVER_SCRIPT = os.path.join(SUPPORT, "mongo_server.sh")
-TENANT, SMALL_TENANT, NEIGHBOUR, STATUS = (f"{name}_crash_drover" for name in ("acme", "tiny", "globex", "status"))
+TENANT, OTHER_TENANT, NEIGHBOUR, STATUS = (f"{name}_crash_drover" for name in ("acme", "initech", "globex", "status"))
 KINDS = ("drop", "tables", "purge")
-# There is no view, which would keep a database from being dropped. Creating a sharded collection is expensive, so the
-# tenant that every "tables" trial drops and recreates has fewer of them.
-COLLECTIONS = {TENANT: ("ranged", "hashed", "compound", "mixed", "plain"), SMALL_TENANT: ("ranged", "plain"),
-               NEIGHBOUR: ("hashed", "plain")}
+# There is no view, which would keep a database from being dropped.
+COLLECTIONS = {TENANT: ("hashed", "mixed"), OTHER_TENANT: ("compound", "plain"), NEIGHBOUR: ("hashed",)}
+ALL_COLLECTIONS = ("ranged", "hashed", "compound", "mixed", "plain")
 LOCAL_POINTS = ("queue.", "archive.", "worker.")  # in the data folder, the same for every store
 PURGED = {"v": {"$lt": 2}, "k": {"$lt": 60}}
 JOBS = {
@@ -51,9 +50,11 @@ class Bench:
     def trial(self, kind, irreversible=False):
         return Trial(self, kind, irreversible)
 
-    def __init__(self, build, documents):
+    def __init__(self, build, documents, is_long):
         self.drover = os.path.join(build, "drover")
         self.documents = documents
+        self.collections = dict.fromkeys(COLLECTIONS, ALL_COLLECTIONS) if is_long else COLLECTIONS
+        self.batch = 10 if is_long else 15
         self.top = self.place = crash.folder()
         self.server = os.path.join(self.top, "server")
         self.where = self.client = None
@@ -67,14 +68,14 @@ class Bench:
             self.renew(name)
 
     def renew(self, name):
-        mongo_tool.make_world(self.client, name, self.documents, COLLECTIONS[name])
+        mongo_tool.make_world(self.client, name, self.documents, self.collections[name])
         self.whole[name] = mongo_tool.digest(self.client, name)
 
     def restore(self, name):
         """After an irreversible or failed trial, new documents are often enough."""
         now = mongo_tool.digest(self.client, name)
         if now != self.whole[name] and now.keys() == self.whole[name].keys():
-            mongo_tool.refill(self.client, name, self.documents, COLLECTIONS[name])
+            mongo_tool.refill(self.client, name, self.documents, self.collections[name])
             now = mongo_tool.digest(self.client, name)
         if now != self.whole[name]:
             self.renew(name)
@@ -99,14 +100,15 @@ class Trial(crash.Trial):
         os.mkdir(self.dir)
         self.data = os.path.join(self.dir, "data")
         self.job = os.path.join(self.dir, "job.json")
-        self.tenant = SMALL_TENANT if kind == "tables" else TENANT
+        self.tenant = OTHER_TENANT if kind == "tables" else TENANT
         mongo_tool.clear(bench.client, STATUS, self.tenant + "_decomm_status_tracking")
         bench.restore(self.tenant)
         self.whole = bench.whole[self.tenant]
         with open(self.job, "w", encoding="utf-8") as f:
             f.write('{"kind": "mongodb.drop", %s, "store": "%s", "database": "%s", "irreversible": %s,'
-                    ' "tuning": {"batch_items_min": 10, "batch_items_max": 10}}'
-                    % (JOBS[kind], bench.where["URI"], self.tenant, "true" if irreversible else "false"))
+                    ' "tuning": {"batch_items_min": %d, "batch_items_max": %d}}'
+                    % (JOBS[kind], bench.where["URI"], self.tenant, "true" if irreversible else "false",
+                       bench.batch, bench.batch))
 
     def run_whole(self):
         self.run_once()
@@ -180,7 +182,7 @@ def main():
         print(f"SKIP crash_mongodb: {available.stdout.strip()}\n0 passed, 0 failed, 1 skipped")
         return 0
     passed = failed = kills = 0
-    bench = Bench(os.path.abspath(args.build), args.documents)
+    bench = Bench(os.path.abspath(args.build), args.documents, args.long)
     lanes = [bench]
     try:
         bench.start()
