@@ -133,14 +133,14 @@ def three_states(name, job, point="erase.after@2"):
 
 
 def family_cases():
-    """A frame is synced before its transaction commits. The collected keys are the run's first frame."""
-    return [Case("family-framed", FAMILY, "run:archive.put.synced@3", FINISH_AND_UNDO + UNDO),
-            Case("family-voided", FAMILY, "run:archive.put.synced@3 run:family.changed@1"),
+    """A frame is synced before its transaction commits. A run's first batch is its third frame."""
+    return [Case("family-framed", FAMILY, "run:archive.put.synced@4", FINISH_AND_UNDO + UNDO),
+            Case("family-voided", FAMILY, "run:archive.put.synced@4 run:family.changed@1"),
             Case("family-committed", FAMILY, "run:family.committed@2", FINISH_AND_UNDO + UNDO),
             Case("family-finished", FAMILY, "run", UNDO),
             Case("family-undo-framed", FAMILY, "run rollback:archive.put.synced@2", UNDO),
             Case("family-half-undone", FAMILY, "run rollback:family.committed@2", UNDO),
-            Case("family-tenant-killed", FAMILY_TENANT, "run:family.committed@1")]
+            Case("family-tenant-killed", FAMILY_TENANT, "run:family.committed@2")]
 
 
 def second_sql_server_cases(database):
