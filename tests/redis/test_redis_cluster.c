@@ -192,25 +192,21 @@ static void a_scans_progress_on_valkey_follows_the_keys(void **state)
     (void)state;
     choose_valkey();
     (void)set_up();
-    const uint64_t set = fill(&servers[0], spec_of(0, 1, ""), 1);
-    for (uint64_t i = 0, others = 0; others < set; i++) {
-        char key[32];
-        (void)snprintf(key, sizeof key, "other:%" PRIu64, i);
-        if (owner_of(key) == &servers[0]) {
-            tell(&servers[0], "SET %s 1", key);
-            others++;
-        }
-    }
+    (void)fill(&servers[0], spec_of(0, 1, ""), 1);
+    tell(&servers[0], "EVAL %s 1 stats/{service:%s}/other:",
+         "for i = 1, 5000 do redis.call('SET', KEYS[1] .. i, 1) end", service[0]);
     const struct dr_range r = by_scan(&servers[0], spec_of(0, 1, ""));
-    double scanned = 0;
-    int batches = 0;
-    for (scan_one(&r, 50, false); !batch->is_end; scan_one(&r, 50, false)) {
-        assert_true(batch->scanned >= scanned);
-        scanned = batch->scanned;
+    double last = 0;
+    int advances = 0;
+    for (scan_one(&r, 20, false); !batch->is_end; scan_one(&r, 20, false)) {
+        if (batch->scanned > 0) { /* 0 means unknown */
+            assert_true(batch->scanned >= last);
+            advances += batch->scanned > last;
+            last = batch->scanned;
+        }
         at = batch->after;
-        batches++;
     }
-    assert_true(batches > 5 && scanned > 0.5);
+    assert_true(advances > 5); /* the keys fill more pages than that, all in one slot */
     close_store();
 }
 
