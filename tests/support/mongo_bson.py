@@ -1,21 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""BSON for the MongoDB stand-in, with no package but the standard library.
+"""BSON for the tests' MongoDB client, with no package but the standard library.
 
 Decoded values keep what the wire said: Doc and Arr have .raw (their own bytes), Long is an int64
 whatever its size, a plain int is an int32 (encoded as int64 when it does not fit). key_of() gives a
-tuple that sorts as the server sorts (simple collation) and is hashable; hash_of() is the hash of a
-hashed index. ejson()/from_ejson() speak canonical extended JSON, for tests and the command line.
+tuple that sorts as the server sorts (simple collation). ejson() and from_ejson() convert to and from
+extended JSON.
 """
 import base64
 import decimal
-import hashlib
 import struct
 
-U32 = struct.Struct("<I")
 I32 = struct.Struct("<i")
 I64 = struct.Struct("<q")
 F64 = struct.Struct("<d")
-EXACT = decimal.Context(prec=60, Emax=999999, Emin=-999999)
 
 
 class Doc(dict):
@@ -31,7 +28,7 @@ class Long(int):
 
 
 class Special:
-    """MinKey, MaxKey, undefined and the mark for a missing field."""
+    """MinKey, MaxKey and undefined."""
 
     def __init__(self, name, code, order):
         self.name, self.code, self.order = name, code, order
@@ -43,7 +40,6 @@ class Special:
 MINKEY = Special("MinKey", 0xFF, -1)
 MAXKEY = Special("MaxKey", 0x7F, 127)
 UNDEFINED = Special("Undefined", 0x06, 0)
-MISSING = Special("Missing", None, 5)
 
 
 class Value:
@@ -228,7 +224,7 @@ def encode_value(value):
     if isinstance(value, (list, tuple)):
         raw = getattr(value, "raw", None)
         return 4, raw or encode({str(i): v for i, v in enumerate(value)})
-    if isinstance(value, (bytes, Raw)):
+    if isinstance(value, bytes):
         return 3, bytes(value)
     if isinstance(value, Bin):
         return 5, I32.pack(len(value.parts[1])) + bytes((value.parts[0],)) + value.parts[1]
@@ -247,10 +243,6 @@ def encode_value(value):
     if isinstance(value, Special):
         return value.code, b""
     raise TypeError("no BSON for %r" % (value,))
-
-
-class Raw(bytes):
-    """A document that is encoded already."""
 
 
 def encode(doc):
@@ -320,53 +312,8 @@ def key_of(value):
     return order, 0
 
 
-NULL_KEY = (5, 0)
-
-
-def clamp64(value):
-    """As the server makes a 64-bit integer: doubles truncate, decimals round, all are clamped."""
-    if isinstance(value, Dec):
-        value = value.number()
-        if isinstance(value, decimal.Decimal):
-            if value.adjusted() > 20:
-                value = float("-inf") if value < 0 else float("inf")
-            else:
-                value = int(value.to_integral_value(decimal.ROUND_HALF_EVEN, EXACT))
-    if isinstance(value, float) and value == 2 ** 63:
-        return -2 ** 63
-    if value != value:
-        return 0
-    if value >= 2 ** 63:
-        return 2 ** 63 - 1
-    if value < -2 ** 63:
-        return -2 ** 63
-    return int(value)
-
-
-def hash_into(md5, value, name):
-    md5.update(I32.pack(order_of(value)))
-    md5.update(name)
-    if isinstance(value, dict) or isinstance(value, list):
-        is_doc = isinstance(value, dict)
-        for field, inner in value.items() if is_doc else enumerate(value):
-            hash_into(md5, inner, text(field if is_doc else str(field)) + b"\0")
-        md5.update(I32.pack(0))
-    elif order_of(value) == 10:
-        md5.update(I64.pack(clamp64(value)))
-    else:
-        md5.update(encode_value(value)[1])
-
-
-def hash_of(value):
-    md5 = hashlib.md5(U32.pack(0))
-    hash_into(md5, None if value is MISSING else value, b"")
-    return Long(I64.unpack(md5.digest()[:8])[0])
-
-
 def ejson(value):
     """To what json.dumps takes: canonical for what plain JSON cannot say, plain for the rest."""
-    if isinstance(value, Raw):
-        return ejson(decode(bytes(value)))
     if isinstance(value, dict):
         return {k: ejson(v) for k, v in value.items()}
     if isinstance(value, (list, tuple)):

@@ -1,13 +1,5 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""A minimal client of the MongoDB wire protocol, for tests (drover's adapter has no hand in it).
-
-  mongo_client.py PORT DB COMMAND...            each COMMAND is extended JSON; each reply is printed
-      as a line of JSON; `-` reads commands from standard input, one a line. "$db" in a
-      command overrides DB. Exit 1 when a reply is not ok or has writeErrors.
-  mongo_client.py PORT DB count COLL [FILTER]   the number of documents that a find gives
-  mongo_client.py PORT DB dump COLL [FILTER]    the documents, one a line, sorted by _id
-"""
+"""A minimal client of the MongoDB wire protocol for tests, independent of drover's adapter."""
 import base64
 import hashlib
 import hmac
@@ -20,7 +12,7 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from mongo_bson import Bin, decode, ejson, encode, from_ejson  # noqa: E402
+from mongo_bson import Bin, decode, ejson, encode  # noqa: E402
 
 
 class Client:
@@ -33,15 +25,14 @@ class Client:
         self.file.close()
         self.sock.close()
 
-    def send(self, db, command, flags=0, **sequences):
+    def send(self, db, command, **sequences):
         self.number += 1
         # A real server takes the first field for the command's name.
         body = b"\0" + encode({**command, "$db": command.get("$db", db)})
         for name, docs in sequences.items():
-            data = name.encode() + b"\0" + b"".join(
-                bytes(d) if isinstance(d, bytes) else encode(d) for d in docs)
+            data = name.encode() + b"\0" + b"".join(map(encode, docs))
             body += b"\1" + struct.pack("<i", len(data) + 4) + data
-        payload = struct.pack("<I", flags) + body
+        payload = bytes(4) + body  # no flags
         self.sock.sendall(struct.pack("<iiii", 16 + len(payload), self.number, 0, 2013) + payload)
 
     def reply(self):
@@ -98,31 +89,3 @@ class Client:
         proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature))).decode()
         self.run(db, {"saslContinue": 1, "conversationId": reply["conversationId"],
                       "payload": Bin(0, f"{last},p={proof}".encode())})
-
-    def standin(self, **command):
-        return self.run("admin", {"standin": 1, **command})
-
-
-def main():
-    if len(sys.argv) < 4:
-        sys.exit(__doc__)
-    client, db, words = Client(int(sys.argv[1])), sys.argv[2], sys.argv[3:]
-    if words[0] in ("count", "dump"):
-        query = from_ejson(json.loads(words[2])) if len(words) > 2 else {}
-        docs = client.find(db, words[1], query, sort={"_id": 1})
-        if words[0] == "count":
-            print(len(docs))
-        for doc in docs if words[0] == "dump" else []:
-            print(json.dumps(ejson(doc)))
-        return 0
-    lines = [line for line in sys.stdin if line.strip()] if words == ["-"] else words
-    bad = 0
-    for line in lines:
-        reply = client.call(db, from_ejson(json.loads(line)))
-        print(json.dumps(ejson(reply)))
-        bad |= reply.get("ok") != 1 or bool(reply.get("writeErrors"))
-    return int(bad)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

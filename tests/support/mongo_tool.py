@@ -14,9 +14,7 @@
                             and shard key: all that a rollback must bring back
     count DB COLL [FILTER]  documents that a find gives
     left DB [COLL...]       the sum for these collections, or for all but views and the system's own
-    layout DB COLL          "SHARD N" for each shard: documents in its chunks, by the bounds of the index
     places DB COLL...       chunks with their shards, and zones
-    stored DB COLL          documents on the shards themselves, orphans included
     largest DB COLL         inserts a document of exactly 16 MiB that does not compress well
     neighbour DB FILE       writes a document every 5 ms while FILE exists; prints the 99th percentile in ms
     status DB TENANT        status documents: COLLECTION SHARD STATUS DELETED/TOTAL CHUNKS/TOTAL ERROR
@@ -184,21 +182,13 @@ def left(c, db, names):
     return sum(len(c.find(db, name, projection={"_id": 1})) for name in names)
 
 
-def layout(c, db, coll):
-    out = {name: 0 for name in shards(c)}
-    for d in chunks(c, f"{db}.{coll}"):
-        end = {} if MAXKEY in d["max"].values() else {"max": dict(d["max"])}
-        key = dict(metadata(c, f"{db}.{coll}")["key"])
-        out[d["shard"]] += len(c.find(db, coll, min=dict(d["min"]), hint=key, **end))
-    return out
-
-
 def places(c, ns):
     for d in chunks(c, ns) + c.find("config", "tags", {"ns": ns}):
         print(ns, json.dumps(ejson([d["min"], d["max"]])), d.get("shard") or "zone " + d["tag"])
 
 
 def stored(c, db, coll):
+    """Documents on the shards themselves, orphans included."""
     hosts = [d["host"].split("/")[-1].split(",")[0] for d in c.find("config", "shards")]
     return sum(len(connect(host).find(db, coll)) for host in hosts)
 
@@ -259,14 +249,9 @@ def main():
         print(len(c.find(rest[0], rest[1], from_ejson(json.loads((rest + ["{}"])[2])))))
     elif what == "left":
         print(left(c, rest[0], rest[1:]))
-    elif what == "layout":
-        for name, count in layout(c, rest[0], rest[1]).items():
-            print(name, count)
     elif what == "places":
         for coll in rest[1:]:
             places(c, f"{rest[0]}.{coll}")
-    elif what == "stored":
-        print(stored(c, *rest))
     elif what == "largest":
         largest(c, *rest)
     elif what == "neighbour":
