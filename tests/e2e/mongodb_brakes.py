@@ -114,6 +114,7 @@ def dirty_cache(cluster):
     def is_dirty():
         cluster.a.run(LOAD, {"insert": "noise", "documents": [{"pad": pad}] * 100, **UNCONFIRMED})
         cache = server_status(cluster)["wiredTiger"]["cache"]
+        # wording: these are fields of serverStatus
         return cache["tracked dirty bytes in the cache"] > 0.4 * cache["maximum bytes configured"]
 
     pad = random.Random(1).randbytes(4000).hex()
