@@ -201,7 +201,7 @@ static void a_scans_progress_on_valkey_follows_the_keys(void **state)
     for (scan_one(&r, 20, false); !batch->is_end; scan_one(&r, 20, false)) {
         if (batch->scanned > 0) { /* 0 means unknown */
             assert_true(batch->scanned >= last);
-            advances += batch->scanned > last;
+            advances += batch->scanned > last + 0.005;
             last = batch->scanned;
         }
         at = batch->after;
