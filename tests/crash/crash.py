@@ -332,13 +332,12 @@ def kill_at_points(lanes, kind, points, only, nths, paired=False):
     return tally.counts()
 
 
-def kill_at_random(lanes, seed, took, kills_max, seconds_max=float("inf")):
-    """Trials until there were so many kills, or for so long. Returns passed, failed, kills."""
+def kill_at_random(lanes, seed, took, kills_max):
+    """Trials until there were so many kills. Returns passed, failed, kills."""
     rng, tally = random.Random(seed), Tally()
-    until = time.monotonic() + seconds_max
 
     def work(bench):
-        while tally.kills < kills_max and time.monotonic() < until and tally.failed <= FAILED_MAX:
+        while tally.kills < kills_max and tally.failed <= FAILED_MAX:
             with tally.lock:
                 state = rng.getrandbits(48)
             try:

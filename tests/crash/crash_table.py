@@ -3,12 +3,11 @@
 """Let something go wrong at every step of making, moving and dropping sharded tables, while writers
 write; go on; compare.
 
-usage: crash_table.py BUILD [--matrix small|full] [--seconds N] [--seed N] [--kind KIND] [--only TEXT]
+usage: crash_table.py BUILD [--matrix small|full] [--seed N] [--kind KIND] [--only TEXT]
 
 Afterwards the change is complete or fully rolled back, no node has anything that the catalog does
 not know, no acknowledged row is lost and none that was deleted is back, holders are equal, and
-drover health is content. --seconds N, from the end of the undisturbed runs on, ends a matrix early and
-says so. --only takes a part of
+drover health is content. The small matrix is a seeded sample of a fixed size. --only takes a part of
 "CHANGE: SORT POINT@N", which is what a failure prints.
 """
 import argparse
@@ -19,18 +18,18 @@ import shutil
 import sys
 import tempfile
 import threading
-import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "e2e"), str(HERE.parent / "support")]
 from shard_nodes import KINDS, Nodes  # noqa: E402
-from table_faults import CHANGES, SMALL, SORTS, at_steps, fault_of, inner_points, verbs_of  # noqa: E402
+from table_faults import CHANGES, SMALL, SORTS, at_steps, by_sorts, by_turns  # noqa: E402
+from table_faults import fault_of, inner_points, verbs_of  # noqa: E402
 from table_lib import BLOCKED, DONE, EARLY, ROLLED_BACK, Case, Failed  # noqa: E402
 
 SHARDS, ROWS = 4, 150
-SMALL_SECONDS = 30
+SMALL_TRIALS = {"sqlite": 2, "mariadb": 3, "postgres": 3}  # of each change; together they meet every sort
 REQUEST_TRIALS = {"small": 1, "full": 14}  # of node and cut, for each change
 PRINT = threading.Lock()
 FAILURES = []  # told once more at the end
@@ -174,12 +173,10 @@ class Bench:
     def __init__(self, build, kind, args):
         self.build, self.kind, self.matrix = build, kind, args.matrix
         self.only, self.random = args.only, random.Random(args.seed)
-        self.seconds, self.until = args.seconds, 0
         self.top = tempfile.mkdtemp(prefix="drover-crash.")
         os.chmod(self.top, 0o755)
         self.nodes = Nodes(kind, self.top)
         self.count = {}  # (change, sort) -> [tried, completed, rolled back, failed]
-        self.left_out = 0
 
     def close(self):
         self.nodes.stop()
@@ -220,9 +217,10 @@ class Bench:
         out += [("killed", p, nth) for p in inner_points(points) for nth in (1, 3)]
         if self.kind != "sqlite":
             out += self.at_requests(change, requests)
-        if self.matrix == "small":  # each sort at another step of each run
+        if self.matrix == "small" and not self.only:
             self.random.shuffle(out)
-            return by_turns([f for f in out if f[0] == sort] for sort in SORTS)
+            count = SMALL_TRIALS[self.kind]
+            return by_sorts(out, SORTS, SMALL[self.kind].index(change) * count + KINDS.index(self.kind))[:count]
         return out
 
     def at_requests(self, change, requests):
@@ -271,9 +269,6 @@ class Bench:
         name = f"{change}: {fault[0]} {fault[1]}@{fault[2]}"
         if self.only and self.only not in name:
             return
-        if time.monotonic() > self.until:
-            self.left_out += 1
-            return
         counts[0] += 1
         try:
             counts[1 if self.one(change, *fault) == "done" else 2] += 1
@@ -298,15 +293,8 @@ class Bench:
             except Exception as e:  # pylint: disable=broad-except
                 self.count.setdefault((change, "none"), [0, 0, 0, 0])[3] += 1
                 self.tell_failure(f"{change} undisturbed", e)
-        self.until = time.monotonic() + self.seconds
-        for change, fault in by_turns(lists):  # so that an early end misses no change
+        for change, fault in by_turns(lists):
             self.attempt(change, fault)
-
-
-def by_turns(lists):
-    """One of each, then the next of each."""
-    lists = [one for one in lists if one]
-    return [one[i] for i in range(max(map(len, lists), default=0)) for one in lists if i < len(one)]
 
 
 class Cut(OSError):
@@ -323,9 +311,7 @@ def table_of(benches):
         for (change, sort), n in bench.count.items():
             print(f"{change:18} {bench.kind:9} {sort:7} {n[0]:6} {n[1]:10} {n[2]:12} {n[3]:7}")
     total = [sum(n[i] for b in benches for n in b.count.values()) for i in range(4)]
-    left_out = sum(b.left_out for b in benches)
-    print(f"injected failures: {total[0]}, completed {total[1]}, rolled back {total[2]}, failed {total[3]}"
-          + (f"; {left_out} of the matrix left out, the time was over" if left_out else ""))
+    print(f"injected failures: {total[0]}, completed {total[1]}, rolled back {total[2]}, failed {total[3]}")
     whole = total[1] + total[2] + total[3]
     print(f"ended whole: {100 * (total[1] + total[2]) / max(1, whole):.1f} %")
     return total
@@ -335,12 +321,10 @@ def main():
     p = argparse.ArgumentParser()
     p.add_argument("build")
     p.add_argument("--matrix", choices=("small", "full"), default="small")
-    p.add_argument("--seconds", type=float)
     p.add_argument("--seed", type=int, default=1)
     p.add_argument("--kind", choices=KINDS)
     p.add_argument("--only", default="")
     args = p.parse_args()
-    args.seconds = args.seconds or (SMALL_SECONDS if args.matrix == "small" else float("inf"))
     print(f"crash: tables, {args.matrix} matrix, seed {args.seed}", flush=True)
     benches = []
     kinds = [args.kind] if args.kind else KINDS

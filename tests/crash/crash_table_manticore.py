@@ -3,7 +3,7 @@
 """Let something go wrong at every step of making, moving and dropping Manticore's sharded tables,
 while writers write through the wrappers; go on; compare. On stand-ins.
 
-usage: crash_table_manticore.py BUILD [--matrix small|full] [--seconds N] [--seed N] [--only TEXT]
+usage: crash_table_manticore.py BUILD [--matrix small|full] [--seed N] [--only TEXT]
 
 An undisturbed run of each change shows the statements that it sends to each node and the fault
 points that it passes; each of them is then disturbed once in each way. Afterwards the change is
@@ -19,12 +19,12 @@ import shutil
 import sys
 import tempfile
 import threading
-import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "e2e"), str(HERE.parent / "support")]
+from table_faults import by_sorts, by_turns  # noqa: E402
 from table_manticore_care import take_aside  # noqa: E402
 from table_manticore_lib import Case, Nodes, must  # noqa: E402
 from table_lib import BLOCKED, DONE, EARLY, ROLLED_BACK, Failed  # noqa: E402
@@ -59,7 +59,7 @@ CHANGE = r"^(CREATE|DROP|JOIN|ALTER|EXIT|DELETE CLUSTER|SET CLUSTER)\b"
 READ = r"^(SELECT|SHOW|DESC)\b"
 SHARDS, ROWS, LANES = 3, 40, 2
 SHARDS_TO_ADD = 4  # so that with rf 1 one of them moves
-SMALL_SECONDS, TRIED_MIN = 25, 10
+SMALL_TRIALS = 3  # of each change; together they meet every sort
 READS_MAX = {"small": 1, "full": 25}  # disturbed questions of each sort for each change
 PRINT = threading.Lock()
 
@@ -197,8 +197,7 @@ class Trial:
 class Bench:
     def __init__(self, args):
         self.build, self.matrix, self.only = os.path.abspath(args.build), args.matrix, args.only
-        self.random, self.lock = random.Random(args.seed), threading.Lock()
-        self.until = time.monotonic() + args.seconds
+        self.seed, self.lock = args.seed, threading.Lock()
         self.top = tempfile.mkdtemp(prefix="drover-crash.")
         self.lanes = []
         for i in range(LANES):
@@ -206,7 +205,6 @@ class Bench:
             self.lanes.append(Nodes(os.path.join(self.top, str(i))))
         self.count = {}  # (change, sort) -> [tried, completed, rolled back, failed, met]
         self.rollbacks = [0, 0]  # begun, whole
-        self.left_out = 0
 
     def close(self):
         for nodes in self.lanes:
@@ -247,7 +245,7 @@ class Bench:
     def faults(self, nodes, change):
         """All of this change: (sort, where, nth, pattern)."""
         changes, reads, steps, points = self.learn(nodes, change)
-        out = []
+        out, draw = [], random.Random(f"{self.seed} {change}")  # lanes get here in any order
         for number, said in changes.items():
             for i, sql in enumerate(said, 1):
                 out += [(sort, number, i, CHANGE) for sort in AT_NODE if sort != "broken"]
@@ -260,11 +258,12 @@ class Bench:
         out += self.at_points(points)
         for sort in READ_SORTS:
             for _ in range(READS_MAX[self.matrix]):
-                number = self.random.choice(list(reads))
-                out.append((sort, number, self.random.randint(1, max(1, reads[number])), READ))
-        self.random.shuffle(out)
-        first = self.random.randrange(len(SORTS))  # an early end leaves out other sorts of each change
-        return by_turns([f for f in out if f[0] == sort] for sort in SORTS[first:] + SORTS[:first])
+                number = draw.choice(list(reads))
+                out.append((sort, number, draw.randint(1, max(1, reads[number])), READ))
+        if self.matrix == "small" and not self.only:
+            draw.shuffle(out)
+            return by_sorts(out, SORTS, SMALL.index(change) * SMALL_TRIALS)[:SMALL_TRIALS]
+        return out
 
     @staticmethod
     def at_points(points):
@@ -290,7 +289,7 @@ class Bench:
         return {}
 
     def one(self, nodes, change, fault):
-        trial = Trial(self, nodes, change, self.random.randrange(1000))
+        trial = Trial(self, nodes, change, random.Random(f"{self.seed} {fault[:3]}").randrange(1000))
         try:
             trial.prepare()
             code, out = trial.disturbed(lambda: self.arm(nodes, *fault))
@@ -327,9 +326,6 @@ class Bench:
             return
         with self.lock:
             counts = self.count.setdefault((change, fault[0]), [0] * 5)
-            if time.monotonic() > self.until and sum(n[0] for n in self.count.values()) >= TRIED_MIN:
-                self.left_out += 1
-                return
             counts[0] += 1
         try:
             ended = self.one(nodes, change, fault)
@@ -380,12 +376,6 @@ def pattern_of(sql):
     return "^" + re.sub(r"(127\\\.0\\\.0\\\.1:)\d+", r"\1\\d+", text) + "$"  # another lane has other ports
 
 
-def by_turns(lists):
-    """One of each, then the next of each."""
-    lists = [one for one in map(list, lists) if one]
-    return [one[i] for i in range(max(map(len, lists), default=0)) for one in lists if i < len(one)]
-
-
 def table_of(bench):
     print(f"{'change':17} {'sort':11} {'tried':>6} {'completed':>10} {'rolled back':>12} {'failed':>7} {'met':>6}")
     for (change, sort), n in sorted(bench.count.items()):
@@ -394,8 +384,7 @@ def table_of(bench):
         print(f"{change:17} {sort:11} {n[0]:6} {n[1]:10} {n[2]:12} {n[3]:7} {n[4]:6}")
     total = [sum(n[i] for n in bench.count.values()) for i in range(5)]
     print(f"injected failures: {total[0]}, completed {total[1]}, rolled back {total[2]}, failed {total[3]}; "
-          f"came about {total[4]}"
-          + (f"; {bench.left_out} of the matrix left out, the time was over" if bench.left_out else ""))
+          f"came about {total[4]}")
     begun, whole = bench.rollbacks
     print(f"rollbacks: {begun}, whole {whole}: {100 * whole / max(1, begun):.1f} %")
     return total
@@ -405,11 +394,9 @@ def main():
     p = argparse.ArgumentParser()
     p.add_argument("build")
     p.add_argument("--matrix", choices=("small", "full"), default="small")
-    p.add_argument("--seconds", type=float)
     p.add_argument("--seed", type=int, default=1)
     p.add_argument("--only", default="")
     args = p.parse_args()
-    args.seconds = args.seconds or (SMALL_SECONDS if args.matrix == "small" else float("inf"))
     print(f"crash: tables of Manticore, {args.matrix} matrix, seed {args.seed}", flush=True)
     bench = Bench(args)
     try:

@@ -74,3 +74,15 @@ def inner_points(points):
 
 def at_steps(sorts, verbs):
     return [(sort, verb, nth) for sort, (verb, nth) in itertools.product(sorts, verbs)]
+
+
+def by_turns(lists):
+    """One of each, then the next of each."""
+    lists = [one for one in map(list, lists) if one]
+    return [one[i] for i in range(max(map(len, lists), default=0)) for one in lists if i < len(one)]
+
+
+def by_sorts(faults, sorts, first):
+    """One fault of each sort in turn, from sort number `first` on, so that a short sample meets them all."""
+    first %= len(sorts)
+    return by_turns([f for f in faults if f[0] == sort] for sort in sorts[first:] + sorts[:first])

@@ -1,10 +1,11 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Run every libFuzzer target for some seconds in all: `tests/fuzz/run.sh [SECONDS]` (default 30).
+# Run every libFuzzer target: `tests/fuzz/run.sh [SECONDS]`. Without SECONDS, each gets the same inputs on every machine:
+# a fixed number, from a fixed seed. With SECONDS in all, the search goes on from the inputs of earlier runs.
 # Inputs found before live in tests/fuzz/corpus/NAME; a crash leaves its input in build/fuzz.
 set -eu
 cd "$(dirname "$0")/../.."
-seconds=${1:-30}
+seconds=${1:-0}
 level=$((seconds > 60)) # optimising takes longer than a short run
 # The fuzzers need no database client and no interface.
 cmake -S . -B build/fuzz -DCMAKE_C_COMPILER=clang -DDROVER_FUZZ=ON -DDROVER_FAULTS=ON \
@@ -19,12 +20,19 @@ for source in tests/fuzz/fuzz_*.c; do count=$((count + 1)); done
 each=$(((seconds + count - 1) / count))
 for source in tests/fuzz/fuzz_*.c; do
     name=$(basename "$source" .c)
-    mkdir -p "build/fuzz/corpus-$name"
+    corpus=corpus-$name
+    limit=-max_total_time=$each
+    if [ "$seconds" = 0 ]; then
+        corpus=fixed-$name
+        limit="-seed=1 -runs=$([ "$name" = fuzz_catalog ] && echo 10000 || echo 60000)"
+        rm -rf "build/fuzz/$corpus"
+    fi
+    mkdir -p "build/fuzz/$corpus"
     seeds=tests/fuzz/corpus/$name
     [ -d "$seeds" ] || seeds=
     # shellcheck disable=SC2086
-    if (cd build/fuzz && "./$name" -max_total_time="$each" -rss_limit_mb=2048 -timeout=10 \
-        -print_final_stats=1 "corpus-$name" ${seeds:+"../../$seeds"}) >"build/fuzz/$name.log" 2>&1; then
+    if (cd build/fuzz && "./$name" $limit -rss_limit_mb=2048 -timeout=10 \
+        -print_final_stats=1 "$corpus" ${seeds:+"../../$seeds"}) >"build/fuzz/$name.log" 2>&1; then
         passed=$((passed + 1))
         echo "fuzz: $name: $(sed -n 's/^stat::number_of_executed_units: *//p' "build/fuzz/$name.log") inputs, no finding"
     else
