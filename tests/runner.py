@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs builds one after another and, beside them, the tests whose builds are done. Nothing is retried."""
+"""Runs builds one after another and, beside them, the tests whose builds are done. Nothing is retried.
+
+A test names each thing that it leaves out on a line "SKIP what: why". Every such line counts as a skip, and a test
+that passed no case does not count as passed."""
 import os
 import re
 import subprocess
@@ -7,7 +10,8 @@ import tempfile
 import time
 from dataclasses import dataclass, field
 
-COUNTS = re.compile(r"^\[  PASSED  \]|(passed|checks), \d+ failed|^crash: \d+ kills")
+COUNTS = re.compile(r"(?:^| )(\d+) passed, \d+ failed(?:, (\d+) skipped)?")
+CMOCKA_COUNT = re.compile(r"^\[  (PASSED |SKIPPED) \] (\d+) test")
 COMPLAINT = re.compile(r"^FAIL|\[ +(ERROR|LINE) +\]|error:|Sanitizer")
 PASSED = re.compile(r"^ok |^\[ +(RUN|OK) +\]")
 TAIL_LINES, RECALLED_LINES = 60, 20
@@ -20,6 +24,17 @@ def find_reasons(lines):
     return lines[first:][:RECALLED_LINES]
 
 
+def count_cases(lines):
+    """Returns the cases that passed and were skipped, by the test's own counts. None when it printed no counts."""
+    closing = [found for line in lines if (found := COUNTS.search(line))]
+    if closing:
+        return int(closing[-1][1]), int(closing[-1][2] or 0)
+    groups = [found for line in lines if (found := CMOCKA_COUNT.match(line))]
+    if groups:
+        return tuple(sum(int(found[2]) for found in groups if found[1] == kind) for kind in ("PASSED ", "SKIPPED"))
+    return None
+
+
 @dataclass(eq=False)
 class Task:
     name: str
@@ -27,7 +42,8 @@ class Task:
     needs: list = field(default_factory=list)
     is_test: bool = True
     load: float = 1  # how much of a job it counts for
-    has_passed: bool | None = None  # None until it has ended
+    outcome: str | None = None  # "ok", "skip" or "FAIL", once it has ended
+    skips: list = field(default_factory=list)  # what it left out, and why
     reasons: list = field(default_factory=list)  # of a failure, repeated at the end of the run
 
     def start(self):
@@ -35,31 +51,45 @@ class Task:
         self.begun = time.monotonic()
         self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log)
 
+    def judge(self, lines):
+        """Sets the outcome of a test that exited with 0, and returns what to show of it."""
+        counts = count_cases(lines)
+        if counts in (None, (0, 0)):
+            self.outcome, self.reasons = "FAIL", ["it counted no case; a test ends with 'N passed, N failed'"]
+            return self.reasons[0]
+        passed, skipped = counts
+        self.outcome = "ok" if passed else "skip"
+        self.skips = list(dict.fromkeys(line[5:] for line in lines if line.startswith("SKIP ")))
+        if skipped and not self.skips:
+            self.skips = [f"{skipped} of its cases"]
+        return f"{passed} cases" + (f", {skipped} skipped" if skipped else "")
+
     def finish(self, status, cpu_seconds):
         code = self.process.returncode = os.waitstatus_to_exitcode(status)
-        self.has_passed = code == 0
         with self.log:
             self.log.seek(0)
             lines = self.log.read().decode(errors="replace").splitlines()
-        if self.has_passed:
-            shown = list(filter(COUNTS.search, lines))[-1:]
-        else:
+        if code != 0:
             earlier = list(filter(COMPLAINT.search, lines[:-TAIL_LINES]))
-            shown = [f"exit {code}", *earlier[:TAIL_LINES], *lines[-TAIL_LINES:]]
-            self.reasons = find_reasons(lines)
-        print(f"{'ok  ' if self.has_passed else 'FAIL'} {self.name:34} {time.monotonic() - self.begun:4.0f}s wall "
-              f"{cpu_seconds:4.0f}s cpu ", "\n".join(shown), flush=True)
+            shown = "\n".join([f"exit {code}", *earlier[:TAIL_LINES], *lines[-TAIL_LINES:]])
+            self.outcome, self.reasons = "FAIL", find_reasons(lines)
+        elif self.is_test:
+            shown = self.judge(lines)
+        else:
+            self.outcome, shown = "ok", ""
+        print(f"{self.outcome:4} {self.name:34} {time.monotonic() - self.begun:4.0f}s wall {cpu_seconds:4.0f}s cpu ",
+              shown, flush=True)
 
 
 def start_ready(waiting, running, jobs):
     for task in list(waiting):
-        broken = [need.name for need in task.needs if need.has_passed is False]
+        broken = [need.name for need in task.needs if need.outcome == "FAIL"]
         load = sum(other.load for other in running.values() if other.is_test == task.is_test)
         if broken:
-            task.has_passed = False
+            task.outcome = "FAIL"
             print(f"FAIL {task.name}: not run, because '{broken[0]}' failed", flush=True)
             waiting.remove(task)
-        elif all(need.has_passed for need in task.needs) and load <= (jobs - 1 if task.is_test else 0):
+        elif all(need.outcome == "ok" for need in task.needs) and load <= (jobs - 1 if task.is_test else 0):
             task.start()
             running[task.process.pid] = task
             waiting.remove(task)
@@ -83,10 +113,13 @@ def run(tasks, jobs):
                 task.process.wait(1)
             except subprocess.TimeoutExpired:
                 task.process.kill()
-    passed = sum(task.is_test for task in tasks if task.has_passed)
-    failed = [task for task in tasks if not task.has_passed]
+    passed = sum(task.is_test for task in tasks if task.outcome == "ok")
+    failed = [task for task in tasks if task.outcome not in ("ok", "skip")]
+    skips = [f"SKIP {task.name}: {what}" for task in tasks for what in task.skips]
+    for line in skips:
+        print(line)
     for task in failed:
         print(f"FAIL {task.name}", *task.reasons, sep="\n    ")
     print(f"in all: {time.monotonic() - begun:.0f}s wall, {cpu_seconds:.0f}s cpu")
-    print(f"{passed} passed, {len(failed)} failed")
-    return 0 if passed and not failed else 1
+    print(f"{passed} passed, {len(failed)} failed, {len(skips)} skipped")
+    return 0 if (passed or skips) and not failed else 1

@@ -27,7 +27,9 @@ def test_page(name, build, commands, can_isolate):
                              stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     for line in run.stdout.splitlines():
         counts[line.partition(" ")[0]] += 1
-        if line.startswith("skipped ") or os.environ.get("VERBOSE"):
+        if line.startswith("skipped "):
+            report.append(line.replace("skipped", "SKIP", 1))
+        elif line.startswith("unrun ") or os.environ.get("VERBOSE"):
             report.append(line)
     if run.returncode != 0:
         counts["failed"] += 1
@@ -47,7 +49,7 @@ def main(build="build/test", *pages):
         os.environ["SQL_SERVER_TEMPLATES"] = str(build / "templates")
     can_isolate = subprocess.run([*ISOLATED, "true"], check=False).returncode == 0
     if not can_isolate:
-        print("skipped all examples: their host names need private namespaces, which need root")
+        print("SKIP the examples of the documentation: their host names need private namespaces, which need root")
     commands = prose.read_commands(build / "drover")
     total = collections.Counter()
     with concurrent.futures.ThreadPoolExecutor(4) as pool:  # pages mostly wait for their servers
@@ -55,7 +57,7 @@ def main(build="build/test", *pages):
             total += counts
             for line in report:
                 print(line, flush=True)
-    print(f"{total['skipped']} skipped\n{total['passed']} passed, {total['failed']} failed")
+    print(f"{total['passed']} passed, {total['failed']} failed, {total['skipped']} skipped")
     return int(total["failed"] > 0)
 
 

@@ -8,7 +8,8 @@ set -eu
 project=$(cd "$(dirname "$0")/../.." && pwd)
 PATH=$PATH:/usr/sbin
 skip() {
-    echo "0 passed, 0 failed, 1 skipped: $1"
+    echo "SKIP installing in a fresh Debian: $1"
+    echo "0 passed, 0 failed, 1 skipped"
     exit 0
 }
 

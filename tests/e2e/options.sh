@@ -19,3 +19,4 @@ code=0
 out=$(build/bare/drover plan "$job" 2>&1) || code=$?
 [ "$code" = 4 ] || { echo "exit $code instead of 4: $out"; exit 1; }
 echo "$out" | grep -q sqlite
+echo "1 passed, 0 failed"

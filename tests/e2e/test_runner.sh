@@ -7,9 +7,20 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/../support/process.sh"
 
 tasks() { PYTHONPATH=$here/.. python3 -B -c "from runner import Task, run; raise SystemExit(run([$1], 2))"; }
-expect 0 "all pass" '^2 passed, 0 failed' -- tasks 'Task("a", ["true"]), Task("b", ["true"])'
-expect 1 "one fails" '^1 passed, 1 failed' -- tasks 'Task("a", ["false"]), Task("b", ["true"])'
-expect 1 "a build fails" 'FAIL b: not run' -- tasks 'a := Task("a", ["false"], is_test=False), Task("b", ["true"], [a])'
+says() { echo "Task('$1', ['printf', '$2'])"; } # says NAME OUTPUT: a task that prints this and exits with 0
+good=$(says good '3 passed, 0 failed')
+expect 0 "all pass" '^2 passed, 0 failed, 0 skipped' -- tasks "$good, $(says cmocka '[  PASSED  ] 2 test(s).')"
+expect 1 "one fails" '^1 passed, 1 failed' -- tasks "Task('a', ['false']), $good"
+expect 1 "a build fails" '^0 passed, 2 failed' -- tasks 'a := Task("a", ["false"], is_test=False), Task("b", ["true"], [a])'
+expect 1 "a test without counts fails" '^1 passed, 1 failed' -- tasks "Task('a', ['true']), $good"
+expect 1 "a test without cases fails" '^1 passed, 1 failed' -- tasks "$(says a '0 passed, 0 failed'), $good"
+expect 0 "a skipped test has not passed" '^1 passed, 0 failed, 1 skipped' -- \
+    tasks "$(says a 'SKIP a-server: why\n0 passed, 0 failed, 1 skipped'), $good"
+truth "the skip is named" grep -q '^SKIP a: a-server: why' "$out"
+expect 0 "skipped parts count" '^1 passed, 0 failed, 2 skipped' -- \
+    tasks "$(says a 'SKIP x: why\nSKIP y: why\n5 passed, 0 failed, 2 skipped')"
+expect 0 "cmocka's skips count" '^0 passed, 0 failed, 1 skipped' -- \
+    tasks "$(says a '[  PASSED  ] 0 test(s).\n[  SKIPPED ] 4 test(s), listed below:')"
 expect 1 "no test is no success" -- tasks ''
 
 for isolate in 0 1; do
@@ -17,6 +28,9 @@ for isolate in 0 1; do
     expect 7 "the exit code is the test's" -- "$here/../one.sh" 60 sh -c 'exit 7'
     expect 124 "a test that hangs is ended" -- "$here/../one.sh" 0.2 sleep 300
 done
+
+ports=$(for _ in 1 2 3 4; do "$support/ports.py" 5 & done; wait)
+same "no port is given twice" "$(echo "$ports" | tr ' ' '\n' | sort -u | wc -l)" 20
 
 sleep 300 &
 pids=$!

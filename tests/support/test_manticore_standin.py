@@ -565,4 +565,9 @@ class Trouble(Case):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    result = unittest.main(exit=False).result
+    failed, skipped = len(result.failures + result.errors), len(result.skipped)
+    for test, why in result.skipped:
+        print(f"SKIP {test}: {why}")
+    print(f"{result.testsRun - failed - skipped} passed, {failed} failed, {skipped} skipped")
+    sys.exit(not result.wasSuccessful())
