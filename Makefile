@@ -6,7 +6,7 @@ CMAKE_FLAGS ?=
 prefix ?= $(PREFIX)
 MAKEFLAGS += --no-print-directory
 
-.PHONY: all deps demo test check format bench fuzz soak clean installed install package
+.PHONY: all deps demo quick test coverage check format bench fuzz soak clean installed install package
 
 all: deps
 	@cmake -S . -B $(B) $(CMAKE_FLAGS) >/dev/null
@@ -30,6 +30,12 @@ demo: all
 	@tools/deps.sh demo
 	@cmake --build $(B) -j $(JOBS) --target drover-sample
 	@tests/e2e/demo.sh $(B)
+
+# For the time between two edits. BASE=COMMIT chooses which files count as changed.
+quick:
+	@tools/deps.sh build test check
+	@tools/check.sh --changed $(BASE)
+	@tests/run.sh quick
 
 test:
 	@tools/deps.sh build test package
@@ -56,6 +62,13 @@ soak:
 	@tests/support/conda.sh install
 	@CHECK_STATES=225000 tools/check.sh
 	@tests/run.sh soak
+	@$(MAKE) coverage
+
+coverage:
+	@tools/deps.sh build test
+	@tests/support/conda.sh install
+	@find build/coverage -name '*.gcda' -delete 2>/dev/null || true
+	@tests/run.sh coverage $(ONLY); code=$$?; tools/coverage.py build/coverage && exit $$code
 
 clean:
 	rm -rf build

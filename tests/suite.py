@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What `make test` and `make soak` build and run, and in which order."""
+"""What `make quick`, `make test`, `make soak` and `make coverage` build and run, and in which order."""
 import argparse
 import compileall
-import json
 import os
 import re
 import shlex
@@ -11,7 +10,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
 from runner import Task, run
@@ -19,32 +17,47 @@ from runner import Task, run
 CORES = len(os.sched_getaffinity(0))
 TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 1200, 6 * 3600
 
-# Name: folder, optimisation, options. At -O1 the sanitizers see the same and compile faster. A store handle belongs
-# to one thread, so TSan needs few stores; gRPC orders its threads by atomics that are not instrumented.
-NOT_IN_TSAN = "STORE_MONGODB STORE_MARIADB STORE_MANTICORE STORE_POSTGRES TOKENSERVER GRPC".split()
+# Name: folder, compiler's options, CMake's options. At -O1 the sanitizers see the same and compile faster.
+# gRPC hands work over by atomics that are not instrumented, so TSan would report every call.
 VARIANTS = {
     "plain": ("build/test", "-O2", []),
     "asan": ("build/asan", "-O1", ["-DDROVER_SANITIZE=address"]),
-    "tsan": ("build/tsan", "-O1", ["-DDROVER_SANITIZE=thread", *(f"-DDROVER_{part}=OFF" for part in NOT_IN_TSAN)]),
+    "tsan": ("build/tsan", "-O1", ["-DDROVER_SANITIZE=thread", "-DDROVER_GRPC=OFF"]),
+    "coverage": ("build/coverage", "-O0 --coverage", []),
 }
-QUICK = {"test_base", "test_plan", "test_queue", "test_step", "test_worker", "test_cli"}
+MODES = {"quick": ["plain"], "test": ["plain", "asan", "tsan"], "soak": ["plain", "asan", "tsan"],
+         "coverage": ["coverage"]}
+
+# Each source file that starts threads, and the programs that run them under TSan. Nothing else runs under TSan.
+THREADS = {
+    "src/api/grpc_server.c": "",
+    "src/api/server.c": "test_api test_api_door",
+    "src/care/mirror.c": "test_mirror",
+    "src/care/notify.c": "test_api",
+    "src/care/schedule.c": "test_alerts",
+    "src/collections/peer/cluster.c": "test_cluster test_consistency test_promotions test_shard_store",
+    "src/engine/queue/sqlite/committer.c": "test_queue",
+    "src/engine/worker/pool.c": "test_worker test_worker_faults test_live test_fleet test_obs test_metrics test_statsd",
+    "src/raft/node.c": "test_raft test_raft_catalog",
+    "src/raft/transport_tls.c": "test_raft_transport",
+    "src/store/mongodb/reader.c": "test_mongodb_batches",
+    "src/store/sql/shard_digest.c": "test_shard_ops",
+    "src/tables/health/nodes.c": "test_health",
+}
+STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
+# These run the same threads again, and TSan makes them slow.
+TSAN_IN_SOAK = ("test_queue_sim test_queue_io test_queue_trouble test_account test_fleet_verify test_worker_seeds "
+                "test_shard_store_trouble")
+ALSO_PLAIN = {"test_base", "test_plan", "test_queue", "test_step", "test_worker", "test_cli"}
 # These mostly wait for servers that were killed, and would say the same a second time.
-WAITING = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble"}
-SINGLE_THREADED = re.compile("test_(conform|redis_|archive|keyseq|plan|request|cli|catalog_api|health|alerts|"
-                             "sqlite_shard|placement|table|ring|codec|route|replicas|promote|apply|random|"
-                             "step_copy|tuning)")
-# TSan makes these slow, and test_queue, test_worker and test_fleet run the same threads. ASan still runs them.
-TSAN_IN_SOAK = {"test_queue_sim", "test_queue_io", "test_queue_trouble", "test_account", "test_fleet_verify",
-                "test_sqlite_store", "test_sqlite_store_walk"}
+ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble"}
 # These start first, so that none is left running alone at the end.
-SLOW = re.compile("clean root|crash|fuzz|e2e test_(table|sql|tokenserver|mongodb|points|page|docs)|"
+SLOW = re.compile("clean root|crash|fuzz|e2e test_(table|sql|tokenserver|mongodb|points|page|docs|released|cluster)|"
                   "test_(conform|shard_ops|fleet|"
                   "manticore_store|redis_trouble|redis_cluster|purge_trouble|cluster|raft|files|queue_io|sql_walk|"
                   "sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
-WITH_LONG_FORM = {"test_cluster", "test_peers", "test_table", "test_table_life", "test_table_manticore",
-                  "test_sql_servers", "test_sql_family", "test_redis_production"}
 WITH_NPM = {"test_catalog", "test_cluster", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
 ON_INSTALLED = re.compile("crash|test_(table|sql|mongodb|redis|tokenserver|week)")
@@ -65,14 +78,11 @@ def prepare_programs():
     compileall.compile_dir("tests", quiet=1)
 
 
-def folder_of(script):
-    return INSTALLED if ON_INSTALLED.match(script) else "build/test"
-
-
 def set_environment(templates):
     os.environ.update(
         CMAKE_GENERATOR="Ninja",
         CMAKE_BUILD_PARALLEL_LEVEL="1",  # for tests that build something themselves
+        GCOV_ERROR_FILE=os.devnull,  # programs that run as another user cannot write their counts
         MONGOC_DISABLE_SHM="1",  # killed programs would leave libmongoc's segments in /dev/shm
         PATH=f"{os.path.abspath('build/python')}:{os.environ['PATH']}",
         SQL_SERVER_TEMPLATES=os.path.abspath(templates),
@@ -83,72 +93,91 @@ def set_environment(templates):
 
 
 def cmake_flags(variant):
-    _, level, options = VARIANTS[variant]
-    return ["-DDROVER_FAULTS=ON", "-DDROVER_WERROR=ON", f"-DCMAKE_C_FLAGS_RELWITHDEBINFO={level} -g1",
+    _, compiler, options = VARIANTS[variant]
+    return ["-DDROVER_FAULTS=ON", "-DDROVER_WERROR=ON", f"-DCMAKE_C_FLAGS_RELWITHDEBINFO={compiler} -g1",
             "-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=mold", *options]
 
 
-def configure(variant):
-    """Returns the names of the variant's test programs."""
-    folder = VARIANTS[variant][0]
-    subprocess.run(["cmake", "-S", ".", "-B", folder, "-DDROVER_TESTS=ON", *cmake_flags(variant)],
-                   stdout=subprocess.DEVNULL, check=True)
-    listed = subprocess.check_output(["ctest", "--show-only=json-v1"], cwd=folder)
-    return sorted(test["name"] for test in json.loads(listed)["tests"])
-
-
-def runs_in(variant, program, is_soak):
-    if variant == "tsan":
-        return not SINGLE_THREADED.match(program) and (is_soak or program not in TSAN_IN_SOAK)
-    return is_soak or (program in QUICK | WAITING if variant == "plain" else program not in WAITING)
-
-
-def build(name, folder, targets):
+def build(name, variant, targets):
     """Builds take what the tests leave of the processor."""
-    return Task(f"build {name}", ["nice", "cmake", "--build", folder, "-j", str(CORES), "--target", *targets],
-                is_test=False)
+    folder = VARIANTS[variant][0]
+    commands = (["cmake", "-S", ".", "-B", folder, "-DDROVER_TESTS=ON", *cmake_flags(variant)],
+                ["cmake", "--build", folder, "-j", str(CORES), "--target", *targets])
+    return Task(f"build {name}", ["nice", "sh", "-c", " && ".join(map(shlex.join, commands))], is_test=False)
 
 
-def scripts(is_soak, program, npm):
-    """Name, command and needs of each test that is not a C program."""
+def threaded_programs(mode):
+    found = {str(source) for source in Path("src").rglob("*.c") if STARTS_THREADS.search(source.read_text())}
+    if found != set(THREADS):
+        sys.exit(f"THREADS in tests/suite.py must list exactly the files that start threads: {found ^ set(THREADS)}")
+    return set(" ".join([*THREADS.values(), TSAN_IN_SOAK if mode == "soak" else ""]).split())
+
+
+def programs(mode, variant):
+    """The names of the C test programs that run in this variant."""
+    if variant == "tsan":
+        return threaded_programs(mode)
+    names = {source.stem for source in Path("tests").glob("unit/test_*.c" if mode == "quick" else "*/test_*.c")}
+    if mode != "test":
+        return names
+    return ALSO_PLAIN | ONLY_PLAIN if variant == "plain" else names - ONLY_PLAIN
+
+
+def soak_seed():
+    """Each commit gets other random cases, and the same ones every time."""
+    return int(subprocess.check_output(["git", "rev-parse", "HEAD"])[:7], 16)
+
+
+def scripts(mode):
+    """Name and command of each test that runs the program from outside."""
+    def folder_of(script):
+        is_installed = mode != "coverage" and ON_INSTALLED.match(script)
+        return INSTALLED if is_installed else VARIANTS[MODES[mode][0]][0]
+
     for name, option, short, long in (("crash", "random", 60, 5000),
                                       ("crash_sql", "random", 15, "2000 --long"),
                                       ("crash_table", "matrix", "small", "full"),
                                       ("crash_table_manticore", "matrix", "small", "full"),
                                       ("crash_mongodb", "random", 25, 1000)):
-        command = f"python3 tests/crash/{name}.py {folder_of(name)} --{option} {long if is_soak else short}"
-        command += f" --seed {int(time.time())}" if is_soak else ""
-        yield name.replace("_", " "), command, [program]
+        amount = f"{long} --seed {soak_seed()}" if mode == "soak" else short
+        yield name.replace("_", " "), f"python3 tests/crash/{name}.py {folder_of(name)} --{option} {amount}"
     for script in sorted(Path("tests/e2e").glob("test_*.sh")):
-        form = "--long" if is_soak and script.stem in WITH_LONG_FORM else ""
-        needs = [program, npm] if script.stem in WITH_NPM else [program]
-        yield f"e2e {script.stem}", f"{script} {folder_of(script.stem)} {form}", needs
-    yield "fuzz", f"tests/fuzz/run.sh {1800 if is_soak else 20}", []
-    yield "parts left out", "tests/e2e/options.sh", []
-    yield "stand-in of a Manticore node", "python3 tests/support/test_manticore_standin.py", []
-    yield "stand-in of a MongoDB router", "python3 tests/support/test_mongo_standin.py", []
-    yield "proxy that loses things", "python3 tests/support/test_tcp_proxy.py", []
+        form = "--long" if mode == "soak" and "--long" in script.read_text() else ""
+        if (mode, script.stem) != ("coverage", "test_install"):
+            yield f"e2e {script.stem}", f"{script} {folder_of(script.stem)} {form}"
 
 
-def choose_tasks(is_soak, is_wanted):
-    one = ["tests/one.sh", str(SOAK_SECONDS_MAX if is_soak else TEST_SECONDS_MAX)]
-    program = build("drover", "build/test", ["drover", "drover-sample", "installed"])
+def other_tests(mode):
+    """Name and command of each test that needs no build of the suite's."""
+    yield "fuzz", f"tests/fuzz/run.sh {1800 if mode == 'soak' else ''}"
+    yield "parts left out", "tests/e2e/options.sh"
+    yield "stand-in of a Manticore node", "python3 tests/support/test_manticore_standin.py"
+    yield "proxy that loses things", "python3 tests/support/test_tcp_proxy.py"
+
+
+def choose_tasks(mode, is_wanted):
+    one = ["tests/one.sh", str(SOAK_SECONDS_MAX if mode == "soak" else TEST_SECONDS_MAX)]
+    program = build("drover", MODES[mode][0], ["drover", "drover-sample", *["installed"] * (mode != "coverage")])
     # Tests have no network: they install their clients from npm's cache, which this fills.
     npm = Task("fetch npm clients",
                ["sh", "-c", "mkdir -p build/npm && cd build/npm && for lock in ../../tests/e2e/*/package-lock.json; do "
                 "cp ${lock%/*}/package*.json . && "
                 "timeout 300 npm ci --ignore-scripts --no-audit --no-fund --prefer-offline || exit; done"],
                is_test=False)
-    builds = [npm, program]
-    tests = [Task(name, one + command.split(), needs)
-             for name, command, needs in scripts(is_soak, program, npm) if is_wanted(name)]
-    if is_wanted("clean root"):  # not isolated, because it downloads Debian's base system
-        cached = [] if is_soak else ["B=build/test", f"CMAKE_FLAGS={shlex.join(cmake_flags('plain'))}"]
+    builds, tests = [program, npm], []
+    if mode != "quick":
+        tests += [Task(name, one + command.split(), [program, npm] if name.split()[-1] in WITH_NPM else [program])
+                  for name, command in scripts(mode)]
+    if mode in ("test", "soak"):
+        tests += [Task(name, one + command.split()) for name, command in other_tests(mode)]
+        # Not isolated, because it downloads Debian's base system.
+        cached = [] if mode == "soak" else ["B=build/test", f"CMAKE_FLAGS={shlex.join(cmake_flags('plain'))}"]
         tests.append(Task("clean root", ["timeout", one[1], "tests/e2e/clean_root.sh", *cached], [program]))
-    for variant, (folder, _, _) in VARIANTS.items():
-        names = [n for n in configure(variant) if runs_in(variant, n, is_soak) and is_wanted(f"{variant} {n}")]
-        builds.append(build(variant, folder, ["drover", "drover-sample", *names]))
-        tests += [Task(f"{variant} {name}", [*one, f"{folder}/{name}"], [builds[-1]]) for name in names]
+    tests = [test for test in tests if is_wanted(test.name)]
+    for variant in MODES[mode]:
+        names = sorted(name for name in programs(mode, variant) if is_wanted(f"{variant} {name}"))
+        builds.append(build(variant, variant, ["drover", "drover-sample", *names]))
+        tests += [Task(f"{variant} {name}", [*one, f"{VARIANTS[variant][0]}/{name}"], [builds[-1]]) for name in names]
     for test in tests:
         test.load = 0.25 if IDLE.match(test.name) else 1
     tests.sort(key=lambda test: not SLOW.search(test.name))
@@ -156,22 +185,23 @@ def choose_tasks(is_soak, is_wanted):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="tests/run.sh", usage="%(prog)s [soak] [--list] [PATTERN...]")
+    parser = argparse.ArgumentParser(prog="tests/run.sh", usage="%(prog)s [quick|soak|coverage] [--list] [PATTERN...]")
     parser.add_argument("--list", action="store_true", help="name the tests and run none")
     parser.add_argument("patterns", nargs="*", help="only tests whose name matches, such as 'asan test_raft$'")
-    is_soak = sys.argv[1:2] == ["soak"]
-    args = parser.parse_args(sys.argv[1 + is_soak:])
+    words = sys.argv[1:]
+    mode = words.pop(0) if words and words[0] in MODES else "test"
+    args = parser.parse_args(words)
+    tasks = choose_tasks(mode, re.compile("|".join(args.patterns)).search)
+    if not tasks:
+        parser.error("no test matches; --list names them all")
+    if args.list:
+        print("\n".join(task.name for task in tasks if task.is_test))
+        return 0
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     os.makedirs("build", exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="templates-", dir="build") as templates:
         prepare_programs()
         set_environment(templates)
-        tasks = choose_tasks(is_soak, re.compile("|".join(args.patterns)).search)
-        if not tasks:
-            parser.error("no test matches; --list names them all")
-        if args.list:
-            print("\n".join(task.name for task in tasks if task.is_test))
-            return 0
         # Most tests wait, for servers or for time to pass, so there are twice as many jobs as cores.
         return run(tasks, int(os.environ.get("JOBS", 2 * CORES)))
 

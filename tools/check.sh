@@ -3,6 +3,9 @@
 # `make check`: formatter, layers, style, scripts, cppcheck, clang-tidy. Names each and stops at none, so that
 # one run shows everything. clang-tidy's search for paths is nearly all of its time: it looks at a
 # sixteenth of the states it would look at by itself; `make soak` looks at all of them (CHECK_STATES).
+#
+# `check.sh --changed [COMMIT]` formats and lints only the files that differ from COMMIT: by default, from where the
+# branch left its upstream, or from HEAD if it has none. A changed header is linted through the C file of its name.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 states=${CHECK_STATES:-14000}
@@ -17,21 +20,40 @@ run() {
     fi
     echo "check: $name took $(($(date +%s) - begun))s"
 }
-all=$(git ls-files --cached --others --exclude-standard '*.c' '*.h')
-# shellcheck disable=SC2086
-run format clang-format --dry-run --Werror $all
+if [ "${1:-}" = --changed ]; then
+    base=${2:-$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)}
+    files=$(git diff --name-only "$base" -- && git ls-files --others --exclude-standard) || exit 1
+    files=$(echo "$files" | sed 'p; s/\.h$/.c/' | sort -u)
+else
+    files=$(git ls-files --cached --others --exclude-standard)
+fi
+# on_files PATTERN COMMAND...: appends the files that match, and does nothing when there is none
+on_files() {
+    pattern=$1
+    shift
+    for file in $(echo "$files" | grep -P "$pattern"); do
+        if [ -f "$file" ]; then echo "$file"; fi
+    done | xargs -r "$@"
+}
+lint_scripts() {
+    result=0
+    on_files '\.py$' flake8 || result=1
+    on_files '^(?!tests/).*\.py$' mypy || result=1
+    on_files '\.sh$|^\.ci/run$' shellcheck --severity=warning --format=gcc || result=1
+    return "$result"
+}
+run format on_files '\.[ch]$' clang-format --dry-run --Werror
 run layers tools/check_layers.sh src
 run layers-self tools/check_layers_test.sh
 run style tools/check_style.sh
-run scripts tools/check_scripts.sh
+run scripts lint_scripts
 cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_TESTS=ON -DDROVER_FAULTS=ON \
     -DDROVER_BENCH=ON >/dev/null || exit 1
 cmake --build build/check --target generated_sources >/dev/null || exit 1 # headers clang-tidy has to see
-run cppcheck cppcheck --quiet --std=c11 --error-exitcode=1 --inline-suppr \
+run cppcheck on_files '^src/.*\.c$' cppcheck --quiet --std=c11 --error-exitcode=1 --inline-suppr \
     --enable=warning,portability --suppress=missingIncludeSystem \
     --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS -DDROVER_STORE_SQLITE -DDROVER_STORE_REDIS -DDROVER_STORE_MONGODB -DDROVER_STORE_MARIADB -DDROVER_STORE_POSTGRES -DDROVER_STORE_MANTICORE -DDROVER_TOKENSERVER -DDROVER_RAFT -DDROVER_GRPC -DDROVER_HTTP -DDROVER_API \
-    -DDROVER_VERSION='"x"' -Isrc -j "$(nproc)" src
-# shellcheck disable=SC2046
-run clang-tidy tools/tidy.py build/check "$states" $(git ls-files --cached --others --exclude-standard 'src/*.c')
+    -DDROVER_VERSION='"x"' -Isrc -j "$(nproc)"
+run clang-tidy on_files '^src/.*\.c$' tools/tidy.py build/check "$states"
 [ "$fail" = 0 ] && echo "check: all clean"
 exit "$fail"
