@@ -47,6 +47,7 @@ run layers tools/check_layers.sh src
 run layers-self tools/check_layers_test.sh
 run style tools/check_style.sh
 run scripts lint_scripts
+run sentences tools/check_sentences.py
 cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_TESTS=ON -DDROVER_FAULTS=ON \
     -DDROVER_BENCH=ON >/dev/null || exit 1
 cmake --build build/check --target generated_sources >/dev/null || exit 1 # headers clang-tidy has to see

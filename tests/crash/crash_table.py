@@ -196,7 +196,7 @@ class Bench:
             requests = [s.proxy.requests for s in self.nodes.servers]
             if code not in (DONE, ROLLED_BACK):
                 raise Failed(f"undisturbed {change}: exit {code}: {out[-400:]}")
-            steps = trial.drover.json("steps", trial.op)
+            steps = trial.drover.steps(trial.op)
             trial.check("rolled back" if CHANGES[change].get("undo") else "done")
             with open(log, encoding="utf-8") as f:
                 points = f.read().split()

@@ -168,7 +168,7 @@ class Trial:
         else:
             now = self.case.layout()
             must(what == "create" or (ended == "rolled back" or what == "drop") == (now == self.before),
-                 f"it is {ended}, but the map is {now}, before it was {self.before}")
+                 f"it is {ended}, with the map {now} after {self.before}")
             must(all(len(set(h)) == self.change["rf"] for h in now), f"not so many copies as asked for: {now}")
             if what in ("create", "drop"):
                 self.prove_use()

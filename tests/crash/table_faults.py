@@ -32,20 +32,15 @@ SMALL = {"sqlite": ("create rf 2", "add rf 1", "add rf 2", "give up rf 2", "drop
 # lost; killed: drover is; node: a server is, in the middle of a request, and comes back; cut: the
 # connection breaks instead of an answer.
 SORTS = ("error", "broken", "lost", "killed", "node", "cut")
-STEP_VERBS = {  # the point of a step, by what its title begins with
-    "reserve": "table_reserve", "make": "ensure", "open": "table_ready", "begin": "table_begin", "note": "capture",
-    "copy": "copy", "compare": "verify", "bring": "follow", "switch": "cutover", "hold": "hold-until", "drop": "retire",
-    "end": "table_end", "close": "table_drop", "take": "hold", "forget": "table_remove", "give": "give-up"}
-UNDO_VERBS = {"reserve": "table_release", "make": "drop", "begin": "table_cancel", "note": "uncapture",
-              "switch": "cutback", "close": "table_undrop", "take": "unhold"}
+UNDO_VERBS = {"table_reserve": "table_release", "ensure": "drop", "table_begin": "table_cancel",
+              "capture": "uncapture", "cutover": "cutback", "table_drop": "table_undrop", "hold": "unhold"}
 
 
 def verbs_of(steps, is_undo):
     """The points that the steps pass: (verb, its how manieth passing)."""
-    names = UNDO_VERBS if is_undo else STEP_VERBS
     seen, out = {}, []
     for step in steps:
-        verb = names.get(step["title"].split()[0])
+        verb = UNDO_VERBS.get(step["verb"]) if is_undo else step["verb"]
         if verb is None and not is_undo:
             raise KeyError(step["title"])
         if verb is not None:
