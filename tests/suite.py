@@ -40,8 +40,8 @@ THREADS = {
     "src/engine/worker/pool.c": "test_worker test_worker_faults test_live test_fleet test_obs test_metrics test_statsd",
     "src/raft/node.c": "test_raft test_raft_catalog",
     "src/raft/transport_tls.c": "test_raft_transport",
-    "src/store/mongodb/reader.c": "test_mongodb_batches",
-    "src/store/sql/shard_digest.c": "test_shard_ops",
+    "src/store/mongodb/reader.c": "test_mongodb_reader",
+    "src/store/sql/shard_digest.c": "test_shard_threads",
     "src/tables/health/nodes.c": "test_health",
 }
 STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
@@ -58,6 +58,9 @@ SLOW = re.compile("clean root|crash|fuzz|e2e test_(table|sql|tokenserver|mongodb
                   "sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
+WITH_LONG_FORM = {"test_cluster", "test_passwords", "test_peers", "test_redis", "test_redis_production", "test_sql",
+                  "test_sql_family", "test_sql_servers", "test_table", "test_table_life", "test_table_manticore",
+                  "test_week"}
 WITH_NPM = {"test_catalog", "test_cluster", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
 ON_INSTALLED = re.compile("crash|test_(table|sql|mongodb|redis|tokenserver|week)")
@@ -138,11 +141,11 @@ def scripts(mode):
                                       ("crash_sql", "random", 15, "2000 --long"),
                                       ("crash_table", "matrix", "small", "full"),
                                       ("crash_table_manticore", "matrix", "small", "full"),
-                                      ("crash_mongodb", "random", 25, 1000)):
+                                      ("crash_mongodb", "random", 25, "1000 --long")):
         amount = f"{long} --seed {soak_seed()}" if mode == "soak" else short
         yield name.replace("_", " "), f"python3 tests/crash/{name}.py {folder_of(name)} --{option} {amount}"
     for script in sorted(Path("tests/e2e").glob("test_*.sh")):
-        form = "--long" if mode == "soak" and "--long" in script.read_text() else ""
+        form = "--long" if mode == "soak" and script.stem in WITH_LONG_FORM else ""
         if (mode, script.stem) != ("coverage", "test_install"):
             yield f"e2e {script.stem}", f"{script} {folder_of(script.stem)} {form}"
 
@@ -178,6 +181,9 @@ def choose_tasks(mode, is_wanted):
         names = sorted(name for name in programs(mode, variant) if is_wanted(f"{variant} {name}"))
         builds.append(build(variant, variant, ["drover", "drover-sample", *names]))
         tests += [Task(f"{variant} {name}", [*one, f"{VARIANTS[variant][0]}/{name}"], [builds[-1]]) for name in names]
+        if (mode, variant) == ("soak", "plain"):
+            tests += [Task(f"valkey {name}", [*one, "tests/support/on_valkey.sh", f"build/test/{name}"], [builds[-1]])
+                      for name in names if Path(f"tests/redis/{name}.c").exists()]
     for test in tests:
         test.load = 0.25 if IDLE.match(test.name) else 1
     tests.sort(key=lambda test: not SLOW.search(test.name))

@@ -7,7 +7,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/../support/process.sh"
 
 tasks() { PYTHONPATH=$here/.. python3 -B -c "from runner import Task, run; raise SystemExit(run([$1], 2))"; }
-says() { echo "Task('$1', ['printf', '$2'])"; } # says NAME OUTPUT: a task that prints this and exits with 0
+says() { printf "Task('%s', ['echo', '%s'])" "$1" "$2"; } # says NAME OUTPUT: a task that prints this and exits with 0
 good=$(says good '3 passed, 0 failed')
 expect 0 "all pass" '^2 passed, 0 failed, 0 skipped' -- tasks "$good, $(says cmocka '[  PASSED  ] 2 test(s).')"
 expect 1 "one fails" '^1 passed, 1 failed' -- tasks "Task('a', ['false']), $good"

@@ -1,5 +1,4 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Sharded tables over their life: other data folders, dead nodes, new columns, fronts.
-# test_table_life.sh BUILD [--long] [CASE...]
 exec python3 "$(dirname "$0")/table_life.py" "$@"
