@@ -10,6 +10,7 @@
 #include <text/engine/queue/sqlite/sql/schema_5.sql.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/str.h"
@@ -126,16 +127,18 @@ static const char *const migrations[DR_QUEUE_SCHEMA] = {schema_1, schema_2, sche
 /* The last version that kept facts in sentences. */
 enum { SCHEMA_WITH_SENTENCES = 4 };
 
+/* Another process may create the schema between these reads. Counting the tables first means that
+ * its tables are never seen without its application id. */
 static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, struct dr_err *err)
 {
     int64_t application = 0;
     int64_t tables = 0;
-    enum dr_code rc = dr_sql_int(&q->w.sql, "PRAGMA application_id", 0, &application, err);
+    enum dr_code rc = dr_sql_int(&q->w.sql, "SELECT count(*) FROM sqlite_master", 0, &tables, err);
     if (rc == DR_OK) {
         rc = dr_sql_int(&q->w.sql, "PRAGMA user_version", 0, version_out, err);
     }
     if (rc == DR_OK) {
-        rc = dr_sql_int(&q->w.sql, "SELECT count(*) FROM sqlite_master", 0, &tables, err);
+        rc = dr_sql_int(&q->w.sql, "PRAGMA application_id", 0, &application, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -200,6 +203,21 @@ static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
     return dr_sql_commit(&q->w.sql, err);
 }
 
+/* SQLite does not wait when two processes switch a new file to WAL at the same moment. */
+static enum dr_code switch_to_wal(struct dr_queue *q, struct dr_err *err)
+{
+    enum { PAUSE_MS = 5 };
+    const dr_mono_ms until = dr_mono_now() + QUEUE_BUSY_MS;
+    for (;;) {
+        enum dr_code rc = dr_sql_exec(&q->w.sql, "PRAGMA journal_mode=WAL", err);
+        if (rc != DR_BUSY || dr_mono_now() >= until) {
+            return rc;
+        }
+        dr_err_clear(err);
+        (void)dr_wait_ms(PAUSE_MS, NULL, NULL);
+    }
+}
+
 enum dr_code dr_q_open_files(struct dr_queue *q, bool must_exist, struct dr_err *err)
 {
     struct stat info;
@@ -221,8 +239,11 @@ enum dr_code dr_q_open_files(struct dr_queue *q, bool must_exist, struct dr_err 
         rc = check_identity(q, &version, err);
     }
     if (rc == DR_OK) {
+        rc = switch_to_wal(q, err);
+    }
+    if (rc == DR_OK) {
         rc = dr_sql_exec(&q->w.sql,
-                         "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
+                         "PRAGMA synchronous=FULL;"
                          "PRAGMA wal_autocheckpoint=4000; PRAGMA cache_size=-8000;"
                          "PRAGMA temp_store=MEMORY;",
                          err);
