@@ -4,6 +4,7 @@ import json
 import sys
 
 from mongodb_cases import STATUS, TENANT, main, same
+from mongodb_faults import DELETE, before
 
 import mongo_tool
 
@@ -77,6 +78,18 @@ def no_right_to_delete(cluster, drover):
     same([text.split()[0] for text in cluster.status_documents("hashed").values()], ["completed"] * 2)
 
 
+def right_revoked_during_the_run(cluster, drover):
+    """The server's refusal quotes the command, which holds the documents of the batch."""
+    right = [privilege(TENANT, "ranged", "remove")]
+    uri = log_in_as(cluster, "fired", [role("read", TENANT), role("read", "config")], right)
+    with before(cluster, DELETE, lambda _: cluster.router.admin(revokePrivilegesFromRole="fired", privileges=right),
+                nth=2) as proxy:
+        uri = uri.replace(cluster.address, f"127.0.0.1:{proxy.port}")
+        drover.run(*drover.live(uri, collections=["ranged"]), exit_code=9)
+    shown = drover.log() + drover.run("explain", "1").stdout
+    same((UNAUTHORIZED in shown, "xxxx" in shown), (True, False))
+
+
 def no_right_to_see_moves(cluster, drover):
     """That is an error, and must not be taken for "no chunk is moving"."""
     readable = ("shards", "databases", "collections", "chunks", "tags", "settings", "version")
@@ -93,6 +106,7 @@ CASES = {
     "a wrong password is refused and not shown": wrong_password,
     "readWrite on the tenant and read on config are enough": documented_roles,
     "a collection without the right to delete is quarantined": no_right_to_delete,
+    "a refusal does not show the documents": right_revoked_during_the_run,
     "nothing is erased without the right to see moves": no_right_to_see_moves,
 }
 

@@ -195,13 +195,16 @@ static enum dr_code decide(const bson_error_t *e, const bson_t *reply, bool is_w
     return code_of_number(number, is_write);
 }
 
-/* Cuts the key out of a duplicate key message, because it is user data. */
+/* Cuts off the duplicate key or the refused command that a message quotes: both hold user data. */
 static void copy_message(char *to, size_t to_bytes, const char *from)
 {
+    static const char *const quotes[] = {" dup key:", " to execute command {"};
     dr_copy_text(to, to_bytes, from);
-    char *cut = strstr(to, " dup key:");
-    if (cut != NULL) {
-        *cut = '\0';
+    for (size_t i = 0; i < sizeof quotes / sizeof quotes[0]; i++) {
+        char *cut = strstr(to, quotes[i]);
+        if (cut != NULL) {
+            *cut = '\0';
+        }
     }
 }
 
