@@ -39,4 +39,8 @@ mkdir -p /run/netns
 for folder in /tmp /dev/shm /run/netns; do put_in_memory "$folder"; done
 export npm_config_offline=true
 # No exec: this shell is process 1 and has to collect the servers that end.
-timeout --verbose --kill-after 10 "$@" || exit
+code=0
+timeout --verbose --kill-after 10 "$@" || code=$?
+# A server's processor time counts for the test only if it is collected here.
+while [ $$ = 1 ] && kill -KILL -1 2>/dev/null; do sleep 0.02; done
+exit "$code"
