@@ -120,8 +120,11 @@ def a_front_stays_usable(case):
     with contextlib.ExitStack() as stack:
         gateway = start_fronts(case, stack)
         case.drover.must(*case.create_args(2, 1, (1,), *front(gateway, "f1")))
-        if os.geteuid() == 0:  # otherwise the servers run under drover's own account
+        if os.geteuid() == 0:
             no_shard_moves_out_of_reach(case, gateway)
+        else:
+            print(f"SKIP no_shard_moves_out_of_reach on {case.kind}: "
+                  "the servers need an account other than drover's; run as root", flush=True)
         a_new_front_gets_the_grants(case, gateway)
         a_frozen_drover_frees_the_front(case, gateway)
         case.check_nodes()

@@ -56,11 +56,20 @@ sqlite3 "$DROVER_DATA/queue.db" 'CREATE TABLE theirs(x)'
 expect 7 "a queue.db of another program" 'queue.db' -- "$drover" status
 same "which is left alone" "$(sqlite3 "$DROVER_DATA/queue.db" .tables)" theirs
 restore_data
-if [ "$(id -u)" != 0 ]; then
-    chmod -R a-w "$DROVER_DATA"
-    expect 12 "a read-only data folder" "$DROVER_DATA" -- "$drover" run 1 --yes
-    restore_data
+obeying_file_modes() { # COMMAND...; root gives up its right to write to any file
+    if [ "$(id -u)" = 0 ]; then
+        setpriv --bounding-set -dac_override --inh-caps -dac_override "$@"
+    else
+        "$@"
+    fi
+}
+chmod -R a-w "$DROVER_DATA"
+if obeying_file_modes test ! -w "$DROVER_DATA" 2>/dev/null; then
+    expect 12 "a read-only data folder" "$DROVER_DATA" -- obeying_file_modes "$drover" run 1 --yes
+else
+    skip "a read-only data folder" "setpriv cannot drop CAP_DAC_OVERRIDE here; run as an ordinary user"
 fi
+restore_data
 mkdir "$top/ro"
 expect 12 "a data folder that cannot be made" -- "$drover" --data /proc/drover run "$top/drop" --yes
 same "nothing was touched so far" "$(sums '%')" "$before"

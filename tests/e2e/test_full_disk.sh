@@ -1,9 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # A full disk under the data folder: drover waits with the reason or ends with 12, nothing is lost, and
-# once there is room the same operation goes on and can be rolled back. A small tmpfs is the disk; where
-# mounting is not permitted the named fault points stand in for it.
+# once there is room the same operation goes on and can be rolled back. A small tmpfs is the disk; named
+# fault points show the same in the middle of a write.
 set -u
+# An ordinary user may mount a tmpfs in namespaces of their own.
+if [ "$(id -u)" != 0 ] && unshare --map-root-user --mount true 2>/dev/null; then
+    exec unshare --map-root-user --mount "$0" "$@"
+fi
 . "$(dirname "$0")/lib.sh"
 make_cluster 20000
 before=$(sums '%')
@@ -39,7 +43,8 @@ if mount -t tmpfs -o size=1200k tmpfs "$disk" 2>/dev/null; then
         wait "$pid" && code=0 || code=$?
         same "it ended with 12" "$code" 12
     fi
-    mount -o remount,size=200m "$disk"
+    # The options in the mount table name a uid that a user namespace does not have.
+    mount --options-mode ignore -o remount,size=200m "$disk" || exit 1
     if "$drover" status 1 >/dev/null 2>&1; then
         expect 0 "with room again the operation goes on" -- "$drover" --quiet run 1 --yes
     else
@@ -47,5 +52,7 @@ if mount -t tmpfs -o size=1200k tmpfs "$disk" 2>/dev/null; then
     fi
     "$drover" --quiet rollback 1 --yes >"$out" 2>&1 || [ $? = 10 ]
     same "and every row comes back" "$(sums '%')" "$before"
+else
+    skip "a disk that is really full" "cannot mount a tmpfs; run as root, or allow user namespaces"
 fi
 finish

@@ -142,48 +142,46 @@ same "the neighbour is untouched to the end" "$(sums 'globex.%')" "$globex"
 
 # --- statistics in a real Redis -----------------------------------------------------------------------------
 redis=$(reserve_port)
-if "$drover" version | grep -qw redis && command -v redis-server >/dev/null; then
-    redis-server --port "$redis" --bind 127.0.0.1 --dir "$top" --save "" >"$top/redis.out" 2>&1 &
-    pids="$pids $!"
-    truth "a Redis server" until_true 20 redis-cli -p "$redis" ping
-    for a in a1 a2 a3; do
-        for d in 20191216 20191217; do
-            redis-cli -p "$redis" set "stats/{service:1006}/cinstance:$a/metric:m1/day:$d" 7
-            redis-cli -p "$redis" set "stats/{service:2007}/cinstance:$a/metric:m1/day:$d" 8
-        done
-    done >/dev/null
-    printf '{"redis_stats": {"store": "redis://127.0.0.1:%s", "archive_days": 3}}' "$redis" >"$DROVER_DATA/drover.json"
-    keys() { redis-cli -p "$redis" --scan --pattern "$1" | wc -l; }
-    start
-    span='"metrics":["m1"],"from":1576454400,"to":1576627199'
-    for wrong in '"applications":"a1"' '"applications":[true]' '"metrics":"m1","applications":[]' '"applications":[]' '"metrics":[]'; do
-        truth "a bad list" http 400 DELETE /services/1006/stats "{$wrong,\"from\":10,\"to\":20}"
-        truth "is named" has '"field":"(applications|metrics)'
+redis-server --port "$redis" --bind 127.0.0.1 --dir "$top" --save "" >"$top/redis.out" 2>&1 &
+pids="$pids $!"
+truth "a Redis server" until_true 20 redis-cli -p "$redis" ping
+for a in a1 a2 a3; do
+    for d in 20191216 20191217; do
+        redis-cli -p "$redis" set "stats/{service:1006}/cinstance:$a/metric:m1/day:$d" 7
+        redis-cli -p "$redis" set "stats/{service:2007}/cinstance:$a/metric:m1/day:$d" 8
     done
-    truth "from after to" http 400 DELETE /services/1006/stats '{"applications":["a1"],"metrics":["m1"],"from":20,"to":10}'
-    truth "from zero" http 400 DELETE /services/1006/stats '{"applications":["a1"],"metrics":["m1"],"from":0,"to":10}'
-    truth "names from" has '"field":"from"'
-    truth "no marked service is a success" http 200 POST /operations \
-        "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://127.0.0.1:$redis\",\"marked\":true}"
-    truth "with nothing due" has '"nothing_due":true'
-    truth "an unknown service, without a body" http 404 DELETE /services/nobody/stats
-    holds "is called so" '.error | .code == "NOT_FOUND" and (.message | contains("nobody"))' "$out"
-    truth "nothing was stored" http 404 GET /operations/5
-    truth "one application" http 202 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}" "Idempotency-Key: s-1"
-    truth "the next ones" http 202 DELETE /services/1006/stats "{\"applications\":[\"a2\",\"a3\"],$span}" "Idempotency-Key: s-2"
-    truth "repeated" http 200 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}" "Idempotency-Key: s-1"
-    truth "the first is done" until_true 30 is 5 'done'
-    truth "the second is done" until_true 30 is 6 'done'
-    same "the keys are gone" "$(keys 'stats/{service:1006}*')" 0
-    same "the other service's stay" "$(keys 'stats/{service:2007}*')" 6
-    truth "rollback" http 202 POST /operations/5/rollback
-    truth "brings back" until_true 30 is 5 'rolled back'
-    same "its keys" "$(keys 'stats/{service:1006}*')" 2
-    redis-cli -p "$redis" shutdown nosave >/dev/null 2>&1
-    truth "a server that is gone is told" http 502 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}"
-    kill -TERM "$pid"
-    code=0
-    wait "$pid" || code=$?
-    same "and the daemon ends with 0" "$code" 0
-fi
+done >/dev/null
+printf '{"redis_stats": {"store": "redis://127.0.0.1:%s", "archive_days": 3}}' "$redis" >"$DROVER_DATA/drover.json"
+keys() { redis-cli -p "$redis" --scan --pattern "$1" | wc -l; }
+start
+span='"metrics":["m1"],"from":1576454400,"to":1576627199'
+for wrong in '"applications":"a1"' '"applications":[true]' '"metrics":"m1","applications":[]' '"applications":[]' '"metrics":[]'; do
+    truth "a bad list" http 400 DELETE /services/1006/stats "{$wrong,\"from\":10,\"to\":20}"
+    truth "is named" has '"field":"(applications|metrics)'
+done
+truth "from after to" http 400 DELETE /services/1006/stats '{"applications":["a1"],"metrics":["m1"],"from":20,"to":10}'
+truth "from zero" http 400 DELETE /services/1006/stats '{"applications":["a1"],"metrics":["m1"],"from":0,"to":10}'
+truth "names from" has '"field":"from"'
+truth "no marked service is a success" http 200 POST /operations \
+    "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://127.0.0.1:$redis\",\"marked\":true}"
+truth "with nothing due" has '"nothing_due":true'
+truth "an unknown service, without a body" http 404 DELETE /services/nobody/stats
+holds "is called so" '.error | .code == "NOT_FOUND" and (.message | contains("nobody"))' "$out"
+truth "nothing was stored" http 404 GET /operations/5
+truth "one application" http 202 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}" "Idempotency-Key: s-1"
+truth "the next ones" http 202 DELETE /services/1006/stats "{\"applications\":[\"a2\",\"a3\"],$span}" "Idempotency-Key: s-2"
+truth "repeated" http 200 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}" "Idempotency-Key: s-1"
+truth "the first is done" until_true 30 is 5 'done'
+truth "the second is done" until_true 30 is 6 'done'
+same "the keys are gone" "$(keys 'stats/{service:1006}*')" 0
+same "the other service's stay" "$(keys 'stats/{service:2007}*')" 6
+truth "rollback" http 202 POST /operations/5/rollback
+truth "brings back" until_true 30 is 5 'rolled back'
+same "its keys" "$(keys 'stats/{service:1006}*')" 2
+redis-cli -p "$redis" shutdown nosave >/dev/null 2>&1
+truth "a server that is gone is told" http 502 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}"
+kill -TERM "$pid"
+code=0
+wait "$pid" || code=$?
+same "and the daemon ends with 0" "$code" 0
 finish
