@@ -137,9 +137,9 @@ def case_without_a_majority_nothing_changes():
                         "/collections/kept/sharding/promote_to_custom?timeout=2", {},
                         ("quorum",), 2),
         lambda: refused(stays, "creation", "PUT", "/collections/new?timeout=2", {},
-                        ("leader is not established", "commit failed"), 2),  # wording: Qdrant's
+                        ("established within 2 seconds", "Timeout set at: 2 seconds"), 2),  # wording: Qdrant's
         lambda: refused(stays, "write", "PUT", "/collections/kept/points?timeout=2", points,
-                        ("peer", "quorum", "leader", "replica"), 6))
+                        ("peer", "quorum", "leader", "replica"), 5))
     truth("still auto", not is_custom(stays, "kept"))
     same("reads go on", len(values(stays, "kept", range(200))), 200)
     gone[0].start()

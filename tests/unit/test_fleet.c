@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The fleet's promises: a shard moves under writers, dies anywhere, comes back, and no acknowledged
  * write is lost; there is one map; nothing is left behind. */
+#include "support/sqlite_waits.h"
 #include "unit/fleet_world.h"
 
 #include <signal.h>
@@ -433,12 +434,14 @@ static void a_fence_that_cannot_be_had_ends_in_time(void **state)
     struct dr_sql s;
     must(dr_sql_open(&s, node_path(1), 0, 100, &err));
     must(dr_sql_exec(&s, "BEGIN IMMEDIATE; INSERT INTO users_s0 VALUES(9, 9, 'open')", &err));
+    begin_counting_waits();
     dr_mono_ms begin = dr_mono_now();
     enum dr_code rc =
         try_command("n0", turn_text("cutover", moves[1].from_json, moves[1].to_json, 300));
     dr_mono_ms took = dr_mono_now() - begin;
+    assert_in_range(end_counting_waits(), 0, 300);
     assert_int_equal(rc, DR_BUSY);
-    assert_true(took >= 200 && took < 3000);
+    assert_true(took >= 200);
     must(dr_sql_exec(&s, "ROLLBACK", &err));
     dr_sql_close(&s);
     assert_string_equal(holders_now(), "n0,n1");

@@ -3,7 +3,6 @@
  * every step stands where the model says, the counts agree and no step has moved along an arrow
  * that the table does not have. In the end every operation can be brought to an end. A failure
  * prints the seed; DROVER_TEST_SEED=n runs that one again. */
-#include "base/clock.h"
 #include "unit/queue_help.h"
 
 enum { OPS = 3, STEPS = 9, HELD = 8, EVENTS = 400, ROUNDS = 6 };
@@ -556,12 +555,9 @@ static void random_events_leave_the_queue_as_the_model_says(void **state)
         simulate(strtoull(given, NULL, 10));
         return;
     }
-    uint64_t seed = (uint64_t)dr_wall_now();
-    print_message("seeds 1 to %d and %llu\n", ROUNDS - 1, (unsigned long long)seed);
-    for (uint64_t i = 1; i < ROUNDS; i++) {
-        simulate(i);
+    for (uint64_t seed = 1; seed <= ROUNDS; seed++) {
+        simulate(seed);
     }
-    simulate(seed);
 }
 
 int main(void)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The promises of store/shard.h, kept by SQLite files. */
+#include "support/sqlite_waits.h"
 #include "unit/fleet_world.h"
 
 static struct dr_store *node[NODES];
@@ -309,10 +310,12 @@ static void a_fence_that_a_writer_keeps_out_changes_nothing(void **state)
     struct dr_sql s;
     must(dr_sql_open(&s, node_path(0), 0, 100, &err));
     must(dr_sql_exec(&s, "BEGIN IMMEDIATE; INSERT INTO users_s0 VALUES(5, 5, 'open')", &err));
+    begin_counting_waits();
     dr_mono_ms begin = dr_mono_now();
     assert_int_equal(dr_shard_fence(node[0], &users_s0, true, 200, &err), DR_BUSY);
     dr_mono_ms took = dr_mono_now() - begin;
-    assert_true(took >= 150 && took < 2000);
+    assert_in_range(end_counting_waits(), 1, 200);
+    assert_true(took >= 150);
     must(dr_sql_exec(&s, "COMMIT", &err));
     assert_false(facts_of(0).is_fenced);
     must(dr_sql_exec(&s, "INSERT INTO users_s0 VALUES(6, 6, 'on')", &err));
