@@ -206,7 +206,7 @@ json_t *dr_cluster_info(struct dr_cluster *c)
 
 bool dr_cluster_is_ready(struct dr_cluster *c, char *why, size_t why_bytes)
 {
-    dr_copy_text(why, why_bytes, c->is_ready ? "" : "no leader is known");
+    dr_copy_text(why, why_bytes, c->is_ready ? "" : "the fake's reason");
     return c->is_ready;
 }
 

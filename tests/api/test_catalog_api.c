@@ -4,6 +4,7 @@
 #include "api/api_help.h"
 
 #include "api/fake_cluster.h"
+#include "support/names.h"
 
 #define PEER "peer-0123456789abcdef"
 
@@ -38,8 +39,7 @@ static void see(struct bench *b, const char *method, const char *path, const cha
                 const char *body, int status, const char *fault)
 {
     struct answer a = ask(b, method, path, token, NULL, body);
-    bool is_right = a.status == status &&
-                    (fault == NULL || strncmp(fault_of(&a), fault, strlen(fault)) == 0) &&
+    bool is_right = a.status == status && (fault == NULL || text_begins(fault_of(&a), fault)) &&
                     json_is_real(json_object_get(a.json, "time"));
     if (status == 200) {
         const char *text = json_string_value(json_object_get(a.json, "status"));
@@ -189,7 +189,7 @@ static void classes_become_their_statuses(void **state)
         {DR_CLASS_STANDALONE, 405, "Qdrant is running in standalone mode"},
         {DR_CLASS_TIMEOUT, 408, "Timeout: x"},
         {DR_CLASS_UNAVAILABLE, 503, "Shard temporarily unavailable: x"},
-        {DR_CLASS_SERVICE, 500, "Service internal error: x"},
+        {DR_CLASS_SERVICE, 500, "Service internal error: x"}, /* wording: Qdrant's */
     };
     struct bench *b = start(false);
     (void)state;
@@ -298,8 +298,10 @@ static void one_point_is_found_or_404(void **state)
     free_answer(&a);
     assert_fake("dr_points_get", "c", "{\"ids\":[5],\"with_payload\":true,\"with_vector\":true}");
     fake_answers("[]");
+    /* wording: Qdrant's */
     see(b, "GET", "/collections/c/points/550e8400-e29b-41d4-a716-446655440000", NULL, NULL, 404,
         "Not found: Point with id 550e8400-e29b-41d4-a716-446655440000 does not exists!");
+
     assert_fake("dr_points_get", "c",
                 "{\"ids\":[\"550e8400-e29b-41d4-a716-446655440000\"],\"with_payload\":true,"
                 "\"with_vector\":true}");
@@ -330,7 +332,7 @@ static void readiness_needs_the_cluster(void **state)
     fake.is_ready = false;
     struct answer a = ask(b, "GET", "/readyz", NULL, NULL, NULL);
     assert_int_equal(a.status, 503);
-    assert_non_null(strstr(a.text, "no leader is known"));
+    assert_non_null(strstr(a.text, "the fake's reason"));
     free_answer(&a);
     expect(b, "GET", "/livez", NULL, NULL, NULL, 200, NULL, NULL);
     end(b);
@@ -447,9 +449,9 @@ static void without_a_catalog_every_call_says_so(void **state)
     start_api(b);
     for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
         see(b, calls[i].method, calls[i].path, NULL, calls[i].body, 404,
-            "Not found: this daemon has no catalog");
+            "Not found: *--no-catalog");
     }
-    see(b, "GET", "/", NULL, NULL, 404, "Not found: this daemon has no catalog");
+    see(b, "GET", "/", NULL, NULL, 404, "Not found: *--no-catalog");
     assert_int_equal(fake.calls, 0);
     end(b);
 }

@@ -17,6 +17,7 @@
 
 #include "api/fake_cluster.h"
 #include "api/grpc_private.h"
+#include "support/names.h"
 
 static struct bench *start(bool with_tokens)
 {
@@ -180,7 +181,7 @@ static void bad(const struct bench *b, const char *path, const char *token,
                 const ProtobufCMessage *m, int status, const char *text)
 {
     struct result r = send_message(b, path, token, m, false);
-    if (r.status != status || strncmp(r.text, text, strlen(text)) != 0) {
+    if (r.status != status || !text_begins(r.text, text)) {
         print_error("%s: wanted %d %s, got %d %s\n", path, status, text, r.status, r.text);
         fail();
     }
@@ -347,7 +348,7 @@ static void the_promotion_has_a_call_of_its_own(void **state)
     fake_answers("{\"promoted\":true,\"default_shard_key\":\"default\",\"shards\":3,"
                  "\"shard_number_means\":\"shards per key\"}");
     bad(b, "/drover.Sharding/PromoteToCustomSharding", OPERATOR, &m.base, 7, "Forbidden: ");
-    bad(b, "/drover.Sharding/PromoteToCustomSharding", NULL, &m.base, 16, "a valid token");
+    bad(b, "/drover.Sharding/PromoteToCustomSharding", NULL, &m.base, 16, "*api-key");
     assert_int_equal(fake.calls, 0);
     struct result r =
         send_message(b, "/drover.Sharding/PromoteToCustomSharding", ADMIN, &m.base, false);
@@ -550,7 +551,7 @@ static void classes_become_their_codes(void **state)
         fake_fails(codes[i].class, "the reason");
         bad(b, "/qdrant.Collections/List", NULL, &m.base, codes[i].status, "the reason");
     }
-    bad(b, "/qdrant.Collections/Nothing", NULL, &m.base, 12, "there is no call");
+    bad(b, "/qdrant.Collections/Nothing", NULL, &m.base, 12, "*/qdrant.Collections/Nothing");
     end(b);
 }
 

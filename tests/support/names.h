@@ -51,6 +51,11 @@ static inline bool text_names(const char *text, const char *pattern)
     return false;
 }
 
+static inline bool text_begins(const char *text, const char *pattern)
+{
+    return matches_from(text, text, pattern, false);
+}
+
 static inline void assert_names(const char *text, const char *pattern)
 {
     if (!text_names(text, pattern)) {

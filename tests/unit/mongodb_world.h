@@ -18,6 +18,7 @@
 #include "base/str.h"
 #include "engine/plan/plan.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 #define JOB "{\"kind\":\"mongodb.drop\",\"store\":\"mongodb://h:1\",\"database\":\"acme\""
 #define ORDERS JOB ",\"collections\":[\"orders\"]"
@@ -140,7 +141,7 @@ static DR_UNUSED void refuse(struct world *w, enum dr_code code, const char *par
 {
     assert_int_equal(plan(w), code);
     assert_null(w->plan);
-    assert_has(w->err.msg, part);
+    assert_names(w->err.msg, part);
     free_world(w);
 }
 

@@ -20,6 +20,7 @@
 #include "jobs/purge/kind.h"
 #include "jobs/tenant_drop/kind.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 enum { COLLECTIONS = 4, CHUNKS = 8, CAN_ALL = 0xffff };
 
@@ -172,7 +173,7 @@ static DR_UNUSED void refuse(struct world *w, enum dr_code code, const char *par
 {
     assert_int_equal(plan(w), code);
     assert_null(w->plan);
-    assert_has(w->err.msg, part);
+    assert_names(w->err.msg, part);
 }
 
 /* All steps, a line each: number, stage, kind, what it waits for, estimate, title. With texts also
@@ -216,7 +217,7 @@ static DR_UNUSED void expect_part(struct world *w, enum dr_strategy strategy, co
 {
     const struct dr_plan_part *part = dr_plan_part_at(w->plan, 0);
     assert_int_equal(part->strategy, strategy);
-    assert_has(part->why, why);
+    assert_names(part->why, why);
 }
 
 static DR_UNUSED void add_indexes(struct world *w, int i)

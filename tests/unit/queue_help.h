@@ -21,6 +21,7 @@
 #include "engine/queue/moves.h"
 #include "engine/queue/queue.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 enum { PLAN_MAX = 40, LEASE_MS = 600000 };
 
@@ -315,7 +316,7 @@ static DR_UNUSED void refuse_wish(struct rig *r, int64_t op_id, enum dr_wish w, 
 {
     struct dr_op before = op_of(r, op_id);
     assert_int_equal(dr_queue_wish(r->q, op_id, w, "bob@host", "because", &r->err), DR_REFUSED);
-    assert_has(r->err.msg, part);
+    assert_names(r->err.msg, part);
     struct dr_op after = op_of(r, op_id);
     assert_memory_equal(&before, &after, sizeof before);
 }

@@ -25,9 +25,13 @@ static void err_every_code_has_a_name_and_a_text(void **state)
     for (int i = 0; i < DR_CODE_COUNT; i++) {
         assert_true(dr_code_name((enum dr_code)i)[0] != '\0');
         assert_true(dr_code_text((enum dr_code)i)[0] != '\0');
+        assert_string_not_equal(dr_code_text((enum dr_code)i), dr_code_name((enum dr_code)i));
+        for (int earlier = 0; earlier < i; earlier++) {
+            assert_string_not_equal(dr_code_text((enum dr_code)i),
+                                    dr_code_text((enum dr_code)earlier));
+        }
     }
     assert_string_equal(dr_code_name(DR_REFUSED), "REFUSED");
-    assert_string_equal(dr_code_text(DR_REFUSED), "a guard said no");
     assert_int_equal(dr_code_retry(DR_BUSY), DR_RETRY_LATER);
     assert_int_equal(dr_code_retry(DR_UNKNOWN), DR_RETRY_PROBE);
     assert_int_equal(dr_code_retry(DR_REFUSED), DR_RETRY_NEVER);
@@ -81,14 +85,10 @@ static void err_errno_becomes_a_code_with_a_remedy(void **state)
         enum dr_code code;
         const char *part;
     } rows[] = {
-        {ENOSPC, DR_FULL, "free space"},
-        {EDQUOT, DR_FULL, "quota"},
-        {EROFS, DR_READONLY, "read-only"},
-        {EACCES, DR_DENIED, "owner and mode"},
-        {ENOENT, DR_NOT_FOUND, "check the path"},
-        {EIO, DR_IO, "kernel log"},
-        {ENOMEM, DR_NOMEM, "memory"},
-        {ENOTTY, DR_IO, "/a/b: cannot write: "},
+        {ENOSPC, DR_FULL, "free space"},   {EDQUOT, DR_FULL, "quota"},
+        {EROFS, DR_READONLY, "read-only"}, {EACCES, DR_DENIED, "mode"},
+        {ENOENT, DR_NOT_FOUND, "path"},    {EIO, DR_IO, "kernel log"},
+        {ENOMEM, DR_NOMEM, "memory"},      {ENOTTY, DR_IO, "/a/b: cannot write: "},
         {EMFILE, DR_IO, "ulimit"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -400,7 +400,7 @@ static void backoff_stays_between_half_and_the_ceiling(void **state)
                 full *= 2;
             }
             full = full > max ? max : full;
-            uint64_t ms = dr_backoff_ms(b, failures, dr_random());
+            uint64_t ms = dr_backoff_ms(b, failures, i * UINT64_C(0x9e3779b97f4a7c15));
             assert_true(ms <= full);
             assert_true(ms >= (full + 1) / 2);
         }

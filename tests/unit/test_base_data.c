@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "base/sql.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 static char folder[64];
 
@@ -192,34 +193,24 @@ static const struct {
     const char *text;
     const char *msg;
 } mistakes[] = {
-    {"[]", "job: expected an object, found array"},
-    {"{}", "job: key \"table\" is missing"},
-    {"{\"table\":1}", "job.table: expected a string, found 1"},
-    {"{\"table\":\"t\",\"max_items\":\"9\"}",
-     "job.max_items: expected a whole number from 1 to 100, found string"},
-    {"{\"table\":\"t\",\"max_items\":101}",
-     "job.max_items: expected a whole number from 1 to 100, found 101"},
-    {"{\"table\":\"t\",\"max_items\":0}",
-     "job.max_items: expected a whole number from 1 to 100, found 0"},
-    {"{\"table\":\"t\",\"max_items\":-1}",
-     "job.max_items: expected a whole number from 1 to 100, found -1"},
-    {"{\"table\":\"t\",\"max_items\":2.5}",
-     "job.max_items: expected a whole number from 1 to 100, found 2.5"},
-    {"{\"table\":\"t\",\"max_items\":2.0}",
-     "job.max_items: expected a whole number from 1 to 100, found 2.0"},
-    {"{\"table\":\"t\",\"shift\":6}", "job.shift: expected a whole number from -5 to 5, found 6"},
-    {"{\"table\":\"t\",\"share\":1.5}", "job.share: expected a number from 0 to 1, found 1.5"},
-    {"{\"table\":\"t\",\"dry\":0}", "job.dry: expected true or false, found 0"},
-    {"{\"table\":\"t\",\"dry\":null}", "job.dry: expected true or false, found null"},
-    {"{\"table\":\"t\",\"filter\":[]}", "job.filter: expected an object, found array"},
-    {"{\"table\":\"t\",\"windows\":{}}", "job.windows: expected an array, found object"},
-    {"{\"table\":\"t\",\"windows\":[1,2,3]}", "job.windows: expected at most 2 items, found 3"},
-    {"{\"table\":\"t\",\"pause\":\"2 moons\"}",
-     "job.pause: expected a duration such as \"90s\", \"30m\", \"2h\" or a number of seconds, "
-     "found \"2 moons\""},
-    {"{\"table\":\"t\",\"pause\":-1}",
-     "job.pause: expected a duration such as \"90s\", \"30m\", \"2h\" or a number of seconds, "
-     "found -1"},
+    {"[]", "job: *object* array"},
+    {"{}", "job: *\"table\"*missing"},
+    {"{\"table\":1}", "job.table: *string* 1"},
+    {"{\"table\":\"t\",\"max_items\":\"9\"}", "job.max_items: *1*100* string"},
+    {"{\"table\":\"t\",\"max_items\":101}", "job.max_items: *1*100* 101"},
+    {"{\"table\":\"t\",\"max_items\":0}", "job.max_items: *1*100* 0"},
+    {"{\"table\":\"t\",\"max_items\":-1}", "job.max_items: *1*100* -1"},
+    {"{\"table\":\"t\",\"max_items\":2.5}", "job.max_items: *1*100* 2.5"},
+    {"{\"table\":\"t\",\"max_items\":2.0}", "job.max_items: *1*100* 2.0"},
+    {"{\"table\":\"t\",\"shift\":6}", "job.shift: *-5*5* 6"},
+    {"{\"table\":\"t\",\"share\":1.5}", "job.share: *0*1* 1.5"},
+    {"{\"table\":\"t\",\"dry\":0}", "job.dry: *true*false* 0"},
+    {"{\"table\":\"t\",\"dry\":null}", "job.dry: *true*false* null"},
+    {"{\"table\":\"t\",\"filter\":[]}", "job.filter: *object* array"},
+    {"{\"table\":\"t\",\"windows\":{}}", "job.windows: *array* object"},
+    {"{\"table\":\"t\",\"windows\":[1,2,3]}", "job.windows: *2* 3"},
+    {"{\"table\":\"t\",\"pause\":\"2 moons\"}", "job.pause: *\"90s\"* \"2 moons\""},
+    {"{\"table\":\"t\",\"pause\":-1}", "job.pause: *\"90s\"* -1"},
     {"{\"table\":\"t\",\"tabel\":1}", "job: unknown key \"tabel\" (did you mean \"table\"?)"},
     {"{\"table\":\"t\",\"windos\":1}", "job: unknown key \"windos\" (did you mean \"windows\"?)"},
     {"{\"table\":\"t\",\"zzzzzz\":1}",
@@ -227,7 +218,7 @@ static const struct {
      "windows, any, pause)"},
 };
 
-static void json_reader_words_its_mistakes(void **state)
+static void json_reader_names_its_mistakes(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof mistakes / sizeof mistakes[0]; i++) {
@@ -235,7 +226,7 @@ static void json_reader_words_its_mistakes(void **state)
         struct sample_job job;
         json_t *j = NULL;
         assert_int_equal(read_job(mistakes[i].text, &job, &j, &err), DR_INPUT);
-        assert_string_equal(err.msg, mistakes[i].msg);
+        assert_matches(err.msg, mistakes[i].msg);
         json_decref(j);
     }
 }
@@ -394,8 +385,8 @@ static void sql_full_file_is_full_and_locked_is_busy(void **state)
     assert_int_equal(dr_sql_open(&a, path, DR_SQL_CREATE, 100, &err), DR_OK);
     assert_int_equal(dr_sql_exec(&a, "CREATE TABLE t(a); PRAGMA max_page_count=3", &err), DR_OK);
     assert_int_equal(dr_sql_exec(&a, "INSERT INTO t VALUES(zeroblob(100000))", &err), DR_FULL);
-    assert_has(err.msg, "disk full");
-    assert_has(err.msg, "free space and run the same command again");
+    assert_has(err.msg, path);
+    assert_names(err.msg, "full*space");
 
     assert_int_equal(dr_sql_open(&b, path, 0, 60, &err), DR_OK);
     assert_int_equal(dr_sql_begin(&a, &err), DR_OK);
@@ -412,9 +403,7 @@ static void sql_full_file_is_full_and_locked_is_busy(void **state)
 static void sql_unwritable_file_is_refused_at_opening(void **state)
 {
     (void)state;
-    if (geteuid() == 0) {
-        skip(); /* root may write everything */
-    }
+    enum { NOBODY = 65534 };
     struct dr_err err = {0};
     struct dr_sql s;
     const char *path = in_folder("x.db");
@@ -422,7 +411,14 @@ static void sql_unwritable_file_is_refused_at_opening(void **state)
     assert_int_equal(dr_sql_exec(&s, "CREATE TABLE t(a)", &err), DR_OK);
     dr_sql_close(&s);
     assert_int_equal(chmod(path, 0400), 0);
-    assert_int_equal(dr_sql_open(&s, path, 0, 100, &err), DR_READONLY);
+    const uid_t self = geteuid();
+    const uid_t user = self == 0 ? NOBODY : self; /* root may write to any file */
+    assert_int_equal(chown(folder, user, (gid_t)-1), 0);
+    assert_int_equal(chown(path, user, (gid_t)-1), 0);
+    assert_int_equal(seteuid(user), 0);
+    const enum dr_code rc = dr_sql_open(&s, path, 0, 100, &err);
+    assert_int_equal(seteuid(self), 0);
+    assert_int_equal(rc, DR_READONLY);
 }
 
 #define IN_FOLDER(f) cmocka_unit_test_setup_teardown(f, make_folder, remove_folder)
@@ -434,7 +430,7 @@ int main(void)
         IN_FOLDER(json_limits_depth_and_size),
         IN_FOLDER(json_text_is_stable),
         IN_FOLDER(json_reader_fills_what_is_there),
-        IN_FOLDER(json_reader_words_its_mistakes),
+        IN_FOLDER(json_reader_names_its_mistakes),
         IN_FOLDER(json_reader_shows_hostile_keys_safely),
         IN_FOLDER(sql_runs_and_reads_back),
         IN_FOLDER(sql_rollback_undoes_and_commit_keeps),

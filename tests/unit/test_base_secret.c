@@ -139,7 +139,7 @@ static void text_without_a_password_stays_as_it_is(void **state)
         "root@box: a reason",
         "front@db1:5432/shop",
         "mysql:3306/shop",
-        "job.json:3:7: expected a name",
+        "job.json:3:7: any text",
         "stats/{service:1}/uinstance:a@b.c/metric:1/eternity",
         "write redis://[user:password@]host:port[,host:port...][/db]",
         "give http://HOST:PORT",

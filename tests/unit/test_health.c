@@ -450,8 +450,8 @@ static void a_rollback_by_a_person_is_kept_whatever_its_reason(void **state)
     add_many(r, 1, "s1", 1);
     int64_t by_cleanup = put(r);
     (void)run_all(r);
-    OK(r, dr_queue_wish(r->q, by_person, DR_WISH_ROLLBACK, "ann", "cleanup: failed and left alone",
-                        &r->err));
+    const char *lookalike = "cleanup: failed and left alone"; /* wording: stored by 0.2.0 */
+    OK(r, dr_queue_wish(r->q, by_person, DR_WISH_ROLLBACK, "ann", lookalike, &r->err));
     OK(r, dr_queue_rollback_as_cleanup(r->q, by_cleanup, "ann", "other words", &r->err));
     (void)run_all(r);
     age_queue(r, TWO_DAYS);

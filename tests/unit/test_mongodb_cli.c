@@ -17,6 +17,7 @@
 #include "cli/cli_private.h"
 #include "jobs/mongodb_drop/config.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 static char folder[64];
 
@@ -91,7 +92,7 @@ static void reject(const char *text, const char *part)
         print_error("accepted: %s\n", text);
         fail();
     }
-    assert_has(s.err.msg, part);
+    assert_names(s.err.msg, part);
     free_sample(&s);
 }
 
@@ -187,9 +188,9 @@ static void mistakes_in_the_file_are_named(void **state)
         {"{\"mongo_uri\":\"mongodb://h\"}", "tenant_db_name"},
         {LEAST ",\"mongo_uri_env\":\"X\"}", "only one of mongo_uri"},
         {"{\"mongo_uri\":\"http://u:hunter2@h\",\"tenant_db_name\":\"acme\"}",
-         "must begin with mongodb://"},
-        {LEAST ",\"status_uri\":\"h\"}", "status documents must begin with mongodb://"},
-        {LEAST ",\"config_uri\":\"h\"}", "metadata must begin with mongodb://"},
+         "mongodb://*(mongo_uri)"},
+        {LEAST ",\"status_uri\":\"h\"}", "mongodb://*(status_uri)"},
+        {LEAST ",\"config_uri\":\"h\"}", "mongodb://*(config_uri)"},
         {LEAST ",\"dryrun\":false}", "dryrun"},
         {LEAST ",\"DRY_RUN\":false}", "DRY_RUN"},
         {LEAST ",\"dry_run\":\"false\"}", "dry_run"},
@@ -346,19 +347,19 @@ static void wrong_input_ends_with_4(void **state)
 {
     (void)state;
     assert_int_equal(DROP("--config", "/nowhere/c.json"), 4);
-    assert_has(said, "there is no such configuration file");
+    assert_names(said, "/nowhere/c.json: *configuration");
     assert_int_equal(DROP("--config", write_file("c.json", "{")), 4);
     assert_int_equal(DROP("--config", write_file("c.json", LEAST ",\"colections\":[]}")), 4);
     assert_has(said, "colections");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--filter", "{"), 4);
     assert_has(said, "--filter");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--filter", "{\"a\":1}"), 4);
-    assert_has(said, "needs exactly one collection");
+    assert_names(said, "filter: *collection* 0");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--write-concern", "{\"x\":1}"),
                      4);
     assert_has(said, "options.writeConcern");
     assert_int_equal(DROP("--uri", "localhost", "--database", "acme"), 4);
-    assert_has(said, "must begin with mongodb://");
+    assert_names(said, "mongodb://*mongodb+srv://");
 }
 
 static void guards_come_before_the_server(void **state)
@@ -369,10 +370,10 @@ static void guards_come_before_the_server(void **state)
     assert_int_equal(
         DROP("--uri", NOBODY, "--database", "acme", "--collection", "c", "--filter", "{}", "--yes"),
         3);
-    assert_has(said, "matches every document");
+    assert_names(said, "filter*{}*acme.c");
     assert_int_equal(
         DROP("--uri", NOBODY, "--database", "acme", "--status-database", "acme", "--yes"), 3);
-    assert_has(said, "is the database to be erased");
+    assert_names(said, "status*database: \"acme\"");
 }
 
 static void a_file_erases_only_when_it_says_so(void **state)

@@ -50,7 +50,7 @@ static void a_filter_on_the_shard_key_takes_only_the_surveyed_chunks(void **stat
     w->collection[ORDERS_AT].rows_matched = 0;
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 0);
-    assert_has(dr_plan_part_at(w->plan, 0)->warning, "no chunk can hold a match");
+    assert_names(dr_plan_part_at(w->plan, 0)->warning, "chunk*match");
     free_world(w);
 }
 
@@ -138,7 +138,7 @@ static void a_filter_that_matches_all_needs_consent(void **state)
     static const char extra[] = SURVEYED("shard-range", "");
     struct world *w = make_filtered(FILTERED "}", extra);
     w->collection[ORDERS_AT].rows_matched = 300;
-    refuse(w, DR_REFUSED, "matches every document (300)");
+    refuse(w, DR_REFUSED, "(300)*whole_collection");
     w = make_filtered(FILTERED ",\"whole_collection\":true}", extra);
     w->collection[ORDERS_AT].rows_matched = 300;
     plan_ok(w);
@@ -176,7 +176,7 @@ static void a_temporary_index_is_made_before_and_removed_behind(void **state)
                                     SURVEYED("scan", ""));
     plan_ok(w);
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_BROADCAST);
-    assert_has(dr_plan_part_at(w->plan, 0)->why, "temporary index on (a.b)");
+    assert_names(dr_plan_part_at(w->plan, 0)->why, "temporary*(a.b)");
     struct dr_plan_iter *it = NULL;
     struct dr_plan_step s;
     bool has = false;
@@ -217,10 +217,10 @@ static void a_temporary_index_is_not_made_where_it_helps_nobody(void **state)
     free_world(w);
     w = make_filtered(ORDERS ",\"filter\":{\"$or\":[{\"a\":1},{\"b\":1}]},\"temp_index\":true}",
                       SURVEYED("scan", ""));
-    refuse(w, DR_REFUSED, "no index can serve this filter");
+    refuse(w, DR_REFUSED, "acme.orders: *filter*field*allow_scan");
     w = make_filtered(FILTERED ",\"temp_index\":true}", SURVEYED("scan", ""));
     w->can = CAN_ALL & ~(uint32_t)DR_CAN_COMMAND;
-    refuse(w, DR_UNSUPPORTED, "cannot make a temporary index");
+    refuse(w, DR_UNSUPPORTED, "acme.orders: *temporary");
 }
 
 static void the_filter_is_shown(void **state)

@@ -15,6 +15,7 @@
 #include "engine/request/request.h"
 #include "jobs/mongodb_drop/kind.h"
 #include "support/asserts.h"
+#include "support/names.h"
 
 #define HEAD "{\"kind\":\"mongodb.drop\",\"store\":\"mongodb://h:27017\","
 #define ACME HEAD "\"database\":\"acme\""
@@ -51,7 +52,7 @@ static void reject(const char *text, const char *part)
         fail();
     }
     assert_null(r);
-    assert_has(err.msg, part);
+    assert_names(err.msg, part);
 }
 
 /* Well written, but forbidden. */
@@ -63,7 +64,7 @@ static void refuse(const char *text, const char *part)
         print_error("not refused: %s\n", text);
         fail();
     }
-    assert_has(err.msg, part);
+    assert_names(err.msg, part);
     dr_request_destroy(r);
 }
 
@@ -130,20 +131,21 @@ static void mistakes_are_named(void **state)
         const char *text, *part;
     } cases[] = {
         {"{\"kind\":\"mongodb.drop\",\"store\":\"sqlite:/x\",\"database\":\"acme\"}",
-         "job.json.store: this kind needs a mongodb:// URL"},
-        {HEAD "\"database\":\"a.b\"}", "job.json.database: \"a.b\" is not a valid name"},
+         "job.json.store: *mongodb://"},
+        {HEAD "\"database\":\"a.b\"}", "job.json.database: \"a.b\""},
         {HEAD "\"database\":\"a$b\"}", "job.json.database"},
         {HEAD "\"database\":\"\"}", "job.json.database"},
         {HEAD "\"database\":\"0123456789012345678901234567890123456789012345678901234567890123\"}",
          "at most 63 bytes"},
         {HEAD "\"filter\":{}}", "database"},
-        {ACME ",\"collections\":[]}", "expected at least one name"},
-        {ACME ",\"collections\":[1]}", "job.json.collections[0]: expected a string"},
+        {ACME ",\"collections\":[]}", "job.json.collections: *none"},
+        {ACME ",\"collections\":[1]}", "job.json.collections[0]: *string"},
         {ACME ",\"collections\":[\"a\",\"a\"]}", "named twice"},
-        {ACME ",\"collections\":[\"a$b\"]}", "is not a valid name for a MongoDB collection"},
-        {ACME ",\"collections\":[\".a\"]}", "is not a valid name for a MongoDB collection"},
-        {ACME ",\"filter\":{\"a\":1}}", "needs exactly one collection in \"collections\", found 0"},
-        {ACME ",\"collections\":[\"a\",\"b\"],\"filter\":{\"a\":1}}", "found 2"},
+        {ACME ",\"collections\":[\"a$b\"]}", "job.json.collections[0]: \"a$b\""},
+        {ACME ",\"collections\":[\".a\"]}", "job.json.collections[0]: \".a\""},
+        {ACME ",\"filter\":{\"a\":1}}", "job.json.filter: *\"collections\"* 0"},
+        {ACME ",\"collections\":[\"a\",\"b\"],\"filter\":{\"a\":1}}",
+         "job.json.filter: *\"collections\"* 2"},
         {ACME ",\"collections\":[\"a\"],\"filter\":[]}", "job.json.filter"},
         {ACME ",\"collections\":[\"a\"],\"filter\":{\"a\":1},\"drop_when_empty\":true}",
          "job.json.drop_when_empty"},
@@ -152,8 +154,7 @@ static void mistakes_are_named(void **state)
         {ACME ",\"chunk_sizes\":\"no\"}", "job.json.chunk_sizes"},
         {ACME ",\"status_store\":\"mongodb://s\"}", "job.json.status_database"},
         {ACME ",\"status_store\":\"http://s\",\"status_database\":\"x\"}", "job.json.status_store"},
-        {ACME ",\"status_database\":\"a/b\"}",
-         "job.json.status_database: \"a/b\" is not a valid name"},
+        {ACME ",\"status_database\":\"a/b\"}", "job.json.status_database: \"a/b\""},
         {ACME ",\"stop_balancr\":true}", "stop_balancr"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -191,10 +192,10 @@ static void protected_names_are_refused(void **state)
 static void status_documents_stay_out_of_the_tenant_and_the_cluster(void **state)
 {
     (void)state;
-    refuse(ACME ",\"status_database\":\"acme\"}", "is the database to be erased");
-    refuse(ACME ",\"status_database\":\"admin\"}", "belongs to the cluster");
-    refuse(ACME ",\"status_database\":\"local\"}", "belongs to the cluster");
-    refuse(ACME ",\"status_database\":\"config\"}", "belongs to the cluster");
+    refuse(ACME ",\"status_database\":\"acme\"}", "status_database: \"acme\"");
+    refuse(ACME ",\"status_database\":\"admin\"}", "status_database: \"admin\"");
+    refuse(ACME ",\"status_database\":\"local\"}", "status_database: \"local\"");
+    refuse(ACME ",\"status_database\":\"config\"}", "status_database: \"config\"");
 }
 
 static void a_job_with_a_filter_writes_no_status_documents(void **state)
@@ -213,7 +214,7 @@ static void a_job_with_a_filter_writes_no_status_documents(void **state)
 static void a_filter_that_selects_nothing_special_is_refused(void **state)
 {
     (void)state;
-    refuse(ACME ",\"collections\":[\"c\"],\"filter\":{}}", "matches every document");
+    refuse(ACME ",\"collections\":[\"c\"],\"filter\":{}}", "\"filter\": {}*acme.c");
     refuse(ACME ",\"collections\":[\"c\"],\"filter\":{\"$where\":\"1\"}}", "$where");
     refuse(ACME ",\"collections\":[\"c\"],\"filter\":{\"$and\":[{\"a\":1},{\"b\":{\"$near\":[1,2]}}"
                 "]}}",

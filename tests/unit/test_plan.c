@@ -32,7 +32,7 @@ static void drop_walks_every_chunk_and_verifies_it(void **state)
     assert_int_equal(dr_plan_no_return(w->plan), 0);
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_CHUNK_HASHED);
     assert_int_equal(dr_plan_part_at(w->plan, 1)->strategy, DR_BY_CHUNK_RANGE);
-    assert_string_equal(dr_plan_part_at(w->plan, 2)->why, "unsharded: walks the primary key on s1");
+    assert_matches(dr_plan_part_at(w->plan, 2)->why, "unsharded*primary key* s1");
     assert_string_equal(dr_strategy_efficiency(dr_plan_part_at(w->plan, 2)->strategy), "high");
     free_world(w);
 }
@@ -86,7 +86,7 @@ static void referred_collections_come_after_those_that_refer(void **state)
                  "5 5 command w0 0 drop empty acme.settings on s1\n"
                  "6 6 command w0 0 drop empty acme.orders on s1\n"
                  "7 6 command w0 0 drop empty acme.orders on s2\n");
-    assert_has(dr_plan_part_at(w->plan, 0)->warning, "refer to it");
+    assert_names(dr_plan_part_at(w->plan, 0)->warning, "collections*refer");
     free_world(w);
 }
 
@@ -222,7 +222,7 @@ static void temporary_index_is_made_used_and_removed(void **state)
         length, name);
     assert_has(dr_str_text(&text), expected);
     dr_str_fini(&text);
-    expect_part(w, DR_BY_INDEXED, "temporary index on (a\"b)");
+    expect_part(w, DR_BY_INDEXED, "temporary*(a\"b)");
     w->collection[2].table = NULL;
     refuse(w, DR_UNSUPPORTED, "temporary");
     free_world(w);
@@ -248,7 +248,7 @@ static void reading_everything_needs_consent(void **state)
                  "4 3 verify w2 0 verify acme.orders by reading all on s2\n");
     name_collection(w, "settings");
     plan_ok(w);
-    expect_part(w, DR_BY_FULL_SCAN, "every row on s1");
+    expect_part(w, DR_BY_FULL_SCAN, "index*filter* s1");
     free_world(w);
 }
 
@@ -298,9 +298,9 @@ static void drop_of_all_skips_views_and_says_so(void **state)
     assert_int_equal(dr_plan_step_count(w->plan), 0);
     assert_has(dr_plan_part_at(w->plan, 2)->warning, "no chunk");
     w->survey.collection_count = 2;
-    refuse(w, DR_NOT_FOUND, "no collection to erase");
+    refuse(w, DR_NOT_FOUND, "acme: *collection");
     w->survey.collection_count = 0;
-    refuse(w, DR_NOT_FOUND, "no collection to erase");
+    refuse(w, DR_NOT_FOUND, "acme: *collection");
     free_world(w);
 }
 
@@ -312,7 +312,7 @@ static void filters_that_say_too_much_or_nonsense_are_refused(void **state)
     refuse(w, DR_REFUSED, "whole_collection");
     w->request.whole_collection = true;
     plan_ok(w);
-    w->collection[1].warning = "the index \"has no field\" is not valid";
+    w->collection[1].warning = "the index \"has no field\" is not valid"; /* wording: input */
     plan_ok(w);
     w->collection[1].warning = NULL;
     w->collection[1].missing_field = "customr";

@@ -94,7 +94,7 @@ static void expect_put_refused(struct rig *r, enum dr_code code, const char *par
 {
     int64_t id = 77;
     assert_int_equal(try_put(r, &id), code);
-    assert_has(r->err.msg, part);
+    assert_names(r->err.msg, part);
     assert_int_equal(id, 0);
     expect_nothing_stored(r);
     r->steps = 0;
@@ -104,19 +104,19 @@ static void plans_that_cannot_work_are_refused_whole(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    expect_put_refused(r, DR_REFUSED, "has no steps");
+    expect_put_refused(r, DR_REFUSED, "plan*steps");
     add_many(r, 2, "s1", 1);
     r->step[1].rollback_query = NULL;
-    expect_put_refused(r, DR_REFUSED, "has no rollback command");
+    expect_put_refused(r, DR_REFUSED, "step 2 *rollback*irreversible");
     add_many(r, 3, "s1", 1);
     r->step[1].wait_for = 3; /* forward */
-    expect_put_refused(r, DR_INTERNAL, "not before it");
+    expect_put_refused(r, DR_INTERNAL, "step 2 *before");
     add_many(r, 2, "s1", 1);
     r->step[1].wait_for = 2; /* itself */
-    expect_put_refused(r, DR_INTERNAL, "not before it");
+    expect_put_refused(r, DR_INTERNAL, "step 2 *before");
     add_many(r, 2, "s1", 1);
     r->step[1].wait_for = -1;
-    expect_put_refused(r, DR_INTERNAL, "not before it");
+    expect_put_refused(r, DR_INTERNAL, "step 2 *before");
     add_many(r, 2, "s1", 1);
     r->step[0].rollback_wait_for = 3; /* there are only two */
     expect_put_refused(r, DR_INTERNAL, "not in the plan");
@@ -546,14 +546,14 @@ static void a_retry_waits_for_its_time_and_counts_the_try(void **state)
     lease_step(r, id, 1, &l);
     dr_wall_ms later = dr_wall_now() + 3600000;
     struct dr_finish f = {
-        .outcome = DR_OUT_RETRY, .next_attempt_at = later, .error = "s1 is not there"};
+        .outcome = DR_OUT_RETRY, .next_attempt_at = later, .error = "error of s1"};
     OK(r, dr_queue_finish(r->q, &l, &f, true, &r->err));
     dr_lease_fini(&l);
     struct dr_step s = step_of(r, id, 1);
     assert_int_equal(s.status, DR_S_WAITING);
     assert_int_equal(s.next_attempt_at, later);
     assert_int_equal(s.tries, 1);
-    assert_string_equal(s.last_error, "s1 is not there");
+    assert_string_equal(s.last_error, "error of s1");
     OK(r, dr_queue_sweep(r->q, &moved, &r->err));
     assert_int_equal(moved, 0);
     expect_no_lease(r);

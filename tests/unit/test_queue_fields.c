@@ -9,6 +9,7 @@
 #include "engine/operation/show.h"
 #include "unit/queue_old.h"
 
+/* wording: stored by 0.2.0 */
 #define OLD_REWRITTEN "some keys were rewritten during every pass, and were left"
 #define OLD_CLEANUP "cleanup: failed and left alone"
 
@@ -71,6 +72,7 @@ static void facts_survive_any_wording(void **state)
     free_rig(r);
 }
 
+/* wording: input that resembles what 0.2.0 stored */
 static void write_lookalikes(struct rig *r, int64_t op)
 {
     OK(r,
@@ -125,6 +127,7 @@ static void a_note_gains_its_code_and_never_loses_it(void **state)
 
 /* What 0.2.0 writes, with its statements. Operation 1 has the real sentences. Operations 2 and 3
  * have text from users that resembles them. */
+/* wording: stored by 0.2.0 */
 static const char old_rows[] =
     "INSERT INTO audit(op_id, at, by, what) VALUES"
     " (1, 1, 'verify step 1', '5 late items are left to the next run'),"

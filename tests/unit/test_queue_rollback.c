@@ -187,14 +187,15 @@ static void behind_it_there_is_only_forward(void **state)
     int64_t op = put_with_no_return(r);
     run_step(r, op, 1, DR_OUT_DONE);
     run_step(r, op, 2, DR_OUT_DONE);
+    const char *names_step = "operation 1 *step 3 *undone";
     lease_step(r, op, 3, &l); /* it may be half done from this moment on */
     assert_true(op_of(r, op).is_past_no_return);
-    refuse_wish(r, op, DR_WISH_ROLLBACK, "point of no return");
+    refuse_wish(r, op, DR_WISH_ROLLBACK, names_step);
     finish(r, &l, DR_OUT_RELEASE);
-    refuse_wish(r, op, DR_WISH_ROLLBACK, "point of no return");
+    refuse_wish(r, op, DR_WISH_ROLLBACK, names_step);
     assert_int_equal(dr_queue_rollback_to(r->q, op, step_of(r, op, 1).id, "ann", "x", &r->err),
                      DR_REFUSED);
-    assert_has(r->err.msg, "point of no return");
+    assert_names(r->err.msg, names_step);
     run_step(r, op, 3, DR_OUT_QUARANTINE); /* it does not turn back by itself either */
     run_step(r, op, 4, DR_OUT_DONE);
     expect_op(r, op, DR_O_BLOCKED);

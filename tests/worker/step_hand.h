@@ -3,6 +3,7 @@
 #ifndef TESTS_WORKER_STEP_HAND_H
 #define TESTS_WORKER_STEP_HAND_H
 
+#include "support/names.h"
 #include "worker/worker_help.h"
 
 /* A worker's hands: a step leased from the queue and all it needs, without the pool. */
@@ -137,7 +138,7 @@ static DR_UNUSED void expect_message(struct bed *b, enum dr_code rc, enum dr_cod
                                      const char *part)
 {
     assert_int_equal(rc, code);
-    assert_has(b->err.msg, part);
+    assert_names(b->err.msg, part);
 }
 
 #endif

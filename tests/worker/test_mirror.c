@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdatomic.h>
 
+#include "support/names.h"
 #include "unit/queue_help.h"
 
 #include "base/backoff.h"
@@ -78,7 +79,7 @@ static const char *logged(const struct desk *d)
 static void expect_logged(const struct desk *d, const char *part)
 {
     const char *text = logged(d);
-    assert_has(text, part);
+    assert_names(text, part);
 }
 
 static int64_t put_one(struct desk *d, const char *collection)
@@ -130,7 +131,7 @@ static void expect_soon(struct desk *d, const char *part)
 static bool is_logged(void *arg)
 {
     const struct hope *h = arg;
-    return strstr(logged(h->d), h->part) != NULL;
+    return text_names(logged(h->d), h->part);
 }
 
 static void expect_logged_soon(const struct desk *d, const char *part)
@@ -271,7 +272,7 @@ static void write_through(const char *rule)
     erase(&d, op, 9);
     expect_soon(&d, "\"status\":\"completed\"");
     /* The store may have done what it did not answer: the records stand before the mirror knows. */
-    expect_logged_soon(&d, "status records are written again");
+    expect_logged_soon(&d, " info *op=1");
     stop(&d);
     expect_logged(&d, "retry_ms=");
     assert_int_equal(raw_int(d.r, "SELECT count(*) FROM audit WHERE by='drover'"), 1);
@@ -300,7 +301,13 @@ static void a_store_that_stays_away_holds_up_nothing(void **state)
     erase(&d, op, 9);
     expect_op(d.r, op, DR_O_DONE);
     stop(&d);
-    expect_logged(&d, "whoever works on this data folder next");
+    const char *last = logged(&d);
+    for (const char *end = strchr(last, '\n'); end != NULL && end[1] != '\0';
+         end = strchr(last, '\n')) {
+        last = end + 1;
+    }
+    assert_names(last, " warn *op=1 code=UNREACHABLE");
+    assert_lacks(last, "retry_ms="); /* this process will not try again */
     assert_int_equal(raw_int(d.r, "SELECT count(*) FROM audit WHERE by='drover'"), 0);
     close_desk(&d);
 }

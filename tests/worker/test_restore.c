@@ -426,7 +426,7 @@ static void test_a_step_without_archive_is_not_restored(void **state)
     h.lease.is_undo = true;
     dr_free(h.lease.rollback_query);
     h.lease.rollback_query = dr_strdup("{\"do\": \"restore\"}");
-    expect_message(&b, begin(&h), DR_REFUSED, "kept no archive");
+    expect_message(&b, begin(&h), DR_REFUSED, "step 1 *archive");
     leave(&b, &h);
 }
 

@@ -144,7 +144,7 @@ static void test_rows_that_change_all_the_time_end_the_step_with_the_reason(void
     h.meddle_at = 1;
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
-    expect_message(&b, all_batches(&h), DR_CONFLICT, "they change all the time");
+    expect_message(&b, all_batches(&h), DR_CONFLICT, "s1: 5 *20 passes");
     assert_int_equal(rows_now(&b), 5);
     assert_int_equal(h.lease.mark.done, 0);
     free_hand(&h);

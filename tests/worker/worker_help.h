@@ -179,7 +179,7 @@ static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has, s
                                       .query = s->query,
                                       .rollback_query = s->drop,
                                       .cleanup = s->drop,
-                                      .title = "make a temporary index"};
+                                      .title = "create index"};
         return DR_OK;
     }
     enum dr_code rc = dr_plan_next(s->it, step, has, err);
