@@ -187,7 +187,7 @@ static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row
     dr_err_clear(err);
     const char *event =
         is_active ? "would delete only the record, its data is in use" : "would purge";
-    const char *action = is_active ? "delete_record" : "purge";
+    const char *action = is_active ? "delete_record" : "purge_user";
     dr_log(t->log, DR_LOG_INFO, rc == DR_OK ? event : "would defer, the key id is not valid",
            "uid=%" PRId64 " node=%s forced=%d action=%s", row->uid, row->node->url, row->is_forced,
            rc == DR_OK ? action : "defer");
@@ -237,8 +237,9 @@ enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *r
         row->tries++;
         row->node->in_flight++;
         note_flying(t, row);
-        dr_log(t->log, DR_LOG_DEBUG, "purging", "uid=%" PRId64 " node=%s forced=%d action=purge",
-               row->uid, row->node->url, row->is_forced);
+        dr_log(t->log, DR_LOG_DEBUG, "purging",
+               "uid=%" PRId64 " node=%s forced=%d action=purge_user", row->uid, row->node->url,
+               row->is_forced);
         return DR_OK;
     }
     if (rc == DR_INPUT) {

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/secret.h"
 #include "store/fault/fault_store.h"
 
 static char url[512]; /* of the handle that open_with() made */
@@ -230,7 +231,9 @@ static void wrong_rules_are_named(void **state)
             fail();
         }
         assert_null(s);
-        assert_non_null(strstr(c->err.msg, wrong[i]));
+        /* Some rules look like user:password@host, and are shown so. */
+        assert_non_null(
+            strstr(c->err.msg, dr_secret_hide(wrong[i], strlen(wrong[i]), text, sizeof text)));
     }
 }
 

@@ -331,7 +331,7 @@ def released_creation(case, is_undone):
     """A creation that the release queued rolls back without a node that is down. Always on stand-ins."""
     drover = program.Drover(case.drover.program, case.dir)
     with contextlib.closing(stores.Manticore(case.dir)) as store:
-        operations.unpack(drover, store, "manticore-create-killed" if is_undone else "manticore-create-queued")
+        operations.unpack(drover, store, f"0.1.0/manticore-create-{'killed' if is_undone else 'queued'}")
         if not is_undone:
             drover.run("run", 1, *YES, code=-9, DROVER_FAULT="worker.finished@2=kill")
         store.nodes["n2"].die()

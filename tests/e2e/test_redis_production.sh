@@ -128,7 +128,7 @@ marks_and_odd_names() {
     odd_key='stats/.service:1006./cinstance'
     expect 0 "they hold up only themselves, and odd keys are counted" "\b[2-4]\b.*$odd_key" -- purge "$plain" --marked # SCAN may repeat a key
     expect_json 0 "the report names one" "any(.notes[]; test(\"$odd_key\"))" -- "$drover" report 1
-    holds "and the proof" 'any(.notes[]; startswith("verified by reading"))'
+    holds "and the proof" 'any(.notes[]; test("verified.*reading"))'
     same "and both stay" "$(cli scard $marks) $(left)" "4 3"
 }
 

@@ -149,7 +149,7 @@ def case_logs_are_json_or_for_people():
     same("exit", e.code, DONE)
     severities = {line["severity"] for line in e.lines()}
     truth("every severity", severities == {"DEBUG", "INFO", "WARNING"}, severities)
-    truth("-v names every record", len(e.events(action="purge", severity="DEBUG")) == 4)
+    truth("-v names every record", len(e.events(action="purge_user", severity="DEBUG")) == 4)
     w.old(range(11, 13), node=0)
     e = end(begin("--oneshot", "--human_logs"))
     truth("for people", e.code == DONE and "{" not in e.log and re.search(r"\bpurged=2\b|\b2 records\b", e.log), e.log)
@@ -192,7 +192,7 @@ def case_dry_run_counts_and_touches_nothing():
     before = w.db.sql("SELECT * FROM users ORDER BY uid;")
     e = once("--dryrun")
     same("counts", (e.code, e.result()["purged"], e.result()["nodeless"]), (DONE, 7, 1))
-    same("records and nodes are named", sorted((x["uid"], x["node"]) for x in e.events(action="purge")),
+    same("records and nodes are named", sorted((x["uid"], x["node"]) for x in e.events(action="purge_user")),
          [(uid, w.nodes.url(0)) for uid in range(1, 8)])
     same("so is the one without a node", [x["uid"] for x in e.events(action="delete_nodeless")], [21])
     same("no slot is freed", w.freed(), 0)

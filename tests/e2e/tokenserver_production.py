@@ -72,7 +72,7 @@ def case_spanner_keeps_the_data_of_active_records():
     for wrong in ("99", "spanner"):
         same("a wrong node id", (once(env=dict.fromkeys(SPANNER, wrong)).code, w.requests()), (INPUT, 0))
     e = once("--dryrun", env=SPANNER)
-    same("the dry run", sorted(x["uid"] for x in e.events(action="purge")), [2, 3, 5, 6])
+    same("the dry run", sorted(x["uid"] for x in e.events(action="purge_user")), [2, 3, 5, 6])
     same("records go, slots stay", (once(env=SPANNER).code, w.left("uid < 100"), w.freed()), (DONE, 0, 0))
     same("active data stays", w.nodes.report(0)["accounts"], [f"user1 {KEY_ID}", f"user4 {KEY_ID}"])
     same("other nodes keep data by uid", w.nodes.report(1)["deleted"], [6])

@@ -356,7 +356,7 @@ static void set_lag(int seconds, const char *options)
 
 #define TICKETS "wiredTiger.concurrentTransactions.write"
 #define QUEUE_OF_8_0 "queues.execution.write.normalPriority.queueLength"
-#define DIRTY "wiredTiger.cache.tracked dirty bytes in the cache"
+#define DIRTY "wiredTiger.cache.tracked dirty bytes in the cache" /* wording: MongoDB's field */
 #define CACHE "wiredTiger.cache.maximum bytes configured"
 
 /* The proxy would add a field that the server does not have, and hide a wrong name. */
