@@ -8,7 +8,6 @@ dir=$2
 keys=${3:-1000000}
 rounds=${4:-3}
 here=$(cd "$(dirname "$0")" && pwd)
-tool="python3 $here/../tests/support/redis_tool.py"
 port=$("$here/../tests/support/ports.py")
 mkdir -p "$dir"
 redis-server --port "$port" --bind 127.0.0.1 --dir "$dir" --save "" --appendonly no >/dev/null &

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The servers that Debian 12 does not have, from conda-forge.
 #
-#   conda.sh install [NAME...]   installs the missing ones, or does nothing without micromamba
+#   conda.sh install             installs the missing ones, or does nothing without micromamba
 #   conda.sh bin NAME            prints the folder of its programs, or else why there is none, and fails
 #
 # They are kept in $DROVER_TEST_SERVERS, by default ~/.cache/drover/servers. DROVER_TEST_NAME_BIN, such as
@@ -18,7 +18,7 @@ valkey valkey-server=9'
 look_up() { # NAME: sets $packages, $prefix and $given
     packages=$(echo "$table" | sed -n "s/^$1 //p")
     [ -n "$packages" ] || { echo "conda.sh: unknown server '$1'" >&2; exit 2; }
-    prefix=$cache/$(echo "${packages%% *}" | tr = -)
+    prefix=$cache/$(echo "${packages%% *}" | tr '=' -)
     given=$(printenv "DROVER_TEST_$(echo "$1" | tr '[:lower:]-' '[:upper:]_')_BIN" || true)
 }
 
@@ -38,12 +38,11 @@ install_one() { # NAME
 
 case ${1:-} in
 install)
-    shift
     command -v micromamba >/dev/null || exit 0
     mkdir -p "$cache"
     exec 9>"$cache/lock"
     flock 9
-    for name in ${*:-$(echo "$table" | cut -d ' ' -f 1)}; do install_one "$name"; done
+    for name in $(echo "$table" | cut -d ' ' -f 1); do install_one "$name"; done
     ;;
 bin)
     look_up "${2:-}"
