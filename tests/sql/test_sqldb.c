@@ -3,6 +3,20 @@
  * exactly; parameters, statements, addresses. Troubles are in test_sqldb_trouble.c. */
 #include "sql/sql_help.h"
 
+#include <dlfcn.h>
+#include <mysql.h>
+
+/* Makes every version of the library behave like Connector/C 3.3.19, which sets the lengths to 0
+ * when it binds. Reading rows must not depend on them then. */
+my_bool mysql_stmt_bind_result(MYSQL_STMT *stmt, MYSQL_BIND *bind)
+{
+    my_bool (*real)(MYSQL_STMT *, MYSQL_BIND *) = dlsym(RTLD_NEXT, "mysql_stmt_bind_result");
+    for (unsigned i = 0; i < mysql_stmt_field_count(stmt); i++) {
+        *bind[i].length = 0;
+    }
+    return real(stmt, bind);
+}
+
 static struct sql_server server[2]; /* by enum dr_dialect */
 static struct dr_sqldb *conn[2];
 static struct dr_err err;

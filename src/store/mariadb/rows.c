@@ -200,10 +200,17 @@ static enum dr_code fetch_whole(struct md_conn *conn, MYSQL_STMT *stmt, struct c
     return DR_OK;
 }
 
+/* *must_bind is set while the library has not seen the present buffers. Binding comes before the
+ * fetch, because Connector/C 3.3.19 and 3.4.9 set the lengths of the current row to 0 when they
+ * bind (CONC-821). */
 static enum dr_code fetch_row(struct md_conn *conn, MYSQL_STMT *stmt, struct column *column,
-                              MYSQL_BIND *bind, unsigned count, bool *end_out, struct dr_err *err)
+                              MYSQL_BIND *bind, bool *must_bind, bool *end_out, struct dr_err *err)
 {
     *end_out = false;
+    if (*must_bind && mysql_stmt_bind_result(stmt, bind) != 0) {
+        return md_fail_stmt(conn, stmt, err);
+    }
+    *must_bind = false;
     int fetched = mysql_stmt_fetch(stmt);
     if (fetched == MYSQL_NO_DATA) {
         *end_out = true;
@@ -212,17 +219,14 @@ static enum dr_code fetch_row(struct md_conn *conn, MYSQL_STMT *stmt, struct col
     if (fetched != 0 && fetched != MYSQL_DATA_TRUNCATED) {
         return md_fail_stmt(conn, stmt, err);
     }
-    bool has_grown = false;
+    const unsigned count = mysql_stmt_field_count(stmt);
     for (unsigned i = 0; i < count; i++) {
         unsigned long room = column[i].room;
         enum dr_code rc = fetch_whole(conn, stmt, &column[i], &bind[i], i, err);
         if (rc != DR_OK) {
             return rc;
         }
-        has_grown = has_grown || column[i].room != room;
-    }
-    if (has_grown && mysql_stmt_bind_result(stmt, bind) != 0) {
-        return md_fail_stmt(conn, stmt, err);
+        *must_bind = *must_bind || column[i].room != room;
     }
     return DR_OK;
 }
@@ -237,16 +241,14 @@ enum dr_code md_read_rows(struct md_conn *c, MYSQL_STMT *stmt, dr_sqldb_row_fn r
     struct dr_value *value = dr_calloc(count, sizeof *value);
     enum dr_code rc = DR_OK;
     bool is_end = false;
+    bool must_bind = true;
     if (meta == NULL || column == NULL || bind == NULL || value == NULL) {
         rc = dr_fail_nomem(err);
         goto out;
     }
     rc = prepare_columns(meta, column, bind, count, err);
-    if (rc == DR_OK && mysql_stmt_bind_result(stmt, bind) != 0) {
-        rc = md_fail_stmt(c, stmt, err);
-    }
     while (rc == DR_OK) {
-        rc = fetch_row(c, stmt, column, bind, count, &is_end, err);
+        rc = fetch_row(c, stmt, column, bind, &must_bind, &is_end, err);
         if (rc != DR_OK || is_end) {
             break;
         }
