@@ -17,6 +17,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -109,6 +110,18 @@ class Trial(crash.Trial):
                     ' "tuning": {"batch_items_min": %d, "batch_items_max": %d}}'
                     % (JOBS[kind], bench.where["URI"], self.tenant, "true" if irreversible else "false",
                        bench.batch, bench.batch))
+
+    def finish(self, process):
+        """The server finishes a delete whose client was killed. One that ends after the next drover has looked at
+        its batch is not counted (docs/mongodb-drop.md), so the exact counts here need it to end first."""
+        code, out = super().finish(process)
+        pipeline = [{"$currentOp": {"localOps": True, "idleConnections": True}}, {"$match": {"appName": "drover"}}]
+        limit = time.monotonic() + crash.TRIAL_SECONDS_MAX
+        while code < 0 and self.bench.client.all("admin", {"aggregate": 1, "pipeline": pipeline, "cursor": {}}):
+            if time.monotonic() > limit:
+                raise Failed("the router keeps connections of a killed drover")
+            time.sleep(0.01)
+        return code, out
 
     def run_whole(self):
         self.run_once()
