@@ -25,21 +25,45 @@ struct dr_statsd {
     _Atomic uint64_t dropped;
 };
 
-/* The first address that accepts a connect(); for UDP that only needs a route. */
+/* For UDP, connect() only needs a route. */
+static int connect_socket(const struct addrinfo *a)
+{
+    int fd = socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, a->ai_protocol);
+    if (fd >= 0 && connect(fd, a->ai_addr, a->ai_addrlen) != 0) {
+        (void)close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+/* This machine refuses an empty datagram at once if nothing listens. Another machine's refusal
+ * comes too late to be seen here. */
+static bool is_refused(int fd)
+{
+    int failure = 0;
+    socklen_t bytes = sizeof failure;
+    return send(fd, "", 0, 0) == 0 && getsockopt(fd, SOL_SOCKET, SO_ERROR, &failure, &bytes) == 0 &&
+           failure != 0;
+}
+
+/* The first address that is not refused, or else the first with a route. "localhost" usually means
+ * ::1 first, while statsd listens on IPv4. */
 static int open_socket(const struct addrinfo *list)
 {
-    for (const struct addrinfo *a = list; a != NULL; a = a->ai_next) {
-        int fd =
-            socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, a->ai_protocol);
-        if (fd < 0) {
-            continue;
-        }
-        if (connect(fd, a->ai_addr, a->ai_addrlen) == 0) {
+    for (const struct addrinfo *a = list; a != NULL && list->ai_next != NULL; a = a->ai_next) {
+        int fd = connect_socket(a);
+        if (fd >= 0 && !is_refused(fd)) {
             return fd;
         }
-        (void)close(fd);
+        if (fd >= 0) {
+            (void)close(fd);
+        }
     }
-    return -1;
+    int fd = -1;
+    for (const struct addrinfo *a = list; a != NULL && fd < 0; a = a->ai_next) {
+        fd = connect_socket(a);
+    }
+    return fd;
 }
 
 static enum dr_code connect_to(const char *host, uint16_t port, int *fd_out, struct dr_err *err)

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The promises of obs/statsd.h: each test is named for one. A real UDP socket listens. */
 #include <arpa/inet.h>
+#include <dlfcn.h>
 #include <errno.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <setjmp.h>
@@ -23,6 +25,15 @@
 static struct dr_err err;
 static int server = -1;
 static uint16_t server_port;
+
+/* Makes "localhost" mean ::1 and then 127.0.0.1, whatever /etc/hosts says. */
+int getaddrinfo(const char *node, const char *service, const struct addrinfo *hints,
+                struct addrinfo **out)
+{
+    int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **) =
+        dlsym(RTLD_NEXT, "getaddrinfo");
+    return real(node != NULL && strcmp(node, "localhost") == 0 ? NULL : node, service, hints, out);
+}
 
 static int open_server(void **state)
 {
@@ -81,20 +92,15 @@ static void names_stand_alone_without_a_prefix(void **state)
 {
     (void)state;
     struct dr_statsd *s = make("localhost", NULL);
+    char probe[1];
+    assert_int_equal(recv(server, probe, sizeof probe, 0), 0); /* nobody listens on ::1 */
     dr_statsd_count(s, "a", -2, NULL);
+    assert_received("a:-2|c");
     dr_statsd_destroy(s);
     s = make("127.0.0.1", "");
     dr_statsd_count(s, "b", 2, NULL);
+    assert_received("b:2|c");
     dr_statsd_destroy(s);
-    char text[64];
-    ssize_t n = recv(server, text, sizeof text, 0);
-    assert_true(n == 6 || n == 5); /* localhost may be ::1, where nobody listens */
-    if (n == 6) {
-        assert_memory_equal(text, "a:-2|c", 6);
-        assert_received("b:2|c");
-    } else {
-        assert_memory_equal(text, "b:2|c", 5);
-    }
 }
 
 static void negative_gauge_is_set_not_subtracted(void **state)
