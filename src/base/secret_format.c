@@ -56,7 +56,9 @@ static int format_text(char *buf, size_t buf_bytes, const char *spec, va_list *a
     text = text == NULL ? "(null)" : text;
     const size_t bytes = is_slice && limit >= 0 ? strnlen(text, (size_t)limit) : strlen(text);
     (void)dr_secret_hide(text, bytes, shown, sizeof shown);
-    return snprintf(buf, buf_bytes, spec[1] == '-' ? "%-*.*s" : "%*.*s", width, limit, shown);
+    /* A slice is cut already, and its stars may be longer than its password. */
+    return snprintf(buf, buf_bytes, spec[1] == '-' ? "%-*.*s" : "%*.*s", width,
+                    is_slice ? -1 : limit, shown);
 }
 
 size_t dr_secret_vformat(char *buf, size_t buf_bytes, const char *fmt, va_list args)

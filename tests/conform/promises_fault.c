@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "store/fault/fault_store.h"
+#include "support/asserts.h"
 
 static char url[512]; /* of the handle that open_with() made */
 
@@ -232,8 +233,7 @@ static void wrong_rules_are_named(void **state)
         }
         assert_null(s);
         /* Some rules look like user:password@host, and are shown so. */
-        assert_non_null(
-            strstr(c->err.msg, dr_secret_hide(wrong[i], strlen(wrong[i]), text, sizeof text)));
+        assert_has(c->err.msg, dr_secret_hide(wrong[i], strlen(wrong[i]), text, sizeof text));
     }
 }
 
