@@ -116,6 +116,9 @@ class Trial:
     def check(self, ended):
         what = self.change["what"]
         if self.is_dead:
+            # A returned node is not fenced, and would accept a writer with the old map.
+            if ended == "done" and self.case.crowd:
+                self.case.stop_writing()
             self.case.nodes.all[3].come_back()
             self.is_dead = False
         if self.case.crowd:

@@ -56,6 +56,7 @@ def give_up_a_dead_node(case, rf):
         must(code not in (DONE, ROLLED_BACK), f"planned although a node is dead: {out[-300:]}")
         case.drover.must(*case.rebalance_args(remove=(4,)))
         must(holds(case, 4) == 0, "the dead node still holds shards")
+        case.stop_writing()  # a returned node is not fenced, and would accept a writer with the old map
     finally:
         case.nodes.all[3].come_back()
     finished(case, skip=(4,))

@@ -281,9 +281,11 @@ class Sqlite:
             self.db = sqlite3.connect(path, timeout=seconds, isolation_level=None, check_same_thread=False)
         except sqlite3.Error as e:
             raise Lost(str(e)) from e
-        self.affected = 0
+        self.path, self.affected = path, 0
 
     def query(self, text):
+        if not os.path.isfile(self.path):  # an open file stays writable, but a dead node must not
+            raise Lost(f"{self.path} is not there")
         try:
             cursor = self.db.execute(text)
             rows = [tuple(None if v is None else str(v) for v in row) for row in cursor.fetchall()]
