@@ -15,9 +15,9 @@
 #include "care/account.h"
 #include "engine/archive/archive.h"
 #include "engine/operation/certificate.h"
-#include "engine/operation/conflicts.h"
 #include "engine/operation/job.h"
 #include "engine/operation/show.h"
+#include "engine/undo/conflicts.h"
 #include "obs/log.h"
 
 enum { PATH_BYTES = 4096, WHEN_BYTES = 40, URL_BYTES = 512, HMS_BYTES = 40, NUMBER_BYTES = 32 };

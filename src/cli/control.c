@@ -133,11 +133,15 @@ static enum dr_code undo(struct dr_cli *c, const char *reason_default, int *exit
 {
     struct dr_op op;
     enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK && op.status == DR_O_ROLLED_BACK) {
+    bool can_repeat = false;
+    if (rc == DR_OK) {
+        rc = dr_queue_can_repeat(c->queue, op.id, &can_repeat, err);
+    }
+    if (rc == DR_OK && op.status == DR_O_ROLLED_BACK && !can_repeat) {
         dr_cli_catch_up_records(c);
         return dr_cli_conclude(c, op.id, true, exit_out, err);
     }
-    if (rc == DR_OK && op.wish != DR_WISH_ROLLBACK) {
+    if (rc == DR_OK && (op.wish != DR_WISH_ROLLBACK || dr_op_status_is_resting(op.status))) {
         rc = dr_cli_approve_rollback(c, &op, 0, err);
         if (rc == DR_OK) {
             const struct reason reason = reason_of(c);

@@ -8,8 +8,8 @@
 #include "care/report.h"
 #include "cli/cli_private.h"
 #include "engine/operation/certificate.h"
-#include "engine/operation/conflicts.h"
 #include "engine/operation/job.h"
+#include "engine/undo/conflicts.h"
 
 enum { ROWS_SHOWN = 60, HMS_BYTES = 40 };
 

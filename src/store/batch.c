@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/json_build.h"
 #include "store/store.h"
 
 enum { BLOCK_BYTES = 256 * 1024 };
@@ -32,6 +33,7 @@ enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err)
 void dr_batch_reset(struct dr_batch *b)
 {
     dr_arena_reset(b->arena);
+    b->schema = NULL;
     b->count = 0;
     b->bytes = 0;
     b->is_end = false;
@@ -75,6 +77,21 @@ enum dr_code dr_batch_add(struct dr_batch *b, const void *key, size_t key_len, c
     b->item[b->count++] = item;
     b->bytes += key_len + value_len;
     return DR_OK;
+}
+
+enum dr_code dr_batch_reject(const struct dr_batch *b, uint64_t i, enum dr_reject_cause cause,
+                             json_t *key, const char *reason, struct dr_err *err)
+{
+    char *text = key == NULL ? NULL : dr_json_text_in_order(key);
+    const struct dr_reject reject = {.cause = cause,
+                                     .key = text == NULL ? NULL : dr_arena_strdup(b->arena, text),
+                                     .reason = dr_arena_strdup(b->arena, reason)};
+    dr_free(text);
+    json_decref(key);
+    b->item[i].reject = reject.key == NULL || reject.reason == NULL
+                            ? NULL
+                            : dr_arena_memdup(b->arena, &reject, sizeof reject);
+    return b->item[i].reject == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 void dr_survey_destroy(struct dr_survey *s)

@@ -144,6 +144,14 @@ enum dr_code dr_store_scan(struct dr_store *s, const struct dr_range *range,
     return DR_OK;
 }
 
+static void clear_results(const struct dr_batch *batch)
+{
+    for (uint64_t i = 0; i < batch->count; i++) {
+        batch->item[i].has_stayed = false;
+        batch->item[i].reject = NULL;
+    }
+}
+
 enum dr_code dr_store_erase(struct dr_store *s, const struct dr_range *range,
                             const struct dr_batch *batch, struct dr_tally *tally_out,
                             struct dr_err *err)
@@ -151,6 +159,7 @@ enum dr_code dr_store_erase(struct dr_store *s, const struct dr_range *range,
     *tally_out = (struct dr_tally){0};
     enum dr_code rc = check_range(s, range, err);
     if (rc == DR_OK && batch->count > 0) {
+        clear_results(batch);
         rc = s->ops->erase(s->impl, range, batch, tally_out, err);
         assert(rc != DR_OK ||
                tally_out->erased + tally_out->absent + tally_out->changed == batch->count);
@@ -182,6 +191,7 @@ enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
     *tally_out = (struct dr_tally){0};
     enum dr_code rc = check_range(s, range, err);
     if (rc == DR_OK && batch->count > 0) {
+        clear_results(batch);
         rc = s->ops->probe(s->impl, range, batch, tally_out, err);
         assert(rc != DR_OK ||
                tally_out->same + tally_out->absent + tally_out->changed == batch->count);
@@ -196,11 +206,21 @@ enum dr_code dr_store_restore(struct dr_store *s, const struct dr_range *range,
     *tally_out = (struct dr_tally){0};
     enum dr_code rc = need(s, DR_CAN_RESTORE, "put items back", err);
     if (rc == DR_OK && batch->count > 0) {
+        clear_results(batch);
         rc = s->ops->restore(s->impl, range, batch, tally_out, err);
         assert(rc != DR_OK ||
-               tally_out->restored + tally_out->same + tally_out->conflicts == batch->count);
+               (range->restore != NULL && range->restore->mode == DR_RESTORE_COMPARE) ||
+               tally_out->restored + tally_out->same + tally_out->conflicts + tally_out->misfits ==
+                   batch->count);
     }
     return rc;
+}
+
+enum dr_code dr_store_identify(struct dr_store *s, const char *node, struct dr_store_identity *out,
+                               struct dr_err *err)
+{
+    *out = (struct dr_store_identity){0};
+    return s->ops->identify == NULL ? DR_OK : s->ops->identify(s->impl, node, out, err);
 }
 
 static enum dr_code decode(const struct dr_store *s, const char *text, struct dr_arena **arena_out,

@@ -20,6 +20,7 @@
 #include "store/brake.h"
 #include "store/command.h"
 #include "store/filter.h"
+#include "store/restore.h"
 #include "store/value.h"
 
 /* What the planner may rely on. */
@@ -123,6 +124,7 @@ struct dr_range {
     uint64_t offset, length; /* DR_BY_KEYS: slice of the key sequence of `spec` */
     uint64_t epoch;          /* the layout the plan was made for */
     bool is_live; /* matches written behind the walk may stay; otherwise it must end up empty */
+    const struct dr_restore *restore; /* for dr_store_restore; NULL: write, without options */
 };
 
 /* A batch ends at whichever limit is met first; one item is always allowed. */
@@ -151,11 +153,17 @@ struct dr_item {
     const void *value; /* whole item, adapter's encoding; NULL when read without values */
     uint32_t key_len;
     uint32_t value_len;
+    /* Set by the call that got the batch. */
+    bool has_stayed;                /* erase: this call did not remove it; probe: it is there */
+    const struct dr_reject *reject; /* restore: why it is not back; NULL: it is there, equal */
 };
 
 struct dr_batch {
     struct dr_arena *arena; /* owns items */
     struct dr_item *item;
+    /* JSON text that describes the values (docs/archive-format.md). A scan or take with values sets
+     * it, in the arena or static. NULL in a batch from an archive of format 1. */
+    const char *schema;
     uint64_t count;
     uint64_t bytes;  /* keys and values */
     uint64_t looked; /* candidates looked at, when more than count: generated keys that are not
@@ -176,6 +184,10 @@ void dr_batch_destroy(struct dr_batch *b);
 /* Append one item, copied into the batch's arena. */
 DR_MUST enum dr_code dr_batch_add(struct dr_batch *b, const void *key, size_t key_len,
                                   const void *value, size_t value_len, struct dr_err *err);
+/* Sets item[i].reject, in the batch's arena. Takes over `key`; NULL means out of memory. */
+DR_MUST enum dr_code dr_batch_reject(const struct dr_batch *b, uint64_t i,
+                                     enum dr_reject_cause cause, json_t *key, const char *reason,
+                                     struct dr_err *err);
 
 struct dr_tally {
     uint64_t erased;    /* removed by this very call */
@@ -184,6 +196,20 @@ struct dr_tally {
     uint64_t restored;  /* put back by this very call */
     uint64_t same;      /* restore/probe: there already, identical */
     uint64_t conflicts; /* restore: something else is there now, left alone */
+    uint64_t misfits;   /* restore: rejected for any other cause */
+};
+
+enum { DR_STORE_IDENTITY_BYTES = 2048 };
+
+/* Which database this is. Each field holds words separated by spaces, and is "" if unknown. */
+struct dr_store_identity {
+    /* Two URLs lead to the same database if they share a word. Some word should outlast a restart,
+     * a failover and a new address, and no other database may ever have one of them. */
+    char database[DR_STORE_IDENTITY_BYTES];
+    /* Changes whenever the node may have lost acknowledged writes: restart, failover, restore. */
+    char history[DR_STORE_IDENTITY_BYTES];
+    /* "host:port" of other members, through which the cluster can be found as well. */
+    char hosts[DR_STORE_IDENTITY_BYTES];
 };
 
 /* Reading and erasing a batch in one transaction; see dr_store_take. */
@@ -235,6 +261,8 @@ struct dr_store_ops {
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*restore)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                             struct dr_tally *tally, struct dr_err *err);
+    enum dr_code (*identify)(void *impl, const char *node, struct dr_store_identity *out,
+                             struct dr_err *err); /* optional */
     /* Runs the decoded commands of a step, in order. */
     enum dr_code (*run)(void *impl, const char *node, const struct dr_store_command *first,
                         struct dr_err *err);
@@ -313,12 +341,17 @@ DR_MUST enum dr_code dr_store_confirm(struct dr_store *s, struct dr_err *err);
 DR_MUST enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                                     const struct dr_batch *batch, struct dr_tally *tally_out,
                                     struct dr_err *err);
-/* Put items back without overwriting: tally.restored, .same (identical one is there: repeating is
- * harmless) and .conflicts (another one is there: left alone). Only range->node and ->collection
- * matter. A collection that is missing is DR_NOT_FOUND. */
+/* Put items back without overwriting or displacing anything, and read them back: tally.restored,
+ * .same (identical one is there: repeating is harmless), .conflicts and .misfits. Each conflict and
+ * misfit gets a `reject`, and never holds back the other items. Only range->node, ->collection and
+ * ->restore matter. What no item is to blame for, such as a missing privilege, is an error. */
 DR_MUST enum dr_code dr_store_restore(struct dr_store *s, const struct dr_range *range,
                                       const struct dr_batch *batch, struct dr_tally *tally_out,
                                       struct dr_err *err);
+/* `node` NULL: the whole store, whose history is not asked for. What the login may not read is left
+ * out. */
+DR_MUST enum dr_code dr_store_identify(struct dr_store *s, const char *node,
+                                       struct dr_store_identity *out, struct dr_err *err);
 /* Decodes a step's commands and runs them on a node. What is already so counts as done. */
 DR_MUST enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
                                       struct dr_err *err);

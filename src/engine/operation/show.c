@@ -123,9 +123,11 @@ static json_t *items_json(struct dr_queue *q, const struct dr_op *op)
     uint64_t late = 0;
     struct dr_err ignored = {0};
     const bool is_known = op->id == 0 || dr_queue_late(q, op->id, &late, &ignored) == DR_OK;
-    return json_pack("{s:I, s:I, s:I, s:I, s:o}", "estimated", (json_int_t)op->items_estimated,
-                     "done", (json_int_t)op->items_done, "undone", (json_int_t)op->items_undone,
-                     "conflicts", (json_int_t)op->items_conflict, "late",
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "estimated",
+                     (json_int_t)op->items_estimated, "done", (json_int_t)op->items_done, "undone",
+                     (json_int_t)op->items_undone, "conflicts", (json_int_t)op->items_conflict,
+                     "misfits", (json_int_t)op->items_misfit, "damaged",
+                     (json_int_t)op->items_damaged, "late",
                      is_known ? json_integer((json_int_t)late) : json_null());
 }
 

@@ -6,12 +6,11 @@
  *               v               |                   +--------------------+
  *   put --> CREATED --lease--> LEASED --done--> PROCESSED                |
  *             ^ |               | | |                                    v
- *        wake | | cancel  retry | | | quarantine                      UNDOING <--- wake, redrive
- *             | v               v | +----> FAILED --undo------------->  | ^  lease, release
- *             | CANCELLED  WAITING|          | redrive                  v |
- *             |    |              | lost     v                        LEASED --retry--> WAITING
- *             |    | resume       v        CREATED                      | | \--lost----> UNKNOWN
- *             |    +--> CREATED  UNKNOWN --lease (probe first)     done | | quarantine
+ *        wake | | cancel  retry | | | quarantine                      UNDOING <- wake, redrive,
+ * repeat | v               v | +----> FAILED --undo------------->  | ^  lease, release | CANCELLED
+ * WAITING|          | redrive                  v | |    |              | lost     v LEASED
+ * --retry--> WAITING |    | resume       v        CREATED                      | | \--lost---->
+ * UNKNOWN |    +--> CREATED  UNKNOWN --lease (probe first)     done | | quarantine
  *             +------------------------                                 v v
  *                                                                UNDONE  UNDO_FAILED
  *                                        CANCELLED <--rearm (partial) ---+
@@ -57,6 +56,9 @@ static const struct {
     {DR_S_FAILED, DR_ON_REDRIVE, FORWARD, DR_S_CREATED},
     {DR_S_UNDO_FAILED, DR_ON_REDRIVE, UNDO, DR_S_UNDOING},
     {DR_S_UNDONE, DR_ON_REARM, UNDO, DR_S_CANCELLED}, /* when a partial rollback has ended */
+    {DR_S_UNDONE, DR_ON_REPEAT, UNDO, DR_S_UNDOING},
+    {DR_S_UNDOING, DR_ON_REPEAT, UNDO, DR_S_UNDOING},
+    {DR_S_UNDO_FAILED, DR_ON_REPEAT, UNDO, DR_S_UNDOING},
 };
 
 bool dr_step_move(enum dr_step_status from, enum dr_step_event on, bool is_undo,
@@ -222,6 +224,12 @@ enum dr_op_status dr_op_status_of(enum dr_wish wish, const uint64_t count[DR_S_C
     }
     assert(false && "wish");
     return DR_O_PLANNED;
+}
+
+bool dr_op_is_incomplete(const struct dr_op *op)
+{
+    return op->items_misfit + op->items_damaged > 0 &&
+           dr_op_status_of(op->wish, op->count) == DR_O_ROLLED_BACK;
 }
 
 bool dr_op_is_paused_by_person(const struct dr_op *op)

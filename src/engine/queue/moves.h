@@ -20,6 +20,7 @@ enum dr_step_event {
     DR_ON_UNDO,       /* rolled back after having been touched */
     DR_ON_REDRIVE,    /* a person puts it back */
     DR_ON_REARM,      /* undone by a partial rollback: as if it had never run */
+    DR_ON_REPEAT,     /* another round of the rollback begins */
     DR_EVENT_COUNT
 };
 

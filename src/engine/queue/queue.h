@@ -14,7 +14,8 @@
  *   unknown (probe first) | failed (quarantine); failed -> created (re-driven);
  *   created|waiting|unknown -> cancelled (stopped; also never touched and rolled back);
  *   cancelled -> created (a stopped operation runs again);
- *   processed|touched -> undoing -> undone | undo_failed; undo_failed -> undoing (re-driven). */
+ *   processed|touched -> undoing -> undone | undo_failed; undo_failed -> undoing (re-driven);
+ *   undone -> undoing (another round of the rollback). */
 #ifndef DR_ENGINE_QUEUE_QUEUE_H
 #define DR_ENGINE_QUEUE_QUEUE_H
 
@@ -27,8 +28,8 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/cause.h"
 
-enum { DR_QUEUE_SCHEMA = 5, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
-enum { DR_BRAKE_NAME_BYTES = 32 };
+enum { DR_QUEUE_SCHEMA = 6, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
+enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33 };
 
 /* clang-format off */
 #define DR_STEP_STATUS_MAP(X)       \
@@ -90,6 +91,7 @@ bool dr_op_status_is_resting(enum dr_op_status s);
 
 struct dr_op {
     int64_t id;
+    char uid[DR_UID_BYTES];    /* random, in hexadecimal; "" if stored by version 0.2 or before */
     char group[DR_NAME_BYTES]; /* operation_group, unique: KIND-TARGET-NUMBER */
     char kind[DR_NAME_BYTES];
     char target[DR_NAME_BYTES];
@@ -111,7 +113,8 @@ struct dr_op {
     uint64_t plan_hash;
     uint64_t steps;             /* in all */
     uint64_t count[DR_S_COUNT]; /* steps by status */
-    uint64_t items_estimated, items_done, items_undone, items_conflict;
+    uint64_t items_estimated, items_done, items_undone, items_conflict, items_misfit, items_damaged;
+    uint32_t undo_round;   /* of its rollback, from 0; the four counts of items are this round's */
     double scanned;        /* share of the work that is done, where scans have measured it; or 0 */
     uint64_t scan_left_ms; /* with `scanned`: the time that the rest will take; 0: not known */
     char waiting[DR_REASON_BYTES];           /* why nothing moves at the moment, or "" */
@@ -124,6 +127,10 @@ struct dr_op {
 #define DR_BY_GUARD "drover"
 /* Whether a person paused it, and so can be expected to resume it. Pure. */
 bool dr_op_is_paused_by_person(const struct dr_op *op);
+
+/* Whether its rollback has ended with misfits or damage. Its status is "rollback blocked" then,
+ * although no step is quarantined and ended_at is set. Pure. */
+bool dr_op_is_incomplete(const struct dr_op *op);
 
 /* Derive the status. Pure. */
 enum dr_op_status dr_op_status_of(enum dr_wish wish, const uint64_t count[DR_S_COUNT]);
@@ -159,6 +166,8 @@ DR_MUST enum dr_code dr_queue_open(const char *data_dir, bool must_exist, struct
 /* Flushes, stops the committer. Accepts NULL. */
 void dr_queue_close(struct dr_queue *q);
 const char *dr_queue_data_dir(const struct dr_queue *q);
+/* The data folder's random id, in hexadecimal. */
+const char *dr_queue_installation(const struct dr_queue *q);
 /* Become the owner: exclusive lock, DR_BUSY naming the holder when another process is. Also turns
  * every lease of earlier owners into `unknown` (their processes are gone). Released by close. */
 DR_MUST enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err);
@@ -182,9 +191,10 @@ struct dr_put {
     const char *kind;
     const char *target;
     const char *store_url;
-    const char *request_json; /* the job as given */
-    const char *summary_json; /* dr_plan_to_json without steps, or NULL */
-    const char *tuning_json;  /* or NULL */
+    const struct dr_store_identity *store; /* or NULL */
+    const char *request_json;              /* the job as given */
+    const char *summary_json;              /* dr_plan_to_json without steps, or NULL */
+    const char *tuning_json;               /* or NULL */
     int32_t priority;
     enum dr_wish wish; /* HOLD or RUN */
     bool is_irreversible;
@@ -218,6 +228,8 @@ struct dr_progress_mark {    /* what a save stores of a step */
     uint64_t done;           /* items erased so far (forward) */
     uint64_t undone;         /* items put back so far (undo) */
     uint64_t conflicts;      /* items that could not be put back: something else is there */
+    uint64_t misfits;        /* items that today's store does not take unchanged */
+    uint64_t damaged;        /* items whose archived bytes cannot be read */
     uint64_t archive_bytes;  /* acknowledged length of the step's archive segment */
     uint64_t archive_frames; /* frames in it whose batch is known to be erased or resolved */
     uint64_t undo_position;  /* undo: frames put back so far, counted from the last */
@@ -231,6 +243,8 @@ struct dr_progress_mark {    /* what a save stores of a step */
 
 struct dr_lease {
     int64_t step_id, op_id;
+    char op_uid[DR_UID_BYTES];
+    uint32_t undo_round;
     uint64_t token; /* fencing: only the newest token may save or finish */
     bool is_undo;
     bool needs_probe; /* the last try's outcome is unknown: probe before acting */
@@ -309,7 +323,8 @@ DR_MUST enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, str
 /* --- control (any process) ------------------------------------------------------------------- */
 /* Set the wish. DR_NOT_FOUND, or DR_REFUSED with the reason when the change is not possible (resume
  * of a finished one, rollback of an irreversible one or after its archive expired, ...). RUN from
- * STOPPED puts cancelled untouched steps back. Durable; recorded in the audit. */
+ * STOPPED puts cancelled untouched steps back. ROLLBACK begins another round of a rollback that has
+ * ended or is blocked. Durable; recorded in the audit. */
 DR_MUST enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                    const char *by, const char *reason, struct dr_err *err);
 /* DR_WISH_PAUSE by drover itself, because of DR_CAUSE_MAX_ITEMS or DR_CAUSE_DRIFT. Owner only. */
@@ -325,6 +340,28 @@ DR_MUST enum dr_code dr_queue_rollback_as_cleanup(struct dr_queue *q, int64_t op
  * message names it and what to do instead. Durable; in the audit. */
 DR_MUST enum dr_code dr_queue_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                           const char *by, const char *reason, struct dr_err *err);
+/* Whether another round of its rollback could bring anything back. */
+DR_MUST enum dr_code dr_queue_can_repeat(struct dr_queue *q, int64_t op_id, bool *can_out,
+                                         struct dr_err *err);
+/* Replaces the options of its rollback (dr_fit_check) and its store's URL, each unless NULL. The
+ * caller has checked both. Durable; in the audit. */
+DR_MUST enum dr_code dr_queue_set_undo(struct dr_queue *q, int64_t op_id, const char *fit_json,
+                                       const char *store_url, const char *by, struct dr_err *err);
+struct dr_undo_facts {
+    json_t *fit;                    /* or NULL; release it with json_decref */
+    struct dr_store_identity store; /* as the plan found it, without a history */
+};
+DR_MUST enum dr_code dr_queue_undo_facts(struct dr_queue *q, int64_t op_id,
+                                         struct dr_undo_facts *out, struct dr_err *err);
+/* Records the history (dr_store_identity) of the node of an undo step. If this round has seen
+ * another, one more round follows. DR_CONFLICT when that has happened too often in a row. Durable.
+ */
+DR_MUST enum dr_code dr_queue_note_history(struct dr_queue *q, const struct dr_lease *l,
+                                           const char *history, struct dr_err *err);
+/* A copy of the next erase step with an id above `after` that has begun, as if it were leased for a
+ * new round of the undo. Nothing is leased. step_id is 0 when there is none. See dr_lease_fini. */
+DR_MUST enum dr_code dr_queue_peek_undo(struct dr_queue *q, const struct dr_op *op, int64_t after,
+                                        struct dr_lease *out, struct dr_err *err);
 /* Store changed tuning (whole JSON, checked by the caller) and priority; bumps tuning_version. */
 DR_MUST enum dr_code dr_queue_tune(struct dr_queue *q, int64_t op_id, const char *tuning_json,
                                    int32_t priority, const char *by, struct dr_err *err);

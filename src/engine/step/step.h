@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
+#include "engine/undo/undo.h"
 
 /* What is known of a store's layout beyond the plan; kept by a thread beside its store handle, so
  * that a changed epoch costs one survey and not one per step. */
@@ -24,6 +25,7 @@ struct dr_step_env {
     struct dr_layout *layout;  /* of that store */
     struct dr_batch *batch;    /* scratch */
     const char *data_dir;
+    struct dr_undo *undo; /* for the undo of an erase step */
     /* The operation's request, for steps whose command refers to it; borrowed for the run's life.
      */
     enum dr_code (*request)(void *arg, const char **text_out, struct dr_err *err);

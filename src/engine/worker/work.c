@@ -375,7 +375,20 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     return rc;
 }
 
-static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_err *err)
+/* A node that is restarted or replaced during a rollback may have lost what was put back. */
+static enum dr_code note_history(struct worker *w, const struct worker_store *s,
+                                 const struct dr_lease *l, struct dr_err *err)
+{
+    struct dr_store_identity now;
+    if (!l->is_undo || l->kind != DR_STEP_ERASE || s->session.store == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_store_identify(s->session.store, l->node, &now, err);
+    return rc == DR_OK ? dr_queue_note_history(w->pool->config->queue, l, now.history, err) : rc;
+}
+
+static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
+                             struct dr_err *err)
 {
     struct worker_store *s = NULL;
     struct dr_step_run *run = NULL;
@@ -386,6 +399,9 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_err
     if (rc == DR_OK) {
         rc = ask_brakes(w, s, l, &o, err);
     }
+    if (rc == DR_OK) {
+        rc = note_history(w, s, l, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
@@ -393,6 +409,7 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_err
                               .layout = s->layout,
                               .batch = w->batch,
                               .data_dir = dr_queue_data_dir(w->pool->config->queue),
+                              .undo = undo,
                               .request = request_of,
                               .still_mine = still_mine,
                               .wait = wait_in_batch,
@@ -408,6 +425,9 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_err
         rc = one_batch(w, s, l, run, &is_done, err);
     }
     dr_step_end(run);
+    if (rc == DR_OK) {
+        rc = note_history(w, s, l, err);
+    }
     if (ask.has_waited) {
         dr_control_lane_clear(w->pool->control, l);
     }
@@ -416,6 +436,25 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_err
         dr_log_err(w->pool->config->log, DR_LOG_WARN, "the audit could not be written",
                    &report_err);
     }
+    return rc;
+}
+
+static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struct dr_err *err)
+{
+    struct dr_queue *q = w->pool->config->queue;
+    struct dr_undo_facts facts = {0};
+    enum dr_code rc = l->is_undo ? dr_queue_undo_facts(q, l->op_id, &facts, err) : DR_OK;
+    struct dr_undo undo = {.restore = {.fit = facts.fit},
+                           .round = l->undo_round,
+                           .is_repeat_possible = l->needs_probe || l->tries > 0 || l->deaths > 0,
+                           .data_dir = dr_queue_data_dir(q),
+                           .op_id = l->op_id,
+                           .step_id = l->step_id};
+    if (rc == DR_OK) {
+        rc = run_step(w, l, &undo, err);
+    }
+    dr_undo_fini(&undo);
+    json_decref(facts.fit);
     return rc;
 }
 
@@ -559,7 +598,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
                      l->deaths);
     }
     if (rc == DR_OK) {
-        rc = run_step(w, l, &err);
+        rc = run_with_options(w, l, &err);
     }
     finish_step(w, l, rc, &err, (uint64_t)(dr_mono_now() - begin));
     let_go(w);

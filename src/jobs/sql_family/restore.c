@@ -10,7 +10,7 @@
 
 #include "base/hash.h"
 #include "base/json_build.h"
-#include "engine/operation/conflicts.h"
+#include "engine/undo/conflicts.h"
 
 enum { STATEMENT_BYTES = 256 * 1024, STATEMENT_PARAMS = 2000, LITERAL_BYTES_MAX = 8192 };
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "engine/operation/certificate.h"
-#include "engine/operation/conflicts.h"
+#include "engine/undo/conflicts.h"
 
 static bool is_of_rollback(const json_t *manifest)
 {

@@ -103,7 +103,7 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
     case DR_WISH_RUN:
         return check_run(op, err);
     case DR_WISH_PAUSE:
-        if (dr_op_status_is_final(op->status)) {
+        if (dr_op_status_is_final(op->status) || dr_op_is_incomplete(op)) {
             return refuse(op, "has ended: there is nothing to pause", err);
         }
         if (op->status == DR_O_STOPPING) {
@@ -121,8 +121,7 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
         if (op->is_archive_expired && !op->is_irreversible) {
             return refuse(op, "cannot be rolled back: its archive has expired", err);
         }
-        return op->status == DR_O_ROLLED_BACK ? refuse(op, "is rolled back already", err)
-                                              : dr_q_check_return(q, op, err);
+        return dr_q_check_return(q, op, err);
     case DR_WISH_HOLD:
     case DR_WISH_COUNT:
         break;
@@ -155,6 +154,12 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
     if (rc == DR_OK && wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
         rc = dr_q_turn_back(q, w->op_id, 0, QUEUE_BY_FAILURE, w->by,
                             "a step failed while it was paused", err);
+        dr_free(op);
+        return rc;
+    }
+    if (rc == DR_OK && wish == DR_WISH_ROLLBACK &&
+        (op->status == DR_O_ROLLED_BACK || op->status == DR_O_ROLLBACK_BLOCKED)) {
+        rc = dr_q_roll_back_again(q, op, w->by, w->reason, err);
         dr_free(op);
         return rc;
     }

@@ -34,14 +34,14 @@ struct mark_work {
 struct held {
     bool is_held;
     uint32_t stage;
-    int64_t done, undone, conflicts;
+    int64_t done, undone, conflicts, misfits, damaged;
 };
 
 static enum dr_code look_up(struct dr_queue *q, const struct mark_work *w, struct held *h,
                             struct dr_err *err)
 {
-    static const char sql[] = "SELECT stage, done, undone, conflicts FROM steps WHERE id=? AND"
-                              " status=1 AND lease_token=?";
+    static const char sql[] = "SELECT stage, done, undone, conflicts, misfits, damaged FROM steps"
+                              " WHERE id=? AND status=1 AND lease_token=?";
     sqlite3_stmt *st = NULL;
     enum dr_code rc = dr_q_bind(&q->w, &st, err, sql, "ii", w->step_id, (int64_t)w->token);
     if (rc == DR_OK) {
@@ -52,6 +52,8 @@ static enum dr_code look_up(struct dr_queue *q, const struct mark_work *w, struc
         h->done = sqlite3_column_int64(st, 1);
         h->undone = sqlite3_column_int64(st, 2);
         h->conflicts = sqlite3_column_int64(st, 3);
+        h->misfits = sqlite3_column_int64(st, 4);
+        h->damaged = sqlite3_column_int64(st, 5);
     }
     if (st != NULL) {
         (void)sqlite3_reset(st);
@@ -71,22 +73,28 @@ static enum dr_code store_mark(struct dr_queue *q, const struct mark_work *w, co
         " undone=?2, conflicts=?3, archive_bytes=?, archive_frames=?,"
         " undo_position=?, pass=?, cursor=?, tries=?, needs_probe=?, lease_until=?,"
         " next_attempt_at=?, updated_at=?, failing_since=CASE WHEN ?9=0 THEN 0 ELSE failing_since"
-        " END WHERE id=?";
+        " END, misfits=?, damaged=? WHERE id=?";
     static const char op[] =
         "UPDATE operations SET items_done=items_done+?, items_undone=items_undone+?,"
-        " items_conflict=items_conflict+?, progress_at=? WHERE id=?";
+        " items_conflict=items_conflict+?, items_misfit=items_misfit+?,"
+        " items_damaged=items_damaged+?, progress_at=? WHERE id=?";
     const struct dr_progress_mark *m = &w->mark;
     int64_t until = now + w->lease_ms;
     enum dr_code rc =
-        dr_q_run(&q->w, err, step, "iiiiiiibiiiiii", (int64_t)m->done, (int64_t)m->undone,
+        dr_q_run(&q->w, err, step, "iiiiiiibiiiiiiii", (int64_t)m->done, (int64_t)m->undone,
                  (int64_t)m->conflicts, (int64_t)m->archive_bytes, (int64_t)m->archive_frames,
                  (int64_t)m->undo_position, (int64_t)m->pass, m->cursor, m->cursor_len,
-                 (int64_t)w->tries, (int64_t)w->needs_probe, until, until, now, w->step_id);
+                 (int64_t)w->tries, (int64_t)w->needs_probe, until, until, now, (int64_t)m->misfits,
+                 (int64_t)m->damaged, w->step_id);
     int64_t done = (int64_t)m->done - h->done;
     int64_t undone = (int64_t)m->undone - h->undone;
     int64_t conflicts = (int64_t)m->conflicts - h->conflicts;
-    if (rc == DR_OK && (done != 0 || undone != 0 || conflicts != 0)) {
-        rc = dr_q_run(&q->w, err, op, "iiiii", done, undone, conflicts, now, w->op_id);
+    int64_t misfits = (int64_t)m->misfits - h->misfits;
+    int64_t damaged = (int64_t)m->damaged - h->damaged;
+    if (rc == DR_OK &&
+        (done != 0 || undone != 0 || conflicts != 0 || misfits != 0 || damaged != 0)) {
+        rc = dr_q_run(&q->w, err, op, "iiiiiii", done, undone, conflicts, misfits, damaged, now,
+                      w->op_id);
     }
     return rc;
 }

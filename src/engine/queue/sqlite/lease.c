@@ -84,23 +84,29 @@ static enum dr_code fill_lease(sqlite3_stmt *st, const struct active_op *op, str
     l->query = copy_text(st, 16, &is_short);
     l->rollback_query = copy_text(st, 17, &is_short);
     l->cleanup = copy_text(st, 18, &is_short);
+    m->misfits = (uint64_t)sqlite3_column_int64(st, 23);
+    m->damaged = (uint64_t)sqlite3_column_int64(st, 24);
+    dr_copy_text(l->op_uid, sizeof l->op_uid, dr_sql_text(st, 25));
+    l->undo_round = (uint32_t)sqlite3_column_int64(st, 26);
     l->store_url = dr_strdup(op->store_url);
     return is_short || l->store_url == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code load_step(struct dr_queue *q, const struct active_op *op, int64_t step_id,
+static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, int64_t step_id,
                               struct dr_lease *l, enum dr_step_status *from, uint32_t *stage,
                               struct dr_err *err)
 {
     static const char load[] =
         "SELECT id, kind, is_undo, needs_probe, tries, estimated, lease_token, done, undone,"
         " conflicts, archive_bytes, archive_frames, undo_position, pass, cursor, node, query,"
-        " rollback_query, cleanup, status, stage, deaths, failing_since FROM steps WHERE id=?";
+        " rollback_query, cleanup, status, stage, deaths, failing_since, misfits, damaged,"
+        " (SELECT uid FROM operations WHERE id=op_id), (SELECT undo_round FROM operations WHERE"
+        " id=op_id) FROM steps WHERE id=?";
     sqlite3_stmt *st = NULL;
     bool has_row = false;
-    enum dr_code rc = dr_q_bind(&q->w, &st, err, load, "i", step_id);
+    enum dr_code rc = dr_q_bind(c, &st, err, load, "i", step_id);
     if (rc == DR_OK) {
-        rc = dr_sql_step(&q->w.sql, st, &has_row, err);
+        rc = dr_sql_step(&c->sql, st, &has_row, err);
     }
     if (rc == DR_OK && !has_row) {
         rc = dr_fail(err, DR_INTERNAL, "step %" PRId64 " has gone", step_id);
@@ -115,6 +121,34 @@ static enum dr_code load_step(struct dr_queue *q, const struct active_op *op, in
     if (st != NULL) {
         (void)sqlite3_reset(st);
     }
+    return rc;
+}
+
+enum dr_code dr_queue_peek_undo(struct dr_queue *q, const struct dr_op *op, int64_t after,
+                                struct dr_lease *out, struct dr_err *err)
+{
+    static const char next[] =
+        "SELECT id FROM steps WHERE id>=max(?2 + 1, (SELECT first_step FROM operations WHERE "
+        "id=?1))"
+        " AND id<(SELECT first_step + steps FROM operations WHERE id=?1) AND kind=?3 AND touched"
+        " ORDER BY id LIMIT 1";
+    struct active_op active = {.id = op->id};
+    enum dr_step_status status = DR_S_CREATED;
+    uint32_t stage = 0;
+    int64_t step_id = 0;
+    *out = (struct dr_lease){0};
+    dr_copy_text(active.store_url, sizeof active.store_url, op->store_url);
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc =
+        dr_q_int(&q->r, &step_id, 0, err, next, "iii", op->id, after, (int64_t)DR_STEP_ERASE);
+    if (rc == DR_OK && step_id != 0) {
+        rc = load_step(&q->r, &active, step_id, out, &status, &stage, err);
+    }
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    struct dr_progress_mark *m = &out->mark;
+    m->undone = m->conflicts = m->misfits = m->damaged = m->undo_position = 0;
+    out->is_undo = true;
+    out->undo_round++;
     return rc;
 }
 
@@ -145,7 +179,7 @@ static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const st
     uint32_t stage = 0;
     int64_t until = w->now + w->rules->lease_ms;
     *l = (struct dr_lease){0}; /* the caller's may hold anything, and fini frees on failure */
-    enum dr_code rc = load_step(q, op, step_id, l, &from, &stage, err);
+    enum dr_code rc = load_step(&q->w, op, step_id, l, &from, &stage, err);
     if (rc == DR_OK && !dr_step_move(from, DR_ON_LEASE, l->is_undo, &to)) {
         rc = dr_fail(err, DR_INTERNAL, "step %" PRId64 " is %s and cannot be leased", step_id,
                      dr_step_status_name(from));

@@ -45,9 +45,11 @@ static enum dr_code insert_operation(struct dr_queue *q, struct put_work *w, str
         " wish, wish_by, irreversible, plan_hash, archive_days, archive_until, idempotency_key,"
         " created_at, atomic, give_up_s) VALUES('new', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?,"
         " ?)";
-    static const char name[] = "UPDATE operations SET operation_group=? WHERE id=?";
+    static const char name[] =
+        "UPDATE operations SET operation_group=?, uid=lower(hex(randomblob(16))) WHERE id=?";
     static const char texts[] =
-        "INSERT INTO texts(op_id, request_json, summary_json, tuning_json) VALUES(?,?,?,?)";
+        "INSERT INTO texts(op_id, request_json, summary_json, tuning_json, store_identity,"
+        " store_hosts) VALUES(?,?,?,?,?,?)";
     const struct dr_put *p = w->put;
     char group[DR_NAME_BYTES + 32];
     int64_t until = p->archive_days > 0 ? w->now + (int64_t)p->archive_days * 86400000 : 0;
@@ -64,8 +66,9 @@ static enum dr_code insert_operation(struct dr_queue *q, struct put_work *w, str
     (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, w->op_id);
     rc = dr_q_run(&q->w, err, name, "si", group, w->op_id);
     if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, texts, "isss", w->op_id, or_empty(p->request_json),
-                      p->summary_json, p->tuning_json);
+        rc = dr_q_run(&q->w, err, texts, "isssss", w->op_id, or_empty(p->request_json),
+                      p->summary_json, p->tuning_json, p->store == NULL ? "" : p->store->database,
+                      p->store == NULL ? "" : p->store->hosts);
     }
     return rc;
 }

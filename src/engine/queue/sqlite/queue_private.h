@@ -57,6 +57,7 @@ struct queue_lost { /* a posted write that failed, told at the lease's next call
 };
 
 struct dr_queue {
+    char installation[DR_UID_BYTES];
     char *dir;
     char *db_path;
     char *lock_path;
@@ -166,5 +167,15 @@ DR_MUST enum dr_code dr_q_can_move(struct queue_conn *c, int64_t op_id, bool *ca
 
 /* "c0".."c9": the columns of operations that count steps by status. */
 #define QUEUE_COUNTS "c0,c1,c2,c3,c4,c5,c6,c7,c8,c9"
+
+/* ---- rounds.c ---- */
+
+/* Puts quarantined undo steps back, and where an archive allows it begins another round. No step
+ * may be leased. */
+DR_MUST enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_recheck,
+                                     bool *is_begun_out, struct dr_err *err);
+/* For a rollback that has ended or is blocked. */
+DR_MUST enum dr_code dr_q_roll_back_again(struct dr_queue *q, const struct dr_op *op,
+                                          const char *by, const char *reason, struct dr_err *err);
 
 #endif

@@ -27,9 +27,10 @@
     ", atomic, rollback_to, iif(no_return_from=0, 0, EXISTS(SELECT 1 FROM steps WHERE"             \
     " id>=no_return_from AND id<first_step+operations.steps AND rollback_query IS NULL AND"        \
     " (status NOT IN (0,6) OR touched))), " SCAN_COLUMNS                                           \
-    ", pause_cause, waiting_cause, waiting_brake"
+    ", pause_cause, waiting_cause, waiting_brake, uid, items_misfit, items_damaged, undo_round"
 
 enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT, CAUSES_AT = ATOMIC_AT + 5 };
+enum { UID_AT = CAUSES_AT + 3 };
 
 static uint64_t get_u64(sqlite3_stmt *st, int column)
 {
@@ -86,7 +87,12 @@ static void fill_op(sqlite3_stmt *st, struct dr_op *op)
         op->scan_left_ms = get_u64(st, ATOMIC_AT + 4);
     }
     fill_causes(st, op);
-    op->status = dr_op_status_of(op->wish, op->count);
+    dr_copy_text(op->uid, sizeof op->uid, dr_sql_text(st, UID_AT));
+    op->items_misfit = get_u64(st, UID_AT + 1);
+    op->items_damaged = get_u64(st, UID_AT + 2);
+    op->undo_round = (uint32_t)sqlite3_column_int64(st, UID_AT + 3);
+    op->status =
+        dr_op_is_incomplete(op) ? DR_O_ROLLBACK_BLOCKED : dr_op_status_of(op->wish, op->count);
 }
 
 enum dr_code dr_q_can_move(struct queue_conn *c, int64_t op_id, bool *can_out, struct dr_err *err)

@@ -21,6 +21,12 @@ static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struc
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
     enum dr_wish wish = rc == DR_OK ? op->wish : DR_WISH_HOLD;
+    if (rc == DR_OK && w->step_id == 0 && dr_op_is_incomplete(op) && !op->is_archive_expired) {
+        w->count = op->count[DR_S_UNDONE];
+        rc = dr_q_roll_back_again(q, op, w->by, "quarantine retry", err);
+        dr_free(op);
+        return rc;
+    }
     dr_free(op);
     if (w->step_id != 0) {
         (void)snprintf(condition, sizeof condition, "AND id=%" PRId64, w->step_id);
@@ -139,7 +145,7 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
     const struct expire_work *w = job->arg;
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
-    if (rc == DR_OK && !dr_op_status_is_final(op->status)) {
+    if (rc == DR_OK && !dr_op_status_is_final(op->status) && !dr_op_is_incomplete(op)) {
         rc = dr_fail(err, DR_REFUSED,
                      "operation %" PRId64 " is %s: its archive can expire only after it has ended",
                      w->op_id, dr_op_status_name(op->status));

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <text/engine/queue/sqlite/sql/convert_sentences.sql.h>
 #include <text/engine/queue/sqlite/sql/schema_5.sql.h>
+#include <text/engine/queue/sqlite/sql/schema_6.sql.h>
 #include <unistd.h>
 
 #include "base/backoff.h"
@@ -121,8 +122,8 @@ static const char schema_4[] =
     " left_ms INTEGER NOT NULL, PRIMARY KEY(op_id, node)) WITHOUT ROWID;";
 
 /* What turns version n into n + 1, at place n. */
-static const char *const migrations[DR_QUEUE_SCHEMA] = {schema_1, schema_2, schema_3, schema_4,
-                                                        schema_5_sql};
+static const char *const migrations[DR_QUEUE_SCHEMA] = {schema_1, schema_2,     schema_3,
+                                                        schema_4, schema_5_sql, schema_6_sql};
 
 /* The last version that kept facts in sentences. */
 enum { SCHEMA_WITH_SENTENCES = 4 };
@@ -218,6 +219,26 @@ static enum dr_code switch_to_wal(struct dr_queue *q, struct dr_err *err)
     }
 }
 
+static enum dr_code read_installation(struct dr_queue *q, struct dr_err *err)
+{
+    sqlite3_stmt *st = NULL;
+    bool has_row = false;
+    enum dr_code rc = dr_sql_prepare(&q->w.sql, "SELECT id FROM installation", &st, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&q->w.sql, st, &has_row, err);
+    }
+    if (rc == DR_OK && has_row) {
+        dr_copy_text(q->installation, sizeof q->installation, dr_sql_text(st, 0));
+    }
+    (void)sqlite3_finalize(st);
+    return rc;
+}
+
+const char *dr_queue_installation(const struct dr_queue *q)
+{
+    return q->installation;
+}
+
 enum dr_code dr_q_open_files(struct dr_queue *q, bool must_exist, struct dr_err *err)
 {
     struct stat info;
@@ -254,6 +275,9 @@ enum dr_code dr_q_open_files(struct dr_queue *q, bool must_exist, struct dr_err 
             dr_wrap(err, "the data folder must be upgraded from queue version %" PRId64 " to %d",
                     version, DR_QUEUE_SCHEMA);
         }
+    }
+    if (rc == DR_OK) {
+        rc = read_installation(q, err);
     }
     if (rc == DR_OK && !is_there) {
         rc = dr_dir_sync(q->dir, err);

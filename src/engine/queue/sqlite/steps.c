@@ -46,6 +46,9 @@ static const char *effect_of(enum dr_step_event on)
         return ", is_undo=0, touched=0, needs_probe=0, tries=0, deaths=0, done=0, undone=0,"
                " undo_position=0, pass=0, cursor=NULL, archive_bytes=0, archive_frames=0,"
                " next_attempt_at=0, failing_since=0, last_error='', last_error_code=''";
+    case DR_ON_REPEAT:
+        return ", tries=0, deaths=0, next_attempt_at=0, failing_since=0, undone=0, conflicts=0,"
+               " misfits=0, damaged=0, undo_position=0";
     case DR_ON_LEASE:
     case DR_ON_DONE:
     case DR_ON_RELEASE:
@@ -110,7 +113,8 @@ static enum dr_code end_partial(struct dr_queue *q, int64_t op_id, int64_t to, s
         " b.id=steps.wait_for_id AND b.status=5)) WHERE " QUEUE_STEPS_OF_1 " AND id>?2";
     enum dr_code rc = dr_q_rollback_end(q, op_id, err);
     if (rc == DR_OK) {
-        rc = dr_q_move_all(q, op_id, DR_S_UNDONE, DR_ON_REARM, true, "AND conflicts=0", err);
+        rc = dr_q_move_all(q, op_id, DR_S_UNDONE, DR_ON_REARM, true,
+                           "AND conflicts+misfits+damaged=0", err);
     }
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, ready, "ii", op_id, to);
@@ -127,11 +131,11 @@ static enum dr_code end_partial(struct dr_queue *q, int64_t op_id, int64_t to, s
 enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     static const char get[] =
-        "SELECT wish, ended_at, archive_days, " QUEUE_COUNTS ", rollback_to FROM operations WHERE"
-        " id=?";
+        "SELECT wish, ended_at, archive_days, " QUEUE_COUNTS ", rollback_to, is_recheck_due"
+        " FROM operations WHERE id=?";
     static const char set[] =
         "UPDATE operations SET ended_at=?1, waiting='', waiting_cause='',"
-        " archive_until=CASE WHEN archive_days>0 AND"
+        " archive_until=CASE WHEN archive_days>0 AND undo_round<=rechecks AND"
         " ?1>0 THEN ?1 + archive_days * 86400000 ELSE archive_until END WHERE id=?2";
     sqlite3_stmt *st = NULL;
     bool has_row = false;
@@ -149,7 +153,15 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
         count[i] = (uint64_t)sqlite3_column_int64(st, 3 + i);
     }
     int64_t to = sqlite3_column_int64(st, 3 + DR_S_COUNT);
+    bool is_recheck_due = sqlite3_column_int(st, 4 + DR_S_COUNT) != 0;
     (void)sqlite3_reset(st);
+    if (is_recheck_due && !has_ended && !is_undo_left(count)) {
+        bool is_begun = false;
+        rc = dr_q_next_round(q, op_id, true, &is_begun, err);
+        if (rc != DR_OK || is_begun) {
+            return rc;
+        }
+    }
     if (wish == DR_WISH_ROLLBACK && to > 0 && !is_undo_left(count)) {
         return end_partial(q, op_id, to, err);
     }

@@ -2,14 +2,19 @@
 /* The list of rows that a rollback could not put back: DIR/archive/op-N/conflicts.jsonl, with one
  * {"table", "key", "reason"} on each line. It holds keys, so it expires with the archive.
  * One writer for each operation, and any readers. Blocks. */
-#ifndef DR_ENGINE_OPERATION_CONFLICTS_H
-#define DR_ENGINE_OPERATION_CONFLICTS_H
+#ifndef DR_ENGINE_UNDO_CONFLICTS_H
+#define DR_ENGINE_UNDO_CONFLICTS_H
+
+#include <limits.h>
 
 #include "base/json.h"
 #include "base/str.h"
 
 enum { DR_CONFLICTS_SHOWN_MAX = 100 };
 
+/* Both return `path`. */
+const char *dr_conflicts_folder(const char *data_dir, int64_t op_id, char path[PATH_MAX]);
+const char *dr_conflicts_path(const char *data_dir, int64_t op_id, char path[PATH_MAX]);
 /* Appends a line. Takes over `key`, an object of columns and values; NULL means out of memory. */
 void dr_conflicts_add(struct dr_str *lines, const char *table, json_t *key, const char *reason);
 /* Replaces everything from byte `offset` on. Durable. Creates no empty file. */

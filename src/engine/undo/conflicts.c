@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores the list of a rollback's conflicts and shows it. No state. */
-#include "engine/operation/conflicts.h"
+#include "engine/undo/conflicts.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -25,6 +25,16 @@ static const char *path_of(const char *data_dir, int64_t op_id, const char *name
 {
     (void)snprintf(path, PATH_MAX, DR_ARCHIVE_FOLDER "/%s", data_dir, op_id, name);
     return path;
+}
+
+const char *dr_conflicts_folder(const char *data_dir, int64_t op_id, char path[PATH_MAX])
+{
+    return path_of(data_dir, op_id, "", path);
+}
+
+const char *dr_conflicts_path(const char *data_dir, int64_t op_id, char path[PATH_MAX])
+{
+    return path_of(data_dir, op_id, file_name, path);
 }
 
 static void add_json(struct dr_str *out, const json_t *value)

@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs a rollback again, on request or after a failover, and keeps what its rounds need: the
+ * operator's options and the store's address. Everything that writes runs inside a committer job.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/str.h"
+#include "engine/queue/sqlite/queue_private.h"
+#include "obs/log.h"
+
+enum { RECHECKS_MAX = 8, CONDITION_BYTES = 64 };
+
+/* Steps before the first erase step only prepare it, and their undo has no data to bring back. */
+static enum dr_code find_first_repeated(struct queue_conn *c, int64_t op_id, int64_t *step_out,
+                                        struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT min(id) FROM steps WHERE " QUEUE_STEPS_OF_1 " AND kind=?2 AND is_undo AND"
+        " id>(SELECT rollback_to FROM operations WHERE id=?1) AND"
+        " (SELECT NOT irreversible AND NOT archive_expired FROM operations WHERE id=?1)";
+    return dr_q_int(c, step_out, 0, err, sql, "ii", op_id, (int64_t)DR_STEP_ERASE);
+}
+
+enum dr_code dr_queue_can_repeat(struct dr_queue *q, int64_t op_id, bool *can_out,
+                                 struct dr_err *err)
+{
+    int64_t step = 0;
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = find_first_repeated(&q->r, op_id, &step, err);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    *can_out = step > 0;
+    return rc;
+}
+
+static enum dr_code repeat_steps(struct dr_queue *q, int64_t op_id, int64_t first,
+                                 struct dr_err *err)
+{
+    static const enum dr_step_status ended[] = {DR_S_UNDOING, DR_S_UNDO_FAILED, DR_S_UNDONE};
+    static const char totals[] =
+        "UPDATE operations SET (items_undone, items_conflict, items_misfit, items_damaged) ="
+        " (SELECT sum(undone), sum(conflicts), sum(misfits), sum(damaged) FROM steps "
+        "WHERE " QUEUE_STEPS_OF_1 ") WHERE id=?1";
+    char condition[CONDITION_BYTES];
+    enum dr_code rc = DR_OK;
+    (void)snprintf(condition, sizeof condition, "AND id>=%" PRId64, first);
+    for (size_t i = 0; rc == DR_OK && i < sizeof ended / sizeof ended[0]; i++) {
+        rc = dr_q_move_all(q, op_id, ended[i], DR_ON_REPEAT, true, condition, err);
+    }
+    return rc == DR_OK ? dr_q_run(&q->w, err, totals, "i", op_id) : rc;
+}
+
+enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_recheck, bool *is_begun_out,
+                             struct dr_err *err)
+{
+    static const char next[] = "UPDATE operations SET undo_round=undo_round+?2, is_recheck_due=0,"
+                               " rechecks=iif(?3, rechecks+1, 0) WHERE id=?1";
+    static const char forget[] = "UPDATE lanes SET history='' WHERE op_id=?";
+    int64_t first = 0;
+    enum dr_code rc = find_first_repeated(&q->w, op_id, &first, err);
+    *is_begun_out = first > 0;
+    if (rc == DR_OK) {
+        rc = dr_q_run(&q->w, err, next, "iii", op_id, (int64_t)*is_begun_out, (int64_t)is_recheck);
+    }
+    if (rc == DR_OK && *is_begun_out) {
+        rc = repeat_steps(q, op_id, first, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_move_all(q, op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, "", err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_run(&q->w, err, forget, "i", op_id);
+    }
+    return rc == DR_OK ? dr_q_recount(q, op_id, err) : rc;
+}
+
+enum dr_code dr_q_roll_back_again(struct dr_queue *q, const struct dr_op *op, const char *by,
+                                  const char *reason, struct dr_err *err)
+{
+    bool is_begun = false;
+    enum dr_code rc = dr_q_next_round(q, op->id, false, &is_begun, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (op->ended_at == 0) { /* it was blocked by a quarantined step, and its history goes on */
+        return dr_q_audit(q, op->id, by, "rollback again", err);
+    }
+    if (!is_begun) {
+        return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is rolled back already", op->id);
+    }
+    return dr_q_turn_back(q, op->id, 0, QUEUE_BY_PERSON, by, reason, err);
+}
+
+/* ---- failovers ---- */
+
+struct history_work {
+    const struct dr_lease *lease;
+    const char *history;
+};
+
+static enum dr_code run_history(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char changed[] =
+        "SELECT count(*) FROM lanes WHERE op_id=? AND node=? AND history NOT IN ('', ?)";
+    static const char set[] = "UPDATE lanes SET history=?3 WHERE op_id=?1 AND node=?2";
+    static const char count[] = "SELECT rechecks FROM operations WHERE id=?";
+    static const char due[] = "UPDATE operations SET is_recheck_due=1 WHERE id=?";
+    const struct history_work *w = job->arg;
+    const struct dr_lease *l = w->lease;
+    char what[DR_REASON_BYTES];
+    int64_t has_changed = 0;
+    int64_t rechecks = 0;
+    enum dr_code rc =
+        dr_q_int(&q->w, &has_changed, 0, err, changed, "iss", l->op_id, l->node, w->history);
+    if (rc == DR_OK) {
+        rc = dr_q_run(&q->w, err, set, "iss", l->op_id, l->node, w->history);
+    }
+    if (rc != DR_OK || has_changed == 0) {
+        return rc;
+    }
+    rc = dr_q_int(&q->w, &rechecks, 0, err, count, "i", l->op_id);
+    if (rc == DR_OK && rechecks >= RECHECKS_MAX) {
+        rc = dr_fail(err, DR_CONFLICT,
+                     "node %s was restarted or replaced during each of %d rounds of this rollback; "
+                     "run it again when the node is stable",
+                     l->node, RECHECKS_MAX + 1);
+    }
+    if (rc == DR_OK) {
+        rc = dr_q_run(&q->w, err, due, "i", l->op_id);
+    }
+    (void)snprintf(what, sizeof what,
+                   "node %s was restarted or replaced; the rollback will check every item again",
+                   l->node);
+    return rc == DR_OK ? dr_q_audit(q, l->op_id, DR_BY_GUARD, what, err) : rc;
+}
+
+enum dr_code dr_queue_note_history(struct dr_queue *q, const struct dr_lease *l,
+                                   const char *history, struct dr_err *err)
+{
+    static const char known[] = "SELECT count(*) FROM lanes WHERE op_id=? AND node=? AND history=?";
+    struct history_work w = {.lease = l, .history = history};
+    int64_t is_known = 0;
+    if (history[0] == '\0') {
+        return DR_OK;
+    }
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_int(&q->r, &is_known, 0, err, known, "iss", l->op_id, l->node, history);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc != DR_OK || is_known != 0 ? rc : dr_q_commit(q, run_history, &w, err);
+}
+
+/* ---- options and address ---- */
+
+struct settings_work {
+    int64_t op_id;
+    const char *fit_json, *store_url, *by;
+};
+
+/* Items that the running round has passed were judged by the old options. */
+static enum dr_code set_fit(struct dr_queue *q, const struct settings_work *w, struct dr_err *err)
+{
+    static const char due[] =
+        "UPDATE operations SET is_recheck_due=1 WHERE id=?1 AND is_rolling_back AND ended_at=0 AND"
+        " (SELECT undo_fit IS NOT ?2 FROM texts WHERE op_id=?1)";
+    static const char set[] = "UPDATE texts SET undo_fit=?2 WHERE op_id=?1";
+    char what[DR_REASON_BYTES];
+    enum dr_code rc = dr_q_run(&q->w, err, due, "is", w->op_id, w->fit_json);
+    if (rc == DR_OK) {
+        rc = dr_q_run(&q->w, err, set, "is", w->op_id, w->fit_json);
+    }
+    (void)snprintf(what, sizeof what, "rollback options: %s", w->fit_json);
+    return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, what, err) : rc;
+}
+
+static enum dr_code set_url(struct dr_queue *q, const struct settings_work *w, struct dr_err *err)
+{
+    static const char *const set[] = {"UPDATE operations SET store_url=?2 WHERE id=?1",
+                                      "UPDATE cleanups SET store_url=?2 WHERE op_id=?1"};
+    char shown[DR_REASON_BYTES / 2];
+    char what[DR_REASON_BYTES];
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof set / sizeof set[0]; i++) {
+        rc = dr_q_run(&q->w, err, set[i], "is", w->op_id, w->store_url);
+    }
+    (void)snprintf(what, sizeof what, "store: %s",
+                   dr_url_redact(w->store_url, shown, sizeof shown));
+    return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, what, err) : rc;
+}
+
+static enum dr_code run_settings(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    const struct settings_work *w = job->arg;
+    enum dr_code rc = w->fit_json == NULL ? DR_OK : set_fit(q, w, err);
+    return rc == DR_OK && w->store_url != NULL ? set_url(q, w, err) : rc;
+}
+
+enum dr_code dr_queue_set_undo(struct dr_queue *q, int64_t op_id, const char *fit_json,
+                               const char *store_url, const char *by, struct dr_err *err)
+{
+    struct settings_work w = {
+        .op_id = op_id, .fit_json = fit_json, .store_url = store_url, .by = by};
+    return fit_json == NULL && store_url == NULL ? DR_OK : dr_q_commit(q, run_settings, &w, err);
+}
+
+enum dr_code dr_queue_undo_facts(struct dr_queue *q, int64_t op_id, struct dr_undo_facts *out,
+                                 struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT undo_fit, store_identity, store_hosts FROM texts WHERE op_id=?";
+    sqlite3_stmt *st = NULL;
+    bool has_row = false;
+    *out = (struct dr_undo_facts){0};
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+    }
+    if (rc == DR_OK && has_row) {
+        const char *fit = dr_sql_text(st, 0);
+        dr_copy_text(out->store.database, sizeof out->store.database, dr_sql_text(st, 1));
+        dr_copy_text(out->store.hosts, sizeof out->store.hosts, dr_sql_text(st, 2));
+        rc = fit[0] == '\0' ? DR_OK
+                            : dr_json_parse("rollback options", fit, strlen(fit), &out->fit, err);
+    }
+    if (st != NULL) {
+        (void)sqlite3_reset(st);
+    }
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc;
+}

@@ -1,0 +1,18 @@
+-- Random ids tie an archive to its operation. Operations from before have none.
+CREATE TABLE installation(id TEXT NOT NULL);
+INSERT INTO installation VALUES (lower(hex(randomblob(16))));
+ALTER TABLE operations ADD COLUMN uid TEXT NOT NULL DEFAULT '';
+-- The database as the plan found it: see struct dr_store_identity.
+ALTER TABLE texts ADD COLUMN store_identity TEXT NOT NULL DEFAULT '';
+ALTER TABLE texts ADD COLUMN store_hosts TEXT NOT NULL DEFAULT '';
+-- A rollback runs in rounds. `rechecks` counts those that drover began by itself in a row.
+ALTER TABLE texts ADD COLUMN undo_fit TEXT;
+ALTER TABLE operations ADD COLUMN undo_round INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE operations ADD COLUMN is_recheck_due INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE operations ADD COLUMN rechecks INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE operations ADD COLUMN items_misfit INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE operations ADD COLUMN items_damaged INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE steps ADD COLUMN misfits INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE steps ADD COLUMN damaged INTEGER NOT NULL DEFAULT 0;
+-- The node's history when this round last looked.
+ALTER TABLE lanes ADD COLUMN history TEXT NOT NULL DEFAULT '';

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the list of items that a rollback did not put back. Worker threads call it, and a lock on
+ * the file keeps them apart. */
+#include "engine/undo/undo.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/json_build.h"
+#include "base/mem.h"
+#include "engine/operation/show.h"
+#include "engine/undo/conflicts.h"
+
+void dr_undo_fini(struct dr_undo *u)
+{
+    dr_str_fini(&u->lines);
+}
+
+void dr_undo_discard(struct dr_undo *u)
+{
+    dr_str_clear(&u->lines);
+}
+
+static void add_line(struct dr_undo *u, uint64_t position, const char *table,
+                     const struct dr_reject *reject, uint64_t items)
+{
+    json_t *key = json_loads(reject->key, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+    json_t *line = json_pack(
+        "{s:o, s:o, s:o, s:s, s:s, s:I, s:I, s:I, s:I}", "table", dr_show_text_json(table), "key",
+        key, "reason", dr_show_text_json(reject->reason), "fate",
+        dr_fate_name(dr_reject_fate(reject->cause)), "cause", dr_reject_cause_name(reject->cause),
+        "items", (json_int_t)items, "round", (json_int_t)u->round, "step", (json_int_t)u->step_id,
+        "batch", (json_int_t)position);
+    char *text = line == NULL ? NULL : dr_json_text_in_order(line);
+    u->lines.is_short = u->lines.is_short || text == NULL;
+    dr_str_addf(&u->lines, "%s\n", text == NULL ? "" : text);
+    dr_free(text);
+    json_decref(line);
+}
+
+void dr_undo_list(struct dr_undo *u, uint64_t position, const char *table,
+                  const struct dr_reject *reject)
+{
+    add_line(u, position, table, reject, 1);
+}
+
+void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
+                         const char *reason)
+{
+    const struct dr_reject reject = {.cause = DR_REJECT_DAMAGED, .key = "null", .reason = reason};
+    add_line(u, position, table == NULL ? "" : table, &reject, items);
+}
+
+static enum dr_code open_locked(const char *path, int flags, int *fd_out, struct dr_err *err)
+{
+    enum dr_code rc = dr_file_open(path, flags, fd_out, err);
+    while (rc == DR_OK && flock(*fd_out, LOCK_EX) != 0) {
+        if (errno != EINTR) {
+            rc = dr_fail_errno(err, errno, "lock", path);
+            (void)close(*fd_out);
+        }
+    }
+    return rc;
+}
+
+/* A line that a crash has torn must not swallow the next one. */
+static enum dr_code end_torn_line(int fd, const char *path, off_t bytes, struct dr_err *err)
+{
+    char last = '\n';
+    size_t count = 0;
+    enum dr_code rc =
+        bytes <= 0 ? DR_OK : dr_file_read_at(fd, path, (uint64_t)bytes - 1, &last, 1, &count, err);
+    return rc == DR_OK && last != '\n' ? dr_file_write_all(fd, path, "\n", 1, err) : rc;
+}
+
+static enum dr_code append(const struct dr_undo *u, struct dr_err *err)
+{
+    char folder[PATH_MAX];
+    char path[PATH_MAX];
+    int fd = -1;
+    enum dr_code rc = dr_dir_make(dr_conflicts_folder(u->data_dir, u->op_id, folder), err);
+    if (rc == DR_OK) {
+        rc = open_locked(dr_conflicts_path(u->data_dir, u->op_id, path),
+                         O_RDWR | O_CREAT | O_APPEND, &fd, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    off_t bytes = lseek(fd, 0, SEEK_END);
+    rc = end_torn_line(fd, path, bytes, err);
+    if (rc == DR_OK) {
+        rc = dr_file_write_all(fd, path, dr_str_text(&u->lines), u->lines.len, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_file_sync(fd, path, err);
+    }
+    (void)close(fd);
+    return rc == DR_OK && bytes == 0 ? dr_dir_sync(folder, err) : rc;
+}
+
+enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err)
+{
+    enum dr_code rc = u->lines.is_short ? dr_fail_nomem(err) : DR_OK;
+    if (rc == DR_OK && u->lines.len > 0 && u->restore.mode == DR_RESTORE_WRITE) {
+        rc = append(u, err);
+    } else if (rc == DR_OK && u->lines.len > 0 && u->show != NULL) {
+        u->show(u->arg, &u->lines);
+    }
+    dr_undo_discard(u);
+    return rc;
+}
+
+/* ---- resuming ---- */
+
+/* Lines of version 0.2 have no round, and so belong to round 0. */
+static json_int_t number_of(const json_t *line, const char *key)
+{
+    return json_integer_value(json_object_get(line, key));
+}
+
+/* Overwrites a line with spaces in place, which no crash can turn into the loss of another. */
+static enum dr_code blank(int fd, const char *path, off_t offset, char *line, size_t bytes,
+                          struct dr_err *err)
+{
+    memset(line, ' ', bytes);
+    return pwrite(fd, line, bytes, offset) == (ssize_t)bytes
+               ? DR_OK
+               : dr_fail_errno(err, errno, "write", path);
+}
+
+static enum dr_code drop_lines(const struct dr_undo *u, FILE *file, const char *path,
+                               uint64_t position, struct dr_err *err)
+{
+    char *text = NULL;
+    size_t room = 0;
+    off_t offset = 0;
+    enum dr_code rc = DR_OK;
+    for (ssize_t bytes; rc == DR_OK && (bytes = getline(&text, &room, file)) > 0; offset += bytes) {
+        json_t *line = json_loadb(text, (size_t)bytes, JSON_ALLOW_NUL, NULL);
+        bool is_old = line != NULL && number_of(line, "round") != u->round;
+        bool is_repeated =
+            number_of(line, "step") == u->step_id && (uint64_t)number_of(line, "batch") >= position;
+        bool is_valid = line != NULL;
+        json_decref(line);
+        if (is_old) {
+            rc = ftruncate(fileno(file), 0) == 0 ? DR_OK
+                                                 : dr_fail_errno(err, errno, "truncate", path);
+            break;
+        }
+        if (is_valid && !u->is_repeat_possible) {
+            break;
+        }
+        if (is_repeated) {
+            rc = blank(fileno(file), path, offset, text, (size_t)bytes - (text[bytes - 1] == '\n'),
+                       err);
+        }
+    }
+    free(text);
+    return rc;
+}
+
+enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    int fd = -1;
+    if (u->restore.mode != DR_RESTORE_WRITE ||
+        access(dr_conflicts_path(u->data_dir, u->op_id, path), F_OK) != 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = open_locked(path, O_RDWR, &fd, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    FILE *file = fdopen(fd, "r");
+    if (file == NULL) {
+        (void)close(fd);
+        return dr_fail_nomem(err);
+    }
+    rc = drop_lines(u, file, path, position, err);
+    (void)fclose(file);
+    return rc;
+}

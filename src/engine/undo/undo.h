@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the undo of one erase step is given, whether the engine or a runner does it: the mode, the
+ * operator's options, and the list of items that did not come back.
+ *
+ * A rollback runs in rounds. Each round reads the whole archive, puts back what is missing, and
+ * counts from zero. The list is the file conflicts.jsonl in the operation's archive folder, with
+ * one
+ * {"table", "key", "reason", "fate", "cause", ...} on each line. It holds keys, so it expires with
+ * the archive. One thread per struct; several steps may write the same list. Blocks. */
+#ifndef DR_ENGINE_UNDO_UNDO_H
+#define DR_ENGINE_UNDO_UNDO_H
+
+#include "base/json.h"
+#include "base/str.h"
+#include "store/restore.h"
+
+struct dr_undo {
+    struct dr_restore restore; /* unless its mode is to write, no file may be changed either */
+    uint32_t round;
+    bool is_repeat_possible; /* an earlier holder may have listed more than it had saved */
+    const char *data_dir;
+    int64_t op_id, step_id;
+    struct dr_str lines; /* listed, but not saved yet */
+    /* A dry run gets the saved lines instead of the file. May be NULL. */
+    void (*show)(void *arg, const struct dr_str *lines);
+    void *arg;
+};
+void dr_undo_fini(struct dr_undo *u);
+
+/* `position` numbers the step's batches within the round, from 0. A step first calls resume with
+ * the position at which it goes on. That drops what earlier rounds listed, and what this step
+ * listed from there on, so that a repeated batch lists nothing twice. */
+DR_MUST enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err *err);
+void dr_undo_list(struct dr_undo *u, uint64_t position, const char *table,
+                  const struct dr_reject *reject);
+/* One line for `items` items whose keys are lost with their frame. `table` may be NULL. */
+void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
+                         const char *reason);
+/* Call before the batch counts as done. Durable; does nothing without lines. */
+DR_MUST enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err);
+/* Forgets the lines of a batch that has failed. */
+void dr_undo_discard(struct dr_undo *u);
+
+#endif

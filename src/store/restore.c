@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Names the results of a restore, and looks up the operator's options. Pure. */
+#include "store/restore.h"
+
+#include <string.h>
+
+const char *dr_reject_cause_name(enum dr_reject_cause cause)
+{
+    static const char *const names[] = {
+#define X(name, text, fate) text,
+        DR_REJECT_MAP(X)
+#undef X
+    };
+    return names[cause];
+}
+
+enum dr_fate dr_reject_fate(enum dr_reject_cause cause)
+{
+    static const enum dr_fate fates[] = {
+#define X(name, text, fate) DR_FATE_##fate,
+        DR_REJECT_MAP(X)
+#undef X
+    };
+    return fates[cause];
+}
+
+const char *dr_fate_name(enum dr_fate fate)
+{
+    static const char *const names[] = {"conflict", "misfit", "damaged"};
+    return names[fate];
+}
+
+enum dr_code dr_restore_differ(const struct dr_restore *restore, const struct dr_difference *d,
+                               struct dr_err *err)
+{
+    static const char *const kinds[] = {"column_added",   "column_dropped", "column_renamed",
+                                        "column_retyped", "table_missing",  "table_renamed",
+                                        "table_triggers"};
+    if (restore == NULL || restore->differences == NULL) {
+        return DR_OK;
+    }
+    json_t *entry =
+        json_pack("{s:s, s:s, s:s?, s:s?, s:s?, s:b}", "kind", kinds[d->kind], "table", d->table,
+                  "column", d->column, "from", d->from, "to", d->to, "settled", d->is_settled);
+    for (size_t i = 0; i < json_array_size(restore->differences); i++) {
+        if (json_equal(json_array_get(restore->differences, i), entry)) {
+            json_decref(entry);
+            return DR_OK;
+        }
+    }
+    return json_array_append_new(restore->differences, entry) == 0 ? DR_OK : dr_fail_nomem(err);
+}
+
+/* ---- options ---- */
+
+static bool is_name(const json_t *j)
+{
+    return json_string_length(j) > 0 && strlen(json_string_value(j)) == json_string_length(j);
+}
+
+static bool is_list_of_names(const json_t *list)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (!is_name(json_array_get(list, i))) {
+            return false;
+        }
+    }
+    return json_is_array(list);
+}
+
+static bool is_map(json_t *map, bool is_of_names)
+{
+    const char *name;
+    json_t *value;
+    json_object_foreach(map, name, value)
+    {
+        if (name[0] == '\0' || !(is_of_names ? is_name(value) : json_is_string(value))) {
+            return false;
+        }
+    }
+    return json_is_object(map);
+}
+
+enum dr_code dr_fit_check(const json_t *fit, struct dr_err *err)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)fit, key, value)
+    {
+        bool is_list = strcmp(key, "drop_column") == 0 || strcmp(key, "convert_column") == 0;
+        bool is_fill = strcmp(key, "fill_column") == 0;
+        if (!is_list && !is_fill && strcmp(key, "rename_column") != 0 &&
+            strcmp(key, "rename_table") != 0) {
+            return dr_fail(err, DR_INPUT, "%.64s: unknown key", key);
+        }
+        if (is_list ? !is_list_of_names(value) : !is_map(value, !is_fill)) {
+            return dr_fail(err, DR_INPUT, "%s: expected %s", key,
+                           is_list   ? "a list of column names"
+                           : is_fill ? "an object of column names and texts"
+                                     : "an object of old and new names");
+        }
+    }
+    return DR_OK;
+}
+
+/* What follows "part." in `text`, or NULL. */
+static const char *after(const char *text, const char *part)
+{
+    size_t length = part == NULL ? 0 : strlen(part);
+    return length > 0 && text != NULL && strncmp(text, part, length) == 0 && text[length] == '.'
+               ? text + length + 1
+               : NULL;
+}
+
+static bool is_equal(const char *text, const char *name)
+{
+    return text != NULL && strcmp(text, name) == 0;
+}
+
+/* 0 if `text` does not name the column, or with a NULL column the table. More is more exact. */
+static int rank(const char *text, const struct dr_fit_place *p, const char *column)
+{
+    if (column == NULL) {
+        return is_equal(after(text, p->schema), p->table) ? 2 : is_equal(text, p->table);
+    }
+    if (is_equal(after(after(text, p->schema), p->table), column)) {
+        return 3;
+    }
+    return is_equal(after(text, p->table), column) ? 2 : is_equal(text, column);
+}
+
+static bool is_listed(const struct dr_fit_place *p, const char *option, const char *column)
+{
+    const json_t *list = json_object_get(p->fit, option);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (rank(json_string_value(json_array_get(list, i)), p, column) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *look_up(const struct dr_fit_place *p, const char *option, const char *column)
+{
+    const char *found = NULL;
+    const char *name;
+    json_t *value;
+    int best = 0;
+    json_object_foreach(json_object_get(p->fit, option), name, value)
+    {
+        if (rank(name, p, column) > best) {
+            best = rank(name, p, column);
+            found = json_string_value(value);
+        }
+    }
+    return found;
+}
+
+bool dr_fit_drops(const struct dr_fit_place *p, const char *column)
+{
+    return is_listed(p, "drop_column", column);
+}
+
+bool dr_fit_converts(const struct dr_fit_place *p, const char *column)
+{
+    return is_listed(p, "convert_column", column);
+}
+
+const char *dr_fit_column_name(const struct dr_fit_place *p, const char *column)
+{
+    return look_up(p, "rename_column", column);
+}
+
+const char *dr_fit_fill(const struct dr_fit_place *p, const char *column)
+{
+    return look_up(p, "fill_column", column);
+}
+
+const char *dr_fit_table_name(const struct dr_fit_place *p)
+{
+    return look_up(p, "rename_table", NULL);
+}

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The vocabulary of a restore: what the operator allows, how today's store differs from the
+ * archive, and why an item did not come back. Pure. */
+#ifndef DR_STORE_RESTORE_H
+#define DR_STORE_RESTORE_H
+
+#include <stdbool.h>
+
+#include "base/err.h"
+#include "base/json.h"
+
+/* clang-format off */
+#define DR_REJECT_MAP(X)                                                                           \
+    X(KEY_TAKEN, "key_taken", CONFLICT)             /* another item has its key */                 \
+    X(UNIQUE_TAKEN, "unique_taken", CONFLICT)       /* or one of its unique values */              \
+    X(PARENT_CONFLICT, "parent_conflict", CONFLICT) /* it belongs to an item in conflict */        \
+    X(PARENT_MISFIT, "parent_misfit", MISFIT)       /* its parent is a misfit, damaged or gone */  \
+    X(TABLE_MISSING, "table_missing", MISFIT)                                                      \
+    X(COLUMNS_CHANGED, "columns_changed", MISFIT)   /* a difference that no option settles */      \
+    X(REFUSED, "refused", MISFIT)                   /* by a constraint, type, partition, limit */  \
+    X(ALTERED, "altered", MISFIT)                   /* it would not be read back equal */          \
+    X(NO_ROOM, "no_room", MISFIT)                   /* it would push other items out */            \
+    X(DAMAGED, "damaged", DAMAGED)                  /* its archived bytes cannot be read */
+/* clang-format on */
+enum dr_reject_cause {
+#define X(name, text, fate) DR_REJECT_##name,
+    DR_REJECT_MAP(X)
+#undef X
+};
+enum dr_fate { DR_FATE_CONFLICT, DR_FATE_MISFIT, DR_FATE_DAMAGED };
+const char *dr_reject_cause_name(enum dr_reject_cause cause);
+enum dr_fate dr_reject_fate(enum dr_reject_cause cause);
+const char *dr_fate_name(enum dr_fate fate);
+
+/* Why an item was not put back. The store holds no altered copy of it. */
+struct dr_reject {
+    enum dr_reject_cause cause;
+    const char *key;    /* JSON text: an object of the key's names and values */
+    const char *reason; /* for people; quotes no value of the item */
+};
+
+enum dr_restore_mode {
+    DR_RESTORE_WRITE,
+    DR_RESTORE_DRY_RUN, /* rejects and counts as a write would, and leaves the store as it is */
+    DR_RESTORE_COMPARE, /* only reports differences; tries no item and rejects none */
+};
+
+struct dr_restore {
+    enum dr_restore_mode mode;
+    const json_t *fit;   /* see dr_fit_check; NULL: nothing is allowed */
+    json_t *differences; /* an array for dr_restore_differ, or NULL */
+};
+
+enum dr_difference_kind {
+    DR_COLUMN_ADDED,
+    DR_COLUMN_DROPPED,
+    DR_COLUMN_RENAMED,
+    DR_COLUMN_RETYPED,
+    DR_TABLE_MISSING,
+    DR_TABLE_RENAMED,
+    DR_TABLE_TRIGGERS, /* `to` names those that the login cannot keep from firing */
+};
+struct dr_difference {
+    enum dr_difference_kind kind;
+    const char *table;     /* as archived: "schema.name" */
+    const char *column;    /* NULL for a table */
+    const char *from, *to; /* types or names; either may be NULL */
+    bool is_settled;       /* false: no row of the table comes back until an option settles it */
+};
+/* Adds it to restore->differences, unless it is there already. `restore` may be NULL. */
+DR_MUST enum dr_code dr_restore_differ(const struct dr_restore *restore,
+                                       const struct dr_difference *d, struct dr_err *err);
+
+/* What the operator allows:
+ *   {"drop_column": [COLUMN], "convert_column": [COLUMN], "rename_column": {COLUMN: NEW},
+ *    "fill_column": {COLUMN: TEXT}, "rename_table": {TABLE: NEW}}
+ * TABLE is "name" or "schema.name", and COLUMN is "column" or "TABLE.column", all as archived; a
+ * column to fill has today's name. DR_INPUT names what is wrong. */
+DR_MUST enum dr_code dr_fit_check(const json_t *fit, struct dr_err *err);
+struct dr_fit_place {
+    const json_t *fit; /* may be NULL */
+    const char *schema, *table;
+};
+bool dr_fit_drops(const struct dr_fit_place *p, const char *column);
+bool dr_fit_converts(const struct dr_fit_place *p, const char *column);
+/* Each returns NULL if there is no such option. */
+const char *dr_fit_column_name(const struct dr_fit_place *p, const char *column);
+const char *dr_fit_fill(const struct dr_fit_place *p, const char *column);
+const char *dr_fit_table_name(const struct dr_fit_place *p); /* "name" or "schema.name" */
+
+#endif
