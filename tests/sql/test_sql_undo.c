@@ -296,6 +296,37 @@ static void large_rows_and_many_columns_come_back(void **state)
     assert_true(s->batch->count > 1 && s->batch->bytes <= 1 << 20 && !s->batch->is_end);
 }
 
+static struct dr_store_identity identify(struct side *s, const char *url, const char *database)
+{
+    struct dr_store_identity identity;
+    struct dr_store *store = NULL;
+    const char *named =
+        dr_arena_printf(s->arena, "%.*s/%s", (int)(strrchr(url, '/') - url), url, database);
+    assert_ok(s, dr_store_open(named, &store, &s->err));
+    assert_ok(s, dr_store_identify(store, "main", &identity, &s->err));
+    dr_store_close(store);
+    assert_true(identity.database[0] != '\0' && identity.history[0] != '\0');
+    return identity;
+}
+
+static void identity_tells_databases_apart_and_history_shows_a_restart(void **state)
+{
+    struct side *s = *state;
+    run(s, "CREATE DATABASE other");
+    struct dr_store_identity first = identify(s, s->server.admin_url, "drover");
+    make_numbers(s, "written", 10);
+    struct dr_store_identity now = identify(s, s->server.url, "drover");
+    assert_string_equal(first.database, now.database);
+    assert_string_equal(first.history, now.history);
+    now = identify(s, s->server.admin_url, "other");
+    assert_null(strstr(first.database, now.database));
+    sql_tell(&s->server, "crash");
+    sql_tell(&s->server, "again");
+    now = identify(s, s->server.url, "drover");
+    assert_string_not_equal(first.history, now.history);
+    assert_true(!s->is_pg || strcmp(first.database, now.database) == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -307,6 +338,7 @@ int main(void)
         ON_BOTH(another_row_in_the_way_is_a_conflict_and_stays),
         ON_BOTH(a_missing_parent_is_said_and_nothing_comes_back),
         ON_BOTH(large_rows_and_many_columns_come_back),
+        ON_BOTH(identity_tells_databases_apart_and_history_shows_a_restart),
     };
     return cmocka_run_group_tests(tests, start_both, stop_both);
 }

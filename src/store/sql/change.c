@@ -416,6 +416,7 @@ static enum dr_code probe_keys(struct sa_change *c, struct dr_err *err)
     enum dr_code rc = sa_look_at(c, pick, count, SA_LOOK, err);
     sa_settle_doubles(c);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        c->batch->item[i].has_stayed = c->state[i] != SA_ABSENT;
         c->tally->same += c->state[i] == SA_SAME;
         c->tally->absent += c->state[i] == SA_ABSENT;
         c->tally->changed += c->state[i] == SA_CHANGED || c->state[i] == SA_LOCKED;

@@ -425,6 +425,7 @@ static enum dr_code erase_keys(struct sa_change *c, struct dr_err *err)
     }
     rc = erase_locked(c, pick, err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SA_SAME;
         c->tally->changed +=
             !c->is_double[i] && (c->state[i] == SA_CHANGED || c->state[i] == SA_LOCKED);
     }

@@ -99,9 +99,11 @@ enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err)
     rc = dr_fault_pass("store.sql.erase.begun", err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         rc = decode_row(c, &c->batch->item[i], row, err);
+        uint64_t erased = c->tally->erased;
         if (rc == DR_OK) {
             rc = delete_one(c, row, err);
         }
+        c->batch->item[i].has_stayed = c->tally->erased == erased;
     }
     if (rc == DR_OK) {
         rc = sa_check_epoch(c, err);
@@ -235,6 +237,7 @@ enum dr_code sa_keyless_probe(struct sa_change *c, struct dr_err *err)
         if (!c->is_double[at]) {
             rc = count_present(c, &c->batch->item[at], &left, err);
         }
+        c->batch->item[at].has_stayed = left > 0;
         c->tally->same += left > 0;
         c->tally->absent += left <= 0;
         left--;

@@ -119,8 +119,9 @@ struct sa_store {
     uint32_t takes_skipped; /* batches until sa_take tries again */
     struct sa_table *table[SA_TABLES_MAX];
     uint32_t table_next;
-    char *last_table; /* schema.name that was changed last: its autovacuum is a brake */
-    uint32_t blind;   /* enum sa_brake bits that the server does not let us read */
+    char *last_table;         /* schema.name that was changed last: its autovacuum is a brake */
+    uint32_t blind;           /* enum sa_brake bits that the server does not let us read */
+    bool is_identity_reduced; /* a part of the statement in identity.c is forbidden */
     struct sa_pace pace;
 };
 
@@ -388,7 +389,9 @@ enum dr_code sa_explain(struct sa_store *s, const struct sa_walk *w, const struc
 enum dr_code sa_create_text(struct sa_store *s, const struct sa_table *t, struct dr_arena *a,
                             const char **out, struct dr_str *warning, struct dr_err *err);
 
-/* ---- command.c ---- */
+/* ---- command.c, identity.c ---- */
+enum dr_code sa_identify(void *impl, const char *node, struct dr_store_identity *out,
+                         struct dr_err *err);
 enum dr_code sa_command(void *impl, const char *node, const struct dr_store_command *first,
                         struct dr_err *err);
 

@@ -210,6 +210,7 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
         if (state == ROW_SAME && is_free != NULL && !is_free[i]) {
             state = ROW_CHANGED;
         }
+        c->batch->item[i].has_stayed = state != ROW_SAME;
         switch (state) {
         case ROW_ABSENT:
             c->tally->absent++;
@@ -467,6 +468,7 @@ static enum dr_code run_probe(struct change *c, struct dr_err *err)
             rc = look_at_row(c, &c->batch->item[i], &state, err);
         }
         if (rc == DR_OK) {
+            c->batch->item[i].has_stayed = state != ROW_ABSENT;
             c->tally->same += state == ROW_SAME;
             c->tally->changed += state == ROW_CHANGED;
             c->tally->absent += state == ROW_ABSENT;

@@ -101,6 +101,16 @@ enum dr_code sq_node_connect(struct sq_node *n, struct dr_err *err)
     return DR_OK;
 }
 
+enum dr_code sq_node_follow_path(struct sq_node *n, struct dr_err *err)
+{
+    int has_moved = 0;
+    (void)sqlite3_file_control(n->sql.db, "main", SQLITE_FCNTL_HAS_MOVED, &has_moved);
+    if (has_moved) {
+        disconnect(n);
+    }
+    return sq_node_connect(n, err);
+}
+
 /* ---- finding nodes ---- */
 
 static char *join_path(const char *layout_path, const char *path)

@@ -99,6 +99,8 @@ enum dr_code sq_node_find(struct sq_store *s, const char *name, struct sq_node *
                           struct dr_err *err);
 enum dr_code sq_connect(struct dr_sql *sql, const char *path, struct dr_err *err);
 enum dr_code sq_node_connect(struct sq_node *n, struct dr_err *err);
+/* Connects again if another file has taken the node's path. Not inside a transaction. */
+enum dr_code sq_node_follow_path(struct sq_node *n, struct dr_err *err);
 /* A cached statement, reset and without bindings; give it back with sq_done(). */
 enum dr_code sq_prepare(struct sq_node *n, const char *text, sqlite3_stmt **out,
                         struct dr_err *err);

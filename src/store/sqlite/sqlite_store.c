@@ -4,6 +4,7 @@
 #include "store/sqlite/sqlite_store.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -136,6 +137,42 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     return DR_OK;
 }
 
+/* Names a file by its inode and time of birth, which a move keeps and a copy does not. An inode
+ * alone may be given to another file, so *is_unique_out needs the time. */
+static enum dr_code name_file(const char *path, char out[DR_STORE_IDENTITY_BYTES],
+                              bool *is_unique_out, struct dr_err *err)
+{
+    struct statx st = {0};
+    if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) != 0) {
+        return dr_fail(err, DR_UNREACHABLE, "%s: %s", path, strerror(errno));
+    }
+    *is_unique_out = (st.stx_mask & STATX_BTIME) != 0 && st.stx_btime.tv_nsec != 0;
+    (void)snprintf(out, DR_STORE_IDENTITY_BYTES, "sqlite:%" PRIu64 ":%" PRId64 ".%09" PRIu32,
+                   (uint64_t)st.stx_ino, *is_unique_out ? (int64_t)st.stx_btime.tv_sec : 0,
+                   *is_unique_out ? st.stx_btime.tv_nsec : 0);
+    return DR_OK;
+}
+
+static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
+                             struct dr_err *err)
+{
+    struct sq_store *s = impl;
+    struct sq_node *n = NULL;
+    bool is_unique = false;
+    enum dr_code rc = name_file(s->path, out->database, &is_unique, err);
+    if (!is_unique) {
+        out->database[0] = '\0';
+    }
+    if (rc != DR_OK || node == NULL) {
+        return rc;
+    }
+    rc = sq_node_find(s, node, &n, err);
+    if (rc == DR_OK) {
+        rc = name_file(n->path, out->history, &is_unique, err);
+    }
+    return rc == DR_OK ? sq_node_follow_path(n, err) : rc;
+}
+
 static const struct dr_shard_ops shard_ops = {
     .ensure = sqs_ensure,
     .drop = sqs_drop,
@@ -165,6 +202,7 @@ static const struct dr_store_ops ops = {
     .erase = sq_erase,
     .probe = sq_probe,
     .restore = sq_restore,
+    .identify = identify,
     .run = sq_command,
     .legacy = DR_LEGACY_SQLITE,
     .survey_spec = sq_survey_spec,

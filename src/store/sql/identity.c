@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds out which database a URL leads to, and whether its server may have lost writes. Each engine
+ * answers one statement that needs no privilege and no session state. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "store/sql/sql_private.h"
+
+enum { UUID_BYTES = 36, WORD_BYTES = 96 };
+
+/* The columns of each statement. */
+enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, COLUMN_COUNT };
+
+/* A crash of one backend restarts PostgreSQL under the same postmaster, and resets the statistics.
+ * A promotion ends the recovery. */
+#define POSTGRES(system_id)                                                                        \
+    "SELECT " system_id ", NULL::text, d.oid::text, concat_ws(' ', d.oid, "                        \
+    "extract(epoch FROM pg_catalog.pg_postmaster_start_time()), pg_catalog.pg_is_in_recovery(), "  \
+    "(SELECT extract(epoch FROM stats_reset) FROM pg_catalog.pg_stat_archiver)) "                  \
+    "FROM pg_catalog.pg_database d WHERE d.datname = pg_catalog.current_database()"
+
+/* The uptime is counted up to the start of the statement, so the difference never varies. */
+#define STARTED(status)                                                                            \
+    "(SELECT UNIX_TIMESTAMP() - CAST(VARIABLE_VALUE AS SIGNED) FROM " status                       \
+    " WHERE VARIABLE_NAME = 'Uptime')"
+#define SERVER(started) "CONCAT_WS(' ', @@hostname, @@port, @@datadir, @@server_id, " started ")"
+#define MYSQL(started)                                                                             \
+    "SELECT CONCAT(@@server_uuid, ',', @@global.gtid_executed), NULL, DATABASE(), "                \
+    "CONCAT_WS(' ', @@server_uuid, @@global.read_only, " SERVER(started) ")"
+
+/* Outside Galera, MariaDB has no lasting id, and containers share host names, paths and ports. The
+ * end of a UUID() is drawn at random when the server starts. */
+#define MARIADB(started)                                                                           \
+    "SELECT (SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = "   \
+    "'wsrep_cluster_state_uuid'), CONCAT(server, RIGHT(CAST(UUID() AS CHAR), 17)), DATABASE(), "   \
+    "CONCAT(server, ' ', @@global.read_only) FROM (SELECT " SERVER(started) " AS server) facts"
+
+struct engine {
+    const char *name;
+    const char *sql;
+    const char *reduced_sql; /* where a part of `sql` is forbidden */
+};
+static const struct engine postgres = {
+    "postgresql", POSTGRES("(SELECT system_identifier::text FROM pg_catalog.pg_control_system())"),
+    POSTGRES("NULL::text")};
+static const struct engine mysql = {"mysql", MYSQL(STARTED("performance_schema.global_status")),
+                                    MYSQL("UUID_SHORT() >> 24")};
+static const struct engine mariadb = {"mariadb",
+                                      MARIADB(STARTED("information_schema.GLOBAL_STATUS")), NULL};
+
+struct reading {
+    const struct engine *engine;
+    struct dr_store_identity *out;
+};
+
+static uint64_t hash_of(const struct dr_value *v)
+{
+    return v->len == 0 ? 0 : dr_fnv1a(DR_FNV_START, v->data, v->len);
+}
+
+/* A word that does not fit is left out: a part of it could match another database. */
+static void add_word(const struct reading *r, const char *server, size_t server_len,
+                     const struct dr_value *database)
+{
+    char word[WORD_BYTES];
+    char *words = r->out->database;
+    size_t used = strlen(words);
+    (void)snprintf(word, sizeof word, "%s:%.*s:%016" PRIx64, r->engine->name, (int)server_len,
+                   server, hash_of(database));
+    if (strstr(words, word) == NULL && used + strlen(word) + 1 < sizeof r->out->database) {
+        (void)snprintf(words + used, sizeof r->out->database - used, "%s%s", used > 0 ? " " : "",
+                       word);
+    }
+}
+
+/* `ids` is one id, or a set of GTIDs: "uuid:1-5,\nuuid:7". Galera's id is all zeros when it is off.
+ */
+static void add_lasting_words(const struct reading *r, const struct dr_value *ids,
+                              const struct dr_value *database)
+{
+    const char *text = ids->data;
+    for (size_t at = 0; at < ids->len;) {
+        size_t len = 0;
+        bool is_set = false;
+        at += text[at] == '\n';
+        for (; at + len < ids->len && text[at + len] != ':' && text[at + len] != ','; len++) {
+            is_set = is_set || (text[at + len] != '0' && text[at + len] != '-');
+        }
+        if (is_set && len <= UUID_BYTES) {
+            add_word(r, text + at, len, database);
+        }
+        const char *comma = memchr(text + at, ',', ids->len - at);
+        at = comma == NULL ? ids->len : (size_t)(comma - text) + 1;
+    }
+}
+
+static enum dr_code take_identity(void *arg, const struct dr_value *v, uint32_t count,
+                                  struct dr_err *err)
+{
+    const struct reading *r = arg;
+    char running[WORD_BYTES];
+    if (count != COLUMN_COUNT) {
+        return dr_fail(err, DR_CORRUPT, "the server's identity cannot be read");
+    }
+    add_lasting_words(r, &v[LASTING_ID], &v[DATABASE_ID]);
+    if (v[RUNNING_ID].len > 0) {
+        (void)snprintf(running, sizeof running, "%016" PRIx64, hash_of(&v[RUNNING_ID]));
+        add_word(r, running, strlen(running), &v[DATABASE_ID]);
+    }
+    (void)snprintf(r->out->history, sizeof r->out->history, "%016" PRIx64, hash_of(&v[HISTORY]));
+    return DR_OK;
+}
+
+enum dr_code sa_identify(void *impl, const char *node, struct dr_store_identity *out,
+                         struct dr_err *err)
+{
+    struct sa_store *s = impl;
+    struct reading r = {.engine = s->is_pg            ? &postgres
+                                  : s->info->is_mysql ? &mysql
+                                                      : &mariadb,
+                        .out = out};
+    enum dr_code rc = node == NULL ? DR_OK : sa_find_node(node, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (!s->is_identity_reduced) {
+        rc = dr_sqldb_query(s->db, r.engine->sql, NULL, 0, take_identity, &r, err);
+        s->is_identity_reduced =
+            rc == DR_DENIED || rc == DR_NOT_FOUND || rc == DR_UNSUPPORTED || rc == DR_INPUT;
+        /* A login that fails on a new connection is also DR_DENIED. */
+        s->is_identity_reduced = s->is_identity_reduced && dr_sqldb_is_alive(s->db);
+    }
+    if (!s->is_identity_reduced) {
+        return rc;
+    }
+    dr_err_clear(err);
+    return r.engine->reduced_sql == NULL
+               ? DR_OK
+               : dr_sqldb_query(s->db, r.engine->reduced_sql, NULL, 0, take_identity, &r, err);
+}
