@@ -223,6 +223,12 @@ enum dr_code dr_store_identify(struct dr_store *s, const char *node, struct dr_s
     return s->ops->identify == NULL ? DR_OK : s->ops->identify(s->impl, node, out, err);
 }
 
+enum dr_code dr_store_check_undo(struct dr_store *s, const struct dr_range *range,
+                                 struct dr_undo_check *check, struct dr_err *err)
+{
+    return s->ops->check_undo == NULL ? DR_OK : s->ops->check_undo(s->impl, range, check, err);
+}
+
 static enum dr_code decode(const struct dr_store *s, const char *text, struct dr_arena **arena_out,
                            struct dr_store_command **first_out, struct dr_err *err)
 {

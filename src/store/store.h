@@ -212,6 +212,16 @@ struct dr_store_identity {
     char hosts[DR_STORE_IDENTITY_BYTES];
 };
 
+/* The question and the answers of dr_store_check_undo. */
+struct dr_undo_check {
+    bool is_erased;    /* the range was walked to its end; otherwise it is being planned */
+    bool is_recreated; /* the undo also creates the collection */
+    bool may_rehearse;
+    uint64_t rehearsed; /* out: items that were erased and restored, and found equal */
+    char obstacle[200]; /* out: why none was; "" if the store never rehearses */
+    char warning[1024]; /* out: for the plan, or "" */
+};
+
 /* Reading and erasing a batch in one transaction; see dr_store_take. */
 struct dr_take {
     const struct dr_budget *budget;
@@ -263,6 +273,8 @@ struct dr_store_ops {
                             struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*identify)(void *impl, const char *node, struct dr_store_identity *out,
                              struct dr_err *err); /* optional */
+    enum dr_code (*check_undo)(void *impl, const struct dr_range *range,
+                               struct dr_undo_check *check, struct dr_err *err); /* optional */
     /* Runs the decoded commands of a step, in order. */
     enum dr_code (*run)(void *impl, const char *node, const struct dr_store_command *first,
                         struct dr_err *err);
@@ -352,6 +364,11 @@ DR_MUST enum dr_code dr_store_restore(struct dr_store *s, const struct dr_range 
  * out. */
 DR_MUST enum dr_code dr_store_identify(struct dr_store *s, const char *node,
                                        struct dr_store_identity *out, struct dr_err *err);
+/* For a range whose items are archived. While planning: DR_REFUSED if they could not be put back,
+ * which the store may rehearse in a transaction that it rolls back. With is_erased: DR_REFUSED if
+ * items were left, because a scan with values leaves out those that could not come back. */
+DR_MUST enum dr_code dr_store_check_undo(struct dr_store *s, const struct dr_range *range,
+                                         struct dr_undo_check *check, struct dr_err *err);
 /* Decodes a step's commands and runs them on a node. What is already so counts as done. */
 DR_MUST enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
                                       struct dr_err *err);

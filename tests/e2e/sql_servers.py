@@ -2,112 +2,14 @@
 """`sql purge` on schemas and servers as people run them: foreign keys, unusual keys, locks, settings, standbys.
 sql_servers.py BUILD [--long] [NAME...]; see support/sql_cases.py."""
 import contextlib
-import json
 import os
 import pathlib
 import shutil
 import subprocess
 import sys
-import time
 
-SUPPORT = pathlib.Path(__file__).resolve().parent.parent / "support"
-sys.path.insert(0, str(SUPPORT))
-from sql_cases import ALL, INNODB, SERVERS, case, run_cases  # noqa: E402
-from sql_database import Database  # noqa: E402
-
-DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
-BINARY_LOG = ("--log-bin=binlog", "--server-id=1")
-REFUSED, NOT_FOUND, KILLED = 3, 11, -9
-
-
-def until(condition):
-    deadline = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < deadline, "waited in vain"
-        time.sleep(0.1)
-
-
-class Site(Database):
-    """A database of any dialect, and drover on it."""
-
-    def __init__(self, kind, folder, options=()):
-        if kind == "sqlite":
-            self.kind, self.dialect, self.folder, self.url = kind, kind, folder, f"sqlite:{folder}"
-            self.shell, self.env = ["sqlite3", "-bail", folder], None
-        else:
-            super().__init__(kind, folder, (BINARY_LOG if kind in INNODB else ()) + options)
-        self.data = folder + "-data"
-
-    def reset(self):
-        """Each case has tables of its own, so there is nothing to remove."""
-
-    def close(self):
-        if self.kind != "sqlite":
-            self.stop()
-
-    def admin(self, text):
-        user = "-uroot" if self.dialect == "mariadb" else "-Upostgres"
-        return subprocess.run([*self.shell, user], input=text, env=self.env, stdout=subprocess.PIPE, text=True,
-                              check=True).stdout
-
-    def fill(self, table, columns, values, rows=600):
-        self.sql(f"CREATE TABLE {table} ({columns}); INSERT INTO {table} WITH RECURSIVE s(n) AS"
-                 f" (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < {rows}) SELECT {values} FROM s;")
-
-    def rows(self, table, where="1 = 1", columns="*"):
-        return sorted(self.sql(f"SELECT {columns} FROM {table} WHERE {where};").splitlines())
-
-    def drover(self, *args, code=0, fault=""):
-        run = subprocess.run([DROVER, "--data", self.data, *args], env=dict(os.environ, DROVER_FAULT=fault),
-                             capture_output=True, text=True, timeout=300, check=False)
-        assert run.returncode == code, f"{args}: exit {run.returncode}\n{run.stdout}{run.stderr}"
-        return run.stdout + run.stderr
-
-    def job(self, table, where, url=None):
-        shutil.rmtree(self.data, ignore_errors=True)
-        return "sql", "purge", "--url", url or self.url, "--table", table, "--where", where, "--allow-scan", "--yes"
-
-    def purge(self, table, where, *options, url=None, batch=100, **expected):
-        return self.drover(*self.job(table, where, url), "--batch-max", str(batch), "--target-ms", "30000", *options,
-                           **expected)
-
-    def plan(self, table, where, *options, url=None):
-        said = self.purge(table, where, *options, "--dry-run", "--json", url=url)
-        return json.JSONDecoder().raw_decode(said)[0]["parts"][0]
-
-    def items(self):
-        return json.loads(self.drover("--json", "status", "1"))["items"]
-
-    def there_and_back(self, table, where, *options, stays=None, columns="*", batch=100):
-        quoted = f"`{table}`" if self.dialect == "mariadb" else f'"{table}"'
-        whole, kept = self.rows(quoted, columns=columns), self.rows(quoted, stays or f"({where}) IS NOT TRUE", columns)
-        assert kept != whole
-        said = self.purge(table, where, *options, batch=batch)
-        assert " in_ms=" not in said, said  # the log line of a retry
-        assert self.rows(quoted, columns=columns) == kept
-        assert self.items()["done"] == len(whole) - len(kept)
-        self.drover("rollback", "1", "--yes")
-        assert self.rows(quoted, columns=columns) == whole
-
-    @contextlib.contextmanager
-    def transaction(self, query):
-        """An application that has run a query of one row; gives a function that sends further statements."""
-        with subprocess.Popen([*self.shell, "-n"], env=self.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              text=True, bufsize=1) as session:
-            session.stdin.write(f"BEGIN; {query};\n")
-            assert session.stdout.readline()
-            yield session.stdin.write
-            session.communicate("COMMIT;\n")
-        assert session.returncode == 0, "the application got an error"
-
-
-@contextlib.contextmanager
-def running(*command, env=None):
-    with subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+from sql_site import DROVER, KILLED, NOT_FOUND, REFUSED, SUPPORT, Site, open_site, running, until
+from sql_cases import ALL, INNODB, SERVERS, case, run_cases
 
 
 @case(*ALL)
@@ -386,10 +288,6 @@ def lock_waits_are_noticed_east_of_utc(db):
         for _ in range(21):
             stack.enter_context(running(*db.shell, "-e", "DELETE FROM wanted WHERE id = 5", env=db.env))
         until(lambda: must_wait(db, "wanted"))
-
-
-def open_site(kind, folder):
-    return Site(kind, os.path.join(folder, kind))
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@
 #include "base/json_scan.h"
 #include "base/mem.h"
 #include "engine/operation/paths.h"
+#include "engine/operation/promise.h"
 #include "engine/operation/show.h"
 #include "obs/log.h"
 
@@ -137,6 +138,9 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     if (rc == DR_OK) {
         uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
         rc = dr_plan_make(p->request, p->survey, can, &p->plan, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_promise_check(p->plan, p->session.store, err);
     }
     return rc == DR_OK ? check_commands(p, err) : rc;
 }

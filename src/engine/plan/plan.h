@@ -66,6 +66,9 @@ struct dr_plan_part { /* one collection */
     uint64_t total;     /* items there */
     bool is_estimate_known;
     const struct dr_collection *surveyed;
+    const struct dr_range *first_range; /* of its first erase step, or NULL */
+    bool is_dropped;
+    uint64_t rehearsed; /* items whose undo was rehearsed */
 };
 
 struct dr_plan;

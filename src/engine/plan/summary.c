@@ -93,7 +93,7 @@ static json_t *part_json(const struct dr_plan_part *part)
         set_text(o, "efficiency", dr_strategy_efficiency(part->strategy)) &&
         set_text(o, "why", part->why) && set_text(o, "warning", part->warning) &&
         set_number(o, "steps", part->steps) && set_number(o, "estimated", part->estimated) &&
-        set_number(o, "total", part->total)) {
+        set_number(o, "total", part->total) && set_number(o, "rehearsed_rows", part->rehearsed)) {
         return o;
     }
     json_decref(o);
@@ -146,6 +146,15 @@ static enum dr_code fill_step_list(const struct dr_plan *p, json_t *list, struct
     return rc;
 }
 
+static bool is_rehearsed(const struct dr_plan *p)
+{
+    bool is_so = false;
+    for (uint32_t i = 0; i < p->part_count; i++) {
+        is_so = is_so || p->part[i]->rehearsed > 0;
+    }
+    return is_so;
+}
+
 static json_t *summary_json(const struct dr_plan *p)
 {
     char url[URL_BYTES];
@@ -161,6 +170,7 @@ static json_t *summary_json(const struct dr_plan *p)
         set(o, "estimate_known", json_boolean(p->is_estimate_known)) &&
         set_number(o, "total", p->total) && set_number(o, "archive_days", r->archive_days) &&
         set(o, "nothing_due", json_boolean(p->step_count == 0)) &&
+        set(o, "rehearsed", json_boolean(is_rehearsed(p))) &&
         set(o, "scope", json_deep_copy(p->scope)) && set(o, "parts", parts_json(p))) {
         return o;
     }

@@ -155,6 +155,16 @@ static void add_drop(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
     (void)dr_plan_add_steps(p, &source);
 }
 
+static void note_first_range(struct dr_plan *p, struct dr_walk *w)
+{
+    struct dr_range *range = dr_plan_alloc(p, sizeof *range);
+    if (range != NULL) {
+        fill_range(w, 0, range);
+    }
+    w->part.first_range = range;
+    w->part.is_dropped = w->is_dropped;
+}
+
 static void add_stage(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
 {
     bool is_referred = w->part.surveyed->has_reference;
@@ -163,6 +173,7 @@ static void add_stage(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
     if (stage == DR_STAGE_PREPARE) {
         add_preparation(p, w);
     } else if (stage == erase_stage) {
+        note_first_range(p, w);
         w->first_erase =
             add_ranges(p, w, DR_STEP_ERASE, stage, w->is_routed ? 0 : w->first_prepare);
     } else if (stage == DR_STAGE_VERIFY) {

@@ -132,7 +132,14 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
                            struct dr_step_report *report, struct dr_err *err)
 {
     *report = (struct dr_step_report){0};
-    return run->way->batch(run, budget, report, err);
+    enum dr_code rc = run->way->batch(run, budget, report, err);
+    if (rc == DR_OK && report->is_done && run->way == dr_step_way_erase() &&
+        run->spec.with_archive) {
+        struct dr_undo_check left = {.is_erased = true};
+        rc = dr_store_check_undo(run->env->session.store, &run->spec.range, &left, err);
+        report->is_done = rc == DR_OK;
+    }
+    return rc;
 }
 
 void dr_step_end(struct dr_step_run *run)

@@ -453,6 +453,9 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
     if (rc == DR_OK) {
         rc = refuse_code(&c, err);
     }
+    if (rc == DR_OK && c.has_values) {
+        rc = sa_select_restorable(impl, &c.walk, err);
+    }
     if (rc == DR_OK) {
         sa_remember_table(impl, r->collection);
         rc = c.table->key_count == 0 ? sa_keyless_erase(&c, err) : erase_keys(&c, err);

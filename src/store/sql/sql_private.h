@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "store/purge_spec.h"
+#include "store/sql_promise.h"
 #include "store/sqlclock.h"
 #include "store/sqldb.h"
 #include "store/store.h"
@@ -87,6 +88,8 @@ struct sa_table {
     bool is_versioned;     /* keeps the history of its rows itself */
     bool has_policies;     /* row level security: some rows may be hidden from us */
     bool was_walked;       /* the last scan reached the end */
+    bool is_restorable_known;
+    struct dr_sql_condition restorable; /* read when first needed */
     int64_t rows_estimate;
     uint64_t bytes;
     uint64_t row_bytes; /* of the rows read last, for the size of the next fetch; 0: not known */
@@ -229,6 +232,7 @@ struct sa_walk {
     struct sa_table *table;
     const struct dr_filter *filter;
     struct dr_purge_spec spec;
+    const char *restorable;       /* a further condition, for rows that are archived; or NULL */
     const struct sa_index *index; /* what is followed; NULL: no order at all */
     uint32_t ref_count;           /* columns rows are ordered by, identity last */
     int ref[2 * DR_KEY_PARTS_MAX];
@@ -359,6 +363,12 @@ enum dr_code sa_end_change(struct sa_change *c, enum dr_code rc, const char *poi
 /* Counts the rows that are identical to this one. */
 enum dr_code sa_keyless_count(struct sa_change *c, const struct dr_value *stored, int64_t *out,
                               struct dr_err *err);
+
+/* ---- promise.c, rehearse.c ---- */
+/* Narrows a walk to the rows that could be put back. */
+enum dr_code sa_select_restorable(struct sa_store *s, struct sa_walk *w, struct dr_err *err);
+enum dr_code sa_check_undo(void *impl, const struct dr_range *range, struct dr_undo_check *check,
+                           struct dr_err *err);
 
 /* ---- survey.c, survey_spec.c, explain.c, create.c ---- */
 enum dr_code sa_survey(void *impl, const char *database, const struct dr_filter *filter,

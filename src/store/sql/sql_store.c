@@ -150,7 +150,7 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
         .health = sa_health, .count = sa_count, .scan = sa_scan, .erase = sa_erase,                \
         .take = sa_take, .probe = sa_probe, .restore = sa_restore, .run = sa_command,              \
         .legacy = (legacy_form), .survey_spec = sa_survey_spec, .shard = (shard_ops),              \
-        .identify = sa_identify,                                                                   \
+        .identify = sa_identify, .check_undo = sa_check_undo,                                      \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

@@ -239,6 +239,9 @@ enum dr_code sa_take(void *impl, const struct dr_range *r, struct dr_take *take,
     c->arena = dr_arena_create(BLOCK_BYTES);
     enum dr_code rc =
         c->arena == NULL ? dr_fail_nomem(err) : sa_walk_plan(s, r, c->arena, &c->walk, err);
+    if (rc == DR_OK && c->has_values) {
+        rc = sa_select_restorable(s, &c->walk, err);
+    }
     c->table = c->walk.table;
     if (rc == DR_OK && plan_windows(&x)) {
         rc = take_batch(&x, err);

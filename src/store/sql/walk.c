@@ -270,6 +270,10 @@ void sa_add_selection(struct sa_query *q, const struct sa_walk *w, bool *is_firs
         sa_add_and(q, is_first);
         dr_sql_add_where(&q->text, w->spec.where);
     }
+    if (w->restorable != NULL) {
+        sa_add_and(q, is_first);
+        dr_str_add(&q->text, w->restorable);
+    }
 }
 
 bool sa_add_behind(struct sa_query *q, const struct sa_walk *w, const struct dr_value *at,
@@ -623,6 +627,9 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
 {
     bool is_end = false;
     enum dr_code rc = sa_walk_plan(c->store, c->range, c->arena, &c->walk, err);
+    if (rc == DR_OK && c->budget->with_values) {
+        rc = sa_select_restorable(c->store, &c->walk, err);
+    }
     if (rc == DR_OK) {
         rc = prepare_scan(c, from, err);
     }

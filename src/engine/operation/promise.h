@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks the undo that a new plan promises against its store. */
+#ifndef DR_ENGINE_OPERATION_PROMISE_H
+#define DR_ENGINE_OPERATION_PROMISE_H
+
+#include "engine/plan/plan.h"
+
+/* DR_REFUSED if what the plan archives could not be put back. Adds warnings and the outcome of the
+ * rehearsals to the plan. `store` may be NULL. Blocks; leaves the store as it is. */
+DR_MUST enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store,
+                                      struct dr_err *err);
+
+#endif

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks that the rows of a range could be put back: before a plan promises it, and after a walk
+ * that has left out the rows that could not. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "store/sql/sql_private.h"
+
+enum { CHECK_BLOCK_BYTES = 8 * 1024 };
+
+struct checking {
+    struct sa_store *store;
+    struct dr_range range;
+    struct dr_undo_check *check;
+    struct dr_sql_promise_table table;
+    struct dr_str warning;
+};
+
+enum dr_code sa_select_restorable(struct sa_store *s, struct sa_walk *w, struct dr_err *err)
+{
+    struct sa_table *t = w->table;
+    const struct dr_sql_promise_table table = {
+        .db = s->db, .arena = t->arena, .schema = t->schema, .table = t->name};
+    enum dr_code rc =
+        t->is_restorable_known ? DR_OK : dr_sql_promise_restorable(&table, &t->restorable, err);
+    t->is_restorable_known = rc == DR_OK;
+    w->restorable = t->restorable.sql;
+    return rc;
+}
+
+/* Counts the rows that the walk would erase and that meet `condition`, up to `rows_max`. */
+static enum dr_code count_selected(struct checking *k, const char *prefix, const char *condition,
+                                   uint64_t rows_max, int64_t *out, struct dr_err *err)
+{
+    struct sa_walk w;
+    struct sa_query q;
+    bool is_first = false;
+    struct dr_range scan = k->range;
+    scan.access = DR_BY_SCAN;
+    enum dr_code rc = sa_walk_plan(k->store, &scan, k->table.arena, &w, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    sa_query_init_in(&q, k->store, &w);
+    dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s%s", w.table->from, prefix,
+                condition);
+    sa_add_selection(&q, &w, &is_first);
+    sa_add_unreferenced(&q, &w, &is_first);
+    dr_str_addf(&q.text, " LIMIT %" PRIu64 ") drover_found", rows_max);
+    rc = sa_query_number(k->store, &q, out, err);
+    sa_query_fini(&q);
+    return rc;
+}
+
+static enum dr_code check_erased(struct checking *k, struct dr_err *err)
+{
+    struct sa_walk w = {0};
+    int64_t rows = 0;
+    enum dr_code rc = sa_table_get(k->store, k->range.collection, &w.table, err);
+    if (rc == DR_OK) {
+        rc = sa_select_restorable(k->store, &w, err); /* as the walk knew it */
+    }
+    if (rc != DR_OK || w.restorable == NULL) {
+        return rc;
+    }
+    /* Copies, because counting may load the table again. */
+    const char *condition = dr_arena_strdup(k->table.arena, w.restorable);
+    const char *reason = dr_arena_strdup(k->table.arena, w.table->restorable.reason);
+    rc = condition == NULL || reason == NULL
+             ? dr_fail_nomem(err)
+             : count_selected(k, "NOT ", condition, INT64_MAX, &rows, err);
+    if (rc != DR_OK || rows == 0) {
+        return rc;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: the other rows are deleted, but %" PRId64 " stay because %s",
+                   k->range.collection, rows, reason);
+}
+
+/* ---- planning ---- */
+
+/* Whether a selected row meets the condition. If that takes too long, one is assumed to. */
+static enum dr_code may_meet(struct checking *k, const char *prefix, const char *condition,
+                             bool *out, struct dr_err *err)
+{
+    int64_t rows = 0;
+    *out = false;
+    if (condition == NULL) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sql_promise_begin(k->store->db, err);
+    if (rc == DR_OK) {
+        rc = count_selected(k, prefix, condition, 1, &rows, err);
+    }
+    dr_sql_promise_end(k->store->db);
+    *out = rows > 0 || rc == DR_BUSY;
+    if (rc == DR_BUSY) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
+{
+    struct dr_sql_condition condition;
+    bool is_met = false;
+    enum dr_code rc = dr_sql_promise_large_objects(&k->table, &condition, err);
+    if (rc == DR_OK) {
+        rc = may_meet(k, "", condition.sql, &is_met, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (is_met) {
+        sa_warn(&k->warning, condition.reason);
+    }
+    rc = dr_sql_promise_restorable(&k->table, &condition, err);
+    if (rc == DR_OK) {
+        rc = may_meet(k, "NOT ", condition.sql, &is_met, err);
+    }
+    if (rc == DR_OK && is_met) {
+        sa_warn(&k->warning, "some rows may stay and block the run, because ");
+        dr_str_add(&k->warning, condition.reason);
+    }
+    dr_copy_text(k->check->warning, sizeof k->check->warning, dr_str_text(&k->warning));
+    return rc == DR_OK && k->warning.is_short ? dr_fail_nomem(err) : rc;
+}
+
+static enum dr_code check_planned(struct checking *k, struct dr_err *err)
+{
+    const char *obstacle = NULL;
+    enum dr_code rc = dr_sql_promise_check(&k->table, k->check->is_recreated, &obstacle, err);
+    if (obstacle != NULL) {
+        dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, obstacle);
+    }
+    if (rc == DR_OK) {
+        rc = add_warnings(k, err);
+    }
+    return rc;
+}
+
+enum dr_code sa_check_undo(void *impl, const struct dr_range *range, struct dr_undo_check *check,
+                           struct dr_err *err)
+{
+    struct sa_store *s = impl;
+    struct checking k = {.store = s,
+                         .range = *range,
+                         .check = check,
+                         .table = {.db = s->db, .arena = dr_arena_create(CHECK_BLOCK_BYTES)}};
+    enum dr_code rc = k.table.arena == NULL ? dr_fail_nomem(err)
+                                            : sa_split_name(range->collection, k.table.arena,
+                                                            &k.table.schema, &k.table.table, err);
+    if (rc == DR_OK) {
+        rc = check->is_erased ? check_erased(&k, err) : check_planned(&k, err);
+    }
+    if (rc != DR_OK) {
+        sa_table_forget(s, range->collection); /* a retry must see the remedy */
+    }
+    dr_str_fini(&k.warning);
+    dr_arena_destroy(k.table.arena);
+    return rc;
+}
