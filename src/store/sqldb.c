@@ -16,6 +16,7 @@ enum tx_state { TX_NONE, TX_OPEN, TX_GONE };
 struct dr_sqldb {
     const struct dr_sqldb_driver *driver;
     void *impl; /* NULL: not connected */
+    bool is_borrowed;
     char *url;
     char *database; /* copied once, so that info's pointers stay valid */
     char *schema;
@@ -46,13 +47,18 @@ static enum dr_code find_driver(enum dr_dialect dialect, const struct dr_sqldb_d
         *out = dr_sqldb_postgres();
 #endif
         return *out != NULL ? DR_OK : fail_missing(err, "PostgreSQL", "DROVER_STORE_POSTGRES");
+    case DR_SQL_SQLITE:
+#ifdef DROVER_STORE_SQLITE
+        *out = dr_sqldb_sqlite();
+#endif
+        return *out != NULL ? DR_OK : fail_missing(err, "SQLite", "DROVER_STORE_SQLITE");
     }
     return dr_fail(err, DR_INTERNAL, "no such SQL dialect");
 }
 
 static void disconnect(struct dr_sqldb *db)
 {
-    if (db->impl != NULL) {
+    if (db->impl != NULL && !db->is_borrowed) {
         db->driver->close(db->impl);
         db->impl = NULL;
     }
@@ -79,32 +85,51 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
     return DR_OK;
 }
 
+static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_sqldb **out,
+                            struct dr_err *err)
+{
+    struct dr_sqldb *db = dr_calloc(1, sizeof *db);
+    enum dr_code rc = db == NULL || (db->url = dr_strdup(url)) == NULL
+                          ? dr_fail_nomem(err)
+                          : find_driver(dialect, &db->driver, err);
+    if (rc == DR_OK) {
+        rc = connect_now(db, err);
+    }
+    if (rc != DR_OK) {
+        dr_sqldb_close(db);
+        db = NULL;
+    }
+    *out = db;
+    return rc;
+}
+
 enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err *err)
 {
     *out = NULL;
     struct dr_sqldb_url parsed;
-    struct dr_sqldb *db = NULL;
     enum dr_code rc = dr_sqldb_url_parse(url, &parsed, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    db = dr_calloc(1, sizeof *db);
-    if (db == NULL || (db->url = dr_strdup(url)) == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
-    rc = find_driver(parsed.dialect, &db->driver, err);
     if (rc == DR_OK) {
-        rc = connect_now(db, err);
+        rc = open_as(parsed.dialect, url, out, err);
     }
-    if (rc == DR_OK) {
-        *out = db;
-        db = NULL;
-    }
-out:
-    dr_sqldb_close(db);
     dr_sqldb_url_fini(&parsed);
     return rc;
+}
+
+enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out, struct dr_err *err)
+{
+    return open_as(DR_SQL_SQLITE, path, out, err);
+}
+
+enum dr_code dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
+                           const struct dr_sqldb_info *info, struct dr_sqldb **out,
+                           struct dr_err *err)
+{
+    *out = dr_malloc(sizeof **out);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    **out = (struct dr_sqldb){.driver = driver, .impl = impl, .is_borrowed = true, .info = *info};
+    return DR_OK;
 }
 
 void dr_sqldb_close(struct dr_sqldb *db)
@@ -148,6 +173,9 @@ static enum dr_code lose_transaction(struct dr_sqldb *db, enum dr_code code)
  * avoids a DR_UNKNOWN. */
 static enum dr_code ensure_ready(struct dr_sqldb *db, struct dr_err *err)
 {
+    if (db->impl != NULL) {
+        db->driver->refusal(db->impl)->kind = DR_REFUSAL_NONE;
+    }
     if (db->tx == TX_GONE) {
         return dr_fail(err, db->gone_code,
                        "the transaction has ended already (%s); roll back and begin again",
@@ -410,6 +438,41 @@ enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *const *targ
         }
     }
     return rc;
+}
+
+enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr_str *data,
+                           uint64_t *affected_out, struct dr_err *err)
+{
+    *affected_out = 0;
+    if (db->tx == TX_NONE) {
+        return dr_fail(err, DR_INTERNAL, "rows are fed into a transaction only");
+    }
+    enum dr_code rc = ensure_ready(db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = db->driver->feed(db->impl, sql, data, affected_out, err);
+    if (rc == DR_BUSY) {
+        dr_sqldb_rollback(db);
+        return lose_transaction(db, rc);
+    }
+    if (rc != DR_OK) {
+        settle_pipe(db);
+    }
+    return rc;
+}
+
+struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db)
+{
+    return db->impl == NULL || db->tx == TX_GONE ? (struct dr_sqldb_refusal){0}
+                                                 : *db->driver->refusal(db->impl);
+}
+
+void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on)
+{
+    if (db->impl != NULL) {
+        db->driver->set_triggers(db->impl, is_on);
+    }
 }
 
 void dr_sql_quote_name(struct dr_str *out, const char *name)

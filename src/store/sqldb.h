@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One connection to an SQL server, MariaDB/MySQL or PostgreSQL: statements with parameters, rows as
- * typed values, transactions. Used by the SQL adapters and the token server's purge.
+/* One connection to MariaDB, MySQL, PostgreSQL or an SQLite file: statements with parameters, rows
+ * as typed values, transactions.
  *
  * The session is set up so that what is read can be written back exactly: UTC, ISO dates, full
  * precision of floats, hex bytea, READ COMMITTED, double quotes around names in both dialects
@@ -17,7 +17,7 @@
 #include "base/str.h"
 #include "store/value.h"
 
-enum dr_dialect { DR_SQL_MARIADB, DR_SQL_POSTGRES };
+enum dr_dialect { DR_SQL_MARIADB, DR_SQL_POSTGRES, DR_SQL_SQLITE };
 
 struct dr_sqldb; /* opaque */
 
@@ -37,6 +37,10 @@ struct dr_sqldb_info {
  * Unix socket; drover.* options are skipped. A password may also come from the environment variable
  * that ?password_env=NAME names. DR_INPUT for a bad URL, DR_DENIED, DR_UNREACHABLE. */
 DR_MUST enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err *err);
+/* An existing SQLite file, set up like the store's: foreign keys are not enforced, and expressions
+ * fixed by sqlclock.h work. Its schema is "main", and dr_sqldb_begin() takes the write lock. */
+DR_MUST enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out,
+                                        struct dr_err *err);
 void dr_sqldb_close(struct dr_sqldb *db); /* accepts NULL */
 const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db);
 
@@ -85,6 +89,33 @@ bool dr_sqldb_in_transaction(const struct dr_sqldb *db);
  * transaction was open. */
 bool dr_sqldb_is_alive(const struct dr_sqldb *db);
 
+/* What in a row made the last statement fail. */
+enum dr_refusal_kind {
+    DR_REFUSAL_NONE, /* no row is to blame */
+    DR_REFUSAL_UNIQUE,
+    DR_REFUSAL_PARENT,
+    DR_REFUSAL_CHECK,
+    DR_REFUSAL_NULL,
+    DR_REFUSAL_PARTITION,
+    DR_REFUSAL_VALUE,
+    DR_REFUSAL_SIZE,
+    DR_REFUSAL_TRIGGER,
+    DR_REFUSAL_POLICY,
+};
+struct dr_sqldb_refusal {
+    enum dr_refusal_kind kind;
+    char name[128]; /* of the constraint or column, or ""; never a value */
+};
+/* Ask right after the failure. */
+struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db);
+/* SQLite only: switches all triggers of this connection on or off. */
+void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on);
+/* Runs COPY ... FROM STDIN or LOAD DATA LOCAL with `data` as its input, inside a transaction.
+ * MariaDB: DR_UNSUPPORTED if the server allows no LOCAL, and a warning is DR_CONFLICT with a
+ * refusal, but leaves the other rows written. */
+DR_MUST enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr_str *data,
+                                   uint64_t *affected_out, struct dr_err *err);
+
 /* Append "name" with quotes doubled. */
 void dr_sql_quote_name(struct dr_str *out, const char *name);
 
@@ -109,7 +140,7 @@ DR_MUST enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *con
                                    const struct dr_sqldb_pipe *pipe, struct dr_sqldb_piped *out,
                                    struct dr_err *err);
 
-/* ---- what a driver gives: one in store/mariadb/, one in store/postgres/ ---- */
+/* ---- what a driver gives: store/mariadb/, store/postgres/, store/sqlite/ ---- */
 struct dr_sqldb_driver {
     enum dr_code (*open)(const char *url, void **impl, struct dr_sqldb_info *info,
                          struct dr_err *err);
@@ -122,7 +153,16 @@ struct dr_sqldb_driver {
     enum dr_code (*pipe)(void *source, void *const *target, const char *const *into,
                          uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                          struct dr_sqldb_piped *out, struct dr_err *err);
+    enum dr_code (*feed)(void *impl, const char *sql, const struct dr_str *data, uint64_t *affected,
+                         struct dr_err *err);
+    struct dr_sqldb_refusal *(*refusal)(void *impl); /* set when a statement fails */
+    void (*set_triggers)(void *impl, bool is_on);
 };
+/* A connection on an `impl` that the caller has opened, and closes after this connection. */
+DR_MUST enum dr_code dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
+                                   const struct dr_sqldb_info *info, struct dr_sqldb **out,
+                                   struct dr_err *err);
+const struct dr_sqldb_driver *dr_sqldb_sqlite(void);
 const struct dr_sqldb_driver *dr_sqldb_mariadb(void);
 const struct dr_sqldb_driver *dr_sqldb_postgres(void);
 

@@ -121,6 +121,8 @@ static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, c
                           " doc TEXT)",
                           name);
         break;
+    case DR_SQL_SQLITE:
+        return dr_fail(err, DR_INTERNAL, "an SQL shard needs a server");
     }
     rc = sql == NULL ? dr_fail_nomem(err) : run(db, sql, NULL, 0, err);
     dr_free(sql);
@@ -299,6 +301,7 @@ static enum dr_code send_put(struct put *p, struct dr_err *err)
         affected_if_all_won *= 2; /* an update counts twice; fewer may be inserts or losses */
         break;
     case DR_SQL_POSTGRES:
+    case DR_SQL_SQLITE:
         dr_str_add(&sql, " ON CONFLICT(id) DO UPDATE SET version = excluded.version,"
                          " seq = excluded.seq, doc = excluded.doc"
                          " WHERE excluded.version > t.version");

@@ -41,7 +41,7 @@ void fam_db_open(struct fam_db *db, const char *url)
         open_server(db, url);
         return;
     }
-    db->rc = dr_sqlfile_open(url + strlen(file), &db->file, &db->err);
+    db->rc = dr_sqldb_open_file(url + strlen(file), &db->server, &db->err);
     fam_set(db, "PRAGMA cache_size = -32000");
     fam_set(db, "PRAGMA wal_autocheckpoint = 0"); /* see let_writers_in */
     db->data_version = fam_number(db, "PRAGMA data_version");
@@ -50,7 +50,6 @@ void fam_db_open(struct fam_db *db, const char *url)
 void fam_db_close(struct fam_db *db)
 {
     dr_sqldb_close(db->server);
-    dr_sqlfile_close(db->file);
     dr_arena_destroy(db->arena);
     dr_free(db->param);
     *db = (struct fam_db){0};
@@ -164,10 +163,7 @@ static uint64_t run(struct fam_db *db, struct reading *reading, const char *fmt,
     if (sql == NULL) {
         return 0;
     }
-    if (db->file != NULL) {
-        rc = dr_sqlfile_run(db->file, sql, db->param, count, reading == NULL ? NULL : pass_row,
-                            reading, &affected, &err);
-    } else if (!dr_sqldb_in_transaction(db->server) && !dr_sqldb_is_alive(db->server)) {
+    if (!dr_sqldb_in_transaction(db->server) && !dr_sqldb_is_alive(db->server)) {
         /* A new connection would lack the zone and the temporary tables. */
         rc = dr_fail(&err, DR_UNREACHABLE, "the connection to the database was lost");
     } else if (reading != NULL) {
@@ -265,31 +261,30 @@ static void let_writers_in(struct fam_db *db)
 
 void fam_begin(struct fam_db *db)
 {
-    if (db->file != NULL) {
+    bool is_file = db->sql->engine == FAM_SQLITE;
+    if (is_file) {
         let_writers_in(db);
-        fam_exec(db, "BEGIN IMMEDIATE");
-        db->locked_at = db->locked_at == 0 ? dr_mono_now() : db->locked_at;
-    } else if (fam_ok(db)) {
+    }
+    if (fam_ok(db)) {
         db->rc = dr_sqldb_begin(db->server, &db->err);
+    }
+    if (is_file && db->locked_at == 0) {
+        db->locked_at = dr_mono_now();
     }
 }
 
 void fam_commit(struct fam_db *db)
 {
-    if (db->file != NULL) {
-        fam_exec(db, "COMMIT");
-        db->unlocked_at = dr_mono_now();
-    } else if (fam_ok(db)) {
+    if (fam_ok(db)) {
         db->rc = dr_sqldb_commit(db->server, &db->err);
     }
+    db->unlocked_at = dr_mono_now();
 }
 
 void fam_rollback(struct fam_db *db)
 {
-    if (db->file != NULL) {
-        dr_sqlfile_rollback(db->file);
-        db->unlocked_at = dr_mono_now();
-    } else {
+    if (db->server != NULL) {
         dr_sqldb_rollback(db->server);
     }
+    db->unlocked_at = dr_mono_now();
 }

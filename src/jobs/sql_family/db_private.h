@@ -7,7 +7,7 @@
 #define DR_JOBS_SQL_FAMILY_DB_PRIVATE_H
 
 #include "base/clock.h"
-#include "store/sqlfile.h"
+#include "store/sqldb.h"
 
 enum fam_engine { FAM_MARIADB, FAM_POSTGRES, FAM_SQLITE };
 
@@ -30,8 +30,7 @@ struct fam_dialect {
 
 struct fam_db {
     const struct fam_dialect *sql;
-    struct dr_sqldb *server;
-    struct dr_sqlfile *file;
+    struct dr_sqldb *server; /* or the SQLite file */
     bool has_returning, has_skip_locked;
     bool names_temporary_once; /* MySQL: a statement cannot name a temporary table twice */
     struct dr_arena *arena;    /* of fam_alloc and fam_text; reset for each batch */

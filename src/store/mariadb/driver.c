@@ -44,7 +44,7 @@ static enum dr_code set_options(struct md_conn *c, const struct dr_sqldb_url *u,
     if (is_ok && (u->tls == DR_SQL_TLS_VERIFY_CA || u->tls == DR_SQL_TLS_VERIFY_FULL)) {
         is_ok = mysql_options(c->mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &yes) == 0;
     }
-    /* Only md_pipe uses LOAD DATA LOCAL. Any other request for a file is refused. */
+    /* Only pipe.c uses LOAD DATA LOCAL. Any other request for a file is refused. */
     md_refuse_local(c->mysql);
     return is_ok ? DR_OK : dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
 }
@@ -202,6 +202,11 @@ static bool is_conn_alive(void *impl)
     return !c->is_lost;
 }
 
+static struct dr_sqldb_refusal *last_refusal(void *impl)
+{
+    return &((struct md_conn *)impl)->refusal;
+}
+
 const struct dr_sqldb_driver *dr_sqldb_mariadb(void)
 {
     static const struct dr_sqldb_driver driver = {
@@ -210,6 +215,8 @@ const struct dr_sqldb_driver *dr_sqldb_mariadb(void)
         .run = md_run,
         .is_alive = is_conn_alive,
         .pipe = md_pipe,
+        .feed = md_feed,
+        .refusal = last_refusal,
     };
     return &driver;
 }

@@ -2,6 +2,7 @@
 /* Maps the error numbers of MariaDB, MySQL and the client library to drover's codes. */
 #include <assert.h>
 #include <errmsg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "store/mariadb/mariadb_private.h"
@@ -160,10 +161,80 @@ static enum dr_code code_of(unsigned number, const char *state, const char *text
     return code_by_state(state);
 }
 
+/* `before` precedes the name of the constraint or column in an English message. */
+static const struct {
+    unsigned number;
+    enum dr_refusal_kind kind;
+    const char *before;
+} refusals[] = {
+    {1022, DR_REFUSAL_UNIQUE, NULL},
+    {1062, DR_REFUSAL_UNIQUE, "' for key '"},
+    {1586, DR_REFUSAL_UNIQUE, "' for key '"},
+    {1216, DR_REFUSAL_PARENT, NULL},
+    {1452, DR_REFUSAL_PARENT, "CONSTRAINT "},
+    {3819, DR_REFUSAL_CHECK, "constraint '"},
+    {4025, DR_REFUSAL_CHECK, "CONSTRAINT "},
+    {1048, DR_REFUSAL_NULL, "Column '"},
+    {1263, DR_REFUSAL_NULL, "column '"},
+    {1364, DR_REFUSAL_NULL, "Field '"},
+    {1526, DR_REFUSAL_PARTITION, NULL},
+    {1591, DR_REFUSAL_PARTITION, NULL},
+    {1748, DR_REFUSAL_PARTITION, NULL},
+    {1264, DR_REFUSAL_VALUE, " for column '"},
+    {1265, DR_REFUSAL_VALUE, " for column '"},
+    {1406, DR_REFUSAL_VALUE, " for column '"},
+    {1366, DR_REFUSAL_VALUE, NULL},
+    {1267, DR_REFUSAL_VALUE, NULL}, /* the text does not fit the column's character set */
+    {1270, DR_REFUSAL_VALUE, NULL},
+    {1271, DR_REFUSAL_VALUE, NULL},
+    {1300, DR_REFUSAL_VALUE, NULL},
+    {1977, DR_REFUSAL_VALUE, NULL},
+    {3854, DR_REFUSAL_VALUE, NULL},
+    {3988, DR_REFUSAL_VALUE, NULL},
+    {1411, DR_REFUSAL_VALUE, NULL},
+    {1525, DR_REFUSAL_VALUE, NULL}, /* not a date, in a comparison */
+    {3643, DR_REFUSAL_VALUE, NULL}, /* another SRID */
+    {4078, DR_REFUSAL_VALUE, NULL}, /* the column's type takes no value of this type */
+    {1118, DR_REFUSAL_SIZE, NULL},
+    {1301, DR_REFUSAL_SIZE, NULL},
+    {1172, DR_REFUSAL_TRIGGER, NULL},
+    {1242, DR_REFUSAL_TRIGGER, NULL},
+    {1643, DR_REFUSAL_TRIGGER, NULL},
+    {1644, DR_REFUSAL_TRIGGER, NULL},
+};
+
+/* The last match counts, because a value may come first and may hold the same words. */
+static void copy_name(const char *text, const char *before, struct dr_sqldb_refusal *out)
+{
+    const char *name = "";
+    for (const char *at = strstr(text, before); at != NULL; at = strstr(at + 1, before)) {
+        name = at + strlen(before);
+    }
+    name += strspn(name, "`\"");
+    (void)snprintf(out->name, sizeof out->name, "%.*s", (int)strcspn(name, "'`\""), name);
+}
+
+static struct dr_sqldb_refusal refusal_of(unsigned number, const char *state, const char *text)
+{
+    struct dr_sqldb_refusal refusal = {.kind = strncmp(state, "22", 2) == 0   ? DR_REFUSAL_VALUE
+                                               : strncmp(state, "45", 2) == 0 ? DR_REFUSAL_TRIGGER
+                                                                              : DR_REFUSAL_NONE};
+    for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
+        if (refusals[i].number == number && refusal.kind != DR_REFUSAL_TRIGGER) {
+            refusal.kind = refusals[i].kind;
+            if (refusals[i].before != NULL) {
+                copy_name(text, refusals[i].before, &refusal);
+            }
+        }
+    }
+    return refusal;
+}
+
 enum dr_code md_fail(struct md_conn *c, unsigned number, const char *state, const char *text,
                      struct dr_err *err)
 {
     enum dr_code code = code_of(number, state, text);
+    c->refusal = refusal_of(number, state, text);
     if (is_loss(number)) {
         c->is_lost = true;
     }

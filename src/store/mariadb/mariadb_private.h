@@ -27,6 +27,7 @@ struct md_conn {
     bool is_local_off;          /* the server takes no LOAD DATA LOCAL */
     char shown[MD_SHOWN_BYTES]; /* where it is connected to, for messages */
     char *database;
+    struct dr_sqldb_refusal refusal;
     uint64_t tick;
     struct md_statement statement[MD_STATEMENTS_MAX];
 };
@@ -55,6 +56,8 @@ bool md_is_binary(const MYSQL_FIELD *f); /* its values are DR_V_BLOB */
 DR_MUST enum dr_code md_pipe(void *source, void *const *target, const char *const *into,
                              uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                              struct dr_sqldb_piped *out, struct dr_err *err);
+DR_MUST enum dr_code md_feed(void *impl, const char *sql, const struct dr_str *data,
+                             uint64_t *affected, struct dr_err *err);
 void md_refuse_local(MYSQL *mysql); /* refuses a server's requests for files */
 
 #endif

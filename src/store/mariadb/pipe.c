@@ -214,6 +214,28 @@ static enum dr_code load(struct md_conn *c, const char *into, const char *column
     return rc == DR_OK ? check_warnings(c, err) : rc;
 }
 
+enum dr_code md_feed(void *impl, const char *sql, const struct dr_str *data, uint64_t *affected,
+                     struct dr_err *err)
+{
+    struct md_conn *c = impl;
+    struct feed f = {.text = *data, .is_kept = true, .is_end = true};
+    enum dr_code rc = DR_OK;
+    if (!c->is_local_off) {
+        mysql_set_local_infile_handler(c->mysql, begin_feed, read_feed, end_feed, tell_feed, &f);
+        rc = md_run_text(c, sql, affected, NULL, NULL, err);
+        md_refuse_local(c->mysql);
+        c->is_local_off = rc != DR_OK && !c->is_lost && is_local_refused(c);
+    }
+    if (c->is_local_off) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s does not allow LOAD DATA LOCAL", c->shown);
+    }
+    if (rc == DR_OK && mysql_warning_count(c->mysql) > 0) {
+        c->refusal = (struct dr_sqldb_refusal){.kind = DR_REFUSAL_VALUE};
+        return dr_fail(err, DR_CONFLICT, "%s: LOAD DATA skipped or changed a row", c->shown);
+    }
+    return rc;
+}
+
 /* ---- without LOCAL ---- */
 
 static void add_hex(struct dr_str *to, const char *data, unsigned long bytes)

@@ -12,6 +12,7 @@ enum {
     ER_PREPARED_UNSUPPORTED = 1295,
     ER_PREPARED_TOO_MANY = 1461,
     PARAMS_MAX = 65535, /* of the protocol */
+    PIECE_BYTES = 8192,
 };
 
 /* ---- prepared statements ---- */
@@ -114,6 +115,24 @@ static enum dr_code bind_one(const struct dr_value *v, uint32_t index, MYSQL_BIN
     return dr_fail(err, DR_INPUT, "parameter %u is of a type that SQL does not have", index + 1);
 }
 
+/* Long values go in pieces, so that max_allowed_packet limits each value and not their sum. */
+static enum dr_code send_long_values(struct md_conn *c, MYSQL_STMT *stmt,
+                                     const struct dr_value *param, uint32_t count,
+                                     struct dr_err *err)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const struct dr_value *v = &param[i];
+        bool is_long = (v->type == DR_V_TEXT || v->type == DR_V_BLOB) && v->len > PIECE_BYTES;
+        for (size_t at = 0; is_long && at < v->len; at += PIECE_BYTES) {
+            size_t bytes = v->len - at < PIECE_BYTES ? v->len - at : PIECE_BYTES;
+            if (mysql_stmt_send_long_data(stmt, i, (const char *)v->data + at, bytes) != 0) {
+                return md_fail_stmt(c, stmt, err);
+            }
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code bind_params(struct md_conn *c, MYSQL_STMT *stmt, const struct dr_value *param,
                                 uint32_t count, struct dr_err *err)
 {
@@ -137,7 +156,7 @@ static enum dr_code bind_params(struct md_conn *c, MYSQL_STMT *stmt, const struc
         rc = md_fail_stmt(c, stmt, err);
     }
     dr_free(bind);
-    return rc;
+    return rc == DR_OK ? send_long_values(c, stmt, param, count, err) : rc;
 }
 
 /* Discards any further results, as from CALL, to keep the protocol in sync. */

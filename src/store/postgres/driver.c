@@ -20,7 +20,7 @@ static const char session_setup[] =
     "set_config('lc_monetary', 'C', false), set_config('standard_conforming_strings', 'on', "
     "false), "
     "set_config('default_transaction_isolation', 'read committed', false), "
-    "set_config('statement_timeout', '0', false), "
+    "set_config('statement_timeout', '0', false), set_config('array_nulls', 'on', false), "
     "(SELECT set_config('jit', 'off', false) WHERE current_setting('jit', true) IS NOT NULL), "
     "set_config('client_min_messages', 'error', false), set_config('lock_timeout', '%us', false)";
 
@@ -238,6 +238,11 @@ static bool is_conn_alive(void *impl)
     return !c->is_lost;
 }
 
+static struct dr_sqldb_refusal *last_refusal(void *impl)
+{
+    return &((struct pg_conn *)impl)->refusal;
+}
+
 const struct dr_sqldb_driver *dr_sqldb_postgres(void)
 {
     static const struct dr_sqldb_driver driver = {
@@ -246,6 +251,8 @@ const struct dr_sqldb_driver *dr_sqldb_postgres(void)
         .run = pg_run,
         .is_alive = is_conn_alive,
         .pipe = pg_pipe,
+        .feed = pg_feed,
+        .refusal = last_refusal,
     };
     return &driver;
 }

@@ -89,6 +89,49 @@ enum dr_code pg_fail_conn(struct pg_conn *c, struct dr_err *err)
     return dr_fail(err, DR_UNREACHABLE, "%s: the connection was lost: %s", c->shown, message);
 }
 
+static enum dr_refusal_kind refusal_of(const PGresult *result, const char *state)
+{
+    /* The server's function tells apart what shares a state, whatever the language. */
+    static const struct {
+        const char *state, *function;
+        enum dr_refusal_kind kind;
+    } kinds[] = {
+        {"", "exec_stmt_raise", DR_REFUSAL_TRIGGER},
+        {"42501", "ExecWithCheckOptions", DR_REFUSAL_POLICY},
+        {"23514", "ExecFindPartition", DR_REFUSAL_PARTITION},
+        {"23514", "ExecPartitionCheckEmitError", DR_REFUSAL_PARTITION},
+        {"23505", NULL, DR_REFUSAL_UNIQUE},
+        {"23P01", NULL, DR_REFUSAL_UNIQUE},
+        {"23503", NULL, DR_REFUSAL_PARENT},
+        {"23502", NULL, DR_REFUSAL_NULL},
+        {"23", NULL, DR_REFUSAL_CHECK},
+        {"22", NULL, DR_REFUSAL_VALUE},
+        {"54000", NULL, DR_REFUSAL_SIZE},
+        {"21", NULL, DR_REFUSAL_TRIGGER},
+        {"27", NULL, DR_REFUSAL_TRIGGER},
+        {"38", NULL, DR_REFUSAL_TRIGGER},
+        {"P0", NULL, DR_REFUSAL_TRIGGER},
+        {"0A000", "ExecBRInsertTriggers", DR_REFUSAL_TRIGGER},
+    };
+    const char *function = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (strncmp(state, kinds[i].state, strlen(kinds[i].state)) == 0 &&
+            (kinds[i].function == NULL ||
+             (function != NULL && strcmp(function, kinds[i].function) == 0))) {
+            return kinds[i].kind;
+        }
+    }
+    return DR_REFUSAL_NONE;
+}
+
+static void note_refusal(struct pg_conn *c, const PGresult *result, const char *state)
+{
+    const char *name = PQresultErrorField(result, PG_DIAG_CONSTRAINT_NAME);
+    name = name != NULL ? name : PQresultErrorField(result, PG_DIAG_COLUMN_NAME);
+    c->refusal.kind = refusal_of(result, state);
+    dr_copy_text(c->refusal.name, sizeof c->refusal.name, name == NULL ? "" : name);
+}
+
 enum dr_code pg_fail_result(struct pg_conn *c, const PGresult *result, struct dr_err *err)
 {
     char message[MESSAGE_BYTES];
@@ -99,6 +142,7 @@ enum dr_code pg_fail_result(struct pg_conn *c, const PGresult *result, struct dr
         return pg_fail_conn(c, err); /* from libpq itself: the connection broke */
     }
     copy_message(message, sizeof message, primary);
+    note_refusal(c, result, state);
     enum dr_code code = code_of(state);
     if (code == DR_UNREACHABLE || PQstatus(c->pq) != CONNECTION_OK) {
         code = DR_UNREACHABLE;

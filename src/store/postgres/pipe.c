@@ -200,3 +200,26 @@ enum dr_code pg_pipe(void *source, void *const *target, const char *const *into,
     dr_str_fini(&text);
     return rc == DR_OK ? ended : rc;
 }
+
+enum dr_code pg_feed(void *impl, const char *sql, const struct dr_str *data, uint64_t *affected,
+                     struct dr_err *err)
+{
+    enum { PIECE_BYTES = 64 * 1024 };
+    struct pg_conn *c = impl;
+    enum dr_code rc = begin_copy(c, sql, PGRES_COPY_IN, err);
+    if (rc != DR_OK) {
+        if (!c->is_lost) {
+            (void)finish_copy(c, affected, NULL);
+        }
+        return rc;
+    }
+    for (size_t at = 0; rc == DR_OK && at < data->len; at += PIECE_BYTES) {
+        size_t bytes = data->len - at < PIECE_BYTES ? data->len - at : PIECE_BYTES;
+        rc = PQputCopyData(c->pq, data->data + at, (int)bytes) == 1 ? pg_flush_sent(c, err)
+                                                                    : pg_fail_conn(c, err);
+    }
+    if (rc == DR_OK) {
+        rc = PQputCopyEnd(c->pq, NULL) == 1 ? pg_flush_sent(c, err) : pg_fail_conn(c, err);
+    }
+    return rc == DR_OK ? finish_copy(c, affected, err) : rc;
+}

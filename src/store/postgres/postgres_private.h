@@ -20,6 +20,7 @@ struct pg_conn {
     char shown[PG_SHOWN_BYTES];
     char *database;
     char *schema;
+    struct dr_sqldb_refusal refusal;
 };
 
 /* error.c: what an SQLSTATE means; notes a lost connection in `c`. */
@@ -47,5 +48,7 @@ bool pg_wait(PGconn *pq, bool for_write, dr_mono_ms until);
 DR_MUST enum dr_code pg_pipe(void *source, void *const *target, const char *const *into,
                              uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                              struct dr_sqldb_piped *out, struct dr_err *err);
+DR_MUST enum dr_code pg_feed(void *impl, const char *sql, const struct dr_str *data,
+                             uint64_t *affected, struct dr_err *err);
 
 #endif

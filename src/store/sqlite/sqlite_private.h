@@ -6,6 +6,7 @@
 #include "base/sql.h"
 #include "base/str.h"
 #include "store/purge_spec.h"
+#include "store/sqldb.h"
 #include "store/store.h"
 
 enum { SQ_STATEMENTS_MAX = 16, SQ_TABLES_MAX = 8, SQ_BUSY_MS = 5000, SQ_SLICE_COLUMNS = 1000 };
@@ -72,6 +73,7 @@ struct sq_node {
     uint64_t mark;
     uint64_t mark_writes;
     int64_t mark_version;
+    struct dr_sqldb_refusal refusal; /* see driver.c */
 };
 
 struct sq_store {
@@ -90,6 +92,11 @@ struct sq_query {
     size_t bind_room;
     bool is_short;
 };
+
+/* ---- driver.c ---- */
+/* The node as a connection of sqldb.h, to be closed before the node is destroyed. Its statements
+ * also run inside a transaction of sq_begin_write(). */
+enum dr_code sq_node_wrap(struct sq_node *n, struct dr_sqldb **out, struct dr_err *err);
 
 /* ---- node.c: connections, cached statements, transactions ---- */
 struct sq_node *sq_node_create(const char *name, const char *path);
