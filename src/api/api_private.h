@@ -143,6 +143,11 @@ struct dr_route {
     bool is_peer;    /* for other peers only, by the peer token */
 };
 
+/* Plans and dry runs are the only heavy requests, so only a few run at a time; DR_BUSY otherwise.
+ */
+DR_MUST enum dr_code dr_api_begin_plan(struct dr_api *api, struct dr_err *err);
+void dr_api_end_plan(struct dr_api *api);
+
 /* The route that a kind describes. Its handler finds the kind through c->route. */
 struct dr_kind_route {
     struct dr_route route; /* first */

@@ -56,17 +56,28 @@ static enum dr_code may_be_irreversible(const struct dr_call *c, bool is_configu
     return is_configured ? DR_OK : dr_call_need(c, DR_ROLE_ADMIN, "an irreversible operation", err);
 }
 
-/* Survey and plan, a few at a time: they are the only requests that are heavy. */
-static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struct dr_err *err)
+enum dr_code dr_api_begin_plan(struct dr_api *api, struct dr_err *err)
 {
-    if (atomic_fetch_add(&c->api->plans, 1) >= DR_API_PLANS_MAX) {
-        (void)atomic_fetch_sub(&c->api->plans, 1);
+    if (atomic_fetch_add(&api->plans, 1) >= DR_API_PLANS_MAX) {
+        dr_api_end_plan(api);
         return dr_fail(err, DR_BUSY, "%d jobs are already being planned; try again later",
                        DR_API_PLANS_MAX);
     }
-    enum dr_code rc =
-        dr_job_plan(&c->api->serve->config->rules, c->api->serve->context, p, &c->place, err);
-    (void)atomic_fetch_sub(&c->api->plans, 1);
+    return DR_OK;
+}
+
+void dr_api_end_plan(struct dr_api *api)
+{
+    (void)atomic_fetch_sub(&api->plans, 1);
+}
+
+static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struct dr_err *err)
+{
+    enum dr_code rc = dr_api_begin_plan(c->api, err);
+    if (rc == DR_OK) {
+        rc = dr_job_plan(&c->api->serve->config->rules, c->api->serve->context, p, &c->place, err);
+        dr_api_end_plan(c->api);
+    }
     return rc;
 }
 

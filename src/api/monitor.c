@@ -232,7 +232,7 @@ enum waits { WAITS_QUIET, WAITS_DISK, WAITS_LIMIT, WAITS_NODE, WAITS_COUNT };
 
 struct sums {
     uint64_t op[DR_O_COUNT], step[DR_S_COUNT], waits[WAITS_COUNT];
-    uint64_t estimated, done, undone, conflicts;
+    uint64_t estimated, done, undone, conflicts, misfits, damaged;
 };
 
 static enum waits classify_wait(enum dr_cause cause)
@@ -261,6 +261,8 @@ static enum dr_code add_op(void *arg, const struct dr_op *op, struct dr_err *err
     s->done += op->items_done;
     s->undone += op->items_undone;
     s->conflicts += op->items_conflict;
+    s->misfits += op->items_misfit;
+    s->damaged += op->items_damaged;
     return DR_OK;
 }
 
@@ -287,6 +289,8 @@ static void set_gauges(struct dr_metrics *m, const struct sums *s)
     set_gauge(m, &kept_items, "erased", (double)s->done);
     set_gauge(m, &kept_items, "restored", (double)s->undone);
     set_gauge(m, &kept_items, "conflicts", (double)s->conflicts);
+    set_gauge(m, &kept_items, "misfits", (double)s->misfits);
+    set_gauge(m, &kept_items, "damaged", (double)s->damaged);
 }
 
 /* --- health --------------------------------------------------------------------------------------

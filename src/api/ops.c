@@ -62,8 +62,7 @@ enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
     return rc;
 }
 
-/* Read the operation of the path into *op and answer with it. */
-static enum dr_code answer_op(struct dr_call *c, struct dr_err *err)
+enum dr_code dr_api_get(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
     c->place = DR_AT_DATA;
@@ -73,11 +72,6 @@ static enum dr_code answer_op(struct dr_call *c, struct dr_err *err)
         rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     return rc;
-}
-
-enum dr_code dr_api_get(struct dr_call *c, struct dr_err *err)
-{
-    return answer_op(c, err);
 }
 
 static enum dr_code query_status(const struct dr_call *c, enum dr_step_status *out,
@@ -177,7 +171,7 @@ static enum dr_code set_wish(struct dr_call *c, enum dr_wish wish, const char *r
     enum dr_code rc = dr_queue_wish(queue_of(c), c->op_id, wish, c->who, shown, err);
     dr_api_count_commit(c->api, begin);
     if (rc == DR_OK) {
-        rc = answer_op(c, err);
+        rc = dr_api_get(c, err);
     }
     if (rc == DR_OK) {
         c->status = MHD_HTTP_ACCEPTED;
@@ -227,50 +221,13 @@ enum dr_code dr_api_stop_op(struct dr_call *c, struct dr_err *err)
     return set_wish(c, now ? DR_WISH_ROLLBACK : DR_WISH_STOP, reason, err);
 }
 
-static enum dr_code rollback_to(struct dr_call *c, int64_t step_id, const char *reason,
-                                struct dr_err *err)
-{
-    char shown[DR_REASON_BYTES];
-    c->place = DR_AT_DATA;
-    int64_t begin = dr_mono_us();
-    (void)dr_secret_hide(reason, strlen(reason), shown, sizeof shown);
-    enum dr_code rc = dr_queue_rollback_to(queue_of(c), c->op_id, step_id, c->who, shown, err);
-    dr_api_count_commit(c->api, begin);
-    if (rc == DR_OK) {
-        rc = answer_op(c, err);
-    }
-    if (rc == DR_OK) {
-        c->status = MHD_HTTP_ACCEPTED;
-    }
-    return rc;
-}
-
-/* Rolls back everything, or the steps after "to_step". */
-enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)
-{
-    struct dr_jr r;
-    const char *reason = "";
-    int64_t step_id = 0;
-    if (json_object_get(c->json, "to_step") == NULL) {
-        return wish_of_body(c, DR_WISH_ROLLBACK, err);
-    }
-    dr_jr_init(&r, c->json, "body", err);
-    (void)dr_jr_string(&r, "reason", false, &reason);
-    (void)dr_jr_i64(&r, "to_step", true, 1, INT64_MAX, &step_id);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc == DR_OK && strlen(reason) >= DR_REASON_BYTES) {
-        rc = dr_fail(err, DR_INPUT, "body.reason: is longer than %d bytes", DR_REASON_BYTES - 1);
-    }
-    return rc == DR_OK ? rollback_to(c, step_id, reason, err) : rc;
-}
-
 enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
 {
     uint64_t count = 0;
     c->place = DR_AT_DATA;
     c->status = MHD_HTTP_ACCEPTED;
     enum dr_code rc = dr_queue_redrive(queue_of(c), c->op_id, 0, c->who, &count, err);
-    return rc == DR_OK ? answer_op(c, err) : rc;
+    return rc == DR_OK ? dr_api_get(c, err) : rc;
 }
 
 /* Operators may change the speed. max_items is a guard, so it needs an admin. */

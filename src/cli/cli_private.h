@@ -114,6 +114,13 @@ DR_MUST enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_o
 DR_MUST enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op,
                                        struct dr_err *err);
 
+/* --- control.c -------------------------------------------------------------------------------- */
+struct dr_cli_reason {
+    char text[DR_ERR_BYTES];
+};
+/* --reason. Status, reports and notifications show it, so a URL in it loses its password. */
+struct dr_cli_reason dr_cli_reason(const struct dr_cli *c);
+
 /* --- run.c ------------------------------------------------------------------------------------ */
 /* dr_job_parse, with warnings about the options that were typed. Takes the reference to `job`. */
 DR_MUST enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
@@ -210,6 +217,7 @@ DR_CLI_ACTION(dr_cli_audit);
 DR_CLI_ACTION(dr_cli_pause);
 DR_CLI_ACTION(dr_cli_resume);
 DR_CLI_ACTION(dr_cli_stop_op);
+DR_CLI_ACTION(dr_cli_stop_now);
 DR_CLI_ACTION(dr_cli_rollback);
 DR_CLI_ACTION(dr_cli_tune);
 DR_CLI_ACTION(dr_cli_quarantine_list);

@@ -179,6 +179,24 @@ static const struct dr_option cleanup_options[] = {
     {0},
 };
 static const struct dr_option rollback_options[] = {
+    {"dry-run", NULL, "show what would come back and what would not; write nothing",
+     .type = DR_OPT_FLAG},
+    {"url", "URL", "a new address or password for the same database", .type = DR_OPT_TEXT,
+     .is_url = true},
+    {"same-database", NULL, "accept --url although nothing shows that it is the same database",
+     .type = DR_OPT_FLAG},
+    {"drop-column", "COLUMN", "leave out an archived column that is gone", .type = DR_OPT_TEXT,
+     .is_many = true},
+    {"rename-column", "OLD=NEW", "put an archived column into one of another name",
+     .type = DR_OPT_TEXT, .is_many = true},
+    {"convert-column", "COLUMN", "accept the values as the column's new type stores them",
+     .type = DR_OPT_TEXT, .is_many = true},
+    {"fill-column", "COLUMN=VALUE", "give a new column this value", .type = DR_OPT_TEXT,
+     .is_many = true},
+    {"rename-table", "OLD=NEW", "put the rows of an archived table into one of another name",
+     .type = DR_OPT_TEXT, .is_many = true},
+    {"reset-options", NULL, "forget the column and table options of earlier rollbacks",
+     .type = DR_OPT_FLAG},
     {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64},
     OPT_UNDO_SPEED,
     OPT_REASON,
@@ -288,10 +306,12 @@ static const struct dr_command other_commands[] = {
      "and drover run OP can still continue. --now restores everything, like rollback.",
      stop_options, .action = dr_cli_stop_op},
     {"rollback", "OP", 1, 1, "put everything back",
-     "Stops the operation and restores every item from the archive, last batch first. If another "
-     "process owns the data folder, it does the work and this command follows it. An item that "
-     "exists again with other content is kept and counted as a conflict. After a partial rollback "
-     "with --to, drover run OP continues from that step.",
+     "Stops the operation, restores every item from the archive and reads it back. An item whose "
+     "key is taken is a conflict, and is left alone. Items that today's store does not take "
+     "unchanged (misfits) and damaged items are listed, and the exit code is 9. Run it again at "
+     "any time to put back what is missing then. A COLUMN may be written as TABLE.COLUMN. If "
+     "another process owns the data folder, it does the work and this command follows it. After a "
+     "partial rollback with --to, drover run OP continues from that step.",
      rollback_options, .action = dr_cli_rollback},
     {"rollbacks", "[OP]", 0, 1, "list past rollbacks, newest first",
      "Shows who started each one, how much it undid, how long it took and what failed.", no_options,

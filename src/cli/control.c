@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands pause, resume, stop, rollback and tune. They store a wish for the owner of the data
- * folder. If there is no owner, a rollback runs in this process. */
+/* The commands pause, resume, stop and tune. They store a wish for the owner of the data folder. */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,14 +9,9 @@
 
 enum { HOLDER_BYTES = 256 };
 
-struct reason {
-    char text[DR_ERR_BYTES];
-};
-
-/* Status, reports and notifications show it, so a URL in it loses its password. */
-static struct reason reason_of(const struct dr_cli *c)
+struct dr_cli_reason dr_cli_reason(const struct dr_cli *c)
 {
-    struct reason shown = {0};
+    struct dr_cli_reason shown = {0};
     const char *given = dr_args_text(c->args, "reason", "");
     (void)dr_secret_hide(given, strlen(given), shown.text, sizeof shown.text);
     return shown;
@@ -57,7 +51,7 @@ static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const cha
     struct dr_op op;
     enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {
-        rc = dr_queue_wish(c->queue, op.id, wish, c->who, reason_of(c).text, err);
+        rc = dr_queue_wish(c->queue, op.id, wish, c->who, dr_cli_reason(c).text, err);
     }
     return rc == DR_OK ? show_after(c, op.id, what, "run", err) : rc;
 }
@@ -78,128 +72,21 @@ enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
         rc = dr_cli_approve_op(c, &op, err);
     }
     if (rc == DR_OK) {
-        rc = dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, reason_of(c).text, err);
+        rc = dr_queue_wish(c->queue, op.id, DR_WISH_RUN, c->who, dr_cli_reason(c).text, err);
     }
     return rc == DR_OK ? show_after(c, op.id, "it continues", "run", err) : rc;
-}
-
-/* Stores --rate and --throttled. Called after the wish, so that a refused rollback changes nothing
- * and the purge never runs at the rollback's rate. */
-static enum dr_code throttle_undo(struct dr_cli *c, int64_t op_id, struct dr_err *err)
-{
-    json_t *whole = NULL;
-    json_t *changes = NULL;
-    enum dr_code rc = dr_cli_tuning_options(c, &changes, err);
-    if (rc == DR_OK && changes != NULL) {
-        rc = dr_steer_tune(c->queue, op_id, changes, "rollback", c->who, &whole, err);
-    }
-    json_decref(whole);
-    json_decref(changes);
-    return rc;
-}
-
-static void say_if_owner_is_busy(struct dr_cli *c, int64_t op_id)
-{
-    dr_queue_owner(c->queue, &c->owner);
-    if (c->owner.op_id != 0 && c->owner.op_id != op_id) {
-        dr_cli_say(c,
-                   "the rollback starts when the other run ends (%s); to end it: drover stop %lld",
-                   c->owner.holder, (long long)c->owner.op_id);
-    }
-}
-
-/* Runs the rollback here, or follows the owner and takes over if the owner dies. */
-static enum dr_code undo_to_the_end(struct dr_cli *c, int64_t op_id, struct dr_err *err)
-{
-    bool is_ended = false;
-    enum dr_code rc = throttle_undo(c, op_id, err);
-    while (rc == DR_OK && !is_ended) {
-        c->place = DR_AT_DATA;
-        rc = dr_queue_own(c->queue, err);
-        if (rc == DR_OK) {
-            return dr_cli_pool(c, op_id, false, err);
-        }
-        if (rc == DR_BUSY) {
-            dr_err_clear(err);
-            say_if_owner_is_busy(c, op_id);
-            rc = dr_cli_follow(c, op_id, true, &is_ended, err);
-        }
-    }
-    return rc;
-}
-
-static enum dr_code undo(struct dr_cli *c, const char *reason_default, int *exit_out,
-                         struct dr_err *err)
-{
-    struct dr_op op;
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    bool can_repeat = false;
-    if (rc == DR_OK) {
-        rc = dr_queue_can_repeat(c->queue, op.id, &can_repeat, err);
-    }
-    if (rc == DR_OK && op.status == DR_O_ROLLED_BACK && !can_repeat) {
-        dr_cli_catch_up_records(c);
-        return dr_cli_conclude(c, op.id, true, exit_out, err);
-    }
-    if (rc == DR_OK && (op.wish != DR_WISH_ROLLBACK || dr_op_status_is_resting(op.status))) {
-        rc = dr_cli_approve_rollback(c, &op, 0, err);
-        if (rc == DR_OK) {
-            const struct reason reason = reason_of(c);
-            rc = dr_queue_wish(c->queue, op.id, DR_WISH_ROLLBACK, c->who,
-                               reason.text[0] != '\0' ? reason.text : reason_default, err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = undo_to_the_end(c, op.id, err);
-    }
-    return rc == DR_OK ? dr_cli_conclude(c, op.id, true, exit_out, err) : rc;
 }
 
 enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     if (dr_args_has(c->args, "now")) {
-        return undo(c, "stop --now", exit_out, err);
+        return dr_cli_stop_now(c, exit_out, err);
     }
     if (dr_args_has(c->args, "rate") || dr_args_has(c->args, "throttled")) {
         return dr_fail(err, DR_USAGE, "--rate and --throttled are for the rollback of stop --now");
     }
     return wish_and_show(c, DR_WISH_STOP, "it stops after the current batch and keeps what is done",
                          err);
-}
-
-/* Undoes only the steps after a given one. */
-static enum dr_code undo_part(struct dr_cli *c, int64_t to, int *exit_out, struct dr_err *err)
-{
-    struct dr_op op;
-    enum dr_code rc = dr_cli_op(c, &op, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_approve_rollback(c, &op, to, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_rollback_to(c->queue, op.id, to, c->who, reason_of(c).text, err);
-    }
-    if (rc == DR_OK) {
-        rc = undo_to_the_end(c, op.id, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_cli_conclude(c, op.id, true, exit_out, err);
-    }
-    if (rc == DR_OK && *exit_out == DR_EXIT_EARLY) { /* a partial rollback ends as stopped */
-        *exit_out = DR_EXIT_DONE;
-    }
-    return rc;
-}
-
-enum dr_code dr_cli_rollback(struct dr_cli *c, int *exit_out, struct dr_err *err)
-{
-    uint64_t to = dr_args_u64(c->args, "to", 0);
-    if (dr_args_has(c->args, "to")) {
-        return to > 0 && to < INT64_MAX
-                   ? undo_part(c, (int64_t)to, exit_out, err)
-                   : dr_fail(err, DR_USAGE,
-                             "--to: expected the number of a step; drover steps OP lists them");
-    }
-    return undo(c, "", exit_out, err);
 }
 
 static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *tuning,

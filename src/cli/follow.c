@@ -305,22 +305,31 @@ static void say_late(struct dr_cli *c, const struct dr_op *op)
     }
 }
 
+static void say_incomplete(struct dr_cli *c, const struct dr_op *op)
+{
+    struct dr_str advice = {0};
+    dr_show_incomplete(op, &advice);
+    dr_cli_say(c, "%s", dr_str_text(&advice));
+    dr_str_fini(&advice);
+}
+
 /* One line for people: what happened, to how much, and what may come next. */
 static void say_ending(struct dr_cli *c, const struct dr_op *op)
 {
     char done[32];
-    char undone[32];
-    char conflicts[32];
+    char counts[DR_SHOW_COUNTS_BYTES];
     char took[32];
     dr_wall_ms from = op->started_at != 0 ? op->started_at : op->created_at;
     dr_wall_ms upto = op->ended_at != 0 ? op->ended_at : dr_wall_now();
-    dr_cli_say(c, "operation %lld (%s %s) is %s: %s %s %s, %s put back, %s conflicts, %s",
-               (long long)op->id, op->kind, op->target, dr_op_status_name(op->status),
+    dr_cli_say(c, "operation %lld (%s %s) is %s: %s %s %s, %s, %s", (long long)op->id, op->kind,
+               op->target, dr_op_status_name(op->status),
                dr_human_count(op->items_done, done, sizeof done), dr_kinds_words(op->kind)->items,
-               dr_kinds_words(op->kind)->done,
-               dr_human_count(op->items_undone, undone, sizeof undone),
-               dr_human_count(op->items_conflict, conflicts, sizeof conflicts),
+               dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts),
                dr_human_ms(upto > from ? (uint64_t)(upto - from) : 0, took, sizeof took));
+    if (dr_op_is_incomplete(op)) {
+        say_incomplete(c, op);
+        return;
+    }
     switch (op->status) {
     case DR_O_BLOCKED:
     case DR_O_ROLLBACK_BLOCKED:

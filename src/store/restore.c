@@ -30,18 +30,23 @@ const char *dr_fate_name(enum dr_fate fate)
     return names[fate];
 }
 
+const char *dr_difference_name(enum dr_difference_kind kind)
+{
+    static const char *const names[] = {"column_added",   "column_dropped", "column_renamed",
+                                        "column_retyped", "table_missing",  "table_renamed",
+                                        "table_triggers"};
+    return names[kind];
+}
+
 enum dr_code dr_restore_differ(const struct dr_restore *restore, const struct dr_difference *d,
                                struct dr_err *err)
 {
-    static const char *const kinds[] = {"column_added",   "column_dropped", "column_renamed",
-                                        "column_retyped", "table_missing",  "table_renamed",
-                                        "table_triggers"};
     if (restore == NULL || restore->differences == NULL) {
         return DR_OK;
     }
-    json_t *entry =
-        json_pack("{s:s, s:s, s:s?, s:s?, s:s?, s:b}", "kind", kinds[d->kind], "table", d->table,
-                  "column", d->column, "from", d->from, "to", d->to, "settled", d->is_settled);
+    json_t *entry = json_pack("{s:s, s:s, s:s?, s:s?, s:s?, s:b}", "kind",
+                              dr_difference_name(d->kind), "table", d->table, "column", d->column,
+                              "from", d->from, "to", d->to, "settled", d->is_settled);
     for (size_t i = 0; i < json_array_size(restore->differences); i++) {
         if (json_equal(json_array_get(restore->differences, i), entry)) {
             json_decref(entry);

@@ -60,6 +60,7 @@ enum dr_difference_kind {
     DR_TABLE_RENAMED,
     DR_TABLE_TRIGGERS, /* `to` names those that the login cannot keep from firing */
 };
+const char *dr_difference_name(enum dr_difference_kind kind);
 struct dr_difference {
     enum dr_difference_kind kind;
     const char *table;     /* as archived: "schema.name" */

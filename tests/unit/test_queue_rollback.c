@@ -3,6 +3,12 @@
  * and what is remembered of it. */
 #include "unit/queue_help.h"
 
+static enum dr_code rollback_to(struct rig *r, int64_t op, int64_t step, const char *reason)
+{
+    const struct dr_rollback_wish wish = {.to_step = step, .by = "ann", .reason = reason};
+    return dr_queue_rollback(r->q, op, &wish, &r->err);
+}
+
 static void make_command(struct dr_plan_step *s, const char *undo)
 {
     s->kind = DR_STEP_COMMAND;
@@ -193,8 +199,7 @@ static void behind_it_there_is_only_forward(void **state)
     refuse_wish(r, op, DR_WISH_ROLLBACK, names_step);
     finish(r, &l, DR_OUT_RELEASE);
     refuse_wish(r, op, DR_WISH_ROLLBACK, names_step);
-    assert_int_equal(dr_queue_rollback_to(r->q, op, step_of(r, op, 1).id, "ann", "x", &r->err),
-                     DR_REFUSED);
+    assert_int_equal(rollback_to(r, op, step_of(r, op, 1).id, "x"), DR_REFUSED);
     assert_names(r->err.msg, names_step);
     run_step(r, op, 3, DR_OUT_QUARANTINE); /* it does not turn back by itself either */
     run_step(r, op, 4, DR_OUT_DONE);
@@ -232,7 +237,7 @@ static void a_partial_rollback_keeps_what_stands_before_and_runs_on(void **state
     run_step(r, op, 1, DR_OUT_DONE);
     run_step(r, op, 2, DR_OUT_DONE);
     run_step(r, op, 3, DR_OUT_DONE);
-    OK(r, dr_queue_rollback_to(r->q, op, step_of(r, op, 1).id, "ann", "from here", &r->err));
+    OK(r, rollback_to(r, op, step_of(r, op, 1).id, "from here"));
     expect_op(r, op, DR_O_ROLLING_BACK);
     run_step(r, op, 3, DR_OUT_DONE);
     run_step(r, op, 2, DR_OUT_DONE);
@@ -267,7 +272,7 @@ static void a_partial_rollback_leaves_a_running_step_that_stays_alone(void **sta
     int64_t op = put(r);
     lease_step(r, op, 1, &l);
     run_step(r, op, 2, DR_OUT_DONE);
-    OK(r, dr_queue_rollback_to(r->q, op, step_of(r, op, 1).id, "ann", "x", &r->err));
+    OK(r, rollback_to(r, op, step_of(r, op, 1).id, "x"));
     finish(r, &l, DR_OUT_DONE);
     expect_step(r, op, 1, DR_S_PROCESSED);
     assert_int_equal(run_all(r), 1);
@@ -285,10 +290,9 @@ static void a_partial_rollback_that_crosses_stages_is_refused(void **state)
     add_many(r, 1, "s1", 1);
     int64_t op = put(r);
     assert_int_equal(run_all(r), 2);
-    assert_int_equal(dr_queue_rollback_to(r->q, op, step_of(r, op, 1).id, "ann", "x", &r->err),
-                     DR_REFUSED);
+    assert_int_equal(rollback_to(r, op, step_of(r, op, 1).id, "x"), DR_REFUSED);
     assert_has(r->err.msg, "later stage");
-    assert_int_equal(dr_queue_rollback_to(r->q, op, 4711, "ann", "x", &r->err), DR_NOT_FOUND);
+    assert_int_equal(rollback_to(r, op, 4711, "x"), DR_NOT_FOUND);
     expect_op(r, op, DR_O_DONE);
     free_rig(r);
 }
@@ -301,7 +305,7 @@ static void what_could_not_be_put_back_whole_keeps_its_step_undone(void **state)
     add_many(r, 2, "s1", 1);
     int64_t op = put(r);
     assert_int_equal(run_all(r), 2);
-    OK(r, dr_queue_rollback_to(r->q, op, step_of(r, op, 1).id, "ann", "x", &r->err));
+    OK(r, rollback_to(r, op, step_of(r, op, 1).id, "x"));
     lease_step(r, op, 2, &l);
     l.mark.conflicts = 1;
     finish(r, &l, DR_OUT_DONE);
@@ -318,7 +322,7 @@ static void a_partial_rollback_survives_a_crash(void **state)
     add_many(r, 3, "s1", 1);
     int64_t op = put(r);
     assert_int_equal(run_all(r), 3);
-    OK(r, dr_queue_rollback_to(r->q, op, step_of(r, op, 1).id, "ann", "x", &r->err));
+    OK(r, rollback_to(r, op, step_of(r, op, 1).id, "x"));
     lease_step(r, op, 3, &l);
     dr_lease_fini(&l);
     reopen_queue(r);

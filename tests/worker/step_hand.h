@@ -13,6 +13,7 @@ struct hand {
     struct dr_layout *layout;
     struct dr_batch *batch;
     struct dr_step_env env;
+    struct dr_undo undo;
     struct dr_lease lease;
     struct dr_step_run *run;
     struct dr_step_report report;
@@ -45,6 +46,7 @@ static DR_UNUSED void make_hand(struct hand *h, struct bed *b, uint64_t items_ma
                                   .layout = h->layout,
                                   .batch = h->batch,
                                   .data_dir = b->dir,
+                                  .undo = &h->undo,
                                   .still_mine = ask_hand,
                                   .arg = h};
 }
@@ -53,6 +55,7 @@ static DR_UNUSED void free_hand(struct hand *h)
 {
     dr_step_end(h->run);
     dr_lease_fini(&h->lease);
+    dr_undo_fini(&h->undo);
     dr_batch_destroy(h->batch);
     dr_layout_destroy(h->layout);
     dr_store_close(h->store);
@@ -68,6 +71,8 @@ static DR_UNUSED void take(struct hand *h, uint32_t lease_ms)
 
 static DR_UNUSED enum dr_code begin(struct hand *h)
 {
+    dr_undo_fini(&h->undo);
+    dr_undo_init(&h->undo, h->b->dir, &h->lease);
     return dr_step_begin(&h->env, &h->lease, &h->run, &h->b->err);
 }
 

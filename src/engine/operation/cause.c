@@ -43,6 +43,11 @@ static enum dr_code find_cause(struct dr_queue *q, const struct dr_op *op, enum 
         *cause_out = op->pause_cause;
         return DR_OK;
     }
+    if (dr_op_is_incomplete(op)) {
+        *cause_out = DR_CAUSE_INCOMPLETE;
+        *code_out = op->items_damaged > 0 ? DR_CORRUPT : DR_CONFLICT;
+        return DR_OK;
+    }
     if (op->status == DR_O_BLOCKED || op->status == DR_O_ROLLBACK_BLOCKED) {
         *cause_out = DR_CAUSE_QUARANTINE;
         return find_error(q, op, DR_S_UNDO_FAILED, DR_S_FAILED, code_out, err);

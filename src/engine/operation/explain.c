@@ -104,10 +104,9 @@ static void tell_state(struct telling *t)
                 dr_human_count(op->items_done, done, sizeof done),
                 dr_human_count(op->items_estimated, total, sizeof total),
                 dr_kinds_words(op->kind)->items, dr_kinds_words(op->kind)->done);
-    if (op->items_undone > 0 || op->items_conflict > 0) {
-        dr_str_addf(t->out, ", %s are put back, %s conflicts are left alone",
-                    dr_human_count(op->items_undone, done, sizeof done),
-                    dr_human_count(op->items_conflict, total, sizeof total));
+    if (op->items_undone + dr_show_not_restored(op) > 0) {
+        char counts[DR_SHOW_COUNTS_BYTES];
+        dr_str_addf(t->out, "; %s", dr_show_undo_counts(op, counts));
     }
     dr_str_add(t->out, ".\n");
     switch (op->wish) {
@@ -248,6 +247,11 @@ static void tell_undo(struct telling *t)
 {
     const struct dr_op *op = t->op;
     char when[TEXT_BYTES];
+    if (dr_op_is_incomplete(op)) {
+        dr_str_add(t->out, "The rollback has ended, but ");
+        dr_show_incomplete(op, t->out);
+        dr_str_addc(t->out, '\n');
+    }
     if (op->wish == DR_WISH_ROLLBACK) {
         return;
     }
@@ -295,7 +299,7 @@ static enum dr_code tell_all(struct telling *t, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    bool is_over = dr_op_status_is_final(t->op->status);
+    bool is_over = dr_op_status_is_final(t->op->status) || dr_op_is_incomplete(t->op);
     tell_state(t);
     tell_worker(t);
     rc = tell_steps(t, DR_S_LEASED, "Now:", NOW_SHOWN, false, err);

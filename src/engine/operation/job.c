@@ -130,6 +130,12 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         dr_wrap(err, "survey of %s", dr_url_redact(p->request->store_url, shown, sizeof shown));
         return rc;
     }
+    if (p->session.store != NULL) {
+        rc = dr_store_identify(p->session.store, NULL, &p->identity, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
     *place_out = DR_AT_NOTHING;
     rc = dr_request_resolve(p->request, p->survey, err);
     if (rc == DR_OK) {
@@ -340,6 +346,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .kind = r->kind->name,
         .target = dr_request_target(r),
         .store_url = r->store_url,
+        .store = &p->identity,
         .request_json = t.request,
         .summary_json = t.summary,
         .tuning_json = t.tuning,

@@ -19,6 +19,7 @@
 struct dr_prepared {
     json_t *job; /* as given; kept for the record */
     struct dr_request *request;
+    struct dr_store_identity identity;
     struct dr_session session;
     struct dr_survey *survey;
     struct dr_plan *plan;

@@ -58,11 +58,49 @@ bool dr_show_is_undo_possible(const struct dr_op *op)
            op->status != DR_O_ROLLED_BACK && has_done;
 }
 
+uint64_t dr_show_not_restored(const struct dr_op *op)
+{
+    return op->items_conflict + op->items_misfit + op->items_damaged;
+}
+
+const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES])
+{
+    char a[COUNT_BYTES];
+    char b[COUNT_BYTES];
+    int length = snprintf(buf, DR_SHOW_COUNTS_BYTES, "%s put back, %s conflicts",
+                          dr_human_count(op->items_undone, a, sizeof a),
+                          dr_human_count(op->items_conflict, b, sizeof b));
+    if (op->items_misfit + op->items_damaged > 0) {
+        (void)snprintf(buf + length, DR_SHOW_COUNTS_BYTES - (size_t)length,
+                       ", %s misfits, %s damaged", dr_human_count(op->items_misfit, a, sizeof a),
+                       dr_human_count(op->items_damaged, b, sizeof b));
+    }
+    return buf;
+}
+
+void dr_show_incomplete(const struct dr_op *op, struct dr_str *out)
+{
+    const long long id = (long long)op->id;
+    if (op->is_archive_expired) {
+        dr_str_add(out, "not everything was put back, and the archive has expired");
+        return;
+    }
+    dr_str_addf(out, "not everything is back; drover report %lld lists the rest. ", id);
+    if (op->items_misfit > 0) {
+        dr_str_add(out, "Misfits stay in the archive until their cause is removed. ");
+    }
+    if (op->items_damaged > 0) {
+        dr_str_addf(out, "Copy the files that drover archive verify %lld names from a backup. ",
+                    id);
+    }
+    dr_str_addf(out, "Then: drover rollback %lld", id);
+}
+
 void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *total_out)
 {
     bool is_undo = op->status == DR_O_ROLLING_BACK || op->status == DR_O_ROLLED_BACK ||
                    op->status == DR_O_ROLLBACK_BLOCKED;
-    *done_out = is_undo ? op->items_undone + op->items_conflict : op->items_done;
+    *done_out = is_undo ? op->items_undone + dr_show_not_restored(op) : op->items_done;
     *total_out = is_undo ? op->items_done : op->items_estimated;
     if (op->is_atomic &&
         is_undo) { /* a rollback drops copies instead of restoring items, so count steps */
@@ -237,10 +275,9 @@ void dr_show_op(const struct dr_op *op, struct dr_str *out)
     if (op->status == DR_O_RUNNING && op->waiting[0] == '\0' && op->scan_left_ms > 0) {
         dr_str_addf(out, ", ETA %s", dr_human_ms(op->scan_left_ms, a, sizeof a));
     }
-    if (op->items_undone > 0 || op->items_conflict > 0) {
-        dr_str_addf(out, ", %s put back, %s conflicts",
-                    dr_human_count(op->items_undone, a, sizeof a),
-                    dr_human_count(op->items_conflict, b, sizeof b));
+    if (op->items_undone + dr_show_not_restored(op) > 0) {
+        char counts[DR_SHOW_COUNTS_BYTES];
+        dr_str_addf(out, ", %s", dr_show_undo_counts(op, counts));
     }
     dr_str_addc(out, '\n');
     add_steps(op, out);

@@ -30,4 +30,12 @@ bool dr_show_is_undo_possible(const struct dr_op *op);
 /* Undo counts down what was done; everything else counts up. */
 void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *total_out);
 
+/* Conflicts, misfits and damaged items together. */
+uint64_t dr_show_not_restored(const struct dr_op *op);
+enum { DR_SHOW_COUNTS_BYTES = 192 };
+/* "5 put back, 0 conflicts", with misfits and damage if there are any. Returns `buf`. */
+const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES]);
+/* What to do about a rollback that left misfits or damage. One line, without its end. */
+void dr_show_incomplete(const struct dr_op *op, struct dr_str *out);
+
 #endif

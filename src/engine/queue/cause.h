@@ -16,6 +16,7 @@
     X(HOLD, "hold")                                                                                \
     X(RETRY, "retry")                                                                              \
     X(QUARANTINE, "quarantine")                                                                    \
+    X(INCOMPLETE, "incomplete")                                                                    \
     X(OTHER, "other")
 
 enum dr_cause {

@@ -323,8 +323,7 @@ DR_MUST enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, str
 /* --- control (any process) ------------------------------------------------------------------- */
 /* Set the wish. DR_NOT_FOUND, or DR_REFUSED with the reason when the change is not possible (resume
  * of a finished one, rollback of an irreversible one or after its archive expired, ...). RUN from
- * STOPPED puts cancelled untouched steps back. ROLLBACK begins another round of a rollback that has
- * ended or is blocked. Durable; recorded in the audit. */
+ * STOPPED puts cancelled untouched steps back. Durable; recorded in the audit. */
 DR_MUST enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                    const char *by, const char *reason, struct dr_err *err);
 /* DR_WISH_PAUSE by drover itself, because of DR_CAUSE_MAX_ITEMS or DR_CAUSE_DRIFT. Owner only. */
@@ -333,20 +332,24 @@ DR_MUST enum dr_code dr_queue_pause_at_limit(struct dr_queue *q, int64_t op_id, 
 /* DR_WISH_ROLLBACK by the cleanup, for a failed operation. Sets is_cleanup in the history. */
 DR_MUST enum dr_code dr_queue_rollback_as_cleanup(struct dr_queue *q, int64_t op_id, const char *by,
                                                   const char *reason, struct dr_err *err);
-/* Roll back everything after a step (by id, which stays done): the steps of higher ids and stages.
- * The operation is "stopped" afterwards and may run on, or be rolled back further. DR_REFUSED as
- * for DR_WISH_ROLLBACK, and when a step that stays would wait for one that goes. Both kinds of
- * rollback are refused when a step without rollback command has been begun (is_past_no_return): the
- * message names it and what to do instead. Durable; in the audit. */
-DR_MUST enum dr_code dr_queue_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
-                                          const char *by, const char *reason, struct dr_err *err);
 /* Whether another round of its rollback could bring anything back. */
 DR_MUST enum dr_code dr_queue_can_repeat(struct dr_queue *q, int64_t op_id, bool *can_out,
                                          struct dr_err *err);
-/* Replaces the options of its rollback (dr_fit_check) and its store's URL, each unless NULL. The
- * caller has checked both. Durable; in the audit. */
-DR_MUST enum dr_code dr_queue_set_undo(struct dr_queue *q, int64_t op_id, const char *fit_json,
-                                       const char *store_url, const char *by, struct dr_err *err);
+struct dr_rollback_wish {
+    /* 0: everything. Otherwise this step stays done, and those of higher ids and stages are undone.
+     * The operation is "stopped" afterwards and may run on, or be rolled back further. */
+    int64_t to_step;
+    const char *fit_json;  /* replaces the options of its rollback (dr_fit_check), unless NULL */
+    const char *store_url; /* replaces its URL, unless NULL; the caller has checked it */
+    const char *by, *reason;
+};
+/* Asks for a rollback, or for another round of one that has ended or is blocked. One that is under
+ * way goes on with the new options and URL. DR_REFUSED as for DR_WISH_ROLLBACK, and when a step
+ * that stays would wait for one that goes. All or nothing. Durable; in the audit. */
+DR_MUST enum dr_code dr_queue_rollback(struct dr_queue *q, int64_t op_id,
+                                       const struct dr_rollback_wish *wish, struct dr_err *err);
+/* DR_REFUSED, with the reason, if the operation cannot be rolled back. Changes nothing. */
+DR_MUST enum dr_code dr_queue_check_rollback(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 struct dr_undo_facts {
     json_t *fit;                    /* or NULL; release it with json_decref */
     struct dr_store_identity store; /* as the plan found it, without a history */

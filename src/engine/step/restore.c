@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Undoes an erase: restores the step's frames from last to first, without overwriting anything.
  * Last first, because an item that was archived twice (left alone once because it had changed,
- * erased later) must come back in its newest form. */
+ * erased later) must come back in its newest form. Every item is counted as restored, conflict,
+ * misfit or damaged, and the last three are listed. */
 #include <inttypes.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/fault.h"
 #include "engine/step/step_private.h"
-
-enum { ARENA_BLOCK_BYTES = 64 * 1024 };
 
 static enum dr_code open_reader(struct dr_step_run *run, struct dr_err *err)
 {
@@ -42,14 +39,36 @@ static enum dr_code open_reader(struct dr_step_run *run, struct dr_err *err)
 }
 
 /* Frames whose outcome nobody noted when the rollback was requested: what they erased must be
- * counted before it is put back. */
+ * counted before it is put back. A frame that cannot be probed any more counts as erased. */
 static enum dr_code resolve_last_frames(struct dr_step_run *run, struct dr_err *err)
 {
-    const struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_progress_mark *m = &run->lease->mark;
     uint64_t frames = dr_archive_frame_count(run->reader);
     enum dr_code rc = DR_OK;
     for (uint64_t n = m->archive_frames; rc == DR_OK && m->undo_position == 0 && n < frames; n++) {
         rc = dr_step_resolve_frame(run, run->reader, n, err);
+        if (rc == DR_NOT_FOUND || rc == DR_CONFLICT || rc == DR_UNSUPPORTED || rc == DR_CORRUPT) {
+            const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
+            m->done += frame.count;
+            m->archive_frames = n + 1;
+            dr_err_clear(err);
+            rc = DR_OK;
+        }
+    }
+    return rc;
+}
+
+/* Only placement matters here. The store itself deals with a table that has changed or gone. */
+static enum dr_code check_layout(struct dr_step_run *run, struct dr_err *err)
+{
+    struct dr_store *store = run->env->session.store;
+    if ((dr_store_can(store) & (DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED)) == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_layout_check(run->env->layout, store, &run->spec.range, true, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
     }
     return rc;
 }
@@ -65,145 +84,142 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         rc = open_reader(run, err);
     }
     if (rc == DR_OK && run->reader != NULL && dr_archive_frame_count(run->reader) > 0) {
-        rc =
-            dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, true, err);
+        rc = check_layout(run, err);
         if (rc == DR_OK) {
             rc = resolve_last_frames(run, err);
         }
     }
-    /* needs_probe stays until a frame is back: a step that is given back earlier has not learnt
-     * anything. */
-    run->is_repeat_possible = l->needs_probe || l->tries > 0;
+    if (rc == DR_OK) {
+        rc = dr_undo_resume(run->env->undo, l->mark.undo_position, err);
+    }
+    run->spec.range.restore = &run->env->undo->restore;
+    l->needs_probe = l->needs_probe && rc != DR_OK;
     return rc;
 }
 
-/* --- false conflicts ---------------------------------------------------------------------------
+/* --- counting ------------------------------------------------------------------------------------
  */
 
-struct key_ref {
-    const void *key;
-    uint32_t key_len;
+/* What became of the items of one frame. */
+struct counts {
+    uint64_t back, written;
+    uint64_t fate[DR_FATE_DAMAGED + 1];
 };
 
-static int compare_keys(const void *a, const void *b)
+static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct counts *c,
+                                  struct dr_err *err)
 {
-    const struct key_ref *x = a;
-    const struct key_ref *y = b;
-    uint32_t shared = x->key_len < y->key_len ? x->key_len : y->key_len;
-    int c = memcmp(x->key, y->key, shared);
-    return c != 0 ? c : x->key_len < y->key_len ? -1 : x->key_len > y->key_len ? 1 : 0;
-}
-
-/* The keys of frame `n` that now hold another value. */
-static enum dr_code find_changed(struct dr_step_run *run, const struct dr_archive_item *item,
-                                 uint64_t count, struct dr_arena *arena, struct key_ref *key,
-                                 uint64_t *count_out, struct dr_err *err)
-{
-    struct dr_tally tally;
+    const struct dr_batch *b = run->env->batch;
+    struct dr_undo *undo = run->env->undo;
     enum dr_code rc = DR_OK;
-    *count_out = 0;
-    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = dr_step_batch_from_frame(run->env->batch, &item[i], 1, err);
-        if (rc == DR_OK) {
-            rc = dr_store_probe(run->env->session.store, &run->spec.range, run->env->batch, &tally,
-                                err);
+    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+        const struct dr_reject *reject = b->item[i].reject;
+        if (reject == NULL) {
+            continue;
         }
-        if (rc == DR_OK && tally.same == 0) {
-            struct key_ref *k = &key[(*count_out)++];
-            k->key_len = item[i].key_len;
-            k->key = dr_arena_memdup(arena, item[i].key, item[i].key_len);
-            rc = k->key == NULL ? dr_fail_nomem(err) : DR_OK;
+        const enum dr_fate fate = dr_reject_fate(reject->cause);
+        if (reject->cause == DR_REJECT_TABLE_MISSING && undo->creates_tables) {
+            c->back++;
+            c->written++;
+            continue;
         }
+        rc = fate == DR_FATE_CONFLICT ? dr_seen_add_newer(&run->seen, run->reader, n, err) : DR_OK;
+        if (fate == DR_FATE_CONFLICT && dr_seen_has(&run->seen, &b->item[i])) {
+            c->back++;
+            continue;
+        }
+        c->fate[fate]++;
+        dr_undo_list(undo, run->lease->mark.undo_position, run->spec.range.collection, reject);
     }
     return rc;
 }
 
-/* How many of these keys come again in a later frame: those were put back in their newer form. */
-static enum dr_code count_later(struct dr_step_run *run, uint64_t n, struct key_ref *key,
-                                uint64_t count, uint64_t *later_out, struct dr_err *err)
+static uint64_t count_left(const struct dr_progress_mark *m)
 {
-    uint64_t frames = dr_archive_frame_count(run->reader);
-    enum dr_code rc = DR_OK;
-    *later_out = 0;
-    qsort(key, (size_t)count, sizeof *key, compare_keys);
-    for (uint64_t f = n + 1; rc == DR_OK && f < frames && count > 0; f++) {
-        const struct dr_archive_item *item = NULL;
-        uint64_t items = 0;
-        rc = dr_archive_read(run->reader, f, &item, &items, err);
-        for (uint64_t i = 0; rc == DR_OK && i < items; i++) {
-            struct key_ref one = {.key = item[i].key, .key_len = item[i].key_len};
-            struct key_ref *hit = bsearch(&one, key, (size_t)count, sizeof *key, compare_keys);
-            if (hit != NULL) {
-                uint64_t at = (uint64_t)(hit - key);
-                memmove(hit, hit + 1, (size_t)(count - at - 1) * sizeof *key);
-                count--;
-                (*later_out)++;
-            }
-        }
-    }
-    return rc;
+    return m->conflicts + m->misfits + m->damaged;
 }
 
-/* The conflicts of frame `n`, except items whose newer version is already restored. Rare, so it may
- * cost a probe per item. */
-static enum dr_code real_conflicts(struct dr_step_run *run, uint64_t n, uint64_t *conflicts,
-                                   struct dr_err *err)
+/* A frame may hold items that were never erased, so no more are restored than were erased. At the
+ * end, what no frame has accounted for was in the damaged ones. */
+static void add_counts(struct dr_progress_mark *m, const struct counts *c, bool is_last)
 {
-    const struct dr_archive_item *item = NULL;
-    uint64_t count = 0;
-    uint64_t changed = 0;
-    uint64_t later = 0;
-    struct dr_arena *arena = dr_arena_create(ARENA_BLOCK_BYTES);
-    enum dr_code rc =
-        arena == NULL ? dr_fail_nomem(err) : dr_archive_read(run->reader, n, &item, &count, err);
-    struct key_ref *key = rc == DR_OK ? dr_arena_alloc(arena, (size_t)count * sizeof *key) : NULL;
-    if (rc == DR_OK && key == NULL) {
-        rc = dr_fail_nomem(err);
+    m->conflicts += c->fate[DR_FATE_CONFLICT];
+    m->misfits += c->fate[DR_FATE_MISFIT];
+    m->damaged += c->fate[DR_FATE_DAMAGED];
+    const uint64_t room = m->done > count_left(m) ? m->done - count_left(m) : 0;
+    m->undone = m->undone + c->back < room ? m->undone + c->back : room;
+    if (is_last && m->damaged > 0) {
+        m->damaged += room - m->undone;
     }
-    if (rc == DR_OK) {
-        rc = find_changed(run, item, count, arena, key, &changed, err);
-    }
-    if (rc == DR_OK) {
-        rc = count_later(run, n, key, changed, &later, err);
-    }
-    if (rc == DR_OK) {
-        *conflicts -= later < *conflicts ? later : *conflicts;
-    }
-    dr_arena_destroy(arena);
-    return rc;
+    m->undo_position++;
 }
 
-/* -----------------------------------------------------------------------------------------------
+/* --- frames --------------------------------------------------------------------------------------
  */
 
-static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct dr_tally *tally,
-                                  struct dr_step_report *report, struct dr_err *err)
+static enum dr_code load_frame(struct dr_step_run *run, uint64_t n, struct dr_err *err)
 {
     const struct dr_archive_item *item = NULL;
     uint64_t count = 0;
-    struct dr_batch *b = run->env->batch;
     enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
-    if (rc == DR_OK) {
-        rc = dr_step_batch_from_frame(b, item, count, err);
-    }
-    if (rc == DR_OK) {
-        rc = run->env->still_mine(run->env->arg, err);
-    }
-    if (rc == DR_OK) {
+    return rc == DR_OK ? dr_step_batch_from_frame(run->env->batch, item, count, err) : rc;
+}
+
+static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct counts *c,
+                                  struct dr_err *err)
+{
+    const bool is_writing = run->env->undo->restore.mode == DR_RESTORE_WRITE;
+    struct dr_tally tally = {0};
+    enum dr_code rc = run->env->still_mine(run->env->arg, err);
+    if (rc == DR_OK && is_writing) {
         rc = dr_fault_pass("restore.before", err);
     }
     if (rc == DR_OK) {
-        rc = dr_store_restore(run->env->session.store, &run->spec.range, b, tally, err);
+        rc = dr_store_restore(run->env->session.store, &run->spec.range, run->env->batch, &tally,
+                              err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (is_writing) {
+        dr_fault_mark("restore.after");
+    }
+    c->back = tally.restored + tally.same;
+    c->written = tally.restored;
+    return count_rejects(run, n, c, err);
+}
+
+static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct counts *c,
+                                  struct dr_step_report *report, struct dr_err *err)
+{
+    enum dr_code rc = load_frame(run, n, err);
+    if (rc == DR_CORRUPT) {
+        const uint64_t items = dr_archive_frame_at(run->reader, n).count;
+        c->fate[DR_FATE_DAMAGED] = items > 0 ? items : 1;
+        dr_undo_list_damage(run->env->undo, run->lease->mark.undo_position,
+                            run->spec.range.collection, c->fate[DR_FATE_DAMAGED], err->msg);
+        dr_err_clear(err);
+        return DR_OK;
     }
     if (rc == DR_OK) {
-        dr_fault_mark("restore.after");
-        report->read = b->count;
-        report->bytes = b->bytes;
-        report->items = tally->restored;
+        rc = restore_batch(run, n, c, err);
     }
-    if (rc == DR_OK && tally->conflicts > 0) {
-        rc = real_conflicts(run, n, &tally->conflicts, err);
+    report->read = run->env->batch->count;
+    report->bytes = run->env->batch->bytes;
+    report->items = c->written;
+    return rc;
+}
+
+/* A table may have changed during the step, so its first and last frames are both compared. */
+static enum dr_code compare_ends(struct dr_step_run *run, uint64_t frames, struct dr_err *err)
+{
+    struct dr_step_report ignored = {0};
+    struct counts c = {0};
+    enum dr_code rc = restore_frame(run, frames - 1, &c, &ignored, err);
+    if (rc == DR_OK && frames > 1) {
+        rc = restore_frame(run, 0, &c, &ignored, err);
     }
+    dr_undo_discard(run->env->undo);
     return rc;
 }
 
@@ -211,28 +227,25 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
                                   struct dr_step_report *report, struct dr_err *err)
 {
     struct dr_progress_mark *m = &run->lease->mark;
-    uint64_t frames = run->reader == NULL ? 0 : dr_archive_frame_count(run->reader);
-    struct dr_tally tally = {0};
+    struct dr_undo *undo = run->env->undo;
+    const uint64_t frames = run->reader == NULL ? 0 : dr_archive_frame_count(run->reader);
+    struct counts c = {0};
     (void)budget; /* a frame was one batch when it was erased and is one on the way back */
-    if (m->undo_position >= frames) {
+    if (m->undo_position >= frames || undo->restore.mode == DR_RESTORE_COMPARE) {
         report->is_done = true;
-        return DR_OK;
+        return m->undo_position >= frames ? DR_OK : compare_ends(run, frames, err);
     }
-    enum dr_code rc = restore_frame(run, frames - 1 - m->undo_position, &tally, report, err);
+    enum dr_code rc = restore_frame(run, frames - 1 - m->undo_position, &c, report, err);
+    if (rc == DR_OK) {
+        rc = dr_undo_save(undo, err);
+    }
     if (rc != DR_OK) {
+        dr_undo_discard(undo);
         return rc;
     }
-    /* After an interruption the first frame may already be back: what is the same now was put back
-     * by this step before it could say so, or was never erased. The count of restored items never
-     * exceeds that of erased ones. */
-    uint64_t put_back = tally.restored + (run->is_repeat_possible ? tally.same : 0);
-    uint64_t room = m->done > m->undone ? m->done - m->undone : 0;
-    m->undone += put_back < room ? put_back : room;
-    m->conflicts += tally.conflicts;
-    m->undo_position++;
-    run->is_repeat_possible = false;
-    run->lease->needs_probe = false;
-    report->is_done = m->undo_position == frames;
+    report->is_done = m->undo_position + 1 == frames;
+    add_counts(m, &c, report->is_done);
+    undo->written += c.written;
     return DR_OK;
 }
 

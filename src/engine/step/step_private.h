@@ -37,6 +37,17 @@ DR_MUST enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *
                                        struct dr_progress_mark *mark, struct dr_step_report *report,
                                        struct dr_err *err);
 
+/* The keys of a segment's newest frames, as hashes (seen.c). Zeroed it is empty. */
+struct seen_keys {
+    uint64_t *slot; /* dr_free */
+    size_t count, room;
+    uint64_t frames;
+};
+/* Adds the frames after frame `n` that it does not have yet. Moves the reader. */
+DR_MUST enum dr_code dr_seen_add_newer(struct seen_keys *s, struct dr_archive_reader *reader,
+                                       uint64_t n, struct dr_err *err);
+bool dr_seen_has(const struct seen_keys *s, const struct dr_item *item);
+
 struct dr_step_run {
     const struct dr_step_env *env;
     struct dr_lease *lease;
@@ -52,7 +63,7 @@ struct dr_step_run {
     bool has_open_frame; /* archived, outcome not known */
     /* restore */
     struct dr_archive_reader *reader;
-    bool is_repeat_possible; /* an earlier try failed: its last frame may be back already */
+    struct seen_keys seen;
 };
 
 /* One way of doing a step. */

@@ -16,7 +16,7 @@
 #include "engine/operation/show.h"
 #include "engine/plan/columns.h"
 
-enum { HEAD_BYTES = 256 * 1024 };
+enum { HEAD_BYTES = 256 * 1024, KEY_WIDTH_MAX = 60 };
 
 static const char file_name[] = "conflicts.jsonl";
 
@@ -86,20 +86,19 @@ enum dr_code dr_conflicts_write(const char *data_dir, int64_t op_id, uint64_t of
     return rc == DR_OK && offset == 0 ? dr_dir_sync(path_of(data_dir, op_id, "", path), err) : rc;
 }
 
-/* Stops at a line that is incomplete, since a rollback may be writing it. */
+void dr_conflicts_take(json_t *list, const char *text, size_t count_max)
+{
+    for (const char *end; json_array_size(list) < count_max && (end = strchr(text, '\n')) != NULL;
+         text = end + 1) {
+        json_t *line = json_loadb(text, (size_t)(end - text), JSON_ALLOW_NUL, NULL);
+        (void)json_array_append_new(list, line); /* a blank or torn line is skipped */
+    }
+}
+
 static json_t *parse_lines(const char *text)
 {
     json_t *lines = json_array();
-    for (size_t n = 0; n < DR_CONFLICTS_SHOWN_MAX; n++) {
-        const char *end = strchr(text, '\n');
-        json_t *line =
-            end == NULL ? NULL : json_loadb(text, (size_t)(end - text), JSON_ALLOW_NUL, NULL);
-        if (line == NULL) {
-            break;
-        }
-        dr_json_push(&lines, line);
-        text = end + 1;
-    }
+    dr_conflicts_take(lines, text, DR_CONFLICTS_SHOWN_MAX);
     return lines;
 }
 
@@ -129,28 +128,41 @@ enum dr_code dr_conflicts_read(const char *data_dir, int64_t op_id, json_t **out
     return rc;
 }
 
+static const char *text_of(const json_t *line, const char *key, const char *absent)
+{
+    const char *text = json_string_value(json_object_get(line, key));
+    return text == NULL ? absent : text;
+}
+
 static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)
 {
-    const char *table = "";
-    const char *reason = "";
-    json_t *key = NULL;
-    if (json_unpack(json_array_get(lines, row), "{s:s, s:o, s:s}", "table", &table, "key", &key,
-                    "reason", &reason) == 0) {
-        dr_str_add(&cell[0], table);
+    const json_t *line = json_array_get(lines, row);
+    const json_t *key = json_object_get(line, "key");
+    json_int_t items = json_integer_value(json_object_get(line, "items"));
+    dr_str_add(&cell[0], text_of(line, "table", ""));
+    if (key != NULL && !json_is_null(key)) {
         add_json(&cell[1], key);
-        dr_str_add(&cell[2], reason);
+    } else if (items > 1) {
+        dr_str_addf(&cell[1], "(%lld items)", (long long)items);
     }
+    dr_str_add(&cell[2], text_of(line, "fate", "conflict"));
+    dr_str_add(&cell[3], text_of(line, "reason", ""));
     return true;
+}
+
+void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out)
+{
+    static const struct dr_column columns[] = {{.head = "TABLE"},
+                                               {.head = "KEY", .width_max = KEY_WIDTH_MAX},
+                                               {.head = "IS"},
+                                               {.head = "NOT PUT BACK BECAUSE"}};
+    size_t count = json_array_size(lines);
+    dr_print_columns(columns, sizeof columns / sizeof columns[0],
+                     count < rows_max ? count : rows_max, fill_row, lines, out);
 }
 
 void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out)
 {
-    static const struct dr_column columns[] = {
-        {.head = "TABLE"}, {.head = "KEY"}, {.head = "NOT PUT BACK BECAUSE"}};
-    json_t *first = json_object_get(list, "first");
-    size_t count = json_array_size(first);
-    dr_print_columns(columns, sizeof columns / sizeof columns[0],
-                     count < rows_max ? count : rows_max, fill_row, first, out);
-    dr_str_addf(out, "all conflicts are listed in %s\n",
-                json_string_value(json_object_get(list, "path")));
+    dr_conflicts_print_rows(json_object_get(list, "first"), rows_max, out);
+    dr_str_addf(out, "the whole list is in %s\n", text_of(list, "path", ""));
 }

@@ -24,6 +24,10 @@ DR_MUST enum dr_code dr_conflicts_write(const char *data_dir, int64_t op_id, uin
  * json_decref. */
 DR_MUST enum dr_code dr_conflicts_read(const char *data_dir, int64_t op_id, json_t **out,
                                        struct dr_err *err);
+/* An array of lines, as a table for a terminal. */
+void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out);
+/* Appends the whole lines of `text` to an array, until it has `count_max` members. */
+void dr_conflicts_take(json_t *list, const char *text, size_t count_max);
 /* The result of dr_conflicts_read, for a terminal. */
 void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out);
 

@@ -19,6 +19,15 @@
 #include "engine/operation/show.h"
 #include "engine/undo/conflicts.h"
 
+void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease *l)
+{
+    *u = (struct dr_undo){.round = l->undo_round,
+                          .is_repeat_possible = l->needs_probe || l->tries > 0 || l->deaths > 0,
+                          .data_dir = data_dir,
+                          .op_id = l->op_id,
+                          .step_id = l->step_id};
+}
+
 void dr_undo_fini(struct dr_undo *u)
 {
     dr_str_fini(&u->lines);

@@ -14,17 +14,24 @@
 #include "base/str.h"
 #include "store/restore.h"
 
+struct dr_lease;
+
 struct dr_undo {
     struct dr_restore restore; /* unless its mode is to write, no file may be changed either */
     uint32_t round;
     bool is_repeat_possible; /* an earlier holder may have listed more than it had saved */
     const char *data_dir;
     int64_t op_id, step_id;
+    /* A dry run has not undone the steps that dropped tables, so a missing table is no misfit. */
+    bool creates_tables;
+    uint64_t written;    /* the step adds the items that were missing and are back now */
     struct dr_str lines; /* listed, but not saved yet */
     /* A dry run gets the saved lines instead of the file. May be NULL. */
     void (*show)(void *arg, const struct dr_str *lines);
     void *arg;
 };
+/* For writing, without options. Borrows `data_dir`. */
+void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease *l);
 void dr_undo_fini(struct dr_undo *u);
 
 /* `position` numbers the step's batches within the round, from 0. A step first calls resume with

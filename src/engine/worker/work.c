@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "base/str.h"
+#include "engine/undo/address.h"
 #include "engine/worker/worker_private.h"
 
 enum {
@@ -51,7 +52,7 @@ static enum dr_code open_store(struct worker *w, const struct dr_lease *l,
     *s = (struct worker_store){.url = dr_strdup(url)};
     enum dr_code rc = s->url == NULL ? dr_fail_nomem(err) : dr_layout_create(&s->layout, err);
     if (rc == DR_OK) {
-        rc = dr_session_open(w->pool->config->context, runner, url, &s->session, err);
+        rc = dr_address_open(w->pool->config->queue, w->pool->config->context, l, &s->session, err);
     }
     if (rc != DR_OK) {
         close_store(s);
@@ -444,12 +445,9 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
     struct dr_queue *q = w->pool->config->queue;
     struct dr_undo_facts facts = {0};
     enum dr_code rc = l->is_undo ? dr_queue_undo_facts(q, l->op_id, &facts, err) : DR_OK;
-    struct dr_undo undo = {.restore = {.fit = facts.fit},
-                           .round = l->undo_round,
-                           .is_repeat_possible = l->needs_probe || l->tries > 0 || l->deaths > 0,
-                           .data_dir = dr_queue_data_dir(q),
-                           .op_id = l->op_id,
-                           .step_id = l->step_id};
+    struct dr_undo undo;
+    dr_undo_init(&undo, dr_queue_data_dir(q), l);
+    undo.restore.fit = facts.fit;
     if (rc == DR_OK) {
         rc = run_step(w, l, &undo, err);
     }

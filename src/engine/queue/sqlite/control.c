@@ -121,7 +121,9 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
         if (op->is_archive_expired && !op->is_irreversible) {
             return refuse(op, "cannot be rolled back: its archive has expired", err);
         }
-        return dr_q_check_return(q, op, err);
+        return op->status == DR_O_ROLLED_BACK || dr_op_is_incomplete(op)
+                   ? refuse(op, "is rolled back already", err)
+                   : dr_q_check_return(q, op, err);
     case DR_WISH_HOLD:
     case DR_WISH_COUNT:
         break;
@@ -154,12 +156,6 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
     if (rc == DR_OK && wish == DR_WISH_RUN && dr_q_must_turn_back(op)) {
         rc = dr_q_turn_back(q, w->op_id, 0, QUEUE_BY_FAILURE, w->by,
                             "a step failed while it was paused", err);
-        dr_free(op);
-        return rc;
-    }
-    if (rc == DR_OK && wish == DR_WISH_ROLLBACK &&
-        (op->status == DR_O_ROLLED_BACK || op->status == DR_O_ROLLBACK_BLOCKED)) {
-        rc = dr_q_roll_back_again(q, op, w->by, w->reason, err);
         dr_free(op);
         return rc;
     }
@@ -221,6 +217,64 @@ enum dr_code dr_queue_rollback_as_cleanup(struct dr_queue *q, int64_t op_id, con
                           .reason = reason,
                           .trigger = QUEUE_BY_CLEANUP};
     return set_wish(q, &w, err);
+}
+
+struct rollback_work {
+    int64_t op_id;
+    const struct dr_rollback_wish *wish; /* NULL: only check */
+};
+
+static enum dr_code ask_rollback(struct dr_queue *q, const struct dr_op *op,
+                                 const struct dr_rollback_wish *wish, struct dr_err *err)
+{
+    struct wish_work w = {.op_id = op->id,
+                          .wish = DR_WISH_ROLLBACK,
+                          .by = wish->by,
+                          .reason = wish->reason,
+                          .trigger = QUEUE_BY_PERSON};
+    enum dr_code rc = dr_q_set_undo(q, op->id, wish, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (wish->to_step != 0) {
+        return dr_q_rollback_to(q, op->id, wish->to_step, wish->by, wish->reason, err);
+    }
+    if (op->status == DR_O_ROLLED_BACK || op->status == DR_O_ROLLBACK_BLOCKED) {
+        return dr_q_roll_back_again(q, op, wish->by, wish->reason, err);
+    }
+    return op->wish == DR_WISH_ROLLBACK ? DR_OK : run_wish(q, &(struct queue_job){.arg = &w}, err);
+}
+
+static enum dr_code run_rollback(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    const struct rollback_work *w = job->arg;
+    struct dr_op *op = dr_calloc(1, sizeof *op);
+    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
+    if (rc == DR_OK && op->is_archive_expired && !op->is_irreversible) {
+        rc = refuse(op, "cannot be rolled back: its archive has expired", err);
+    }
+    if (rc == DR_OK) {
+        rc = w->wish == NULL ? dr_q_check_return(q, op, err) : ask_rollback(q, op, w->wish, err);
+    }
+    dr_free(op);
+    return rc;
+}
+
+enum dr_code dr_queue_rollback(struct dr_queue *q, int64_t op_id,
+                               const struct dr_rollback_wish *wish, struct dr_err *err)
+{
+    struct rollback_work w = {.op_id = op_id, .wish = wish};
+    enum dr_code rc = dr_q_commit(q, run_rollback, &w, err);
+    if (rc == DR_OK) {
+        dr_fault_mark("queue.wish.set");
+    }
+    return rc;
+}
+
+enum dr_code dr_queue_check_rollback(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    struct rollback_work w = {.op_id = op_id};
+    return dr_q_commit(q, run_rollback, &w, err);
 }
 
 struct tune_work {

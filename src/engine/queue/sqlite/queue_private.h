@@ -168,7 +168,15 @@ DR_MUST enum dr_code dr_q_can_move(struct queue_conn *c, int64_t op_id, bool *ca
 /* "c0".."c9": the columns of operations that count steps by status. */
 #define QUEUE_COUNTS "c0,c1,c2,c3,c4,c5,c6,c7,c8,c9"
 
+/* rollback.c: begins a partial rollback. */
+DR_MUST enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
+                                      const char *by, const char *reason, struct dr_err *err);
+
 /* ---- rounds.c ---- */
+
+/* Stores the options and the URL of the wish. */
+DR_MUST enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id,
+                                   const struct dr_rollback_wish *wish, struct dr_err *err);
 
 /* Puts quarantined undo steps back, and where an archive allows it begins another round. No step
  * may be leased. */

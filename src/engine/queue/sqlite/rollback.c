@@ -108,15 +108,9 @@ enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_t step_i
 /* --- in part -----------------------------------------------------------------------------------
  */
 
-struct part_work {
-    int64_t op_id, step_id;
-    const char *by;
-    const char *reason;
-};
-
 /* A step that stays may not be of a later stage than one that goes: it would have run after it. */
-static enum dr_code check_part(struct dr_queue *q, const struct part_work *w,
-                               const struct dr_op *op, struct dr_err *err)
+static enum dr_code check_part(struct dr_queue *q, const struct dr_op *op, int64_t step_id,
+                               struct dr_err *err)
 {
     static const char mine[] = "SELECT count(*) FROM steps WHERE id=?2 AND " QUEUE_STEPS_OF_1;
     static const char crossing[] =
@@ -127,23 +121,18 @@ static enum dr_code check_part(struct dr_queue *q, const struct part_work *w,
         return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is %s: there is nothing to undo",
                        op->id, dr_op_status_name(op->status));
     }
-    if (op->is_archive_expired) {
-        return dr_fail(err, DR_REFUSED,
-                       "operation %" PRId64 " cannot be rolled back: its archive has expired",
-                       op->id);
-    }
-    enum dr_code rc = dr_q_int(&q->w, &found, 0, err, mine, "ii", w->op_id, w->step_id);
+    enum dr_code rc = dr_q_int(&q->w, &found, 0, err, mine, "ii", op->id, step_id);
     if (rc == DR_OK && found == 0) {
         rc = dr_fail(err, DR_NOT_FOUND,
                      "step %" PRId64 " is not a step of operation %" PRId64
                      "; drover status %" PRId64 " --steps lists them",
-                     w->step_id, w->op_id, w->op_id);
+                     step_id, op->id, op->id);
     }
     if (rc == DR_OK) {
         rc = dr_q_check_return(q, op, err);
     }
     if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &found, 0, err, crossing, "ii", w->op_id, w->step_id);
+        rc = dr_q_int(&q->w, &found, 0, err, crossing, "ii", op->id, step_id);
     }
     if (rc == DR_OK && found != 0) {
         rc = dr_fail(err, DR_REFUSED,
@@ -154,15 +143,15 @@ static enum dr_code check_part(struct dr_queue *q, const struct part_work *w,
     return rc;
 }
 
-static enum dr_code run_part(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id, const char *by,
+                              const char *reason, struct dr_err *err)
 {
     static const char rolling[] = "SELECT is_rolling_back FROM operations WHERE id=?";
-    const struct part_work *w = job->arg;
     int64_t is_rolling_back = 0;
     struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
+    enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, op_id, op, err);
     if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &is_rolling_back, 0, err, rolling, "i", w->op_id);
+        rc = dr_q_int(&q->w, &is_rolling_back, 0, err, rolling, "i", op_id);
     }
     if (rc == DR_OK && is_rolling_back != 0) {
         rc = dr_fail(err, DR_REFUSED,
@@ -170,23 +159,10 @@ static enum dr_code run_part(struct dr_queue *q, struct queue_job *job, struct d
                      op->id);
     }
     if (rc == DR_OK) {
-        rc = check_part(q, w, op, err);
+        rc = check_part(q, op, step_id, err);
     }
     dr_free(op);
-    return rc == DR_OK
-               ? dr_q_turn_back(q, w->op_id, w->step_id, QUEUE_BY_PERSON, w->by, w->reason, err)
-               : rc;
-}
-
-enum dr_code dr_queue_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
-                                  const char *by, const char *reason, struct dr_err *err)
-{
-    struct part_work w = {.op_id = op_id, .step_id = step_id, .by = by, .reason = reason};
-    enum dr_code rc = dr_q_commit(q, run_part, &w, err);
-    if (rc == DR_OK) {
-        dr_fault_mark("queue.wish.set");
-    }
-    return rc;
+    return rc == DR_OK ? dr_q_turn_back(q, op_id, step_id, QUEUE_BY_PERSON, by, reason, err) : rc;
 }
 
 /* --- reading the history -----------------------------------------------------------------------

@@ -152,55 +152,47 @@ enum dr_code dr_queue_note_history(struct dr_queue *q, const struct dr_lease *l,
 
 /* ---- options and address ---- */
 
-struct settings_work {
-    int64_t op_id;
-    const char *fit_json, *store_url, *by;
-};
-
 /* Items that the running round has passed were judged by the old options. */
-static enum dr_code set_fit(struct dr_queue *q, const struct settings_work *w, struct dr_err *err)
+static enum dr_code set_fit(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
+                            struct dr_err *err)
 {
     static const char due[] =
         "UPDATE operations SET is_recheck_due=1 WHERE id=?1 AND is_rolling_back AND ended_at=0 AND"
         " (SELECT undo_fit IS NOT ?2 FROM texts WHERE op_id=?1)";
     static const char set[] = "UPDATE texts SET undo_fit=?2 WHERE op_id=?1";
     char what[DR_REASON_BYTES];
-    enum dr_code rc = dr_q_run(&q->w, err, due, "is", w->op_id, w->fit_json);
+    enum dr_code rc = dr_q_run(&q->w, err, due, "is", op_id, w->fit_json);
     if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, set, "is", w->op_id, w->fit_json);
+        rc = dr_q_run(&q->w, err, set, "is", op_id, w->fit_json);
     }
     (void)snprintf(what, sizeof what, "rollback options: %s", w->fit_json);
-    return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, what, err) : rc;
+    return rc == DR_OK ? dr_q_audit(q, op_id, w->by, what, err) : rc;
 }
 
-static enum dr_code set_url(struct dr_queue *q, const struct settings_work *w, struct dr_err *err)
+static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
+                            struct dr_err *err)
 {
-    static const char *const set[] = {"UPDATE operations SET store_url=?2 WHERE id=?1",
-                                      "UPDATE cleanups SET store_url=?2 WHERE op_id=?1"};
+    static const char *const set[] = {
+        "UPDATE operations SET store_url=?2 WHERE id=?1",
+        "UPDATE cleanups SET store_url=?2 WHERE op_id=?1",
+        "UPDATE texts SET request_json=json_replace(request_json, '$.store', ?2) WHERE op_id=?1 AND"
+        " json_valid(request_json)"};
     char shown[DR_REASON_BYTES / 2];
     char what[DR_REASON_BYTES];
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof set / sizeof set[0]; i++) {
-        rc = dr_q_run(&q->w, err, set[i], "is", w->op_id, w->store_url);
+        rc = dr_q_run(&q->w, err, set[i], "is", op_id, w->store_url);
     }
     (void)snprintf(what, sizeof what, "store: %s",
                    dr_url_redact(w->store_url, shown, sizeof shown));
-    return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, what, err) : rc;
+    return rc == DR_OK ? dr_q_audit(q, op_id, w->by, what, err) : rc;
 }
 
-static enum dr_code run_settings(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *wish,
+                           struct dr_err *err)
 {
-    const struct settings_work *w = job->arg;
-    enum dr_code rc = w->fit_json == NULL ? DR_OK : set_fit(q, w, err);
-    return rc == DR_OK && w->store_url != NULL ? set_url(q, w, err) : rc;
-}
-
-enum dr_code dr_queue_set_undo(struct dr_queue *q, int64_t op_id, const char *fit_json,
-                               const char *store_url, const char *by, struct dr_err *err)
-{
-    struct settings_work w = {
-        .op_id = op_id, .fit_json = fit_json, .store_url = store_url, .by = by};
-    return fit_json == NULL && store_url == NULL ? DR_OK : dr_q_commit(q, run_settings, &w, err);
+    enum dr_code rc = wish->fit_json == NULL ? DR_OK : set_fit(q, op_id, wish, err);
+    return rc == DR_OK && wish->store_url != NULL ? set_url(q, op_id, wish, err) : rc;
 }
 
 enum dr_code dr_queue_undo_facts(struct dr_queue *q, int64_t op_id, struct dr_undo_facts *out,

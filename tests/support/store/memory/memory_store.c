@@ -269,6 +269,7 @@ static enum dr_code mark_items(const struct dr_memory_walk *w, const struct dr_b
             unmark_rows(w->part);
             return rc;
         }
+        batch->item[i].has_stayed = row == NULL || row->is_erased || state == ITEM_CHANGED;
         if (row == NULL || row->is_erased) {
             tally->absent++;
         } else if (state == ITEM_CHANGED) {
@@ -331,6 +332,7 @@ static enum dr_code probe_memory(void *impl, const struct dr_range *range,
         enum item_state state = ITEM_ABSENT;
         struct dr_memory_row *row = NULL;
         rc = look_at_item(&w, &batch->item[i], &state, &row, err);
+        batch->item[i].has_stayed = state != ITEM_ABSENT;
         switch (state) {
         case ITEM_SAME:
             seen.same++;
@@ -352,9 +354,10 @@ static enum dr_code probe_memory(void *impl, const struct dr_range *range,
 
 /* Put one item back unless something is there. */
 static enum dr_code restore_item(const struct dr_memory_collection *c, struct dr_memory_part *part,
-                                 const struct dr_item *item, struct dr_tally *tally,
-                                 struct dr_err *err)
+                                 const struct dr_batch *batch, uint64_t i, bool is_writing,
+                                 struct dr_tally *tally, struct dr_err *err)
 {
+    const struct dr_item *item = &batch->item[i];
     size_t at = 0;
     int64_t id = 0;
     struct dr_memory_row *row = NULL;
@@ -378,6 +381,12 @@ static enum dr_code restore_item(const struct dr_memory_collection *c, struct dr
                        memcmp(part->row[at]->bytes, row->bytes, row->byte_count) == 0;
         tally->same += is_same ? 1 : 0;
         tally->conflicts += is_same ? 0 : 1;
+        rc = is_same ? DR_OK
+                     : dr_batch_reject(batch, i, DR_REJECT_KEY_TAKEN,
+                                       json_pack("{s:I}", "id", (json_int_t)id),
+                                       "another row has its key", err);
+    } else if (!is_writing) {
+        tally->restored++;
     } else {
         row->stored_hash = dr_memory_hash_of(c, row);
         rc = dr_memory_insert_row(part, at, row, err);
@@ -417,10 +426,12 @@ static enum dr_code restore_memory(void *impl, const struct dr_range *range,
                      range->node);
         goto out;
     }
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        rc = restore_item(c, part, &batch->item[i], &done, err);
+    const enum dr_restore_mode mode =
+        range->restore == NULL ? DR_RESTORE_WRITE : range->restore->mode;
+    for (uint64_t i = 0; rc == DR_OK && mode != DR_RESTORE_COMPARE && i < batch->count; i++) {
+        rc = restore_item(c, part, batch, i, mode == DR_RESTORE_WRITE, &done, err);
     }
-    m->version += done.restored > 0 ? 1 : 0;
+    m->version += done.restored > 0 && mode == DR_RESTORE_WRITE ? 1 : 0;
     if (rc == DR_OK) {
         *tally = done;
     }

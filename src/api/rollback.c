@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* POST /operations/{id}/rollback: stores the wish for a rollback, or answers its dry run. Runs on
+ * the request's thread. */
+#include <string.h>
+
+#include "api/api_private.h"
+#include "base/secret.h"
+#include "engine/undo/rollback.h"
+
+struct body {
+    struct dr_rollback_request request;
+    const char *reason;
+    bool is_dry_run;
+};
+
+static enum dr_code read_body(const struct dr_call *c, struct body *b, struct dr_err *err)
+{
+    struct dr_jr r;
+    if (c->json == NULL) {
+        return DR_OK;
+    }
+    dr_jr_init(&r, c->json, "body", err);
+    (void)dr_jr_string(&r, "reason", false, &b->reason);
+    (void)dr_jr_i64(&r, "to_step", false, 1, INT64_MAX, &b->request.to_step);
+    (void)dr_jr_bool(&r, "dry_run", false, &b->is_dry_run);
+    (void)dr_jr_string(&r, "url", false, &b->request.url);
+    (void)dr_jr_bool(&r, "same_database", false, &b->request.is_same_database);
+    (void)dr_jr_object(&r, "options", false, &b->request.fit);
+    (void)dr_jr_bool(&r, "reset_options", false, &b->request.resets_fit);
+    enum dr_code rc = dr_jr_finish(&r);
+    if (rc == DR_OK && strlen(b->reason) >= DR_REASON_BYTES) {
+        rc = dr_fail(err, DR_INPUT, "body.reason: is longer than %d bytes", DR_REASON_BYTES - 1);
+    }
+    return rc;
+}
+
+/* It is as heavy as a plan, and waits in the same line. */
+static enum dr_code dry_run(struct dr_call *c, const struct dr_rollback *r, struct dr_err *err)
+{
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_api_begin_plan(c->api, err);
+    if (rc == DR_OK) {
+        rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &c->reply, &c->place, err);
+        dr_api_end_plan(c->api);
+    }
+    return rc;
+}
+
+static enum dr_code ask(struct dr_call *c, const struct dr_rollback *r, const char *reason,
+                        struct dr_err *err)
+{
+    char shown[DR_REASON_BYTES];
+    c->place = DR_AT_DATA;
+    int64_t begin = dr_mono_us();
+    (void)dr_secret_hide(reason, strlen(reason), shown, sizeof shown);
+    enum dr_code rc = dr_rollback_ask(r, c->who, shown, err);
+    dr_api_count_commit(c->api, begin);
+    if (rc == DR_OK) {
+        rc = dr_api_get(c, err);
+    }
+    if (rc == DR_OK) {
+        c->status = MHD_HTTP_ACCEPTED;
+    }
+    return rc;
+}
+
+/* Whoever chooses where the rows go can read the archive, so that needs an admin. */
+static bool is_redirected(const struct dr_rollback_request *request)
+{
+    return request->url != NULL || json_object_get(request->fit, "rename_table") != NULL;
+}
+
+enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)
+{
+    const struct dr_serve *serve = c->api->serve;
+    struct body b = {.reason = ""};
+    struct dr_rollback r = {0};
+    struct dr_op op;
+    enum dr_code rc = read_body(c, &b, err);
+    if (rc == DR_OK && is_redirected(&b.request)) {
+        rc = dr_call_need(c, DR_ROLE_ADMIN, "a rollback to another URL or table", err);
+    }
+    if (rc == DR_OK) {
+        c->place = DR_AT_DATA;
+        rc = dr_queue_op(serve->queue, c->op_id, &op, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_rollback_init(&r, serve->queue, serve->context, &op, &b.request, &c->place, err);
+    }
+    if (rc == DR_OK) {
+        rc = b.is_dry_run ? dry_run(c, &r, err) : ask(c, &r, b.reason, err);
+    }
+    dr_rollback_fini(&r);
+    return rc;
+}

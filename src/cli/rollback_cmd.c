@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands rollback and stop --now. If the data folder has no owner, the rollback runs in this
+ * process. Main thread. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "cli/cli_private.h"
+#include "engine/operation/paths.h"
+#include "engine/undo/rollback.h"
+
+/* ---- options ---- */
+
+static const struct fit_option {
+    const char *name, *key;
+    const char *pair; /* how its value is written; NULL: a name alone */
+} fit_options[] = {
+    {"drop-column", "drop_column", NULL},          {"convert-column", "convert_column", NULL},
+    {"rename-column", "rename_column", "OLD=NEW"}, {"fill-column", "fill_column", "COLUMN=VALUE"},
+    {"rename-table", "rename_table", "OLD=NEW"},
+};
+
+static enum dr_code add_value(json_t *values, const struct fit_option *o, const char *text,
+                              struct dr_err *err)
+{
+    const size_t name_bytes = o->pair == NULL ? strlen(text) : strcspn(text, "=");
+    const bool may_be_empty = strcmp(o->key, "fill_column") == 0;
+    if (name_bytes == 0 || (o->pair != NULL && (text[name_bytes] == '\0' ||
+                                                (text[name_bytes + 1] == '\0' && !may_be_empty)))) {
+        return dr_fail(err, DR_USAGE, "--%s: expected %s", o->name,
+                       o->pair != NULL ? o->pair : "the name of a column");
+    }
+    int bad = o->pair == NULL ? json_array_append_new(values, json_string(text))
+                              : json_object_setn_new(values, text, name_bytes,
+                                                     json_string(text + name_bytes + 1));
+    return bad == 0 ? DR_OK : dr_fail(err, DR_USAGE, "--%s: is not valid UTF-8", o->name);
+}
+
+static enum dr_code read_fit(const struct dr_args *a, json_t *fit, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof fit_options / sizeof fit_options[0]; i++) {
+        const struct fit_option *o = &fit_options[i];
+        if (!dr_args_has(a, o->name)) {
+            continue;
+        }
+        json_t *values = o->pair == NULL ? json_array() : json_object();
+        rc = json_object_set_new(fit, o->key, values) == 0 ? DR_OK : dr_fail_nomem(err);
+        const char *text = NULL;
+        for (uint32_t n = 0; rc == DR_OK && (text = dr_args_nth(a, o->name, n)) != NULL; n++) {
+            rc = add_value(values, o, text, err);
+        }
+    }
+    return rc;
+}
+
+/* `given` keeps what the request points to. */
+static enum dr_code read_request(const struct dr_args *a, json_t *given,
+                                 struct dr_rollback_request *out, struct dr_err *err)
+{
+    const uint64_t to = dr_args_u64(a, "to", 0);
+    const char *url = dr_args_text(a, "url", NULL);
+    *out = (struct dr_rollback_request){.resets_fit = dr_args_has(a, "reset-options"),
+                                        .is_same_database = dr_args_has(a, "same-database"),
+                                        .to_step = (int64_t)to};
+    if (dr_args_has(a, "to") && (to == 0 || to >= INT64_MAX)) {
+        return dr_fail(err, DR_USAGE,
+                       "--to: expected the number of a step; drover steps OP lists them");
+    }
+    if (out->is_same_database && url == NULL) {
+        return dr_fail(err, DR_USAGE, "--same-database needs --url");
+    }
+    if (json_object_set_new(given, "fit", json_object()) != 0) {
+        return dr_fail_nomem(err);
+    }
+    if (url != NULL && json_object_set_new(given, "store", json_string(url)) != 0) {
+        return dr_fail(err, DR_USAGE, "--url: is not valid UTF-8");
+    }
+    dr_cli_hide_urls(a);
+    enum dr_code rc = dr_job_resolve_paths(given, err);
+    out->url = json_string_value(json_object_get(given, "store"));
+    out->fit = json_object_get(given, "fit");
+    return rc == DR_OK ? read_fit(a, json_object_get(given, "fit"), err) : rc;
+}
+
+/* ---- looking first ---- */
+
+static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *exit_out,
+                            struct dr_err *err)
+{
+    json_t *preview = NULL;
+    struct dr_str out = {0};
+    enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->place, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    *exit_out = json_is_true(json_object_get(preview, "complete")) ? DR_EXIT_DONE : DR_EXIT_BLOCKED;
+    if (c->is_json) {
+        return dr_cli_put_json(preview, err);
+    }
+    dr_rollback_print_preview(preview, &out);
+    json_decref(preview);
+    return dr_cli_put_text(&out, err);
+}
+
+/* An operation that is still running must stop at once, and a store that cannot be asked now must
+ * not prevent the wish. Rows that need an option are never written without it. */
+static void show_differences(const struct dr_cli *c, const struct dr_rollback *r)
+{
+    json_t *preview = NULL;
+    struct dr_str lines = {0};
+    struct dr_err ignored = {0};
+    enum dr_place place = DR_AT_NOTHING;
+    if (dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
+        dr_rollback_preview(r, DR_RESTORE_COMPARE, &preview, &place, &ignored) == DR_OK) {
+        dr_rollback_print_differences(preview, !c->is_quiet, &lines);
+        (void)fputs(dr_str_text(&lines), stderr);
+    }
+    dr_str_fini(&lines);
+    json_decref(preview);
+}
+
+/* Whether a new round would change neither the store nor the result. */
+static enum dr_code is_all_back(struct dr_cli *c, const struct dr_rollback *r, bool *is_out,
+                                struct dr_err *err)
+{
+    json_t *preview = NULL;
+    enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->place, err);
+    *is_out =
+        json_is_true(json_object_get(preview, "complete")) &&
+        json_integer_value(json_object_get(json_object_get(preview, "items"), "missing")) == 0;
+    json_decref(preview);
+    return rc;
+}
+
+/* Scripts repeat a finished rollback without --yes. That stays a success while nothing is missing,
+ * but writing needs the confirmation. */
+static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, bool is_stop,
+                                bool *is_out, struct dr_err *err)
+{
+    bool can_repeat = false;
+    *is_out = false;
+    if (r->to_step != 0 || (r->op.status != DR_O_ROLLED_BACK && !dr_op_is_incomplete(&r->op))) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_queue_can_repeat(c->queue, r->op.id, &can_repeat, err);
+    *is_out = is_stop || !can_repeat;
+    if (rc != DR_OK || *is_out || r->op.status != DR_O_ROLLED_BACK || r->has_new_fit ||
+        r->has_new_url || c->is_yes || isatty(STDIN_FILENO) != 0) {
+        return rc;
+    }
+    return is_all_back(c, r, is_out, err);
+}
+
+/* ---- running ---- */
+
+/* Stores --rate and --throttled. Called after the wish, so that a refused rollback changes nothing
+ * and the purge never runs at the rollback's rate. */
+static enum dr_code throttle_undo(struct dr_cli *c, int64_t op_id, struct dr_err *err)
+{
+    json_t *whole = NULL;
+    json_t *changes = NULL;
+    enum dr_code rc = dr_cli_tuning_options(c, &changes, err);
+    if (rc == DR_OK && changes != NULL) {
+        rc = dr_steer_tune(c->queue, op_id, changes, "rollback", c->who, &whole, err);
+    }
+    json_decref(whole);
+    json_decref(changes);
+    return rc;
+}
+
+static void say_if_owner_is_busy(struct dr_cli *c, int64_t op_id)
+{
+    dr_queue_owner(c->queue, &c->owner);
+    if (c->owner.op_id != 0 && c->owner.op_id != op_id) {
+        dr_cli_say(c,
+                   "the rollback starts when the other run ends (%s); to end it: drover stop %lld",
+                   c->owner.holder, (long long)c->owner.op_id);
+    }
+}
+
+/* Runs the rollback here, or follows the owner and takes over if the owner dies. */
+static enum dr_code undo_to_the_end(struct dr_cli *c, int64_t op_id, struct dr_err *err)
+{
+    bool is_ended = false;
+    enum dr_code rc = throttle_undo(c, op_id, err);
+    while (rc == DR_OK && !is_ended) {
+        c->place = DR_AT_DATA;
+        rc = dr_queue_own(c->queue, err);
+        if (rc == DR_OK) {
+            return dr_cli_pool(c, op_id, false, err);
+        }
+        if (rc == DR_BUSY) {
+            dr_err_clear(err);
+            say_if_owner_is_busy(c, op_id);
+            rc = dr_cli_follow(c, op_id, true, &is_ended, err);
+        }
+    }
+    return rc;
+}
+
+/* A partial rollback ends as stopped. */
+static enum dr_code judge_part(struct dr_cli *c, int64_t op_id, int *exit_out, struct dr_err *err)
+{
+    struct dr_op op;
+    enum dr_code rc = dr_queue_op(c->queue, op_id, &op, err);
+    if (rc == DR_OK && *exit_out == DR_EXIT_EARLY) {
+        *exit_out = op.items_misfit + op.items_damaged > 0 ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
+    }
+    return rc;
+}
+
+static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, bool is_stop,
+                              int *exit_out, struct dr_err *err)
+{
+    const struct dr_op *op = &r->op;
+    const struct dr_cli_reason reason = dr_cli_reason(c);
+    bool is_over = false;
+    enum dr_code rc = is_needless(c, r, is_stop, &is_over, err);
+    if (rc == DR_OK && is_over) {
+        dr_cli_catch_up_records(c);
+        return dr_cli_conclude(c, op->id, true, exit_out, err);
+    }
+    if (rc == DR_OK) {
+        show_differences(c, r);
+    }
+    bool is_approved = op->wish == DR_WISH_ROLLBACK && op->status != DR_O_ROLLED_BACK &&
+                       r->to_step == 0 && !r->has_new_fit && !r->has_new_url;
+    if (rc == DR_OK && !is_approved) {
+        rc = dr_cli_approve_rollback(c, op, r->to_step, err);
+    }
+    if (rc == DR_OK) {
+        c->place = DR_AT_DATA;
+        rc = dr_rollback_ask(r, c->who,
+                             reason.text[0] == '\0' && is_stop ? "stop --now" : reason.text, err);
+    }
+    if (rc == DR_OK) {
+        rc = undo_to_the_end(c, op->id, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_cli_conclude(c, op->id, true, exit_out, err);
+    }
+    return rc == DR_OK && r->to_step != 0 ? judge_part(c, op->id, exit_out, err) : rc;
+}
+
+static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr_err *err)
+{
+    struct dr_rollback_request request;
+    struct dr_rollback r = {0};
+    struct dr_op op;
+    json_t *given = json_object();
+    enum dr_code rc = read_request(c->args, given, &request, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_op(c, &op, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_rollback_init(&r, c->queue, &c->context, &op, &request, &c->place, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_args_has(c->args, "dry-run") ? dry_run(c, &r, exit_out, err)
+                                             : roll_back(c, &r, is_stop, exit_out, err);
+    }
+    dr_rollback_fini(&r);
+    json_decref(given);
+    return rc;
+}
+
+enum dr_code dr_cli_rollback(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    return run(c, false, exit_out, err);
+}
+
+enum dr_code dr_cli_stop_now(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    return run(c, true, exit_out, err);
+}

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks a request for a rollback, and stores it. */
+#include "engine/undo/rollback.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/str.h"
+#include "engine/operation/paths.h"
+#include "engine/undo/address.h"
+
+enum { FIT_BYTES_MAX = 256 * 1024 };
+
+static bool has_member(const json_t *list, const json_t *wanted)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (json_equal(json_array_get(list, i), wanted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Lists are joined, and in maps the new value wins. Returns 0, or -1 when memory is short. */
+static int add_option(json_t *fit, const char *key, json_t *value)
+{
+    json_t *own = json_object_get(fit, key);
+    if (own == NULL) {
+        return json_object_set(fit, key, value);
+    }
+    if (json_is_object(own)) {
+        return json_object_update(own, value);
+    }
+    int bad = 0;
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        json_t *name = json_array_get(value, i);
+        bad |= has_member(own, name) ? 0 : json_array_append(own, name);
+    }
+    return bad;
+}
+
+static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_request *request,
+                              struct dr_err *err)
+{
+    const char *key;
+    json_t *value;
+    r->has_new_fit = request->resets_fit || json_object_size(request->fit) > 0;
+    if (!r->has_new_fit) {
+        return DR_OK;
+    }
+    if (r->fit == NULL || request->resets_fit) {
+        json_decref(r->fit);
+        r->fit = json_object();
+    }
+    if (json_dumpb(request->fit, NULL, 0, 0) + json_dumpb(r->fit, NULL, 0, 0) > FIT_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT, "the options of a rollback may have at most %d KiB",
+                       FIT_BYTES_MAX / 1024);
+    }
+    enum dr_code rc = dr_fit_check(request->fit, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    int bad = r->fit == NULL;
+    json_object_foreach((json_t *)request->fit, key, value)
+    {
+        bad |= add_option(r->fit, key, value);
+    }
+    return bad != 0 ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_request *request,
+                             const struct dr_store_identity *planned, enum dr_place *place_out,
+                             struct dr_err *err)
+{
+    if (request->url == NULL) {
+        return request->is_same_database ? dr_fail(err, DR_INPUT, "same_database: needs a url")
+                                         : DR_OK;
+    }
+    if (dr_runner_find(r->op.store_url, NULL) != NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " takes its nodes from the catalog, not from a URL",
+                       r->op.id);
+    }
+    if (dr_url_is_relative(request->url)) {
+        return dr_fail(err, DR_INPUT, "url: an SQLite file needs its full path");
+    }
+    *place_out = DR_AT_STORE;
+    enum dr_code rc =
+        dr_address_check(&r->op, planned, request->url, request->is_same_database, err);
+    if (rc == DR_OK) {
+        dr_copy_text(r->op.store_url, sizeof r->op.store_url, request->url);
+        r->has_new_url = true;
+    }
+    return rc;
+}
+
+enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
+                              const struct dr_context *context, const struct dr_op *op,
+                              const struct dr_rollback_request *request, enum dr_place *place_out,
+                              struct dr_err *err)
+{
+    struct dr_undo_facts facts;
+    *r = (struct dr_rollback){
+        .queue = q, .context = context, .op = *op, .to_step = request->to_step};
+    *place_out = DR_AT_DATA;
+    enum dr_code rc = dr_queue_undo_facts(q, op->id, &facts, err);
+    r->fit = facts.fit;
+    if (rc == DR_OK) {
+        *place_out = DR_AT_NOTHING;
+        rc = merge_fit(r, request, err);
+    }
+    return rc == DR_OK ? take_url(r, request, &facts.store, place_out, err) : rc;
+}
+
+void dr_rollback_fini(struct dr_rollback *r)
+{
+    json_decref(r->fit);
+    r->fit = NULL;
+}
+
+enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const char *reason,
+                             struct dr_err *err)
+{
+    char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
+    if (r->has_new_fit && fit == NULL) {
+        return dr_fail_nomem(err);
+    }
+    const struct dr_rollback_wish wish = {.to_step = r->to_step,
+                                          .fit_json = fit,
+                                          .store_url = r->has_new_url ? r->op.store_url : NULL,
+                                          .by = by,
+                                          .reason = reason};
+    enum dr_code rc = dr_queue_rollback(r->queue, r->op.id, &wish, err);
+    dr_free(fit);
+    return rc;
+}

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A request for a rollback, as the command line and the API take it: options that fit archived rows
+ * to today's tables, and a new address. Any thread. Blocks. */
+#ifndef DR_ENGINE_UNDO_ROLLBACK_H
+#define DR_ENGINE_UNDO_ROLLBACK_H
+
+#include "engine/operation/place.h"
+#include "engine/queue/queue.h"
+#include "engine/runner.h"
+
+struct dr_rollback_request {
+    const json_t *fit;     /* see dr_fit_check; may be NULL */
+    bool resets_fit;       /* otherwise `fit` is added to the options of earlier rounds */
+    const char *url;       /* NULL: the operation's own */
+    bool is_same_database; /* the operator vouches for `url` */
+    int64_t to_step;       /* see struct dr_rollback_wish; 0: everything */
+};
+
+struct dr_rollback {
+    struct dr_queue *queue;
+    const struct dr_context *context;
+    struct dr_op op; /* with the new URL */
+    int64_t to_step;
+    json_t *fit; /* all options that apply, or NULL */
+    bool has_new_fit, has_new_url;
+};
+
+/* Checks the request, and connects to a new URL. Changes nothing. Call dr_rollback_fini afterwards,
+ * also on failure. */
+DR_MUST enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
+                                      const struct dr_context *context, const struct dr_op *op,
+                                      const struct dr_rollback_request *request,
+                                      enum dr_place *place_out, struct dr_err *err);
+void dr_rollback_fini(struct dr_rollback *r);
+/* Stores options and URL, and asks for the rollback or for its next round. Durable. */
+DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by,
+                                     const char *reason, struct dr_err *err);
+
+/* Goes through the archive as the rollback would, and leaves store and data folder as they are:
+ *   {"operation", "dry_run": true, "complete", "steps",
+ *    "items": {"done", "undone", "missing", "conflicts", "misfits", "damaged"},
+ *    "differences": [...], "causes": {CAUSE: ITEMS}, "not_restored": [the first lines of the list]}
+ * With DR_RESTORE_COMPARE it is quick, and only "differences" is filled. */
+DR_MUST enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
+                                         json_t **out, enum dr_place *place_out,
+                                         struct dr_err *err);
+/* One line for each of "differences", with the option that settles it. */
+void dr_rollback_print_differences(const json_t *preview, bool with_settled, struct dr_str *out);
+void dr_rollback_print_preview(const json_t *preview, struct dr_str *out);
+
+#endif
