@@ -40,7 +40,8 @@ enum dr_code dr_q_rollback_end(struct dr_queue *q, int64_t op_id, struct dr_err 
 {
     static const char sql[] =
         "UPDATE rollbacks SET ended_at=?2, undone=(SELECT c8 FROM operations WHERE id=?1) -"
-        " undone_before WHERE op_id=?1 AND ended_at=0";
+        " undone_before, is_incomplete=(SELECT items_misfit+items_damaged>0 FROM operations WHERE"
+        " id=?1) WHERE op_id=?1 AND ended_at=0";
     return dr_q_run(&q->w, err, sql, "ii", op_id, dr_wall_now());
 }
 
@@ -184,12 +185,14 @@ static void fill_run(sqlite3_stmt *st, struct dr_rollback_run *r)
     dr_copy_text(r->first_error, sizeof r->first_error, dr_sql_text(st, 11));
     r->failed = (uint64_t)sqlite3_column_int64(st, 12);
     r->is_cleanup = sqlite3_column_int(st, 14) != 0;
+    bool is_incomplete = sqlite3_column_int(st, 15) != 0;
     bool is_known = sqlite3_column_int(st, 13) != 0;
     dr_copy_text(r->result, sizeof r->result,
-                 r->ended_at > 0 ? "done"
-                 : !is_known     ? "abandoned"
-                 : r->failed > 0 ? "blocked"
-                                 : "running");
+                 is_incomplete     ? "blocked"
+                 : r->ended_at > 0 ? "done"
+                 : !is_known       ? "abandoned"
+                 : r->failed > 0   ? "blocked"
+                                   : "running");
 }
 
 enum dr_code dr_queue_rollbacks(struct dr_queue *q, int64_t op_id, int64_t before,
@@ -200,7 +203,8 @@ enum dr_code dr_queue_rollbacks(struct dr_queue *q, int64_t op_id, int64_t befor
         "SELECT r.id, r.op_id, r.trigger, r.by, r.reason, r.to_step, r.started_at, r.ended_at,"
         " r.steps, CASE WHEN r.ended_at>0 THEN r.undone ELSE ifnull(o.c8 - r.undone_before, 0) END,"
         " r.worked_ms, r.first_error, CASE WHEN r.ended_at>0 THEN 0 ELSE ifnull(o.c9, 0) END,"
-        " o.id IS NOT NULL, r.is_cleanup FROM rollbacks r LEFT JOIN operations o ON o.id=r.op_id"
+        " o.id IS NOT NULL, r.is_cleanup, r.is_incomplete"
+        " FROM rollbacks r LEFT JOIN operations o ON o.id=r.op_id"
         " WHERE (?1=0 OR r.op_id=?1) AND (?2=0 OR r.id<?2) ORDER BY r.id DESC LIMIT ?3";
     sqlite3_stmt *st = NULL;
     bool has_row = true;
