@@ -11,7 +11,7 @@ find_rank() {
     case "$1" in
     base) rank=0 ;;
     obs) rank=1 ;;
-    store) rank=2 ;;
+    store | archive) rank=2 ;;
     engine | raft) rank=3 ;;
     jobs | tables | collections | tokenserver) rank=4 ;;
     care) rank=5 ;;
@@ -61,7 +61,7 @@ check_library_header() {
         *) complain "$file: <sqlite3.h> belongs behind base/sql.h, store/sqlite and queue/sqlite" ;; esac ;;
     jansson.h) case "$path" in base/json.[ch]) ;;
         *) complain "$file: <jansson.h> comes through base/json.h" ;; esac ;;
-    zstd.h) case "$path" in engine/archive/*) ;;
+    zstd.h) case "$path" in archive/*) ;;
         *) complain "$file: <zstd.h> belongs to archive/" ;; esac ;;
     grpc/* | protobuf-c/*) case "$path" in api/*) ;;
         *) complain "$file: <$include> belongs to api/" ;; esac ;;

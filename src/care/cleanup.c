@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "care/health_private.h"
-#include "engine/archive/archive.h"
+#include "engine/custody/custody.h"
 #include "engine/operation/steer.h"
 #include "tables/health/health.h"
 
@@ -260,11 +260,7 @@ static enum dr_code clean_state(struct sweep *w, struct dr_err *err)
 static bool has_archive(const struct sweep *w, int64_t op_id)
 {
     char path[PATH_BYTES];
-    (void)dr_archive_path(dr_queue_data_dir(w->queue), op_id, 1, path, sizeof path);
-    char *slash = strrchr(path, '/');
-    if (slash != NULL) {
-        *slash = '\0';
-    }
+    (void)snprintf(path, sizeof path, DR_ARCHIVE_FOLDER, dr_queue_data_dir(w->queue), op_id);
     return access(path, F_OK) == 0;
 }
 
@@ -274,6 +270,7 @@ static enum dr_code clean_archive(void *arg, const struct dr_op *op, struct dr_e
     struct sweep *w = arg;
     struct dr_err failure = {0};
     uint64_t bytes = 0;
+    const struct dr_archive_place place = dr_custody_place(w->queue, op);
     enum dr_code did = DR_OK;
     bool is_over =
         op->archive_until > 0 && op->archive_until <= w->now && dr_op_status_is_final(op->status);
@@ -283,9 +280,7 @@ static enum dr_code clean_archive(void *arg, const struct dr_op *op, struct dr_e
     if (!w->is_dry_run) {
         did = op->is_archive_expired ? DR_OK
                                      : dr_queue_archive_expire(w->queue, op->id, w->by, &failure);
-        did = did == DR_OK
-                  ? dr_archive_remove(dr_queue_data_dir(w->queue), op->id, &bytes, &failure)
-                  : did;
+        did = did == DR_OK ? dr_archive_remove(&place, &bytes, &failure) : did;
     }
     return did != DR_OK ? add_error(w->errors, op->group, failure.msg, err)
                         : add(w->items,

@@ -9,11 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "archive/archive.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "care/account.h"
-#include "engine/archive/archive.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/job.h"
 #include "engine/operation/show.h"

@@ -7,13 +7,13 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/cli_private.h"
-#include "engine/archive/archive.h"
+#include "engine/custody/custody.h"
 
 enum { PATH_BYTES = 4096, WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160 };
 
 struct segments {
     struct dr_cli *c;
-    int64_t op_id;
+    struct dr_archive_place place;
     bool is_verify; /* read everything, else headers only */
     uint64_t files, bytes, frames, items, damaged;
     char first_damage[512];
@@ -37,7 +37,7 @@ static void note_damage(struct segments *s, const char *path, const struct dr_er
 /* True for damage to the archive, which is reported and counted. Other errors end the command. */
 static bool is_damage(enum dr_code rc)
 {
-    return rc == DR_CORRUPT || rc == DR_NOT_FOUND || rc == DR_UNSUPPORTED;
+    return rc == DR_CORRUPT || rc == DR_CONFLICT || rc == DR_UNSUPPORTED;
 }
 
 static enum dr_code verify_segment(struct segments *s, int64_t step_id, const char *path,
@@ -45,9 +45,7 @@ static enum dr_code verify_segment(struct segments *s, int64_t step_id, const ch
 {
     struct stat st;
     uint64_t acked = 0;
-    uint64_t frames = 0;
-    uint64_t items = 0;
-    uint64_t bytes = 0;
+    struct dr_archive_summary found;
     enum dr_code rc = dr_queue_archive_acked(s->c->queue, step_id, &acked, err);
     if (rc != DR_OK) {
         return rc;
@@ -57,15 +55,15 @@ static enum dr_code verify_segment(struct segments *s, int64_t step_id, const ch
         return DR_OK;
     }
     s->files++;
-    rc = dr_archive_verify(path, acked, &frames, &items, &bytes, err);
+    rc = dr_archive_verify(&s->place, &(struct dr_archive_known){.bytes = acked}, &found, err);
     if (is_damage(rc)) {
         note_damage(s, path, err);
         dr_err_clear(err);
         return DR_OK;
     }
-    s->frames += frames;
-    s->items += items;
-    s->bytes += bytes;
+    s->frames += found.frames;
+    s->items += found.items;
+    s->bytes += found.bytes;
     return rc;
 }
 
@@ -78,7 +76,7 @@ static enum dr_code measure_segment(struct segments *s, const char *path, struct
     }
     s->files++;
     s->bytes += (uint64_t)st.st_size;
-    enum dr_code rc = dr_archive_read_open(path, &reader, err);
+    enum dr_code rc = dr_archive_read_open(&s->place, &(struct dr_archive_known){0}, &reader, err);
     if (is_damage(rc)) {
         note_damage(s, path, err);
         dr_err_clear(err);
@@ -105,7 +103,8 @@ static enum dr_code visit_step(void *arg, const struct dr_step *step, bool *more
     if (step->kind != DR_STEP_ERASE) {
         return DR_OK;
     }
-    (void)dr_archive_path(s->c->data_dir, step->op_id, step->id, path, sizeof path);
+    s->place.step_id = step->id;
+    (void)dr_archive_path(&s->place, path, sizeof path);
     s->c->place = DR_AT_ARCHIVE;
     return s->is_verify ? verify_segment(s, step->id, path, err) : measure_segment(s, path, err);
 }
@@ -125,7 +124,7 @@ static json_t *archive_json(const struct dr_op *op, const struct segments *s)
 static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct segments *all = arg;
-    struct segments s = {.c = all->c, .op_id = op->id};
+    struct segments s = {.c = all->c, .place = dr_custody_place(all->c->queue, op)};
     char bytes[COUNT_BYTES];
     char items[COUNT_BYTES];
     char when[WHEN_BYTES];
@@ -192,7 +191,7 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
                      (long long)op.id);
     }
     if (rc == DR_OK) {
-        s.op_id = op.id;
+        s.place = dr_custody_place(c->queue, &op);
         rc = dr_each_step(c->queue, op.id, DR_S_COUNT, visit_step, &s, err);
     }
     if (rc != DR_OK) {
@@ -233,7 +232,8 @@ static enum dr_code expire_op(struct expiry *x, const struct dr_op *op, struct d
         rc = dr_queue_archive_expire(x->c->queue, op->id, x->c->who, err);
     }
     if (rc == DR_OK) {
-        rc = dr_archive_remove(x->c->data_dir, op->id, &bytes, err);
+        const struct dr_archive_place place = dr_custody_place(x->c->queue, op);
+        rc = dr_archive_remove(&place, &bytes, err);
     }
     if (rc == DR_OK && (bytes > 0 || !op->is_archive_expired)) {
         x->count++;

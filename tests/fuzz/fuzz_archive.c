@@ -11,7 +11,7 @@
 #include <xxhash.h>
 #include <zstd.h>
 
-#include "engine/archive/archive.h"
+#include "archive/archive.h"
 
 enum { HEADER_BYTES = 16 + 2 + 8, FRAME_BYTES = 40, SUM_BYTES = 8, INPUT_BYTES_MAX = 1 << 16 };
 

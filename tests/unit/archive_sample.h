@@ -16,11 +16,11 @@
 
 #include <cmocka.h>
 
+#include "archive/archive.h"
 #include "base/err.h"
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "engine/archive/archive.h"
 #include "support/asserts.h"
 
 enum { OP = 7, STEP = 41, FRAMES = 3, LEVEL = 1, IMAGE_BYTES_MAX = 1 << 20, LOOP_MAX = 400 };

@@ -14,10 +14,10 @@
 
 #include <cmocka.h>
 
+#include "archive/archive.h"
 #include "base/err.h"
 #include "base/fault.h"
 #include "base/mem.h"
-#include "engine/archive/archive.h"
 #include "unit/archive_sample.h"
 
 /* ---- reading back ---- */

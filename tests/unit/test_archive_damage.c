@@ -14,10 +14,10 @@
 #include <cmocka.h>
 #include <xxhash.h>
 
+#include "archive/archive.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "engine/archive/archive.h"
 #include "support/names.h"
 #include "unit/archive_sample.h"
 

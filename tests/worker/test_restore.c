@@ -204,16 +204,21 @@ enum damage { MISSING, SHORT, FLIPPED, DAMAGES };
 
 static void damage_archive(const struct hand *h, enum damage damage, char *path, size_t bytes)
 {
-    struct stat st;
+    struct dr_archive_reader *reader = NULL;
     uint8_t byte = 0;
+    const struct dr_archive_place place = dr_custody_step_place(h->b->q, &h->lease);
     (void)archive_of(h, path, bytes);
-    assert_int_equal(stat(path, &st), 0);
+    MUST(h->b, dr_archive_read_open(&place, &(struct dr_archive_known){0}, &reader, &h->b->err));
+    const struct dr_archive_frame last =
+        dr_archive_frame_at(reader, dr_archive_frame_count(reader) - 1);
+    const off_t at = (off_t)(last.offset + last.bytes) - 20;
+    dr_archive_read_close(reader);
     switch (damage) {
     case MISSING:
         assert_int_equal(unlink(path), 0);
         return;
     case SHORT:
-        assert_int_equal(truncate(path, st.st_size - 20), 0);
+        assert_int_equal(truncate(path, at), 0);
         return;
     case FLIPPED:
     case DAMAGES:
@@ -221,27 +226,27 @@ static void damage_archive(const struct hand *h, enum damage damage, char *path,
     }
     int fd = open(path, O_RDWR | O_CLOEXEC);
     assert_true(fd >= 0);
-    assert_int_equal(pread(fd, &byte, 1, st.st_size - 20), 1);
+    assert_int_equal(pread(fd, &byte, 1, at), 1);
     byte ^= 0x40;
-    assert_int_equal(pwrite(fd, &byte, 1, st.st_size - 20), 1);
+    assert_int_equal(pwrite(fd, &byte, 1, at), 1);
     assert_int_equal(close(fd), 0);
 }
 
-static void test_an_archive_that_is_damaged_is_named_and_nothing_is_written(void **state)
+static void test_damage_costs_only_the_frames_that_it_hits(void **state)
 {
     (void)state;
     for (int damage = MISSING; damage < DAMAGES; damage++) {
         struct bed b;
         struct hand h;
         char path[4096];
+        const uint64_t lost = damage == MISSING ? 35 : 5;
         (void)erase_then_undo(&b, &h, "none", 35, NULL, 0);
         damage_archive(&h, (enum damage)damage, path, sizeof path);
-        enum dr_code rc = begin(&h);
-        if (rc == DR_OK) {
-            rc = one_batch(&h);
-        }
-        expect_message(&b, rc, DR_CORRUPT, path);
-        assert_int_equal(rows_now(&b), 0);
+        MUST(&b, begin(&h));
+        MUST(&b, all_batches(&h));
+        assert_int_equal(h.lease.mark.damaged, lost);
+        assert_int_equal(h.lease.mark.undone, 35 - lost);
+        assert_int_equal(rows_now(&b), 35 - lost);
         leave(&b, &h);
     }
 }
@@ -488,7 +493,7 @@ int main(void)
         cmocka_unit_test(test_a_lost_reply_while_restoring_is_made_good),
         cmocka_unit_test(test_a_batch_that_was_never_erased_is_not_counted_as_put_back),
         cmocka_unit_test(test_a_lost_lease_stops_the_restore_before_it_writes),
-        cmocka_unit_test(test_an_archive_that_is_damaged_is_named_and_nothing_is_written),
+        cmocka_unit_test(test_damage_costs_only_the_frames_that_it_hits),
         cmocka_unit_test(test_erasing_does_not_go_on_over_a_damaged_archive),
         cmocka_unit_test(test_a_chunk_that_lives_elsewhere_is_not_restored_to_its_old_node),
         cmocka_unit_test(test_verify_fails_with_the_number_of_rows_left),

@@ -33,11 +33,10 @@ static void test_erasing_a_range_takes_all_of_it_and_nothing_else(void **state)
 
 static uint64_t items_in_archive(const struct hand *h)
 {
-    char path[4096];
-    uint64_t items = 0;
+    struct dr_archive_summary found;
     MUST(h->b,
-         dr_archive_verify(archive_of(h, path, sizeof path), 0, NULL, &items, NULL, &h->b->err));
-    return items;
+         dr_archive_verify(&h->env.archive, &(struct dr_archive_known){0}, &found, &h->b->err));
+    return found.items;
 }
 
 static void count_archive(struct hand *h)

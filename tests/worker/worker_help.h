@@ -15,10 +15,10 @@
 
 #include <cmocka.h>
 
+#include "archive/archive.h"
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "base/str.h"
-#include "engine/archive/archive.h"
 #include "engine/plan/plan.h"
 #include "engine/step/step.h"
 #include "engine/worker/worker.h"

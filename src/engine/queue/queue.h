@@ -261,6 +261,7 @@ struct dr_lease {
     char *rollback_query; /* NULL: none */
     char *cleanup;        /* NULL: none */
     char *store_url;
+    bool has_new_url; /* the operator has replaced the plan's URL */
     dr_mono_ms until; /* after this moment the lease must not be used any more */
 };
 void dr_lease_fini(struct dr_lease *l); /* frees what it owns; fine on a zeroed one */

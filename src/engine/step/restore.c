@@ -8,36 +8,6 @@
 #include "base/fault.h"
 #include "engine/step/step_private.h"
 
-static enum dr_code open_reader(struct dr_step_run *run, struct dr_err *err)
-{
-    char path[4096];
-    struct dr_lease *l = run->lease;
-    enum dr_code rc = dr_archive_read_open(
-        dr_archive_path(run->env->data_dir, l->op_id, l->step_id, path, sizeof path), &run->reader,
-        err);
-    if (rc == DR_NOT_FOUND && l->mark.archive_bytes == 0) {
-        dr_err_clear(err); /* nothing was archived, so nothing was erased */
-        return DR_OK;
-    }
-    if (rc == DR_NOT_FOUND) {
-        return dr_fail(err, DR_CORRUPT,
-                       "%s: the archive of step %" PRId64
-                       " is missing; restore the file, then retry the step",
-                       path, l->step_id);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    uint64_t frames = dr_archive_frame_count(run->reader);
-    if (frames < l->mark.archive_frames) {
-        return dr_fail(err, DR_CORRUPT,
-                       "%s: holds %" PRIu64 " whole frames where %" PRIu64
-                       " were written; restore the file, then retry the step",
-                       path, frames, l->mark.archive_frames);
-    }
-    return DR_OK;
-}
-
 /* Frames whose outcome nobody noted when the rollback was requested: what they erased must be
  * counted before it is put back. A frame that cannot be probed any more counts as erased. */
 static enum dr_code resolve_last_frames(struct dr_step_run *run, struct dr_err *err)
@@ -49,7 +19,7 @@ static enum dr_code resolve_last_frames(struct dr_step_run *run, struct dr_err *
         rc = dr_step_resolve_frame(run, run->reader, n, err);
         if (rc == DR_NOT_FOUND || rc == DR_CONFLICT || rc == DR_UNSUPPORTED || rc == DR_CORRUPT) {
             const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
-            m->done += frame.count;
+            m->done += frame.count - frame.stayed;
             m->archive_frames = n + 1;
             dr_err_clear(err);
             rc = DR_OK;
@@ -81,9 +51,9 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         rc = dr_fail(err, DR_REFUSED, "step %" PRId64 " kept no archive", l->step_id);
     }
     if (rc == DR_OK) {
-        rc = open_reader(run, err);
+        rc = dr_step_open_reader(run, &run->reader, err);
     }
-    if (rc == DR_OK && run->reader != NULL && dr_archive_frame_count(run->reader) > 0) {
+    if (rc == DR_OK && dr_archive_frame_count(run->reader) > 0) {
         rc = check_layout(run, err);
         if (rc == DR_OK) {
             rc = resolve_last_frames(run, err);
@@ -157,14 +127,6 @@ static void add_counts(struct dr_progress_mark *m, const struct counts *c, bool 
 /* --- frames --------------------------------------------------------------------------------------
  */
 
-static enum dr_code load_frame(struct dr_step_run *run, uint64_t n, struct dr_err *err)
-{
-    const struct dr_archive_item *item = NULL;
-    uint64_t count = 0;
-    enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
-    return rc == DR_OK ? dr_step_batch_from_frame(run->env->batch, item, count, err) : rc;
-}
-
 static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_err *err)
 {
@@ -192,16 +154,16 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
 static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_step_report *report, struct dr_err *err)
 {
-    enum dr_code rc = load_frame(run, n, err);
+    enum dr_code rc = dr_step_load_frame(run->reader, n, run->env->batch, err);
     if (rc == DR_CORRUPT) {
-        const uint64_t items = dr_archive_frame_at(run->reader, n).count;
-        c->fate[DR_FATE_DAMAGED] = items > 0 ? items : 1;
+        const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
+        c->fate[DR_FATE_DAMAGED] = frame.count > frame.stayed ? frame.count - frame.stayed : 1;
         dr_undo_list_damage(run->env->undo, run->lease->mark.undo_position,
                             run->spec.range.collection, c->fate[DR_FATE_DAMAGED], err->msg);
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc == DR_OK) {
+    if (rc == DR_OK && run->env->batch->count > 0) {
         rc = restore_batch(run, n, c, err);
     }
     report->read = run->env->batch->count;
@@ -228,7 +190,7 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
 {
     struct dr_progress_mark *m = &run->lease->mark;
     struct dr_undo *undo = run->env->undo;
-    const uint64_t frames = run->reader == NULL ? 0 : dr_archive_frame_count(run->reader);
+    const uint64_t frames = dr_archive_frame_count(run->reader);
     struct counts c = {0};
     (void)budget; /* a frame was one batch when it was erased and is one on the way back */
     if (m->undo_position >= frames || undo->restore.mode == DR_RESTORE_COMPARE) {

@@ -185,17 +185,3 @@ void dr_step_note_cursor(struct dr_step_run *run, bool is_end)
     m->cursor = copy;
     m->cursor_len = run->cursor.len;
 }
-
-enum dr_code dr_step_batch_from_frame(struct dr_batch *batch, const struct dr_archive_item *item,
-                                      uint64_t count, struct dr_err *err)
-{
-    dr_batch_reset(batch);
-    for (uint64_t i = 0; i < count; i++) {
-        enum dr_code rc = dr_batch_add(batch, item[i].key, item[i].key_len, item[i].value,
-                                       item[i].value_len, err);
-        if (rc != DR_OK) {
-            return rc;
-        }
-    }
-    return DR_OK;
-}

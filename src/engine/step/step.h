@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "engine/custody/custody.h"
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
 #include "engine/undo/undo.h"
@@ -25,7 +26,8 @@ struct dr_step_env {
     struct dr_layout *layout;  /* of that store */
     struct dr_batch *batch;    /* scratch */
     const char *data_dir;
-    struct dr_undo *undo; /* for the undo of an erase step */
+    struct dr_archive_place archive; /* of the lease: dr_custody_step_place */
+    struct dr_undo *undo;            /* for the undo of an erase step */
     /* The operation's request, for steps whose command refers to it; borrowed for the run's life.
      */
     enum dr_code (*request)(void *arg, const char **text_out, struct dr_err *err);

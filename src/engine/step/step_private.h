@@ -3,7 +3,6 @@
 #ifndef DR_STEP_PRIVATE_H
 #define DR_STEP_PRIVATE_H
 
-#include "engine/archive/archive.h"
 #include "engine/step/step.h"
 
 struct key_set {
@@ -93,14 +92,28 @@ const struct step_way *dr_step_way_copy(void);
  * layout's epoch now. DR_CONFLICT when the node no longer holds all of the range. */
 DR_MUST enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store,
                                      struct dr_range *range, bool is_undo, struct dr_err *err);
-/* Find out by probing how many items of frame `n`, which the queue has not recorded, were erased;
- * the lease's mark counts them then. */
+
+/* --- frames.c: the step's archive segment --- */
+
+/* Sets run->writer, and resolves the frames that the queue has not recorded. */
+DR_MUST enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err);
+DR_MUST enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err *err);
+/* Makes the environment's batch durable as an open frame. */
+DR_MUST enum dr_code dr_step_archive_batch(struct dr_step_run *run, struct dr_err *err);
+/* The store has erased so many items of that batch. Closes the frame, and moves the mark. */
+void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased);
+void dr_step_seal(struct dr_step_run *run);
+/* Opens the step's segment for reading, with what the lease knows of it. */
+DR_MUST enum dr_code dr_step_open_reader(const struct dr_step_run *run,
+                                         struct dr_archive_reader **out, struct dr_err *err);
+/* Counts what frame `n`, which the queue has not recorded, has erased, in the lease's mark. Probes
+ * the store unless the archive knows. */
 DR_MUST enum dr_code dr_step_resolve_frame(struct dr_step_run *run,
                                            struct dr_archive_reader *reader, uint64_t n,
                                            struct dr_err *err);
-/* Copy one archived frame into a batch. */
-DR_MUST enum dr_code dr_step_batch_from_frame(struct dr_batch *batch,
-                                              const struct dr_archive_item *item, uint64_t count,
-                                              struct dr_err *err);
+/* Reads frame `n` into a batch, with its schema, and without items that are known to have stayed.
+ */
+DR_MUST enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
+                                        struct dr_batch *batch, struct dr_err *err);
 
 #endif

@@ -9,10 +9,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "archive/archive.h"
 #include "base/file.h"
 #include "base/json_build.h"
 #include "base/mem.h"
-#include "engine/archive/archive.h"
 #include "engine/operation/show.h"
 #include "engine/plan/columns.h"
 

@@ -118,6 +118,7 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
     if (p->env.session.store == NULL) {
         rc = dr_address_open(r->queue, r->context, l, &p->env.session, err);
     }
+    p->env.archive = dr_custody_step_place(r->queue, l);
     p->undo.step_id = l->step_id;
     p->undo.round = l->undo_round;
     p->healthy_until = 0;

@@ -410,6 +410,7 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
                               .layout = s->layout,
                               .batch = w->batch,
                               .data_dir = dr_queue_data_dir(w->pool->config->queue),
+                              .archive = dr_custody_step_place(w->pool->config->queue, l),
                               .undo = undo,
                               .request = request_of,
                               .still_mine = still_mine,

@@ -33,7 +33,8 @@ static void record(void *arg, const struct dr_value *value, uint32_t count)
         r->encoded.is_short ? NULL : dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
     if (fam_have(&r->db, copy != NULL &&
                              DR_ARRAY_GROW_IN(r->db.arena, f->item, f->item_count, f->item_room))) {
-        f->item[f->item_count++] = (struct dr_archive_item){"", copy, 0, (uint32_t)r->encoded.len};
+        f->item[f->item_count++] = (struct dr_archive_item){
+            .key = "", .value = copy, .value_len = (uint32_t)r->encoded.len};
         f->bytes += r->encoded.len;
     }
 }

@@ -9,7 +9,6 @@
 #include "jobs/sql_family/run_private.h"
 
 #include <inttypes.h>
-#include <limits.h>
 #include <string.h>
 
 #include "base/fault.h"
@@ -56,16 +55,14 @@ static void load_state(struct fam_run *r, json_t *stored)
 
 void fam_segment_read(struct fam_run *r, enum fam_step step, struct dr_archive_reader **out)
 {
-    char path[PATH_MAX];
-    int64_t step_id = r->lease->step_id - r->step + step;
+    struct dr_archive_place place = r->env->archive;
+    place.step_id = r->lease->step_id - r->step + step;
     if (*out != NULL) {
         dr_archive_read_close(*out);
         *out = NULL;
     }
     if (fam_ok(&r->db)) {
-        r->db.rc = dr_archive_read_open(
-            dr_archive_path(r->env->data_dir, r->lease->op_id, step_id, path, sizeof path), out,
-            &r->db.err);
+        r->db.rc = dr_archive_read_open(&place, &(struct dr_archive_known){0}, out, &r->db.err);
     }
 }
 
@@ -237,12 +234,11 @@ static void put_frame(struct fam_run *r, bool voids)
                                  state_to_json(&r->state), "sections", f->sections, "witnesses",
                                  f->witnesses, "lost", f->lost, "voids", voids);
     char *text = manifest == NULL ? NULL : dr_json_text_in_order(manifest);
-    uint64_t length = 0;
     if (fam_have(db, text != NULL) && fam_ok(db)) {
         item->key = text;
         item->key_len = (uint32_t)strlen(text);
-        db->rc = dr_archive_put(r->writer, item, f->item_count == 0 ? 1 : f->item_count, &length,
-                                &db->err);
+        db->rc =
+            dr_archive_put(r->writer, NULL, item, f->item_count == 0 ? 1 : f->item_count, &db->err);
         r->frame_count++;
     }
     dr_free(text);
@@ -263,8 +259,10 @@ void fam_journal_open(struct fam_run *r)
 {
     struct fam_db *db = &r->db;
     struct dr_lease *l = r->lease;
-    db->rc = dr_archive_open(r->env->data_dir, l->op_id, l->step_id, l->mark.archive_bytes,
-                             l->query, 1, &r->writer, &db->err);
+    const struct dr_archive_known known = {
+        .frames = l->mark.archive_frames, .bytes = l->mark.archive_bytes, .context = l->query};
+    db->rc =
+        dr_archive_open(&r->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &r->writer, &db->err);
     json_t *last = read_last(r);
     const json_t *witnesses = json_object_get(last, "witnesses");
     if (r->state.is_undo && !l->is_undo) { /* run again after a rollback */

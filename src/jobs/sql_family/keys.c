@@ -3,10 +3,6 @@
  * An item's key is its table's position in the model's order. */
 #include "jobs/sql_family/run_private.h"
 
-#include <errno.h>
-#include <limits.h>
-#include <unistd.h>
-
 #include "base/bytes.h"
 #include "base/fault.h"
 
@@ -22,9 +18,8 @@ struct collecting {
 static void flush(struct collecting *c)
 {
     struct fam_db *db = &c->run->db;
-    uint64_t length = 0;
     if (fam_ok(db) && c->count > 0) {
-        db->rc = dr_archive_put(c->run->writer, c->item, c->count, &length, &db->err);
+        db->rc = dr_archive_put(c->run->writer, NULL, c->item, c->count, &db->err);
     }
     c->count = 0;
     dr_arena_reset(db->arena);
@@ -39,8 +34,10 @@ static void take_handle(void *arg, const struct dr_value *value, uint32_t count)
     const void *copy =
         r->encoded.is_short ? NULL : dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
     fam_have(&r->db, copy != NULL);
-    c->item[c->count++] =
-        (struct dr_archive_item){c->position, copy, POSITION_BYTES, (uint32_t)r->encoded.len};
+    c->item[c->count++] = (struct dr_archive_item){.key = c->position,
+                                                   .value = copy,
+                                                   .key_len = POSITION_BYTES,
+                                                   .value_len = (uint32_t)r->encoded.len};
     if (c->count == FAM_KEYS_PER_FRAME) {
         flush(c);
     }
@@ -67,24 +64,22 @@ static void write_keys(struct collecting *c)
     }
     dr_put_le(totals[0], chosen, NUMBER_BYTES);
     dr_put_le(totals[1], kept, NUMBER_BYTES);
-    c->item[c->count++] =
-        (struct dr_archive_item){totals[0], totals[1], NUMBER_BYTES, NUMBER_BYTES};
+    c->item[c->count++] = (struct dr_archive_item){
+        .key = totals[0], .value = totals[1], .key_len = NUMBER_BYTES, .value_len = NUMBER_BYTES};
     flush(c);
 }
 
 /* Nothing is erased before this step is done, so an interrupted try is simply thrown away. */
 void fam_collect(struct fam_run *r)
 {
-    char path[PATH_MAX];
     struct fam_db *db = &r->db;
-    const struct dr_lease *l = r->lease;
-    if (unlink(dr_archive_path(r->env->data_dir, l->op_id, l->step_id, path, sizeof path)) != 0 &&
-        errno != ENOENT) {
-        db->rc = dr_fail_errno(&db->err, errno, "remove", path);
+    const struct dr_archive_known known = {.context = r->lease->query};
+    db->rc = dr_archive_discard(&r->env->archive, &db->err);
+    if (!fam_ok(db)) {
         return;
     }
-    db->rc = dr_archive_open(r->env->data_dir, l->op_id, l->step_id, 0, l->query, 1, &r->writer,
-                             &db->err);
+    db->rc =
+        dr_archive_open(&r->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &r->writer, &db->err);
     fam_census_choose(r->model);
     struct collecting c = {.run = r, .item = dr_calloc(FAM_KEYS_PER_FRAME, sizeof *c.item)};
     if (fam_have(db, c.item != NULL)) {

@@ -3,7 +3,7 @@
 #ifndef DR_JOBS_SQL_FAMILY_RUN_PRIVATE_H
 #define DR_JOBS_SQL_FAMILY_RUN_PRIVATE_H
 
-#include "engine/archive/archive.h"
+#include "archive/archive.h"
 #include "engine/step/step.h"
 #include "jobs/sql_family/model_private.h"
 

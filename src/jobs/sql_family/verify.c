@@ -134,7 +134,7 @@ bool fam_verify_batch(struct fam_run *r, struct dr_step_report *report)
         certify(r, report);
     }
     if (!r->with_archive && fam_ok(&r->db)) {
-        r->db.rc = dr_archive_remove(r->env->data_dir, r->lease->op_id, NULL, &r->db.err);
+        r->db.rc = dr_archive_remove(&r->env->archive, NULL, &r->db.err);
     }
     return true;
 }

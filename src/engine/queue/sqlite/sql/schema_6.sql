@@ -5,6 +5,7 @@ ALTER TABLE operations ADD COLUMN uid TEXT NOT NULL DEFAULT '';
 -- The database as the plan found it: see struct dr_store_identity.
 ALTER TABLE texts ADD COLUMN store_identity TEXT NOT NULL DEFAULT '';
 ALTER TABLE texts ADD COLUMN store_hosts TEXT NOT NULL DEFAULT '';
+ALTER TABLE operations ADD COLUMN has_new_url INTEGER NOT NULL DEFAULT 0;
 -- A rollback runs in rounds. `rechecks` counts those that drover began by itself in a row.
 ALTER TABLE texts ADD COLUMN undo_fit TEXT;
 ALTER TABLE operations ADD COLUMN undo_round INTEGER NOT NULL DEFAULT 0;

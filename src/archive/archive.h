@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The archive: what a batch is about to erase, kept so that it can be put back.
+ *
+ * Each step appends to one segment. A frame is one batch with its schema; frames are numbered from
+ * 0. What became of a frame's items is noted after it, and takes no number. docs/archive-format.md
+ * has the bytes. All calls block. One thread per handle.
+ *
+ * DR_CONFLICT always means that the segment belongs to another operation, step or installation.
+ * Nothing of it is read, changed or removed then. DR_UNSUPPORTED is a newer format. */
+#ifndef DR_ARCHIVE_ARCHIVE_H
+#define DR_ARCHIVE_ARCHIVE_H
+
+#include "archive/repository.h"
+#include "base/mem.h"
+
+enum { DR_ARCHIVE_VERSION = 2, DR_ARCHIVE_FRAME_BYTES_MAX = 256 * 1024 * 1024 };
+enum { DR_ARCHIVE_ID_BYTES = 33 };
+
+/* Whose segment it is, and where. May be copied, for example to name a sibling step. */
+struct dr_archive_place {
+    struct dr_repository repository;
+    char installation[DR_ARCHIVE_ID_BYTES];
+    char op_uid[DR_ARCHIVE_ID_BYTES]; /* "" for an operation that version 0.2 or before stored */
+    int64_t op_id;
+    int64_t step_id; /* not used by calls about a whole operation */
+};
+/* The segment's path or URL, for people. Returns `text`. */
+char *dr_archive_path(const struct dr_archive_place *place, char *text, size_t bytes);
+
+/* What the caller knows of a segment. All zero: nothing. */
+struct dr_archive_known {
+    uint64_t frames, bytes; /* acknowledged; whatever is missing of them is damaged */
+    /* A JSON object that says where the items come from, or NULL. A new segment keeps it in its
+     * header. Without an op_uid, the members that both have must agree: "store" in the name of
+     * its database, "node" without a port, and others exactly. */
+    const char *context;
+};
+
+enum dr_archive_outcome { DR_ARCHIVE_UNKNOWN, DR_ARCHIVE_DELETED, DR_ARCHIVE_STAYED };
+enum dr_archive_certainty { DR_ARCHIVE_CERTAIN, DR_ARCHIVE_PROBABLE };
+
+struct dr_archive_item { /* the archive looks at bytes only */
+    const void *key;
+    const void *value;
+    uint32_t key_len;
+    uint32_t value_len;
+    /* Certain, or unknown. STAYED: this frame's batch did not delete it, so a rollback skips it. */
+    enum dr_archive_outcome outcome;
+    enum dr_archive_outcome guess; /* with DR_ARCHIVE_UNKNOWN: what a probe saw later */
+};
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+struct dr_archive_writer;
+/* What a writer does when frames of its segment are damaged or missing: fail with DR_CORRUPT, or
+ * append after them. Damaged frames keep their numbers. */
+enum dr_archive_damage { DR_ARCHIVE_REFUSE_DAMAGE, DR_ARCHIVE_ACCEPT_DAMAGE };
+
+/* Opens or creates the segment, and cuts off what a crash has left unfinished. Acknowledged bytes
+ * and whole frames always stay. DR_BUSY while another writer has it open. */
+DR_MUST enum dr_code dr_archive_open(const struct dr_archive_place *place,
+                                     const struct dr_archive_known *known,
+                                     enum dr_archive_damage damage, struct dr_archive_writer **out,
+                                     struct dr_err *err);
+/* Appends one frame, durably. `schema` is JSON text, or NULL. After an error there is no frame. */
+DR_MUST enum dr_code dr_archive_put(struct dr_archive_writer *w, const char *schema,
+                                    const struct dr_archive_item *item, uint64_t count,
+                                    struct dr_err *err);
+/* Notes item[i].outcome for each item of frame `n`. A later note replaces an earlier one, but a
+ * probable note never replaces a certain one. It becomes durable with the next put or seal. A note
+ * that cannot be written is dropped, and the outcomes stay unknown. */
+void dr_archive_note(struct dr_archive_writer *w, uint64_t n, enum dr_archive_certainty certainty,
+                     const struct dr_archive_item *item, uint64_t count);
+/* The same with one outcome for the whole frame: DELETED if it committed, STAYED if it is void. */
+void dr_archive_note_all(struct dr_archive_writer *w, uint64_t n,
+                         enum dr_archive_certainty certainty, enum dr_archive_outcome outcome);
+/* Appends the segment's totals and makes the notes durable, if it can. Call it when a step ends,
+ * before saving the length. More frames may follow. */
+void dr_archive_seal(struct dr_archive_writer *w);
+/* What is durable. Save both with the cursor. */
+uint64_t dr_archive_length(const struct dr_archive_writer *w);
+uint64_t dr_archive_frames(const struct dr_archive_writer *w);
+void dr_archive_close(struct dr_archive_writer *w); /* seals; accepts NULL */
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+struct dr_archive_reader;
+struct dr_archive_frame {
+    uint64_t offset, bytes; /* in the segment; bytes is 0 if the frame cannot be found */
+    uint64_t count;         /* items; 0 if that was lost with the frame */
+    uint64_t deleted;       /* items that are certain to be deleted, */
+    uint64_t stayed;        /* and to have stayed; known of a damaged frame too */
+    bool is_damaged;        /* as far as is known: reading may find more */
+};
+struct dr_archive_summary {
+    uint64_t frames, items;  /* damaged ones included, as far as they are known */
+    uint64_t bytes;          /* without torn_bytes */
+    uint64_t checksum;       /* of those bytes; see docs/archive-format.md */
+    uint64_t known_checksum; /* of the acknowledged bytes */
+    uint64_t torn_bytes;     /* an unfinished write at the end, which is not damage */
+    uint64_t damaged_frames;
+    uint64_t damaged_bytes; /* unreadable or missing, in frames or elsewhere */
+    uint64_t damage_offset; /* of the first of them */
+    bool is_missing;        /* there is no such object */
+};
+
+/* Indexes the frames by their headers. Damage does not make it fail. A missing segment has the
+ * acknowledged frames, all damaged, or none. */
+DR_MUST enum dr_code dr_archive_read_open(const struct dr_archive_place *place,
+                                          const struct dr_archive_known *known,
+                                          struct dr_archive_reader **out, struct dr_err *err);
+uint64_t dr_archive_frame_count(const struct dr_archive_reader *r);
+struct dr_archive_frame dr_archive_frame_at(const struct dr_archive_reader *r, uint64_t n);
+struct dr_archive_summary dr_archive_summary(const struct dr_archive_reader *r);
+const char *dr_archive_context(const struct dr_archive_reader *r); /* "" if it is lost */
+/* Checks and unpacks frame `n`, with its outcomes. Items are borrowed until the next call or close.
+ * DR_CORRUPT if this frame is damaged; the others can still be read. */
+DR_MUST enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
+                                     const struct dr_archive_item **item_out, uint64_t *count_out,
+                                     struct dr_err *err);
+/* The schema of the frame just read, borrowed like its items. NULL in format 1. */
+const char *dr_archive_schema(const struct dr_archive_reader *r);
+void dr_archive_read_close(struct dr_archive_reader *r); /* accepts NULL */
+
+/* Reads every frame. DR_CORRUPT if anything is damaged; the summary is complete then too. */
+DR_MUST enum dr_code dr_archive_verify(const struct dr_archive_place *place,
+                                       const struct dr_archive_known *known,
+                                       struct dr_archive_summary *summary_out, struct dr_err *err);
+
+/* --- removing; nobody may be writing ---------------------------------------------------------- */
+
+/* Removes the step's segment. Missing is fine. */
+DR_MUST enum dr_code dr_archive_discard(const struct dr_archive_place *place, struct dr_err *err);
+/* Removes the operation's folder, except for what belongs to others. Missing is fine. `bytes_out`
+ * may be NULL. */
+DR_MUST enum dr_code dr_archive_remove(const struct dr_archive_place *place, uint64_t *bytes_out,
+                                       struct dr_err *err);
+
+#endif

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of this folder share. docs/archive-format.md describes the bytes. */
+#ifndef DR_ARCHIVE_ARCHIVE_PRIVATE_H
+#define DR_ARCHIVE_ARCHIVE_PRIVATE_H
+
+#include <zstd.h>
+
+#include "archive/archive.h"
+
+enum {
+    ARCHIVE_CHECKSUM_BYTES = 8,
+    ARCHIVE_FIXED_BYTES = 16, /* of the file header, before its text */
+    ARCHIVE_CONTEXT_BYTES_MAX = 64 * 1024,
+    ARCHIVE_TEXT_BYTES_MAX = ARCHIVE_CONTEXT_BYTES_MAX + 256,
+    ARCHIVE_HEADER_BYTES_MAX = ARCHIVE_FIXED_BYTES + ARCHIVE_TEXT_BYTES_MAX + 8,
+    ARCHIVE_RECORD_HEADER_BYTES = 56,
+    ARCHIVE_OLD_HEADER_BYTES = 40, /* of a frame in format 1 */
+    ARCHIVE_ITEM_HEADER_BYTES = 8,
+    ARCHIVE_SCHEMA_HEADER_BYTES = 4,
+    ARCHIVE_RUN_BYTES = 5,
+    ARCHIVE_SEAL_BODY_BYTES = 16,
+    ARCHIVE_SEAL_BYTES = ARCHIVE_RECORD_HEADER_BYTES + ARCHIVE_SEAL_BODY_BYTES,
+};
+
+/* A block that only grows; its content is lost when it does. */
+struct archive_buffer {
+    uint8_t *data;
+    size_t room;
+};
+DR_MUST enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, struct dr_err *err);
+
+/* --- codec.c: bytes and nothing else --- */
+
+enum archive_type { ARCHIVE_FRAME = 1, ARCHIVE_OUTCOMES, ARCHIVE_GUESSES, ARCHIVE_SEAL };
+
+struct archive_record {
+    uint8_t version, type;
+    uint16_t flags;
+    uint64_t owner, sequence;
+    uint64_t count, raw_bytes, section_bytes, payload_bytes;
+    uint64_t body_checksum;
+    uint64_t checksum; /* in format 1, it is set when the body is checked */
+};
+
+bool archive_has_file_magic(const uint8_t *from);
+/* Writes a file header around `text`, and returns its length. */
+size_t archive_header_encode(uint8_t *to, uint32_t version, const char *text);
+/* Writes the header before a body that is already in place, and sets both checksums. */
+void archive_record_encode(uint8_t *to, struct archive_record *record);
+/* False if these bytes do not begin with a record's header. */
+bool archive_record_decode(const uint8_t *from, size_t bytes, struct archive_record *out);
+uint64_t archive_record_bytes(const struct archive_record *record);
+const uint8_t *archive_record_payload(const struct archive_record *record, const uint8_t *whole);
+/* Whether the body matches its checksum. Only format 1 has a seed. */
+bool archive_record_check(struct archive_record *record, const uint8_t *whole, uint64_t seed);
+/* The checksum of a segment after one more record. */
+uint64_t archive_chain(uint64_t checksum, const struct archive_record *record);
+/* The offset of the first record magic, or `bytes` if there is none. */
+size_t archive_find_magic(const uint8_t *data, size_t bytes);
+/* Bytes of the items before compression. It stops counting above the limit of a frame. */
+uint64_t archive_items_bytes(const struct dr_archive_item *item, uint64_t count);
+void archive_items_encode(uint8_t *to, const struct dr_archive_item *item, uint64_t count);
+/* Returns how many items fill `data` exactly, or 0. `item` (may be NULL) gets them, borrowing. */
+uint64_t archive_items_decode(const uint8_t *data, uint64_t bytes, struct dr_archive_item *item);
+
+/* --- segment.c: one object, read by ranges --- */
+
+struct archive_entry {
+    struct dr_archive_frame frame;
+    uint64_t note_offset; /* of the record with its outcomes, or 0 */
+    bool is_note_certain;
+};
+
+struct archive_segment {
+    struct dr_archive_place place;
+    char name[DR_REPOSITORY_NAME_BYTES];
+    char path[DR_REPOSITORY_PATH_BYTES]; /* for messages */
+    uint64_t known_frames, known_bytes;
+    uint64_t owner;
+    uint64_t size;
+    /* From the file header. */
+    uint64_t header_bytes; /* 0 if it is not whole */
+    char *context;
+    bool has_seed; /* it may hold frames of format 1 */
+    uint64_t seed;
+    /* From the scan. */
+    struct dr_archive_summary summary;
+    struct archive_entry *entry; /* summary.frames of them */
+    size_t entry_room;
+    bool has_records, is_sealed;
+    /* The bytes read last. */
+    struct archive_buffer window;
+    uint64_t window_offset, window_bytes;
+    struct archive_buffer raw;
+    ZSTD_DCtx *unpacker;
+};
+char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES]);
+/* The step of a segment's name, or 0 for any other name. */
+int64_t archive_step_of(const char *name);
+void archive_segment_init(struct archive_segment *s, const struct dr_archive_place *place,
+                          const struct dr_archive_known *known);
+void archive_segment_fini(struct archive_segment *s);
+/* Sets `size`, or summary.is_missing. */
+DR_MUST enum dr_code archive_segment_stat(struct archive_segment *s, struct dr_err *err);
+/* Bytes inside `size`, borrowed until the next call. */
+DR_MUST enum dr_code archive_view(struct archive_segment *s, uint64_t offset, size_t bytes,
+                                  const uint8_t **view_out, struct dr_err *err);
+/* The record header at `offset`. Its version is 0 if there is none. */
+DR_MUST enum dr_code archive_peek(struct archive_segment *s, uint64_t offset,
+                                  struct archive_record *out, struct dr_err *err);
+/* The whole record, or NULL if it is cut off or fails its checksum. Borrowed like a view. */
+DR_MUST enum dr_code archive_load(struct archive_segment *s, uint64_t offset,
+                                  struct archive_record *record, const uint8_t **whole_out,
+                                  struct dr_err *err);
+/* The offset of the next record magic at or after `from`, or `size`. */
+DR_MUST enum dr_code archive_search(struct archive_segment *s, uint64_t from, uint64_t *offset_out,
+                                    struct dr_err *err);
+/* Decompresses a frame's payload into s->raw. DR_CORRUPT, without a message, if it cannot. */
+DR_MUST enum dr_code archive_unpack(struct archive_segment *s, const struct archive_record *record,
+                                    const uint8_t *whole, struct dr_err *err);
+
+/* --- identity.c: the file header --- */
+
+/* The text of a new file header; dr_free it. NULL when memory is short. */
+char *archive_identity_text(const struct dr_archive_place *place, const char *context);
+/* Reads the file header, and checks whose it is. A damaged header is not an error. */
+DR_MUST enum dr_code archive_identify(struct archive_segment *s, const char *context,
+                                      struct dr_err *err);
+enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_err *err);
+
+/* --- scan.c: which frames there are --- */
+
+enum archive_depth { ARCHIVE_BY_HEADER, ARCHIVE_BY_CHECKSUM };
+/* Fills in all of an initialised segment. */
+DR_MUST enum dr_code archive_scan(struct archive_segment *s, const char *context,
+                                  enum archive_depth depth, struct dr_err *err);
+void archive_note_damage(struct archive_segment *s, uint64_t offset, uint64_t bytes);
+/* DR_CORRUPT with a message from the summary. */
+enum dr_code archive_refuse_damage(const struct archive_segment *s, struct dr_err *err);
+
+#endif

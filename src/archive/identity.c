@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a segment's file header, and decides whether the segment belongs to the place where it was
+ * found. One thread per segment. */
+#include "archive/archive_private.h"
+
+#include <string.h>
+#include <xxhash.h>
+
+#include "base/bytes.h"
+#include "base/json.h"
+
+enum { SEEDS_MAX = 3, SEED_TRIALS_MAX = 64 };
+
+char *archive_identity_text(const struct dr_archive_place *place, const char *context)
+{
+    return dr_asprintf("{\"installation\":\"%s\",\"uid\":\"%s\",\"operation\":%" PRId64
+                       ",\"step\":%" PRId64 ",\"context\":%s}",
+                       place->installation, place->op_uid, place->op_id, place->step_id,
+                       context == NULL ? "{}" : context);
+}
+
+enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_err *err)
+{
+    return dr_fail(err, DR_CONFLICT,
+                   "%s: was not written by step %" PRId64 " of this operation %" PRId64
+                   ", so it is left alone; put the right file there, or move this one away",
+                   s->path, s->place.step_id, s->place.op_id);
+}
+
+/* Sets *out to NULL if the text is not JSON. */
+static enum dr_code parse(const char *text, size_t bytes, json_t **out, struct dr_err *err)
+{
+    return dr_json_parse("archive", text, bytes, out, NULL) == DR_NOMEM ? dr_fail_nomem(err)
+                                                                        : DR_OK;
+}
+
+/* The database or file that a URL names. Logins, hosts and folders may have changed since. */
+static const char *find_database(const char *url, size_t *bytes_out)
+{
+    const char *from = strrchr(url, '@') != NULL ? strrchr(url, '@') : strstr(url, "://");
+    from = from == NULL ? url + strcspn(url, ":") : from + strspn(from, ":/");
+    const char *upto = from + strcspn(from, "?");
+    const char *slash = memrchr(from, '/', (size_t)(upto - from));
+    const char *name = slash != NULL ? slash + 1 : *from == ':' ? from + 1 : upto;
+    *bytes_out = (size_t)(upto - name);
+    return name;
+}
+
+/* A node may be named by its address. Its port is not compared. */
+static const char *find_node(const char *node, size_t *bytes_out)
+{
+    *bytes_out = strcspn(node, ":");
+    return node;
+}
+
+static bool is_same_member(const char *key, const json_t *one, const json_t *other)
+{
+    const bool is_store = strcmp(key, "store") == 0;
+    if (!json_is_string(one) || !json_is_string(other) || (!is_store && strcmp(key, "node") != 0)) {
+        return other == NULL || json_equal(one, other);
+    }
+    const char *(*find)(const char *, size_t *) = is_store ? find_database : find_node;
+    size_t one_bytes = 0;
+    size_t other_bytes = 0;
+    const char *one_part = find(json_string_value(one), &one_bytes);
+    const char *other_part = find(json_string_value(other), &other_bytes);
+    return one_bytes == other_bytes && memcmp(one_part, other_part, one_bytes) == 0;
+}
+
+static enum dr_code check_context(const struct archive_segment *s, const json_t *stored,
+                                  const char *context, struct dr_err *err)
+{
+    json_t *expected = NULL;
+    const char *key = NULL;
+    json_t *value = NULL;
+    enum dr_code rc = context == NULL ? DR_OK : parse(context, strlen(context), &expected, err);
+    json_object_foreach(expected, key, value)
+    {
+        if (!is_same_member(key, value, json_object_get(stored, key))) {
+            rc = archive_refuse_foreign(s, err);
+        }
+    }
+    json_decref(expected);
+    return rc;
+}
+
+static bool has_text(const json_t *header, const char *key, const char *text)
+{
+    const char *stored = json_string_value(json_object_get(header, key));
+    return stored != NULL && strcmp(stored, text) == 0;
+}
+
+/* An operation without a uid is older than its installation's id, which is made anew if queue.db
+ * comes back from a backup of that time. Its number and context stand in for both. */
+static bool is_own(const struct dr_archive_place *place, const json_t *header)
+{
+    return has_text(header, "uid", place->op_uid) &&
+           json_integer_value(json_object_get(header, "step")) == place->step_id &&
+           (place->op_uid[0] != '\0'
+                ? has_text(header, "installation", place->installation)
+                : json_integer_value(json_object_get(header, "operation")) == place->op_id);
+}
+
+static enum dr_code take_text(struct archive_segment *s, uint64_t version, const char *text,
+                              size_t bytes, const char *context, struct dr_err *err)
+{
+    const bool has_uid = s->place.op_uid[0] != '\0';
+    json_t *header = NULL;
+    enum dr_code rc = parse(text, bytes, &header, err);
+    const json_t *stored = version == 1 ? header : json_object_get(header, "context");
+    if (rc == DR_OK && (version == 1 ? has_uid : !is_own(&s->place, header))) {
+        rc = archive_refuse_foreign(s, err);
+    }
+    if (rc == DR_OK && !has_uid) {
+        rc = check_context(s, stored, context, err);
+    }
+    if (rc == DR_OK) {
+        s->context = json_is_object(stored) ? dr_json_text_in_order(stored) : dr_strdup("");
+        rc = s->context == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    json_decref(header);
+    return rc;
+}
+
+/* Sets has_seed if one of the first frames matches one of the seeds. */
+static enum dr_code try_seeds(struct archive_segment *s, const uint64_t *seed, size_t count,
+                              struct dr_err *err)
+{
+    uint64_t at = 0;
+    enum dr_code rc = archive_search(s, 0, &at, err);
+    for (int trial = 0; rc == DR_OK && trial < SEED_TRIALS_MAX && at < s->size; trial++) {
+        struct archive_record record;
+        rc = archive_peek(s, at, &record, err);
+        for (size_t i = 0; rc == DR_OK && record.version == 1 && i < count; i++) {
+            const uint8_t *whole = NULL;
+            s->seed = seed[i];
+            rc = archive_load(s, at, &record, &whole, err);
+            if (whole != NULL) {
+                s->has_seed = true;
+                return DR_OK;
+            }
+        }
+        if (rc == DR_OK) {
+            rc = archive_search(s, at + 1, &at, err);
+        }
+    }
+    return rc;
+}
+
+/* Frames of format 1 need the checksum of their file header. If that header is damaged, the right
+ * one is the stored checksum, that of the stored text, or that of the expected text. */
+static enum dr_code recover_seed(struct archive_segment *s, const uint8_t *view, size_t bytes,
+                                 const char *context, struct dr_err *err)
+{
+    uint64_t seed[SEEDS_MAX];
+    size_t count = 0;
+    size_t end = archive_find_magic(view, bytes);
+    if (end >= ARCHIVE_FIXED_BYTES + ARCHIVE_CHECKSUM_BYTES) {
+        seed[count++] = dr_get_le(view + end - ARCHIVE_CHECKSUM_BYTES, 8);
+        seed[count++] = XXH3_64bits(view, end - ARCHIVE_CHECKSUM_BYTES);
+    }
+    if (context != NULL) {
+        enum dr_code rc = archive_reserve(
+            &s->raw, ARCHIVE_FIXED_BYTES + strlen(context) + ARCHIVE_CHECKSUM_BYTES, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        end = archive_header_encode(s->raw.data, 1, context);
+        seed[count++] = dr_get_le(s->raw.data + end - ARCHIVE_CHECKSUM_BYTES, 8);
+    }
+    return try_seeds(s, seed, count, err);
+}
+
+/* The length of the file header, or 0 if it is not whole. */
+static size_t measure_header(const uint8_t *view, size_t bytes)
+{
+    if (bytes < ARCHIVE_FIXED_BYTES || !archive_has_file_magic(view)) {
+        return 0;
+    }
+    const uint64_t covered = ARCHIVE_FIXED_BYTES + dr_get_le(view + 12, 4);
+    if (covered + ARCHIVE_CHECKSUM_BYTES > bytes ||
+        XXH3_64bits(view, (size_t)covered) != dr_get_le(view + covered, 8)) {
+        return 0;
+    }
+    return (size_t)covered + ARCHIVE_CHECKSUM_BYTES;
+}
+
+enum dr_code archive_identify(struct archive_segment *s, const char *context, struct dr_err *err)
+{
+    const uint8_t *view = NULL;
+    const size_t bytes =
+        s->size < ARCHIVE_HEADER_BYTES_MAX ? (size_t)s->size : ARCHIVE_HEADER_BYTES_MAX;
+    enum dr_code rc = bytes == 0 ? DR_OK : archive_view(s, 0, bytes, &view, err);
+    if (view == NULL) {
+        return rc;
+    }
+    s->header_bytes = measure_header(view, bytes);
+    if (s->header_bytes == 0) {
+        return s->place.op_uid[0] == '\0' ? recover_seed(s, view, bytes, context, err) : DR_OK;
+    }
+    const uint64_t version = dr_get_le(view + 8, 4);
+    if (version != 1 && version != DR_ARCHIVE_VERSION) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "%s: is in format %" PRIu64 ", and this drover reads formats 1 to %d",
+                       s->path, version, DR_ARCHIVE_VERSION);
+    }
+    const size_t covered = (size_t)s->header_bytes - ARCHIVE_CHECKSUM_BYTES;
+    s->seed = dr_get_le(view + covered, 8);
+    s->has_seed = version == 1;
+    s->summary.checksum = s->seed;
+    return take_text(s, version, (const char *)view + ARCHIVE_FIXED_BYTES,
+                     covered - ARCHIVE_FIXED_BYTES, context, err);
+}

@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the frames of a segment with their schemas and outcomes. One thread per handle. */
+#include "archive/archive_private.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "base/bytes.h"
+
+struct dr_archive_reader {
+    struct archive_segment segment;
+    struct archive_buffer items;
+    struct archive_buffer schema;
+    bool has_schema;
+};
+
+enum dr_code dr_archive_read_open(const struct dr_archive_place *place,
+                                  const struct dr_archive_known *known,
+                                  struct dr_archive_reader **out, struct dr_err *err)
+{
+    *out = NULL;
+    struct dr_archive_reader *r = dr_calloc(1, sizeof *r);
+    if (r == NULL) {
+        return dr_fail_nomem(err);
+    }
+    archive_segment_init(&r->segment, place, known);
+    enum dr_code rc = archive_scan(&r->segment, known->context, ARCHIVE_BY_HEADER, err);
+    if (rc != DR_OK) {
+        dr_archive_read_close(r);
+        return rc;
+    }
+    *out = r;
+    return DR_OK;
+}
+
+uint64_t dr_archive_frame_count(const struct dr_archive_reader *r)
+{
+    return r->segment.summary.frames;
+}
+
+struct dr_archive_frame dr_archive_frame_at(const struct dr_archive_reader *r, uint64_t n)
+{
+    assert(n < r->segment.summary.frames);
+    return r->segment.entry[n].frame;
+}
+
+struct dr_archive_summary dr_archive_summary(const struct dr_archive_reader *r)
+{
+    return r->segment.summary;
+}
+
+const char *dr_archive_context(const struct dr_archive_reader *r)
+{
+    return r->segment.context == NULL ? "" : r->segment.context;
+}
+
+const char *dr_archive_schema(const struct dr_archive_reader *r)
+{
+    return r->has_schema ? (const char *)r->schema.data : NULL;
+}
+
+static enum dr_code load_at(struct archive_segment *s, uint64_t offset,
+                            struct archive_record *record_out, const uint8_t **whole_out,
+                            struct dr_err *err)
+{
+    enum dr_code rc = archive_peek(s, offset, record_out, err);
+    return rc == DR_OK ? archive_load(s, offset, record_out, whole_out, err) : rc;
+}
+
+/* Copies the schema out of the unpacked frame. *bytes_out is where the items begin. */
+static enum dr_code take_schema(struct dr_archive_reader *r, const struct archive_record *record,
+                                uint64_t *bytes_out, struct dr_err *err)
+{
+    const uint8_t *raw = r->segment.raw.data;
+    const size_t length = (size_t)dr_get_le(raw, ARCHIVE_SCHEMA_HEADER_BYTES);
+    *bytes_out = (uint64_t)ARCHIVE_SCHEMA_HEADER_BYTES + length;
+    enum dr_code rc =
+        *bytes_out > record->raw_bytes ? DR_CORRUPT : archive_reserve(&r->schema, length + 1, err);
+    if (rc == DR_OK) {
+        memcpy(r->schema.data, raw + ARCHIVE_SCHEMA_HEADER_BYTES, length);
+        r->schema.data[length] = '\0';
+        r->has_schema = length > 0;
+    }
+    return rc;
+}
+
+static struct dr_archive_item *items_of(const struct dr_archive_reader *r)
+{
+    return (struct dr_archive_item *)(void *)r->items.data;
+}
+
+static enum dr_code take_items(struct dr_archive_reader *r, const struct archive_record *record,
+                               uint64_t from, struct dr_err *err)
+{
+    const uint8_t *data = r->segment.raw.data + from;
+    const uint64_t bytes = record->raw_bytes - from;
+    if (archive_items_decode(data, bytes, NULL) != record->count) {
+        return DR_CORRUPT;
+    }
+    enum dr_code rc =
+        archive_reserve(&r->items, (size_t)record->count * sizeof(struct dr_archive_item), err);
+    if (rc == DR_OK) {
+        (void)archive_items_decode(data, bytes, items_of(r));
+    }
+    return rc;
+}
+
+/* DR_CORRUPT comes without a message. */
+static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct dr_err *err)
+{
+    struct archive_segment *s = &r->segment;
+    const struct dr_archive_frame *frame = &s->entry[n].frame;
+    struct archive_record record;
+    const uint8_t *whole = NULL;
+    uint64_t from = 0;
+    enum dr_code rc = load_at(s, frame->offset, &record, &whole, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (whole == NULL || record.type != ARCHIVE_FRAME || record.sequence != n ||
+        record.count != frame->count || (record.version != 1 && record.owner != s->owner)) {
+        return DR_CORRUPT;
+    }
+    if (record.flags != 0) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: frame %" PRIu64 " needs a newer drover", s->path,
+                       n);
+    }
+    rc = archive_unpack(s, &record, whole, err);
+    if (rc == DR_OK && record.version != 1) {
+        rc = take_schema(r, &record, &from, err);
+    }
+    return rc == DR_OK ? take_items(r, &record, from, err) : rc;
+}
+
+static enum dr_code apply_note(struct dr_archive_reader *r, const struct archive_entry *e,
+                               struct dr_err *err)
+{
+    struct archive_record record;
+    const uint8_t *whole = NULL;
+    enum dr_code rc =
+        e->note_offset == 0 ? DR_OK : load_at(&r->segment, e->note_offset, &record, &whole, err);
+    if (whole == NULL) {
+        return rc;
+    }
+    struct dr_archive_item *item = items_of(r);
+    const uint8_t *run = archive_record_payload(&record, whole);
+    uint64_t i = 0;
+    for (uint64_t k = 0; k < record.payload_bytes / ARCHIVE_RUN_BYTES; k++) {
+        const enum dr_archive_outcome outcome =
+            run[4] <= DR_ARCHIVE_STAYED ? (enum dr_archive_outcome)run[4] : DR_ARCHIVE_UNKNOWN;
+        for (uint64_t upto = i + dr_get_le(run, 4); i < upto && i < e->frame.count; i++) {
+            *(e->is_note_certain ? &item[i].outcome : &item[i].guess) = outcome;
+        }
+        run += ARCHIVE_RUN_BYTES;
+    }
+    return DR_OK;
+}
+
+static enum dr_code refuse_frame(struct archive_segment *s, uint64_t n, struct dr_err *err)
+{
+    struct dr_archive_frame *frame = &s->entry[n].frame;
+    if (!frame->is_damaged) {
+        frame->is_damaged = true;
+        s->summary.damaged_frames++;
+        archive_note_damage(s, frame->offset, frame->bytes);
+    }
+    if (s->summary.is_missing) {
+        return archive_refuse_damage(s, err);
+    }
+    return dr_fail(err, DR_CORRUPT,
+                   "%s: frame %" PRIu64 " at offset %" PRIu64
+                   " is damaged or missing; restore the file from a backup",
+                   s->path, n, frame->offset);
+}
+
+enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
+                             const struct dr_archive_item **item_out, uint64_t *count_out,
+                             struct dr_err *err)
+{
+    struct archive_segment *s = &r->segment;
+    *item_out = NULL;
+    *count_out = 0;
+    r->has_schema = false;
+    if (n >= s->summary.frames) {
+        return dr_fail(err, DR_NOT_FOUND, "%s: has %" PRIu64 " frames, and no frame %" PRIu64,
+                       s->path, s->summary.frames, n);
+    }
+    enum dr_code rc = s->entry[n].frame.is_damaged ? DR_CORRUPT : unpack_frame(r, n, err);
+    if (rc == DR_OK) {
+        rc = apply_note(r, &s->entry[n], err);
+    }
+    if (rc != DR_OK) {
+        r->has_schema = false;
+        return rc == DR_CORRUPT ? refuse_frame(s, n, err) : rc;
+    }
+    *item_out = items_of(r);
+    *count_out = s->entry[n].frame.count;
+    return DR_OK;
+}
+
+void dr_archive_read_close(struct dr_archive_reader *r)
+{
+    if (r != NULL) {
+        archive_segment_fini(&r->segment);
+        dr_free(r->items.data);
+        dr_free(r->schema.data);
+        dr_free(r);
+    }
+}
+
+enum dr_code dr_archive_verify(const struct dr_archive_place *place,
+                               const struct dr_archive_known *known,
+                               struct dr_archive_summary *summary_out, struct dr_err *err)
+{
+    struct dr_archive_reader *r = NULL;
+    *summary_out = (struct dr_archive_summary){0};
+    enum dr_code rc = dr_archive_read_open(place, known, &r, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    for (uint64_t n = 0; (rc == DR_OK || rc == DR_CORRUPT) && n < dr_archive_frame_count(r); n++) {
+        const struct dr_archive_item *item = NULL;
+        uint64_t count = 0;
+        rc = dr_archive_read(r, n, &item, &count, err);
+    }
+    *summary_out = r->segment.summary;
+    if ((rc == DR_OK || rc == DR_CORRUPT) &&
+        summary_out->damaged_frames + summary_out->damaged_bytes > 0) {
+        rc = archive_refuse_damage(&r->segment, err);
+    }
+    dr_archive_read_close(r);
+    return rc;
+}

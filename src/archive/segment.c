@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Names a segment, and reads its records from the repository. One thread per segment. */
+#include "archive/archive_private.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "base/str.h"
+
+enum {
+    READ_BYTES_MIN = 256, /* enough for a note and the header of the next frame */
+    SEARCH_BYTES = 64 * 1024,
+    MAGIC_OVERLAP_BYTES = 3,
+};
+
+enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, struct dr_err *err)
+{
+    if (bytes <= b->room && b->data != NULL) {
+        return DR_OK;
+    }
+    /* A little more than asked for: batches of about the same size then stop allocating. */
+    size_t room = bytes + bytes / 4 + 256;
+    dr_free(b->data);
+    b->data = dr_malloc(room);
+    b->room = b->data == NULL ? 0 : room;
+    return b->data == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
+{
+    (void)snprintf(name, DR_REPOSITORY_NAME_BYTES, "op-%" PRId64 "/", op_id);
+    return name;
+}
+
+static char *name_segment(const struct dr_archive_place *place, char name[DR_REPOSITORY_NAME_BYTES])
+{
+    (void)snprintf(name, DR_REPOSITORY_NAME_BYTES, "op-%" PRId64 "/step-%" PRId64 ".dra",
+                   place->op_id, place->step_id);
+    return name;
+}
+
+int64_t archive_step_of(const char *name)
+{
+    static const char prefix[] = "/step-";
+    char digits[24];
+    int64_t step_id = 0;
+    const char *from = strstr(name, prefix);
+    dr_copy_text(digits, sizeof digits, from == NULL ? "" : from + strlen(prefix));
+    char *suffix = strchr(digits, '.');
+    if (suffix == NULL || strcmp(suffix, ".dra") != 0) {
+        return 0;
+    }
+    *suffix = '\0';
+    return dr_parse_i64(digits, &step_id) && step_id > 0 ? step_id : 0;
+}
+
+char *dr_archive_path(const struct dr_archive_place *place, char *text, size_t bytes)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    return place->repository.ops->locate(&place->repository, name_segment(place, name), text,
+                                         bytes);
+}
+
+void archive_segment_init(struct archive_segment *s, const struct dr_archive_place *place,
+                          const struct dr_archive_known *known)
+{
+    char owner[DR_ARCHIVE_ID_BYTES + 24];
+    (void)snprintf(owner, sizeof owner, "%s/%" PRId64, place->op_uid, place->step_id);
+    *s = (struct archive_segment){.place = *place,
+                                  .known_frames = known->frames,
+                                  .known_bytes = known->bytes,
+                                  .owner = XXH3_64bits(owner, strlen(owner))};
+    (void)name_segment(place, s->name);
+    (void)dr_archive_path(place, s->path, sizeof s->path);
+}
+
+void archive_segment_fini(struct archive_segment *s)
+{
+    dr_free(s->context);
+    dr_free(s->entry);
+    dr_free(s->window.data);
+    dr_free(s->raw.data);
+    (void)ZSTD_freeDCtx(s->unpacker);
+}
+
+enum dr_code archive_segment_stat(struct archive_segment *s, struct dr_err *err)
+{
+    const struct dr_repository *r = &s->place.repository;
+    enum dr_code rc = r->ops->stat(r, s->name, &s->size, err);
+    s->summary.is_missing = rc == DR_NOT_FOUND;
+    if (s->summary.is_missing) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+enum dr_code archive_view(struct archive_segment *s, uint64_t offset, size_t bytes,
+                          const uint8_t **view_out, struct dr_err *err)
+{
+    assert(bytes > 0 && offset <= s->size && bytes <= s->size - offset);
+    const struct dr_repository *r = &s->place.repository;
+    if (offset < s->window_offset || offset + bytes > s->window_offset + s->window_bytes) {
+        const size_t wanted = bytes < READ_BYTES_MIN ? READ_BYTES_MIN : bytes;
+        size_t got = 0;
+        s->window_bytes = 0;
+        enum dr_code rc = archive_reserve(&s->window, wanted, err);
+        if (rc == DR_OK) {
+            rc = r->ops->get(r, s->name, offset, s->window.data, wanted, &got, err);
+        }
+        if (rc != DR_OK) {
+            return rc;
+        }
+        if (got < bytes) {
+            (void)dr_fail(err, DR_IO, "%s: became shorter while it was read, at offset %" PRIu64,
+                          s->path, offset + got);
+            return DR_IO;
+        }
+        s->window_offset = offset;
+        s->window_bytes = got;
+    }
+    *view_out = s->window.data + (offset - s->window_offset);
+    return DR_OK;
+}
+
+static size_t bytes_from(const struct archive_segment *s, uint64_t offset, size_t bytes_max)
+{
+    const uint64_t left = offset < s->size ? s->size - offset : 0;
+    return left < bytes_max ? (size_t)left : bytes_max;
+}
+
+enum dr_code archive_peek(struct archive_segment *s, uint64_t offset, struct archive_record *out,
+                          struct dr_err *err)
+{
+    const uint8_t *view = NULL;
+    const size_t bytes = bytes_from(s, offset, ARCHIVE_RECORD_HEADER_BYTES);
+    enum dr_code rc = bytes == 0 ? DR_OK : archive_view(s, offset, bytes, &view, err);
+    if (view == NULL || !archive_record_decode(view, bytes, out)) {
+        *out = (struct archive_record){0};
+    }
+    return rc;
+}
+
+enum dr_code archive_load(struct archive_segment *s, uint64_t offset, struct archive_record *record,
+                          const uint8_t **whole_out, struct dr_err *err)
+{
+    const uint8_t *view = NULL;
+    const size_t bytes = (size_t)archive_record_bytes(record);
+    const bool is_there = record->version != 0 && bytes_from(s, offset, bytes) == bytes;
+    enum dr_code rc = is_there ? archive_view(s, offset, bytes, &view, err) : DR_OK;
+    *whole_out = view != NULL && archive_record_check(record, view, s->seed) ? view : NULL;
+    return rc;
+}
+
+enum dr_code archive_search(struct archive_segment *s, uint64_t from, uint64_t *offset_out,
+                            struct dr_err *err)
+{
+    *offset_out = s->size;
+    for (; from < s->size; from += SEARCH_BYTES - MAGIC_OVERLAP_BYTES) {
+        const uint8_t *view = NULL;
+        const size_t bytes = bytes_from(s, from, SEARCH_BYTES);
+        enum dr_code rc = archive_view(s, from, bytes, &view, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        const size_t at = archive_find_magic(view, bytes);
+        if (at < bytes) {
+            *offset_out = from + at;
+            break;
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code archive_unpack(struct archive_segment *s, const struct archive_record *record,
+                            const uint8_t *whole, struct dr_err *err)
+{
+    const uint8_t *payload = archive_record_payload(record, whole);
+    const size_t packed = (size_t)record->payload_bytes;
+    const size_t raw = (size_t)record->raw_bytes;
+    if (ZSTD_getFrameContentSize(payload, packed) != (unsigned long long)raw) {
+        return DR_CORRUPT;
+    }
+    if (s->unpacker == NULL) {
+        s->unpacker = ZSTD_createDCtx();
+    }
+    enum dr_code rc = s->unpacker == NULL ? dr_fail_nomem(err) : archive_reserve(&s->raw, raw, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const size_t got = ZSTD_decompressDCtx(s->unpacker, s->raw.data, raw, payload, packed);
+    return got == raw ? DR_OK : DR_CORRUPT;
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Says where the archives of a queue's operations are. Pure; any thread. */
+#include "engine/custody/custody.h"
+
+#include "base/str.h"
+
+static struct dr_archive_place make_place(const struct dr_queue *q, int64_t op_id, const char *uid,
+                                          int64_t step_id)
+{
+    struct dr_archive_place place = {.repository = dr_repository_folder(dr_queue_data_dir(q)),
+                                     .op_id = op_id,
+                                     .step_id = step_id};
+    dr_copy_text(place.installation, sizeof place.installation, dr_queue_installation(q));
+    dr_copy_text(place.op_uid, sizeof place.op_uid, uid);
+    return place;
+}
+
+struct dr_archive_place dr_custody_place(const struct dr_queue *q, const struct dr_op *op)
+{
+    return make_place(q, op->id, op->uid, 0);
+}
+
+struct dr_archive_place dr_custody_step_place(const struct dr_queue *q, const struct dr_lease *l)
+{
+    return make_place(q, l->op_id, l->op_uid, l->step_id);
+}

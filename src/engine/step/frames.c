@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Moves batches into the step's archive segment and out of it, and records what each has erased.
+ * Runs on the step's thread. */
+#include <inttypes.h>
+
+#include "base/fault.h"
+#include "engine/step/step_private.h"
+#include "obs/log.h"
+
+enum { URL_BYTES = 1024 };
+
+/* Where the items come from; dr_free it. Segments of format 1 begin with exactly this text. */
+static char *make_context(const struct dr_step_run *run)
+{
+    char url[URL_BYTES];
+    const struct dr_lease *l = run->lease;
+    json_t *j = json_pack("{s:s*, s:s, s:s, s:i}", "store",
+                          l->has_new_url ? NULL : dr_url_redact(l->store_url, url, sizeof url),
+                          "collection", run->spec.range.collection, "node", run->spec.range.node,
+                          "codec", 1);
+    char *text = j == NULL ? NULL : dr_json_text(j);
+    json_decref(j);
+    return text;
+}
+
+static struct dr_archive_known known_of(const struct dr_step_run *run, const char *context)
+{
+    const struct dr_progress_mark *m = &run->lease->mark;
+    return (struct dr_archive_known){
+        .frames = m->archive_frames, .bytes = m->archive_bytes, .context = context};
+}
+
+enum dr_code dr_step_open_reader(const struct dr_step_run *run, struct dr_archive_reader **out,
+                                 struct dr_err *err)
+{
+    char *context = make_context(run);
+    const struct dr_archive_known known = known_of(run, context);
+    enum dr_code rc = context == NULL ? dr_fail_nomem(err)
+                                      : dr_archive_read_open(&run->env->archive, &known, out, err);
+    dr_free(context);
+    return rc;
+}
+
+enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
+                                struct dr_batch *batch, struct dr_err *err)
+{
+    const struct dr_archive_item *item = NULL;
+    uint64_t count = 0;
+    dr_batch_reset(batch);
+    enum dr_code rc = dr_archive_read(reader, n, &item, &count, err);
+    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+        if (item[i].outcome != DR_ARCHIVE_STAYED) {
+            rc = dr_batch_add(batch, item[i].key, item[i].key_len, item[i].value, item[i].value_len,
+                              err);
+        }
+    }
+    if (rc == DR_OK && dr_archive_schema(reader) != NULL) {
+        batch->schema = dr_arena_strdup(batch->arena, dr_archive_schema(reader));
+        rc = batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    return rc;
+}
+
+/* Fills run->items from the environment's batch. An item's outcome is what its mark says. */
+static enum dr_code list_items(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_batch *b = run->env->batch;
+    if (b->count > run->items_room) {
+        struct dr_archive_item *grown =
+            dr_realloc(run->items, (size_t)b->count * sizeof *run->items);
+        if (grown == NULL) {
+            return dr_fail_nomem(err);
+        }
+        run->items = grown;
+        run->items_room = b->count;
+    }
+    for (uint64_t i = 0; i < b->count; i++) {
+        run->items[i] = (struct dr_archive_item){
+            .key = b->item[i].key,
+            .value = b->item[i].value,
+            .key_len = b->item[i].key_len,
+            .value_len = b->item[i].value_len,
+            .outcome = b->item[i].has_stayed ? DR_ARCHIVE_STAYED : DR_ARCHIVE_DELETED};
+    }
+    return DR_OK;
+}
+
+/* Notes that `gone` items of frame `n`, which is in the batch, are gone. The store's marks say
+ * which, and are believed only if they add up. */
+static void note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_certainty certainty,
+                       uint64_t gone)
+{
+    const struct dr_batch *b = run->env->batch;
+    uint64_t stayed = 0;
+    if (gone == b->count) {
+        dr_archive_note_all(run->writer, n, certainty, DR_ARCHIVE_DELETED);
+        return;
+    }
+    for (uint64_t i = 0; i < b->count; i++) {
+        stayed += b->item[i].has_stayed;
+    }
+    if (gone + stayed == b->count && list_items(run, NULL) == DR_OK) {
+        dr_archive_note(run->writer, n, certainty, run->items, b->count);
+    }
+}
+
+/* A probe proves nothing: a delete may land late, and a failover may bring items back. */
+static enum dr_code probe_frame(struct dr_step_run *run, struct dr_archive_reader *reader,
+                                uint64_t n, uint64_t *gone_out, struct dr_err *err)
+{
+    struct dr_tally tally = {0};
+    struct dr_batch *batch = run->env->batch;
+    enum dr_code rc = dr_step_load_frame(reader, n, batch, err);
+    if (rc == DR_OK) {
+        rc = dr_store_probe(run->env->session.store, &run->spec.range, batch, &tally, err);
+    }
+    if (rc != DR_OK) {
+        dr_wrap(err, "finding out what frame %" PRIu64 " of step %" PRId64 " has erased", n,
+                run->lease->step_id);
+        return rc;
+    }
+    if (run->writer != NULL) {
+        note_frame(run, n, DR_ARCHIVE_PROBABLE, tally.absent);
+    }
+    *gone_out = tally.absent;
+    return DR_OK;
+}
+
+enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_reader *reader,
+                                   uint64_t n, struct dr_err *err)
+{
+    struct dr_progress_mark *m = &run->lease->mark;
+    const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
+    uint64_t gone = frame.deleted;
+    enum dr_code rc =
+        frame.deleted + frame.stayed > 0 ? DR_OK : probe_frame(run, reader, n, &gone, err);
+    if (rc == DR_OK) {
+        m->done += gone;
+        m->archive_frames = n + 1;
+        m->archive_bytes = frame.offset + frame.bytes > m->archive_bytes
+                               ? frame.offset + frame.bytes
+                               : m->archive_bytes;
+    }
+    return rc;
+}
+
+enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_archive_reader *reader = NULL;
+    enum dr_code rc = m->archive_frames < dr_archive_frames(run->writer)
+                          ? dr_step_open_reader(run, &reader, err)
+                          : DR_OK;
+    while (rc == DR_OK && reader != NULL && m->archive_frames < dr_archive_frame_count(reader)) {
+        rc = dr_step_resolve_frame(run, reader, m->archive_frames, err);
+    }
+    dr_archive_read_close(reader);
+    run->has_open_frame = rc != DR_OK;
+    return rc;
+}
+
+/* A purge does not go on while a part of its undo is lost. */
+enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
+{
+    char *context = make_context(run);
+    const struct dr_archive_known known = known_of(run, context);
+    enum dr_code rc = context == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_archive_open(&run->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE,
+                                            &run->writer, err);
+    dr_free(context);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    /* Even a first holder may find frames, if the queue has come back from a backup. */
+    rc = dr_step_resolve_open_frames(run, err);
+    if (run->lease->token > 1) {
+        dr_fault_mark("worker.probed");
+    }
+    return rc;
+}
+
+enum dr_code dr_step_archive_batch(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_batch *b = run->env->batch;
+    enum dr_code rc = list_items(run, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    run->has_open_frame = true;
+    rc = dr_archive_put(run->writer, b->schema, run->items, b->count, err);
+    return rc == DR_OK ? dr_fault_pass("erase.archived", err) : rc;
+}
+
+void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased)
+{
+    struct dr_progress_mark *m = &run->lease->mark;
+    m->archive_frames = dr_archive_frames(run->writer);
+    m->archive_bytes = dr_archive_length(run->writer);
+    run->has_open_frame = false;
+    note_frame(run, m->archive_frames - 1, DR_ARCHIVE_CERTAIN, erased);
+}
+
+void dr_step_seal(struct dr_step_run *run)
+{
+    dr_archive_seal(run->writer);
+    if (dr_archive_frames(run->writer) > 0) {
+        run->lease->mark.archive_bytes = dr_archive_length(run->writer);
+    }
+}
