@@ -39,7 +39,7 @@ static void undo_step(struct rig *r, int64_t op, int n, uint64_t misfits, const 
     struct dr_lease l;
     lease_step(r, op, n, &l);
     assert_int_equal(l.mark.undo_position + l.mark.undone + l.mark.misfits, 0);
-    OK(r, dr_queue_note_history(r->q, &l, history, &r->err));
+    OK(r, dr_queue_note_history(r->q, op, l.node, history, &r->err));
     l.mark.undone = 10 - misfits;
     l.mark.misfits = misfits;
     l.mark.undo_position = 1;
@@ -107,6 +107,30 @@ static void test_a_failover_repeats_the_steps_that_were_already_undone(void **st
     expect_counts_agree(r);
 }
 
+static void test_the_last_step_looks_at_the_nodes_that_are_done(void **state)
+{
+    struct rig *r = *state;
+    struct dr_lease l;
+    char node[DR_NAME_BYTES] = "";
+    add(r, "a", 0);
+    add(r, "b", 1);
+    int64_t op = put(r);
+    assert_int_equal(run_all(r), 2);
+    OK(r, ask(r, op, NULL, NULL));
+    undo_step(r, op, 2, 0, "first");
+    OK(r, dr_queue_next_restored_node(r->q, op, node, &r->err));
+    assert_string_equal(node, "");
+    lease_step(r, op, 1, &l);
+    OK(r, dr_queue_next_restored_node(r->q, op, node, &r->err));
+    assert_string_equal(node, "b");
+    OK(r, dr_queue_note_history(r->q, op, node, "second", &r->err));
+    OK(r, dr_queue_next_restored_node(r->q, op, node, &r->err));
+    assert_string_equal(node, "");
+    finish(r, &l, DR_OUT_DONE);
+    assert_int_equal(run_all(r), 2);
+    expect_op(r, op, DR_O_ROLLED_BACK);
+}
+
 static void test_a_node_that_keeps_changing_ends_the_rounds(void **state)
 {
     struct rig *r = *state;
@@ -120,7 +144,7 @@ static void test_a_node_that_keeps_changing_ends_the_rounds(void **state)
     run_step(r, op, 4, DR_OUT_DONE);
     undo_step(r, op, 3, 0, "first");
     lease_step(r, op, 2, &l);
-    assert_int_equal(dr_queue_note_history(r->q, &l, "second", &r->err), DR_CONFLICT);
+    assert_int_equal(dr_queue_note_history(r->q, op, l.node, "second", &r->err), DR_CONFLICT);
     finish(r, &l, DR_OUT_QUARANTINE);
     OK(r, ask(r, op, NULL, NULL));
     undo_round(r, op, 0, "first");
@@ -219,6 +243,7 @@ int main(void)
         TEST(test_misfits_block_the_result_but_no_other_step),
         TEST(test_another_round_counts_from_zero_and_skips_preparations),
         TEST(test_a_failover_repeats_the_steps_that_were_already_undone),
+        TEST(test_the_last_step_looks_at_the_nodes_that_are_done),
         TEST(test_a_node_that_keeps_changing_ends_the_rounds),
         TEST(test_new_options_in_mid_round_apply_to_every_step),
         TEST(test_a_refused_rollback_stores_no_url),

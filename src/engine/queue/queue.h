@@ -357,11 +357,14 @@ struct dr_undo_facts {
 };
 DR_MUST enum dr_code dr_queue_undo_facts(struct dr_queue *q, int64_t op_id,
                                          struct dr_undo_facts *out, struct dr_err *err);
-/* Records the history (dr_store_identity) of the node of an undo step. If this round has seen
- * another, one more round follows. DR_CONFLICT when that has happened too often in a row. Durable.
- */
-DR_MUST enum dr_code dr_queue_note_history(struct dr_queue *q, const struct dr_lease *l,
+/* Records a node's history (dr_store_identity) during a rollback. If this round has seen another,
+ * one more round follows. DR_CONFLICT when that has happened too often in a row. Durable. */
+DR_MUST enum dr_code dr_queue_note_history(struct dr_queue *q, int64_t op_id, const char *node,
                                            const char *history, struct dr_err *err);
+/* Once no erase step waits for its undo any more: replaces `node` by the next one, in the order of
+ * names, whose history this round has recorded. Start with "". It is "" when there is none. */
+DR_MUST enum dr_code dr_queue_next_restored_node(struct dr_queue *q, int64_t op_id,
+                                                 char node[DR_NAME_BYTES], struct dr_err *err);
 /* A copy of the next erase step with an id above `after` that has begun, as if it were leased for a
  * new round of the undo. Nothing is leased. step_id is 0 when there is none. See dr_lease_fini. */
 DR_MUST enum dr_code dr_queue_peek_undo(struct dr_queue *q, const struct dr_op *op, int64_t after,

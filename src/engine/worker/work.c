@@ -8,6 +8,7 @@
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/undo/address.h"
+#include "engine/undo/history.h"
 #include "engine/worker/worker_private.h"
 
 enum {
@@ -376,18 +377,6 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     return rc;
 }
 
-/* A node that is restarted or replaced during a rollback may have lost what was put back. */
-static enum dr_code note_history(struct worker *w, const struct worker_store *s,
-                                 const struct dr_lease *l, struct dr_err *err)
-{
-    struct dr_store_identity now;
-    if (!l->is_undo || l->kind != DR_STEP_ERASE || s->session.store == NULL) {
-        return DR_OK;
-    }
-    enum dr_code rc = dr_store_identify(s->session.store, l->node, &now, err);
-    return rc == DR_OK ? dr_queue_note_history(w->pool->config->queue, l, now.history, err) : rc;
-}
-
 static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
                              struct dr_err *err)
 {
@@ -401,7 +390,7 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
         rc = ask_brakes(w, s, l, &o, err);
     }
     if (rc == DR_OK) {
-        rc = note_history(w, s, l, err);
+        rc = dr_history_begin(w->pool->config->queue, s->session.store, l, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -428,7 +417,7 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
     }
     dr_step_end(run);
     if (rc == DR_OK) {
-        rc = note_history(w, s, l, err);
+        rc = dr_history_end(w->pool->config->queue, s->session.store, l, err);
     }
     if (ask.has_waited) {
         dr_control_lane_clear(w->pool->control, l);

@@ -95,8 +95,8 @@ enum dr_code dr_q_roll_back_again(struct dr_queue *q, const struct dr_op *op, co
 /* ---- failovers ---- */
 
 struct history_work {
-    const struct dr_lease *lease;
-    const char *history;
+    int64_t op_id;
+    const char *node, *history;
 };
 
 static enum dr_code run_history(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -107,47 +107,73 @@ static enum dr_code run_history(struct dr_queue *q, struct queue_job *job, struc
     static const char count[] = "SELECT rechecks FROM operations WHERE id=?";
     static const char due[] = "UPDATE operations SET is_recheck_due=1 WHERE id=?";
     const struct history_work *w = job->arg;
-    const struct dr_lease *l = w->lease;
     char what[DR_REASON_BYTES];
     int64_t has_changed = 0;
     int64_t rechecks = 0;
     enum dr_code rc =
-        dr_q_int(&q->w, &has_changed, 0, err, changed, "iss", l->op_id, l->node, w->history);
+        dr_q_int(&q->w, &has_changed, 0, err, changed, "iss", w->op_id, w->node, w->history);
     if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, set, "iss", l->op_id, l->node, w->history);
+        rc = dr_q_run(&q->w, err, set, "iss", w->op_id, w->node, w->history);
     }
     if (rc != DR_OK || has_changed == 0) {
         return rc;
     }
-    rc = dr_q_int(&q->w, &rechecks, 0, err, count, "i", l->op_id);
+    rc = dr_q_int(&q->w, &rechecks, 0, err, count, "i", w->op_id);
     if (rc == DR_OK && rechecks >= RECHECKS_MAX) {
         rc = dr_fail(err, DR_CONFLICT,
                      "node %s was restarted or replaced during each of %d rounds of this rollback; "
                      "run it again when the node is stable",
-                     l->node, RECHECKS_MAX + 1);
+                     w->node, RECHECKS_MAX + 1);
     }
     if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, due, "i", l->op_id);
+        rc = dr_q_run(&q->w, err, due, "i", w->op_id);
     }
     (void)snprintf(what, sizeof what,
                    "node %s was restarted or replaced; the rollback will check every item again",
-                   l->node);
-    return rc == DR_OK ? dr_q_audit(q, l->op_id, DR_BY_GUARD, what, err) : rc;
+                   w->node);
+    return rc == DR_OK ? dr_q_audit(q, w->op_id, DR_BY_GUARD, what, err) : rc;
 }
 
-enum dr_code dr_queue_note_history(struct dr_queue *q, const struct dr_lease *l,
+enum dr_code dr_queue_note_history(struct dr_queue *q, int64_t op_id, const char *node,
                                    const char *history, struct dr_err *err)
 {
     static const char known[] = "SELECT count(*) FROM lanes WHERE op_id=? AND node=? AND history=?";
-    struct history_work w = {.lease = l, .history = history};
+    struct history_work w = {.op_id = op_id, .node = node, .history = history};
     int64_t is_known = 0;
     if (history[0] == '\0') {
         return DR_OK;
     }
     (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_int(&q->r, &is_known, 0, err, known, "iss", l->op_id, l->node, history);
+    enum dr_code rc = dr_q_int(&q->r, &is_known, 0, err, known, "iss", op_id, node, history);
     (void)pthread_mutex_unlock(&q->r_mutex);
     return rc != DR_OK || is_known != 0 ? rc : dr_q_commit(q, run_history, &w, err);
+}
+
+enum dr_code dr_queue_next_restored_node(struct dr_queue *q, int64_t op_id,
+                                         char node[DR_NAME_BYTES], struct dr_err *err)
+{
+    /* The status is written out, because only then does SQLite use the partial index. */
+    _Static_assert(DR_S_UNDOING == 7, "the index steps_undo");
+    static const char sql[] =
+        "SELECT node FROM lanes WHERE op_id=?1 AND node>?2 AND history<>'' AND NOT EXISTS(SELECT 1"
+        " FROM steps WHERE op_id=?1 AND status=7 AND kind=?3) ORDER BY node LIMIT 1";
+    char found[DR_NAME_BYTES] = "";
+    sqlite3_stmt *st = NULL;
+    bool has_row = false;
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "isi", op_id, node, (int64_t)DR_STEP_ERASE);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+    }
+    if (rc == DR_OK && has_row && sqlite3_column_bytes(st, 0) < DR_NAME_BYTES) {
+        dr_copy_text(found, sizeof found, dr_sql_text(st, 0));
+    }
+    if (st != NULL) {
+        (void)sqlite3_reset(st);
+    }
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    memcpy(node, found, sizeof found);
+    return rc;
 }
 
 /* ---- options and address ---- */

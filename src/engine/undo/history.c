@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Asks nodes for their history during a rollback. Worker threads. */
+#include "engine/undo/history.h"
+
+#include <string.h>
+
+static bool is_restoring(const struct dr_store *store, const struct dr_lease *l)
+{
+    return store != NULL && l->is_undo && l->kind == DR_STEP_ERASE;
+}
+
+static enum dr_code note(struct dr_queue *q, struct dr_store *store, int64_t op_id,
+                         const char *node, struct dr_err *err)
+{
+    struct dr_store_identity now;
+    enum dr_code rc = dr_store_identify(store, node, &now, err);
+    return rc == DR_OK ? dr_queue_note_history(q, op_id, node, now.history, err) : rc;
+}
+
+enum dr_code dr_history_begin(struct dr_queue *q, struct dr_store *store, const struct dr_lease *l,
+                              struct dr_err *err)
+{
+    return is_restoring(store, l) ? note(q, store, l->op_id, l->node, err) : DR_OK;
+}
+
+enum dr_code dr_history_end(struct dr_queue *q, struct dr_store *store, const struct dr_lease *l,
+                            struct dr_err *err)
+{
+    char node[DR_NAME_BYTES] = "";
+    if (!is_restoring(store, l)) {
+        return DR_OK;
+    }
+    enum dr_code rc = note(q, store, l->op_id, l->node, err);
+    while (rc == DR_OK) {
+        rc = dr_queue_next_restored_node(q, l->op_id, node, err);
+        if (rc != DR_OK || node[0] == '\0') {
+            break;
+        }
+        rc = strcmp(node, l->node) == 0 ? DR_OK : note(q, store, l->op_id, node, err);
+    }
+    return rc;
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A node that is restarted or replaced during a rollback may have lost what was put back. Workers
+ * call these around each step, and the queue adds a round if a node's history has changed. Both do
+ * nothing unless the lease undoes an erase step on a store. They block. */
+#ifndef DR_ENGINE_UNDO_HISTORY_H
+#define DR_ENGINE_UNDO_HISTORY_H
+
+#include "engine/queue/queue.h"
+#include "store/store.h"
+
+DR_MUST enum dr_code dr_history_begin(struct dr_queue *q, struct dr_store *store,
+                                      const struct dr_lease *l, struct dr_err *err);
+/* The last steps of a round also look at the nodes that finished earlier. */
+DR_MUST enum dr_code dr_history_end(struct dr_queue *q, struct dr_store *store,
+                                    const struct dr_lease *l, struct dr_err *err);
+
+#endif
