@@ -76,26 +76,46 @@ struct counts {
     uint64_t fate[DR_FATE_DAMAGED + 1];
 };
 
+/* An item that a probe has found in the store after a crash was hardly erased, so what is there now
+ * is no conflict. No item of such a frame is left out of the batch. */
+static enum dr_code forgive_stayers(struct dr_step_run *run, uint64_t n, struct dr_err *err)
+{
+    const struct dr_batch *b = run->env->batch;
+    const struct dr_archive_item *item = NULL;
+    uint64_t count = 0;
+    enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
+    for (uint64_t i = 0; rc == DR_OK && count == b->count && i < count; i++) {
+        const struct dr_reject *reject = b->item[i].reject;
+        if (reject != NULL && item[i].guess == DR_ARCHIVE_STAYED &&
+            dr_reject_fate(reject->cause) == DR_FATE_CONFLICT) {
+            b->item[i].reject = NULL;
+        }
+    }
+    return rc;
+}
+
+/* An item that a newer frame holds as well has had its turn there. Only if this frame is certain to
+ * have erased it too is its misfit one of its own. */
 static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_err *err)
 {
     const struct dr_batch *b = run->env->batch;
+    const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
+    const bool is_certain = frame.deleted + frame.stayed > 0;
     struct dr_undo *undo = run->env->undo;
-    enum dr_code rc = DR_OK;
+    enum dr_code rc = is_certain ? DR_OK : forgive_stayers(run, n, err);
     for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
         if (reject == NULL) {
             continue;
         }
         const enum dr_fate fate = dr_reject_fate(reject->cause);
-        if (reject->cause == DR_REJECT_TABLE_MISSING && undo->creates_tables) {
+        const bool may_be_older = fate == DR_FATE_CONFLICT || !is_certain;
+        const bool awaits_table = reject->cause == DR_REJECT_TABLE_MISSING && undo->creates_tables;
+        rc = may_be_older ? dr_seen_add_newer(&run->seen, run->reader, n, err) : DR_OK;
+        if (awaits_table || (may_be_older && dr_seen_has(&run->seen, &b->item[i]))) {
             c->back++;
-            c->written++;
-            continue;
-        }
-        rc = fate == DR_FATE_CONFLICT ? dr_seen_add_newer(&run->seen, run->reader, n, err) : DR_OK;
-        if (fate == DR_FATE_CONFLICT && dr_seen_has(&run->seen, &b->item[i])) {
-            c->back++;
+            c->written += awaits_table;
             continue;
         }
         c->fate[fate]++;
@@ -109,19 +129,28 @@ static uint64_t count_left(const struct dr_progress_mark *m)
     return m->conflicts + m->misfits + m->damaged;
 }
 
-/* A frame may hold items that were never erased, so no more are restored than were erased. At the
- * end, what no frame has accounted for was in the damaged ones. */
-static void add_counts(struct dr_progress_mark *m, const struct counts *c, bool is_last)
+/* A frame may hold items that were never erased, so no more are restored than were erased. */
+static void add_counts(struct dr_progress_mark *m, const struct counts *c)
 {
     m->conflicts += c->fate[DR_FATE_CONFLICT];
     m->misfits += c->fate[DR_FATE_MISFIT];
     m->damaged += c->fate[DR_FATE_DAMAGED];
     const uint64_t room = m->done > count_left(m) ? m->done - count_left(m) : 0;
     m->undone = m->undone + c->back < room ? m->undone + c->back : room;
-    if (is_last && m->damaged > 0) {
-        m->damaged += room - m->undone;
-    }
     m->undo_position++;
+}
+
+/* Erased items that no frame has accounted for are lost. A round that version 0.2 began has not
+ * counted the items that were there already. */
+static void count_lost(const struct dr_step_run *run, struct dr_progress_mark *m)
+{
+    const struct dr_lease *l = run->lease;
+    const uint64_t counted = m->undone + count_left(m);
+    if (counted < m->done && (m->damaged > 0 || l->op_uid[0] != '\0' || l->undo_round > 0)) {
+        dr_undo_list_damage(run->env->undo, l->mark.undo_position, run->spec.range.collection,
+                            m->done - counted, "no readable frame of the archive holds them");
+        m->damaged += m->done - counted;
+    }
 }
 
 /* --- frames --------------------------------------------------------------------------------------
@@ -148,7 +177,9 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
     }
     c->back = tally.restored + tally.same;
     c->written = tally.restored;
-    return count_rejects(run, n, c, err);
+    bool is_comparing = run->env->undo->restore.mode == DR_RESTORE_COMPARE;
+    return is_comparing || c->back == run->env->batch->count ? DR_OK
+                                                             : count_rejects(run, n, c, err);
 }
 
 static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct counts *c,
@@ -157,9 +188,11 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
     enum dr_code rc = dr_step_load_frame(run->reader, n, run->env->batch, err);
     if (rc == DR_CORRUPT) {
         const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
-        c->fate[DR_FATE_DAMAGED] = frame.count > frame.stayed ? frame.count - frame.stayed : 1;
-        dr_undo_list_damage(run->env->undo, run->lease->mark.undo_position,
-                            run->spec.range.collection, c->fate[DR_FATE_DAMAGED], err->msg);
+        c->fate[DR_FATE_DAMAGED] = frame.count > 0 ? frame.count - frame.stayed : 1;
+        if (c->fate[DR_FATE_DAMAGED] > 0) {
+            dr_undo_list_damage(run->env->undo, run->lease->mark.undo_position,
+                                run->spec.range.collection, c->fate[DR_FATE_DAMAGED], err->msg);
+        }
         dr_err_clear(err);
         return DR_OK;
     }
@@ -198,6 +231,11 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
         return m->undo_position >= frames ? DR_OK : compare_ends(run, frames, err);
     }
     enum dr_code rc = restore_frame(run, frames - 1 - m->undo_position, &c, report, err);
+    struct dr_progress_mark next = *m;
+    add_counts(&next, &c);
+    if (rc == DR_OK && next.undo_position == frames) {
+        count_lost(run, &next);
+    }
     if (rc == DR_OK) {
         rc = dr_undo_save(undo, err);
     }
@@ -205,8 +243,8 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
         dr_undo_discard(undo);
         return rc;
     }
-    report->is_done = m->undo_position + 1 == frames;
-    add_counts(m, &c, report->is_done);
+    *m = next;
+    report->is_done = m->undo_position == frames;
     undo->written += c.written;
     return DR_OK;
 }
