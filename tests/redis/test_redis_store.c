@@ -527,11 +527,11 @@ static void a_spot_check_is_enough_until_the_server_is_replaced(void **state)
     close_store();
 }
 
-static void a_payload_the_server_cannot_read_is_unsupported(void **state)
+static void a_payload_the_server_cannot_read_is_a_misfit_and_holds_back_no_other(void **state)
 {
     (void)state;
     struct server *v = start_server(NULL);
-    tell(v, "SET %s 1", nth_key(job_s1, 5));
+    tell(v, "MSET %s 1 %s 2", nth_key(job_s1, 5), nth_key(job_s1, 6));
     open_on(v);
     struct dr_range r = by_keys(v, job_dumped);
     scan_one(&r, 1000, true);
@@ -539,14 +539,16 @@ static void a_payload_the_server_cannot_read_is_unsupported(void **state)
     /* The payload's checksum is its last eight bytes, in front of the encoded null of the expiry.
      */
     ((uint8_t *)(uintptr_t)batch->item[0].value)[batch->item[0].value_len - 4] ^= 1;
-    assert_int_equal(dr_store_restore(store, &r, batch, &tally, &err), DR_UNSUPPORTED);
+    must(dr_store_restore(store, &r, batch, &tally, &err));
+    assert_int_equal(tally.restored, 1);
+    assert_int_equal(batch->item[0].reject->cause, DR_REJECT_REFUSED);
     char version[32];
     const char *info = text_of(v, "INFO server");
     const char *field = strstr(info, strstr(info, "valkey_version:") != NULL ? "valkey_version:"
                                                                              : "redis_version:");
     assert_int_equal(sscanf(field, "%*[^:]:%31s", version), 1);
-    assert_has(err.msg, version);
-    assert_int_equal(number(v, "DBSIZE"), 0);
+    assert_has(batch->item[0].reject->reason, version);
+    assert_int_equal(number(v, "DBSIZE"), 1);
     close_store();
 }
 
@@ -712,7 +714,7 @@ int main(void)
         T(a_full_server_gives_up_unchanged_keys_of_any_type),
         T(generated_keys_go_only_if_they_are_strings_when_erased),
         T(a_spot_check_is_enough_until_the_server_is_replaced),
-        T(a_payload_the_server_cannot_read_is_unsupported),
+        T(a_payload_the_server_cannot_read_is_a_misfit_and_holds_back_no_other),
         T(what_changes_between_read_and_erase_is_left_alone),
         T(a_batch_longer_than_the_watched_part_is_erased_whole),
         T(big_collections_are_shrunk_and_come_back_whole),

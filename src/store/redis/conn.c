@@ -56,7 +56,7 @@ enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *w
         const char *advice;
     } rules[] = {
         {"NOAUTH", DR_DENIED, "; put user and password into the URL"},
-        {"WRONGPASS", DR_DENIED, "; check user and password"},
+        {"WRONGPASS", DR_DENIED, "; check user and password; rollback takes a new one with --url"},
         {"ERR invalid password", DR_DENIED, "; check the password"},
         {"ERR AUTH", DR_DENIED, "; the server has no password: leave it out of the URL"},
         {"ERR Client sent AUTH", DR_DENIED, "; leave the password out of the URL"},
@@ -72,7 +72,7 @@ enum dr_code rd_fail_reply(struct rd_node *n, const redisReply *r, const char *w
         {"NOREPLICAS", DR_BUSY, ""},
         {"MISCONF", DR_BUSY, ""},
         {"READONLY", DR_UNREACHABLE, "; it has become a replica"},
-        {"OOM", DR_FULL, "; give the server memory"},
+        {"OOM", DR_FULL, "; free memory or raise maxmemory"},
         {"WRONGTYPE", DR_CONFLICT, ""},
     };
     if (r == NULL || r->type != REDIS_REPLY_ERROR) {
@@ -99,8 +99,8 @@ static enum dr_code fail_lost(struct rd_node *n, bool is_write, struct dr_err *e
     } else {
         (void)snprintf(why, sizeof why, "%s", n->c->errstr);
     }
-    n->has_hung_up =
-        n->c->err == REDIS_ERR_EOF || (n->c->err == REDIS_ERR_IO && errno == ECONNRESET);
+    n->has_hung_up = n->c->err == REDIS_ERR_EOF ||
+                     (n->c->err == REDIS_ERR_IO && (errno == ECONNRESET || errno == EPIPE));
     bool is_nomem = n->c->err == REDIS_ERR_OOM;
     rd_node_drop(n);
     if (is_write) {
@@ -191,6 +191,24 @@ enum dr_code rd_receive(struct rd_node *n, bool is_write, redisReply **out, stru
     return DR_OK;
 }
 
+enum dr_code rd_receive_transaction(struct rd_node *n, size_t count, redisReply **refusal_out,
+                                    redisReply **exec_out, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        redisReply *reply = NULL;
+        rc = rd_receive(n, true, &reply, err);
+        if (i + 1 == count) {
+            *exec_out = reply;
+        } else if (rd_is_error(reply, "") && *refusal_out == NULL) {
+            *refusal_out = reply;
+        } else {
+            freeReplyObject(reply);
+        }
+    }
+    return rc;
+}
+
 enum dr_code rd_ask(struct rd_node *n, redisReply **out, struct dr_err *err, int argc,
                     const char **argv)
 {
@@ -225,15 +243,27 @@ uint64_t rd_info_number(const char *info, const char *field)
     return dr_parse_u64(rd_info_field(info, field, text, sizeof text), &number) ? number : 0;
 }
 
-const char *rd_reply_field(const redisReply *r, const char *field)
+static const redisReply *find_field(const redisReply *r, const char *field, int type)
 {
     for (size_t i = 0; r != NULL && r->type == REDIS_REPLY_ARRAY && i + 1 < r->elements; i += 2) {
         if (r->element[i]->type == REDIS_REPLY_STRING && strcmp(r->element[i]->str, field) == 0 &&
-            r->element[i + 1]->type == REDIS_REPLY_STRING) {
-            return r->element[i + 1]->str;
+            r->element[i + 1]->type == type) {
+            return r->element[i + 1];
         }
     }
-    return "";
+    return NULL;
+}
+
+const char *rd_reply_field(const redisReply *r, const char *field)
+{
+    const redisReply *value = find_field(r, field, REDIS_REPLY_STRING);
+    return value == NULL ? "" : value->str;
+}
+
+long long rd_reply_number(const redisReply *r, const char *field)
+{
+    const redisReply *value = find_field(r, field, REDIS_REPLY_INTEGER);
+    return value == NULL ? -1 : value->integer;
 }
 
 const char *rd_printable(struct dr_arena *a, const redisReply *r)

@@ -4,6 +4,7 @@
  * dump, so a script restores it under a temporary name, which no other client ever sees. */
 #include <string.h>
 
+#include "base/backoff.h"
 #include "store/redis/redis_private.h"
 
 enum { DUMP_BYTES_MAX = 256 * 1024 }; /* a bigger one would hold the server for too long */
@@ -29,25 +30,29 @@ static const char script[] =
     "read(KEYS[2])\n"
     "end)\n"
     "redis.call('UNLINK', KEYS[2])\n"
-    "return ok and same and 1 or 0";
+    "return not ok and -1 or same and 1 or 0";
 
-enum dr_code rd_same_contents(struct rd_store *s, const char *node, const struct dr_item *item,
-                              const struct rd_value *was, bool *is_out, struct dr_err *err)
+enum dr_code rd_compare_contents(struct rd_store *s, const char *node, const struct dr_item *item,
+                                 const struct rd_value *was, enum rd_likeness *out,
+                                 struct dr_err *err)
 {
-    const char *argv[] = {"EVAL", script, "2", item->key, NULL, was->payload};
-    size_t bytes[] = {4, sizeof script - 1, 1, item->key_len, 0, was->payload_bytes};
-    struct rd_call call = {
-        .argc = 6, .argv = argv, .bytes = bytes, .slot = rd_slot_of(s, item->key, item->key_len)};
-    *is_out = false;
-    if (was->is_plain || was->payload_bytes > DUMP_BYTES_MAX) {
+    struct dr_item name;
+    *out = RD_NOT_COMPARABLE;
+    if (was->payload_bytes > DUMP_BYTES_MAX) {
         return DR_OK;
     }
-    enum dr_code rc = rd_trash_name(s, item, &argv[4], &bytes[4], err);
-    if (rc != DR_OK || argv[4] == NULL) {
+    enum dr_code rc = rd_temporary_name(s, item, "trash", dr_random(), &name, err);
+    if (rc != DR_OK) {
         return rc;
     }
+    const char *argv[] = {"EVAL", script, "2", item->key, name.key, was->payload};
+    size_t bytes[] = {4, sizeof script - 1, 1, item->key_len, name.key_len, was->payload_bytes};
+    struct rd_call call = {
+        .argc = 6, .argv = argv, .bytes = bytes, .slot = rd_slot_of(s, item->key, item->key_len)};
     rc = rd_exchange(s, node, &call, 1, NULL, err);
-    *is_out = rc == DR_OK && call.reply->type == REDIS_REPLY_INTEGER && call.reply->integer == 1;
+    if (rc == DR_OK && call.reply->type == REDIS_REPLY_INTEGER && call.reply->integer >= 0) {
+        *out = call.reply->integer == 1 ? RD_ALIKE : RD_UNLIKE;
+    }
     rd_calls_free(&call, 1);
     return rc;
 }

@@ -5,7 +5,8 @@
  * (erase_script.c). For other types, or without scripts: WATCH, compare, MULTI, UNLINK..., EXEC.
  * The first WATCH was sent when the batch was read, so mostly one EXEC settles a batch; when
  * anything of it was touched the rest is tried in halves, down to single keys, and what changed is
- * left alone. Keys without values are erased by name (unlink.c). */
+ * left alone. Big keys are compared in pieces (erase_big.c). Keys without values are erased by name
+ * (unlink.c). */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -100,11 +101,7 @@ static enum dr_code count_exec(struct er_run *run, struct rd_node *n, const stru
             return rd_fail_reply(n, one, "EXEC", err);
         }
         uint64_t gone = is_big ? one->type == REDIS_REPLY_STATUS : (uint64_t)one->integer;
-        run->tally->erased += gone;
-        run->tally->absent += some - gone;
-        for (size_t k = 0; gone == some && k < some; k++) {
-            er_log_line(run, &g->item[i + k], &g->more[i + k].logged);
-        }
+        er_count_unlinked(run, &g->more[i], some, gone);
         at += is_big; /* PEXPIRE's reply */
         i += some;
     }
@@ -130,25 +127,6 @@ static void empty_trash(struct er_run *run, struct rd_node *n, const struct er_g
             freeReplyObject(reply);
         }
     }
-}
-
-/* Read the replies of a transaction; `sent` of them. The first refusal inside it is kept. */
-static enum dr_code receive_all(struct rd_node *n, size_t sent, redisReply **refusal,
-                                redisReply **exec, struct dr_err *err)
-{
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sent; i++) {
-        redisReply *reply = NULL;
-        rc = rd_receive(n, true, &reply, err);
-        if (i + 1 == sent) {
-            *exec = reply;
-        } else if (reply != NULL && reply->type == REDIS_REPLY_ERROR && *refusal == NULL) {
-            *refusal = reply;
-        } else {
-            freeReplyObject(reply);
-        }
-    }
-    return rc;
 }
 
 static enum dr_code judge_exec(struct er_run *run, struct rd_node *n, const struct er_group *g,
@@ -185,6 +163,9 @@ static enum dr_code judge_exec(struct er_run *run, struct rd_node *n, const stru
 static enum dr_code erase_when_full(struct er_run *run, const struct rd_node *n, struct er_group g,
                                     struct dr_err *err)
 {
+    if (rd_item_is_big(g.item)) {
+        return er_erase_big_when_full(run, &g, err);
+    }
     enum dr_code rc = er_erase_by_script(run, &g, err);
     if (rc == DR_OK && g.count > 0) {
         return dr_fail(err, DR_FULL,
@@ -227,7 +208,7 @@ static enum dr_code run_transaction(struct er_run *run, const struct rd_target *
                        n->name);
     }
     n->watch_mark = 0; /* EXEC forgets all that is watched, whatever it answers */
-    rc = receive_all(n, sent, &refusal, &exec, err);
+    rc = rd_receive_transaction(n, sent, &refusal, &exec, err);
     if (rc == DR_OK) {
         rc = judge_exec(run, n, g, refusal, exec, out, err);
     }
@@ -279,16 +260,14 @@ static enum dr_code append_look(struct er_run *run, const struct rd_target *to,
     return rc;
 }
 
-enum verdict { V_UNCHANGED, V_ABSENT, V_CHANGED, V_ELSEWHERE };
-
 static enum dr_code compare_one(struct er_run *run, const struct rd_target *to,
                                 const struct dr_item *item, redisReply **reply, size_t count,
-                                enum verdict *out, struct dr_err *err)
+                                enum rd_verdict *out, struct dr_err *err)
 {
     struct rd_value was;
     const redisReply *data = reply[1];
     if (rd_is_error(data, "WRONGTYPE")) {
-        *out = V_CHANGED;
+        *out = RD_CHANGED;
         return DR_OK;
     }
     for (size_t i = 0; i < count; i++) {
@@ -297,14 +276,14 @@ static enum dr_code compare_one(struct er_run *run, const struct rd_target *to,
         }
     }
     if (item->value == NULL) {
-        *out = data->len == 1 && data->str[0] == '0' ? V_UNCHANGED
-               : data->len == 0                      ? V_ABSENT
-                                                     : V_CHANGED;
+        *out = data->len == 1 && data->str[0] == '0' ? RD_UNCHANGED
+               : data->len == 0                      ? RD_ABSENT
+                                                     : RD_CHANGED;
         return DR_OK;
     }
     long long expiry = reply[2]->integer;
     if (data->type == REDIS_REPLY_NIL || expiry == -2) {
-        *out = V_ABSENT;
+        *out = RD_ABSENT;
         return DR_OK;
     }
     struct rd_value is = {.payload = data->str, .payload_bytes = data->len, .expires_ms = -1};
@@ -312,13 +291,14 @@ static enum dr_code compare_one(struct er_run *run, const struct rd_target *to,
         is.expires_ms = expiry + (run->s->lacks_pexpiretime ? dr_wall_now() : 0);
     }
     enum dr_code rc = rd_value_decode(item, &was, err);
-    *out = rc == DR_OK && rd_value_same(run->s, &was, &is) ? V_UNCHANGED : V_CHANGED;
+    *out = rc == DR_OK && rd_value_same(run->s, &was, &is) ? RD_UNCHANGED : RD_CHANGED;
     return rc;
 }
 
 /* WATCH and compare on `to`; a redirection changes `to`. */
 static enum dr_code look_at_one(struct er_run *run, struct rd_target *to,
-                                const struct dr_item *item, enum verdict *out, struct dr_err *err)
+                                const struct dr_item *item, enum rd_verdict *out,
+                                struct dr_err *err)
 {
     redisReply *reply[6] = {0};
     redisReply *kept[3] = {0};
@@ -338,7 +318,7 @@ static enum dr_code look_at_one(struct er_run *run, struct rd_target *to,
     }
     if (rc == DR_OK && is_out) {
         *to = next;
-        *out = V_ELSEWHERE;
+        *out = RD_ELSEWHERE;
     } else if (rc == DR_OK) {
         rc = compare_one(run, to, item, kept, count, out, err);
     }
@@ -355,15 +335,16 @@ static enum dr_code erase_one(struct er_run *run, const struct er_group *g, stru
     uint32_t slot = rd_slot_of(run->s, g->item[0].key, g->item[0].key_len);
     enum dr_code rc = rd_route(run->s, run->range->node, slot, &to.node, err);
     for (int hop = 0; rc == DR_OK && hop < RD_HOPS_MAX; hop++) {
-        enum verdict verdict = V_ELSEWHERE;
+        enum rd_verdict verdict = RD_ELSEWHERE;
         enum outcome outcome = OUT_ELSEWHERE;
-        rc = look_at_one(run, &to, &g->item[0], &verdict, err);
-        if (rc != DR_OK || verdict == V_ELSEWHERE) {
+        rc = rd_item_is_big(g->item) ? er_look_at_big(run, &to, g->item, &verdict, err)
+                                     : look_at_one(run, &to, g->item, &verdict, err);
+        if (rc != DR_OK || verdict == RD_ELSEWHERE) {
             continue;
         }
-        if (verdict != V_UNCHANGED || tries == TRIES_MAX) {
-            run->tally->absent += verdict == V_ABSENT;
-            run->tally->changed += verdict != V_ABSENT;
+        if (verdict != RD_UNCHANGED || tries == TRIES_MAX) {
+            run->tally->absent += verdict == RD_ABSENT;
+            run->tally->changed += verdict != RD_ABSENT;
             to.node->watch_mark = RD_WATCH_STRAY;
             return DR_OK;
         }
@@ -472,6 +453,25 @@ static enum dr_code erase_watched(struct er_run *run, struct er_group g, struct 
     return rc;
 }
 
+/* Erases the items that are in pieces, one by one, and leaves the others in run->all. */
+static enum dr_code erase_big_keys(struct er_run *run, struct dr_err *err)
+{
+    struct er_group *all = &run->all;
+    size_t kept = 0;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < all->count; i++) {
+        if (rd_item_is_big(&all->item[i])) {
+            const struct er_group one = part_of(all, i, 1);
+            rc = erase_one(run, &one, err);
+        } else {
+            all->item[kept] = all->item[i];
+            all->more[kept++] = all->more[i];
+        }
+    }
+    all->count = kept;
+    return rc;
+}
+
 static enum dr_code erase_values(struct er_run *run, struct dr_err *err)
 {
     const struct er_group *all = &run->all;
@@ -510,7 +510,10 @@ enum dr_code rd_erase(void *impl, const struct dr_range *range, const struct dr_
         rc = er_prepare(&run, err);
     }
     if (rc == DR_OK && (batch->item[0].value != NULL || run.spec->zero_values)) {
-        rc = erase_values(&run, err);
+        rc = erase_big_keys(&run, err);
+        if (rc == DR_OK && run.all.count > 0) {
+            rc = erase_values(&run, err);
+        }
     } else if (rc == DR_OK) {
         rc = er_unlink(&run, err);
     }

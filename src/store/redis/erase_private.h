@@ -9,9 +9,10 @@
 
 /* What goes with an item, in an array beside the items. */
 struct er_more {
-    struct dr_item trash;  /* where it goes to be shrunk; key NULL: it is erased where it is */
-    const char *type;      /* of those that are shrunk */
-    struct dr_item logged; /* the value as the log shows it, in `key` */
+    struct dr_item *origin; /* in the batch */
+    struct dr_item trash;   /* where it goes to be shrunk; key NULL: it is erased where it is */
+    const char *type;       /* of those that are shrunk */
+    struct dr_item logged;  /* the value as the log shows it, in `key` */
 };
 
 struct er_group {
@@ -42,10 +43,20 @@ static inline const char *er_command(const struct rd_store *s)
 DR_MUST enum dr_code er_prepare(struct er_run *run, struct dr_err *err);
 /* Erases the unchanged items of `g`. Those that the server refused to handle stay in `g`. */
 DR_MUST enum dr_code er_erase_by_script(struct er_run *run, struct er_group *g, struct dr_err *err);
+/* WATCHes a big key and compares it. Sets `to` to where the transaction must go. */
+DR_MUST enum dr_code er_look_at_big(struct er_run *run, struct rd_target *to,
+                                    const struct dr_item *item, enum rd_verdict *out,
+                                    struct dr_err *err);
+/* For a server that refuses transactions: renames the one key of `g`, compares it where nobody else
+ * changes it, and then unlinks it or gives it its name again. */
+DR_MUST enum dr_code er_erase_big_when_full(struct er_run *run, const struct er_group *g,
+                                            struct dr_err *err);
 /* Erases run->all by name, whatever the values are. */
 DR_MUST enum dr_code er_unlink(struct er_run *run, struct dr_err *err);
-/* The key was really erased: note its line. */
-void er_log_line(struct er_run *run, const struct dr_item *item, const struct dr_item *logged);
+/* The key was really erased: marks its item and notes its line for the log. */
+void er_note_erased(struct er_run *run, const struct er_more *more);
+/* One command has removed `gone` of `count` keys that had just been compared. */
+void er_count_unlinked(struct er_run *run, const struct er_more *more, size_t count, uint64_t gone);
 /* Write and close the log, whatever happened before; what was erased is on record. */
 DR_MUST enum dr_code er_finish(struct er_run *run, struct dr_err *err);
 

@@ -142,11 +142,7 @@ static enum dr_code count_reply(struct er_run *run, const struct rd_call *c, siz
 {
     const redisReply *r = c->reply;
     if (r->type == REDIS_REPLY_INTEGER && (uint64_t)r->integer <= c->keys) {
-        run->tally->erased += (uint64_t)r->integer;
-        run->tally->absent += c->keys - (uint64_t)r->integer; /* SCAN showed a key twice */
-        for (size_t i = first; run->has_log && i < first + c->keys; i++) {
-            er_log_line(run, &left->item[i], &left->more[i].logged);
-        }
+        er_count_unlinked(run, &left->more[first], c->keys, (uint64_t)r->integer);
         return DR_OK;
     }
     const bool is_done = r->type == REDIS_REPLY_STRING && r->len == c->keys;
@@ -162,7 +158,7 @@ static enum dr_code count_reply(struct er_run *run, const struct rd_call *c, siz
             left->more[left->count++] = left->more[i];
         } else if (r->str[i - first] == 'e') {
             run->tally->erased++;
-            er_log_line(run, &left->item[i], &left->more[i].logged);
+            er_note_erased(run, &left->more[i]);
         } else if (r->str[i - first] == 'a') {
             run->tally->absent++;
         } else {
@@ -170,6 +166,19 @@ static enum dr_code count_reply(struct er_run *run, const struct rd_call *c, siz
         }
     }
     return DR_OK;
+}
+
+/* The values of a call travel in one argument, which must stay within the server's limits. */
+static size_t count_fitting(const struct dr_item *item, size_t count)
+{
+    size_t some = 1;
+    for (size_t bytes = item->value_len; some < count; some++) {
+        bytes += item[some].value_len;
+        if (bytes > RD_BIG_BYTES) {
+            break;
+        }
+    }
+    return some;
 }
 
 enum dr_code er_erase_by_script(struct er_run *run, struct er_group *g, struct dr_err *err)
@@ -185,6 +194,7 @@ enum dr_code er_erase_by_script(struct er_run *run, struct er_group *g, struct d
         for (size_t i = first, some = 0;
              rc == DR_OK && i < g->count && i - first < most && calls < RD_PIPE_CALLS; i += some) {
             some = rd_run_length(s, g->item, i, g->count, rd_pace_of(s, "EVAL")->keys);
+            some = count_fitting(&g->item[i], some);
             rc = make_call(run, &call[calls++], &g->item[i], some, err);
         }
         if (rc == DR_OK) {

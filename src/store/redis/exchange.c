@@ -45,6 +45,29 @@ enum dr_code rd_call_make(struct rd_store *s, struct rd_call *call, const char *
     return DR_OK;
 }
 
+enum dr_code rd_call_words(struct rd_store *s, struct rd_call *call, const struct dr_item *item,
+                           const char *const *words, struct dr_err *err)
+{
+    size_t count = 0;
+    while (words[count] != NULL) {
+        count++;
+    }
+    *call = (struct rd_call){.argc = (int)count,
+                             .keys = 1,
+                             .slot = rd_slot_of(s, item->key, item->key_len),
+                             .argv = dr_arena_alloc(s->scratch, count * sizeof *call->argv),
+                             .bytes = dr_arena_alloc(s->scratch, count * sizeof *call->bytes)};
+    if (call->argv == NULL || call->bytes == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const bool is_key = strcmp(words[i], RD_THE_KEY) == 0;
+        call->argv[i] = is_key ? item->key : words[i];
+        call->bytes[i] = is_key ? item->key_len : strlen(words[i]);
+    }
+    return DR_OK;
+}
+
 void rd_calls_free(struct rd_call *call, size_t count)
 {
     for (size_t i = 0; call != NULL && i < count; i++) {
@@ -95,7 +118,7 @@ static enum dr_code send_again(struct rd_call *call, const struct rd_target *to,
 static enum dr_code follow(struct rd_store *s, struct rd_call *call, bool is_write,
                            struct dr_err *err)
 {
-    bool is_out = true;
+    bool is_out = !call->is_pinned;
     enum dr_code rc = DR_OK;
     for (int hop = 0; rc == DR_OK && is_out && hop < RD_HOPS_MAX; hop++) {
         struct rd_target to = {0};
@@ -222,4 +245,26 @@ enum dr_code rd_exchange(struct rd_store *s, const char *node, struct rd_call *c
         return dr_fail(err, DR_UNKNOWN, "redis: only some of several changes may have been made");
     }
     return rc;
+}
+
+enum dr_code rd_ask_each(struct rd_store *s, const char *node, const char *const *words,
+                         const struct dr_item *item, size_t count, struct rd_call **call_out,
+                         struct dr_err *err)
+{
+    struct rd_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
+    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
+    size_t made = 0;
+    *call_out = NULL;
+    for (; rc == DR_OK && made < count; made++) {
+        rc = rd_call_words(s, &call[made], &item[made], words, err);
+    }
+    if (rc == DR_OK) {
+        rc = rd_exchange(s, node, call, count, NULL, err);
+    }
+    if (rc != DR_OK) {
+        rd_calls_free(call, made);
+        return rc;
+    }
+    *call_out = call;
+    return DR_OK;
 }

@@ -8,7 +8,7 @@
 #include "base/backoff.h"
 #include "store/redis/redis_private.h"
 
-enum { INFO_TRIES = 2 };
+enum { INFO_TRIES = 2, LONG_VALUE_BYTES = 512 };
 
 static enum dr_code log_in(struct rd_node *n, const char *user, const char *password,
                            struct dr_err *err)
@@ -67,6 +67,12 @@ static void note_info(struct rd_node *n, const char *info)
     n->is_replica = strcmp(rd_info_field(info, "role", text, sizeof text), "slave") == 0;
     n->is_cluster = strcmp(rd_info_field(info, "cluster_enabled", text, sizeof text), "1") == 0;
     n->is_loading = strcmp(rd_info_field(info, "loading", text, sizeof text), "1") == 0;
+    uint64_t keys = 0;
+    for (const char *at = strstr(info, ":keys="); at != NULL; at = strstr(at + 1, ":keys=")) {
+        keys += strtoull(at + strlen(":keys="), NULL, 10);
+    }
+    n->has_long_values =
+        rd_info_number(info, "used_memory_dataset") / (keys + 1) > LONG_VALUE_BYTES;
 }
 
 /* Every user may send HELLO. It does not reveal restarts, so each connection counts as one. */

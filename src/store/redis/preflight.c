@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "store/redis/redis_private.h"
+#include "store/redis/big_private.h"
 
 enum { WORDS_MAX = 6, SEARCH_PAGES_MAX = 400 };
 
@@ -28,6 +28,26 @@ static enum dr_code is_allowed(struct rd_node *n, const char **words, bool *is_o
     enum dr_code rc = rd_ask(n, &reply, err, count, words);
     *is_out = !rd_is_unavailable(reply);
     freeReplyObject(reply);
+    return rc;
+}
+
+/* Without MULTI, the commands of a transaction would run unguarded. */
+static enum dr_code has_transactions(struct rd_store *s, struct rd_node *n, bool *has_out,
+                                     struct dr_err *err)
+{
+    enum dr_code rc = is_allowed(n, (const char *[]){"UNWATCH", NULL}, has_out, err);
+    n->watch_mark = 0;
+    if (rc == DR_OK && *has_out) {
+        rc = is_allowed(n, (const char *[]){"MULTI", NULL}, has_out, err);
+    }
+    if (rc != DR_OK || !*has_out) {
+        return rc;
+    }
+    rc = is_allowed(n, (const char *[]){"EXEC", NULL}, has_out, err);
+    if (rc == DR_OK && !*has_out) {
+        rd_node_drop(n); /* it may still be inside the transaction */
+        rc = rd_node_use(s, n, err);
+    }
     return rc;
 }
 
@@ -58,32 +78,40 @@ static enum dr_code list_missing(struct rd_store *s, struct rd_node *n, const js
     const bool is_marked = json_is_true(json_object_get(job, "marked"));
     const bool has_dumps = has_undo && rd_spec_has_collections(p);
     const char *expiry = s->lacks_pexpiretime ? "pttl" : "pexpiretime";
+    /* Of the default user, only what keeps the data safe is asked. */
+    const bool is_named = s->user != NULL;
     bool has_eval = false;
     enum dr_code rc =
         is_allowed(n, (const char *[]){"EVAL", "return 1", "0", NULL}, &has_eval, err);
     const bool needs_multi = has_dumps || (!has_eval && (has_undo || p->zero_values));
     struct trial trials[] = {
-        {true, "unlink", {"UNLINK", key}},
-        {true, "mget", {"MGET", key}},
-        {true, "exists", {"EXISTS", key}},
-        {true, "dbsize", {"DBSIZE"}},
-        {true, "type", {"TYPE", key}},
-        {p->zero_values || p->log_path != NULL, "getrange", {"GETRANGE", key, "0", "1"}},
-        {has_undo, expiry, {expiry, key}},
-        {has_undo && !has_dumps, "get", {"GET", key}},
+        {is_named, "unlink", {"UNLINK", key}},
+        {is_named, "mget", {"MGET", key}},
+        {is_named, "exists", {"EXISTS", key}},
+        {is_named, "dbsize", {"DBSIZE"}},
+        {is_named, "type", {"TYPE", key}},
+        {is_named && (p->zero_values || p->log_path != NULL),
+         "getrange",
+         {"GETRANGE", key, "0", "1"}},
+        {is_named && has_undo, expiry, {expiry, key}},
+        {is_named && has_undo && !has_dumps, "get", {"GET", key}},
         {has_undo && !has_dumps, "set (for the undo)", {"SET", key, "0", "XX"}},
         {has_dumps, "dump", {"DUMP", key}},
         {has_dumps, "restore (for the undo)", {"RESTORE", key, "-1", ""}},
-        {needs_multi, has_dumps ? "@transaction" : "eval", {"UNWATCH"}},
-        {is_marked, "srem", {"SREM", set, key}},
+        {needs_multi, has_dumps ? "@transaction" : "eval", {"WATCH", key}},
+        {is_named && is_marked, "srem", {"SREM", set, key}},
         {is_marked && has_undo && has_eval, "sadd (for the undo)", {"EVAL", may_add, "0", set}},
-        {s->is_cluster, "cluster|nodes", {"CLUSTER", "NODES"}},
-        {s->is_cluster, "asking", {"ASKING"}},
+        {is_named && s->is_cluster, "cluster|nodes", {"CLUSTER", "NODES"}},
+        {is_named && s->is_cluster, "asking", {"ASKING"}},
     };
     for (size_t i = 0; rc == DR_OK && i < sizeof trials / sizeof trials[0]; i++) {
         bool is_fine = true;
         if (trials[i].is_needed) {
             rc = is_allowed(n, trials[i].words, &is_fine, err);
+        }
+        if (rc == DR_OK && trials[i].is_needed && is_fine &&
+            strcmp(trials[i].words[0], "WATCH") == 0) {
+            rc = has_transactions(s, n, &is_fine, err);
         }
         if (!is_fine) {
             dr_str_addf(out, " +%s", trials[i].right);
@@ -102,23 +130,118 @@ enum dr_code rd_check_rights(struct rd_store *s, struct rd_node *n, const char *
         return dr_fail(err, DR_UNSUPPORTED, "redis %s: only strings can be deleted through a proxy",
                        n->name);
     }
-    if (rc != DR_OK || s->user == NULL || n->is_proxy) {
+    if (rc != DR_OK || n->is_proxy) {
         return rc;
     }
     const char *key = make_absent_key(s, p->keys.first_pattern);
     if (key == NULL) {
         return dr_fail_nomem(err);
     }
+    /* The default user's key patterns may be narrower than the name that is tried. */
+    bool may_try = true;
+    if (s->user == NULL) {
+        rc = is_allowed(n, (const char *[]){"EXISTS", key, NULL}, &may_try, err);
+    }
+    if (rc != DR_OK || !may_try) {
+        return rc;
+    }
     dr_str_init(&missing);
     rc = list_missing(s, n, job, marked_set, key, &missing, err);
     if (rc == DR_OK && missing.len > 0) {
         rc = dr_fail(
             err, DR_DENIED,
-            "redis %s: the user lacks%s, or access to the keys ~%s; grant that with ACL SETUSER",
+            "redis %s: the user lacks%s, or access to the keys ~%s; grant that with ACL SETUSER, "
+            "and check that no rename-command hides it",
             n->name, missing.data, p->keys.pattern);
     }
     dr_str_fini(&missing);
     return rc;
+}
+
+/* ---- big keys ---- */
+
+static enum dr_code try_command(struct rd_store *s, struct rd_node *n, const struct dr_item *name,
+                                const char *const *words, const char **missing, struct dr_err *err)
+{
+    struct rd_call call;
+    redisReply *reply = NULL;
+    enum dr_code rc = rd_call_words(s, &call, name, words, err);
+    if (rc == DR_OK) {
+        rc = rd_append(n, call.argc, call.argv, call.bytes, err);
+    }
+    if (rc == DR_OK) {
+        rc = rd_receive(n, false, &reply, err);
+    }
+    /* A server that does not know the commands for them has no fields that expire. */
+    const bool is_optional = strncmp(words[0], "HPEXPIRE", strlen("HPEXPIRE")) == 0;
+    if (rd_is_unavailable(reply) && !(is_optional && rd_is_unknown_command(reply))) {
+        *missing = words[0];
+    }
+    freeReplyObject(reply);
+    return rc;
+}
+
+/* The server checks the rights for a command when it queues it, so nothing has to run. */
+static enum dr_code find_missing(struct rd_store *s, struct rd_node *n, const struct dr_item *name,
+                                 const struct rd_big_type *type, const char **missing,
+                                 struct dr_err *err)
+{
+    static const char *const common[][RD_TRIAL_WORDS_MAX] = {
+        {"RENAME", RD_THE_KEY, RD_THE_KEY},
+        {"RENAMENX", RD_THE_KEY, RD_THE_KEY},
+        {"PEXPIRE", RD_THE_KEY, "1"},
+        {"PEXPIREAT", RD_THE_KEY, "1"},
+        {"PERSIST", RD_THE_KEY},
+    };
+    bool is_fine = false;
+    enum dr_code rc = is_allowed(n, (const char *[]){"MULTI", NULL}, &is_fine, err);
+    if (rc != DR_OK || !is_fine) {
+        *missing = "MULTI";
+        return rc;
+    }
+    for (size_t i = 0; rc == DR_OK && i < sizeof common / sizeof common[0]; i++) {
+        rc = try_command(s, n, name, common[i], missing, err);
+    }
+    for (size_t i = 0; rc == DR_OK && type->trial[i][0] != NULL; i++) {
+        rc = try_command(s, n, name, type->trial[i], missing, err);
+    }
+    if (rc == DR_OK) {
+        rc = is_allowed(n, (const char *[]){"DISCARD", NULL}, &is_fine, err);
+    }
+    if (rc != DR_OK || !is_fine) {
+        *missing = "DISCARD";
+        rd_node_drop(n);
+    }
+    return rc;
+}
+
+enum dr_code rd_check_piece_rights(struct rd_store *s, const char *node, const struct dr_item *key,
+                                   const struct rd_big_type *type, struct dr_err *err)
+{
+    struct dr_item name;
+    struct rd_node *n = NULL;
+    const char *missing = "MULTI, EXEC or WATCH";
+    bool is_fine = false;
+    enum dr_code rc = rd_temporary_name(s, key, "restore", dr_random(), &name, err);
+    if (rc == DR_OK) {
+        rc = rd_route(s, node, rd_slot_of(s, key->key, key->key_len), &n, err);
+    }
+    if (rc == DR_OK && !n->is_proxy) {
+        rc = has_transactions(s, n, &is_fine, err);
+    }
+    if (rc == DR_OK && is_fine) {
+        missing = NULL;
+        rc = try_command(s, n, &name, RD_WORDS("WATCH", RD_THE_KEY), &missing, err);
+    }
+    if (rc == DR_OK && is_fine) {
+        rc = find_missing(s, n, &name, type, &missing, err);
+    }
+    return rc != DR_OK || missing == NULL
+               ? rc
+               : dr_fail(err, DR_DENIED,
+                         "redis %s: a big %s is written in pieces as KEY:drover-restore-..., for "
+                         "which the user lacks %s; grant that with ACL SETUSER",
+                         n->name, type->name, missing);
 }
 
 /* ---- unknown services ---- */

@@ -5,55 +5,20 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
 #include "base/file.h"
 #include "store/redis/erase_private.h"
 
 enum { BIG_BYTES = 1024 * 1024, LOGGED_BYTES_MAX = 4096 };
-
-/* Memory of each item in bytes, 0 if unknown. The length of an archived payload says
- * little: it is compressed. */
-static enum dr_code read_sizes(struct er_run *run, uint64_t *size, struct dr_err *err)
-{
-    struct rd_store *s = run->s;
-    size_t count = run->all.count;
-    struct rd_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
-    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
-    size_t made = 0;
-    for (; rc == DR_OK && made < count; made++) {
-        const struct dr_item *item = &run->all.item[made];
-        rc = rd_call_make(s, &call[made], "MEMORY", NULL, 0, err);
-        call[made].slot = rd_slot_of(s, item->key, item->key_len);
-        if (rc == DR_OK) {
-            rc = rd_call_add(s, &call[made], "USAGE", 5, err);
-        }
-        if (rc == DR_OK) {
-            rc = rd_call_add(s, &call[made], item->key, item->key_len, err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = rd_exchange(s, run->range->node, call, count, NULL, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        const redisReply *r = call[i].reply;
-        size[i] = r->type == REDIS_REPLY_INTEGER && r->integer > 0 ? (uint64_t)r->integer : 0;
-    }
-    rd_calls_free(call, made);
-    return rc;
-}
 
 /* An archived item that is a big collection gets a name to be renamed to: should we die while it is
  * shrunk, no half of it stays under its own name, where an undo would run into it. */
 static enum dr_code mark_archived(struct er_run *run, size_t i, const char *type,
                                   struct dr_err *err)
 {
-    const char *name = NULL;
-    size_t bytes = 0;
-    enum dr_code rc = rd_trash_name(run->s, &run->all.item[i], &name, &bytes, err);
-    if (rc == DR_OK && name != NULL) {
-        run->all.more[i].type = type;
-        run->all.more[i].trash = (struct dr_item){.key = name, .key_len = (uint32_t)bytes};
-    }
-    return rc;
+    struct er_more *more = &run->all.more[i];
+    more->type = type;
+    return rd_temporary_name(run->s, &run->all.item[i], "trash", dr_random(), &more->trash, err);
 }
 
 /* A collection that is not archived will never be restored, so it is shrunk in place. */
@@ -68,7 +33,7 @@ static enum dr_code handle_big(struct er_run *run, struct dr_err *err)
     }
     enum dr_code rc = rd_types(s, run->range->node, run->spec, run->all.item, count, type, err);
     if (rc == DR_OK) {
-        rc = read_sizes(run, size, err);
+        rc = rd_sizes(s, run->range->node, run->all.item, type, count, size, err);
     }
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const struct dr_item *item = &run->all.item[i];
@@ -106,13 +71,37 @@ static void add_escaped(struct dr_str *to, const void *data, size_t bytes)
     }
 }
 
-void er_log_line(struct er_run *run, const struct dr_item *item, const struct dr_item *logged)
+void er_note_erased(struct er_run *run, const struct er_more *more)
 {
+    more->origin->has_stayed = false;
     if (run->has_log) {
-        add_escaped(&run->log_text, item->key, item->key_len);
+        add_escaped(&run->log_text, more->origin->key, more->origin->key_len);
         dr_str_addc(&run->log_text, ' ');
-        add_escaped(&run->log_text, logged->key, logged->key_len);
+        add_escaped(&run->log_text, more->logged.key, more->logged.key_len);
         dr_str_addc(&run->log_text, '\n');
+    }
+}
+
+static bool is_repeated(const struct er_more *more, size_t i)
+{
+    const struct dr_item *item = more[i].origin;
+    for (size_t k = 0; k < i; k++) {
+        if (more[k].origin->key_len == item->key_len &&
+            memcmp(more[k].origin->key, item->key, item->key_len) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void er_count_unlinked(struct er_run *run, const struct er_more *more, size_t count, uint64_t gone)
+{
+    run->tally->erased += gone;
+    run->tally->absent += count - gone;
+    for (size_t i = 0; gone > 0 && i < count; i++) {
+        if (gone == count || !is_repeated(more, i)) { /* SCAN may show a key twice */
+            er_note_erased(run, &more[i]);
+        }
     }
 }
 
@@ -159,6 +148,10 @@ enum dr_code er_prepare(struct er_run *run, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     memset(run->all.more, 0, count * sizeof *run->all.more);
+    for (size_t i = 0; i < count; i++) {
+        run->all.more[i].origin = &run->batch->item[i];
+        run->batch->item[i].has_stayed = run->all.item[i].value != NULL;
+    }
     enum dr_code rc = DR_OK;
     if (run->spec->log_path != NULL) { /* opened first: what cannot be logged is not erased */
         rc = dr_file_open(run->spec->log_path, O_WRONLY | O_CREAT | O_APPEND, &run->log_fd, err);

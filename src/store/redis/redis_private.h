@@ -23,13 +23,17 @@ enum {
     RD_RUN_ID_BYTES = 41,
     RD_TYPES_MAX = 8,
     RD_SENTINELS_MAX = 16,
-    RD_PACES_MAX = 16,
+    RD_PACES_MAX = 48,
     RD_HASH_BYTES = 17,
     RD_EXPIRY_SLACK_MS = 1500,
+    RD_BIG_BYTES = 256 * 1024,   /* a key of this size travels in pieces */
+    RD_SAFE_BYTES = 1000 * 1000, /* a command that no server's limits refuse */
 };
 
 #define RD_SLOT_NONE UINT32_MAX
 #define RD_WATCH_STRAY UINT64_MAX /* something is WATCHed, but no whole read */
+#define RD_THE_KEY "<key>"        /* stands for the key in a list of words */
+#define RD_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 #define RD_MARKED_SET "set_with_services_marked_for_deletion"
 
 /* The options of the URL: texts, then numbers. */
@@ -42,6 +46,8 @@ enum rd_option {
     RD_SENTINEL,
     RD_SENTINEL_USER,
     RD_SENTINEL_PASSWORD,
+    RD_PASSWORD_ENV,
+    RD_SENTINEL_PASSWORD_ENV,
     RD_MAX_PING_MS,
     RD_MAX_LAG_BYTES,
     RD_WAIT_FOR_FORK,
@@ -65,6 +71,20 @@ struct rd_traffic {
     bool is_alone;
 };
 
+/* What a restore knows about a server's memory; see room.c. */
+struct rd_room {
+    enum { RD_ROOM_UNKNOWN, RD_ROOM_UNLIMITED, RD_ROOM_LIMITED } kind;
+    bool may_evict;
+    bool is_evicting; /* it has evicted keys since the reading before */
+    uint64_t limit_bytes, used_bytes;
+    uint64_t promised_bytes;      /* to the keys of a dry run */
+    uint64_t keys, expiring_keys; /* of the database */
+    uint64_t evicted_keys;
+    dr_mono_ms read_at;
+    dr_mono_ms short_until; /* room was short a moment ago, so waiting again is pointless */
+    uint32_t suspicion;     /* grows when writing does not add to the number of keys */
+};
+
 struct rd_node {
     char *name; /* "host:port", an IPv6 host in brackets; a socket's path; a Sentinel set's name */
     char *host;
@@ -73,8 +93,10 @@ struct rd_node {
     struct ssl_st *tls; /* NULL: plain */
     int64_t idle_us;    /* the shortest round trip seen */
     struct rd_traffic traffic;
+    struct rd_room room;
     bool has_hung_up; /* the server closed the last connection */
     bool lacks_info;
+    bool has_long_values;   /* its keys take much memory on average */
     bool has_no_expiries;   /* no key of the database expires, */
     uint64_t expiries_mark; /* as of this read */
     uint64_t watch_mark;    /* the read whose keys are WATCHed on this very connection; 0: none */
@@ -113,6 +135,9 @@ struct rd_store {
     bool has_proxy;
     bool has_slot_cursors;
     bool lacks_eval;
+    bool lacks_msetnx;
+    bool lacks_field_expiry;
+    uint64_t short_strings; /* candidates read since the last big string */
     uint32_t node_count;
     uint32_t seed_count; /* the first nodes, those of the URL */
     struct rd_node *node[RD_NODES_MAX];
@@ -139,6 +164,7 @@ struct rd_call {
     uint32_t slot;
     const char **argv;
     size_t *bytes;
+    bool is_pinned;    /* a redirection is left in the reply instead of being followed */
     size_t keys;       /* what it costs the server, for the pace */
     redisReply *reply; /* owned; rd_calls_free */
     struct rd_node *to;
@@ -151,7 +177,8 @@ struct rd_target {
 
 /* ---- url.c: addresses ---- */
 DR_MUST enum dr_code rd_url_parse(struct rd_store *s, const char *url, struct dr_err *err);
-/* The node of that name, added when `may_add`. */
+/* The node of that name, added when `may_add`. If the URL names one stand-alone server, every name
+ * means that server: it may have had another address when the plan was made. */
 DR_MUST enum dr_code rd_node_find(struct rd_store *s, const char *name, bool may_add,
                                   struct rd_node **out, struct dr_err *err);
 
@@ -170,6 +197,11 @@ DR_MUST enum dr_code rd_append(struct rd_node *n, int argc, const char **argv, c
 /* Next reply. A lost connection is DR_UNREACHABLE, or DR_UNKNOWN when `is_write`. */
 DR_MUST enum dr_code rd_receive(struct rd_node *n, bool is_write, redisReply **out,
                                 struct dr_err *err);
+/* Reads the `count` replies from MULTI to EXEC. *refusal_out is the first error before EXEC's
+ * reply, or NULL. Both are the caller's, and must be NULL before. */
+DR_MUST enum dr_code rd_receive_transaction(struct rd_node *n, size_t count,
+                                            redisReply **refusal_out, redisReply **exec_out,
+                                            struct dr_err *err);
 /* One command of plain words on one node; error replies are given, not judged. */
 DR_MUST enum dr_code rd_ask(struct rd_node *n, redisReply **out, struct dr_err *err, int argc,
                             const char **argv);
@@ -184,6 +216,7 @@ const char *rd_info_field(const char *info, const char *field, char *buf, size_t
 uint64_t rd_info_number(const char *info, const char *field); /* 0 when it is missing */
 /* A field of a reply that lists names and values in turn. Accepts NULL. */
 const char *rd_reply_field(const redisReply *r, const char *field);
+long long rd_reply_number(const redisReply *r, const char *field); /* -1 when it is missing */
 /* A string reply for messages: "?" for each byte that is not printable ASCII. NULL: no memory. */
 const char *rd_printable(struct dr_arena *a, const redisReply *r);
 
@@ -233,6 +266,7 @@ DR_MUST enum dr_code rd_check_service(struct rd_store *s, const char *spec, cons
 DR_MUST enum dr_code rd_learn(struct rd_store *s, struct dr_err *err);
 DR_MUST enum dr_code rd_refresh(struct rd_store *s, struct dr_err *err);
 uint32_t rd_slot_of(const struct rd_store *s, const char *key, size_t bytes);
+struct rd_node *rd_owner(const struct rd_store *s, uint32_t slot); /* in the table, or NULL */
 /* The server for a slot, connected; stand-alone: the named node. */
 DR_MUST enum dr_code rd_route(struct rd_store *s, const char *node, uint32_t slot,
                               struct rd_node **out, struct dr_err *err);
@@ -259,6 +293,14 @@ DR_MUST enum dr_code rd_call_make(struct rd_store *s, struct rd_call *call, cons
                                   const struct dr_item *item, size_t key_count, struct dr_err *err);
 DR_MUST enum dr_code rd_call_add(struct rd_store *s, struct rd_call *call, const void *word,
                                  size_t bytes, struct dr_err *err);
+/* A command on one key. `words` ends with NULL; the words are borrowed. */
+DR_MUST enum dr_code rd_call_words(struct rd_store *s, struct rd_call *call,
+                                   const struct dr_item *item, const char *const *words,
+                                   struct dr_err *err);
+/* Sends that command for each item, in one exchange. Free the replies with rd_calls_free. */
+DR_MUST enum dr_code rd_ask_each(struct rd_store *s, const char *node, const char *const *words,
+                                 const struct dr_item *item, size_t count,
+                                 struct rd_call **call_out, struct dr_err *err);
 /* How many items from `i` on share a slot, at most `most`. */
 size_t rd_run_length(const struct rd_store *s, const struct dr_item *item, size_t i, size_t count,
                      size_t most);
@@ -274,14 +316,22 @@ bool rd_spec_has_collections(const struct rd_spec *p);
 struct rd_value {
     const void *payload; /* DUMP's, or the string itself */
     bool is_plain;       /* the string itself */
+    bool is_big;         /* its pieces (big_private.h), which hold */
+    uint64_t elements;   /* this many elements */
+    uint64_t raw_bytes;  /* of this size together */
     bool is_other_type;  /* a string was looked for and something else is there */
     size_t payload_bytes;
     const char *type; /* not terminated */
     size_t type_bytes;
     int64_t expires_ms; /* absolute; -1: never */
 };
+/* How a key compares with its item. */
+enum rd_verdict { RD_UNCHANGED, RD_ABSENT, RD_CHANGED, RD_ELSEWHERE };
 /* Whether an item's value is archived as a plain string. */
 bool rd_item_is_plain(const struct dr_item *item);
+bool rd_item_is_big(const struct dr_item *item);
+/* The schema of every batch with values. */
+const char *rd_schema(void);
 DR_MUST enum dr_code rd_value_encode(const struct rd_value *v, struct dr_str *out,
                                      struct dr_err *err);
 DR_MUST enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out,
@@ -302,9 +352,15 @@ DR_MUST enum dr_code rd_look_strings(struct rd_store *s, const char *node,
                                      const struct dr_item *item, size_t count, struct rd_look *out,
                                      struct dr_err *err);
 /* contents.c: whether a key holds what `was` holds, although their dumps differ. */
-DR_MUST enum dr_code rd_same_contents(struct rd_store *s, const char *node,
-                                      const struct dr_item *item, const struct rd_value *was,
-                                      bool *is_out, struct dr_err *err);
+enum rd_likeness { RD_ALIKE, RD_UNLIKE, RD_NOT_COMPARABLE };
+DR_MUST enum dr_code rd_compare_contents(struct rd_store *s, const char *node,
+                                         const struct dr_item *item, const struct rd_value *was,
+                                         enum rd_likeness *out, struct dr_err *err);
+/* About how much memory each key takes; 0 if it is absent, or if the server will not say. Without
+ * `type`, only strings are measured. */
+DR_MUST enum dr_code rd_sizes(struct rd_store *s, const char *node, const struct dr_item *item,
+                              const char *const *type, size_t count, uint64_t *bytes_out,
+                              struct dr_err *err);
 bool rd_expiry_same(const struct rd_store *s, const struct rd_value *a, const struct rd_value *b);
 bool rd_value_same(const struct rd_store *s, const struct rd_value *a, const struct rd_value *b);
 /* The type of each key, borrowed from static text: "none", one of the spec's, or "other". */
@@ -314,6 +370,27 @@ DR_MUST enum dr_code rd_types(struct rd_store *s, const char *node, const struct
 /* Is the value exactly "0"? One bool per item. */
 DR_MUST enum dr_code rd_zeroes(struct rd_store *s, const char *node, const struct dr_item *item,
                                size_t count, bool *out, struct dr_err *err);
+
+/* ---- dump.c: what can be told from a DUMP payload without a server ---- */
+/* A generous estimate of the memory that it takes once it is restored. */
+uint64_t rd_dump_memory(const struct rd_value *v);
+/* Whether two dumps hold the same elements of a hash, a set or a sorted set, in any order. */
+bool rd_dump_same_elements(const struct rd_value *a, const struct rd_value *b);
+bool rd_dump_has_expiring_fields(const struct rd_value *v);
+
+/* ---- limits.c ---- */
+struct rd_limits {
+    uint64_t string_bytes;   /* proto-max-bulk-len */
+    uint64_t argument_bytes; /* that, or client-query-buffer-limit if it is lower */
+};
+/* Reads a setting. `value_out` is "" if CONFIG is not available. */
+DR_MUST enum dr_code rd_read_setting(struct rd_node *n, const char *name, char *value_out,
+                                     size_t value_bytes, struct dr_err *err);
+/* DR_REFUSED, naming the setting, if the key's server would not take a string of
+ * `wanted.string_bytes` or an argument of `wanted.argument_bytes`. DR_OK if it cannot be told. */
+DR_MUST enum dr_code rd_check_limits(struct rd_store *s, const char *node,
+                                     const struct dr_item *item, struct rd_limits wanted,
+                                     struct dr_err *err);
 
 /* ---- unlink.c ---- */
 /* Whether erasing this range without values itself finds out which keys are strings. */
@@ -330,9 +407,11 @@ DR_MUST enum dr_code rd_read_pages(struct rd_store *s, struct rd_node *n, const 
 /* Remove a big collection in small steps. The key is ours already (renamed away or unwanted). */
 DR_MUST enum dr_code rd_shrink(struct rd_store *s, struct rd_node *n, const void *key,
                                size_t key_bytes, const char *type, struct dr_err *err);
-/* A name in the same slot where a big key waits for being shrunk; false when there is none. */
-DR_MUST enum dr_code rd_trash_name(struct rd_store *s, const struct dr_item *item,
-                                   const char **name_out, size_t *bytes_out, struct dr_err *err);
+/* "KEY:drover-PURPOSE-NUMBER" in the scratch arena, with the first number from `number` on that
+ * keeps the key's slot. */
+DR_MUST enum dr_code rd_temporary_name(struct rd_store *s, const struct dr_item *item,
+                                       const char *purpose, uint64_t number,
+                                       struct dr_item *name_out, struct dr_err *err);
 
 /* ---- the operations ---- */
 DR_MUST enum dr_code rd_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
@@ -369,6 +448,8 @@ DR_MUST enum dr_code rd_probe(void *impl, const struct dr_range *range,
 DR_MUST enum dr_code rd_restore(void *impl, const struct dr_range *range,
                                 const struct dr_batch *batch, struct dr_tally *tally,
                                 struct dr_err *err);
+DR_MUST enum dr_code rd_identify(void *impl, const char *node, struct dr_store_identity *out,
+                                 struct dr_err *err);
 DR_MUST enum dr_code rd_command(void *impl, const char *node, const struct dr_store_command *first,
                                 struct dr_err *err);
 

@@ -102,6 +102,7 @@ static const struct dr_store_ops ops = {
     .erase = rd_erase,
     .probe = rd_probe,
     .restore = rd_restore,
+    .identify = rd_identify,
     .run = rd_command,
     .legacy = DR_LEGACY_REDIS,
 };

@@ -107,15 +107,21 @@ enum dr_code rd_refresh(struct rd_store *s, struct dr_err *err)
 {
     enum dr_code rc = dr_fail(err, DR_UNREACHABLE, "redis: no server of the cluster answers");
     uint32_t count = s->node_count; /* reading may add nodes */
+    struct dr_err denial = {0};
     s->is_table_fresh = false;
     for (int connected = 1; connected >= 0; connected--) {
         for (uint32_t i = 0; rc != DR_OK && rc != DR_NOMEM && i < count; i++) {
             if ((s->node[i]->c != NULL) == (connected == 1)) {
                 rc = read_slots(s, s->node[i], err);
             }
+            if (rc == DR_DENIED && err != NULL) {
+                denial = *err;
+            }
         }
     }
-    return rc;
+    /* A wrong password must not look like an outage because the last node is down. */
+    return rc == DR_UNREACHABLE && denial.code != DR_OK ? dr_fail(err, DR_DENIED, "%s", denial.msg)
+                                                        : rc;
 }
 
 enum dr_code rd_learn(struct rd_store *s, struct dr_err *err)
@@ -143,6 +149,11 @@ enum dr_code rd_learn(struct rd_store *s, struct dr_err *err)
 uint32_t rd_slot_of(const struct rd_store *s, const char *key, size_t bytes)
 {
     return s->is_cluster ? dr_redis_slot(key, bytes) : 0;
+}
+
+struct rd_node *rd_owner(const struct rd_store *s, uint32_t slot)
+{
+    return s->owner[slot] == 0 ? NULL : s->node[s->owner[slot] - 1];
 }
 
 uint32_t rd_primaries(const struct rd_store *s, uint16_t *out)

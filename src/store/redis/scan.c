@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "store/redis/redis_private.h"
+#include "store/redis/big_private.h"
 
 enum {
     PAGE_KEYS = 4096,
@@ -14,6 +14,7 @@ enum {
     UNCHECKED_MIN = 256, /* a smaller batch is not to be filled with keys that do not exist */
     LOOK_MOST = 128,
     LOOK_COUNTERS = 2048,
+    SHORT_STRINGS_TRUSTED = 10000,
     SPOT_KEYS = 256,      /* of a spot check: generated keys, */
     SPOT_SCANNED = 20000, /* and scanned ones */
     CURSOR_VERSION = 1,
@@ -203,49 +204,150 @@ static size_t look_size(const struct rd_store *s, uint64_t bytes_each)
     return bytes_each > 65536 ? 1 : bytes_each > 4096 ? LOOK_FIRST : LOOK_MOST;
 }
 
-/* Read values in pipelines whose length follows the size of what came last, so that big values do
- * not pile up in memory. */
-static enum dr_code add_values(struct rd_store *s, const char *node, const struct picked *p,
-                               const struct dr_budget *budget, struct dr_batch *batch,
-                               struct dr_str *text, size_t *done_out, struct dr_err *err)
+/* Reading the values of picked keys into a batch. */
+struct fetching {
+    struct rd_store *s;
+    const char *node;
+    const struct picked *picked;
+    const struct dr_budget *budget;
+    struct dr_batch *batch;
+    uint64_t *size; /* of each key; 0: small, or not asked for */
+    size_t done;
+    struct dr_str text;
+};
+
+static bool is_batch_full(const struct fetching *f)
 {
-    size_t some = batch->count == 0 ? LOOK_FIRST : look_size(s, batch->bytes / batch->count);
-    const bool are_strings = !rd_spec_has_collections(s->spec);
-    bool is_full = false;
-    enum dr_code rc = DR_OK;
-    size_t i = 0;
-    while (rc == DR_OK && i < p->count && !is_full) {
-        struct rd_look look = {0};
-        size_t n = p->count - i < some ? p->count - i : some;
-        bool watch = !are_strings && batch->read_mark != 0 && s->watched == batch->count &&
-                     batch->count + n <= RD_WATCHED_MAX;
-        uint64_t redirects = s->redirects;
-        uint64_t bytes = batch->bytes;
-        rc = are_strings ? rd_look_strings(s, node, &p->item[i], n, &look, err)
-                         : rd_look(s, node, &p->item[i], n, watch, &look, err);
-        for (size_t c = 0; watch && rc == DR_OK && c < look.call_count; c++) {
-            look.call[c].to->watch_mark = s->mark;
-        }
-        for (size_t k = 0; rc == DR_OK && k < n && !is_full; k++, i++) {
-            look.value[k].type = p->type[i];
-            look.value[k].type_bytes = strlen(p->type[i]);
-            if (look.value[k].payload == NULL || is_no_longer_zero(s->spec, &look.value[k])) {
-                continue;
-            }
-            rc = rd_value_encode(&look.value[k], text, err);
-            if (rc == DR_OK) {
-                rc = dr_batch_add(batch, p->item[i].key, p->item[i].key_len, text->data, text->len,
-                                  err);
-            }
-            is_full = batch->bytes >= budget->bytes_max;
-        }
-        if (watch && redirects == s->redirects) {
-            s->watched = batch->count;
-        }
-        rd_look_free(&look);
-        some = look_size(s, (batch->bytes - bytes) / n);
+    return f->batch->count > 0 && f->batch->bytes >= f->budget->bytes_max;
+}
+
+/* Asking for each length would slow down a purge of counters by a quarter. So it stops once very
+ * many strings were short, unless a server's memory says that long values exist. */
+static bool needs_sizes(const struct rd_store *s)
+{
+    bool has_long_values = false;
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        has_long_values = has_long_values || s->node[i]->has_long_values;
     }
-    *done_out = i;
+    return rd_spec_has_collections(s->spec) ||
+           (!s->has_proxy && !s->spec->zero_values &&
+            (has_long_values || s->short_strings < SHORT_STRINGS_TRUSTED));
+}
+
+static enum dr_code read_sizes(struct fetching *f, struct dr_err *err)
+{
+    struct rd_store *s = f->s;
+    const struct picked *p = f->picked;
+    const bool is_needed = p->count > 0 && needs_sizes(s);
+    f->size = dr_arena_alloc(s->scratch, p->count * sizeof *f->size);
+    if (f->size == NULL) {
+        return dr_fail_nomem(err);
+    }
+    memset(f->size, 0, p->count * sizeof *f->size);
+    s->short_strings += p->count;
+    return is_needed
+               ? rd_sizes(s, f->node, p->item, rd_spec_has_collections(s->spec) ? p->type : NULL,
+                          p->count, f->size, err)
+               : DR_OK;
+}
+
+static enum dr_code add_pieces(struct fetching *f, bool *needs_whole_out, struct dr_err *err)
+{
+    f->s->short_strings = 0;
+    f->batch->read_mark = 0; /* the WATCHes end here */
+    return rd_big_take(f->s, f->node, &f->picked->item[f->done], f->picked->type[f->done], f->batch,
+                       needs_whole_out, err);
+}
+
+static enum dr_code add_value(struct fetching *f, struct rd_value *v, struct dr_err *err)
+{
+    const struct dr_item *key = &f->picked->item[f->done];
+    const struct rd_limits wanted = {.argument_bytes = v->payload_bytes};
+    bool needs_whole = true;
+    enum dr_code rc = DR_OK;
+    if (v->payload == NULL || is_no_longer_zero(f->s->spec, v)) {
+        return DR_OK;
+    }
+    if (v->payload_bytes >= RD_BIG_BYTES && f->size[f->done] < RD_BIG_BYTES) { /* a surprise */
+        rc = add_pieces(f, &needs_whole, err);
+    }
+    if (rc != DR_OK || !needs_whole) {
+        return rc;
+    }
+    rc = rd_check_limits(f->s, f->node, key, wanted, err);
+    if (rc == DR_REFUSED) {
+        rd_explain_kept(key, err);
+    }
+    v->type = f->picked->type[f->done];
+    v->type_bytes = strlen(v->type);
+    if (rc == DR_OK) {
+        rc = rd_value_encode(v, &f->text, err);
+    }
+    return rc == DR_OK
+               ? dr_batch_add(f->batch, key->key, key->key_len, f->text.data, f->text.len, err)
+               : rc;
+}
+
+/* Reads the next `count` values whole, in one exchange. */
+static enum dr_code add_whole(struct fetching *f, size_t count, struct dr_err *err)
+{
+    struct rd_store *s = f->s;
+    struct dr_batch *batch = f->batch;
+    struct rd_look look = {0};
+    const struct dr_item *item = &f->picked->item[f->done];
+    const bool are_strings = !rd_spec_has_collections(s->spec);
+    const bool watch = !are_strings && batch->read_mark != 0 && s->watched == batch->count &&
+                       batch->count + count <= RD_WATCHED_MAX;
+    const uint64_t redirects = s->redirects;
+    enum dr_code rc = are_strings ? rd_look_strings(s, f->node, item, count, &look, err)
+                                  : rd_look(s, f->node, item, count, watch, &look, err);
+    for (size_t c = 0; watch && rc == DR_OK && c < look.call_count; c++) {
+        look.call[c].to->watch_mark = s->mark;
+    }
+    for (size_t k = 0; rc == DR_OK && k < count && !is_batch_full(f); k++, f->done++) {
+        rc = add_value(f, &look.value[k], err);
+    }
+    if (watch && redirects == s->redirects) {
+        s->watched = batch->count;
+    }
+    rd_look_free(&look);
+    return rc;
+}
+
+static enum dr_code add_big(struct fetching *f, struct dr_err *err)
+{
+    bool needs_whole = false;
+    enum dr_code rc = add_pieces(f, &needs_whole, err);
+    if (rc == DR_OK && needs_whole) {
+        return add_whole(f, 1, err);
+    }
+    f->done++;
+    return rc;
+}
+
+/* Reads values in pipelines whose length follows the size of what came last, so that big values do
+ * not pile up in memory. */
+static enum dr_code add_values(struct fetching *f, struct dr_err *err)
+{
+    const struct dr_batch *batch = f->batch;
+    size_t most = batch->count == 0 ? LOOK_FIRST : look_size(f->s, batch->bytes / batch->count);
+    enum dr_code rc = read_sizes(f, err);
+    while (rc == DR_OK && f->done < f->picked->count && !is_batch_full(f)) {
+        const uint64_t bytes = batch->bytes;
+        size_t count = 0;
+        while (count < most && f->done + count < f->picked->count &&
+               f->size[f->done + count] < RD_BIG_BYTES) {
+            count++;
+        }
+        if (count > 0) {
+            rc = add_whole(f, count, err);
+            most = look_size(f->s, (batch->bytes - bytes) / count);
+        } else if (batch->count > 0 && bytes + f->size[f->done] > f->budget->bytes_max) {
+            break; /* it begins the next batch */
+        } else {
+            rc = add_big(f, err);
+        }
+    }
     return rc;
 }
 
@@ -254,8 +356,6 @@ enum dr_code rd_take(struct rd_store *s, const struct dr_range *range, const str
                      struct dr_batch *batch, size_t *taken_out, struct dr_err *err)
 {
     struct picked picked = {0};
-    struct dr_str text;
-    size_t done = 0;
     *taken_out = count;
     if (count == 0) {
         return DR_OK;
@@ -270,11 +370,13 @@ enum dr_code rd_take(struct rd_store *s, const struct dr_range *range, const str
         }
         return rc;
     }
-    dr_str_init(&text);
-    rc = add_values(s, range->node, &picked, budget, batch, &text, &done, err);
-    dr_str_fini(&text);
-    if (done < picked.count) {
-        *taken_out = picked.index[done];
+    struct fetching f = {
+        .s = s, .node = range->node, .picked = &picked, .budget = budget, .batch = batch};
+    dr_str_init(&f.text);
+    rc = add_values(&f, err);
+    dr_str_fini(&f.text);
+    if (f.done < picked.count) {
+        *taken_out = picked.index[f.done];
     }
     return rc;
 }
@@ -386,6 +488,7 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
     if (rc == DR_OK && budget->with_values) {
         rc = unwatch_all(s, err);
         batch->read_mark = s->mark;
+        batch->schema = rd_schema();
     }
     if (rc != DR_OK) {
         return rc;

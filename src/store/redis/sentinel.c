@@ -49,6 +49,7 @@ static enum dr_code ask_all(struct rd_store *s, bool may_connect, struct primary
                             struct dr_err *err)
 {
     enum dr_code rc = dr_fail(err, DR_UNREACHABLE, "redis: no sentinel answers");
+    struct dr_err denial = {0};
     *out = (struct primary){0};
     for (uint32_t i = 0; i < s->sentinel_count; i++) {
         struct rd_node *n = s->sentinel[i];
@@ -59,9 +60,15 @@ static enum dr_code ask_all(struct rd_store *s, bool may_connect, struct primary
         if (n->c != NULL) {
             rc = ask_one(s, n, out, err);
         }
+        if (rc == DR_DENIED && err != NULL) {
+            denial = *err;
+        }
     }
     if (out->is_failing_over) {
         return dr_fail(err, DR_BUSY, "redis %s: is failing over", s->node[0]->name);
+    }
+    if (out->port == 0 && denial.code != DR_OK) { /* even if the last sentinel is merely down */
+        return dr_fail(err, DR_DENIED, "%s", denial.msg);
     }
     return out->port != 0 ? DR_OK : rc;
 }

@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/backoff.h"
 #include "store/redis/redis_private.h"
 
-enum { STEP = 1000, ROUNDS_MAX = 10000000, TRASH_SUFFIX_MAX = 40, TURNS_MAX = 3 };
+enum { STEP = 1000, ROUNDS_MAX = 10000000, TURNS_MAX = 3 };
+enum { SUFFIX_BYTES_MAX = 48, NAME_TRIES_MAX = 1 << 24 };
 
 /* LEN key, LTRIM key 0 -1001, ... by type. {k} stands for the key. */
 struct way {
@@ -138,23 +138,22 @@ enum dr_code rd_shrink(struct rd_store *s, struct rd_node *n, const void *key, s
     return rc;
 }
 
-enum dr_code rd_trash_name(struct rd_store *s, const struct dr_item *item, const char **name_out,
-                           size_t *bytes_out, struct dr_err *err)
+enum dr_code rd_temporary_name(struct rd_store *s, const struct dr_item *item, const char *purpose,
+                               uint64_t number, struct dr_item *name_out, struct dr_err *err)
 {
-    char suffix[TRASH_SUFFIX_MAX];
-    int n = snprintf(suffix, sizeof suffix, ":drover-trash-%016" PRIx64, dr_random());
-    size_t bytes = item->key_len + (size_t)n;
-    char *name = dr_arena_alloc(s->scratch, bytes);
-    *name_out = NULL;
+    char *name = dr_arena_alloc(s->scratch, (size_t)item->key_len + SUFFIX_BYTES_MAX);
     if (name == NULL) {
         return dr_fail_nomem(err);
     }
-    memcpy(name, item->key, item->key_len);
-    memcpy(name + item->key_len, suffix, (size_t)n);
-    *bytes_out = bytes;
-    /* With a hash tag the slot stays; a key without one is unlinked whole in a cluster. */
-    if (rd_slot_of(s, name, bytes) == rd_slot_of(s, item->key, item->key_len)) {
-        *name_out = name;
+    char *suffix = mempcpy(name, item->key, item->key_len);
+    const uint32_t slot = rd_slot_of(s, item->key, item->key_len);
+    /* With a hash tag, or outside a cluster, the first number will do. */
+    for (uint64_t i = 0; i < NAME_TRIES_MAX; i++) {
+        int n = snprintf(suffix, SUFFIX_BYTES_MAX, ":drover-%s-%016" PRIx64, purpose, number + i);
+        *name_out = (struct dr_item){.key = name, .key_len = item->key_len + (uint32_t)n};
+        if (rd_slot_of(s, name, name_out->key_len) == slot) {
+            return DR_OK;
+        }
     }
-    return DR_OK;
+    return dr_fail(err, DR_INTERNAL, "redis: found no temporary name in slot %" PRIu32, slot);
 }

@@ -111,7 +111,15 @@ enum dr_code rd_look_strings(struct rd_store *s, const char *node, const struct 
         may_expire = may_expire || !out->call[c].to->has_no_expiries;
     }
     if (rc == DR_OK && may_expire) {
+        const size_t first = out->call_count;
         rc = read_expiries(s, node, item, out, err);
+        if (rc == DR_UNSUPPORTED && !s->lacks_pexpiretime &&
+            rd_is_unknown_command(out->call[first].reply)) {
+            s->lacks_pexpiretime = true;
+            rd_calls_free(out->call + first, out->call_count - first);
+            out->call_count = first;
+            rc = read_expiries(s, node, item, out, err);
+        }
     }
     if (rc != DR_OK) {
         rd_look_free(out);

@@ -20,7 +20,7 @@ static enum dr_code count_unlink(struct er_run *run, const struct rd_call *c,
         run->tally->erased += (uint64_t)r->integer;
         run->tally->absent += keys - (uint64_t)r->integer;
         if (keys == 1 && r->integer == 1) {
-            er_log_line(run, item, &run->all.more[item - run->all.item].logged);
+            er_note_erased(run, &run->all.more[item - run->all.item]);
         }
         return DR_OK;
     }

@@ -3,6 +3,7 @@
  * password. */
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/url.h"
@@ -59,6 +60,10 @@ enum dr_code rd_node_find(struct rd_store *s, const char *name, bool may_add, st
             return DR_OK;
         }
     }
+    if (!may_add && !s->is_cluster && s->seed_count == 1) {
+        *out = s->node[0];
+        return DR_OK;
+    }
     if (!may_add) {
         return dr_fail(err, DR_NOT_FOUND, "no redis server %s; the URL names %s%s", name,
                        s->node[0]->name, s->seed_count > 1 ? " and others" : "");
@@ -100,6 +105,8 @@ static const struct {
     [RD_SENTINEL] = {"sentinel", 0},
     [RD_SENTINEL_USER] = {"sentinel_user", 0},
     [RD_SENTINEL_PASSWORD] = {"sentinel_password", 0},
+    [RD_PASSWORD_ENV] = {"password_env", 0},
+    [RD_SENTINEL_PASSWORD_ENV] = {"sentinel_password_env", 0},
     [RD_MAX_PING_MS] = {"max_ping_ms", 100},
     [RD_MAX_LAG_BYTES] = {"max_lag_bytes", UINT64_C(16) << 20},
     [RD_WAIT_FOR_FORK] = {"wait_for_fork", 1},
@@ -117,8 +124,8 @@ static enum dr_code parse_option(struct rd_store *s, struct dr_url_part value, s
         return dr_fail(
             err, DR_INPUT,
             "redis URL: an option is unknown or empty; there are cacert, cert, key, sni, "
-            "socket, sentinel, sentinel_user, sentinel_password, max_ping_ms, "
-            "max_lag_bytes, wait_for_fork and hold_us");
+            "socket, sentinel, sentinel_user, sentinel_password, password_env, "
+            "sentinel_password_env, max_ping_ms, max_lag_bytes, wait_for_fork and hold_us");
     }
     enum dr_code rc = dr_url_decode(value, &s->option[i], err);
     if (rc != DR_OK) {
@@ -189,7 +196,7 @@ static enum dr_code parse_address(struct rd_store *s, const char *url, struct dr
                     s->option[RD_KEY] != NULL || s->option[RD_SNI] != NULL)) {
         return dr_fail(err, DR_INPUT, "redis URL: cacert, cert, key and sni need rediss://");
     }
-    if (parts.user.at != NULL && parts.password.at == NULL) {
+    if (parts.user.at != NULL && parts.password.at == NULL && s->option[RD_PASSWORD_ENV] == NULL) {
         return fail_url(err, url, "a password needs a colon before it, also without a user");
     }
     if (parts.path.len > 0 && (!dr_parse_u64(parts.path.at, &db) || db > RD_DB_MAX)) {
@@ -204,6 +211,24 @@ static enum dr_code parse_address(struct rd_store *s, const char *url, struct dr
         rc = rd_tls_create(s, err);
     }
     return rc == DR_OK ? parse_servers(s, url, parts.hosts, err) : rc;
+}
+
+/* Replaces *password if the URL names a variable for it. */
+static enum dr_code read_password(const struct rd_store *s, enum rd_option option, char **password,
+                                  struct dr_err *err)
+{
+    if (s->option[option] == NULL) {
+        return DR_OK;
+    }
+    const char *value = getenv(s->option[option]);
+    if (value == NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "redis URL: %s names the environment variable %.64s, but it is not set",
+                       options[option].name, s->option[option]);
+    }
+    dr_free(*password);
+    *password = dr_strdup(value);
+    return *password == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code rd_url_parse(struct rd_store *s, const char *url, struct dr_err *err)
@@ -222,6 +247,12 @@ enum dr_code rd_url_parse(struct rd_store *s, const char *url, struct dr_err *er
     }
     if (rc == DR_OK) {
         rc = parse_address(s, address, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_password(s, RD_PASSWORD_ENV, &s->password, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_password(s, RD_SENTINEL_PASSWORD_ENV, &s->option[RD_SENTINEL_PASSWORD], err);
     }
     dr_free(address);
     return rc;

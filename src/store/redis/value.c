@@ -1,50 +1,60 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads, encodes and compares the value and expiry of keys. The codec is dr_values_encode of
  *
- *     [1, type, DUMP payload, absolute expiry or null]    any type
- *     [2, the string, absolute expiry or null]            where a job takes only strings */
+ *     [1, type, DUMP payload, expiry]               any type
+ *     [2, the string, expiry]                       where a job takes only strings
+ *     [3, type, pieces, expiry, elements, bytes]    big keys
+ *
+ * An expiry is absolute, or null. docs/archive-format.md has the details. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "store/redis/redis_private.h"
 
-enum {
-    VALUE_VERSION = 1,
-    VALUE_PARTS = 4,
-    CALLS_PER_KEY = 3,
-    PLAIN_VERSION = 2,
-    PLAIN_PARTS = 3,
-    FOOTER_BYTES = 10
-};
+enum { DUMP_FORM = 1, PLAIN_FORM = 2, BIG_FORM = 3 };
+enum { DUMP_PARTS = 4, PLAIN_PARTS = 3, BIG_PARTS = 6 };
+enum { CALLS_PER_KEY = 3, FOOTER_BYTES = 10 };
+
+const char *rd_schema(void)
+{
+    return "{\"engine\":\"redis\",\"encoding\":\"redis-key\",\"tables\":[{\"schema\":\"\","
+           "\"table\":\"stats\",\"key\":[\"key\"],\"columns\":["
+           "{\"name\":\"key\",\"type\":\"key\",\"logical\":\"binary\"},"
+           "{\"name\":\"type\",\"type\":\"type\",\"logical\":\"text\"},"
+           "{\"name\":\"value\",\"type\":\"value\",\"logical\":\"other\"},"
+           "{\"name\":\"expiry\",\"type\":\"unix-ms\",\"logical\":\"timestamptz\"}]}]}";
+}
 
 enum dr_code rd_value_encode(const struct rd_value *v, struct dr_str *out, struct dr_err *err)
 {
-    struct dr_value part[VALUE_PARTS] = {
-        {.type = DR_V_INT, .i = VALUE_VERSION},
+    const uint32_t count = v->is_plain ? PLAIN_PARTS : v->is_big ? BIG_PARTS : DUMP_PARTS;
+    struct dr_value part[BIG_PARTS] = {
+        {.type = DR_V_INT, .i = v->is_big ? BIG_FORM : DUMP_FORM},
         {.type = DR_V_TEXT, .data = v->type, .len = v->type_bytes},
         {.type = DR_V_BLOB, .data = v->payload, .len = v->payload_bytes},
         {.type = v->expires_ms < 0 ? DR_V_NULL : DR_V_INT, .i = v->expires_ms},
+        {.type = DR_V_INT, .i = (int64_t)v->elements},
+        {.type = DR_V_INT, .i = (int64_t)v->raw_bytes},
     };
     dr_str_clear(out);
     if (v->is_plain) {
-        part[1] = (struct dr_value){.type = DR_V_INT, .i = PLAIN_VERSION};
+        part[1] = (struct dr_value){.type = DR_V_INT, .i = PLAIN_FORM};
     }
-    dr_values_encode(part + v->is_plain, v->is_plain ? PLAIN_PARTS : VALUE_PARTS, out);
+    dr_values_encode(part + v->is_plain, count, out);
     return out->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out, struct dr_err *err)
 {
-    struct dr_value part[VALUE_PARTS];
+    struct dr_value part[BIG_PARTS];
     uint32_t count = 0;
     *out = (struct rd_value){0};
-    enum dr_code rc =
-        dr_values_decode(item->value, item->value_len, part, VALUE_PARTS, &count, err);
+    enum dr_code rc = dr_values_decode(item->value, item->value_len, part, BIG_PARTS, &count, err);
     if (rc != DR_OK) {
         return rc;
     }
-    if (count == PLAIN_PARTS && part[0].type == DR_V_INT && part[0].i == PLAIN_VERSION &&
+    if (count == PLAIN_PARTS && part[0].type == DR_V_INT && part[0].i == PLAIN_FORM &&
         part[1].type == DR_V_BLOB && (part[2].type == DR_V_INT || part[2].type == DR_V_NULL)) {
         *out = (struct rd_value){.is_plain = true,
                                  .payload = part[1].len > 0 ? part[1].data : "",
@@ -52,12 +62,17 @@ enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out, s
                                  .expires_ms = part[2].type == DR_V_NULL ? -1 : part[2].i};
         return DR_OK;
     }
-    if (count != VALUE_PARTS || part[0].type != DR_V_INT || part[0].i != VALUE_VERSION ||
-        part[1].type != DR_V_TEXT || part[2].type != DR_V_BLOB || part[2].len == 0 ||
+    const bool is_big = count == BIG_PARTS && part[4].type == DR_V_INT && part[5].type == DR_V_INT;
+    if ((count != DUMP_PARTS && !is_big) || part[0].type != DR_V_INT ||
+        part[0].i != (is_big ? BIG_FORM : DUMP_FORM) || part[1].type != DR_V_TEXT ||
+        part[2].type != DR_V_BLOB || part[2].len == 0 ||
         (part[3].type != DR_V_INT && part[3].type != DR_V_NULL)) {
         return dr_fail(err, DR_CORRUPT, "redis: an archived value is malformed");
     }
     *out = (struct rd_value){
+        .is_big = is_big,
+        .elements = is_big ? (uint64_t)part[4].i : 0,
+        .raw_bytes = is_big ? (uint64_t)part[5].i : 0,
         .type = part[1].data,
         .type_bytes = part[1].len,
         .payload = part[2].data,
@@ -71,6 +86,12 @@ bool rd_item_is_plain(const struct dr_item *item)
 {
     struct rd_value v;
     return item->value != NULL && rd_value_decode(item, &v, NULL) == DR_OK && v.is_plain;
+}
+
+bool rd_item_is_big(const struct dr_item *item)
+{
+    struct rd_value v;
+    return item->value != NULL && rd_value_decode(item, &v, NULL) == DR_OK && v.is_big;
 }
 
 /* Servers before 7.0 tell only the remaining time, so the computed expiry differs a little. */
@@ -103,43 +124,12 @@ static const char *type_of(const struct rd_spec *p, const redisReply *r)
     return strcmp(r->str, "none") == 0 ? "none" : "other";
 }
 
-/* One command per key, in one exchange. */
-static enum dr_code ask_each(struct rd_store *s, const char *node, const char *command,
-                             const struct dr_item *item, size_t count, const char *from,
-                             const char *upto, struct rd_call **call_out, struct dr_err *err)
-{
-    struct rd_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
-    enum dr_code rc = call == NULL ? dr_fail_nomem(err) : DR_OK;
-    *call_out = NULL;
-    if (call != NULL) {
-        memset(call, 0, count * sizeof *call);
-    }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = rd_call_make(s, &call[i], command, &item[i], 1, err);
-        if (rc == DR_OK && from != NULL) {
-            rc = rd_call_add(s, &call[i], from, strlen(from), err);
-        }
-        if (rc == DR_OK && upto != NULL) {
-            rc = rd_call_add(s, &call[i], upto, strlen(upto), err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = rd_exchange(s, node, call, count, NULL, err);
-    }
-    if (rc != DR_OK) {
-        rd_calls_free(call, call == NULL ? 0 : count);
-        return rc;
-    }
-    *call_out = call;
-    return DR_OK;
-}
-
 enum dr_code rd_types(struct rd_store *s, const char *node, const struct rd_spec *p,
                       const struct dr_item *item, size_t count, const char **type_out,
                       struct dr_err *err)
 {
     struct rd_call *call = NULL;
-    enum dr_code rc = ask_each(s, node, "TYPE", item, count, NULL, NULL, &call, err);
+    enum dr_code rc = rd_ask_each(s, node, RD_WORDS("TYPE", RD_THE_KEY), item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         if (call[i].reply->type == REDIS_REPLY_STATUS) {
             type_out[i] = type_of(p, call[i].reply);
@@ -156,7 +146,8 @@ enum dr_code rd_zeroes(struct rd_store *s, const char *node, const struct dr_ite
                        size_t count, bool *out, struct dr_err *err)
 {
     struct rd_call *call = NULL;
-    enum dr_code rc = ask_each(s, node, "GETRANGE", item, count, "0", "1", &call, err);
+    enum dr_code rc =
+        rd_ask_each(s, node, RD_WORDS("GETRANGE", RD_THE_KEY, "0", "1"), item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
         out[i] = r->type == REDIS_REPLY_STRING && r->len == 1 && r->str[0] == '0';

@@ -283,6 +283,9 @@ static enum dr_code read_pages(struct rd_store *s, const struct dr_range *range,
         if (rc == DR_OK) {
             rc = take_rest(s, range, p, budget, at, batch, err);
         }
+        if (at->rest_mark != 0) {
+            break; /* the batch had no room for all keys of the page */
+        }
     }
     if (batch->looked < batch->count) {
         batch->looked = batch->count;

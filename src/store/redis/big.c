@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns a big key into an item, and compares a key with such an item.
+ *
+ * The key may change while it is read. That does no harm: it is erased only if a second reading,
+ * under WATCH, gives the same digest. */
+#include <string.h>
+
+#include "store/redis/big_private.h"
+
+/* An item has to fit into one frame of the archive, which holds 256 MiB. */
+enum { PIECES_MIB_MAX = 240, SHOWN_KEY_BYTES = 200 };
+
+enum dr_code rd_read_expiry(struct rd_store *s, const char *node, const struct dr_item *key,
+                            int64_t *expires_ms_out, struct dr_err *err)
+{
+    for (;;) { /* twice where a server turns out to lack PEXPIRETIME */
+        const bool is_relative = s->lacks_pexpiretime;
+        const char *command = is_relative ? "PTTL" : "PEXPIRETIME";
+        struct rd_call *call = NULL;
+        enum dr_code rc = rd_ask_each(s, node, RD_WORDS(command, RD_THE_KEY), key, 1, &call, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        const redisReply *r = call->reply;
+        const bool is_repeated = !is_relative && rd_is_unknown_command(r);
+        *expires_ms_out = r->integer + (is_relative && r->integer >= 0 ? dr_wall_now() : 0);
+        if (r->type != REDIS_REPLY_INTEGER && !is_repeated) {
+            rc = rd_fail_reply(call->to, r, command, err);
+        }
+        rd_calls_free(call, 1);
+        if (!is_repeated) {
+            return rc;
+        }
+        s->lacks_pexpiretime = true;
+    }
+}
+
+/* ---- comparing ---- */
+
+struct comparison {
+    struct rd_digest was, is;
+};
+
+static enum dr_code compare_piece(void *arg, struct rd_span piece, struct dr_err *err)
+{
+    struct comparison *c = arg;
+    enum dr_code rc = rd_digest_add(&c->is, piece, err);
+    return c->is.elements > c->was.elements ? DR_STOPPED : rc;
+}
+
+enum dr_code rd_big_has_contents(struct rd_store *s, const char *node, const struct dr_item *key,
+                                 const struct rd_value *was, int64_t horizon_ms, bool *has_out,
+                                 struct dr_err *err)
+{
+    const struct rd_digest empty = {.type = rd_big_type_of(was->type, was->type_bytes),
+                                    .horizon_ms = horizon_ms};
+    struct comparison c = {empty, empty};
+    enum dr_code rc = rd_pieces_visit(was, rd_digest_add, &c.was, err);
+    if (rc == DR_OK) {
+        rc = rd_big_read(s, node, key, empty.type, compare_piece, &c, err);
+    }
+    *has_out = rc == DR_OK && c.is.elements == c.was.elements && c.is.low == c.was.low &&
+               c.is.high == c.was.high;
+    return rc == DR_STOPPED ? DR_OK : rc;
+}
+
+enum dr_code rd_big_compare(struct rd_store *s, const char *node, const struct dr_item *key,
+                            const struct rd_value *was, int64_t horizon_ms, enum rd_verdict *out,
+                            struct dr_err *err)
+{
+    struct rd_value is = {0};
+    bool is_same = false;
+    enum dr_code rc = rd_read_expiry(s, node, key, &is.expires_ms, err);
+    if (rc == DR_OK && is.expires_ms != -2 && rd_expiry_same(s, was, &is)) {
+        rc = rd_big_has_contents(s, node, key, was, horizon_ms, &is_same, err);
+    }
+    *out = is.expires_ms == -2 ? RD_ABSENT : is_same ? RD_UNCHANGED : RD_CHANGED;
+    return rc;
+}
+
+/* ---- archiving ---- */
+
+struct taking {
+    const struct rd_big_type *type;
+    struct dr_str pieces;
+    struct rd_value value;
+    struct rd_limits wanted;
+};
+
+static enum dr_code keep_piece(void *arg, struct rd_span piece, struct dr_err *err)
+{
+    struct taking *t = arg;
+    enum dr_code rc = rd_pieces_append(&t->pieces, piece, err);
+    t->value.raw_bytes += piece.bytes;
+    t->value.elements += rd_piece_measure(t->type, piece, &t->wanted);
+    if (rc == DR_OK && t->pieces.len > (size_t)PIECES_MIB_MAX << 20) {
+        return dr_fail(err, DR_REFUSED,
+                       "it takes more than %d MiB even compressed, the most that an archive holds "
+                       "of one key",
+                       PIECES_MIB_MAX);
+    }
+    return rc;
+}
+
+/* No command creates an empty stream, or a consumer group exactly as it was. */
+static enum dr_code is_simple_stream(struct rd_store *s, const char *node,
+                                     const struct dr_item *key, bool *is_out, struct dr_err *err)
+{
+    struct rd_call *call = NULL;
+    enum dr_code rc =
+        rd_ask_each(s, node, RD_WORDS("XINFO", "STREAM", RD_THE_KEY), key, 1, &call, err);
+    *is_out = rc == DR_OK && rd_reply_number(call->reply, "groups") == 0 &&
+              rd_reply_number(call->reply, "length") > 0 &&
+              rd_reply_number(call->reply, "entries-added") > 0; /* from 7.0 on */
+    rd_calls_free(call, 1);
+    return rc;
+}
+
+static enum dr_code may_use_pieces(struct rd_store *s, const char *node, const struct dr_item *key,
+                                   const struct rd_big_type *type, bool *may_out,
+                                   struct dr_err *err)
+{
+    *may_out = false;
+    if (type == NULL || s->has_proxy) {
+        return DR_OK;
+    }
+    enum dr_code rc = rd_check_piece_rights(s, node, key, type, err);
+    *may_out = rc == DR_OK;
+    if (rc == DR_OK && type->kind == RD_BIG_STREAM) {
+        return is_simple_stream(s, node, key, may_out, err);
+    }
+    return rc == DR_DENIED ? DR_OK : rc;
+}
+
+void rd_explain_kept(const struct dr_item *key, struct dr_err *err)
+{
+    char shown[SHOWN_KEY_BYTES + 1] = "";
+    for (size_t i = 0; i < key->key_len && i < SHOWN_KEY_BYTES; i++) {
+        const char c = ((const char *)key->key)[i];
+        shown[i] = c < ' ' || c > '~' ? '?' : c;
+    }
+    dr_wrap(err,
+            "the key %s is not deleted, because a rollback could not put it back (--irreversible "
+            "deletes it without an archive)",
+            shown);
+}
+
+static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct dr_batch *batch,
+                             struct dr_err *err)
+{
+    struct dr_str text;
+    dr_str_init(&text);
+    t->value.payload = t->pieces.data;
+    t->value.payload_bytes = t->pieces.len;
+    enum dr_code rc = rd_value_encode(&t->value, &text, err);
+    dr_str_fini(&t->pieces); /* two copies at a time, not three */
+    dr_str_init(&t->pieces);
+    if (rc == DR_OK) {
+        rc = dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
+    }
+    dr_str_fini(&text);
+    return rc;
+}
+
+enum dr_code rd_big_take(struct rd_store *s, const char *node, const struct dr_item *key,
+                         const char *type, struct dr_batch *batch, bool *needs_whole_out,
+                         struct dr_err *err)
+{
+    struct taking t = {.type = rd_big_type_of(type, strlen(type)),
+                       .value = {.is_big = true, .type = type, .type_bytes = strlen(type)}};
+    bool may_use = false;
+    enum dr_code rc = may_use_pieces(s, node, key, t.type, &may_use, err);
+    *needs_whole_out = !may_use;
+    if (rc != DR_OK || !may_use) {
+        return rc;
+    }
+    dr_str_init(&t.pieces);
+    rc = rd_big_read(s, node, key, t.type, keep_piece, &t, err);
+    if (rc == DR_OK) {
+        rc = rd_check_limits(s, node, key, t.wanted, err);
+    }
+    if (rc == DR_OK) {
+        rc = rd_read_expiry(s, node, key, &t.value.expires_ms, err);
+    }
+    if (rc == DR_OK && t.value.elements > 0 && t.value.expires_ms != -2) {
+        rc = add_item(&t, key, batch, err);
+    }
+    if (rc == DR_REFUSED) {
+        rd_explain_kept(key, err);
+    }
+    dr_str_fini(&t.pieces);
+    return rc;
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds out which items of a batch are still there, and changes nothing. */
+#include "store/redis/big_private.h"
+
+enum { LOOK_KEYS = 64 };
+
+static void count_verdict(struct dr_item *item, enum rd_verdict verdict, struct dr_tally *tally)
+{
+    item->has_stayed = verdict != RD_ABSENT;
+    tally->absent += verdict == RD_ABSENT;
+    tally->same += verdict == RD_UNCHANGED;
+    tally->changed += verdict == RD_CHANGED;
+}
+
+static enum dr_code probe_values(struct rd_store *s, const char *node, struct dr_item *item,
+                                 size_t count, struct dr_tally *tally, struct dr_err *err)
+{
+    struct rd_look look = {0};
+    enum dr_code rc = rd_look(s, node, item, count, false, &look, err);
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        const struct rd_value *is = &look.value[i];
+        struct rd_value was;
+        rc = rd_value_decode(&item[i], &was, err);
+        if (rc == DR_OK && is->payload == NULL) {
+            count_verdict(&item[i], RD_ABSENT, tally);
+        } else if (rc == DR_OK) {
+            const bool is_same = rd_value_same(s, &was, is) ||
+                                 (rd_expiry_same(s, &was, is) && rd_dump_same_elements(&was, is));
+            count_verdict(&item[i], is_same ? RD_UNCHANGED : RD_CHANGED, tally);
+        }
+    }
+    rd_look_free(&look);
+    return rc;
+}
+
+static enum dr_code probe_big(struct rd_store *s, const char *node, struct dr_item *item,
+                              struct dr_tally *tally, struct dr_err *err)
+{
+    struct rd_value was;
+    enum rd_verdict verdict = RD_CHANGED;
+    enum dr_code rc = rd_value_decode(item, &was, err);
+    if (rc == DR_OK) {
+        rc = rd_big_compare(s, node, item, &was, 0, &verdict, err);
+    }
+    count_verdict(item, verdict, tally);
+    return rc;
+}
+
+static enum dr_code probe_names(struct rd_store *s, const char *node, struct dr_item *item,
+                                size_t count, struct dr_tally *tally, struct dr_err *err)
+{
+    struct rd_call *call = NULL;
+    enum dr_code rc = rd_ask_each(s, node, RD_WORDS("EXISTS", RD_THE_KEY), item, count, &call, err);
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        const redisReply *r = call[i].reply;
+        if (r->type != REDIS_REPLY_INTEGER) {
+            rc = rd_fail_reply(call[i].to, r, "EXISTS", err);
+        } else {
+            count_verdict(&item[i], r->integer > 0 ? RD_UNCHANGED : RD_ABSENT, tally);
+        }
+    }
+    rd_calls_free(call, count);
+    return rc;
+}
+
+enum dr_code rd_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                      struct dr_tally *tally, struct dr_err *err)
+{
+    struct rd_store *s = impl;
+    const bool has_values = batch->item[0].value != NULL;
+    const size_t most = has_values ? LOOK_KEYS : RD_PIPE_CALLS;
+    enum dr_code rc = rd_prepare(s, range->node, err);
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count;) {
+        struct dr_item *item = &batch->item[i];
+        size_t some = 0;
+        while (some < most && i + some < batch->count && !rd_item_is_big(&item[some])) {
+            some++;
+        }
+        dr_arena_reset(s->scratch);
+        rc = some == 0    ? probe_big(s, range->node, item, tally, err)
+             : has_values ? probe_values(s, range->node, item, some, tally, err)
+                          : probe_names(s, range->node, item, some, tally, err);
+        i += some == 0 ? 1 : some;
+    }
+    return rc;
+}

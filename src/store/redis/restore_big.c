@@ -1,0 +1,500 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Restores a big key: builds it piece by piece under a temporary name, reads it back, and only then
+ * gives it its own name. Each piece renews an expiry, so a restore that dies leaves nothing for
+ * long. The name follows from the item, so the next try removes what the last one left. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/fault.h"
+#include "base/hash.h"
+#include "store/redis/restore_private.h"
+
+#define TEMPORARY_MS_TEXT "600000"
+enum { TEMPORARY_MS = 600000, STRING_SLACK_BYTES = 1024 * 1024, FIXED_WORDS = 8 };
+
+struct building {
+    struct rd_restoring *run;
+    struct rd_entry *e;
+    struct rd_node *n;
+    const struct rd_big_type *type;
+    struct dr_item name;
+    struct dr_arena *arena; /* for the commands of one transaction */
+    struct rd_limits wanted;
+    uint64_t raw_bytes;    /* of the pieces written */
+    uint64_t string_bytes; /* of a string, written */
+    int64_t horizon_ms;    /* fields that expire earlier may be gone before they are read back */
+    /* The open transaction. */
+    size_t commands;
+    const char **argv;
+    size_t *bytes;
+    int argc;
+    enum dr_code sending;
+};
+
+uint64_t rd_big_memory(const struct rd_value *v)
+{
+    const struct rd_big_type *type = rd_big_type_of(v->type, v->type_bytes);
+    const uint64_t bytes = v->raw_bytes + v->raw_bytes / 4;
+    if (type != NULL && type->kind == RD_BIG_STRING) { /* the server allocates ahead */
+        return bytes + (bytes < STRING_SLACK_BYTES ? bytes : STRING_SLACK_BYTES);
+    }
+    return bytes + v->elements * (type == NULL ? 0 : type->overhead_bytes);
+}
+
+/* ---- transactions ---- */
+
+static void add_word(struct building *b, struct rd_span word)
+{
+    b->argv[b->argc] = word.at;
+    b->bytes[b->argc++] = word.bytes;
+}
+
+static void add_text(struct building *b, const char *text)
+{
+    add_word(b, (struct rd_span){text, strlen(text)});
+}
+
+static void add_key(struct building *b, const struct dr_item *key)
+{
+    add_word(b, (struct rd_span){key->key, key->key_len});
+}
+
+static void begin_command(struct building *b, const char *command)
+{
+    add_text(b, command);
+    add_key(b, &b->name);
+}
+
+/* A failure sticks, and is returned by commit. */
+static void end_command(struct building *b, struct dr_err *err)
+{
+    if (b->sending == DR_OK) {
+        b->sending = rd_append(b->n, b->argc, b->argv, b->bytes, err);
+    }
+    b->commands++;
+    b->argc = 0;
+}
+
+static void send_command(struct building *b, const char *command, const char *argument,
+                         struct dr_err *err)
+{
+    begin_command(b, command);
+    if (argument != NULL) {
+        add_text(b, argument);
+    }
+    end_command(b, err);
+}
+
+static enum dr_code begin_transaction(struct building *b, size_t words, struct dr_err *err)
+{
+    dr_arena_reset(b->arena);
+    b->argv = dr_arena_alloc(b->arena, (words + FIXED_WORDS) * sizeof *b->argv);
+    b->bytes = dr_arena_alloc(b->arena, (words + FIXED_WORDS) * sizeof *b->bytes);
+    if (b->argv == NULL || b->bytes == NULL) {
+        return dr_fail_nomem(err);
+    }
+    b->commands = 0;
+    b->argc = 0;
+    b->sending = DR_OK;
+    add_text(b, "MULTI");
+    end_command(b, err);
+    return DR_OK;
+}
+
+static const redisReply *find_error(const redisReply *r)
+{
+    for (size_t i = 0; r->type == REDIS_REPLY_ARRAY && i < r->elements; i++) {
+        if (r->element[i]->type == REDIS_REPLY_ERROR) {
+            return r->element[i];
+        }
+    }
+    return r->type == REDIS_REPLY_ERROR ? r : NULL;
+}
+
+static enum dr_code fail_disturbed(const struct building *b, struct dr_err *err)
+{
+    b->run->s->is_table_fresh = false;
+    return dr_fail(err, DR_BUSY,
+                   "redis %s: a big key was disturbed while it was put together, or its slot is "
+                   "being moved",
+                   b->n->name);
+}
+
+/* DR_STOPPED: the entry is settled as a misfit. */
+static enum dr_code judge_error(struct building *b, const redisReply *r, struct dr_err *err)
+{
+    if (rd_is_error(r, "MOVED ") || rd_is_error(r, "ASK ")) {
+        return fail_disturbed(b, err);
+    }
+    if (rd_is_error(r, "ERR no such key")) {
+        return dr_fail(err, DR_NOT_FOUND, "redis %s: a big key vanished while it was put together",
+                       b->n->name);
+    }
+    enum dr_code rc = rd_is_unknown_command(r) /* the rights were checked, but for HPEXPIREAT */
+                          ? rd_reject(b->run, b->e, DR_REJECT_REFUSED,
+                                      "fields of the hash expire, which this server cannot do", err)
+                          : rd_judge_refusal(b->run, b->e, b->n, r, b->type->write_command, err);
+    return rc == DR_OK ? DR_STOPPED : rc;
+}
+
+/* *exec_out is the caller's. */
+static enum dr_code commit(struct building *b, redisReply **exec_out, struct dr_err *err)
+{
+    redisReply *refusal = NULL;
+    add_text(b, "EXEC");
+    end_command(b, err);
+    *exec_out = NULL;
+    if (b->sending != DR_OK) {
+        return b->sending;
+    }
+    rd_flush(b->n);
+    if (dr_fault_pass(RD_POINT_RESTORE_SENT, err) != DR_OK) {
+        rd_node_drop(b->n);
+        return dr_fail(err, DR_UNKNOWN, "redis: a change was sent, but its reply was not read");
+    }
+    b->n->watch_mark = 0;
+    enum dr_code rc = rd_receive_transaction(b->n, b->commands, &refusal, exec_out, err);
+    if (rc == DR_OK) {
+        const redisReply *error = refusal != NULL ? refusal : find_error(*exec_out);
+        rc = error != NULL                            ? judge_error(b, error, err)
+             : (*exec_out)->type != REDIS_REPLY_ARRAY ? fail_disturbed(b, err)
+                                                      : DR_OK;
+    }
+    freeReplyObject(refusal);
+    return rc;
+}
+
+/* ---- pieces ---- */
+
+static void send_chunks(struct building *b, struct rd_span piece, struct dr_err *err)
+{
+    char offset[24];
+    struct rd_element e;
+    if (b->string_bytes ==
+        0) { /* the last byte first: a growing string is copied again and again */
+        (void)snprintf(offset, sizeof offset, "%" PRIu64, b->wanted.string_bytes - 1);
+        begin_command(b, "SETRANGE");
+        add_text(b, offset);
+        add_text(b, " ");
+        end_command(b, err);
+    }
+    while (rd_element_next(&piece, &e)) {
+        const struct rd_span chunk = rd_element_part(&e);
+        (void)snprintf(offset, sizeof offset, "%" PRIu64, b->string_bytes);
+        begin_command(b, "SETRANGE");
+        add_text(b, offset);
+        add_word(b, chunk);
+        end_command(b, err);
+        b->string_bytes += chunk.bytes;
+    }
+}
+
+static void send_entries(struct building *b, struct rd_span piece, struct dr_err *err)
+{
+    struct rd_element e;
+    while (rd_element_next(&piece, &e)) {
+        const struct rd_span id = rd_element_part(&e);
+        begin_command(b, id.bytes > 0 ? "XADD" : "XSETID");
+        if (id.bytes > 0) {
+            add_word(b, id);
+            while (e.parts.bytes > 0) {
+                add_word(b, rd_element_part(&e));
+            }
+        } else {
+            add_word(b, rd_element_part(&e));
+            add_text(b, "ENTRIESADDED");
+            add_word(b, rd_element_part(&e));
+            add_text(b, "MAXDELETEDID");
+            add_word(b, rd_element_part(&e));
+        }
+        end_command(b, err);
+    }
+}
+
+static void send_members(struct building *b, struct rd_span piece, struct dr_err *err)
+{
+    struct rd_element e;
+    begin_command(b, b->type->write_command);
+    while (rd_element_next(&piece, &e)) {
+        const struct rd_span first = rd_element_part(&e);
+        if (b->type->kind == RD_BIG_ZSET) {
+            add_word(b, rd_element_part(&e));
+        }
+        add_word(b, first);
+        if (b->type->kind == RD_BIG_HASH) {
+            add_word(b, rd_element_part(&e));
+        }
+    }
+    end_command(b, err);
+}
+
+static void send_field_expiries(struct building *b, struct rd_span piece, struct dr_err *err)
+{
+    struct rd_element e;
+    while (rd_element_next(&piece, &e)) {
+        if (e.part_count > b->type->parts) {
+            const struct rd_span field = rd_element_part(&e);
+            (void)rd_element_part(&e);
+            begin_command(b, "HPEXPIREAT");
+            add_word(b, rd_element_part(&e));
+            add_text(b, "FIELDS");
+            add_text(b, "1");
+            add_word(b, field);
+            end_command(b, err);
+        }
+    }
+}
+
+static enum dr_code send_piece(struct building *b, struct rd_span piece, struct dr_err *err)
+{
+    redisReply *exec = NULL;
+    size_t words = 0;
+    struct rd_element e;
+    for (struct rd_span rest = piece; rd_element_next(&rest, &e);) {
+        words += e.part_count;
+    }
+    enum dr_code rc = begin_transaction(b, words, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (b->type->kind == RD_BIG_STRING) {
+        send_chunks(b, piece, err);
+    } else if (b->type->kind == RD_BIG_STREAM) {
+        send_entries(b, piece, err);
+    } else {
+        send_members(b, piece, err);
+    }
+    if (b->type->kind == RD_BIG_HASH) {
+        send_field_expiries(b, piece, err);
+    }
+    send_command(b, "PEXPIRE", TEMPORARY_MS_TEXT, err);
+    rc = commit(b, &exec, err);
+    freeReplyObject(exec);
+    return rc;
+}
+
+/* DR_STOPPED: there is no room for the rest of the key, and the entry is settled. */
+static enum dr_code check_room(struct building *b, struct dr_err *err)
+{
+    const struct rd_entry *e = b->e;
+    const double done = b->string_bytes > 0 ? 1 : (double)b->raw_bytes / (double)e->value.raw_bytes;
+    const uint64_t need = (uint64_t)((double)e->memory_bytes * (1 - done)) + RD_PIECE_BYTES +
+                          2 * b->wanted.argument_bytes + rd_room_growth(b->n, 1, 1);
+    enum dr_code rc = DR_OK;
+    if (b->raw_bytes == 0 || b->n->room.kind != RD_ROOM_UNLIMITED) {
+        rc = rd_room_read(b->run->s, b->n, err);
+    }
+    if (rc == DR_OK && !b->run->is_dry_run) {
+        rc = rd_room_await(b->run->s, b->n, need, err);
+    }
+    if (rc != DR_OK || rd_room_spare(b->n) >= need) {
+        return rc;
+    }
+    rc = rd_reject_for_room(b->run, b->e, need, err);
+    return rc == DR_OK ? DR_STOPPED : rc;
+}
+
+static enum dr_code write_piece(void *arg, struct rd_span piece, struct dr_err *err)
+{
+    static const char *size_words[] = {"DBSIZE"};
+    struct building *b = arg;
+    redisReply *before = NULL;
+    redisReply *after = NULL;
+    enum dr_code rc = b->raw_bytes > 0 ? check_room(b, err) : DR_OK;
+    const bool is_blind = b->n->room.kind == RD_ROOM_UNKNOWN;
+    if (rc == DR_OK && is_blind) {
+        rc = rd_ask(b->n, &before, err, 1, size_words);
+    }
+    if (rc == DR_OK) {
+        rc = send_piece(b, piece, err);
+    }
+    if (rc == DR_OK && is_blind) {
+        rc = rd_ask(b->n, &after, err, 1, size_words);
+    }
+    if (rc == DR_OK && is_blind) {
+        rd_room_note_sizes(b->n, before, after, 0);
+    }
+    freeReplyObject(before);
+    freeReplyObject(after);
+    b->raw_bytes += piece.bytes;
+    return rc;
+}
+
+/* ---- the whole key ---- */
+
+static enum dr_code send_alone(struct building *b, const char *command, struct dr_err *err)
+{
+    struct rd_call *call = NULL;
+    enum dr_code rc = rd_ask_each(b->run->s, b->run->node, RD_WORDS(command, RD_THE_KEY), &b->name,
+                                  1, &call, err);
+    if (rc == DR_OK && call->reply->type == REDIS_REPLY_ERROR) {
+        rc = rd_fail_reply(call->to, call->reply, command, err);
+    } else if (rc == DR_OK && call->to != b->n && strcmp(command, "WATCH") == 0) {
+        rc = fail_disturbed(b, err);
+    }
+    rd_calls_free(call, 1);
+    return rc;
+}
+
+static const char *unlink_command(const struct building *b)
+{
+    return b->run->s->lacks_unlink ? "DEL" : "UNLINK";
+}
+
+/* Settles the entry if its key exists, unless that is to be overwritten. */
+static enum dr_code judge_existing(struct building *b, struct dr_err *err)
+{
+    struct rd_restoring *run = b->run;
+    enum rd_verdict verdict = RD_ABSENT;
+    enum dr_code rc =
+        rd_big_compare(run->s, run->node, b->e->item, &b->e->value, b->horizon_ms, &verdict, err);
+    if (rc == DR_OK && verdict == RD_UNCHANGED) {
+        rd_settle(b->e, &run->tally->same);
+    } else if (rc == DR_OK && verdict == RD_CHANGED && !run->overwrite) {
+        rc = rd_reject_taken(run, b->e, err);
+    }
+    return rc;
+}
+
+/* One transaction sets the final expiry and the name. If the name is taken, it removes the copy. */
+static enum dr_code publish(struct building *b, bool *is_renamed_out, struct dr_err *err)
+{
+    const bool is_relative = b->run->s->lacks_pexpiretime;
+    const int64_t expires_ms = b->e->value.expires_ms;
+    char time[24];
+    redisReply *exec = NULL;
+    enum dr_code rc = begin_transaction(b, 0, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    (void)snprintf(time, sizeof time, "%" PRId64, expires_ms - (is_relative ? dr_wall_now() : 0));
+    if (b->run->overwrite) {
+        add_text(b, unlink_command(b));
+        add_key(b, b->e->item);
+        end_command(b, err);
+    }
+    send_command(b,
+                 expires_ms < 0 ? "PERSIST"
+                 : is_relative  ? "PEXPIRE"
+                                : "PEXPIREAT",
+                 expires_ms < 0 ? NULL : time, err);
+    begin_command(b, "RENAMENX");
+    add_key(b, b->e->item);
+    end_command(b, err);
+    send_command(b, unlink_command(b), NULL, err);
+    rc = commit(b, &exec, err);
+    *is_renamed_out =
+        rc == DR_OK && exec->elements >= 2 && exec->element[exec->elements - 2]->integer == 1;
+    freeReplyObject(exec);
+    return rc;
+}
+
+static enum dr_code verify_and_publish(struct building *b, struct dr_err *err)
+{
+    struct rd_restoring *run = b->run;
+    bool is_equal = false;
+    bool is_renamed = false;
+    enum dr_code rc = send_alone(b, "WATCH", err);
+    b->n->watch_mark = RD_WATCH_STRAY;
+    if (rc == DR_OK) {
+        rc = rd_big_has_contents(run->s, run->node, &b->name, &b->e->value, b->horizon_ms,
+                                 &is_equal, err);
+    }
+    if (rc != DR_OK || !is_equal) {
+        return rc != DR_OK ? rc
+                           : rd_reject(run, b->e, DR_REJECT_ALTERED,
+                                       "the key was not read back as it was written", err);
+    }
+    dr_fault_mark("store.redis.restore.built");
+    rc = b->n->watch_mark == RD_WATCH_STRAY ? publish(b, &is_renamed, err) : fail_disturbed(b, err);
+    if (rc == DR_OK && is_renamed) {
+        rd_settle(b->e, &run->tally->restored);
+    } else if (rc == DR_OK) {
+        rc = judge_existing(b, err);
+    } else if (rc == DR_NOT_FOUND) { /* the key, or its last field, has expired meanwhile */
+        rd_settle(b->e, &run->tally->same);
+        rc = DR_OK;
+    }
+    return rc == DR_OK && b->e->state != RD_SETTLED ? fail_disturbed(b, err) : rc;
+}
+
+static enum dr_code build(struct building *b, struct dr_err *err)
+{
+    struct dr_err ignored;
+    enum dr_code rc = send_alone(b, unlink_command(b), err);
+    if (rc == DR_OK) {
+        rc = check_room(b, err);
+    }
+    if (rc == DR_OK) {
+        rc = rd_pieces_visit(&b->e->value, write_piece, b, err);
+        rc = rc == DR_NOT_FOUND ? fail_disturbed(b, err) : rc;
+    }
+    if (rc == DR_OK) {
+        rc = verify_and_publish(b, err);
+    }
+    if (b->n->c != NULL && send_alone(b, unlink_command(b), &ignored) != DR_OK) {
+        rd_node_drop(b->n); /* what is left expires */
+    }
+    return rc;
+}
+
+static enum dr_code measure_piece(void *arg, struct rd_span piece, struct dr_err *err)
+{
+    struct building *b = arg;
+    (void)err;
+    (void)rd_piece_measure(b->type, piece, &b->wanted);
+    return DR_OK;
+}
+
+/* Settles the entry if it is damaged, there already, or beyond the server's limits. */
+static enum dr_code prepare(struct building *b, struct dr_err *err)
+{
+    struct rd_restoring *run = b->run;
+    struct dr_err why;
+    int64_t now_ms = 0;
+    enum dr_code rc = rd_pieces_visit(&b->e->value, measure_piece, b, &why);
+    if (rc != DR_OK) {
+        return rc == DR_CORRUPT ? rd_reject(run, b->e, DR_REJECT_DAMAGED, why.msg, err)
+                                : dr_fail_nomem(err);
+    }
+    rc = rd_read_clock(run->s, b->n, &now_ms, err);
+    b->horizon_ms = (now_ms == RD_CLOCK_UNKNOWN ? dr_wall_now() : now_ms) + TEMPORARY_MS;
+    if (rc == DR_OK) {
+        rc = judge_existing(b, err);
+    }
+    if (rc != DR_OK || b->e->state == RD_SETTLED) {
+        return rc;
+    }
+    rc = rd_check_piece_rights(run->s, run->node, b->e->item, b->type, err);
+    return rc == DR_OK ? rd_reject_beyond_limits(run, b->e, b->wanted, err) : rc;
+}
+
+enum dr_code rd_restore_big(struct rd_restoring *run, struct rd_entry *e, struct dr_err *err)
+{
+    struct building b = {.run = run,
+                         .e = e,
+                         .n = e->node,
+                         .type = rd_big_type_of(e->value.type, e->value.type_bytes),
+                         .arena = dr_arena_create(RD_PIECE_BYTES)};
+    const uint64_t number = dr_fnv1a(DR_FNV_START, &e->value.raw_bytes, sizeof e->value.raw_bytes);
+    enum dr_code rc = b.arena == NULL ? dr_fail_nomem(err) : prepare(&b, err);
+    if (rc != DR_OK || e->state == RD_SETTLED) {
+        goto out;
+    }
+    if (run->is_dry_run) {
+        rc = check_room(&b, err);
+        if (rc == DR_OK) {
+            b.n->room.promised_bytes += e->memory_bytes;
+            rd_settle(e, &run->tally->restored);
+        }
+        goto out;
+    }
+    rc = rd_temporary_name(run->s, e->item, "restore", number, &b.name, err);
+    if (rc == DR_OK) {
+        rc = build(&b, err);
+    }
+out:
+    dr_arena_destroy(b.arena);
+    return rc == DR_STOPPED ? DR_OK : rc;
+}
