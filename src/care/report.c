@@ -162,7 +162,7 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
     if (rc == DR_OK) {
         rc = dr_certificate_read(dr_queue_data_dir(q), op_id, &s->certificate, err);
     }
-    if (rc == DR_OK && s->op.items_conflict > 0) {
+    if (rc == DR_OK && dr_show_not_restored(&s->op) > 0) {
         rc = dr_conflicts_read(dr_queue_data_dir(q), op_id, &s->conflicts, err);
     }
     if (rc != DR_OK) {

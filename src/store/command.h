@@ -21,14 +21,15 @@ enum { DR_HOLD_NAME_BYTES_MAX = 63 };
 
 /* The comments name the fields that each action needs. */
 enum dr_store_action {
-    DR_DO_CREATE_TABLE,  /* table, statement */
-    DR_DO_DROP_TABLE,    /* table; refused unless it is empty */
-    DR_DO_CREATE_INDEX,  /* table, index, and either column or statement */
-    DR_DO_DROP_INDEX,    /* index; the table is looked up when it is not given */
-    DR_DO_TRUNCATE,      /* schema, table */
-    DR_DO_RENAME,        /* schema, table, to; exactly one of the names ends in DR_HOLD_SUFFIX */
-    DR_DO_HOLD,          /* until; DR_BRAKED before that time */
-    DR_DO_DROP_HELD,     /* schema, table, which ends in DR_HOLD_SUFFIX; drops the rows too */
+    DR_DO_CREATE_TABLE, /* table, statement */
+    DR_DO_DROP_TABLE,   /* table; refused unless it is empty, or, for MongoDB, if it has an index or
+                           option whose fingerprint is not in `statement` */
+    DR_DO_CREATE_INDEX, /* table, index, and either column or statement */
+    DR_DO_DROP_INDEX,   /* index; the table is looked up when it is not given */
+    DR_DO_TRUNCATE,     /* schema, table */
+    DR_DO_RENAME,       /* schema, table, to; exactly one of the names ends in DR_HOLD_SUFFIX */
+    DR_DO_HOLD,         /* until; DR_BRAKED before that time */
+    DR_DO_DROP_HELD,    /* schema, table, which ends in DR_HOLD_SUFFIX; drops the rows too */
     DR_DO_DROP_DATABASE, /* schema; refused unless it is empty */
     DR_DO_ADD_MEMBER,    /* set, member */
     DR_DO_REMOVE_MEMBER, /* set, member */

@@ -20,6 +20,7 @@
     X(REFUSED, "refused", MISFIT)                   /* by a constraint, type, partition, limit */  \
     X(ALTERED, "altered", MISFIT)                   /* it would not be read back equal */          \
     X(NO_ROOM, "no_room", MISFIT)                   /* it would push other items out */            \
+    X(DEFINITION, "definition_differs", MISFIT)     /* an index or option of a dropped table */    \
     X(DAMAGED, "damaged", DAMAGED)                  /* its archived bytes cannot be read */
 /* clang-format on */
 enum dr_reject_cause {
@@ -49,6 +50,14 @@ struct dr_restore {
     enum dr_restore_mode mode;
     const json_t *fit;   /* see dr_fit_check; NULL: nothing is allowed */
     json_t *differences; /* an array for dr_restore_differ, or NULL */
+};
+
+/* For the commands that undo a step, such as those that create a dropped table again. */
+struct dr_recreate {
+    const json_t *fit; /* as above */
+    /* Called for each index or option that cannot be made as it was. That is not an error. */
+    void (*differ)(void *arg, const char *table, const struct dr_reject *reject);
+    void *arg;
 };
 
 enum dr_difference_kind {

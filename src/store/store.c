@@ -241,6 +241,12 @@ static enum dr_code decode(const struct dr_store *s, const char *text, struct dr
 enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
                               struct dr_err *err)
 {
+    return dr_store_recreate(s, node, text, NULL, err);
+}
+
+enum dr_code dr_store_recreate(struct dr_store *s, const char *node, const char *text,
+                               const struct dr_recreate *how, struct dr_err *err)
+{
     struct dr_arena *a = NULL;
     struct dr_store_command *c = NULL;
     enum dr_code rc = need(s, DR_CAN_COMMAND, "run commands", err);
@@ -255,7 +261,8 @@ enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *
         rc = dr_store_hold_until(c->until, dr_wall_now(), err);
     }
     if (rc == DR_OK && c != NULL) {
-        rc = s->ops->run(s->impl, node, c, err);
+        rc = how != NULL && s->ops->recreate != NULL ? s->ops->recreate(s->impl, c, how, err)
+                                                     : s->ops->run(s->impl, node, c, err);
     }
     dr_arena_destroy(a);
     return rc;

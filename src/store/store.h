@@ -278,6 +278,9 @@ struct dr_store_ops {
     /* Runs the decoded commands of a step, in order. */
     enum dr_code (*run)(void *impl, const char *node, const struct dr_store_command *first,
                         struct dr_err *err);
+    /* Instead of `run` for the commands that undo a step. Optional. */
+    enum dr_code (*recreate)(void *impl, const struct dr_store_command *first,
+                             const struct dr_recreate *how, struct dr_err *err);
     /* Whether `run` would accept this command; see dr_store_check. Optional. */
     enum dr_code (*can_run)(void *impl, const char *node, const struct dr_store_command *c,
                             bool is_now, struct dr_err *err);
@@ -372,6 +375,9 @@ DR_MUST enum dr_code dr_store_check_undo(struct dr_store *s, const struct dr_ran
 /* Decodes a step's commands and runs them on a node. What is already so counts as done. */
 DR_MUST enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
                                       struct dr_err *err);
+/* The same for the commands that undo a step. `how` may be NULL. */
+DR_MUST enum dr_code dr_store_recreate(struct dr_store *s, const char *node, const char *text,
+                                       const struct dr_recreate *how, struct dr_err *err);
 
 /* Keep the status records that a request asks for (its text is `spec`) true to `state`: a JSON
  * array of {"collection", "node", "status": "pending"|"in_progress"|"completed"|"failed", "total",

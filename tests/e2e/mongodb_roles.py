@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A rolling drop on a cluster with access control. "defect:" is explained in test_mongodb.sh."""
 import json
+import os
 import sys
+from unittest import mock
 
 from mongodb_cases import STATUS, TENANT, main, same
 from mongodb_faults import DELETE, before
@@ -61,7 +63,7 @@ def documented_roles(cluster, drover):
 # defect: infinite retry also for errors that cannot heal; marks a shard completed although chunks failed
 def no_right_to_delete(cluster, drover):
     uri = log_in_as(cluster, "partly", [role("read", TENANT), role("read", "config"), role("readWrite", STATUS)],
-                    [privilege(TENANT, name, "remove") for name in ("ranged", "plain")])
+                    [privilege(TENANT, name, "remove", "insert") for name in ("ranged", "plain")])
     drover.run(*drover.live(uri, alcatraz_db_name=STATUS), exit_code=9)
     same((cluster.left("ranged", "plain"), cluster.left("hashed")), (0, SIZE + 3))
     same(cluster.status_documents("ranged"), {"a": "completed 32/32 2/2 -", "b": "completed 31/31 1/1 -"})
@@ -80,7 +82,7 @@ def no_right_to_delete(cluster, drover):
 
 def right_revoked_during_the_run(cluster, drover):
     """The server's refusal quotes the command, which holds the documents of the batch."""
-    right = [privilege(TENANT, "ranged", "remove")]
+    right = [privilege(TENANT, "ranged", "remove", "insert")]
     uri = log_in_as(cluster, "fired", [role("read", TENANT), role("read", "config")], right)
     with before(cluster, DELETE, lambda _: cluster.router.admin(revokePrivilegesFromRole="fired", privileges=right),
                 nth=2) as proxy:
@@ -102,12 +104,84 @@ def no_right_to_see_moves(cluster, drover):
     same(cluster.digest(), whole)
 
 
+def refused_for(drover, uri, action, **keys):
+    done = drover.run(*drover.live(uri, **keys), "--json", exit_code=3)
+    same(error_code(done), "REFUSED")
+    assert action in done.stderr, done.stderr
+
+
+def no_right_to_insert(cluster, drover):
+    uri = log_in_as(cluster, "eraser", [role("read", TENANT), role("read", "config")])
+    whole = cluster.digest()
+    assert "insert" in drover.json(*drover.drop(uri, collections=["plain"]))["parts"][0]["warning"]
+    cluster.router.admin(grantPrivilegesToRole="eraser", privileges=[privilege(TENANT, "", "remove")])
+    refused_for(drover, uri, "insert")
+    same(cluster.digest(), whole)
+    drover.run(*drover.live(uri, irreversible=True))
+    same(cluster.left(), 0)
+
+
+def no_right_to_bypass_validation(cluster, drover):
+    uri = log_in_as(cluster, "strict", [role("readWrite", TENANT), role("read", "config")])
+    cluster.router.run(TENANT, {"create": "checked"})
+    cluster.router.insert(TENANT, "checked", [{"_id": i, "n": i} for i in range(10)])
+    cluster.router.run(TENANT, {"collMod": "checked", "validator": {"n": {"$lt": 8}}})
+    refused_for(drover, uri, "bypassDocumentValidation", collections=["checked"])
+    drover.run(*drover.live(uri, collections=["checked"], filter={"_id": {"$lt": 5}}))
+
+    cluster.router.run(TENANT, {"collMod": "checked", "validator": {"n": {"$gt": 1}}})
+    for mode in ["--dry-run"], []:
+        items = json.loads(drover.run("rollback", "1", "--yes", "--json", *mode, exit_code=9).stdout)["items"]
+        same((items["undone"], items["misfits"]), (3, 2))
+    cluster.router.admin(grantRolesToRole="strict", roles=[role("dbAdmin", TENANT)])
+    drover.roll_back()
+    same(cluster.left("checked"), 10)
+    cluster.router.run(TENANT, {"drop": "checked"})
+
+
+def no_right_to_shard(cluster, drover):
+    uri = log_in_as(cluster, "dropper", [role("readWrite", TENANT), role("dbAdmin", TENANT), role("read", "config")])
+    whole = cluster.digest()
+    refused_for(drover, uri, "enableSharding", drop_when_empty=True)
+    manager = [role("clusterManager", "admin")]
+    cluster.router.admin(grantRolesToRole="dropper", roles=manager)
+    drover.run(*drover.live(uri, drop_when_empty=True, collections=["ranged"]))
+
+    cluster.router.admin(revokeRolesFromRole="dropper", roles=manager)
+    drover.run("rollback", "1", "--yes", exit_code=9)
+    same(cluster.left("ranged"), SIZE + 3)
+    same([line["key"] for line in drover.json("report", "1")["conflict_list"]["first"]], [{"option": "shard key"}])
+    cluster.router.admin(grantRolesToRole="dropper", roles=manager)
+    drover.roll_back()
+    same(cluster.digest(), whole)
+
+
+def new_password(cluster, drover):
+    uri = log_in_as(cluster, "rotated", [role("readWrite", TENANT), role("read", "config")])
+    whole = cluster.digest()
+    drover.run(*drover.live(uri))
+    password = "n@w:/?&%41 #"
+    cluster.router.admin(updateUser="rotated", pwd=password)
+    by_variable = f"mongodb://rotated@{cluster.address}?password_env=DROVER_TEST_PASSWORD"
+    drover.run("rollback", "1", "--yes", "--url", uri, exit_code=5)
+    assert "DROVER_TEST_PASSWORD" in drover.run("rollback", "1", "--yes", "--url", by_variable, exit_code=4).stderr
+    with mock.patch.dict(os.environ, DROVER_TEST_PASSWORD=password):
+        drover.run("rollback", "1", "--yes", "--url", by_variable)
+    same(cluster.digest(), whole)
+    assert not any(b"n@w" in path.read_bytes() or b"n%40w" in path.read_bytes()
+                   for path in drover.folder.rglob("*") if path.is_file())
+
+
 CASES = {
     "a wrong password is refused and not shown": wrong_password,
     "readWrite on the tenant and read on config are enough": documented_roles,
     "a collection without the right to delete is quarantined": no_right_to_delete,
     "a refusal does not show the documents": right_revoked_during_the_run,
     "nothing is erased without the right to see moves": no_right_to_see_moves,
+    "nothing is erased that the login could not insert again": no_right_to_insert,
+    "documents that only a bypass of the validator brings back": no_right_to_bypass_validation,
+    "a sharded collection is dropped only by a login that can shard it again": no_right_to_shard,
+    "a rollback takes a new password from a variable": new_password,
 }
 
 if __name__ == "__main__":

@@ -47,8 +47,8 @@ same "and the documents" "$(digest)" "$whole"
 same "noBalance is back where it was set" "$(no_balance strict)/$(no_balance ranged)" '"noBalance": true/'
 expect 0 "drop one again" -- erase --drop-when-empty --collection ranged
 admin '{"removeShardFromZone": "'"$B"'", "zone": "drover_test"}'
-expect 0 "a zone that is gone does not stop a rollback" -- "$drover" rollback 1 --yes --quiet
-same "its documents are back" "$(left ranged)" 63
+expect_json 9 "a zone that is gone is reported" '.items.misfits == 1' -- "$drover" rollback 1 --yes --quiet
+same "and the documents are back" "$(left ranged)" 63
 
 # --- without an archive, whole spans of keys are deleted
 $tool fill "$T" mixed 0 700 '{"k": "$n"}'

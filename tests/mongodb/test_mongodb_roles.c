@@ -47,11 +47,11 @@ static void restore_works_without_the_right_to_bypass_validation(void **state)
     assert_int_equal(w->tally.restored, 10);
     erase_batch(w, &r);
     tell("shop", "{'collMod': 'plain', 'validator': {'x': 2}}");
-    assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_CONFLICT);
-    assert_has(w->err.msg, "bypassDocumentValidation");
+    must(w, dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err));
+    assert_int_equal(w->tally.misfits, 10);
+    assert_has(w->batch->item[0].reject->reason, "bypassDocumentValidation");
 
     tell("shop", "{'grantRolesToUser': 'u', 'roles': ['dbAdmin']}");
-    reopen(w);
     must(w, dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err));
     assert_int_equal(w->tally.restored, 10);
     finish(w);

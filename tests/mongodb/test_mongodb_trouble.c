@@ -256,6 +256,9 @@ static void a_document_changed_after_the_read_is_left(void **state)
         assert_probe(w, &r, 46, 0, 4);
         erase_batch(w, &r);
         assert_tally(w, 46, 0, 4);
+        for (uint64_t i = 0; i < w->batch->count; i++) {
+            assert_int_equal(w->batch->item[i].has_stayed, i < 4);
+        }
         assert_int_equal(owned(r.collection), 954);
         assert_restore(w, &r, 46, 0, 4);
     }
@@ -546,6 +549,21 @@ static void restore_races_are_looked_at_again(void **state)
     finish(w);
 }
 
+static void restore_does_not_create_a_collection_that_was_just_dropped(void **state)
+{
+    uint64_t epoch = 0;
+    (void)state;
+    struct world *w = begin_with_proxy();
+    fill("shop.plain", 0, 10, "{'x': 1}");
+    struct dr_range r = scan_range(w, "shop.plain");
+    read_first(w, &r, 100, true);
+    erase_batch(w, &r);
+    proxy("{'command': 'insert', 'times': 1, 'before': {'drop': 'plain', '$db': 'shop'}}");
+    assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_STALE);
+    assert_int_equal(dr_store_epoch(w->s, "shop.plain", &epoch, &w->err), DR_NOT_FOUND);
+    finish(w);
+}
+
 /* Another document holds a value that must be unique: a conflict, not an error. */
 static void restore_does_not_break_unique_indexes(void **state)
 {
@@ -609,7 +627,9 @@ static void a_dropped_collection_is_stale_and_not_found(void **state)
     read_first(w, &r, 100, true);
     tell("shop", "{'drop': 'ranged'}");
     assert_int_equal(try_erase(w, &r), DR_STALE);
-    assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_NOT_FOUND);
+    assert_restore(w, &r, 0, 0, 0);
+    assert_int_equal(w->tally.misfits, 100);
+    assert_int_equal(w->batch->item[0].reject->cause, DR_REJECT_TABLE_MISSING);
     assert_int_equal(dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err), DR_NOT_FOUND);
     finish(w);
 }
@@ -660,6 +680,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(an_older_position_is_read_again_from_there),
         cmocka_unit_test(restore_tells_same_conflict_missing_and_repeated),
         cmocka_unit_test(restore_races_are_looked_at_again),
+        cmocka_unit_test(restore_does_not_create_a_collection_that_was_just_dropped),
         cmocka_unit_test(restore_does_not_break_unique_indexes),
         cmocka_unit_test(restore_of_a_lost_reply_is_repeated),
         cmocka_unit_test(one_id_on_two_shards_is_two_documents),

@@ -100,6 +100,36 @@ static enum dr_code check_undo(const struct dr_step_run *run, bool *is_done, str
     return rc;
 }
 
+static void list_difference(void *arg, const char *table, const struct dr_reject *reject)
+{
+    struct dr_step_run *run = arg;
+    dr_undo_list(run->env->undo, 0, table, reject);
+    run->lease->mark.misfits++;
+}
+
+/* What cannot be made as it was counts as a misfit, and does not hold back the items. */
+static enum dr_code undo_command(struct dr_step_run *run, struct dr_err *err)
+{
+    struct dr_lease *l = run->lease;
+    struct dr_undo *undo = run->env->undo;
+    if (run->env->session.runner != NULL || undo == NULL) {
+        return dr_session_command(&run->env->session, l->node, l->rollback_query, err);
+    }
+    const struct dr_recreate how = {
+        .fit = undo->restore.fit, .differ = list_difference, .arg = run};
+    l->mark.misfits = 0;
+    enum dr_code rc = dr_undo_resume(undo, 0, err);
+    if (rc == DR_OK) {
+        rc = dr_store_recreate(run->env->session.store, l->node, l->rollback_query, &how, err);
+    }
+    if (rc == DR_OK) {
+        return dr_undo_save(undo, err);
+    }
+    dr_undo_discard(undo);
+    l->mark.misfits = 0;
+    return rc;
+}
+
 /* Commands are made so that repeating one is harmless ("already so" counts as done). */
 static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budget *budget,
                                   struct dr_step_report *report, struct dr_err *err)
@@ -112,8 +142,8 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
         rc = check_undo(run, &is_undone, err);
     }
     if (rc == DR_OK && !is_undone) {
-        rc = dr_session_command(&run->env->session, l->node,
-                                l->is_undo ? l->rollback_query : l->query, err);
+        rc = l->is_undo ? undo_command(run, err)
+                        : dr_session_command(&run->env->session, l->node, l->query, err);
     }
     report->is_done = rc == DR_OK;
     return rc;

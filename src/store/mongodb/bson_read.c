@@ -2,6 +2,9 @@
 /* Small readers of replies: one field by its dotted path, with an answer for "not there". */
 #include <netdb.h>
 
+#include <stdio.h>
+#include <string.h>
+
 #include "store/mongodb/survey_private.h"
 
 static bool find(const bson_t *doc, const char *path, bson_iter_t *out)
@@ -65,4 +68,36 @@ bool mg_next_document(bson_iter_t *it, bson_t *out)
         }
     }
     return false;
+}
+
+size_t mg_array_prefix(const bson_t *doc, const char *path)
+{
+    bson_iter_t it, inner;
+    size_t at = 0;
+    bool is_open = bson_iter_init(&it, doc);
+    while (is_open) {
+        size_t bytes = strcspn(path + at, ".");
+        if (!bson_iter_find_w_len(&it, path + at, (int)bytes)) {
+            return 0;
+        }
+        at += bytes;
+        if (BSON_ITER_HOLDS_ARRAY(&it)) {
+            return at;
+        }
+        is_open = path[at++] == '.' && bson_iter_recurse(&it, &inner);
+        it = is_open ? inner : it;
+    }
+    return 0;
+}
+
+const char *mg_uuid_text(const bson_value_t *value, char to[MG_UUID_TEXT_BYTES])
+{
+    if (value->value_type != BSON_TYPE_BINARY ||
+        value->value.v_binary.data_len != MG_UUID_TEXT_BYTES / 2) {
+        return NULL;
+    }
+    for (size_t i = 0; i < MG_UUID_TEXT_BYTES / 2; i++) {
+        (void)snprintf(to + 2 * i, 3, "%02x", value->value.v_binary.data[i]);
+    }
+    return to;
 }

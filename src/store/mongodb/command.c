@@ -7,7 +7,7 @@
 
 #include "store/mongodb/survey_private.h"
 
-enum { WHAT_BYTES = 256, UNAUTHORIZED = 13, SHARD_NOT_FOUND = 70, ZONE_NOT_FOUND = 177 };
+enum { WHAT_BYTES = 256, UNAUTHORIZED = 13, SHARD_NOT_FOUND = 70 };
 
 static bool is_one_of(const char *name, const char *const *list)
 {
@@ -39,12 +39,12 @@ static bool is_done_already(const char *name, const bson_t *reply)
            (code == 26 || code == 27 || strstr(said, "ns not found") != NULL);
 }
 
-/* A zone or primary shard that is no longer available must not keep documents from coming back. */
+/* A primary shard that is no longer available must not keep documents from coming back. */
 static bool is_place_gone(const bson_t *command, const bson_t *reply)
 {
     int32_t code = mg_reply_code(reply);
-    return code == ZONE_NOT_FOUND || (bson_has_field(command, "primaryShard") &&
-                                      (code == SHARD_NOT_FOUND || code == UNAUTHORIZED));
+    return bson_has_field(command, "primaryShard") &&
+           (code == SHARD_NOT_FOUND || code == UNAUTHORIZED);
 }
 
 static bool takes_write_concern(const char *name)
@@ -55,20 +55,19 @@ static bool takes_write_concern(const char *name)
     return is_one_of(name, list);
 }
 
-static const char *name_of(const bson_t *command)
+const char *mg_command_name(const bson_t *command)
 {
     bson_iter_t it;
     return bson_iter_init(&it, command) && bson_iter_next(&it) ? bson_iter_key(&it) : "";
 }
 
-/* Runs the command. An error that says the work is already done counts as success. */
-static enum dr_code run_command(struct mg_store *s, const char *database, const bson_t *given,
-                                struct dr_err *err)
+enum dr_code mg_run_command(struct mg_store *s, const char *database, const bson_t *given,
+                            struct dr_err *err)
 {
     char what[WHAT_BYTES];
     bson_t reply;
     bson_t *command = bson_copy(given);
-    const char *name = name_of(given);
+    const char *name = mg_command_name(given);
     if (takes_write_concern(name) && !bson_has_field(given, "writeConcern")) {
         mg_append_write_concern(s, command);
     }
@@ -85,10 +84,10 @@ static enum dr_code run_command(struct mg_store *s, const char *database, const 
     return rc;
 }
 
-static enum dr_code dispatch(struct mg_store *s, const char *database, const bson_t *command,
-                             struct dr_err *err)
+enum dr_code mg_dispatch(struct mg_store *s, const char *database, const bson_t *command,
+                         struct dr_err *err)
 {
-    const char *name = name_of(command);
+    const char *name = mg_command_name(command);
     bool is_move = strcmp(name, "moveRange") == 0;
     if (strcmp(name, "cleanupOrphaned") == 0) {
         return mg_remove_orphans(s, mg_text(command, name), err);
@@ -99,7 +98,7 @@ static enum dr_code dispatch(struct mg_store *s, const char *database, const bso
             return rc; /* somebody has created the collection again, with another shard key */
         }
     }
-    return is_move ? mg_place_range(s, command, err) : run_command(s, database, command, err);
+    return is_move ? mg_place_range(s, command, err) : mg_run_command(s, database, command, err);
 }
 
 static enum dr_code run_document(struct mg_store *s, const char *database, const char *text,
@@ -108,18 +107,55 @@ static enum dr_code run_document(struct mg_store *s, const char *database, const
     bson_t *command = NULL;
     enum dr_code rc = mg_command_from_text(text, &command, err);
     if (rc == DR_OK) {
-        rc = dispatch(s, database, command, err);
+        rc = mg_dispatch(s, database, command, err);
     }
     bson_destroy(command);
     return rc;
 }
 
-/* Checks through the router, so orphans do not count. A document written between the check and the
- * drop is lost. */
-static enum dr_code drop_if_empty(struct mg_store *s, const char *ns, struct dr_err *err)
+enum dr_code mg_is_empty(struct mg_store *s, bool *is_empty_out, struct dr_err *err)
 {
     bson_t query = BSON_INITIALIZER;
     bson_t *found = NULL;
+    bson_t *opts = BCON_NEW("projection", "{", "_id", BCON_INT32(1), "}");
+    enum dr_code rc = mg_find_one(s, s->coll.database, s->coll.name, &query, opts, &found, err);
+    *is_empty_out = found == NULL;
+    bson_destroy(opts);
+    bson_destroy(found);
+    return rc;
+}
+
+/* The rollback creates what the plan has seen, so nothing else may be dropped. */
+static enum dr_code check_fingerprints(struct mg_store *s, const char *planned, struct dr_err *err)
+{
+    bson_t *listed = NULL, *indexes = NULL;
+    struct dr_str now = {0};
+    enum dr_code rc = mg_read_definition(s, &listed, &indexes, err);
+    if (rc == DR_OK) {
+        mg_print_fingerprints(&s->coll, listed, indexes, &now);
+        rc = now.is_short ? dr_fail_nomem(err) : DR_OK;
+    }
+    for (const char *word = dr_str_text(&now); rc == DR_OK && *word != '\0';) {
+        size_t bytes = strcspn(word, " ");
+        if (memmem(planned, strlen(planned), word, bytes) == NULL) {
+            rc = dr_fail(err, DR_REFUSED,
+                         "mongodb: the indexes, options or shard key of %s changed after planning, "
+                         "and a rollback could not bring the change back; run the job again",
+                         s->coll.ns);
+        }
+        word += bytes + (word[bytes] == ' ');
+    }
+    dr_str_fini(&now);
+    bson_destroy(listed);
+    bson_destroy(indexes);
+    return rc;
+}
+
+/* A document written between the check and the drop is lost. `fingerprints` may be NULL. */
+static enum dr_code drop_if_empty(struct mg_store *s, const char *ns, const char *fingerprints,
+                                  struct dr_err *err)
+{
+    bool is_empty = false;
     enum dr_code rc = mg_coll_use(s, ns, err);
     if (rc != DR_OK || !s->coll.is_there) {
         return rc;
@@ -128,19 +164,19 @@ static enum dr_code drop_if_empty(struct mg_store *s, const char *ns, struct dr_
         return dr_fail(err, DR_REFUSED, "mongodb: %s is a %s and is not dropped", ns,
                        s->coll.kind == MG_VIEW ? "view" : "system collection");
     }
-    bson_t *opts = BCON_NEW("projection", "{", "_id", BCON_INT32(1), "}");
-    rc = mg_find_one(s, s->coll.database, s->coll.name, &query, opts, &found, err);
-    bson_destroy(opts);
-    if (rc == DR_OK && found != NULL) {
+    rc = fingerprints == NULL ? DR_OK : check_fingerprints(s, fingerprints, err);
+    if (rc == DR_OK) {
+        rc = mg_is_empty(s, &is_empty, err);
+    }
+    if (rc == DR_OK && !is_empty) {
         rc = dr_fail(err, DR_REFUSED,
                      "mongodb: %s is not empty: documents were added since it was erased; run the "
                      "job again, or leave the collection",
                      ns);
     }
-    bson_destroy(found);
     if (rc == DR_OK) {
         bson_t *command = BCON_NEW("drop", BCON_UTF8(s->coll.name));
-        rc = run_command(s, s->coll.database, command, err);
+        rc = mg_run_command(s, s->coll.database, command, err);
         bson_destroy(command);
     }
     return rc;
@@ -170,7 +206,7 @@ static enum dr_code drop_database_if_empty(struct mg_store *s, const char *datab
     bson_destroy(&reply);
     if (rc == DR_OK) {
         command = BCON_NEW("dropDatabase", BCON_INT32(1));
-        rc = run_command(s, database, command, err);
+        rc = mg_run_command(s, database, command, err);
         bson_destroy(command);
     }
     return rc;
@@ -188,7 +224,7 @@ enum dr_code mg_command(void *impl, const char *node, const struct dr_store_comm
             rc = drop_database_if_empty(impl, c->schema, err);
         } else if (c->action == DR_DO_DROP_TABLE && c->schema != NULL) {
             char *ns = dr_asprintf("%s.%s", c->schema, c->table);
-            rc = ns == NULL ? dr_fail_nomem(err) : drop_if_empty(impl, ns, err);
+            rc = ns == NULL ? dr_fail_nomem(err) : drop_if_empty(impl, ns, c->statement, err);
             dr_free(ns);
         } else {
             rc = dr_store_command_unsupported(c, "MongoDB", err);

@@ -84,6 +84,11 @@ enum dr_code mg_check_concern(struct mg_store *s, struct mg_shard *shard, struct
     if (w <= 1 && mode == NULL) {
         return DR_OK;
     }
+    if (s->is_standalone) {
+        return dr_fail(err, DR_REFUSED,
+                       "mongodb: the write concern can never be met: the server is not a member "
+                       "of a replica set; use \"majority\" or 1");
+    }
     enum dr_code rc = DR_OK;
     bson_t *command = BCON_NEW("replSetGetConfig", BCON_INT32(1));
     if (mg_run_on_shard(s, shard, "admin", command, &config, &unreadable) == DR_OK) {

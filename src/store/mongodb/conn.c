@@ -32,7 +32,14 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
                               struct dr_err *err)
 {
     bson_error_t e;
-    *out = has_unclear_password(text) ? NULL : mongoc_uri_new_with_error(text, &e);
+    char *whole = NULL;
+    *out = NULL;
+    enum dr_code rc = mg_url_add_password(text, &whole, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    *out = has_unclear_password(text) ? NULL : mongoc_uri_new_with_error(whole, &e);
+    dr_free(whole);
     if (*out == NULL) { /* the library's text may quote parts of the URI, so it is not shown */
         return dr_fail(err, DR_INPUT,
                        "mongodb: %s is not a valid URI; write "
@@ -127,6 +134,14 @@ enum dr_code mg_run(struct mg_store *s, const char *database, const bson_t *comm
     return mg_fail(s, &e, reply, is_write, what, err);
 }
 
+enum dr_code mg_ask(struct mg_store *s, const char *name, bson_t *reply, struct dr_err *err)
+{
+    bson_t *command = BCON_NEW(name, BCON_INT32(1));
+    enum dr_code rc = mg_run(s, "admin", command, false, false, reply, name, err);
+    bson_destroy(command);
+    return rc;
+}
+
 enum dr_code mg_find_one(struct mg_store *s, const char *database, const char *collection,
                          const bson_t *query, const bson_t *opts, bson_t **out, struct dr_err *err)
 {
@@ -192,6 +207,8 @@ static enum dr_code add_shard(struct mg_store *s, struct mg_shard *fresh, uint32
     if (old != NULL && strcmp(old->host, host) == 0) {
         to->direct = old->direct;
         to->is_direct_tried = old->is_direct_tried;
+        to->has_history = old->has_history;
+        to->is_out_of_reach = old->is_out_of_reach;
         dr_copy_text(to->why_unreadable, sizeof to->why_unreadable, old->why_unreadable);
         old->direct = NULL;
     }
@@ -345,12 +362,10 @@ enum dr_code mg_run_on_shard(struct mg_store *s, struct mg_shard *shard, const c
 static enum dr_code learn_version(struct mg_store *s, struct dr_err *err)
 {
     bson_t reply;
-    bson_t *command = BCON_NEW("buildInfo", BCON_INT32(1));
-    enum dr_code rc = mg_run(s, "admin", command, false, false, &reply, "buildInfo", err);
+    enum dr_code rc = mg_ask(s, "buildInfo", &reply, err);
     if (rc == DR_OK) {
         dr_copy_text(s->version, sizeof s->version, mg_text(&reply, "version"));
     }
-    bson_destroy(command);
     bson_destroy(&reply);
     return rc;
 }
@@ -389,6 +404,7 @@ static enum dr_code learn_replica_set(struct mg_store *s, const bson_t *hello, s
         return dr_fail_nomem(err);
     }
     dr_copy_text(s->shard->name, sizeof s->shard->name, set[0] == '\0' ? "standalone" : set);
+    s->is_standalone = set[0] == '\0';
     s->shard->direct = s->client;
     s->shard->is_direct_tried = true;
     s->shard_count = 1;

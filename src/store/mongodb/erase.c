@@ -421,12 +421,24 @@ static void count_slice(uint64_t named, uint64_t erased, uint64_t gone, struct d
     tally->changed += named - erased - absent;
 }
 
+/* The reply gives only a number. A document that is marked will not be restored, so one with other
+ * contents is marked only if the missing ones account for all that were erased. */
+static void mark_stayed(struct dr_item *item, const uint8_t *seen, uint32_t count, uint64_t erased,
+                        uint64_t gone)
+{
+    for (uint32_t i = 0; erased < count && i < count; i++) {
+        item[i].has_stayed = erased == 0 || seen[i] == MG_SEEN_SAME ||
+                             (seen[i] != MG_SEEN_NOTHING && gone == erased) ||
+                             (seen[i] == MG_SEEN_CHANGED && gone > erased);
+    }
+}
+
 /* A delete can miss documents while a chunk moves, so unchanged ones are retried a few times. */
 static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
                                 struct dr_tally *tally, struct dr_err *err)
 {
     uint32_t pick[SLICE_ITEMS];
-    uint8_t seen[SLICE_ITEMS];
+    uint8_t seen[SLICE_ITEMS] = {0};
     uint32_t count = (uint32_t)(upto - from);
     uint32_t left = count;
     uint64_t before = e->erased, erased = 0, gone = 0;
@@ -451,6 +463,7 @@ static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
     }
     if (rc == DR_OK) {
         count_slice(count, erased, gone, tally);
+        mark_stayed(e->batch->item + from, seen, count, erased, gone);
     }
     return rc;
 }

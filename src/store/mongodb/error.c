@@ -68,6 +68,8 @@ static const struct meaning meanings[] = {
     {249, DR_STALE, DR_STALE},               /* StaleDbVersion */
     {261, DR_BUSY, DR_BUSY},                 /* TooManyLogicalSessions */
     {262, DR_BUSY, DR_UNKNOWN},              /* ExceededTimeLimit */
+    {319, DR_BUSY, DR_BUSY},                 /* MovePrimaryInProgress */
+    {361, DR_STALE, DR_STALE},               /* CollectionUUIDMismatch */
     {8000, DR_DENIED, DR_DENIED},            /* AtlasError: authentication */
     {9001, DR_UNREACHABLE, DR_UNKNOWN},      /* SocketException */
     {10107, DR_UNREACHABLE, DR_UNREACHABLE}, /* NotWritablePrimary: refused before the write */
@@ -95,6 +97,11 @@ static enum dr_code code_of_number(int32_t number, bool is_write)
         }
     }
     return DR_IO;
+}
+
+bool mg_is_known_error(int32_t number)
+{
+    return code_of_number(number, true) != DR_IO;
 }
 
 static enum dr_code code_of_stream(uint32_t number, bool is_write)
@@ -195,10 +202,10 @@ static enum dr_code decide(const bson_error_t *e, const bson_t *reply, bool is_w
     return code_of_number(number, is_write);
 }
 
-/* Cuts off the duplicate key or the refused command that a message quotes: both hold user data. */
+/* Cuts off the key, command or document that a message quotes, because they hold user data. */
 static void copy_message(char *to, size_t to_bytes, const char *from)
 {
-    static const char *const quotes[] = {" dup key:", " to execute command {"};
+    static const char *const quotes[] = {" dup key:", " to execute command {", " geo keys: {"};
     dr_copy_text(to, to_bytes, from);
     for (size_t i = 0; i < sizeof quotes / sizeof quotes[0]; i++) {
         char *cut = strstr(to, quotes[i]);

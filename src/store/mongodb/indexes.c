@@ -28,6 +28,30 @@ enum dr_code mg_read_indexes(struct mg_store *s, bson_t *out, struct dr_err *err
     return rc;
 }
 
+enum dr_code mg_read_definition(struct mg_store *s, bson_t **listed_out, bson_t **indexes_out,
+                                struct dr_err *err)
+{
+    const struct mg_coll *c = &s->coll;
+    bson_t reply, listed;
+    bson_t *command =
+        BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(c->name), "}");
+    enum dr_code rc =
+        mg_run(s, c->database, command, false, false, &reply, "list collections", err);
+    *listed_out = rc == DR_OK && mg_document(&reply, "cursor.firstBatch.0", &listed)
+                      ? bson_copy(&listed)
+                      : NULL;
+    bson_destroy(&reply);
+    bson_destroy(command);
+    if (rc == DR_OK && *listed_out == NULL) {
+        rc = dr_fail(err, DR_STALE, "mongodb: %s has just been dropped or renamed", c->ns);
+    }
+    if (rc != DR_OK || indexes_out == NULL) {
+        return rc;
+    }
+    *indexes_out = bson_new();
+    return mg_read_indexes(s, *indexes_out, err);
+}
+
 /* Whether `key` begins with the fields of `prefix`. Leaves *rest_out at the last of them. */
 static bool begins_with(const bson_t *key, const bson_t *prefix, bson_iter_t *rest_out)
 {

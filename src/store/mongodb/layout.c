@@ -230,6 +230,9 @@ static enum dr_code use_listed(struct mg_store *s, struct dr_err *err)
         c->kind = kind_of_listed(&listed, c->name);
         h = dr_fnv1a(h, &c->kind, sizeof c->kind);
         h = mg_document(&listed, "info", &info) ? mix_field(h, &info, "uuid") : h;
+        if (mg_find_path(&listed, "info.uuid", &it)) {
+            bson_value_copy(bson_iter_value(&it), &c->uuid);
+        }
         rc = mg_read_primary(s, c->primary, sizeof c->primary, err);
         h = mix_text(h, c->primary);
     }

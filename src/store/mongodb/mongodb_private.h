@@ -17,6 +17,7 @@ enum {
     MG_NS_BYTES = 384,
     MG_NAME_BYTES = 128,
     MG_VERSION_BYTES = 32,
+    MG_UUID_TEXT_BYTES = 33,
     MG_REBALANCE_S = 2,
     MG_STATEMENT_BYTES = 8 * 1024 * 1024, /* of one delete statement: servers take 16 MiB */
     MG_STATEMENT_ITEMS = 1000,
@@ -27,7 +28,8 @@ struct mg_shard {
     char *host;              /* "rs/host:port,host:port" as in config.shards */
     mongoc_client_t *direct; /* for health and orphans; NULL: not tried, or not reachable */
     bool is_direct_tried;
-    char why_unreadable[256]; /* why its health cannot be read, "" when it can */
+    bool has_history, is_out_of_reach; /* see identity.c */
+    char why_unreadable[256];          /* why its health cannot be read, "" when it can */
 };
 
 enum mg_kind { MG_PLAIN, MG_SHARDED, MG_VIEW, MG_TIMESERIES, MG_SYSTEM, MG_CAPPED };
@@ -68,6 +70,11 @@ struct mg_live {
     bool is_window;
 };
 
+/* What a dry run of a restore would have added to the capped collection of this epoch so far. */
+struct mg_unwritten {
+    uint64_t epoch, documents, bytes;
+};
+
 struct mg_store {
     mongoc_client_t *client; /* router or replica set: data */
     mongoc_client_t *config; /* metadata; equals client when no own URI is given */
@@ -75,6 +82,7 @@ struct mg_store {
     char *config_db;
     uint64_t rebalance_ms;
     bool is_router;
+    bool is_standalone;
     int wire; /* maxWireVersion: 7 is 4.0, 9 is 4.4, 13 is 5.0, 21 is 7.0 */
     char version[MG_VERSION_BYTES];
     uint32_t shard_count;
@@ -88,7 +96,8 @@ struct mg_store {
     struct dr_arena *scratch;
     char confirmed_ns[MG_NS_BYTES]; /* see mg_confirm_writes */
     uint64_t confirmed_failures;
-    bool must_validate; /* the login may not use bypassDocumentValidation */
+    uint64_t emptied_epoch; /* of the collection in which the last restore found nothing in place */
+    struct mg_unwritten unwritten;
 };
 
 /* ---- versions.c ---- */
@@ -98,7 +107,8 @@ struct mg_dialect {
     bool has_migration_locks; /* config.locks shows moves */
     bool cleanup_deletes;     /* cleanupOrphaned deletes; otherwise it only waits */
     bool has_delete_hint;
-    bool has_primary_shard; /* an option of enableSharding */
+    bool has_primary_shard;   /* an option of enableSharding */
+    bool has_collection_uuid; /* an option of insert */
     bool deletes_from_capped;
     bool deletes_from_time_series;
     const char *member_delay;  /* a field of replSetGetConfig */
@@ -129,6 +139,8 @@ struct mg_url {
 };
 DR_MUST enum dr_code mg_url_parse(const char *url, struct mg_url *out, struct dr_err *err);
 void mg_url_fini(struct mg_url *u);
+/* A copy of the URI (dr_free) with the password from the variable that password_env names. */
+DR_MUST enum dr_code mg_url_add_password(const char *uri, char **out, struct dr_err *err);
 
 /* ---- error.c ---- */
 /* The code that follows from a driver's error and the server's reply (either may be NULL), by error
@@ -138,6 +150,8 @@ enum dr_code mg_fail(const struct mg_store *s, const bson_error_t *e, const bson
                      bool is_write, const char *what, struct dr_err *err);
 /* Turns an error into DR_UNKNOWN if documents were erased before it, so that they get counted. */
 enum dr_code mg_fail_partly(enum dr_code rc, uint64_t erased, struct dr_err *err);
+/* Whether mg_fail has a meaning for this number. */
+bool mg_is_known_error(int32_t number);
 /* The number in "code" of a reply or of its first writeErrors element; 0: none. */
 int32_t mg_reply_code(const bson_t *reply);
 
@@ -149,6 +163,9 @@ void mg_close(void *impl);
  * ok: 0, writeErrors or a writeConcernError is an error here, unless `accepts_errors`. */
 DR_MUST enum dr_code mg_run(struct mg_store *s, const char *database, const bson_t *command,
                             bool is_write, bool accepts_errors, bson_t *reply, const char *what,
+                            struct dr_err *err);
+/* Runs {name: 1} on the database admin. */
+DR_MUST enum dr_code mg_ask(struct mg_store *s, const char *name, bson_t *reply,
                             struct dr_err *err);
 /* First document of a find, copied; *out NULL when there is none. database as for mg_run. */
 DR_MUST enum dr_code mg_find_one(struct mg_store *s, const char *database, const char *collection,
@@ -226,6 +243,10 @@ DR_MUST enum dr_code mg_is_moving(struct mg_store *s, const char *ns, bool *is_m
 /* ---- indexes.c ---- */
 /* Appends the definitions of s->coll's indexes to `out`, as an array. */
 DR_MUST enum dr_code mg_read_indexes(struct mg_store *s, bson_t *out, struct dr_err *err);
+/* Copies s->coll's entry of listCollections and, unless `indexes_out` is NULL, its indexes. The
+ * caller destroys both in any case. DR_STALE if the collection has just gone. */
+DR_MUST enum dr_code mg_read_definition(struct mg_store *s, bson_t **listed_out,
+                                        bson_t **indexes_out, struct dr_err *err);
 /* The name and pattern of the shortest complete index that begins with the shard key, borrowed from
  * `indexes`; or NULL. */
 const char *mg_find_key_index(const struct mg_coll *c, const bson_t *indexes, bson_t *key_out);
@@ -233,6 +254,14 @@ const char *mg_find_key_index(const struct mg_coll *c, const bson_t *indexes, bs
 DR_MUST enum dr_code mg_key_hint_use(struct mg_store *s, struct dr_err *err);
 /* Appends a hint for the index on the shard key, or on _id if s->coll is not sharded. */
 void mg_append_key_hint(const struct mg_store *s, bson_t *to);
+
+/* ---- restore_target.c ---- */
+/* Sets batch->schema. */
+DR_MUST enum dr_code mg_describe_batch(const struct mg_coll *c, struct dr_batch *batch,
+                                       struct dr_err *err);
+/* Like mg_coll_use, for the collection that takes the place of `ns` after --rename-table. */
+DR_MUST enum dr_code mg_coll_use_renamed(struct mg_store *s, const char *ns, const json_t *fit,
+                                         struct dr_err *err);
 
 /* ---- the operations ---- */
 DR_MUST enum dr_code mg_survey(void *impl, const char *database, const struct dr_filter *filter,
@@ -263,6 +292,12 @@ DR_MUST enum dr_code mg_restore(void *impl, const struct dr_range *range,
  * dropped. */
 DR_MUST enum dr_code mg_command(void *impl, const char *node, const struct dr_store_command *first,
                                 struct dr_err *err);
+DR_MUST enum dr_code mg_recreate(void *impl, const struct dr_store_command *first,
+                                 const struct dr_recreate *how, struct dr_err *err);
+DR_MUST enum dr_code mg_check_undo(void *impl, const struct dr_range *range,
+                                   struct dr_undo_check *check, struct dr_err *err);
+DR_MUST enum dr_code mg_identify(void *impl, const char *node, struct dr_store_identity *out,
+                                 struct dr_err *err);
 DR_MUST enum dr_code mg_publish(void *impl, const char *spec, const char *state,
                                 struct dr_err *err);
 

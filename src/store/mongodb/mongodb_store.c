@@ -39,6 +39,7 @@ static enum dr_code confirm(void *impl, struct dr_err *err)
         .epoch = mg_epoch, .health = mg_health, .count = mg_count, .scan = mg_scan,                \
         .erase = mg_erase, .probe = mg_probe, .restore = mg_restore, .run = mg_command,            \
         .legacy = DR_LEGACY_MONGODB, .publish = mg_publish, .take = mg_take, .confirm = confirm,   \
+        .identify = mg_identify, .recreate = mg_recreate, .check_undo = mg_check_undo,             \
     }
 
 static const struct dr_store_ops plain_ops = MG_OPS("mongodb");

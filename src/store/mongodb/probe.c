@@ -248,7 +248,7 @@ static enum dr_code find_ids(struct look *look, const bson_t *ids, const bson_t 
     (void)bson_append_document_begin(&opts, "readConcern", -1, &part);
     (void)bson_append_utf8(&part, "level", -1, "local", -1);
     (void)bson_append_document_end(&opts, &part);
-    (void)bson_append_int64(&opts, "batchSize", -1, MG_STATEMENT_ITEMS + 1);
+    (void)bson_append_int64(&opts, "batchSize", -1, look->count + 1);
     if (!look->with_values) {
         append_key_projection(c, &opts);
     }
@@ -315,6 +315,9 @@ enum dr_code mg_probe(void *impl, const struct dr_range *range, const struct dr_
         upto = mg_slice_end(batch, from, MG_STATEMENT_ITEMS);
         rc = mg_look(s, batch, from, upto, query, seen, err);
         for (uint64_t i = 0; rc == DR_OK && i < upto - from; i++) {
+            /* Under another shard key it may be another document, and then this one is gone. */
+            batch->item[from + i].has_stayed =
+                seen[i] == MG_SEEN_SAME || seen[i] == MG_SEEN_CHANGED;
             switch ((enum mg_seen)seen[i]) {
             case MG_SEEN_NOTHING:
                 tally->absent++;

@@ -1,216 +1,318 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Restores documents: inserts the missing ones and rechecks those that hit a duplicate key. Nothing
- * is overwritten. */
+/* Restores documents: inserts the missing ones, reads them back, and rejects each one that is not
+ * there byte for byte. Nothing is overwritten. Runs on the handle's thread. */
+#include <stdio.h>
 #include <string.h>
 
-#include "store/mongodb/erase_private.h"
+#include "store/mongodb/restore_private.h"
 
-enum {
-    UNAUTHORIZED = 13,
-    DUPLICATE_KEY = 11000,
-    DUPLICATE_KEY_OLD = 11001,
-    DUPLICATE_KEY_UPDATE = 12582
-};
+enum { UNAUTHORIZED = 13, UNKNOWN_FIELD = 40415 };
 
-struct restorer {
-    struct mg_store *s;
-    const struct dr_batch *batch;
-    uint8_t seen[MG_STATEMENT_ITEMS];  /* enum mg_seen, of the slice's items */
-    uint32_t pick[MG_STATEMENT_ITEMS]; /* places in the slice, in the order they were sent */
-    bool is_taken[MG_STATEMENT_ITEMS]; /* by the same order: refused, its key is taken */
-};
-
-static enum dr_code check_items(const struct mg_coll *c, const struct dr_batch *batch,
-                                struct dr_err *err)
+static bool is_duplicate(int32_t code)
 {
-    bson_t value;
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        if (batch->item[i].value == NULL) {
-            return dr_fail(err, DR_INPUT, "%s: items read without their values cannot be put back",
-                           c->ns);
+    return code == 11000 || code == 11001 || code == 12582;
+}
+
+static enum dr_code look(struct mg_restorer *r, struct dr_err *err)
+{
+    const struct dr_batch open = {.item = r->item, .count = r->count};
+    return r->count == 0 ? DR_OK : mg_look(r->s, &open, 0, r->count, NULL, r->seen, err);
+}
+
+/* ---- before the insert ---- */
+
+/* The server moves _id to the front. */
+static bool has_late_id(const bson_t *doc)
+{
+    bson_iter_t it;
+    return bson_iter_init(&it, doc) && bson_iter_next(&it) &&
+           strcmp(bson_iter_key(&it), "_id") != 0;
+}
+
+/* The server replaces such a value with the current time, unless it is told not to. */
+static bool has_empty_timestamp(const bson_t *doc)
+{
+    bson_iter_t it;
+    uint32_t seconds = 1, increment = 1;
+    (void)bson_iter_init(&it, doc);
+    while ((seconds != 0 || increment != 0) && bson_iter_next(&it)) {
+        if (BSON_ITER_HOLDS_TIMESTAMP(&it)) {
+            bson_iter_timestamp(&it, &seconds, &increment);
         }
-        rc = mg_item_value(c, &batch->item[i], &value, err);
+    }
+    return seconds == 0 && increment == 0;
+}
+
+static bool pick(struct mg_restorer *r, bool (*is_meant)(const bson_t *doc))
+{
+    bson_t doc;
+    bool has_any = false;
+    for (uint32_t k = 0; k < r->count; k++) {
+        mg_restorer_document(r, k, &doc);
+        r->is_picked[k] = is_meant(&doc);
+        has_any = has_any || r->is_picked[k];
+    }
+    return has_any;
+}
+
+static enum dr_code open_slice(struct mg_restorer *r, uint64_t from, uint64_t upto,
+                               struct dr_err *err)
+{
+    struct dr_err invalid;
+    bson_t doc;
+    enum dr_code rc = DR_OK;
+    r->count = 0;
+    for (uint64_t i = from; rc == DR_OK && i < upto; i++) {
+        if (mg_item_value(&r->s->coll, &r->batch->item[i], &doc, &invalid) != DR_OK) {
+            rc = mg_restorer_reject(r, i, DR_REJECT_DAMAGED, invalid.msg, err);
+        } else {
+            r->at[r->count] = i;
+            r->item[r->count++] = r->batch->item[i];
+        }
     }
     return rc;
 }
 
-static bson_t *make_command(const struct restorer *r, uint64_t from, uint32_t count)
+/* Settles the documents whose key is in use. The same _id under another shard key stays open,
+ * because it may be another shard's document. */
+static enum dr_code settle_present(struct mg_restorer *r, struct dr_err *err)
 {
-    bson_t *command = bson_new();
-    bson_t documents, value;
-    char digits[16];
-    const char *name = NULL;
-    (void)bson_append_utf8(command, "insert", -1, r->s->coll.name, -1);
-    (void)bson_append_array_begin(command, "documents", -1, &documents);
-    for (uint32_t i = 0; i < count; i++) {
-        const struct dr_item *item = &r->batch->item[from + r->pick[i]];
-        (void)bson_init_static(&value, item->value, item->value_len);
-        (void)bson_uint32_to_string(i, &name, digits, sizeof digits);
-        (void)bson_append_document(&documents, name, -1, &value);
+    enum dr_code rc = look(r, err);
+    for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
+        r->tally.same += r->seen[k] == MG_SEEN_SAME ? 1 : 0;
+        rc = r->seen[k] == MG_SEEN_CHANGED ? mg_restorer_reject_taken(r, k, true, err) : DR_OK;
     }
-    (void)bson_append_array_end(command, &documents);
-    (void)bson_append_bool(command, "ordered", -1, false);
-    if (!r->s->must_validate) { /* a document may be older than the collection's validator */
-        (void)bson_append_bool(command, "bypassDocumentValidation", -1, true);
+    mg_restorer_sweep(r, true);
+    return rc;
+}
+
+static enum dr_code reject_late_ids(struct mg_restorer *r, struct dr_err *err)
+{
+    return !pick(r, has_late_id)
+               ? DR_OK
+               : mg_restorer_reject_picked(r, DR_REJECT_ALTERED,
+                                           "the server would move its _id to the front", err);
+}
+
+/* In a capped collection, a document that will be refused must not take another one's room. */
+static enum dr_code predict(struct mg_restorer *r, struct dr_err *err)
+{
+    return r->is_dry || mg_is_true(r->listed, "options.capped") ? mg_predict_refusals(r, err)
+                                                                : DR_OK;
+}
+
+static enum dr_code screen(struct mg_restorer *r, struct dr_err *err)
+{
+    static enum dr_code (*const stages[])(struct mg_restorer *, struct dr_err *) = {
+        settle_present, reject_late_ids, mg_reject_expired, predict, mg_reject_overflow};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
+        rc = stages[i](r, err);
+    }
+    return rc;
+}
+
+/* Looking first costs a third of the time, and is needless while all documents are missing. */
+static bool needs_screening(struct mg_restorer *r)
+{
+    return r->is_dry || r->s->emptied_epoch != r->s->coll.epoch || mg_has_expiry(r) ||
+           mg_is_true(r->listed, "options.capped") || pick(r, has_late_id) ||
+           pick(r, has_empty_timestamp);
+}
+
+/* ---- the insert ---- */
+
+struct insert_options {
+    bool bypasses_validation; /* a document may be older than the collection's validator */
+    bool keeps_timestamps;
+};
+
+static bson_t *make_command(const struct mg_restorer *r, const struct insert_options *options)
+{
+    const struct mg_coll *c = &r->s->coll;
+    bson_t *command = BCON_NEW("insert", BCON_UTF8(c->name), "ordered", BCON_BOOL(false));
+    if (options->bypasses_validation) {
+        BSON_APPEND_BOOL(command, "bypassDocumentValidation", true);
+    }
+    if (options->keeps_timestamps) {
+        BSON_APPEND_BOOL(command, "bypassEmptyTsReplacement", true);
+    }
+    /* Without it, an insert creates a collection that was dropped a moment ago. */
+    if (mg_dialect(r->s)->has_collection_uuid && c->uuid.value_type != 0) {
+        BSON_APPEND_VALUE(command, "collectionUUID", &c->uuid);
     }
     mg_append_write_concern(r->s, command);
+    mg_restorer_append(r, NULL, "documents", command);
     return command;
 }
 
-static int64_t field_of(const bson_t *doc, const char *name)
+/* Notes the error of each document. Fails if the reply has one that no document is to blame for. */
+static enum dr_code note_refusals(struct mg_restorer *r, const bson_t *reply, struct dr_err *err)
 {
     bson_iter_t it;
-    return bson_iter_init_find(&it, doc, name) ? bson_iter_as_int64(&it) : -1;
+    bson_t error;
+    bson_t *general = NULL;
+    if (!mg_is_true(reply, "ok") || bson_has_field(reply, "writeConcernError")) {
+        general = bson_new();
+        bson_copy_to_excluding_noinit(reply, general, "writeErrors", NULL);
+    }
+    bool has_errors = mg_list(reply, "writeErrors", &it);
+    while (general == NULL && has_errors && mg_next_document(&it, &error)) {
+        double k = -1;
+        int32_t code = mg_reply_code(&error);
+        if (!mg_number(&error, "index", &k) || k < 0 || k >= r->count ||
+            (!is_duplicate(code) && mg_refusal_reason(code) == NULL)) {
+            general = bson_copy(&error);
+        } else {
+            r->refusal[(uint32_t)k] = code;
+            r->is_id_taken[(uint32_t)k] = bson_has_field(&error, "keyPattern._id");
+        }
+    }
+    enum dr_code rc = general == NULL ? DR_OK : mg_fail(r->s, NULL, general, true, "insert", err);
+    bson_destroy(general);
+    return rc;
 }
 
-/* Mark the documents that were refused because their key is taken. False: there is another error
- * in the reply, which is the one to report. */
-static bool note_taken(struct restorer *r, const bson_t *reply, uint32_t count)
+/* Sets *is_repeated_out if the server has refused one of the options, and so has written nothing.
+ */
+static enum dr_code try_insert(struct mg_restorer *r, struct insert_options *options,
+                               bool *is_repeated_out, struct dr_err *err)
 {
-    bson_iter_t it, error;
-    const uint8_t *data = NULL;
-    uint32_t length = 0;
-    bson_t one;
-    if (field_of(reply, "ok") != 1 || bson_has_field(reply, "writeConcernError")) {
-        return false;
+    bson_t reply;
+    bson_t *command = make_command(r, options);
+    enum dr_code rc = mg_run(r->s, r->s->coll.database, command, true, true, &reply, "insert", err);
+    int32_t code = rc == DR_OK && !mg_is_true(&reply, "ok") ? mg_reply_code(&reply) : 0;
+    *is_repeated_out = true;
+    if (code == UNAUTHORIZED && options->bypasses_validation) {
+        options->bypasses_validation = false;
+    } else if (code == UNKNOWN_FIELD && options->keeps_timestamps) {
+        options->keeps_timestamps = false;
+        rc = mg_restorer_reject_picked(
+            r, DR_REJECT_ALTERED,
+            "this server version would replace its Timestamp(0, 0) with the current time", err);
+    } else {
+        *is_repeated_out = false;
+        rc = rc == DR_OK ? note_refusals(r, &reply, err) : rc;
     }
-    if (!bson_iter_init_find(&it, reply, "writeErrors") || !bson_iter_recurse(&it, &error)) {
-        return true;
-    }
-    while (bson_iter_next(&error)) {
-        if (!BSON_ITER_HOLDS_DOCUMENT(&error)) {
-            return false;
-        }
-        bson_iter_document(&error, &length, &data);
-        if (!bson_init_static(&one, data, length)) {
-            return false;
-        }
-        int64_t code = field_of(&one, "code"), at = field_of(&one, "index");
-        bool is_duplicate =
-            code == DUPLICATE_KEY || code == DUPLICATE_KEY_OLD || code == DUPLICATE_KEY_UPDATE;
-        if (!is_duplicate || at < 0 || at >= count) {
-            return false;
-        }
-        r->is_taken[at] = true;
-    }
-    return true;
-}
-
-static enum dr_code send_insert(struct restorer *r, uint64_t from, uint32_t count, bson_t *reply,
-                                struct dr_err *err)
-{
-    bson_t *command = make_command(r, from, count);
-    enum dr_code rc = mg_run(r->s, r->s->coll.database, command, true, true, reply, "insert", err);
+    bson_destroy(&reply);
     bson_destroy(command);
     return rc;
 }
 
-static enum dr_code insert(struct restorer *r, uint64_t from, uint32_t count, struct dr_err *err)
+static enum dr_code insert(struct mg_restorer *r, struct dr_err *err)
 {
-    bson_t reply;
-    memset(r->is_taken, 0, sizeof r->is_taken);
-    enum dr_code rc = send_insert(r, from, count, &reply, err);
-    if (rc == DR_OK && field_of(&reply, "code") == UNAUTHORIZED && !r->s->must_validate) {
-        r->s->must_validate = true;
-        bson_destroy(&reply);
-        rc = send_insert(r, from, count, &reply, err);
-    }
-    if (rc == DR_OK && !note_taken(r, &reply, count)) {
-        rc = mg_fail(r->s, NULL, &reply, true, "insert", err);
-    }
-    if (rc == DR_CONFLICT && r->s->must_validate) {
-        dr_wrap(
-            err,
-            "%s: grant bypassDocumentValidation to restore documents that its validator rejects",
-            r->s->coll.ns);
+    struct insert_options options = {.bypasses_validation =
+                                         bson_has_field(r->listed, "options.validator"),
+                                     .keeps_timestamps = pick(r, has_empty_timestamp)};
+    bool is_repeated = true;
+    enum dr_code rc = DR_OK;
+    memset(r->refusal, 0, r->count * sizeof r->refusal[0]);
+    while (rc == DR_OK && is_repeated && r->count > 0) {
+        rc = try_insert(r, &options, &is_repeated, err);
     }
     if (rc != DR_OK) {
         mg_doubt_writes();
     }
-    bson_destroy(&reply);
     return rc;
 }
 
-/* After a duplicate key, an identical document counts as restored. Anything else is a conflict,
- * including a clash in another unique index. */
-static enum dr_code judge_taken(struct restorer *r, uint64_t from, uint64_t upto, uint32_t sent,
-                                struct dr_tally *tally, struct dr_err *err)
+/* ---- after the insert ---- */
+
+static enum dr_code judge(struct mg_restorer *r, uint32_t k, struct dr_err *err)
 {
-    uint32_t taken = 0;
-    for (uint32_t i = 0; i < sent; i++) {
-        taken += r->is_taken[i] ? 1 : 0;
+    char reason[MG_REASON_BYTES];
+    int32_t code = r->refusal[k];
+    if (r->seen[k] == MG_SEEN_SAME) {
+        *(code == 0 ? &r->tally.restored : &r->tally.same) += 1;
+        return DR_OK;
     }
-    tally->restored += sent - taken;
-    enum dr_code rc = taken == 0 ? DR_OK : mg_look(r->s, r->batch, from, upto, NULL, r->seen, err);
-    for (uint32_t i = 0; rc == DR_OK && taken > 0 && i < sent; i++) {
-        if (!r->is_taken[i]) {
-            continue;
-        }
-        if (r->seen[r->pick[i]] == MG_SEEN_SAME) {
-            tally->same++;
-        } else {
-            tally->conflicts++;
-        }
+    if (code == 0) { /* it may hold another client's write now, so it stays */
+        return mg_restorer_reject(
+            r, r->at[k], DR_REJECT_ALTERED,
+            "it was inserted, but changed or deleted before it could be read back", err);
+    }
+    if (r->seen[k] == MG_SEEN_CHANGED || is_duplicate(code)) {
+        return mg_restorer_reject_taken(r, k, r->seen[k] == MG_SEEN_CHANGED || r->is_id_taken[k],
+                                        err);
+    }
+    (void)snprintf(reason, sizeof reason, "%s (error %d)", mg_refusal_reason(code), code);
+    return mg_restorer_reject(r, r->at[k], DR_REJECT_REFUSED, reason, err);
+}
+
+static enum dr_code write_open(struct mg_restorer *r, struct dr_err *err)
+{
+    enum dr_code rc = insert(r, err);
+    if (rc == DR_OK) {
+        rc = look(r, err);
+    }
+    for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
+        rc = judge(r, k, err);
     }
     return rc;
 }
 
-static enum dr_code restore_slice(struct restorer *r, uint64_t from, uint64_t upto,
-                                  struct dr_tally *tally, struct dr_err *err)
+static enum dr_code restore_slice(struct mg_restorer *r, uint64_t from, uint64_t upto,
+                                  struct dr_err *err)
 {
-    uint32_t missing = 0;
-    enum dr_code rc = mg_look(r->s, r->batch, from, upto, NULL, r->seen, err);
-    for (uint32_t i = 0; rc == DR_OK && i < upto - from; i++) {
-        switch ((enum mg_seen)r->seen[i]) {
-        case MG_SEEN_SAME:
-            tally->same++;
-            break;
-        case MG_SEEN_CHANGED:
-            tally->conflicts++;
-            break;
-        case MG_SEEN_MOVED: /* the same id under another shard key: the insert will tell */
-        case MG_SEEN_NOTHING:
-            r->pick[missing++] = i;
-            break;
+    uint64_t same = r->tally.same;
+    enum dr_code rc = open_slice(r, from, upto, err);
+    if (rc == DR_OK && needs_screening(r)) {
+        rc = screen(r, err);
+    }
+    if (rc == DR_OK && r->is_dry) {
+        r->tally.restored += r->count;
+    } else if (rc == DR_OK) {
+        rc = write_open(r, err);
+    }
+    r->s->emptied_epoch = rc == DR_OK && r->tally.same == same ? r->s->coll.epoch : 0;
+    return rc;
+}
+
+static enum dr_code restore_batch(struct mg_restorer *r, const struct dr_range *range,
+                                  struct dr_err *err)
+{
+    char why_not[MG_REASON_BYTES];
+    enum dr_restore_mode mode = range->restore == NULL ? DR_RESTORE_WRITE : range->restore->mode;
+    enum dr_code rc = mg_restorer_aim(r, range, why_not, err);
+    if (rc != DR_OK || mode == DR_RESTORE_COMPARE) {
+        return rc;
+    }
+    if (why_not[0] != '\0') {
+        for (uint64_t i = 0; rc == DR_OK && i < r->batch->count; i++) {
+            rc = mg_restorer_reject(r, i, DR_REJECT_TABLE_MISSING, why_not, err);
         }
+        return rc;
     }
-    if (rc == DR_OK && missing > 0) {
-        rc = insert(r, from, missing, err);
+    r->is_dry = mode == DR_RESTORE_DRY_RUN;
+    rc = r->is_dry ? mg_check_may_insert(r->s, err) : mg_confirm_writes(r->s, err);
+    for (uint64_t from = 0, upto = 0; rc == DR_OK && from < r->batch->count; from = upto) {
+        upto = mg_slice_end(r->batch, from, MG_RESTORE_ITEMS);
+        rc = restore_slice(r, from, upto, err);
     }
-    return rc == DR_OK && missing > 0 ? judge_taken(r, from, upto, missing, tally, err) : rc;
+    return rc;
 }
 
 enum dr_code mg_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                         struct dr_tally *tally, struct dr_err *err)
 {
-    struct mg_store *s = impl;
-    struct restorer r = {.s = s, .batch = batch};
-    struct dr_tally sum = {0};
-    enum dr_code rc = mg_node_use(s, range->node, err);
+    for (uint64_t i = 0; i < batch->count; i++) {
+        if (batch->item[i].value == NULL) {
+            return dr_fail(err, DR_INPUT, "%s: items read without their values cannot be put back",
+                           range->collection);
+        }
+    }
+    struct mg_restorer *r = dr_calloc(1, sizeof *r);
+    if (r == NULL) {
+        return dr_fail_nomem(err);
+    }
+    r->s = impl;
+    r->batch = batch;
+    enum dr_code rc = restore_batch(r, range, err);
     if (rc == DR_OK) {
-        rc = mg_coll_use(s, range->collection, err);
+        *tally = r->tally;
     }
-    if (rc == DR_OK && !s->coll.is_there) {
-        rc = dr_fail(err, DR_NOT_FOUND,
-                     "there is no collection %s to put documents back into; create it first",
-                     range->collection);
-    }
-    if (rc == DR_OK) {
-        rc = mg_check_kind(s, &s->coll, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_items(&s->coll, batch, err);
-    }
-    if (rc == DR_OK) {
-        rc = mg_confirm_writes(s, err);
-    }
-    for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
-        upto = mg_slice_end(batch, from, MG_STATEMENT_ITEMS);
-        rc = restore_slice(&r, from, upto, &sum, err);
-    }
-    if (rc == DR_OK) {
-        *tally = sum;
-    }
+    bson_destroy(r->listed);
+    bson_destroy(r->indexes);
+    dr_free(r);
     return rc;
 }

@@ -27,6 +27,7 @@ struct work {
     const json_t *only; /* names, NULL: all */
     bool wants_sizes;
     bool may_drop;
+    bool is_undoable;         /* the job is known to promise a rollback */
     uint64_t storage_bytes;   /* of the collection at hand, with its indexes */
     json_t *completed;        /* {collection: {SHARD: time}} */
     json_t *collections;      /* of extra */
@@ -406,9 +407,16 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
     struct dr_arena *a = w->survey->arena;
     bool with_layout = w->may_drop && to->chunk_count <= MG_PLACED_CHUNKS_MAX;
     enum dr_code rc = mg_create_text(w->s, listed, indexes, with_layout, a, &to->create_text, err);
-    const struct dr_store_command drop = {
-        .action = DR_DO_DROP_TABLE, .schema = c->database, .table = c->name};
-    to->drop_text = dr_store_command_text(&drop, a);
+    struct dr_str fingerprints = {0};
+    if (w->may_drop && w->is_undoable) {
+        mg_print_fingerprints(c, listed, indexes, &fingerprints);
+    }
+    const struct dr_store_command drop = {.action = DR_DO_DROP_TABLE,
+                                          .schema = c->database,
+                                          .table = c->name,
+                                          .statement = fingerprints.data};
+    to->drop_text = fingerprints.is_short ? NULL : dr_store_command_text(&drop, a);
+    dr_str_fini(&fingerprints);
     return rc == DR_OK && to->drop_text == NULL ? dr_fail_nomem(err) : rc;
 }
 
@@ -689,6 +697,7 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
         w.only = json_object_get(job, "collections");
         w.wants_sizes = !json_is_false(json_object_get(job, "chunk_sizes"));
         w.may_drop = json_is_true(json_object_get(job, "drop_when_empty"));
+        w.is_undoable = !json_is_true(json_object_get(job, "irreversible"));
         w.completed = completed;
         rc = database == NULL           ? dr_fail(err, DR_INPUT, "job: no database is named")
              : survey->database == NULL ? dr_fail_nomem(err)

@@ -13,6 +13,28 @@ bool mg_document(const bson_t *doc, const char *path, bson_t *out); /* borrowed,
 /* Starts iterating over the array or document at `path`; false when there is none. */
 bool mg_list(const bson_t *doc, const char *path, bson_iter_t *out);
 bool mg_next_document(bson_iter_t *it, bson_t *out); /* borrowed; skips other values */
+/* The length of the first part of a dotted path that holds an array; 0 if none does. */
+size_t mg_array_prefix(const bson_t *doc, const char *path);
+/* Prints a UUID in hexadecimal and returns `to`; NULL for any other value. */
+const char *mg_uuid_text(const bson_value_t *value, char to[MG_UUID_TEXT_BYTES]);
+
+/* ---- command.c ---- */
+const char *mg_command_name(const bson_t *command);
+/* Runs a command of the server. An error that says the work is already done counts as success. */
+DR_MUST enum dr_code mg_run_command(struct mg_store *s, const char *database, const bson_t *given,
+                                    struct dr_err *err);
+/* The same, also for the commands that drover carries out itself. */
+DR_MUST enum dr_code mg_dispatch(struct mg_store *s, const char *database, const bson_t *command,
+                                 struct dr_err *err);
+/* Asks the router about s->coll, so orphans do not count. */
+DR_MUST enum dr_code mg_is_empty(struct mg_store *s, bool *is_empty_out, struct dr_err *err);
+
+/* ---- privileges.c: all about s->coll ---- */
+DR_MUST enum dr_code mg_may_bypass_validation(struct mg_store *s, bool *may_out,
+                                              struct dr_err *err);
+DR_MUST enum dr_code mg_check_may_insert(struct mg_store *s, struct dr_err *err);
+/* The validator of an entry of listCollections, if it refuses inserts. */
+bool mg_active_validator(const bson_t *listed, bson_t *out);
 
 /* ---- orphans.c ---- */
 /* Counts the orphans of s->coll, which is sharded, on all shards. */
@@ -79,6 +101,10 @@ enum { MG_PLACED_CHUNKS_MAX = 50000 };
 DR_MUST enum dr_code mg_create_text(struct mg_store *s, const bson_t *listed, const bson_t *indexes,
                                     bool with_layout, struct dr_arena *a, const char **out,
                                     struct dr_err *err);
+bson_t *mg_no_balance_command(const char *ns);
+/* Appends one word each for s->coll's options, its shard key and each of its indexes. */
+void mg_print_fingerprints(const struct mg_coll *c, const bson_t *listed, const bson_t *indexes,
+                           struct dr_str *out);
 
 /* ---- survey_chunks.c ---- */
 /* What a survey wants to know of one collection's chunks. */

@@ -2,17 +2,17 @@
 /* Builds the commands that recreate a dropped collection before its documents are restored. */
 #include <netdb.h>
 
+#include <inttypes.h>
 #include <string.h>
 
+#include "base/hash.h"
+#include "store/mongodb/number_private.h"
 #include "store/mongodb/survey_private.h"
 
 static enum dr_code add_line(struct dr_str *to, const char *database, const bson_t *command,
                              struct dr_err *err)
 {
-    /* These must keep their exact types: a hash is a 64-bit integer, however small. */
-    bool is_typed = bson_has_field(command, "min") || bson_has_field(command, "validator");
-    char *text = is_typed ? bson_as_canonical_extended_json(command, NULL)
-                          : bson_as_relaxed_extended_json(command, NULL);
+    char *text = bson_as_canonical_extended_json(command, NULL); /* keeps the types of numbers */
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
@@ -28,9 +28,14 @@ static enum dr_code add_create(struct dr_str *to, const struct mg_coll *c, const
 {
     bson_t options;
     bson_t command = BSON_INITIALIZER;
+    double version = 0;
     BSON_APPEND_UTF8(&command, "create", c->name);
     if (mg_document(listed, "options", &options)) {
         bson_copy_to_excluding_noinit(&options, &command, "uuid", "autoIndexId", "create", NULL);
+    }
+    if (mg_number(listed, "idIndex.v", &version) && version < 2) {
+        BCON_APPEND(&command, "idIndex", "{", "v", BCON_INT32((int32_t)version), "key", "{", "_id",
+                    BCON_INT32(1), "}", "name", "_id_", "}");
     }
     enum dr_code rc = add_line(to, c->database, &command, err);
     bson_destroy(&command);
@@ -46,7 +51,7 @@ static void append_index(bson_t *list, uint32_t number, const bson_t *index, boo
     const char *key = NULL;
     (void)bson_uint32_to_string(number, &key, text, sizeof text);
     bson_append_document_begin(list, key, -1, &one);
-    bson_copy_to_excluding_noinit(index, &one, "ns", "v", NULL);
+    bson_copy_to_excluding_noinit(index, &one, "ns", NULL);
     if (has_default && !bson_has_field(index, "collation")) {
         BCON_APPEND(&one, "collation", "{", "locale", "simple", "}");
     }
@@ -102,12 +107,16 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mg_coll *c, con
     return rc;
 }
 
+bson_t *mg_no_balance_command(const char *ns)
+{
+    return BCON_NEW("update", "collections", "updates", "[", "{", "q", "{", "_id", BCON_UTF8(ns),
+                    "}", "u", "{", "$set", "{", "noBalance", BCON_BOOL(true), "}", "}", "}", "]",
+                    "writeConcern", "{", "w", "majority", "}");
+}
+
 static enum dr_code add_no_balance(struct dr_str *to, const struct mg_coll *c, struct dr_err *err)
 {
-    bson_t *command =
-        BCON_NEW("update", "collections", "updates", "[", "{", "q", "{", "_id", BCON_UTF8(c->ns),
-                 "}", "u", "{", "$set", "{", "noBalance", BCON_BOOL(true), "}", "}", "}", "]",
-                 "writeConcern", "{", "w", "majority", "}");
+    bson_t *command = mg_no_balance_command(c->ns);
     enum dr_code rc = add_line(to, "config", command, err);
     bson_destroy(command);
     return rc;
@@ -222,4 +231,38 @@ enum dr_code mg_create_text(struct mg_store *s, const bson_t *listed, const bson
     }
     dr_str_fini(&text);
     return rc;
+}
+
+/* A sum over the fields, because shards may list them in different orders. */
+static void print_fingerprint(const bson_t *definition, struct dr_str *out)
+{
+    bson_iter_t it;
+    uint64_t sum = 0;
+    (void)bson_iter_init(&it, definition);
+    while (bson_iter_next(&it)) {
+        size_t bytes = 0;
+        const uint8_t *value = mg_value_bytes(&it, &bytes);
+        const char *field = bson_iter_key(&it);
+        if (strcmp(field, "ns") != 0 && strcmp(field, "background") != 0) {
+            sum += dr_fnv1a(dr_fnv1a(DR_FNV_START, field, strlen(field) + 1), value, bytes);
+        }
+    }
+    dr_str_addf(out, "%s%016" PRIx64, out->len > 0 ? " " : "", sum);
+}
+
+void mg_print_fingerprints(const struct mg_coll *c, const bson_t *listed, const bson_t *indexes,
+                           struct dr_str *out)
+{
+    bson_iter_t it;
+    bson_t part;
+    if (mg_document(listed, "options", &part)) {
+        print_fingerprint(&part, out);
+    }
+    if (c->pattern != NULL) {
+        print_fingerprint(c->pattern, out);
+    }
+    (void)bson_iter_init(&it, indexes);
+    while (mg_next_document(&it, &part)) {
+        print_fingerprint(&part, out);
+    }
 }

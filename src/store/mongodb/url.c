@@ -3,6 +3,7 @@
  * password. */
 #include <netdb.h>
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/url.h"
@@ -128,4 +129,70 @@ void mg_url_fini(struct mg_url *u)
     dr_free(u->config_uri);
     dr_free(u->config_db);
     *u = (struct mg_url){0};
+}
+
+/* ---- password_env ---- */
+
+/* Moves the options to `others`, except password_env, whose value goes to *name_out (dr_free). */
+static enum dr_code split_options(struct dr_url_part options, struct dr_str *others,
+                                  char **name_out, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && options.len > 0) {
+        const struct dr_url_part option = dr_url_next(&options, '&');
+        struct dr_url_part value = option;
+        if (dr_url_part_is(dr_url_next(&value, '='), "password_env") && value.at != NULL) {
+            rc = dr_url_decode(value, name_out, err);
+        } else {
+            dr_str_addc(others, others->len > 0 ? '&' : '?');
+            dr_str_addn(others, option.at, option.len);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code print_with_password(const char *uri, const char *name, struct dr_str *out,
+                                        struct dr_err *err)
+{
+    const struct dr_url url = dr_url_split(uri, true);
+    const char *password = getenv(name);
+    if (password == NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "mongodb URL: password_env names the environment variable %.64s, but it is "
+                       "not set",
+                       name);
+    }
+    if (url.user.len == 0 || url.hosts.at == NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "mongodb URL: password_env needs a user, as in mongodb://USER@HOST/");
+    }
+    dr_str_addn(out, uri, (size_t)(url.user.at - uri) + url.user.len);
+    dr_str_addc(out, ':');
+    dr_str_add_percent(out, password);
+    dr_str_addc(out, '@');
+    dr_str_addn(out, url.hosts.at, strcspn(url.hosts.at, "?"));
+    dr_str_add(out, url.hosts.at[url.hosts.len] == '/' ? "" : "/");
+    return DR_OK;
+}
+
+enum dr_code mg_url_add_password(const char *uri, char **out, struct dr_err *err)
+{
+    struct dr_str others = {0}, whole = {0};
+    char *name = NULL;
+    *out = NULL;
+    enum dr_code rc = split_options(dr_url_split(uri, true).options, &others, &name, err);
+    if (rc == DR_OK && name != NULL) {
+        rc = print_with_password(uri, name, &whole, err);
+        dr_str_add(&whole, dr_str_text(&others));
+    } else {
+        dr_str_add(&whole, uri);
+    }
+    if (rc == DR_OK) {
+        *out = others.is_short ? NULL : dr_str_take(&whole);
+        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_free(name);
+    dr_str_fini(&others);
+    dr_str_fini(&whole);
+    return rc;
 }

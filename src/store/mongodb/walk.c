@@ -383,6 +383,9 @@ static enum dr_code scan_once(struct mg_store *s, const struct dr_range *range,
         w->reply_items += w->at.id_count; /* a new cursor returns these again */
         rc = fill_batch(w, budget, batch, err);
     }
+    if (rc == DR_OK && budget->with_values) {
+        rc = mg_describe_batch(&s->coll, batch, err);
+    }
     if (rc == DR_OK) {
         batch->is_end = w->is_end;
         batch->looked = w->looked;
