@@ -228,6 +228,7 @@ DR_API_HANDLER(dr_api_events);
 DR_API_HANDLER(dr_api_op_plan);
 DR_API_HANDLER(dr_api_op_map);
 DR_API_HANDLER(dr_api_op_certificate);
+DR_API_HANDLER(dr_api_op_conflicts);
 DR_API_HANDLER(dr_api_retry);
 DR_API_HANDLER(dr_api_list);
 DR_API_HANDLER(dr_api_get);

@@ -40,6 +40,14 @@ static json_t *eta_json(const struct dr_op *op, struct dr_speed speed, uint64_t 
     return speed.steps_s > 0 && left > 0 ? json_real((double)left / speed.steps_s) : json_null();
 }
 
+static bool can_roll_back_again(struct dr_queue *q, const struct dr_op *op)
+{
+    struct dr_err ignored = {0};
+    bool can = false;
+    return (op->status == DR_O_ROLLED_BACK || dr_op_is_incomplete(op)) &&
+           dr_queue_can_repeat(q, op->id, &can, &ignored) == DR_OK && can;
+}
+
 static json_t *live_json(struct dr_api *api, const struct dr_op *op)
 {
     uint64_t done = 0;
@@ -49,13 +57,15 @@ static json_t *live_json(struct dr_api *api, const struct dr_op *op)
     if (!dr_op_status_is_resting(op->status)) {
         speed = dr_timeline_speed(api->timeline, dr_mono_now(), op->id);
     }
-    json_t *j = dr_show_op_json(api->serve->queue, op);
+    json_t *j = dr_show_op_brief_json(api->serve->queue, op);
     dr_json_put(&j, "progress",
                 json_pack("{s:I, s:I, s:f, s:o}", "done", (json_int_t)done, "total",
                           (json_int_t)total, "rate", speed.items_s, "eta_s",
                           eta_json(op, speed, done, total)));
     dr_json_put(&j, "approved", json_boolean(dr_op_is_approved(op)));
     dr_json_put(&j, "can_roll_back", json_boolean(dr_show_is_undo_possible(op)));
+    dr_json_put(&j, "can_roll_back_again",
+                json_boolean(can_roll_back_again(api->serve->queue, op)));
     return j;
 }
 

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Serves an operation's plan, map and certificate. Runs in the connection's thread. */
+/* Serves an operation's plan, map, certificate, and the items that its rollback left out. Runs in
+ * the connection's thread. */
 #include <string.h>
 
 #include "api/api_private.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/job.h"
+#include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/undo/conflicts.h"
 
 enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)
 {
@@ -50,6 +53,22 @@ enum dr_code dr_api_op_certificate(struct dr_call *c, struct dr_err *err)
         dr_certificate_page(c->reply, &c->text);
         c->content_type = API_HTML;
         c->policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
+    }
+    return rc;
+}
+
+enum dr_code dr_api_op_conflicts(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_op op;
+    struct dr_queue *q = c->api->serve->queue;
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_queue_op(q, c->op_id, &op, err);
+    if (rc == DR_OK && dr_show_not_restored(&op) > 0) {
+        rc = dr_conflicts_read(dr_queue_data_dir(q), c->op_id, &c->reply, err);
+    }
+    if (rc == DR_OK && c->reply == NULL) {
+        c->reply = json_pack("{s:n, s:[]}", "path", "first");
+        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     return rc;
 }

@@ -16,6 +16,7 @@
 #include <text/api/page/job.js.h>
 #include <text/api/page/list.js.h>
 #include <text/api/page/operation.js.h>
+#include <text/api/page/outcome.js.h>
 #include <text/api/page/plan.js.h>
 #include <text/api/page/steps.js.h>
 #include <text/api/page/style.css.h>
@@ -41,6 +42,7 @@ static const struct {
     {"/page/job.js", SCRIPT, job_js},
     {"/page/list.js", SCRIPT, list_js},
     {"/page/operation.js", SCRIPT, operation_js},
+    {"/page/outcome.js", SCRIPT, outcome_js},
     {"/page/plan.js", SCRIPT, plan_js},
     {"/page/steps.js", SCRIPT, steps_js},
 };

@@ -45,6 +45,8 @@ static const struct dr_route routes[] = {
     OURS("GET", "/operations/{id}/map", "getMap", DR_ROLE_READ, no_query, BODY_NONE, dr_api_op_map),
     OURS("GET", "/operations/{id}/certificate", "getCertificate", DR_ROLE_READ, format_query,
          BODY_NONE, dr_api_op_certificate),
+    OURS("GET", "/operations/{id}/conflicts", "listItemsNotRestored", DR_ROLE_OPERATE, no_query,
+         BODY_NONE, dr_api_op_conflicts),
     OURS("POST", "/operations/{id}/retry", "retryQuarantinedSteps", DR_ROLE_OPERATE, no_query,
          BODY_NONE, dr_api_retry),
     OURS("POST", "/plans", "planJob", DR_ROLE_OPERATE, no_query, BODY_MUST, dr_api_plan),

@@ -121,6 +121,9 @@ static void add_numbers(struct dr_account_row *r, const struct dr_step_fact *f)
         /* Use a finished step's actual count, because some stores estimate too low. */
         r->total += is_done && f->done > f->estimated ? f->done : f->estimated;
         r->done += f->done > f->undone ? f->done - f->undone : 0;
+        r->erased += f->done;
+        r->put_back += f->undone;
+        r->steps_undone += f->status == DR_S_UNDONE;
         r->archive_bytes += f->archive_bytes;
     }
     if (!is_untouched && f->updated_at > r->updated_at) {
@@ -285,7 +288,25 @@ static char *show_pair(uint64_t done, uint64_t total, char *buf, size_t buf_byte
 
 struct widths {
     int collection, node, chunks, items;
+    bool is_undo; /* the table counts what was put back */
 };
+
+struct cells {
+    const char *status;
+    char chunks[PAIR_BYTES], items[PAIR_BYTES];
+};
+
+static struct cells cells_of(const struct dr_account_row *r, bool is_undo)
+{
+    struct cells c = {.status = dr_row_status_name(r->status)};
+    if (is_undo && r->status == DR_ROW_PENDING) {
+        c.status = r->steps_undone > 0 ? "rolled back" : "untouched";
+    }
+    (void)show_pair(is_undo ? r->steps_undone : r->steps_done, r->steps, c.chunks, sizeof c.chunks);
+    (void)show_pair(is_undo ? r->put_back : r->done, is_undo ? r->erased : r->total, c.items,
+                    sizeof c.items);
+    return c;
+}
 
 static int wider(int width, const char *text)
 {
@@ -295,28 +316,27 @@ static int wider(int width, const char *text)
 
 static void measure_row(struct widths *w, const struct dr_account_row *r)
 {
-    char text[PAIR_BYTES];
-    w->chunks = wider(w->chunks, show_pair(r->steps_done, r->steps, text, sizeof text));
-    w->items = wider(w->items, show_pair(r->done, r->total, text, sizeof text));
+    const struct cells c = cells_of(r, w->is_undo);
+    w->chunks = wider(w->chunks, c.chunks);
+    w->items = wider(w->items, c.items);
 }
 
 static void print_row(const struct widths *w, const struct dr_account_row *r, const char *name,
                       struct dr_str *out)
 {
-    char chunks[PAIR_BYTES];
-    char items[PAIR_BYTES];
+    const struct cells c = cells_of(r, w->is_undo);
     bool has_error = r->error != NULL;
     dr_str_addf(out, "%-*s  %-*s  %-11s  %*s  %*s%s%s\n", w->collection, name, w->node,
-                r->node == NULL ? "" : r->node, dr_row_status_name(r->status), w->chunks,
-                show_pair(r->steps_done, r->steps, chunks, sizeof chunks), w->items,
-                show_pair(r->done, r->total, items, sizeof items), has_error ? "  " : "",
-                has_error ? r->error : "");
+                r->node == NULL ? "" : r->node, c.status, w->chunks, c.chunks, w->items, c.items,
+                has_error ? "  " : "", has_error ? r->error : "");
 }
 
 void dr_account_print(const struct dr_account *a, uint32_t rows_max, struct dr_str *out)
 {
+    const bool is_undo = a->total.steps_undone > 0;
+    const char *items = is_undo ? "PUT BACK" : "DELETED";
     struct widths w = {wider(0, "COLLECTION"), wider(0, "NODE"), wider(0, "CHUNKS"),
-                       wider(0, "DELETED")};
+                       wider(0, items), is_undo};
     uint32_t left_out = 0;
     for (uint32_t i = 0; i < a->row_count; i++) {
         w.collection = wider(w.collection, a->row[i].collection);
@@ -325,7 +345,7 @@ void dr_account_print(const struct dr_account *a, uint32_t rows_max, struct dr_s
     }
     measure_row(&w, &a->total);
     dr_str_addf(out, "%-*s  %-*s  %-11s  %*s  %*s  ERROR\n", w.collection, "COLLECTION", w.node,
-                "NODE", "STATUS", w.chunks, "CHUNKS", w.items, "DELETED");
+                "NODE", "STATUS", w.chunks, "CHUNKS", w.items, items);
     for (uint32_t i = 0; i < a->row_count; i++) {
         const struct dr_account_row *r = &a->row[i];
         if (rows_max == 0 || i < rows_max || r->status == DR_ROW_FAILED) {
@@ -379,6 +399,7 @@ static json_t *row_json(const struct dr_account_row *r)
                                     : json_string(dr_wall_text(r->updated_at, when, sizeof when));
     int bad = json_object_set_new(j, "updated", at);
     bad |= set_number(j, "worked_ms", r->worked_ms);
+    bad |= set_number(j, "put_back", r->put_back);
     if (bad != 0) {
         json_decref(j);
         return NULL;
@@ -404,6 +425,7 @@ json_t *dr_account_json(const struct dr_account *a)
     json_t *totals = json_object();
     int bad = set_counts(totals, &a->total);
     bad |= set_number(totals, "worked_ms", a->total.worked_ms);
+    bad |= set_number(totals, "put_back", a->total.put_back);
     bad |= json_object_set_new(j, "rows", list_json(a, row_json));
     bad |= json_object_set_new(j, "totals", totals); /* takes the reference, even on failure */
     if (bad != 0) {

@@ -36,6 +36,8 @@ struct dr_account_row {
         status;     /* completed: all erase and verify steps are done; failed: one is stuck */
     uint64_t total; /* items, as planned */
     uint64_t done;  /* erased and not put back */
+    uint64_t erased, put_back;
+    uint64_t steps_undone;
     uint64_t steps, steps_done; /* erase steps: the chunks */
     char *last;                 /* the chunk that was finished last, or NULL */
     char *error;                /* of the first quarantined step, or NULL */

@@ -167,7 +167,7 @@ static json_t *payload_json(struct dr_notifier *n, const struct dr_op *op, const
                      dr_show_text_json(text), "at", dr_wall_text(dr_wall_now(), at, sizeof at),
                      "host", dr_show_text_json(host), "data",
                      dr_show_text_json(dr_queue_data_dir(n->queue)), "operation",
-                     dr_show_op_json(n->queue, op));
+                     dr_show_op_brief_json(n->queue, op));
 }
 
 static enum dr_code enqueue(struct dr_notifier *n, json_t *payload, struct dr_err *err)

@@ -16,6 +16,7 @@
 #include "care/account.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/job.h"
+#include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/undo/conflicts.h"
 #include "obs/log.h"
@@ -171,7 +172,7 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
     return rc;
 }
 
-static int fill_op(json_t *j, const struct dr_queue *q, const struct sources *s)
+static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
 {
     char url[URL_BYTES];
     const struct dr_op *op = &s->op;
@@ -179,6 +180,7 @@ static int fill_op(json_t *j, const struct dr_queue *q, const struct sources *s)
     bad |= set_text(j, "kind", op->kind);
     bad |= set_text(j, "target", op->target);
     bad |= set_text(j, "store", dr_url_redact(op->store_url, url, sizeof url));
+    bad |= json_object_update_new(j, dr_selection_json(q, op));
     bad |= json_object_set_new(j, "dry_run", json_false());
     bad |= set_text(j, "status", dr_op_status_name(op->status));
     bad |= set_text(j, "reason", op->wish_reason[0] == '\0' ? NULL : op->wish_reason);
@@ -189,6 +191,8 @@ static int fill_op(json_t *j, const struct dr_queue *q, const struct sources *s)
     bad |= set_number(j, "erased", op->items_done);
     bad |= set_number(j, "put_back", op->items_undone);
     bad |= set_number(j, "conflicts", op->items_conflict);
+    bad |= set_number(j, "misfits", op->items_misfit);
+    bad |= set_number(j, "damaged", op->items_damaged);
     bad |= set_number(j, "late", s->late);
     bad |= set_account(j, s->account);
     bad |= set_archive(j, q, op, s->account);
@@ -220,7 +224,7 @@ enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out, struc
     return rc;
 }
 
-static void print_head(const struct dr_op *op, struct dr_str *out)
+static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
     char url[URL_BYTES];
     char when[WHEN_BYTES];
@@ -231,15 +235,21 @@ static void print_head(const struct dr_op *op, struct dr_str *out)
     dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\nstore:     %s\n",
                 (long long)op->id, op->group, op->kind, op->target,
                 dr_url_redact(op->store_url, url, sizeof url));
+    dr_selection_print(q, op, out);
     dr_str_addf(out, "status:    %s%s%s\n", dr_op_status_name(op->status),
                 op->wish_reason[0] == '\0' ? "" : ": ", op->wish_reason);
     dr_str_addf(out, "started:   %s\n", dr_show_when(op->started_at, when, sizeof when));
     dr_str_addf(out, "ended:     %s\n", dr_show_when(op->ended_at, when, sizeof when));
     dr_str_addf(out, "time:      %s\n", dr_report_hms(took_of(op), took, sizeof took));
-    dr_str_addf(out, "items:     %s %s, %s put back, %s conflicts\n",
+    dr_str_addf(out, "items:     %s %s, %s put back, %s conflicts",
                 dr_human_count(op->items_done, a, sizeof a), dr_kinds_words(op->kind)->done,
                 dr_human_count(op->items_undone, b, sizeof b),
                 dr_human_count(op->items_conflict, c, sizeof c));
+    if (op->wish == DR_WISH_ROLLBACK && !op->is_atomic) {
+        dr_str_addf(out, ", %s misfits, %s damaged", dr_human_count(op->items_misfit, a, sizeof a),
+                    dr_human_count(op->items_damaged, b, sizeof b));
+    }
+    dr_str_addc(out, '\n');
 }
 
 enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,
@@ -252,7 +262,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     if (rc != DR_OK) {
         return rc;
     }
-    print_head(&s.op, out);
+    print_head(q, &s.op, out);
     if (archive_of(q, &s.op, s.account, path, sizeof path) != NULL) {
         dr_str_addf(out, "archive:   %s, %s\n", path,
                     dr_human_bytes(s.account->total.archive_bytes, bytes, sizeof bytes));
@@ -263,12 +273,17 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     dr_str_addc(out, '\n');
     if (s.certificate != NULL) {
         (void)dr_certificate_print(dr_queue_data_dir(q), op_id, out);
-    } else if (s.conflicts != NULL) {
-        dr_conflicts_print(s.conflicts, DR_CONFLICTS_SHOWN_MAX, out);
     } else if (s.account->row_count > 0 || s.account->total.steps > 0) {
         dr_account_print(s.account, rows_max, out);
     } else { /* commands and copies: nothing that is counted by collection */
         dr_str_addf(out, "what was done, step by step: drover steps %lld\n", (long long)op_id);
+    }
+    if (s.conflicts != NULL) {
+        dr_conflicts_print(s.conflicts, DR_CONFLICTS_SHOWN_MAX, out);
+    }
+    if (dr_op_is_incomplete(&s.op)) {
+        dr_show_incomplete(&s.op, out);
+        dr_str_addc(out, '\n');
     }
     drop_sources(&s);
     return rc;
@@ -297,7 +312,8 @@ static int fill_plan(json_t *j, const json_t *summary, const struct dr_account *
 
 json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
 {
-    static const char *const counts[] = {"erased", "put_back", "conflicts", "late"};
+    static const char *const counts[] = {"erased",  "put_back", "conflicts",
+                                         "misfits", "damaged",  "late"};
     static const struct dr_account empty;
     json_t *j = json_object();
     int bad = fill_plan(j, summary, &empty, took_ms);
@@ -305,6 +321,8 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
     bad |= set_text(j, "status", "done");
     bad |= set_text(j, "reason", NULL);
     bad |= set_text(j, "waiting", NULL);
+    bad |= json_object_set(j, "selection", json_object_get(summary, "selection"));
+    bad |= json_object_set(j, "note", json_object_get(summary, "note"));
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         bad |= set_number(j, counts[i], 0);
     }

@@ -19,7 +19,7 @@ DR_MUST enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **ou
 /* Of a dry run that took `took_ms`. */
 DR_MUST enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **out,
                                     struct dr_err *err);
-/* Of a run that found nothing due, from its plan's summary. NULL when memory is short. */
+/* Of a run that found nothing due, from dr_job_nothing_due_json. NULL when memory is short. */
 json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms);
 /* For people, at most `rows_max` rows of the table (0: all). */
 DR_MUST enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,

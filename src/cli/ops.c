@@ -27,7 +27,7 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
     }
     dr_str_init(&out);
-    dr_show_op(&op, &out);
+    dr_show_op(c->queue, &op, &out);
     rc = dr_cli_put_text(&out, err);
     /* After a crash, the last owner's steps still appear to be running. */
     if (rc == DR_OK && !dr_op_status_is_resting(op.status) &&

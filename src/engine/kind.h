@@ -25,7 +25,8 @@ struct dr_kind_words {
     const char *items; /* "rows" */
 };
 
-/* A job key that decides what is selected. It must not hold a URL, which may have a password. */
+/* A job key that decides what is selected. status and report show it without passwords. A
+ * confirmation shows it as it is, so a key that holds a URL needs is_in_target. */
 struct dr_kind_key {
     const char *name;
     bool holds_names;  /* a space around a value is probably a mistake */

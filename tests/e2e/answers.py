@@ -29,7 +29,7 @@ SELECTIONS = [
 
 def differences(usual, idle, path=""):
     """The fields of the usual answer that the idle one lacks or has with another type."""
-    if isinstance(usual, dict) and isinstance(idle, dict):
+    if isinstance(usual, dict) and isinstance(idle, dict) and path != ".selection":  # that has the job's own keys
         return [found for key in usual for found in (
             differences(usual[key], idle[key], f"{path}.{key}") if key in idle else [f"{path}.{key}"])]
     may_be_null = path in (".id", ".operation", ".archive_until", ".archive")

@@ -2,6 +2,7 @@
 """Records the operations of cases.py with a release, and finishes or rolls them back with a later build."""
 import contextlib
 import json
+import re
 import signal
 
 import snapshot
@@ -117,6 +118,13 @@ def record(new_drover, store, name, case):
     snapshot.add_text(name, "expected.json", json.dumps(expected))
 
 
+def check_selection(drover, case, op):
+    selection = drover.json("status", op)["selection"]
+    keys = case.job.keys() & {"table", "database", "where", "services", "collections"}
+    same("selection", {key: selection.get(key) for key in keys}, {key: case.job[key] for key in keys})
+    same("passwords in the selection", re.findall(r"://[^/@\"]*:[^*/@\"]+@", json.dumps(selection)), [])
+
+
 def check(new_drover, store, name, case):
     for future in case.futures:
         drover = new_drover()
@@ -125,6 +133,7 @@ def check(new_drover, store, name, case):
         op = expected["op"]
         same_or_more("opened", progress(drover, op), expected["opened"])
         drover.json("steps", op)
+        check_selection(drover, case, op)
         same_or_more("answer", answers(drover, case), expected.get("answers", {}))
         if "wait" in future:
             run_into_hold(drover, op)

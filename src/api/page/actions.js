@@ -24,7 +24,8 @@ export async function approve(op) {
 
 async function rollBack(op) {
   const {plan} = await get(`operations/${op.id}/plan`).catch(() => ({})); // must not prevent a rollback
-  const what = op.atomic ? `undoes ${op.kind}` : `puts back ${count(op.items.done)} ${wordsOf(op).items}`;
+  const share = op.can_roll_back_again ? 'what is missing of the ' : '';
+  const what = op.atomic ? `undoes ${op.kind}` : `puts back ${share}${count(op.items.done)} ${wordsOf(op).items}`;
   const reason = reasonInput();
   const content = [h('p', `This ${what} of ${op.target}.`), scopeFacts(plan), field('Reason (optional)', reason)];
   askForName('Roll back', op.target, content, () => steer(op, 'rollback', {reason: reason.value}));
@@ -80,6 +81,7 @@ export function allButtons(op) {
     !op.ended_at && asking('Tune', tune),
     !op.ended_at && op.wish !== 'rollback' && asking('Stop', stop),
     op.can_roll_back && op.wish !== 'rollback' && asking('Roll back', rollBack),
+    op.can_roll_back_again && asking('Roll back again', rollBack),
   ];
 }
 

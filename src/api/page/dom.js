@@ -44,6 +44,7 @@ export function render(parent, ...children) {
 }
 
 export const card = (title, ...content) => h('section.card', h('h2', title), content);
+export const figure = (name, value, detail) => h('div', h('small', name), h('strong', value || '–'), h('small', detail));
 export const errorNote = error => h('p.note.bad', {role: 'alert'}, error.message);
 export const field = (name, input, help) => h('label.field', h('span', name), input, help && h('small', help));
 export const facts = pairs => h('dl.facts', present(pairs.map(pair => pair?.[1] && [h('dt', pair[0]), h('dd', pair[1])])));

@@ -23,8 +23,8 @@ export function duration(seconds) {
 const TONES = {
   good: ['done', 'processed', 'healthy', 'ok', 'active', 'ready'],
   busy: ['running', 'queued', 'leased'],
-  warn: ['planned', 'pausing', 'paused', 'stopping', 'waiting', 'unknown', 'warning'],
-  bad: ['blocked', 'rollback blocked', 'failed', 'undo_failed', 'unhealthy', 'issue', 'dead'],
+  warn: ['planned', 'pausing', 'paused', 'stopping', 'waiting', 'unknown', 'warning', 'conflict'],
+  bad: ['blocked', 'rollback blocked', 'failed', 'undo_failed', 'unhealthy', 'issue', 'dead', 'misfit', 'damaged'],
   undo: ['rolling back', 'rolled back', 'undoing', 'undone'],
 };
 export const toneOf = state => Object.keys(TONES).find(tone => TONES[tone].includes(state.toLowerCase())) ?? 'plain';
@@ -41,8 +41,9 @@ export function percent({status, progress: {total}, progress_percentage: known, 
 export const progressBar = op => h(`progress.${toneOf(op.status)}`, {max: 100, value: percent(op), 'aria-label': 'Progress'});
 
 export function amount(op) {
-  const {done, total} = op.progress;
   const isUndo = op.wish === 'rollback';
+  const {total} = op.progress;
+  const done = isUndo && !op.atomic ? op.items.undone : op.progress.done;
   const words = wordsOf(op);
   const part = total && total !== done ? `${count(done)} of ${count(total)}` : count(done);
   if (op.atomic && (isUndo || !op.items.estimated)) return `${part} steps ${isUndo ? 'undone' : 'done'}`;

@@ -3,14 +3,13 @@
 import {allButtons} from './actions.js';
 import {get, request, watch} from './api.js';
 import {lineChart} from './charts.js';
-import {button, card, dialog, facts, h, render} from './dom.js';
+import {button, card, dialog, facts, figure, h, render} from './dom.js';
 import {amount, badge, count, duration, percent, progressBar, rough, toneOf, waitingReason, when, wordsOf} from './format.js';
+import {notRestored, notRestoredCard, rollbackCounts, selectionCard} from './outcome.js';
 import {planView} from './plan.js';
 import {quarantinePanel, stepPanels} from './steps.js';
 
 const RANGES = ['5 min', '3 h', '3 days'];
-
-const figure = (name, value, detail) => h('div', h('small', name), h('strong', value || '–'), h('small', detail));
 
 function timeFigure({started_at: started, ended_at: ended, progress: {eta_s: eta}}) {
   if (ended) return figure('Took', started && duration((new Date(ended) - new Date(started)) / 1000), `until ${when(ended)}`);
@@ -25,6 +24,7 @@ async function explain(op) {
 
 function summary({operation: op}) {
   const reason = waitingReason(op);
+  const isUndo = op.wish === 'rollback';
   return [
     h('div.heading',
       h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind} · ${op.store}`)),
@@ -34,10 +34,10 @@ function summary({operation: op}) {
         figure('Progress', `${percent(op)}%`, amount(op)),
         timeFigure(op),
         figure('Rate', op.progress.rate && rough(op.progress.rate), `${wordsOf(op).items} a second`),
-        figure('Steps done', count(op.steps.processed), `of ${count(op.steps.total)}`)),
+        figure(isUndo ? 'Steps undone' : 'Steps done', count(op.steps[isUndo ? 'undone' : 'processed']), `of ${count(op.steps.total)}`)),
       progressBar(op),
-      reason && h(`p.note.${toneOf(op.status)}`, reason),
-      op.items.conflicts > 0 && h('p.note.warn', `${count(op.items.conflicts)} were not put back: newer data is in their place.`)),
+      reason && h(`p.note.${toneOf(op.status)}`, reason)),
+    rollbackCounts(op),
   ];
 }
 
@@ -83,18 +83,27 @@ async function certificateButton({id, status}) {
 export async function operationView({name, signal}) {
   const id = Number(name);
   const [{plan}, operation] = await Promise.all([get(`operations/${id}/plan`), get(`operations/${id}`)]);
-  const [top, certificate, middle, bottom] = [h('div'), h('div'), h('div'), h('div')];
+  const [top, leftOut, certificate, middle, bottom] = Array.from({length: 5}, () => h('div'));
   let state;
   let range = 0;
+  let outcome;
 
   function showCharts(newRange) {
     range = newRange;
     render(middle, charts(state, range, showCharts));
   }
+  async function showLeftOut(op) {
+    const asked = [op.status, op.ended_at, notRestored(op)].join();
+    if (asked === outcome) return;
+    outcome = asked;
+    const content = await notRestoredCard(op);
+    if (asked === outcome) render(leftOut, content);
+  }
   watch({operation: id}, signal, fresh => {
     const op = fresh.operation;
     if (op.status !== state?.operation.status) certificateButton(op).then(content => render(certificate, content));
     state = fresh;
+    showLeftOut(op);
     document.title = `${percent(op)}% ${op.target} (${op.status}) · drover`;
     render(top, summary(state));
     showCharts(range);
@@ -103,5 +112,6 @@ export async function operationView({name, signal}) {
 
   const {map, list} = stepPanels(operation, signal);
   const quarantine = quarantinePanel(() => state?.operation ?? operation, signal);
-  return [top, certificate, quarantine, middle, map, list, card('Plan', planView(plan)), card('History', bottom)];
+  return [top, leftOut, certificate, quarantine, selectionCard(operation), middle, map, list,
+    card('Plan', planView(plan)), card('History', bottom)];
 }

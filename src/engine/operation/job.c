@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "engine/operation/paths.h"
 #include "engine/operation/promise.h"
+#include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "obs/log.h"
 
@@ -196,7 +197,7 @@ static json_t *empty_op_json(const struct dr_prepared *p)
                              .created_at = now,
                              .started_at = now,
                              .ended_at = now};
-    return dr_show_op_json(NULL, &op);
+    return dr_show_op_brief_json(NULL, &op);
 }
 
 json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
@@ -209,6 +210,7 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
     (void)json_object_del(summary, "steps"); /* a number in a plan, an object in an operation */
     json_t *result = empty_op_json(p);
     int bad = json_object_update_new(result, summary);
+    bad |= json_object_update_new(result, dr_selection_of_job(p->request->kind, p->request->json));
     bad |= json_object_set_new(result, "id", json_null());
     bad |= json_object_set_new(result, "operation", json_null());
     if (bad != 0) {

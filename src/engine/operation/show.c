@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "engine/operation/cause.h"
+#include "engine/operation/selection.h"
 #include "obs/log.h"
 
 enum { COUNT_BYTES = 32, WHEN_BYTES = 40, URL_BYTES = 512, PLAIN_BYTES = 1024 };
@@ -184,7 +185,7 @@ static json_t *steps_json(const struct dr_op *op)
     return j;
 }
 
-json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
+json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
 {
     char url[URL_BYTES];
     json_t *j =
@@ -215,6 +216,16 @@ json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
     struct dr_err ignored = {0};
     bad |= dr_cause_add_json(q, op, j, &ignored) != DR_OK;
     if (bad != 0) {
+        json_decref(j);
+        return NULL;
+    }
+    return j;
+}
+
+json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
+{
+    json_t *j = dr_show_op_brief_json(q, op);
+    if (json_object_update_new(j, dr_selection_json(q, op)) != 0) {
         json_decref(j);
         return NULL;
     }
@@ -252,7 +263,7 @@ static void add_undo(const struct dr_op *op, struct dr_str *out)
     }
 }
 
-void dr_show_op(const struct dr_op *op, struct dr_str *out)
+void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
     char a[COUNT_BYTES];
     char b[COUNT_BYTES];
@@ -262,6 +273,7 @@ void dr_show_op(const struct dr_op *op, struct dr_str *out)
     dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\nstore:     %s\n",
                 (long long)op->id, op->group, op->kind, op->target,
                 dr_url_redact(op->store_url, url, sizeof url));
+    dr_selection_print(q, op, out);
     dr_str_addf(out, "status:    %s", dr_op_status_name(op->status));
     if (op->waiting[0] != '\0') {
         dr_str_addf(out, ", waiting: %s", op->waiting);

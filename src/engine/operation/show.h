@@ -13,10 +13,12 @@
 #include "engine/kind.h"
 #include "engine/queue/queue.h"
 
-/* Reads the count of late items from `q`; it is null if that fails. `q` may be NULL for an
- * operation that is not stored (id 0). NULL when memory is short. */
+/* The count of late items is null if it cannot be read from `q`. NULL when memory is short. */
 json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op);
-void dr_show_op(const struct dr_op *op, struct dr_str *out);
+/* Without selection and note, which can be large and can name people: for events and notifications.
+ * `q` may be NULL for an operation that is not stored (id 0). */
+json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op);
+void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 void dr_show_op_head(struct dr_str *out);
 void dr_show_op_line(const struct dr_op *op, dr_wall_ms now, struct dr_str *out);
 json_t *dr_show_step_json(const struct dr_step *s); /* NULL when memory is short */

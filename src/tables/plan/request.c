@@ -453,11 +453,22 @@ extern const struct dr_form dr_table_create_form, dr_table_rebalance_form, dr_ta
     dr_table_exec_form, dr_table_hold_form, dr_table_adopt_form, dr_table_down_form,
     dr_table_up_form, dr_table_failover_form;
 
+/* A confirmation shows the plan's own lines instead. */
+static const struct dr_kind_key selecting[] = {
+    {.name = "table", .is_in_target = true},  {.name = "node", .is_in_target = true},
+    {.name = "url", .is_in_target = true},    {.name = "columns", .is_in_target = true},
+    {.name = "extra", .is_in_target = true},  {.name = "shards", .is_in_target = true},
+    {.name = "rf", .is_in_target = true},     {.name = "nodes", .is_in_target = true},
+    {.name = "add", .is_in_target = true},    {.name = "remove", .is_in_target = true},
+    {.name = "fronts", .is_in_target = true}, {.name = "do", .is_in_target = true},
+    {.name = "undo", .is_in_target = true},   {0},
+};
+
 #define TABLE_KIND                                                                                 \
     .say = {"copy", "copies", "copied", "rows"}, .runner = &dr_table_runner,                       \
     .fixed_store = DR_TABLE_URL, .has_own_database = true, .needs_spec = true,                     \
     .details_bytes = sizeof(struct dr_table_job), .guard = guard_table, .resolve = resolve_table,  \
-    .plan = tp_plan
+    .plan = tp_plan, .selecting = selecting
 
 static const struct dr_kind create = {
     .name = "table.create",

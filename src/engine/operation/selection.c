@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shows the keys of a stored job that its kind calls selecting, and its note. Any thread. */
+#include "engine/operation/selection.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "base/mem.h"
+#include "base/secret.h"
+#include "engine/operation/show.h"
+#include "engine/plan/columns.h"
+
+enum { HIDDEN_BYTES = 8192 };
+
+static json_t *hide_text(const char *key, json_t *text)
+{
+    char shown[HIDDEN_BYTES];
+    const char *given = json_string_value(text);
+    if (strcmp(key, "url") == 0) {
+        return dr_show_text_json(dr_secret_hide_url(given, shown, sizeof shown));
+    }
+    return dr_secret_is_in(given)
+               ? dr_show_text_json(dr_secret_hide(given, strlen(given), shown, sizeof shown))
+               : json_incref(text);
+}
+
+/* A copy of the value of `key`, without passwords. */
+static json_t *hide(const char *key, json_t *value)
+{
+    const char *name = NULL;
+    json_t *member = NULL;
+    if (json_is_string(value)) {
+        return hide_text(key, value);
+    }
+    if (!json_is_object(value) && !json_is_array(value)) {
+        return json_incref(value);
+    }
+    json_t *copy = json_is_array(value) ? json_array() : json_object();
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        dr_json_push(&copy, hide(key, json_array_get(value, i)));
+    }
+    json_object_foreach(value, name, member)
+    {
+        dr_json_put(&copy, name, hide(name, member));
+    }
+    return copy;
+}
+
+static json_t *select_keys(const struct dr_kind *kind, const json_t *job)
+{
+    if (job == NULL || kind == NULL || kind->selecting == NULL) {
+        return json_null();
+    }
+    json_t *selection = json_object();
+    for (const struct dr_kind_key *k = kind->selecting; k->name != NULL; k++) {
+        json_t *value = json_object_get(job, k->name);
+        if (value != NULL) {
+            dr_json_put(&selection, k->name, hide(k->name, value));
+        }
+    }
+    return selection;
+}
+
+json_t *dr_selection_of_job(const struct dr_kind *kind, const json_t *job)
+{
+    json_t *note = json_object_get(job, "note");
+    json_t *shown = json_object();
+    dr_json_put(&shown, "selection", select_keys(kind, job));
+    dr_json_put(&shown, "note", json_is_string(note) ? hide("note", note) : json_null());
+    return shown;
+}
+
+json_t *dr_selection_json(struct dr_queue *q, const struct dr_op *op)
+{
+    struct dr_err err = {0};
+    char *text = NULL;
+    json_t *job = NULL;
+    enum dr_code rc = dr_queue_texts(q, op->id, &text, NULL, NULL, &err);
+    if (rc == DR_OK && text != NULL) {
+        rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, &err);
+    }
+    json_t *shown = rc == DR_NOMEM ? NULL : dr_selection_of_job(dr_kinds_find(op->kind), job);
+    json_decref(job);
+    dr_free(text);
+    return shown;
+}
+
+static void print_value(const json_t *value, struct dr_str *out)
+{
+    char *text = json_is_string(value) ? NULL : dr_json_text_in_order(value);
+    const char *shown = text != NULL ? text : json_string_value(value);
+    out->is_short = out->is_short || shown == NULL;
+    dr_print_cell(out, shown != NULL ? shown : "", 0, false);
+    dr_str_addc(out, '\n');
+    dr_free(text);
+}
+
+void dr_selection_print(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
+{
+    const char *lead = "selection:";
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_t *shown = dr_selection_json(q, op);
+    out->is_short = out->is_short || shown == NULL;
+    json_object_foreach(json_object_get(shown, "selection"), key, value)
+    {
+        dr_str_addf(out, "%-10s %s: ", lead, key);
+        print_value(value, out);
+        lead = "";
+    }
+    if (json_is_string(json_object_get(shown, "note"))) {
+        dr_str_add(out, "note:      ");
+        print_value(json_object_get(shown, "note"), out);
+    }
+    json_decref(shown);
+}

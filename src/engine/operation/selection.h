@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What an operation selected and why, from its stored job. Any thread. Blocks for one read. */
+#ifndef DR_ENGINE_OPERATION_SELECTION_H
+#define DR_ENGINE_OPERATION_SELECTION_H
+
+#include "base/json.h"
+#include "base/str.h"
+#include "engine/kind.h"
+#include "engine/queue/queue.h"
+
+/* {"selection": {JOB KEY: VALUE}, "note": TEXT}, without passwords. Each is null if the job has
+ * none or cannot be read. NULL when memory is short. */
+json_t *dr_selection_json(struct dr_queue *q, const struct dr_op *op);
+json_t *dr_selection_of_job(const struct dr_kind *kind, const json_t *job);
+/* The same as lines for a terminal. A failure sticks in `out`. */
+void dr_selection_print(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
+
+#endif
