@@ -145,6 +145,14 @@ static bool open_member(const struct dr_context *context, const struct dr_lease 
     return is_open;
 }
 
+/* Some stores connect only when they are first used. */
+static bool is_answering(struct dr_store *store)
+{
+    struct dr_store_identity found;
+    struct dr_err ignored = {0};
+    return dr_store_identify(store, NULL, &found, &ignored) != DR_UNREACHABLE;
+}
+
 enum dr_code dr_address_open(struct dr_queue *q, const struct dr_context *context,
                              const struct dr_lease *l, struct dr_session *out, struct dr_err *err)
 {
@@ -152,12 +160,19 @@ enum dr_code dr_address_open(struct dr_queue *q, const struct dr_context *contex
     struct dr_err ignored = {0};
     enum dr_code rc =
         dr_session_open(context, dr_runner_find(l->store_url, l->query), l->store_url, out, err);
-    if (rc != DR_UNREACHABLE || dr_queue_undo_facts(q, l->op_id, &facts, &ignored) != DR_OK) {
+    if ((rc != DR_UNREACHABLE && (rc != DR_OK || out->store == NULL)) ||
+        dr_queue_undo_facts(q, l->op_id, &facts, &ignored) != DR_OK) {
         return rc;
     }
     json_decref(facts.fit);
+    if (rc == DR_OK && (facts.store.hosts[0] == '\0' || is_answering(out->store))) {
+        return DR_OK;
+    }
     for (struct dr_url_part hosts = words_of(facts.store.hosts); hosts.at != NULL;) {
-        if (open_member(context, l, &facts.store, dr_url_next(&hosts, ' '), out)) {
+        struct dr_session member = {0};
+        if (open_member(context, l, &facts.store, dr_url_next(&hosts, ' '), &member)) {
+            dr_session_close(out);
+            *out = member;
             dr_err_clear(err);
             return DR_OK;
         }
