@@ -206,7 +206,8 @@ struct dr_sql_load {
  * On PostgreSQL deferrable constraints may be immediate for the rest of the transaction. */
 DR_MUST enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                                  struct dr_err *err);
-/* Like dr_sql_load, but writes nothing: rows that are missing stay PENDING. Needs a transaction. */
+/* Like dr_sql_load, but writes nothing: rows that are missing stay PENDING. It compares the columns
+ * that are left, whether their differences are settled or not. PostgreSQL needs a transaction. */
 DR_MUST enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                                  struct dr_err *err);
 

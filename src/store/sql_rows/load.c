@@ -1,0 +1,327 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The steps of a load:
+ *
+ *     fit -> convert -> look -> order -> write -> read back -> results
+ *                                          ^          |
+ *                                          +----------+  a row differs: all are taken back
+ *
+ * Looking is skipped while a unique key would refuse the rows that are there. Reading back is
+ * skipped where the server can only store what it was sent. */
+#include <string.h>
+
+#include "store/sql_rows/sql_rows_private.h"
+
+enum { RETRIES_MAX = 8 };
+
+/* False at the end of the targets, and after a failure. */
+static bool is_target(const struct sql_run *r, const struct sql_target *t)
+{
+    return sql_rows_ok(r) && t < r->target + r->load->part_count;
+}
+
+static enum dr_restore_mode mode_of(const struct sql_run *r)
+{
+    return r->load->restore == NULL ? DR_RESTORE_WRITE : r->load->restore->mode;
+}
+
+/* ---- preparing ---- */
+
+/* PostgreSQL has one switch for the triggers of all tables and for its own checks. */
+static bool decide_triggers(struct sql_run *r)
+{
+    bool has_triggers = false;
+    bool can_check = true;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        has_triggers = has_triggers || (t->table != NULL && t->table->triggers != NULL);
+        can_check = can_check && (t->table == NULL || t->table->can_check_itself);
+    }
+    bool mutes = has_triggers && can_check && sql_rows_can_mute(r);
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        const char *firing = t->table == NULL ? NULL
+                             : mutes          ? t->table->firm_triggers
+                                              : t->table->triggers;
+        const struct dr_difference d = {
+            .kind = DR_TABLE_TRIGGERS, .table = t->shown, .to = firing, .is_settled = true};
+        t->fires = firing != NULL;
+        r->rc = t->fires ? dr_restore_differ(r->load->restore, &d, &r->err) : DR_OK;
+    }
+    return mutes && r->dialect == DR_SQL_POSTGRES;
+}
+
+static void make_items(struct sql_run *r, struct sql_target *t)
+{
+    t->item = sql_rows_alloc(r, t->part->row_count, sizeof *t->item);
+    t->item_count = t->item == NULL ? 0 : t->part->row_count;
+    for (size_t i = 0; i < t->item_count; i++) {
+        struct dr_sql_row *row = &t->part->row[i];
+        struct sql_item *item = &t->item[i];
+        *item = (struct sql_item){.row = row, .target = t, .value = row->value};
+        if (row->outcome != DR_ROW_PENDING) {
+            item->state = row->outcome == DR_ROW_REJECTED ? SQL_REJECTED : SQL_SAME;
+            item->cause = row->reject.cause;
+        } else if (t->obstacle != NULL) {
+            sql_rows_reject(item,
+                            t->table == NULL ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED,
+                            t->obstacle);
+        }
+    }
+}
+
+static enum dr_code take_packet(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *err)
+{
+    ((struct sql_run *)arg)->packet_bytes = (uint64_t)v->i;
+    return DR_OK;
+}
+
+/* Returns whether the rows can be written without looking first. */
+static bool find_keyless(struct sql_target *t)
+{
+    bool is_plain = t->is_key_enforced && !t->fires && t->table->is_transactional;
+    for (size_t i = 0; i < t->item_count; i++) {
+        struct sql_item *item = &t->item[i];
+        item->is_keyless = t->key.count == 0;
+        for (uint32_t k = 0; item->state == SQL_TODO && k < t->key.count; k++) {
+            item->is_keyless = item->is_keyless || item->value[t->key.at[k]].type == DR_V_NULL;
+        }
+        is_plain = is_plain && !item->is_keyless && !item->row->is_held;
+    }
+    return is_plain;
+}
+
+/* PostgreSQL's own types read their output back exactly, and nothing else can touch the row. */
+static bool is_certain(const struct sql_run *r, const struct sql_target *t)
+{
+    bool is_sure = r->dialect == DR_SQL_POSTGRES && !t->table->has_row_security;
+    for (struct sql_target *other = r->target; is_target(r, other); other++) {
+        is_sure = is_sure && !other->fires;
+    }
+    for (uint32_t k = 0; is_sure && k < t->compared.count; k++) {
+        const struct sql_pair *p = &t->pair[t->compared.at[k]];
+        is_sure = p->is_written && !p->is_loose && p->to->logical != DR_LOGICAL_OTHER;
+    }
+    return is_sure && !r->checks_itself;
+}
+
+static void prepare_items(struct sql_run *r, bool must_look)
+{
+    if (r->dialect == DR_SQL_MARIADB) {
+        dr_str_add(&r->text, "SELECT @@max_allowed_packet");
+        (void)sql_rows_send(r, take_packet, r);
+    }
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        make_items(r, t);
+        if (t->obstacle == NULL) {
+            sql_rows_convert(r, t);
+        }
+    }
+    if (sql_rows_ok(r)) {
+        sql_rows_link(r);
+    }
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (t->obstacle == NULL &&
+            (!find_keyless(t) || must_look || r->has_links || t->known->has_rows_there)) {
+            sql_rows_look(r, t);
+        }
+    }
+}
+
+/* With the server's checks off, only a lock keeps others from writing the same unique values. */
+static void prepare_constraints(struct sql_run *r, bool mutes)
+{
+    bool has_deferrable = false;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        bool must_lock = false;
+        for (uint32_t i = 0; t->obstacle == NULL && mutes && i < t->table->unique_count; i++) {
+            must_lock = must_lock || t->table->unique[i].is_deferrable;
+        }
+        if (must_lock) {
+            dr_str_addf(&r->text, "LOCK TABLE %s IN SHARE ROW EXCLUSIVE MODE", t->from);
+            (void)sql_rows_send(r, NULL, NULL);
+        }
+        has_deferrable =
+            has_deferrable || (t->obstacle == NULL &&
+                               (t->table->has_deferrable ||
+                                (t->table->has_deferrable_trigger && !r->load->follows_parents)));
+    }
+    if (has_deferrable) {
+        sql_rows_exec(r, "SET CONSTRAINTS ALL IMMEDIATE");
+    }
+    if (mutes) {
+        sql_rows_mute(r, true);
+    }
+}
+
+/* ---- writing ---- */
+
+/* Gives the provisional rejects another try. Returns how many they are. */
+static size_t reopen(struct sql_list items)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < items.count; i++) {
+        if (items.at[i]->is_provisional) {
+            items.at[i]->is_provisional = false;
+            items.at[i]->state = SQL_TODO;
+            count++;
+        }
+    }
+    return count;
+}
+
+static void take_back(struct sql_run *r, struct sql_list items)
+{
+    sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_load");
+    for (size_t i = 0; i < items.count; i++) {
+        items.at[i]->state = items.at[i]->state == SQL_WRITTEN ? SQL_TODO : items.at[i]->state;
+    }
+}
+
+static size_t verify_all(struct sql_run *r, bool is_transactional)
+{
+    size_t rejected = 0;
+    r->has_repaired = false;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (t->obstacle == NULL && t->table->is_transactional == is_transactional) {
+            rejected += sql_rows_verify(r, t);
+        }
+    }
+    return rejected;
+}
+
+/* Every turn but a limited number of retries rejects a row for good, so this ends. A refusal may
+ * have been due to a row that was repaired since, or to a parent that came later because only the
+ * server's collation knows it as the parent. */
+static void write_checked(struct sql_run *r, struct sql_list items)
+{
+    sql_rows_exec(r, "SAVEPOINT drover_load");
+    for (unsigned retries = 0; sql_rows_ok(r);) {
+        size_t written = sql_rows_sweep(r, items);
+        if (sql_rows_inherit(r, items)) {
+            take_back(r, items);
+        } else if (verify_all(r, true) > 0) {
+            take_back(r, items);
+            (void)reopen(items);
+        } else if (written == 0 || !(r->has_repaired || r->has_text_links) ||
+                   retries++ == RETRIES_MAX || reopen(items) == 0) {
+            break;
+        }
+    }
+    sql_rows_exec(r, "RELEASE SAVEPOINT drover_load");
+}
+
+static void write_for_good(struct sql_run *r, struct sql_list items)
+{
+    for (size_t i = 0; i < items.count; i++) {
+        struct sql_item *item = items.at[i];
+        if (item->target->fires && !item->target->is_key_enforced) {
+            sql_rows_reject(item, DR_REJECT_ALTERED,
+                            "the table has triggers, but neither a key nor transactions, so a row "
+                            "that they change could not be taken back");
+        } else if (mode_of(r) == DR_RESTORE_DRY_RUN) {
+            item->state = SQL_ASSUMED;
+        }
+    }
+    (void)sql_rows_sweep(r, items);
+    (void)verify_all(r, false);
+}
+
+static void write_all(struct sql_run *r, bool mutes)
+{
+    struct sql_list items = sql_rows_order(r, true);
+    if (items.count > 0) {
+        r->checks_itself =
+            mutes || (r->dialect == DR_SQL_MARIADB && (r->has_rings || r->load->expects_parents));
+        prepare_constraints(r, mutes);
+        for (struct sql_target *t = r->target; is_target(r, t); t++) {
+            t->needs_reading = t->obstacle == NULL && !is_certain(r, t);
+        }
+        write_checked(r, items);
+        sql_rows_mute(r, false);
+    }
+    bool has_others = false;
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (t->obstacle == NULL && !t->table->is_transactional) {
+            has_others = true;
+            t->needs_reading = true;
+        }
+    }
+    if (has_others) {
+        write_for_good(r, sql_rows_order(r, false));
+    }
+}
+
+/* ---- results ---- */
+
+/* Format 1 names no key, so today's stands in for it. */
+static const char *show_key(struct sql_run *r, const struct sql_item *item)
+{
+    struct dr_sql_shape shape = *item->target->part->shape;
+    shape.key = shape.key.count > 0 ? shape.key : item->target->key;
+    return dr_sql_row_key(&shape, item->row->value, r->load->arena);
+}
+
+static void give_results(struct sql_run *r, const struct sql_target *t)
+{
+    static const enum dr_sql_outcome outcomes[] = {
+        [SQL_TODO] = DR_ROW_PENDING,     [SQL_HELD] = DR_ROW_PENDING,
+        [SQL_WRITTEN] = DR_ROW_RESTORED, [SQL_ASSUMED] = DR_ROW_RESTORED,
+        [SQL_SAME] = DR_ROW_SAME,        [SQL_REJECTED] = DR_ROW_REJECTED};
+    const char *reason = NULL;
+    for (size_t i = 0; sql_rows_ok(r) && i < t->item_count; i++) {
+        const struct sql_item *item = &t->item[i];
+        struct dr_sql_row *row = item->row;
+        if (row->outcome != DR_ROW_PENDING) {
+            continue;
+        }
+        row->outcome = outcomes[item->state];
+        if (item->state == SQL_REJECTED) {
+            if (reason == NULL || strcmp(reason, item->reason) != 0) {
+                reason = dr_arena_strdup(r->load->arena, item->reason);
+            }
+            row->reject = (struct dr_reject){item->cause, show_key(r, item), reason};
+            (void)sql_rows_have(r, row->reject.key != NULL && reason != NULL);
+        }
+    }
+}
+
+static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                             bool is_writing, struct dr_err *err)
+{
+    struct sql_run run;
+    struct sql_run *r = &run;
+    sql_rows_run_init(r, loader, load);
+    sql_rows_begin_call(loader);
+    bool has_rows = mode_of(r) != DR_RESTORE_COMPARE;
+    r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        t->part = &load->part[t - r->target];
+        sql_rows_fit(r, t, has_rows && is_writing);
+        if (!is_writing && t->compared.count > 0) {
+            t->obstacle = NULL;
+            t->has_dropped = false;
+        }
+    }
+    bool mutes = decide_triggers(r);
+    if (has_rows) {
+        prepare_items(r, mutes || !is_writing);
+        if (is_writing && sql_rows_ok(r)) {
+            write_all(r, mutes);
+        }
+        for (struct sql_target *t = r->target; is_target(r, t); t++) {
+            give_results(r, t);
+        }
+    }
+    return sql_rows_run_fini(r, err);
+}
+
+enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                         struct dr_err *err)
+{
+    return run_load(loader, load, true, err);
+}
+
+enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                         struct dr_err *err)
+{
+    return run_load(loader, load, false, err);
+}

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a loader knows of its connection: the descriptions of tables, and the switch for triggers.
+ */
+#include <string.h>
+#include <text/store/sql_rows/catalog/postgres_stamp.sql.h>
+
+#include "base/hash.h"
+#include "store/sql_rows/sql_rows_private.h"
+
+enum { KNOWN_MAX = 512 };
+
+struct dr_sql_loader *dr_sql_loader_create(struct dr_sqldb *db)
+{
+    struct dr_sql_loader *loader = dr_calloc(1, sizeof *loader);
+    if (loader != NULL) {
+        loader->db = db;
+    }
+    return loader;
+}
+
+static void forget(struct dr_sql_loader *loader, struct sql_known **link)
+{
+    struct sql_known *k = *link;
+    *link = k->next;
+    loader->known_count--;
+    dr_sql_table_destroy(k->table); /* its arena holds `k` */
+}
+
+void dr_sql_loader_destroy(struct dr_sql_loader *loader)
+{
+    while (loader != NULL && loader->known != NULL) {
+        forget(loader, &loader->known);
+    }
+    dr_free(loader);
+}
+
+void sql_rows_begin_call(struct dr_sql_loader *loader)
+{
+    loader->call++;
+    while (loader->known_count > KNOWN_MAX) {
+        forget(loader, &loader->known);
+    }
+}
+
+/* Forgets the failure if it is about a missing table or privilege. */
+static bool forgive_absence(struct sql_run *r)
+{
+    bool is_absent = r->rc == DR_NOT_FOUND || r->rc == DR_DENIED;
+    r->rc = is_absent ? DR_OK : r->rc;
+    return is_absent;
+}
+
+/* Runs r->text, which may fail for lack of a table or a privilege. Returns that failure. */
+static enum dr_code send_optional(struct sql_run *r)
+{
+    bool is_guarded = r->dialect == DR_SQL_POSTGRES && dr_sqldb_in_transaction(r->db);
+    if (is_guarded) {
+        sql_rows_try(r);
+    }
+    (void)sql_rows_send(r, NULL, NULL);
+    enum dr_code rc = r->rc;
+    bool has_failed = forgive_absence(r);
+    if (is_guarded && sql_rows_ok(r)) {
+        (void)sql_rows_end_try(r, !has_failed);
+    }
+    return has_failed ? rc : DR_OK;
+}
+
+/* Sums, since the rows come in any order. The next AUTO_INCREMENT is left out. */
+static enum dr_code add_to_stamp(void *arg, const struct dr_value *v, uint32_t count,
+                                 DR_UNUSED struct dr_err *err)
+{
+    static const char counter[] = " AUTO_INCREMENT=";
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t hash = dr_fnv1a(DR_FNV_START, &v[i].i, sizeof v[i].i);
+        const char *text = v[i].data;
+        size_t bytes = sql_rows_has_bytes(&v[i]) ? v[i].len : 0;
+        const char *at = bytes == 0 ? NULL : memmem(text, bytes, counter, sizeof counter - 1);
+        size_t skipped = at == NULL ? 0 : (size_t)(at - text) + sizeof counter - 1;
+        hash = dr_fnv1a(hash, text, skipped);
+        while (at != NULL && skipped < bytes && text[skipped] >= '0' && text[skipped] <= '9') {
+            skipped++;
+        }
+        *(uint64_t *)arg += bytes == 0 ? hash : dr_fnv1a(hash, text + skipped, bytes - skipped);
+    }
+    return DR_OK;
+}
+
+/* A number that changes with the table's description, and is much cheaper to read. 0: unknown. */
+static uint64_t read_stamp(struct sql_run *r, const char *schema, const char *name,
+                           const char *quoted)
+{
+    const struct dr_value param[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
+                                     {.type = DR_V_TEXT, .data = name, .len = strlen(name)}};
+    uint64_t stamp = 0;
+    if (r->dialect != DR_SQL_POSTGRES) {
+        dr_str_addf(&r->text,
+                    r->dialect == DR_SQL_SQLITE ? "PRAGMA schema_version" : "SHOW CREATE TABLE %s",
+                    quoted);
+        (void)sql_rows_send(r, add_to_stamp, &stamp);
+        if (forgive_absence(r)) {
+            return 0;
+        }
+    }
+    if (r->dialect != DR_SQL_SQLITE && sql_rows_ok(r)) {
+        r->rc = dr_sqldb_query(
+            r->db, r->dialect == DR_SQL_POSTGRES ? postgres_stamp_sql : r->sql->triggers, param, 2,
+            add_to_stamp, &stamp, &r->err);
+    }
+    return stamp;
+}
+
+static struct sql_known *describe(struct sql_run *r, const char *schema, const char *name)
+{
+    struct dr_sql_table *t = NULL;
+    if (sql_rows_ok(r)) {
+        r->rc = dr_sql_table_describe(r->db, schema, name, &t, &r->err);
+        r->rc = r->rc == DR_NOT_FOUND ? DR_OK : r->rc;
+    }
+    struct sql_known *k = t == NULL ? NULL : dr_arena_alloc(t->arena, sizeof *k);
+    if (t == NULL || !sql_rows_have(r, k != NULL)) {
+        dr_sql_table_destroy(t);
+        return NULL;
+    }
+    *k = (struct sql_known){.next = r->loader->known, .table = t};
+    r->loader->known = k;
+    r->loader->known_count++;
+    return k;
+}
+
+struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const char *name,
+                                bool must_lock)
+{
+    struct sql_known **link = &r->loader->known;
+    struct dr_str text = {0};
+    while (*link != NULL && (strcmp((*link)->table->name, name) != 0 ||
+                             strcmp((*link)->table->schema, schema) != 0)) {
+        link = &(*link)->next;
+    }
+    struct sql_known *k = *link;
+    if (k != NULL && k->call == r->loader->call) {
+        return k;
+    }
+    dr_sql_quote_name(&text, schema);
+    dr_str_addc(&text, '.');
+    dr_sql_quote_name(&text, name);
+    const char *quoted = sql_rows_take(r, &text);
+    /* Without the privilege to lock, a later statement fails and says which one is missing. */
+    if (must_lock && r->sql->lock != NULL) {
+        dr_str_addf(&r->text, r->sql->lock, quoted);
+        (void)send_optional(r);
+    }
+    uint64_t stamp = read_stamp(r, schema, name, quoted);
+    if (k != NULL && (stamp == 0 || stamp != k->stamp)) {
+        forget(r->loader, link);
+        k = NULL;
+    }
+    k = k != NULL ? k : describe(r, schema, name);
+    if (k != NULL) {
+        k->stamp = stamp;
+        k->call = r->loader->call;
+    }
+    return sql_rows_ok(r) ? k : NULL;
+}
+
+bool sql_rows_can_mute(struct sql_run *r)
+{
+    if (r->dialect != DR_SQL_POSTGRES) {
+        return r->dialect == DR_SQL_SQLITE;
+    }
+    dr_str_add(&r->text, "SELECT set_config('session_replication_role', "
+                         "current_setting('session_replication_role'), true)");
+    return send_optional(r) == DR_OK;
+}
+
+void sql_rows_mute(struct sql_run *r, bool is_muted)
+{
+    if (r->is_muted == is_muted) {
+        return;
+    }
+    r->is_muted = is_muted;
+    if (r->dialect == DR_SQL_SQLITE) {
+        dr_sqldb_set_triggers(r->db, !is_muted);
+    } else {
+        sql_rows_exec(r, is_muted ? "SET LOCAL session_replication_role = replica"
+                                  : "SET LOCAL session_replication_role = DEFAULT");
+    }
+}
+
+enum dr_code dr_sql_loader_mute(struct dr_sql_loader *loader, bool is_muted, struct dr_err *err)
+{
+    struct sql_run r;
+    sql_rows_run_init(&r, loader, NULL);
+    r.is_muted = !is_muted;
+    if (sql_rows_can_mute(&r)) {
+        sql_rows_mute(&r, is_muted);
+    }
+    return sql_rows_run_fini(&r, err);
+}

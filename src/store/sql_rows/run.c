@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One call of the loader: its memory, its statements, and the reasons that it gives. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "store/sql_rows/sql_rows_private.h"
+
+enum { BLOCK_BYTES = 64 * 1024, LITERAL_BYTES_MAX = 2048, REASON_BYTES = 1024 };
+
+void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
+                       const struct dr_sql_load *load)
+{
+    enum dr_dialect dialect = dr_sqldb_info(loader->db)->dialect;
+    *r = (struct sql_run){.loader = loader,
+                          .db = loader->db,
+                          .dialect = dialect,
+                          .sql = sql_rows_dialect(dialect),
+                          .load = load,
+                          .arena = dr_arena_create(BLOCK_BYTES)};
+    (void)sql_rows_have(r, r->arena != NULL);
+}
+
+enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err)
+{
+    dr_arena_destroy(r->arena);
+    dr_str_fini(&r->text);
+    dr_free(r->param);
+    if (!sql_rows_ok(r) && err != NULL) {
+        *err = r->err;
+    }
+    return r->rc;
+}
+
+/* ---- memory ---- */
+
+void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each)
+{
+    void *memory = sql_rows_ok(r) ? dr_arena_alloc(r->arena, count * bytes_each + 1) : NULL;
+    return sql_rows_have(r, memory != NULL) ? memset(memory, 0, count * bytes_each) : NULL;
+}
+
+const char *sql_rows_take(struct sql_run *r, struct dr_str *text)
+{
+    const char *copy =
+        text->is_short || !sql_rows_ok(r) ? NULL : dr_arena_strdup(r->arena, dr_str_text(text));
+    dr_str_fini(text);
+    return sql_rows_have(r, copy != NULL) ? copy : "";
+}
+
+const char *sql_rows_format(struct sql_run *r, const char *fmt, ...)
+{
+    char text[REASON_BYTES];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    const char *copy = sql_rows_ok(r) ? dr_arena_strdup(r->arena, text) : NULL;
+    return sql_rows_have(r, copy != NULL) ? copy : "";
+}
+
+struct sql_list sql_rows_select(struct sql_run *r, const struct sql_target *t, enum sql_state state)
+{
+    struct sql_list list = {sql_rows_alloc(r, t->item_count, sizeof(struct sql_item *)), 0};
+    for (size_t i = 0; list.at != NULL && i < t->item_count; i++) {
+        if (t->item[i].state == state) {
+            list.at[list.count++] = &t->item[i];
+        }
+    }
+    return list;
+}
+
+/* ---- statements ---- */
+
+/* SQLite reads a float exactly only as a parameter. MariaDB takes a longer value that way. */
+void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
+                        const struct dr_sql_column *c, const char *charset,
+                        const struct dr_value *v)
+{
+    bool is_long = sql_rows_has_bytes(v) && v->len > LITERAL_BYTES_MAX;
+    if (r->dialect == DR_SQL_POSTGRES || (r->dialect == DR_SQL_MARIADB && !is_long)) {
+        r->is_lenient = r->is_lenient || sql_rows_is_enum_error(c, v);
+        sql_rows_add_literal(t, c, charset, v, &r->text);
+        return;
+    }
+    if (sql_rows_have(r, DR_ARRAY_GROW(r->param, r->param_count, r->param_room))) {
+        r->param[r->param_count++] = *v;
+        r->param_bytes += sql_rows_has_bytes(v) ? v->len : 0;
+    }
+    if (charset != NULL && v->type == DR_V_BLOB && r->dialect == DR_SQL_MARIADB) {
+        dr_str_addf(&r->text, "CONVERT(CAST(? AS BINARY) USING %s)", charset);
+    } else {
+        dr_str_addc(&r->text, '?');
+    }
+}
+
+void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair)
+{
+    const struct sql_pair *p = &item->target->pair[pair];
+    sql_rows_add_value(r, item->target->table, p->to, p->charset, &item->value[pair]);
+}
+
+void sql_rows_clear(struct sql_run *r)
+{
+    dr_str_clear(&r->text);
+    r->param_count = 0;
+    r->param_bytes = 0;
+    r->is_lenient = false;
+}
+
+#define LENIENT                                                                                    \
+    "SET @drover_mode = @@sql_mode, "                                                              \
+    "sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES'"
+#define STRICT "SET sql_mode = @drover_mode"
+
+/* MariaDB's settings hold for one statement, so that no failure can leave them behind. */
+static const struct dr_sqldb_setting *choose_setting(const struct sql_run *r, bool is_query)
+{
+    static const struct dr_sqldb_setting settings[] = {
+        {LENIENT, STRICT},
+        {"SET foreign_key_checks = 0", "SET foreign_key_checks = 1"},
+        {LENIENT ", foreign_key_checks = 0", STRICT ", foreign_key_checks = 1"},
+    };
+    int which = r->is_lenient + 2 * r->checks_itself;
+    return r->dialect != DR_SQL_MARIADB || is_query || which == 0 ? NULL : &settings[which - 1];
+}
+
+uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
+{
+    const struct dr_sqldb_setting *setting = choose_setting(r, row != NULL);
+    const char *sql = dr_str_text(&r->text);
+    uint32_t count = (uint32_t)r->param_count;
+    uint64_t affected = 0;
+    if (sql_rows_have(r, !r->text.is_short) && sql_rows_ok(r)) {
+        struct dr_err err = {0}; /* `row` may note a failure of its own in the run */
+        enum dr_code rc =
+            setting != NULL
+                ? dr_sqldb_run_with(r->db, setting, sql, r->param, count, &affected, row, arg, &err)
+            : row != NULL ? dr_sqldb_query(r->db, sql, r->param, count, row, arg, &err)
+                          : dr_sqldb_exec(r->db, sql, r->param, count, &affected, &err);
+        if (rc != DR_OK && sql_rows_ok(r)) {
+            r->rc = rc;
+            r->err = err;
+            r->refusal = dr_sqldb_refusal(r->db);
+        }
+    }
+    sql_rows_clear(r);
+    return affected;
+}
+
+void sql_rows_exec(struct sql_run *r, const char *sql)
+{
+    if (sql_rows_ok(r)) {
+        r->rc = dr_sqldb_exec(r->db, sql, NULL, 0, NULL, &r->err);
+    }
+}
+
+void sql_rows_try(struct sql_run *r)
+{
+    sql_rows_exec(r, "SAVEPOINT drover_try");
+}
+
+bool sql_rows_forgive(struct sql_run *r)
+{
+    bool is_refused =
+        !sql_rows_ok(r) && r->rc != DR_NOMEM && dr_sqldb_refusal(r->db).kind != DR_REFUSAL_NONE;
+    r->rc = is_refused ? DR_OK : r->rc;
+    return is_refused;
+}
+
+bool sql_rows_end_try(struct sql_run *r, bool is_wanted)
+{
+    bool is_refused = sql_rows_forgive(r);
+    if (is_refused || !is_wanted) {
+        sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_try");
+    }
+    sql_rows_exec(r, "RELEASE SAVEPOINT drover_try");
+    return !is_refused;
+}
+
+/* ---- reasons ---- */
+
+void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const char *reason)
+{
+    item->state = SQL_REJECTED;
+    item->cause = cause;
+    item->reason = reason;
+}
+
+void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const struct sql_pair *p)
+{
+    const char *name = p->from->name;
+    const char *reason = NULL;
+    if (p->to->is_generated) {
+        reason = sql_rows_format(r,
+                                 "column %s is generated now, and would get another value; accept "
+                                 "that with --drop-column %s",
+                                 name, name);
+    } else if (!p->is_retyped && item->target->fires) {
+        reason = sql_rows_format(r, "a trigger changes column %s", name);
+    } else if (p->converts) {
+        reason = sql_rows_format(r, "column %s would get another value", name);
+    } else {
+        reason = sql_rows_format(r,
+                                 "column %s (%s) does not take the value unchanged; accept the "
+                                 "server's conversion with --convert-column %s",
+                                 name, p->to->type, name);
+    }
+    sql_rows_reject(item, DR_REJECT_ALTERED, reason);
+}
+
+/* The retyped column that the server named, or else the first one. */
+static const struct sql_pair *find_retyped(const struct sql_target *t, const char *name)
+{
+    const struct sql_pair *first = NULL;
+    for (uint32_t i = 0; i < t->pair_count; i++) {
+        const struct sql_pair *p = &t->pair[i];
+        bool is_suspect = p->is_written && p->is_retyped && !p->converts;
+        if (p->is_written && strcmp(p->to->name, name) == 0) {
+            return is_suspect ? p : NULL;
+        }
+        first = first == NULL && is_suspect ? p : first;
+    }
+    return first;
+}
+
+void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item)
+{
+    static const struct {
+        enum dr_reject_cause cause;
+        const char *text;
+    } reasons[] = {
+        [DR_REFUSAL_NONE] = {DR_REJECT_REFUSED, "the server refuses it"},
+        [DR_REFUSAL_UNIQUE] = {DR_REJECT_UNIQUE_TAKEN, "another row has one of its unique values"},
+        [DR_REFUSAL_PARENT] = {DR_REJECT_PARENT_MISFIT, "its parent is missing"},
+        [DR_REFUSAL_CHECK] = {DR_REJECT_REFUSED, "a check constraint refuses it"},
+        [DR_REFUSAL_NULL] = {DR_REJECT_REFUSED, "it has NULL in a NOT NULL column; give a value "
+                                                "with --fill-column COLUMN=VALUE"},
+        [DR_REFUSAL_PARTITION] = {DR_REJECT_REFUSED, "the table has no partition for it"},
+        [DR_REFUSAL_VALUE] = {DR_REJECT_REFUSED, "a value does not fit the type of its column"},
+        [DR_REFUSAL_SIZE] = {DR_REJECT_REFUSED, "it is too large for the table or an index"},
+        [DR_REFUSAL_TRIGGER] = {DR_REJECT_REFUSED, "a trigger refuses it"},
+        [DR_REFUSAL_POLICY] = {DR_REJECT_REFUSED, "a row security policy refuses it"},
+    };
+    enum dr_refusal_kind kind = r->refusal.kind;
+    const char *name = r->refusal.name;
+    const struct sql_pair *p = kind == DR_REFUSAL_VALUE ? find_retyped(item->target, name) : NULL;
+    if (p != NULL) {
+        sql_rows_reject_altered(r, item, p);
+    } else if (kind == DR_REFUSAL_PARENT && r->load->expects_parents) {
+        item->state = SQL_ASSUMED;
+    } else {
+        sql_rows_reject(item, reasons[kind].cause,
+                        name[0] == '\0' ? reasons[kind].text
+                                        : sql_rows_format(r, "%s (%s)", reasons[kind].text, name));
+    }
+}

@@ -1,0 +1,285 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shared by the files of the loader.
+ *
+ * The first failure of a run sticks in it, be it of a statement or an allocation. Later statements
+ * do nothing, so a caller checks only before it relies on a result. */
+#ifndef DR_STORE_SQL_ROWS_PRIVATE_H
+#define DR_STORE_SQL_ROWS_PRIVATE_H
+
+#include "store/sql_rows.h"
+
+/* ---- dialect.c ---- */
+
+struct sql_dialect {
+    /* Queries of the catalog by schema and table; table.c names their columns. */
+    const char *table, *columns, *uniques, *parents, *triggers;
+    const char *lock;   /* keeps the table %s from being altered */
+    const char *insert; /* into the table %s, with the columns %s; rows follow */
+    const char *tuples_open, *tuples_close;
+    const char *share_lock;
+    /* A temporary table with a number and the column %s of the table %s. */
+    const char *create_scratch, *drop_scratch;
+    bool ignores_case; /* of the names of columns */
+};
+const struct sql_dialect *sql_rows_dialect(enum dr_dialect dialect);
+enum dr_logical_type sql_rows_logical(enum dr_dialect dialect, const char *base_type);
+bool sql_rows_is_listed(const char *word, const char *list); /* words between spaces */
+
+/* ---- literal.c ---- */
+
+bool sql_rows_has_bytes(const struct dr_value *v);
+/* `charset` is that of a BLOB that holds text, or NULL. */
+void sql_rows_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                          const char *charset, const struct dr_value *v, struct dr_str *sql);
+/* Reads the column as bytes in `charset`, or as the driver gives it if that is NULL. */
+void sql_rows_add_read(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                       const char *charset, struct dr_str *sql);
+/* What a server without strict mode stores in an ENUM for an unknown word. */
+bool sql_rows_is_enum_error(const struct dr_sql_column *c, const struct dr_value *v);
+void sql_rows_add_integer(int64_t number, struct dr_str *out);
+void sql_rows_add_real(double number, struct dr_str *out); /* the shortest exact form */
+void sql_rows_add_hex(const struct dr_value *v, struct dr_str *out);
+
+/* ---- one call of the loader ---- */
+
+/* An archived column, and where it goes. */
+struct sql_pair {
+    const struct dr_sql_column *from;
+    const struct dr_sql_column *to; /* NULL: nowhere */
+    const char *charset;            /* of the values to write */
+    const char *read;               /* gives today's value in the form of the archived one */
+    const char *fill;               /* replaces NULL */
+    bool is_written, is_compared;
+    bool is_retyped;
+    bool is_loose;      /* values are compared by their text, since the type may have changed */
+    bool ignores_zeros; /* and without zeros at the end of a fraction */
+    bool converts;
+};
+
+struct sql_fill {
+    const struct dr_sql_column *column;
+    struct dr_value value;
+};
+
+struct sql_known;
+
+/* A part, fitted to today's table. */
+struct sql_target {
+    const struct dr_sql_part *part;
+    const char *shown; /* as archived */
+    struct sql_known *known;
+    const struct dr_sql_table *table; /* NULL: it is missing */
+    const char *from;                 /* how a SELECT names it */
+    uint32_t pair_count, fill_count;
+    struct sql_pair *pair; /* one for each column of the shape */
+    struct sql_fill *fill;
+    struct dr_sql_columns key, compared, written; /* indexes of pairs */
+    const char *names;                            /* of the written and the filled columns */
+    const char *obstacle;                         /* the reason why no row can come back */
+    bool is_key_enforced;
+    bool has_dropped; /* archived values are left out */
+    bool fires;       /* triggers or rules will run */
+    bool is_looked_at;
+    bool needs_reading; /* what was written may differ from what was sent */
+    struct sql_item *item;
+    size_t item_count;
+};
+
+enum sql_state {
+    SQL_TODO,
+    SQL_HELD,
+    SQL_WRITTEN,
+    SQL_ASSUMED, /* a dry run could not write it, but a rollback would */
+    SQL_SAME,
+    SQL_REJECTED,
+};
+
+struct sql_item {
+    struct dr_sql_row *row;
+    struct sql_target *target;
+    const struct dr_value *value; /* what is written: the row's, or a converted copy */
+    size_t bytes;
+    enum sql_state state;
+    bool is_provisional; /* its state may be due to rows that are then taken back */
+    bool is_keyless;
+    bool continues_ring; /* it must be written together with the item before it */
+    enum dr_reject_cause cause;
+    const char *reason;
+    struct sql_item **parent; /* for each foreign key of its table: in this load, or NULL */
+    size_t place;             /* on the stack of order.c; 0: not visited */
+    struct sql_item *first;   /* the first item of the last scan that has its identity */
+    struct sql_item *next;    /* and the next one */
+    int64_t found;            /* equal rows that the last scan saw */
+    int32_t violation;        /* foreign key N - 1, or unique index -N - 1; 0: none */
+    bool *differs;            /* if its key was seen with other values: for each pair */
+};
+
+struct sql_list {
+    struct sql_item **at;
+    size_t count;
+};
+
+struct sql_run {
+    struct dr_sql_loader *loader;
+    struct dr_sqldb *db;
+    enum dr_dialect dialect;
+    const struct sql_dialect *sql;
+    const struct dr_sql_load *load;
+    struct dr_arena *arena;
+    enum dr_code rc;
+    struct dr_err err;
+    struct dr_sqldb_refusal refusal; /* of the statement that failed last */
+
+    struct dr_str text; /* the next statement */
+    struct dr_value *param;
+    size_t param_count, param_room, param_bytes;
+    bool is_lenient; /* MariaDB runs it without strict mode */
+
+    struct sql_target *target; /* one for each part */
+    uint64_t packet_bytes;
+    bool is_muted;      /* triggers are off */
+    bool checks_itself; /* the server does not check foreign keys, so reading back does */
+    bool has_links, has_text_links, has_rings;
+    bool is_feed_off;
+    bool has_repaired;
+    uint64_t rows_seen; /* by the last scan */
+};
+
+/* ---- run.c ---- */
+
+void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
+                       const struct dr_sql_load *load);
+enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err); /* returns the failure */
+static inline bool sql_rows_ok(const struct sql_run *r)
+{
+    return r->rc == DR_OK;
+}
+/* Notes a failed allocation unless `is_there`, which it returns. */
+static inline bool sql_rows_have(struct sql_run *r, bool is_there)
+{
+    if (!is_there && sql_rows_ok(r)) {
+        r->rc = dr_fail_nomem(&r->err);
+    }
+    return is_there;
+}
+void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each); /* zeroed, or NULL */
+/* Copies `text` into the run's arena and releases it. "" when memory is short. */
+const char *sql_rows_take(struct sql_run *r, struct dr_str *text);
+const char *sql_rows_format(struct sql_run *r, const char *fmt, ...) DR_PRINTF(2, 3);
+/* Appends a literal or a parameter to r->text. */
+void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
+                        const struct dr_sql_column *c, const char *charset,
+                        const struct dr_value *v);
+void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair);
+void sql_rows_clear(struct sql_run *r); /* forgets r->text and its parameters */
+/* Runs r->text and clears it. `row` may be NULL. Returns the number of rows affected. */
+uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
+void sql_rows_exec(struct sql_run *r, const char *sql); /* leaves r->text alone */
+void sql_rows_try(struct sql_run *r);
+/* Ends a try. False if a row made it fail: see r->refusal. It is taken back then, and unless
+ * `is_wanted`. Any other failure sticks. */
+bool sql_rows_end_try(struct sql_run *r, bool is_wanted);
+/* True, and the failure is forgotten, if a row is to blame for it. */
+bool sql_rows_forgive(struct sql_run *r);
+void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const char *reason);
+void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item);
+void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const struct sql_pair *p);
+/* The target's items in that state. The list is in the run's arena. */
+struct sql_list sql_rows_select(struct sql_run *r, const struct sql_target *t,
+                                enum sql_state state);
+
+/* ---- loader.c ---- */
+
+struct sql_known {
+    struct sql_known *next;
+    struct dr_sql_table *table;
+    uint64_t stamp;
+    uint64_t call;       /* in which the stamp was last compared */
+    bool has_rows_there; /* the last load met some, so the next one looks before it writes */
+};
+
+struct dr_sql_loader {
+    struct dr_sqldb *db;
+    struct sql_known *known;
+    size_t known_count;
+    uint64_t call;
+};
+
+void sql_rows_begin_call(struct dr_sql_loader *loader);
+/* Today's description, or NULL. `must_lock` keeps it true until the transaction ends. */
+struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const char *name,
+                                bool must_lock);
+bool sql_rows_can_mute(struct sql_run *r);
+void sql_rows_mute(struct sql_run *r, bool is_muted); /* only if it can */
+
+/* ---- fit.c ---- */
+
+/* Finds the table of t->part, pairs the columns, and reports the differences. */
+void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock);
+/* The index of the pair that leads to the column, or -1. */
+int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c);
+
+/* ---- compare.c ---- */
+
+struct dr_value sql_rows_trim(const struct dr_value *v); /* 1.50 to 1.5, 1.0 to 1 */
+/* Appends bytes that are the same for two values of the pair if the values are equal. */
+void sql_rows_add_canonical(const struct sql_run *r, const struct sql_pair *p,
+                            const struct dr_value *v, struct dr_str *out);
+bool sql_rows_is_equal(struct sql_run *r, const struct sql_pair *p, const struct dr_value *a,
+                       const struct dr_value *b);
+
+/* Items by a hash of 128 bits. */
+struct sql_index {
+    struct sql_slot *slot;
+    size_t mask;
+    struct dr_str bytes; /* the caller fills it with what is to be hashed */
+};
+bool sql_rows_index_init(struct sql_run *r, struct sql_index *x, size_t count);
+void sql_rows_index_fini(struct sql_index *x);
+/* Returns the item that has x->bytes, after adding `item` if there is none. `item` may be NULL.
+ * Clears x->bytes. */
+struct sql_item *sql_rows_index_find(struct sql_run *r, struct sql_index *x, struct sql_item *item);
+
+/* ---- convert.c ---- */
+
+/* Makes the items' values ready to be written, and rejects those that cannot be. */
+void sql_rows_convert(struct sql_run *r, struct sql_target *t);
+
+/* ---- scan.c ---- */
+
+/* Reads the table, and sets `first`, `next`, `found`, `violation` and `differs` of the items. */
+void sql_rows_scan(struct sql_run *r, const struct sql_target *t, struct sql_list items);
+/* SQLite: sets `found` or `differs` by the row that has the item's rowid. */
+void sql_rows_scan_rowid(struct sql_run *r, struct sql_item *item, uint32_t rowid_pair);
+void sql_rows_add_key_match(struct sql_run *r, const struct sql_item *item);
+
+/* ---- check.c ---- */
+
+/* Finds the items that are there already, or whose key is taken. */
+void sql_rows_look(struct sql_run *r, struct sql_target *t);
+/* Tells whether the key or another unique value made the server refuse the item. */
+void sql_rows_explain_duplicate(struct sql_run *r, struct sql_item *item);
+/* Reads the written items back, and repairs them if it can. Rejects the others, and returns how
+ * many they are. In a table with transactions their copies are still there. */
+size_t sql_rows_verify(struct sql_run *r, struct sql_target *t);
+
+/* ---- order.c ---- */
+
+/* Sets the items' parents. */
+void sql_rows_link(struct sql_run *r);
+/* The items that are to be written, parents first. */
+struct sql_list sql_rows_order(struct sql_run *r, bool is_transactional);
+/* Rejects or holds the items whose parent will not come back. True if one was written already. */
+bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
+
+/* ---- insert.c ---- */
+
+/* Writes the items, which are in order. A failure leaves some of them written. */
+void sql_rows_insert(struct sql_run *r, struct sql_list items);
+
+/* ---- sweep.c ---- */
+
+/* Writes the items that the server takes, and rejects the others. Returns how many it wrote. */
+size_t sql_rows_sweep(struct sql_run *r, struct sql_list items);
+
+#endif
