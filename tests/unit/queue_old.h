@@ -10,7 +10,22 @@ static DR_UNUSED void downgrade_to_4(struct rig *r)
 {
     dr_queue_close(r->q);
     r->q = NULL;
-    raw_exec(r, "ALTER TABLE operations DROP COLUMN pause_cause;"
+    raw_exec(r, "DROP TABLE installation;"
+                "ALTER TABLE operations DROP COLUMN uid;"
+                "ALTER TABLE texts DROP COLUMN store_identity;"
+                "ALTER TABLE texts DROP COLUMN store_hosts;"
+                "ALTER TABLE operations DROP COLUMN has_new_url;"
+                "ALTER TABLE texts DROP COLUMN undo_fit;"
+                "ALTER TABLE operations DROP COLUMN undo_round;"
+                "ALTER TABLE operations DROP COLUMN is_recheck_due;"
+                "ALTER TABLE operations DROP COLUMN rechecks;"
+                "ALTER TABLE operations DROP COLUMN items_misfit;"
+                "ALTER TABLE operations DROP COLUMN items_damaged;"
+                "ALTER TABLE steps DROP COLUMN misfits;"
+                "ALTER TABLE steps DROP COLUMN damaged;"
+                "ALTER TABLE rollbacks DROP COLUMN is_incomplete;"
+                "ALTER TABLE lanes DROP COLUMN history;"
+                "ALTER TABLE operations DROP COLUMN pause_cause;"
                 "ALTER TABLE operations DROP COLUMN waiting_cause;"
                 "ALTER TABLE operations DROP COLUMN waiting_brake;"
                 "ALTER TABLE steps DROP COLUMN last_error_code;"

@@ -35,6 +35,9 @@ static const struct {
     {"failed", "created", DR_ON_REDRIVE, 'F'},
     {"undo_failed", "undoing", DR_ON_REDRIVE, 'U'},
     {"undone", "cancelled", DR_ON_REARM, 'U'},
+    {"undone", "undoing", DR_ON_REPEAT, 'U'},
+    {"undoing", "undoing", DR_ON_REPEAT, 'U'},
+    {"undo_failed", "undoing", DR_ON_REPEAT, 'U'},
 };
 
 static const char *expected_target(const char *from, int on, bool is_undo)
@@ -74,7 +77,7 @@ static void every_move_is_in_the_table_and_no_other(void **state)
             }
         }
     }
-    assert_int_equal(moves, 31);
+    assert_int_equal(moves, 34);
 }
 
 static void a_finished_step_is_left_only_for_undo_or_when_it_must_be_made_again(void **state)
@@ -83,7 +86,7 @@ static void a_finished_step_is_left_only_for_undo_or_when_it_must_be_made_again(
     enum dr_step_status to = DR_S_COUNT;
     for (int on = 0; on < DR_EVENT_COUNT; on++) {
         assert_int_equal(dr_step_move(DR_S_UNDONE, (enum dr_step_event)on, true, &to),
-                         on == DR_ON_REARM);
+                         on == DR_ON_REARM || on == DR_ON_REPEAT);
         assert_false(dr_step_move(DR_S_UNDONE, (enum dr_step_event)on, false, &to));
         assert_int_equal(dr_step_move(DR_S_PROCESSED, (enum dr_step_event)on, false, &to),
                          on == DR_ON_UNDO || on == DR_ON_RESUME);
