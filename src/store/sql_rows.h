@@ -39,6 +39,7 @@ struct dr_sql_column {
     const char *read;      /* the expression that gives the archived value; has no table prefix */
     const char *base_type; /* without length, and for a domain its base: "int4", "varchar" */
     bool is_archived;      /* false for a virtual generated column; the caller may change it */
+    bool is_domain;
     bool is_nullable;
     bool has_default; /* also identity and AUTO_INCREMENT */
     bool is_stamped;  /* ON UPDATE CURRENT_TIMESTAMP */

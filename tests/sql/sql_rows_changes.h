@@ -112,6 +112,19 @@ static void test_a_retyped_key_and_a_shorter_text(void **state)
     assert_int_equal(number("SELECT sum(id) FROM t"), 10);
 }
 
+static void test_a_domain_that_changed_under_its_name(void **state)
+{
+    (void)state;
+    run("CREATE DOMAIN price AS numeric(9,2);; CREATE TABLE t (id INT, a price, PRIMARY KEY (id, "
+        "a));;"
+        "INSERT INTO t VALUES (1, 1.25), (2, -1)");
+    struct frame f = purge("t", "1 = 1");
+    run("DROP TABLE t;; DROP DOMAIN price;; CREATE DOMAIN price AS numeric(9,1) CHECK (VALUE > 0);;"
+        "CREATE TABLE t (id INT, a price, PRIMARY KEY (id, a))");
+    expect("AF", load(&f, 0));
+    expect("RF", load(&f, .fit = "{'convert_column': ['a']}"));
+}
+
 static void test_another_affinity(void **state)
 {
     (void)state;
@@ -272,6 +285,19 @@ static void test_a_trigger_that_drops_or_refuses_rows(void **state)
     expect("RAFR", load(&f, 0));
     assert_null(strstr(f.row[2].reject.reason, "secret"));
     assert_int_equal(number("SELECT sum(id) FROM t"), 5);
+}
+
+/* The rows after it would otherwise be written outside of any transaction. */
+static void test_a_trigger_that_ends_the_transaction_is_an_error(void **state)
+{
+    const char *letters = NULL;
+    (void)state;
+    run("CREATE TABLE t (id INTEGER PRIMARY KEY);; INSERT INTO t VALUES (1), (2), (3)");
+    struct frame f = purge("t", "1 = 1");
+    run("CREATE VIRTUAL TABLE u USING fts5(a);; CREATE TRIGGER feed AFTER INSERT ON t BEGIN"
+        " INSERT INTO u VALUES (1); SELECT RAISE(ROLLBACK, 'no') WHERE NEW.id = 2; END");
+    assert_int_not_equal(try_load(&f, 1, (struct options){0}, &letters), DR_OK);
+    assert_int_equal(number("SELECT count(*) FROM t"), 0);
 }
 
 static void test_a_full_text_index_is_kept_up_to_date(void **state)

@@ -72,7 +72,7 @@ static void test_mysql_types_come_back(void **state)
     run("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, u BIGINT UNSIGNED, f FLOAT, d DOUBLE,"
         " n DECIMAL(30,5), b BIT(64), c CHAR(5), x TEXT, y VARBINARY(9), z DATETIME(3), yr YEAR,"
         " s TIMESTAMP NULL ON UPDATE CURRENT_TIMESTAMP, o SET('a','b'), e ENUM('2','1'),"
-        " g INT AS (u %% 2) STORED, v INT AS (u %% 3) VIRTUAL);;"
+        " g INT AS (u %% 2) STORED, v INT AS (u %% 3) VIRTUAL) CHARSET utf8mb4;;"
         "INSERT INTO t (id, u, f, d, n, b, c, x, y, z, yr, s, o, e) SELECT n - 1,"
         " 18446744073709551615 - n, 1.2345678 * n, 0.1e0 * n, -1.5, 18446744073709551615, 'a ',"
         " 'a\\0\\t''\\n\\r\\\\N?😀', x'005c0aff', '0000-00-00', 0, '2020-03-29 02:30:00', '', '1'"
@@ -111,6 +111,10 @@ static void test_enum_error_values_come_back(void **state)
         "INSERT IGNORE INTO t SELECT n, IF(n = 7, 'no', 'x'), n %% 3, n %% 3 FROM %s",
         numbers(40));
     assert_round_trip("SELECT id, a + 0, b + 0, c + 0 FROM t");
+    run("DROP TABLE t;; CREATE TABLE t (b ENUM('', 'x'));; INSERT IGNORE INTO t SELECT n %% 3 FROM "
+        "%s",
+        numbers(40));
+    assert_round_trip("SELECT b + 0 FROM t");
     assert_int_equal(number("SELECT @@sql_mode LIKE '%STRICT%'"), 1);
 }
 

@@ -303,6 +303,35 @@ static void test_a_table_without_transactions(void **state)
     assert_int_equal(number("SELECT sum(id) FROM t"), 14);
 }
 
+static void test_a_held_lock_or_a_lost_connection_is_an_error(void **state)
+{
+    const char *letters = NULL;
+    (void)state;
+    run("CREATE TABLE t (id INT PRIMARY KEY);; INSERT INTO t SELECT n FROM %s", numbers(50));
+    struct frame f = purge("t", "1 = 1");
+    struct dr_sqldb *other = sql_open(server.url);
+    run_on(other, is(POSTGRES) ? "SET lock_timeout = 10" : "SET innodb_lock_wait_timeout = 1");
+    use_connection(other);
+    sql_must(dr_sqldb_begin(db, &err), &err);
+    run("INSERT INTO t VALUES (40)");
+    assert_int_equal(try_load(&f, 1, (struct options){.as = other}, &letters), DR_BUSY);
+    dr_sqldb_rollback(db);
+
+    struct dr_sql_part part = {&f.shape, f.row, f.count};
+    int64_t session =
+        sql_number(other, is(POSTGRES) ? "SELECT pg_backend_pid()" : "SELECT CONNECTION_ID()");
+    sql_must(dr_sqldb_begin(other, &err), &err);
+    assert_true(sql_kill(admin, is(POSTGRES), session));
+    assert_int_equal(
+        dr_sql_load(loader, &(struct dr_sql_load){.part = &part, .part_count = 1, .arena = arena},
+                    &err),
+        DR_UNREACHABLE);
+    dr_sqldb_rollback(other);
+
+    assert_int_equal(count_of(load(&f, .as = other), 'R'), 50);
+    dr_sqldb_close(other);
+}
+
 static void test_a_malformed_row_or_schema_is_noticed(void **state)
 {
     struct dr_sql_shape shape;
@@ -396,6 +425,9 @@ int main(int count, char **argument)
         CASE(test_a_renamed_table_needs_an_option, ALL),
         CASE(test_a_retyped_column_takes_what_is_not_changed, SERVERS),
         CASE(test_a_retyped_key_and_a_shorter_text, SERVERS),
+        CASE(test_a_domain_that_changed_under_its_name, POSTGRES),
+        CASE(test_a_trigger_that_ends_the_transaction_is_an_error, SQLITE),
+        CASE(test_a_held_lock_or_a_lost_connection_is_an_error, SERVERS),
         CASE(test_another_affinity, SQLITE),
         CASE(test_another_character_set, BOTH_MYSQL),
         CASE(test_a_column_that_is_generated_now, ALL),

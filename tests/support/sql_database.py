@@ -34,6 +34,7 @@ class Database:
             check=True, stdout=subprocess.PIPE, text=True).stdout
         env = dict(line.split("=", 1) for line in out.splitlines())
         self.url, self.dialect, self.port = env["URL"], env["DIALECT"], int(env["PORT"])
+        self.pid = int(env["PID"])
         self.password_url = urllib.parse.urlsplit(self.url).password
         self.password = urllib.parse.unquote(self.password_url)
         if self.dialect == "mariadb":

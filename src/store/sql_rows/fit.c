@@ -139,9 +139,10 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
     p->is_loose = p->is_retyped || !is_typed || p->fill != NULL;
     p->ignores_zeros =
         p->is_loose && has_fraction(to->logical) && (!is_typed || has_fraction(from->logical));
-    /* MySQL's JSON may hold types that its text does not show. */
-    p->converts = p->is_written && (p->is_loose || to->logical == DR_LOGICAL_JSON) &&
-                  dr_fit_converts(&f->place, from->name);
+    /* A type may have changed under its name, and MySQL's JSON holds more than its text shows. */
+    bool may_change = p->is_loose || to->is_domain || to->logical == DR_LOGICAL_JSON ||
+                      to->logical == DR_LOGICAL_OTHER;
+    p->converts = p->is_written && may_change && dr_fit_converts(&f->place, from->name);
     if (is_typed) {
         sql_rows_add_read(f->target->table, to, from->charset, &read);
     }

@@ -58,8 +58,10 @@ static bool can_feed_pair(const struct sql_run *r, const struct sql_pair *p)
         return is_same_charset && p->fill == NULL;
     }
     bool is_wide = c->charset != NULL && sql_rows_is_listed(c->charset, "ucs2 utf16 utf16le utf32");
-    return !p->is_retyped && p->fill == NULL && !is_wide && c->logical != DR_LOGICAL_OTHER &&
-           c->logical != DR_LOGICAL_JSON && c->logical != DR_LOGICAL_UUID;
+    bool has_empty_member = strstr(c->type, "''") != NULL; /* see sql_rows_is_enum_error() */
+    return !p->is_retyped && p->fill == NULL && !is_wide && !has_empty_member &&
+           c->logical != DR_LOGICAL_OTHER && c->logical != DR_LOGICAL_JSON &&
+           c->logical != DR_LOGICAL_UUID;
 }
 
 /* LOAD DATA skips or changes a bad row instead of failing, so it needs a savepoint to go back to.
@@ -93,6 +95,7 @@ static uint64_t feed(struct sql_run *r, struct sql_list items)
     for (size_t i = 0; i < items.count; i++) {
         add_line(r, items.at[i], &r->text);
     }
+    r->refusal.kind = DR_REFUSAL_NONE;
     if (sql_rows_have(r, !sql.is_short && !r->text.is_short) && sql_rows_ok(r)) {
         r->rc = dr_sqldb_feed(r->db, dr_str_text(&sql), &r->text, &affected, &r->err);
         r->refusal = dr_sqldb_refusal(r->db);

@@ -98,7 +98,8 @@ static bool is_certain(const struct sql_run *r, const struct sql_target *t)
     }
     for (uint32_t k = 0; is_sure && k < t->compared.count; k++) {
         const struct sql_pair *p = &t->pair[t->compared.at[k]];
-        is_sure = p->is_written && !p->is_loose && p->to->logical != DR_LOGICAL_OTHER;
+        is_sure = p->is_written && !p->is_loose && !p->to->is_domain &&
+                  p->to->logical != DR_LOGICAL_OTHER;
     }
     return is_sure && !r->checks_itself;
 }

@@ -131,6 +131,7 @@ uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
     const char *sql = dr_str_text(&r->text);
     uint32_t count = (uint32_t)r->param_count;
     uint64_t affected = 0;
+    r->refusal.kind = DR_REFUSAL_NONE; /* an earlier failure can no longer be forgiven */
     if (sql_rows_have(r, !r->text.is_short) && sql_rows_ok(r)) {
         struct dr_err err = {0}; /* `row` may note a failure of its own in the run */
         enum dr_code rc =
@@ -153,6 +154,9 @@ void sql_rows_exec(struct sql_run *r, const char *sql)
     if (sql_rows_ok(r)) {
         r->rc = dr_sqldb_exec(r->db, sql, NULL, 0, NULL, &r->err);
     }
+    if (!sql_rows_ok(r)) {
+        r->refusal.kind = DR_REFUSAL_NONE;
+    }
 }
 
 void sql_rows_try(struct sql_run *r)
@@ -162,8 +166,7 @@ void sql_rows_try(struct sql_run *r)
 
 bool sql_rows_forgive(struct sql_run *r)
 {
-    bool is_refused =
-        !sql_rows_ok(r) && r->rc != DR_NOMEM && dr_sqldb_refusal(r->db).kind != DR_REFUSAL_NONE;
+    bool is_refused = !sql_rows_ok(r) && r->rc != DR_NOMEM && r->refusal.kind != DR_REFUSAL_NONE;
     r->rc = is_refused ? DR_OK : r->rc;
     return is_refused;
 }

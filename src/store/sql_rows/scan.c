@@ -210,20 +210,13 @@ static void add_key_list(struct sql_run *r, const struct sql_target *t, struct s
 static bool try_query(struct scan *s)
 {
     struct sql_run *r = s->run;
-    bool is_guarded = false;
-    for (uint32_t k = 0; r->dialect == DR_SQL_POSTGRES && k < s->identity->count; k++) {
-        is_guarded =
-            is_guarded || s->target->pair[s->identity->at[k]].to->logical == DR_LOGICAL_OTHER;
-        is_guarded = is_guarded || s->target->pair[s->identity->at[k]].is_loose;
+    if (r->dialect != DR_SQL_POSTGRES) {
+        (void)sql_rows_send(r, take_row, s);
+        return !sql_rows_forgive(r);
     }
-    if (is_guarded) {
-        sql_rows_try(r);
-    }
+    sql_rows_try(r);
     (void)sql_rows_send(r, take_row, s);
-    if (r->dialect == DR_SQL_POSTGRES) {
-        return !is_guarded || sql_rows_end_try(r, true);
-    }
-    return !sql_rows_forgive(r);
+    return sql_rows_end_try(r, true);
 }
 
 /* ---- by key ---- */

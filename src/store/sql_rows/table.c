@@ -84,7 +84,7 @@ static const char *choose_charset(const struct dr_sql_table *t, const struct dr_
     return is_ascii || strcmp(t->encoding, "UTF8") == 0 ? NULL : t->encoding;
 }
 
-static enum dr_code take_column(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t count,
                                 struct dr_err *err)
 {
     struct reading *r = arg;
@@ -101,7 +101,8 @@ static enum dr_code take_column(void *arg, const struct dr_value *v, DR_UNUSED u
                                 .has_default = is_true(&v[5]),
                                 .is_generated = is_true(&v[6]),
                                 .is_archived = !is_true(&v[7]),
-                                .is_stamped = is_true(&v[8])};
+                                .is_stamped = is_true(&v[8]),
+                                .is_domain = count > 9 && is_true(&v[9])};
     if (c->name == NULL || c->type == NULL || c->base_type == NULL) {
         return dr_fail(err, DR_CORRUPT, "the catalog has a column of %s without a type", t->quoted);
     }

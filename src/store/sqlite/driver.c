@@ -85,8 +85,10 @@ static enum dr_code read_rows(struct sq_node *n, sqlite3_stmt *st, dr_sqldb_row_
     while (rc == DR_OK) {
         bool has_row = false;
         rc = dr_sql_step(&n->sql, st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            rc = rc == DR_OK ? rc : note_refusal(n, rc, err);
+        if (rc != DR_OK) {
+            rc = note_refusal(n, rc, err);
+        }
+        if (!has_row) {
             break;
         }
         int count = row == NULL ? 0 : sqlite3_column_count(st);

@@ -2,7 +2,7 @@
 WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid)
 SELECT attname::text, format_type(atttypid, atttypmod), base.name, NULL, NOT attnotnull AND NOT y.typnotnull,
        atthasdef OR attidentity <> '' OR y.typdefault IS NOT NULL,
-       attgenerated <> '', attgenerated = 'v', false
+       attgenerated <> '', attgenerated = 'v', false, y.typtype = 'd'
 FROM pg_attribute JOIN pg_type y ON y.oid = atttypid, LATERAL (
     WITH RECURSIVE chain(name, base) AS (
         SELECT y.typname, y.typbasetype
