@@ -51,11 +51,13 @@ def measure(pid: int, work: Callable[[], float]) -> Cost:
 
 
 def roll_back(program: str, top: str) -> float:
-    report = os.path.join(top, "peak")
-    subprocess.run(["/usr/bin/time", "-f", "%M", "-o", report, program, "--data", os.path.join(top, "data"),
-                    "rollback", "1", "--yes", "--quiet"], check=True, stdout=subprocess.DEVNULL)
-    with open(report, encoding="ascii") as f:
-        return int(f.read()) / 1024
+    """Returns the peak memory, which is at least that of this script."""
+    command = [program, "--data", os.path.join(top, "data"), "rollback", "1", "--yes", "--quiet"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+        _, status, usage = os.wait4(process.pid, 0)
+    if status != 0:
+        raise RuntimeError("the rollback failed")
+    return usage.ru_maxrss / 1024
 
 
 def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
@@ -71,8 +73,8 @@ def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
     try:
         db.sql(FILL[kind] % (COLUMNS, rows))
         gone = db.number(f"SELECT COUNT(*) FROM base WHERE {WHERE}")
-        with open(dump, "w", encoding="utf-8") as f:
-            f.write(db.sql(DUMP[kind]).rstrip("\n") + "\n")
+        with open(dump, "wb") as f:
+            subprocess.run(db.shell, input=DUMP[kind].encode(), stdout=f, env=db.env, check=True)
         for _ in range(rounds):
             for name, work in contestants.items():
                 db.sql(AGAIN[kind])

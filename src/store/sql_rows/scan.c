@@ -20,12 +20,8 @@ struct scan {
     const struct dr_sql_columns *identity;
     struct sql_index index;
     struct sql_item *only; /* scan_rowid's */
+    int32_t violation;     /* of the row at hand */
 };
-
-static bool is_read(const struct sql_pair *p)
-{
-    return p->read != NULL;
-}
 
 /* ---- what the server's own triggers would have checked ---- */
 
@@ -64,26 +60,37 @@ static void add_unique_check(struct sql_run *r, const struct sql_target *t, uint
     dr_str_addf(&r->text, ") THEN -%" PRIu32, number + 1);
 }
 
-/* One value for each pair, and then the violation. */
-static void add_select(struct sql_run *r, const struct sql_target *t)
+static void add_violation(struct sql_run *r, const struct sql_target *t)
 {
     const struct dr_sql_table *table = t->table;
-    dr_str_add(&r->text, "SELECT ");
-    for (uint32_t i = 0; i < t->pair_count; i++) {
-        dr_str_add(&r->text, is_read(&t->pair[i]) ? t->pair[i].read : "NULL");
-        dr_str_add(&r->text, ", ");
-    }
-    dr_str_add(&r->text, "CASE WHEN 1 = 0 THEN 0");
-    for (uint32_t i = 0; r->checks_itself && i < table->unique_count; i++) {
+    dr_str_add(&r->text, ", CASE WHEN 1 = 0 THEN 0");
+    for (uint32_t i = 0; i < table->unique_count; i++) {
         if (table->unique[i].is_deferrable) {
             add_unique_check(r, t, i);
         }
     }
-    for (uint32_t i = 0;
-         r->checks_itself && !r->load->expects_parents && i < table->foreign_key_count; i++) {
+    for (uint32_t i = 0; !r->load->expects_parents && i < table->foreign_key_count; i++) {
         add_parent_check(r, table, i);
     }
-    dr_str_addf(&r->text, " ELSE 0 END FROM %s drover_row WHERE ", t->from);
+    dr_str_add(&r->text, " ELSE 0 END");
+}
+
+/* One value for each pair up to the last that is read, since a table of SQLite may have as many
+ * columns as a result. Then the violation, if the loader checks for one. */
+static void add_select(struct sql_run *r, const struct sql_target *t)
+{
+    uint32_t count = t->pair_count;
+    while (count > 1 && t->pair[count - 1].read == NULL) {
+        count--;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        dr_str_add(&r->text, i == 0 ? "SELECT " : ", ");
+        dr_str_add(&r->text, t->pair[i].read == NULL ? "NULL" : t->pair[i].read);
+    }
+    if (r->checks_itself) {
+        add_violation(r, t);
+    }
+    dr_str_addf(&r->text, " FROM %s drover_row WHERE ", t->from);
 }
 
 /* ---- the rows that come ---- */
@@ -115,19 +122,20 @@ static void compare_row(struct scan *s, struct sql_item *item, const struct dr_v
     }
     if (differs == NULL) {
         item->found++;
-        item->violation = (int32_t)value[t->pair_count].i;
+        item->violation = s->violation;
     }
 }
 
-static enum dr_code take_row(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
                              DR_UNUSED struct dr_err *err)
 {
     struct scan *s = arg;
     struct sql_item *item = s->only != NULL ? s->only : find_identity(s, value, NULL);
     s->run->rows_seen++;
+    s->violation = s->run->checks_itself ? (int32_t)value[count - 1].i : 0;
     if (item != NULL && item->is_keyless && s->only == NULL) {
         item->found++;
-        item->violation = (int32_t)value[s->target->pair_count].i;
+        item->violation = s->violation;
         return s->run->rc;
     }
     for (; item != NULL; item = s->only != NULL ? NULL : item->next) {
