@@ -61,7 +61,7 @@ check_library_header() {
         *) complain "$file: <sqlite3.h> belongs behind base/sql.h, store/sqlite and queue/sqlite" ;; esac ;;
     jansson.h) case "$path" in base/json.[ch]) ;;
         *) complain "$file: <jansson.h> comes through base/json.h" ;; esac ;;
-    zstd.h) case "$path" in archive/* | store/redis/pieces.c) ;;
+    zstd.h) case "$path" in archive/*) ;;
         *) complain "$file: <zstd.h> belongs to archive/" ;; esac ;;
     grpc/* | protobuf-c/*) case "$path" in api/*) ;;
         *) complain "$file: <$include> belongs to api/" ;; esac ;;

@@ -124,6 +124,7 @@ struct dr_range {
     uint64_t offset, length; /* DR_BY_KEYS: slice of the key sequence of `spec` */
     uint64_t epoch;          /* the layout the plan was made for */
     bool is_live; /* matches written behind the walk may stay; otherwise it must end up empty */
+    const struct dr_parts *parts;     /* store/parts.h; NULL: values must fit into a batch */
     const struct dr_restore *restore; /* for dr_store_restore; NULL: write, without options */
 };
 

@@ -230,6 +230,43 @@ def a_restore_that_dies_leaves_no_half_key(site):
     assert site.rollback(DROVER_FAULT="store.redis.restore.sent@2=error") == (1, 0, 0) and server.contents() == before
 
 
+def peak_mib(site, *words):
+    """A small process starts drover, because a child inherits its parent's peak."""
+    measure = ("import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL);"
+               "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)")
+    command = [sys.executable, "-c", measure, site.drover, *words, "--yes", "--quiet"]
+    return int(subprocess.check_output(command, env=site.environment)) / 1024
+
+
+@case(REDIS)
+def a_key_bigger_than_drovers_memory_comes_back(site):
+    server = site.server()
+    for i in range(80):
+        server("RPUSH", key("list"), *[noise(10000, 100 * i + k) for k in range(100)])
+    before = server.contents()
+    assert peak_mib(site, "run", site.job(server.url, layout=TYPES)) < 64 and server("DBSIZE") == 0
+    assert peak_mib(site, "rollback", "1") < 64 and server.contents() == before
+
+
+@case(REDIS)
+def parts_survive_a_kill_and_a_damaged_one_costs_only_its_key(site):
+    server = site.server()
+    server.many([("SET", key("big"), noise(10000000)), ("SET", key("small"), 1)])
+    before = server.contents()
+    site.purge(server.url, code=KILLED, fault="erase.part@2=kill")
+    site.operation = 1
+    assert server.contents() == before
+    assert site.run("run", 1, "--yes")["items"]["done"] == 2 and server("DBSIZE") == 0
+    assert site.rollback() == (2, 0, 0) and server.contents() == before
+    server("FLUSHALL")
+    segment = max(Path(site.folder, "data").rglob("*.dra"), key=lambda path: path.stat().st_size)
+    with open(segment, "r+b") as file:
+        file.seek(-4000000, os.SEEK_END)
+        file.write(b"damage")
+    assert site.rollback(code=BLOCKED) == (1, 0, 0) and server.client.keys() == {key("small").encode()}
+    assert [(line["cause"], line["key"]) for line in site.rejects()] == [("damaged", {"key": key("big")})]
+
+
 @case(REDIS)
 def a_big_key_that_changes_before_its_deletion_is_archived_again(site):
     server = site.server()

@@ -139,8 +139,8 @@ class Site:
             json.dump({"kind": "redis.purge-stats", "store": url, "services": ["7"], "allow_scan": True, **more}, file)
         return path
 
-    def purge(self, url, code=0, **more):
-        answer = self.run("run", self.job(url, **more), "--yes", code=code)
+    def purge(self, url, code=0, fault="", **more):
+        answer = self.run("run", self.job(url, **more), "--yes", code=code, DROVER_FAULT=fault)
         self.operation = answer and answer.get("id")
         return answer
 

@@ -32,6 +32,7 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
+    dr_step_offer_parts(run);
     l->needs_probe = false;
     run->cursor.len = (uint32_t)l->mark.cursor_len;
     if (l->mark.cursor_len > 0) {

@@ -49,7 +49,7 @@ enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
     dr_batch_reset(batch);
     enum dr_code rc = dr_archive_read(reader, n, &item, &count, err);
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
-        if (item[i].outcome != DR_ARCHIVE_STAYED) {
+        if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_step_is_part(reader)) {
             rc = dr_batch_add(batch, item[i].key, item[i].key_len, item[i].value, item[i].value_len,
                               err);
         }

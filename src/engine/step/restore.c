@@ -62,6 +62,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     if (rc == DR_OK) {
         rc = dr_undo_resume(run->env->undo, l->mark.undo_position, err);
     }
+    dr_step_offer_parts(run);
     run->spec.range.restore = &run->env->undo->restore;
     l->needs_probe = l->needs_probe && rc != DR_OK;
     return rc;

@@ -4,6 +4,7 @@
 #define DR_STEP_PRIVATE_H
 
 #include "engine/step/step.h"
+#include "store/parts.h"
 
 struct key_set {
     uint64_t *hash;
@@ -54,6 +55,7 @@ struct dr_step_run {
     const struct step_way *way;
     /* erase */
     struct dr_erase_spec spec;
+    struct dr_parts parts;
     struct dr_archive_writer *writer;
     struct dr_archive_item *items; /* the batch as archive items */
     uint64_t items_room;
@@ -92,6 +94,12 @@ const struct step_way *dr_step_way_copy(void);
  * layout's epoch now. DR_CONFLICT when the node no longer holds all of the range. */
 DR_MUST enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store,
                                      struct dr_range *range, bool is_undo, struct dr_err *err);
+
+/* --- parts.c: frames that hold parts of big values --- */
+
+/* Lets the store use the run's writer or reader, whichever is open. */
+void dr_step_offer_parts(struct dr_step_run *run);
+bool dr_step_is_part(const struct dr_archive_reader *reader); /* of the frame just read */
 
 /* --- frames.c: the step's archive segment --- */
 

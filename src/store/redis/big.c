@@ -7,8 +7,11 @@
 
 #include "store/redis/big_private.h"
 
-/* An item has to fit into one frame of the archive, which holds 256 MiB. */
-enum { PIECES_MIB_MAX = 240, SHOWN_KEY_BYTES = 200 };
+enum {
+    PART_BYTES = 4 * 1024 * 1024,
+    ELEMENT_MIB_MAX = 240, /* it has to fit into a frame of the archive, which holds 256 MiB */
+    SHOWN_KEY_BYTES = 200,
+};
 
 enum dr_code rd_read_expiry(struct rd_store *s, const char *node, const struct dr_item *key,
                             int64_t *expires_ms_out, struct dr_err *err)
@@ -38,29 +41,31 @@ enum dr_code rd_read_expiry(struct rd_store *s, const char *node, const struct d
 /* ---- comparing ---- */
 
 struct comparison {
-    struct rd_digest was, is;
+    const struct rd_big_type *type;
+    int64_t horizon_ms;
+    const struct rd_digest *was;
+    struct rd_digest is;
 };
 
 static enum dr_code compare_piece(void *arg, struct rd_span piece, struct dr_err *err)
 {
     struct comparison *c = arg;
-    enum dr_code rc = rd_digest_add(&c->is, piece, err);
-    return c->is.elements > c->was.elements ? DR_STOPPED : rc;
+    (void)err;
+    rd_digest_add(&c->is, c->type, c->horizon_ms, piece);
+    return c->is.elements > c->was->elements ? DR_STOPPED : DR_OK;
 }
 
 enum dr_code rd_big_has_contents(struct rd_store *s, const char *node, const struct dr_item *key,
                                  const struct rd_value *was, int64_t horizon_ms, bool *has_out,
                                  struct dr_err *err)
 {
-    const struct rd_digest empty = {.type = rd_big_type_of(was->type, was->type_bytes),
-                                    .horizon_ms = horizon_ms};
-    struct comparison c = {empty, empty};
-    enum dr_code rc = rd_pieces_visit(was, rd_digest_add, &c.was, err);
-    if (rc == DR_OK) {
-        rc = rd_big_read(s, node, key, empty.type, compare_piece, &c, err);
-    }
-    *has_out = rc == DR_OK && c.is.elements == c.was.elements && c.is.low == c.was.low &&
-               c.is.high == c.was.high;
+    struct comparison c = {.type = rd_big_type_of(was->type, was->type_bytes),
+                           .horizon_ms = horizon_ms,
+                           .was = &was->big.digest};
+    enum dr_code rc = c.type == NULL
+                          ? dr_fail(err, DR_CORRUPT, "redis: an archived key has an unknown type")
+                          : rd_big_read(s, node, key, c.type, compare_piece, &c, err);
+    *has_out = rc == DR_OK && rd_digest_same(&c.is, c.was);
     return rc == DR_STOPPED ? DR_OK : rc;
 }
 
@@ -82,24 +87,37 @@ enum dr_code rd_big_compare(struct rd_store *s, const char *node, const struct d
 
 struct taking {
     const struct rd_big_type *type;
-    struct dr_str pieces;
+    const struct dr_parts *parts; /* NULL: the item holds everything */
+    struct dr_str pieces;         /* those that are in no part yet */
     struct rd_value value;
     struct rd_limits wanted;
 };
 
+static enum dr_code store_part(struct taking *t, struct dr_err *err)
+{
+    struct rd_big *big = &t->value.big;
+    uint64_t number = 0;
+    enum dr_code rc = t->parts->put(t->parts->arg, t->pieces.data, t->pieces.len, &number, err);
+    big->first_part = big->part_count == 0 ? number : big->first_part;
+    big->part_count++;
+    dr_str_clear(&t->pieces);
+    return rc;
+}
+
 static enum dr_code keep_piece(void *arg, struct rd_span piece, struct dr_err *err)
 {
     struct taking *t = arg;
-    enum dr_code rc = rd_pieces_append(&t->pieces, piece, err);
-    t->value.raw_bytes += piece.bytes;
-    t->value.elements += rd_piece_measure(t->type, piece, &t->wanted);
-    if (rc == DR_OK && t->pieces.len > (size_t)PIECES_MIB_MAX << 20) {
-        return dr_fail(err, DR_REFUSED,
-                       "it takes more than %d MiB even compressed, the most that an archive holds "
-                       "of one key",
-                       PIECES_MIB_MAX);
+    if (piece.bytes > (size_t)ELEMENT_MIB_MAX << 20) {
+        return dr_fail(err, DR_REFUSED, "one of its elements is longer than %d MiB",
+                       ELEMENT_MIB_MAX);
     }
-    return rc;
+    const bool is_full = t->pieces.len > 0 && t->pieces.len + piece.bytes >= PART_BYTES;
+    enum dr_code rc = is_full && t->parts != NULL ? store_part(t, err) : DR_OK;
+    dr_str_addn(&t->pieces, piece.at, piece.bytes);
+    t->value.big.bytes += piece.bytes;
+    rd_digest_add(&t->value.big.digest, t->type, 0, piece);
+    rd_piece_measure(t->type, piece, &t->wanted);
+    return rc == DR_OK && t->pieces.is_short ? dr_fail_nomem(err) : rc;
 }
 
 /* No command creates an empty stream, or a consumer group exactly as it was. */
@@ -153,8 +171,6 @@ static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct
     t->value.payload = t->pieces.data;
     t->value.payload_bytes = t->pieces.len;
     enum dr_code rc = rd_value_encode(&t->value, &text, err);
-    dr_str_fini(&t->pieces); /* two copies at a time, not three */
-    dr_str_init(&t->pieces);
     if (rc == DR_OK) {
         rc = dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
     }
@@ -162,11 +178,14 @@ static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct
     return rc;
 }
 
-enum dr_code rd_big_take(struct rd_store *s, const char *node, const struct dr_item *key,
-                         const char *type, struct dr_batch *batch, bool *needs_whole_out,
-                         struct dr_err *err)
+enum dr_code rd_big_take(struct rd_store *s, const struct dr_range *range,
+                         const struct dr_item *key, const char *type, struct dr_batch *batch,
+                         bool *needs_whole_out, struct dr_err *err)
 {
+    const char *node = range->node;
     struct taking t = {.type = rd_big_type_of(type, strlen(type)),
+                       .parts =
+                           range->parts != NULL && range->parts->put != NULL ? range->parts : NULL,
                        .value = {.is_big = true, .type = type, .type_bytes = strlen(type)}};
     bool may_use = false;
     enum dr_code rc = may_use_pieces(s, node, key, t.type, &may_use, err);
@@ -182,7 +201,7 @@ enum dr_code rd_big_take(struct rd_store *s, const char *node, const struct dr_i
     if (rc == DR_OK) {
         rc = rd_read_expiry(s, node, key, &t.value.expires_ms, err);
     }
-    if (rc == DR_OK && t.value.elements > 0 && t.value.expires_ms != -2) {
+    if (rc == DR_OK && t.pieces.len > 0 && t.value.expires_ms != -2) {
         rc = add_item(&t, key, batch, err);
     }
     if (rc == DR_REFUSED) {

@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Big keys, which are read, compared and written in pieces so that no command holds the server.
  *
- * A key is a sequence of elements, and an element is a list of strings, its parts. A piece is a run
- * of elements; an archived value holds one zstd frame for each. See docs/archive-format.md. */
+ * A key is a sequence of elements, and an element is a list of strings. A piece is a run
+ * of elements; the item holds the last few, and the archive's parts the others. See
+ * docs/archive-format.md. */
 #ifndef DR_STORE_REDIS_BIG_PRIVATE_H
 #define DR_STORE_REDIS_BIG_PRIVATE_H
 
+#include "store/parts.h"
 #include "store/redis/redis_private.h"
 
 enum {
     RD_PIECE_BYTES = 128 * 1024, /* a bigger element is a piece of its own */
-    RD_CHUNK_BYTES = 64 * 1024,  /* an element of a string; stored comparisons depend on it */
+    RD_PIECE_ELEMENTS = 512,
+    RD_CHUNK_BYTES = 64 * 1024, /* an element of a string; stored comparisons depend on it */
     RD_BIG_COMMANDS_MAX = 5,
     RD_TRIAL_WORDS_MAX = 7,
 };
@@ -29,13 +32,13 @@ struct rd_big_type {
     const char *name;
     const char *length_command, *read_command, *write_command;
     bool is_ordered;
-    uint32_t parts;          /* of an element, at least */
+    uint32_t strings;        /* of an element, at least */
     uint32_t overhead_bytes; /* of an element in the server's memory */
     /* The commands that reading and writing need, in a form that the server will queue. */
     const char *trial[RD_BIG_COMMANDS_MAX][RD_TRIAL_WORDS_MAX];
 };
 
-/* ---- pieces.c: the encoding. Pure. ---- */
+/* ---- pieces.c: the encoding ---- */
 const struct rd_big_type *rd_big_type_of(const char *name, size_t bytes); /* NULL: unknown */
 
 struct rd_span {
@@ -44,32 +47,27 @@ struct rd_span {
 };
 struct rd_element {
     struct rd_span whole;
-    uint32_t part_count;
-    struct rd_span parts; /* those not taken yet */
+    uint32_t string_count;
+    struct rd_span strings; /* those not taken yet */
 };
-void rd_element_begin(struct dr_str *piece, size_t part_count);
-void rd_element_add(struct dr_str *piece, const char *part, size_t bytes);
+void rd_element_begin(struct dr_str *piece, size_t string_count);
+void rd_element_add(struct dr_str *piece, const char *string, size_t bytes);
 /* Takes the first element off `piece`. False at the end, or if the rest is malformed. */
 bool rd_element_next(struct rd_span *piece, struct rd_element *out);
-struct rd_span rd_element_part(struct rd_element *e); /* takes the next part; empty at the end */
+struct rd_span
+rd_element_string(struct rd_element *e); /* takes the next string; empty at the end */
 
-/* Returns the number of elements, and raises *wanted to what writing them asks of a server. */
-uint64_t rd_piece_measure(const struct rd_big_type *type, struct rd_span piece,
-                          struct rd_limits *wanted);
+/* Raises *wanted to what writing the piece asks of a server. */
+void rd_piece_measure(const struct rd_big_type *type, struct rd_span piece,
+                      struct rd_limits *wanted);
 typedef enum dr_code (*rd_piece_visitor)(void *arg, struct rd_span piece, struct dr_err *err);
-DR_MUST enum dr_code rd_pieces_append(struct dr_str *pieces, struct rd_span piece,
-                                      struct dr_err *err);
-/* Visits the pieces of an archived value in order. DR_CORRUPT if one is malformed. */
-DR_MUST enum dr_code rd_pieces_visit(const struct rd_value *v, rd_piece_visitor visit, void *arg,
-                                     struct dr_err *err);
-
-/* Equal for equal contents, however they are cut into pieces. */
-struct rd_digest {
-    const struct rd_big_type *type;
-    int64_t horizon_ms; /* hash fields that expire before this are left out */
-    uint64_t elements, low, high;
-};
-enum dr_code rd_digest_add(void *digest, struct rd_span piece, struct dr_err *err);
+/* Visits the pieces of an archived value in order. DR_CORRUPT if one is malformed or lost. */
+DR_MUST enum dr_code rd_pieces_visit(const struct rd_value *v, const struct dr_parts *parts,
+                                     rd_piece_visitor visit, void *arg, struct dr_err *err);
+/* Hash fields that expire before `horizon_ms` are left out. */
+void rd_digest_add(struct rd_digest *d, const struct rd_big_type *type, int64_t horizon_ms,
+                   struct rd_span piece);
+bool rd_digest_same(const struct rd_digest *a, const struct rd_digest *b);
 
 /* ---- big_read.c ---- */
 /* Visits the key's contents. A key that is absent or of another type has no pieces. The key may
@@ -82,7 +80,7 @@ DR_MUST enum dr_code rd_big_read(struct rd_store *s, const char *node, const str
 /* The key's absolute expiry; -1: none, -2: the key is absent. */
 DR_MUST enum dr_code rd_read_expiry(struct rd_store *s, const char *node, const struct dr_item *key,
                                     int64_t *expires_ms_out, struct dr_err *err);
-/* Compares only the contents; see struct rd_digest for `horizon_ms`. */
+/* Compares only the contents. `horizon_ms` is that of the digest in `was`: 0 as it is archived. */
 DR_MUST enum dr_code rd_big_has_contents(struct rd_store *s, const char *node,
                                          const struct dr_item *key, const struct rd_value *was,
                                          int64_t horizon_ms, bool *has_out, struct dr_err *err);
@@ -92,9 +90,9 @@ DR_MUST enum dr_code rd_big_compare(struct rd_store *s, const char *node, const 
                                     enum rd_verdict *out, struct dr_err *err);
 /* Adds the key to the batch, unless it has gone. *needs_whole_out: it cannot travel in pieces, and
  * was not added. DR_REFUSED if it could not be restored. Ends the WATCHes on the key's server. */
-DR_MUST enum dr_code rd_big_take(struct rd_store *s, const char *node, const struct dr_item *key,
-                                 const char *type, struct dr_batch *batch, bool *needs_whole_out,
-                                 struct dr_err *err);
+DR_MUST enum dr_code rd_big_take(struct rd_store *s, const struct dr_range *range,
+                                 const struct dr_item *key, const char *type,
+                                 struct dr_batch *batch, bool *needs_whole_out, struct dr_err *err);
 /* Turns the DR_REFUSED in `err` into the message that the key is not deleted. */
 void rd_explain_kept(const struct dr_item *key, struct dr_err *err);
 

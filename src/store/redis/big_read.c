@@ -8,7 +8,7 @@
 
 #include "store/redis/big_private.h"
 
-enum { PAGE_FIRST = 4, PAGE_MAX = 512, PAGE_GROWTH = 2, TEXT_BYTES = 48 };
+enum { PAGE_FIRST = 4, PAGE_MAX = RD_PIECE_ELEMENTS, PAGE_GROWTH = 2, TEXT_BYTES = 48 };
 
 struct reading {
     struct rd_store *s;
@@ -55,11 +55,11 @@ static enum dr_code flush_piece(struct reading *r, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code begin_element(struct reading *r, size_t part_count, size_t bytes,
+static enum dr_code begin_element(struct reading *r, size_t string_count, size_t bytes,
                                   struct dr_err *err)
 {
     enum dr_code rc = r->piece.len + bytes > RD_PIECE_BYTES ? flush_piece(r, err) : DR_OK;
-    rd_element_begin(&r->piece, part_count);
+    rd_element_begin(&r->piece, string_count);
     r->elements++;
     r->bytes += bytes;
     return rc;
@@ -104,13 +104,14 @@ static void add_score(struct reading *r, const redisReply *score)
 static enum dr_code add_elements(struct reading *r, const redisReply *list,
                                  const redisReply *expiries, struct dr_err *err)
 {
-    const size_t parts = r->type->parts;
+    const size_t strings = r->type->strings;
     enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < list->elements; i += parts) {
+    for (size_t i = 0; rc == DR_OK && i < list->elements; i += strings) {
         const redisReply *first = list->element[i];
-        const redisReply *second = parts > 1 ? list->element[i + 1] : NULL;
-        const long long expiry = expiries == NULL ? -1 : expiries->element[i / parts]->integer;
-        rc = begin_element(r, parts + (expiry >= 0), first->len + (second ? second->len : 0), err);
+        const redisReply *second = strings > 1 ? list->element[i + 1] : NULL;
+        const long long expiry = expiries == NULL ? -1 : expiries->element[i / strings]->integer;
+        rc =
+            begin_element(r, strings + (expiry >= 0), first->len + (second ? second->len : 0), err);
         rd_element_add(&r->piece, first->str, first->len);
         if (second != NULL && r->type->kind == RD_BIG_ZSET) {
             add_score(r, second);
@@ -151,7 +152,7 @@ static enum dr_code add_fields(struct reading *r, const redisReply *list, struct
     } else if (rc == DR_OK && rd_is_unknown_command(c.reply)) {
         r->s->lacks_field_expiry = true;
         rc = add_elements(r, list, NULL, err);
-    } else if (rc == DR_OK) {
+    } else if (rc == DR_OK && !rd_is_error(c.reply, "WRONGTYPE")) {
         rc = rd_fail_reply(c.to, c.reply, "HPEXPIRETIME", err);
     }
     rd_calls_free(&c, 1);
@@ -204,10 +205,10 @@ static enum dr_code read_by_rank(struct reading *r, struct rd_call *c, struct dr
     (void)snprintf(from, sizeof from, "%" PRIu64, r->elements);
     (void)snprintf(last, sizeof last, "%" PRIu64, r->elements + r->page_elements - 1);
     enum dr_code rc = ask(r, r->type->kind == RD_BIG_ZSET ? 5 : 4, words, c, err);
-    if (rc != DR_OK || !is_list_of_strings(c->reply, r->type->parts)) {
+    if (rc != DR_OK || !is_list_of_strings(c->reply, r->type->strings)) {
         return rc != DR_OK ? rc : fail_page(r, c, err);
     }
-    r->is_end = c->reply->elements / r->type->parts < r->page_elements;
+    r->is_end = c->reply->elements / r->type->strings < r->page_elements;
     return add_elements(r, c->reply, NULL, err);
 }
 
@@ -218,7 +219,7 @@ static enum dr_code read_by_scan(struct reading *r, struct rd_call *c, struct dr
     (void)snprintf(count, sizeof count, "%" PRIu64, r->page_elements);
     enum dr_code rc = ask(r, 5, words, c, err);
     if (rc != DR_OK || !is_pair(c->reply) ||
-        !is_list_of_strings(c->reply->element[1], r->type->parts)) {
+        !is_list_of_strings(c->reply->element[1], r->type->strings)) {
         return rc != DR_OK ? rc : fail_page(r, c, err);
     }
     const redisReply *list = c->reply->element[1];
@@ -290,7 +291,8 @@ static enum dr_code add_stream_state(struct reading *r, struct dr_err *err)
         add_text(r, added);
         add_text(r, rd_reply_field(c.reply, "max-deleted-entry-id"));
         add_text(r, groups);
-    } else if (rc == DR_OK && !rd_is_error(c.reply, "ERR no such key")) {
+    } else if (rc == DR_OK && !rd_is_error(c.reply, "ERR no such key") &&
+               !rd_is_error(c.reply, "WRONGTYPE")) {
         rc = rd_fail_reply(c.to, c.reply, "XINFO STREAM", err);
     }
     rd_calls_free(&c, 1);
@@ -316,11 +318,12 @@ enum dr_code rd_big_read(struct rd_store *s, const char *node, const struct dr_i
         const uint64_t elements = r.elements;
         const uint64_t bytes = r.bytes;
         rc = read_page(&r, &call, err);
+        if (rd_is_error(call.reply, "WRONGTYPE")) {
+            r.is_end = true;
+            rc = DR_OK;
+        }
         rd_calls_free(&call, 1);
         size_next_page(&r, r.elements - elements, r.bytes - bytes);
-        if (rc == DR_OK && r.page_elements == PAGE_MAX) { /* small elements: a page is a piece */
-            rc = flush_piece(&r, err);
-        }
     }
     if (rc == DR_OK && type->kind == RD_BIG_STREAM) {
         rc = add_stream_state(&r, err);
@@ -329,5 +332,5 @@ enum dr_code rd_big_read(struct rd_store *s, const char *node, const struct dr_i
         rc = flush_piece(&r, err);
     }
     dr_str_fini(&r.piece);
-    return rc == DR_CONFLICT ? DR_OK : rc; /* WRONGTYPE */
+    return rc;
 }

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The encoding of big keys, and their digest. Pure.
+/* The encoding of big keys, and their digest.
  *
- * An element is the number of its parts, then the length and the bytes of each. Numbers are 32
+ * An element is the number of its strings, then the length and the bytes of each. Numbers are 32
  * bits, little-endian. */
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
-#include <zstd.h>
 
 #include "base/bytes.h"
 #include "store/redis/big_private.h"
 
-enum { NUMBER_BYTES = 4, ZSTD_LEVEL = 1, EXPIRING_FIELD_PARTS = 3 };
+enum { NUMBER_BYTES = 4, EXPIRING_FIELD_STRINGS = 3 };
 
 #define K RD_THE_KEY
 /* clang-format off */
@@ -53,15 +52,15 @@ static void add_number(struct dr_str *piece, size_t number)
     dr_str_addn(piece, bytes, NUMBER_BYTES);
 }
 
-void rd_element_begin(struct dr_str *piece, size_t part_count)
+void rd_element_begin(struct dr_str *piece, size_t string_count)
 {
-    add_number(piece, part_count);
+    add_number(piece, string_count);
 }
 
-void rd_element_add(struct dr_str *piece, const char *part, size_t bytes)
+void rd_element_add(struct dr_str *piece, const char *string, size_t bytes)
 {
     add_number(piece, bytes);
-    dr_str_addn(piece, part, bytes);
+    dr_str_addn(piece, string, bytes);
 }
 
 static bool take_bytes(struct rd_span *from, size_t bytes, struct rd_span *out)
@@ -84,7 +83,7 @@ static bool take_number(struct rd_span *from, uint32_t *out)
     return true;
 }
 
-static bool take_part(struct rd_span *from, struct rd_span *out)
+static bool take_string(struct rd_span *from, struct rd_span *out)
 {
     uint32_t bytes = 0;
     return take_number(from, &bytes) && take_bytes(from, bytes, out);
@@ -93,102 +92,83 @@ static bool take_part(struct rd_span *from, struct rd_span *out)
 bool rd_element_next(struct rd_span *piece, struct rd_element *out)
 {
     struct rd_span rest = *piece;
-    struct rd_span part;
-    if (!take_number(&rest, &out->part_count)) {
+    struct rd_span string;
+    if (!take_number(&rest, &out->string_count)) {
         return false;
     }
-    out->parts = rest;
-    for (uint32_t i = 0; i < out->part_count; i++) {
-        if (!take_part(&rest, &part)) {
+    out->strings = rest;
+    for (uint32_t i = 0; i < out->string_count; i++) {
+        if (!take_string(&rest, &string)) {
             return false;
         }
     }
-    out->parts.bytes -= rest.bytes;
+    out->strings.bytes -= rest.bytes;
     return take_bytes(piece, piece->bytes - rest.bytes, &out->whole);
 }
 
-struct rd_span rd_element_part(struct rd_element *e)
+struct rd_span rd_element_string(struct rd_element *e)
 {
-    struct rd_span part = {"", 0};
-    (void)take_part(&e->parts, &part);
-    return part;
+    struct rd_span string = {"", 0};
+    (void)take_string(&e->strings, &string);
+    return string;
 }
 
 /* ---- pieces ---- */
 
-uint64_t rd_piece_measure(const struct rd_big_type *type, struct rd_span piece,
-                          struct rd_limits *wanted)
+void rd_piece_measure(const struct rd_big_type *type, struct rd_span piece,
+                      struct rd_limits *wanted)
 {
     struct rd_element e;
-    uint64_t count = 0;
-    for (; rd_element_next(&piece, &e); count++) {
-        while (e.parts.bytes > 0) {
-            const size_t bytes = rd_element_part(&e).bytes;
+    while (rd_element_next(&piece, &e)) {
+        while (e.strings.bytes > 0) {
+            const size_t bytes = rd_element_string(&e).bytes;
             wanted->argument_bytes =
                 bytes > wanted->argument_bytes ? bytes : wanted->argument_bytes;
             wanted->string_bytes += type->kind == RD_BIG_STRING ? bytes : 0;
         }
     }
-    return count;
-}
-
-enum dr_code rd_pieces_append(struct dr_str *pieces, struct rd_span piece, struct dr_err *err)
-{
-    const size_t room = ZSTD_compressBound(piece.bytes);
-    char *frame = dr_malloc(room);
-    const size_t bytes =
-        frame == NULL ? 0 : ZSTD_compress(frame, room, piece.at, piece.bytes, ZSTD_LEVEL);
-    const bool is_made = frame != NULL && !ZSTD_isError(bytes);
-    if (is_made) {
-        dr_str_addn(pieces, frame, bytes);
-    }
-    dr_free(frame);
-    return is_made && !pieces->is_short ? DR_OK : dr_fail_nomem(err);
-}
-
-static bool is_well_formed(const struct rd_big_type *type, struct rd_span piece)
-{
-    struct rd_element e;
-    while (rd_element_next(&piece, &e)) {
-        if (e.part_count < type->parts) {
-            return false;
-        }
-    }
-    return piece.bytes == 0;
 }
 
 static enum dr_code fail_malformed(struct dr_err *err)
 {
-    return dr_fail(err, DR_CORRUPT, "redis: a piece of an archived key is malformed");
+    return dr_fail(err, DR_CORRUPT, "redis: an archived big key is malformed");
 }
 
-enum dr_code rd_pieces_visit(const struct rd_value *v, rd_piece_visitor visit, void *arg,
-                             struct dr_err *err)
+/* Takes a piece off `rest`. False if an element is malformed. */
+static bool cut_piece(const struct rd_big_type *type, struct rd_span *rest, struct rd_span *out)
+{
+    struct rd_span ahead = *rest;
+    size_t bytes = 0;
+    for (size_t count = 0; count < RD_PIECE_ELEMENTS && ahead.bytes > 0; count++) {
+        struct rd_element e;
+        if (!rd_element_next(&ahead, &e) || e.string_count < type->strings) {
+            return false;
+        }
+        if (count > 0 && bytes + e.whole.bytes > RD_PIECE_BYTES) {
+            break;
+        }
+        bytes += e.whole.bytes;
+    }
+    return take_bytes(rest, bytes, out);
+}
+
+enum dr_code rd_pieces_visit(const struct rd_value *v, const struct dr_parts *parts,
+                             rd_piece_visitor visit, void *arg, struct dr_err *err)
 {
     const struct rd_big_type *type = rd_big_type_of(v->type, v->type_bytes);
-    struct rd_span rest = {v->payload, v->payload_bytes};
-    uint64_t left = v->raw_bytes;
-    enum dr_code rc = type == NULL ? fail_malformed(err) : DR_OK;
-    while (rc == DR_OK && rest.bytes > 0) {
-        struct rd_span frame;
-        const uint64_t bytes = ZSTD_getFrameContentSize(rest.at, rest.bytes);
-        if (bytes == 0 || bytes > left || bytes > UINT32_MAX ||
-            !take_bytes(&rest, ZSTD_findFrameCompressedSize(rest.at, rest.bytes), &frame)) {
-            return fail_malformed(err);
+    const bool is_out_of_reach = v->big.part_count > 0 && (parts == NULL || parts->get == NULL);
+    enum dr_code rc = type == NULL || is_out_of_reach ? fail_malformed(err) : DR_OK;
+    for (uint64_t i = 0; rc == DR_OK && i <= v->big.part_count; i++) {
+        const void *data = v->payload;
+        size_t bytes = v->payload_bytes;
+        if (i < v->big.part_count) {
+            rc = parts->get(parts->arg, v->big.first_part + i, &data, &bytes, err);
         }
-        char *raw = dr_malloc(bytes);
-        if (raw == NULL) {
-            return dr_fail_nomem(err);
+        for (struct rd_span rest = {data, bytes}, piece; rc == DR_OK && rest.bytes > 0;) {
+            rc = cut_piece(type, &rest, &piece) ? visit(arg, piece, err) : fail_malformed(err);
         }
-        const struct rd_span piece = {raw, bytes};
-        rc = ZSTD_decompress(raw, bytes, frame.at, frame.bytes) == bytes &&
-                     is_well_formed(type, piece)
-                 ? visit(arg, piece, err)
-                 : fail_malformed(err);
-        dr_free(raw);
-        left -= bytes;
     }
-    return rc == DR_OK && left > 0 ? fail_malformed(err) : rc;
+    return rc;
 }
 
 /* ---- the digest ---- */
@@ -196,30 +176,31 @@ enum dr_code rd_pieces_visit(const struct rd_value *v, rd_piece_visitor visit, v
 static bool expires_before(struct rd_element e, int64_t horizon_ms)
 {
     char text[24] = "";
-    (void)rd_element_part(&e);
-    (void)rd_element_part(&e);
-    const struct rd_span expiry = rd_element_part(&e);
+    (void)rd_element_string(&e);
+    (void)rd_element_string(&e);
+    const struct rd_span expiry = rd_element_string(&e);
     memcpy(text, expiry.at, expiry.bytes < sizeof text ? expiry.bytes : sizeof text - 1);
     return strtoll(text, NULL, 10) < horizon_ms;
 }
 
-enum dr_code rd_digest_add(void *digest, struct rd_span piece, struct dr_err *err)
+void rd_digest_add(struct rd_digest *d, const struct rd_big_type *type, int64_t horizon_ms,
+                   struct rd_span piece)
 {
-    struct rd_digest *d = digest;
     struct rd_element e;
-    (void)err;
     while (rd_element_next(&piece, &e)) {
-        if (d->type->kind == RD_BIG_HASH && e.part_count == EXPIRING_FIELD_PARTS &&
-            expires_before(e, d->horizon_ms)) {
+        if (type->kind == RD_BIG_HASH && e.string_count == EXPIRING_FIELD_STRINGS &&
+            expires_before(e, horizon_ms)) {
             continue;
         }
-        XXH128_hash_t hash = XXH3_128bits(e.whole.at, e.whole.bytes);
-        if (d->type->is_ordered) {
-            hash = XXH3_128bits_withSeed(&hash, sizeof hash, d->elements);
-        }
+        const XXH128_hash_t hash =
+            XXH3_128bits_withSeed(e.whole.at, e.whole.bytes, type->is_ordered ? d->elements : 0);
         d->low += hash.low64;
         d->high += hash.high64;
         d->elements++;
     }
-    return DR_OK;
+}
+
+bool rd_digest_same(const struct rd_digest *a, const struct rd_digest *b)
+{
+    return a->elements == b->elements && a->low == b->low && a->high == b->high;
 }

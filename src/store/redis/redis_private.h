@@ -313,13 +313,21 @@ bool rd_spec_has_type(const struct rd_spec *p, const char *type);
 bool rd_spec_has_collections(const struct rd_spec *p);
 
 /* ---- value.c: what of a key is archived ---- */
+/* Equal for equal contents; see big_private.h. */
+struct rd_digest {
+    uint64_t elements, low, high;
+};
+struct rd_big {
+    struct rd_digest digest;
+    uint64_t bytes; /* of all elements, encoded */
+    uint64_t first_part, part_count;
+};
 struct rd_value {
     const void *payload; /* DUMP's, or the string itself */
     bool is_plain;       /* the string itself */
-    bool is_big;         /* its pieces (big_private.h), which hold */
-    uint64_t elements;   /* this many elements */
-    uint64_t raw_bytes;  /* of this size together */
-    bool is_other_type;  /* a string was looked for and something else is there */
+    bool is_big;         /* the last of its elements; `big` has the rest */
+    struct rd_big big;
+    bool is_other_type; /* a string was looked for and something else is there */
     size_t payload_bytes;
     const char *type; /* not terminated */
     size_t type_bytes;

@@ -341,6 +341,7 @@ enum dr_code rd_restore(void *impl, const struct dr_range *range, const struct d
     }
     run->s = s;
     run->node = range->node;
+    run->parts = range->parts;
     run->batch = batch;
     run->tally = tally;
     run->overwrite = p != NULL && p->overwrite;

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/fault.h"
-#include "base/hash.h"
 #include "store/redis/restore_private.h"
 
 #define TEMPORARY_MS_TEXT "600000"
@@ -21,9 +20,10 @@ struct building {
     struct dr_item name;
     struct dr_arena *arena; /* for the commands of one transaction */
     struct rd_limits wanted;
-    uint64_t raw_bytes;    /* of the pieces written */
-    uint64_t string_bytes; /* of a string, written */
-    int64_t horizon_ms;    /* fields that expire earlier may be gone before they are read back */
+    struct rd_digest whole, lasting; /* of the archived value: all of it, and up to the horizon */
+    uint64_t raw_bytes;              /* of the pieces written */
+    uint64_t string_bytes;           /* of a string, written */
+    int64_t horizon_ms; /* fields that expire earlier may be gone before they are read back */
     /* The open transaction. */
     size_t commands;
     const char **argv;
@@ -35,11 +35,11 @@ struct building {
 uint64_t rd_big_memory(const struct rd_value *v)
 {
     const struct rd_big_type *type = rd_big_type_of(v->type, v->type_bytes);
-    const uint64_t bytes = v->raw_bytes + v->raw_bytes / 4;
+    const uint64_t bytes = v->big.bytes + v->big.bytes / 4;
     if (type != NULL && type->kind == RD_BIG_STRING) { /* the server allocates ahead */
         return bytes + (bytes < STRING_SLACK_BYTES ? bytes : STRING_SLACK_BYTES);
     }
-    return bytes + v->elements * (type == NULL ? 0 : type->overhead_bytes);
+    return bytes + v->big.digest.elements * (type == NULL ? 0 : type->overhead_bytes);
 }
 
 /* ---- transactions ---- */
@@ -180,7 +180,7 @@ static void send_chunks(struct building *b, struct rd_span piece, struct dr_err 
         end_command(b, err);
     }
     while (rd_element_next(&piece, &e)) {
-        const struct rd_span chunk = rd_element_part(&e);
+        const struct rd_span chunk = rd_element_string(&e);
         (void)snprintf(offset, sizeof offset, "%" PRIu64, b->string_bytes);
         begin_command(b, "SETRANGE");
         add_text(b, offset);
@@ -194,19 +194,19 @@ static void send_entries(struct building *b, struct rd_span piece, struct dr_err
 {
     struct rd_element e;
     while (rd_element_next(&piece, &e)) {
-        const struct rd_span id = rd_element_part(&e);
+        const struct rd_span id = rd_element_string(&e);
         begin_command(b, id.bytes > 0 ? "XADD" : "XSETID");
         if (id.bytes > 0) {
             add_word(b, id);
-            while (e.parts.bytes > 0) {
-                add_word(b, rd_element_part(&e));
+            while (e.strings.bytes > 0) {
+                add_word(b, rd_element_string(&e));
             }
         } else {
-            add_word(b, rd_element_part(&e));
+            add_word(b, rd_element_string(&e));
             add_text(b, "ENTRIESADDED");
-            add_word(b, rd_element_part(&e));
+            add_word(b, rd_element_string(&e));
             add_text(b, "MAXDELETEDID");
-            add_word(b, rd_element_part(&e));
+            add_word(b, rd_element_string(&e));
         }
         end_command(b, err);
     }
@@ -217,13 +217,13 @@ static void send_members(struct building *b, struct rd_span piece, struct dr_err
     struct rd_element e;
     begin_command(b, b->type->write_command);
     while (rd_element_next(&piece, &e)) {
-        const struct rd_span first = rd_element_part(&e);
+        const struct rd_span first = rd_element_string(&e);
         if (b->type->kind == RD_BIG_ZSET) {
-            add_word(b, rd_element_part(&e));
+            add_word(b, rd_element_string(&e));
         }
         add_word(b, first);
         if (b->type->kind == RD_BIG_HASH) {
-            add_word(b, rd_element_part(&e));
+            add_word(b, rd_element_string(&e));
         }
     }
     end_command(b, err);
@@ -233,11 +233,11 @@ static void send_field_expiries(struct building *b, struct rd_span piece, struct
 {
     struct rd_element e;
     while (rd_element_next(&piece, &e)) {
-        if (e.part_count > b->type->parts) {
-            const struct rd_span field = rd_element_part(&e);
-            (void)rd_element_part(&e);
+        if (e.string_count > b->type->strings) {
+            const struct rd_span field = rd_element_string(&e);
+            (void)rd_element_string(&e);
             begin_command(b, "HPEXPIREAT");
-            add_word(b, rd_element_part(&e));
+            add_word(b, rd_element_string(&e));
             add_text(b, "FIELDS");
             add_text(b, "1");
             add_word(b, field);
@@ -252,7 +252,7 @@ static enum dr_code send_piece(struct building *b, struct rd_span piece, struct 
     size_t words = 0;
     struct rd_element e;
     for (struct rd_span rest = piece; rd_element_next(&rest, &e);) {
-        words += e.part_count;
+        words += e.string_count;
     }
     enum dr_code rc = begin_transaction(b, words, err);
     if (rc != DR_OK) {
@@ -278,7 +278,7 @@ static enum dr_code send_piece(struct building *b, struct rd_span piece, struct 
 static enum dr_code check_room(struct building *b, struct dr_err *err)
 {
     const struct rd_entry *e = b->e;
-    const double done = b->string_bytes > 0 ? 1 : (double)b->raw_bytes / (double)e->value.raw_bytes;
+    const double done = b->string_bytes > 0 ? 1 : (double)b->raw_bytes / (double)e->value.big.bytes;
     const uint64_t need = (uint64_t)((double)e->memory_bytes * (1 - done)) + RD_PIECE_BYTES +
                           2 * b->wanted.argument_bytes + rd_room_growth(b->n, 1, 1);
     enum dr_code rc = DR_OK;
@@ -427,7 +427,7 @@ static enum dr_code build(struct building *b, struct dr_err *err)
         rc = check_room(b, err);
     }
     if (rc == DR_OK) {
-        rc = rd_pieces_visit(&b->e->value, write_piece, b, err);
+        rc = rd_pieces_visit(&b->e->value, b->run->parts, write_piece, b, err);
         rc = rc == DR_NOT_FOUND ? fail_disturbed(b, err) : rc;
     }
     if (rc == DR_OK) {
@@ -443,24 +443,39 @@ static enum dr_code measure_piece(void *arg, struct rd_span piece, struct dr_err
 {
     struct building *b = arg;
     (void)err;
-    (void)rd_piece_measure(b->type, piece, &b->wanted);
+    rd_piece_measure(b->type, piece, &b->wanted);
+    rd_digest_add(&b->whole, b->type, 0, piece);
+    rd_digest_add(&b->lasting, b->type, b->horizon_ms, piece);
     return DR_OK;
+}
+
+/* Reads the archived value once. From then on the entry's digest ends at the horizon. */
+static enum dr_code measure(struct building *b, struct dr_err *err)
+{
+    struct rd_value *v = &b->e->value;
+    struct dr_err why;
+    enum dr_code rc = rd_pieces_visit(v, b->run->parts, measure_piece, b, &why);
+    if (rc == DR_OK && !rd_digest_same(&b->whole, &v->big.digest)) {
+        rc = dr_fail(&why, DR_CORRUPT, "the archived parts of this key do not belong together");
+    }
+    v->big.digest = b->lasting;
+    if (rc == DR_CORRUPT) {
+        return rd_reject(b->run, b->e, DR_REJECT_DAMAGED, why.msg, err);
+    }
+    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }
 
 /* Settles the entry if it is damaged, there already, or beyond the server's limits. */
 static enum dr_code prepare(struct building *b, struct dr_err *err)
 {
     struct rd_restoring *run = b->run;
-    struct dr_err why;
     int64_t now_ms = 0;
-    enum dr_code rc = rd_pieces_visit(&b->e->value, measure_piece, b, &why);
-    if (rc != DR_OK) {
-        return rc == DR_CORRUPT ? rd_reject(run, b->e, DR_REJECT_DAMAGED, why.msg, err)
-                                : dr_fail_nomem(err);
-    }
-    rc = rd_read_clock(run->s, b->n, &now_ms, err);
+    enum dr_code rc = rd_read_clock(run->s, b->n, &now_ms, err);
     b->horizon_ms = (now_ms == RD_CLOCK_UNKNOWN ? dr_wall_now() : now_ms) + TEMPORARY_MS;
     if (rc == DR_OK) {
+        rc = measure(b, err);
+    }
+    if (rc == DR_OK && b->e->state != RD_SETTLED) {
         rc = judge_existing(b, err);
     }
     if (rc != DR_OK || b->e->state == RD_SETTLED) {
@@ -477,7 +492,7 @@ enum dr_code rd_restore_big(struct rd_restoring *run, struct rd_entry *e, struct
                          .n = e->node,
                          .type = rd_big_type_of(e->value.type, e->value.type_bytes),
                          .arena = dr_arena_create(RD_PIECE_BYTES)};
-    const uint64_t number = dr_fnv1a(DR_FNV_START, &e->value.raw_bytes, sizeof e->value.raw_bytes);
+    const uint64_t number = e->value.big.digest.low;
     enum dr_code rc = b.arena == NULL ? dr_fail_nomem(err) : prepare(&b, err);
     if (rc != DR_OK || e->state == RD_SETTLED) {
         goto out;
@@ -496,5 +511,5 @@ enum dr_code rd_restore_big(struct rd_restoring *run, struct rd_entry *e, struct
     }
 out:
     dr_arena_destroy(b.arena);
-    return rc == DR_STOPPED ? DR_OK : rc;
+    return rc == DR_STOPPED && e->state == RD_SETTLED ? DR_OK : rc;
 }

@@ -41,6 +41,7 @@ struct rd_group {
 struct rd_restoring {
     struct rd_store *s;
     const char *node;
+    const struct dr_parts *parts;
     const struct dr_batch *batch;
     struct dr_tally *tally;
     bool overwrite;

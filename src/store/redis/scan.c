@@ -207,7 +207,7 @@ static size_t look_size(const struct rd_store *s, uint64_t bytes_each)
 /* Reading the values of picked keys into a batch. */
 struct fetching {
     struct rd_store *s;
-    const char *node;
+    const struct dr_range *range;
     const struct picked *picked;
     const struct dr_budget *budget;
     struct dr_batch *batch;
@@ -246,8 +246,8 @@ static enum dr_code read_sizes(struct fetching *f, struct dr_err *err)
     memset(f->size, 0, p->count * sizeof *f->size);
     s->short_strings += p->count;
     return is_needed
-               ? rd_sizes(s, f->node, p->item, rd_spec_has_collections(s->spec) ? p->type : NULL,
-                          p->count, f->size, err)
+               ? rd_sizes(s, f->range->node, p->item,
+                          rd_spec_has_collections(s->spec) ? p->type : NULL, p->count, f->size, err)
                : DR_OK;
 }
 
@@ -255,8 +255,8 @@ static enum dr_code add_pieces(struct fetching *f, bool *needs_whole_out, struct
 {
     f->s->short_strings = 0;
     f->batch->read_mark = 0; /* the WATCHes end here */
-    return rd_big_take(f->s, f->node, &f->picked->item[f->done], f->picked->type[f->done], f->batch,
-                       needs_whole_out, err);
+    return rd_big_take(f->s, f->range, &f->picked->item[f->done], f->picked->type[f->done],
+                       f->batch, needs_whole_out, err);
 }
 
 static enum dr_code add_value(struct fetching *f, struct rd_value *v, struct dr_err *err)
@@ -274,7 +274,7 @@ static enum dr_code add_value(struct fetching *f, struct rd_value *v, struct dr_
     if (rc != DR_OK || !needs_whole) {
         return rc;
     }
-    rc = rd_check_limits(f->s, f->node, key, wanted, err);
+    rc = rd_check_limits(f->s, f->range->node, key, wanted, err);
     if (rc == DR_REFUSED) {
         rd_explain_kept(key, err);
     }
@@ -299,8 +299,8 @@ static enum dr_code add_whole(struct fetching *f, size_t count, struct dr_err *e
     const bool watch = !are_strings && batch->read_mark != 0 && s->watched == batch->count &&
                        batch->count + count <= RD_WATCHED_MAX;
     const uint64_t redirects = s->redirects;
-    enum dr_code rc = are_strings ? rd_look_strings(s, f->node, item, count, &look, err)
-                                  : rd_look(s, f->node, item, count, watch, &look, err);
+    enum dr_code rc = are_strings ? rd_look_strings(s, f->range->node, item, count, &look, err)
+                                  : rd_look(s, f->range->node, item, count, watch, &look, err);
     for (size_t c = 0; watch && rc == DR_OK && c < look.call_count; c++) {
         look.call[c].to->watch_mark = s->mark;
     }
@@ -371,7 +371,7 @@ enum dr_code rd_take(struct rd_store *s, const struct dr_range *range, const str
         return rc;
     }
     struct fetching f = {
-        .s = s, .node = range->node, .picked = &picked, .budget = budget, .batch = batch};
+        .s = s, .range = range, .picked = &picked, .budget = budget, .batch = batch};
     dr_str_init(&f.text);
     rc = add_values(&f, err);
     dr_str_fini(&f.text);

@@ -3,7 +3,7 @@
  *
  *     [1, type, DUMP payload, expiry]               any type
  *     [2, the string, expiry]                       where a job takes only strings
- *     [3, type, pieces, expiry, elements, bytes]    big keys
+ *     [3, type, elements, expiry, six numbers]      big keys
  *
  * An expiry is absolute, or null. docs/archive-format.md has the details. */
 #include <assert.h>
@@ -13,7 +13,7 @@
 #include "store/redis/redis_private.h"
 
 enum { DUMP_FORM = 1, PLAIN_FORM = 2, BIG_FORM = 3 };
-enum { DUMP_PARTS = 4, PLAIN_PARTS = 3, BIG_PARTS = 6 };
+enum { DUMP_PARTS = 4, PLAIN_PARTS = 3, BIG_PARTS = 10 };
 enum { CALLS_PER_KEY = 3, FOOTER_BYTES = 10 };
 
 const char *rd_schema(void)
@@ -34,8 +34,12 @@ enum dr_code rd_value_encode(const struct rd_value *v, struct dr_str *out, struc
         {.type = DR_V_TEXT, .data = v->type, .len = v->type_bytes},
         {.type = DR_V_BLOB, .data = v->payload, .len = v->payload_bytes},
         {.type = v->expires_ms < 0 ? DR_V_NULL : DR_V_INT, .i = v->expires_ms},
-        {.type = DR_V_INT, .i = (int64_t)v->elements},
-        {.type = DR_V_INT, .i = (int64_t)v->raw_bytes},
+        {.type = DR_V_INT, .i = (int64_t)v->big.first_part},
+        {.type = DR_V_INT, .i = (int64_t)v->big.part_count},
+        {.type = DR_V_INT, .i = (int64_t)v->big.bytes},
+        {.type = DR_V_INT, .i = (int64_t)v->big.digest.elements},
+        {.type = DR_V_INT, .i = (int64_t)v->big.digest.low},
+        {.type = DR_V_INT, .i = (int64_t)v->big.digest.high},
     };
     dr_str_clear(out);
     if (v->is_plain) {
@@ -62,7 +66,10 @@ enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out, s
                                  .expires_ms = part[2].type == DR_V_NULL ? -1 : part[2].i};
         return DR_OK;
     }
-    const bool is_big = count == BIG_PARTS && part[4].type == DR_V_INT && part[5].type == DR_V_INT;
+    bool is_big = count == BIG_PARTS;
+    for (uint32_t i = DUMP_PARTS; i < count; i++) {
+        is_big = is_big && part[i].type == DR_V_INT;
+    }
     if ((count != DUMP_PARTS && !is_big) || part[0].type != DR_V_INT ||
         part[0].i != (is_big ? BIG_FORM : DUMP_FORM) || part[1].type != DR_V_TEXT ||
         part[2].type != DR_V_BLOB || part[2].len == 0 ||
@@ -71,14 +78,19 @@ enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out, s
     }
     *out = (struct rd_value){
         .is_big = is_big,
-        .elements = is_big ? (uint64_t)part[4].i : 0,
-        .raw_bytes = is_big ? (uint64_t)part[5].i : 0,
         .type = part[1].data,
         .type_bytes = part[1].len,
         .payload = part[2].data,
         .payload_bytes = part[2].len,
         .expires_ms = part[3].type == DR_V_NULL ? -1 : part[3].i,
     };
+    if (is_big) {
+        out->big = (struct rd_big){
+            .first_part = (uint64_t)part[4].i,
+            .part_count = (uint64_t)part[5].i,
+            .bytes = (uint64_t)part[6].i,
+            .digest = {(uint64_t)part[7].i, (uint64_t)part[8].i, (uint64_t)part[9].i}};
+    }
     return DR_OK;
 }
 
