@@ -3,7 +3,8 @@
 """Deletes USERS users with 20 rows each in six tables, half of a shop, while an application uses it.
 
 Usage: bench_family.py BUILD DIR [USERS] [mariadb|postgres|sqlite ...]
-Each contestant gets a fresh copy. Commits are durable. drover's time includes its plan, archive and verification."""
+Each contestant gets a fresh copy. Commits are durable. drover's time includes its plan, archive and verification.
+Its purge is then rolled back, without the application."""
 import os
 import pathlib
 import re
@@ -36,13 +37,12 @@ def level_by_level(site: Any) -> None:
         site.sql(f"DELETE FROM users WHERE id IN ({keys['users']})")
 
 
-def drover(site: Any) -> str:
+def run(site: Any, *words: str) -> str:
     """Returns its batch times and peak memory. The memory is sampled, since a child's rusage includes Python's."""
     peak_kb = 0
     with tempfile.TemporaryFile("w+") as log:
         process = subprocess.Popen(
-            [site.program, "--data", site.data, "--log-level", "debug", "sql", "purge", "--url", site.url, "--yes",
-             "--table", "users", "--where", "has_left = 1", "--with-children"], stdout=log, stderr=log)
+            [site.program, "--data", site.data, "--log-level", "debug", *words, "--yes"], stdout=log, stderr=log)
         while process.poll() is None:
             for kb in re.findall(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text()):
                 peak_kb = int(kb)
@@ -52,6 +52,18 @@ def drover(site: Any) -> str:
     assert process.returncode == 0, text[-2000:]
     ms = [float(ms) for ms in re.findall(r"batch .* items=[1-9]\d* ms=([\d.]+)", text)]
     return f"; batches: median {statistics.median(ms):.0f} ms, max {max(ms):.0f} ms; peak memory {peak_kb // 1024} MiB"
+
+
+def drover(site: Any) -> str:
+    return run(site, "sql", "purge", "--url", site.url, "--table", "users", "--where", "has_left = 1",
+               "--with-children")
+
+
+def roll_back(site: Any, users: int) -> None:
+    start = time.monotonic()
+    details = run(site, "rollback", "1")
+    print(f"{site.kind:9}{'rollback':15}{time.monotonic() - start:6.2f} s{details}", flush=True)
+    assert site.numbers("SELECT count(*) FROM payments") == [6 * users]
 
 
 def measure(site: Any, users: int) -> None:
@@ -76,6 +88,7 @@ def measure(site: Any, users: int) -> None:
               flush=True)
         if site.kind == "sqlite":
             site.sql("PRAGMA foreign_keys = OFF")
+    roll_back(site, users)
 
 
 def main() -> None:

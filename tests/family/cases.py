@@ -13,46 +13,15 @@ import sys
 import time
 import urllib.request
 
+import rollbacks  # noqa: F401 (it registers its cases)
+from checks import (BLOCKED, DENIED, EARLY, GO_ON, INPUT, KILLED, LEFT, NOT_FOUND, REFUSED, ROLLBACK, USAGE,
+                    check_purged, check_restored, roll_back, same, wait_for)
 from drawn import Drawn
 from schema import Schema
 from shop import CHILDREN, Application, Site, SqlError, create_shop, kind_of
 from ports import reserve_port
 from sql_cases import ALL, INNODB, IS_LONG, POOLS, SERVERS, case, run_cases
 from tcp_proxy import Rule, TcpProxy
-
-LEFT = ["--table", "users", "--where", "has_left = 1", "--with-children"]
-GO_ON = ["run", "1", "--yes"]
-ROLLBACK = ["rollback", "1", "--yes"]
-KILLED, USAGE, REFUSED, INPUT, DENIED, EARLY, BLOCKED, NOT_FOUND = -9, 2, 3, 4, 5, 8, 9, 11
-
-
-def same(found, wanted):
-    assert found == wanted, f"found {str(found)[:700]}\nwanted {str(wanted)[:700]}"
-
-
-def wait_for(condition):
-    limit = time.monotonic() + 200
-    while not condition():
-        assert time.monotonic() < limit
-        time.sleep(0.05)
-
-
-def check_purged(site, schema):
-    same(site.content(), schema.after)
-    report = site.report()
-    same({t["table"]: t["deleted"] for t in report["certificate"]["tables"] if t["deleted"]}, schema.deleted)
-    same((report["erased"], report["certificate"]["verified"]), (sum(schema.deleted.values()), True))
-
-
-def roll_back(site, before):
-    site.drover(*ROLLBACK)
-    check_restored(site, before)
-
-
-def check_restored(site, before):
-    same(site.content(), before)
-    report = site.report()
-    same((report["put_back"], report["conflicts"], report.get("certificate")), (report["erased"], 0, None))
 
 
 def follow_advice(site):
@@ -133,7 +102,7 @@ def test_kills_at_fault_points_change_nothing(site):
         site.purge(*options, "--idempotency-key", "k")
         check_purged(site, schema)
         if point in back:
-            nth = 2 if is_put or point.startswith("family") else 1  # the rows need at least two batches
+            nth = 2 if point.startswith("family") else 1  # the rows need at least two batches
             site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT=f"{point}@{nth}=kill")
         roll_back(site, schema.before)
     site.forget()
@@ -215,10 +184,11 @@ def test_kept_and_referenced_rows_stay_whole(site):
     interrupt(site, *LEFT, "--keep", "invoices")
     site.sql("INSERT INTO invoices VALUES (5); UPDATE users SET has_left = 0 WHERE id = 7;"
              "INSERT INTO users VALUES (9, 1, 'later')")
-    site.drover(*GO_ON)
+    site.drover(*GO_ON, code=BLOCKED)
     same(site.numbers("SELECT parent FROM addresses"), [2, 3, 4, 5, 6, 7, 8])
     wanted = dict(chosen=4, kept=1, remaining=1, no_longer_selected=1, selected_later=1, deleted=20, verified=False)
     assert wanted.items() <= site.report()["certificate"].items()
+    site.drover("stop", "1", "--yes")
     site.purge(*LEFT[:-1], "--skip-referenced")
     same(site.numbers("SELECT id FROM users"), [2, 3, 4, 5, 6, 7, 8])
 
@@ -238,7 +208,7 @@ def test_a_new_user_does_not_inherit_in_a_rollback(site):
     same((report["put_back"], report["conflicts"]), (20, 40))
     listed = report["conflict_list"]["first"]
     same(len({json.dumps(line) for line in listed}), 40)
-    same(list(map(json.loads, pathlib.Path(report["conflict_list"]["path"]).read_text().splitlines())), listed)
+    same(site.listed(), listed)
     same(sorted(line["key"]["id"] for line in listed if line["table"] == "users"), [1, 3])
     assert '{"id":3}' in site.drover("report", "1")
 
@@ -252,8 +222,8 @@ def test_a_ring_with_a_conflict_does_not_cost_the_others(site):
     site.sql("UPDATE users SET friend = 7 - id WHERE id < 7")
     site.purge(*LEFT)
     site.sql("DELETE FROM teams WHERE id = 2; UPDATE users SET mail = 2")
-    site.drover(*ROLLBACK)
-    same((site.numbers("SELECT id FROM users"), site.report()["conflicts"]), ([3, 4, 7], 4))
+    site.drover(*ROLLBACK, code=BLOCKED)
+    same((site.numbers("SELECT id FROM users"), site.counts()), ([3, 4, 7], (2, 2, 2, 0)))
 
 
 @case(*ALL)
@@ -310,9 +280,10 @@ def test_no_child_slips_in_by_a_unique_index(site):
              "INSERT INTO users VALUES (1, 1, 7), (2, 0, 8)")
     proxy = TcpProxy(site.server.port)
     rule = Rule("delay", rb'DELETE FROM "drover"."users"')
+    site.drover("sql", "purge", "--url", site.url_through(proxy), "--yes", *LEFT, code=KILLED,
+                DROVER_FAULT="family.collected=kill")  # so that the rule misses the plan's rehearsal
     proxy.set(rule)
-    url = site.url_through(proxy)
-    purge = site.start("sql", "purge", "--url", url, "--yes", *LEFT)
+    purge = site.start(*GO_ON)
     try:
         wait_for(lambda: rule.seen or purge.poll() is not None)
         site.insert("posts", [[7]])
@@ -423,7 +394,7 @@ def test_late_orphans_go_at_every_level_and_no_new_row_inherits_them(site):
     site.insert("tags", [[1]] * 7)  # more than a batch
     site.sql("INSERT INTO orders VALUES (3, 2); INSERT INTO claims VALUES (4)")
     site.drover(*GO_ON, code=KILLED, DROVER_FAULT="family.committed@2=kill")
-    site.drover(*GO_ON)
+    site.drover(*GO_ON, code=BLOCKED)
     same((site.numbers("SELECT id FROM items"), site.numbers("SELECT i FROM tags")), ([2, 3, 4, 9], []))
     assert dict(deleted=14, orphans=1, verified=False).items() <= site.report()["certificate"].items()
     site.sql("INSERT INTO orders VALUES (5, 2)")

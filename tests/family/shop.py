@@ -14,7 +14,7 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
-from sql_database import Database  # noqa: E402
+from sql_database import HERE, Database  # noqa: E402
 from sql_wire import SqlError, Sqlite  # noqa: E402
 
 # Table, parent, and rows for each user: 20 with the user's own.
@@ -119,6 +119,15 @@ class Site:
     def report(self):
         return json.loads(self.drover("report", "1", "--json"))
 
+    def counts(self):
+        """Of operation 1's rollback: undone, conflicts, misfits and damaged."""
+        items = json.loads(self.drover("status", "1", "--json"))["items"]
+        return tuple(items[name] for name in ("undone", "conflicts", "misfits", "damaged"))
+
+    def listed(self):
+        return [json.loads(line) for path in pathlib.Path(self.data).rglob("conflicts.jsonl")
+                for line in path.read_text().splitlines() if line.strip()]
+
 
 def create_shop(site, users, rule="CASCADE"):
     """The users with odd numbers have left."""
@@ -193,3 +202,27 @@ class Application(threading.Thread):
         ms = sorted(self.ms)
         return (f"{len(ms)} transactions, p50 {ms[len(ms) // 2]:.1f} ms, p99 {ms[len(ms) * 99 // 100]:.1f} ms, "
                 f"max {ms[-1]:.0f} ms, errors {dict(self.errors)}")
+
+
+class Backup:
+    """A copy of the stopped server's files."""
+
+    def __init__(self, site):
+        self.site = site
+        self.path = f"{site.server.folder}/data" if site.server else f"{site.folder}/app.db"
+        self.while_stopped("halt", f"cp -a {self.path} {self.path}.backup")
+
+    def restore(self):
+        self.while_stopped("crash", f"rm -r {self.path} && mv {self.path}.backup {self.path}")
+
+    def while_stopped(self, how, command):
+        def control(verb):
+            if self.site.server:
+                subprocess.run([HERE / "sql_server.sh", verb, self.site.server.folder], check=True,
+                               stdout=subprocess.DEVNULL)
+        self.site.db.close()
+        control(how)
+        subprocess.run(command, shell=True, check=True)
+        control("again")
+        self.site.db = self.site.connect()
+        self.site.db.query("USE drover" if self.site.dialect == "mariadb" else "SELECT 1")

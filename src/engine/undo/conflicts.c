@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Stores the list of a rollback's conflicts and shows it. No state. */
+/* Reads the list of a rollback's conflicts and shows it. No state. */
 #include "engine/undo/conflicts.h"
 
 #include <errno.h>
@@ -46,44 +46,6 @@ static void add_json(struct dr_str *out, const json_t *value)
     }
     dr_str_add(out, text);
     dr_free(text);
-}
-
-void dr_conflicts_add(struct dr_str *lines, const char *table, json_t *key, const char *reason)
-{
-    json_t *line = json_pack("{s:s, s:o, s:s}", "table", table, "key", key, "reason", reason);
-    add_json(lines, line);
-    dr_str_addc(lines, '\n');
-    json_decref(line);
-}
-
-static enum dr_code replace_tail(int fd, const char *path, uint64_t offset,
-                                 const struct dr_str *lines, struct dr_err *err)
-{
-    if (lseek(fd, 0, SEEK_END) > (off_t)offset && ftruncate(fd, (off_t)offset) != 0) {
-        return dr_fail_errno(err, errno, "truncate", path);
-    }
-    enum dr_code rc = dr_file_write_all(fd, path, dr_str_text(lines), lines->len, err);
-    return rc == DR_OK ? dr_file_sync(fd, path, err) : rc;
-}
-
-enum dr_code dr_conflicts_write(const char *data_dir, int64_t op_id, uint64_t offset,
-                                const struct dr_str *lines, struct dr_err *err)
-{
-    char path[PATH_MAX];
-    int fd = -1;
-    if (lines->is_short) {
-        return dr_fail_nomem(err);
-    }
-    if (access(path_of(data_dir, op_id, file_name, path), F_OK) != 0 && lines->len == 0) {
-        return DR_OK;
-    }
-    enum dr_code rc = dr_file_open(path, O_WRONLY | O_CREAT | O_APPEND, &fd, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = replace_tail(fd, path, offset, lines, err);
-    (void)close(fd);
-    return rc == DR_OK && offset == 0 ? dr_dir_sync(path_of(data_dir, op_id, "", path), err) : rc;
 }
 
 void dr_conflicts_take(json_t *list, const char *text, size_t count_max)

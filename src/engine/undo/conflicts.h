@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The list of rows that a rollback could not put back: DIR/archive/op-N/conflicts.jsonl, with one
  * {"table", "key", "reason"} on each line. It holds keys, so it expires with the archive.
- * One writer for each operation, and any readers. Blocks. */
+ * undo.h writes it. Blocks. */
 #ifndef DR_ENGINE_UNDO_CONFLICTS_H
 #define DR_ENGINE_UNDO_CONFLICTS_H
 
@@ -15,11 +15,6 @@ enum { DR_CONFLICTS_SHOWN_MAX = 100 };
 /* Both return `path`. */
 const char *dr_conflicts_folder(const char *data_dir, int64_t op_id, char path[PATH_MAX]);
 const char *dr_conflicts_path(const char *data_dir, int64_t op_id, char path[PATH_MAX]);
-/* Appends a line. Takes over `key`, an object of columns and values; NULL means out of memory. */
-void dr_conflicts_add(struct dr_str *lines, const char *table, json_t *key, const char *reason);
-/* Replaces everything from byte `offset` on. Durable. Creates no empty file. */
-DR_MUST enum dr_code dr_conflicts_write(const char *data_dir, int64_t op_id, uint64_t offset,
-                                        const struct dr_str *lines, struct dr_err *err);
 /* {"path", "first": [at most DR_CONFLICTS_SHOWN_MAX]}, or NULL if there is no list. Release it with
  * json_decref. */
 DR_MUST enum dr_code dr_conflicts_read(const char *data_dir, int64_t op_id, json_t **out,

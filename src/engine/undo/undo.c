@@ -39,7 +39,7 @@ void dr_undo_discard(struct dr_undo *u)
 }
 
 static void add_line(struct dr_undo *u, uint64_t position, const char *table,
-                     const struct dr_reject *reject, uint64_t items)
+                     const struct dr_reject *reject, uint64_t items, json_t *more)
 {
     json_t *key = json_loads(reject->key, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
     json_t *line = json_pack(
@@ -48,7 +48,8 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
         dr_fate_name(dr_reject_fate(reject->cause)), "cause", dr_reject_cause_name(reject->cause),
         "items", (json_int_t)items, "round", (json_int_t)u->round, "step", (json_int_t)u->step_id,
         "batch", (json_int_t)position);
-    char *text = line == NULL ? NULL : dr_json_text_in_order(line);
+    bool is_whole = line != NULL && (more == NULL || json_object_update_missing(line, more) == 0);
+    char *text = is_whole ? dr_json_text_in_order(line) : NULL;
     u->lines.is_short = u->lines.is_short || text == NULL;
     dr_str_addf(&u->lines, "%s\n", text == NULL ? "" : text);
     dr_free(text);
@@ -58,14 +59,20 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
 void dr_undo_list(struct dr_undo *u, uint64_t position, const char *table,
                   const struct dr_reject *reject)
 {
-    add_line(u, position, table, reject, 1);
+    add_line(u, position, table, reject, 1, NULL);
+}
+
+void dr_undo_list_with(struct dr_undo *u, uint64_t position, const char *table,
+                       const struct dr_reject *reject, json_t *more)
+{
+    add_line(u, position, table, reject, 1, more);
 }
 
 void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
                          const char *reason)
 {
     const struct dr_reject reject = {.cause = DR_REJECT_DAMAGED, .key = "null", .reason = reason};
-    add_line(u, position, table == NULL ? "" : table, &reject, items);
+    add_line(u, position, table == NULL ? "" : table, &reject, items, NULL);
 }
 
 static enum dr_code open_locked(const char *path, int flags, int *fd_out, struct dr_err *err)
@@ -129,7 +136,6 @@ enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err)
 
 /* ---- resuming ---- */
 
-/* Lines of version 0.2 have no round, and so belong to round 0. */
 static json_int_t number_of(const json_t *line, const char *key)
 {
     return json_integer_value(json_object_get(line, key));
@@ -154,7 +160,8 @@ static enum dr_code drop_lines(const struct dr_undo *u, FILE *file, const char *
     enum dr_code rc = DR_OK;
     for (ssize_t bytes; rc == DR_OK && (bytes = getline(&text, &room, file)) > 0; offset += bytes) {
         json_t *line = json_loadb(text, (size_t)bytes, JSON_ALLOW_NUL, NULL);
-        bool is_old = line != NULL && number_of(line, "round") != u->round;
+        bool has_round = json_object_get(line, "round") != NULL; /* not in version 0.2 */
+        bool is_old = line != NULL && (!has_round || number_of(line, "round") != u->round);
         bool is_repeated =
             number_of(line, "step") == u->step_id && (uint64_t)number_of(line, "batch") >= position;
         bool is_valid = line != NULL;
@@ -194,6 +201,29 @@ enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err 
         return dr_fail_nomem(err);
     }
     rc = drop_lines(u, file, path, position, err);
+    (void)fclose(file);
+    return rc;
+}
+
+enum dr_code dr_undo_recall(const struct dr_undo *u, void (*take)(void *arg, const json_t *line),
+                            void *arg, struct dr_err *err)
+{
+    char path[PATH_MAX];
+    char *text = NULL;
+    size_t room = 0;
+    FILE *file = fopen(dr_conflicts_path(u->data_dir, u->op_id, path), "re");
+    if (file == NULL) {
+        return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
+    }
+    for (ssize_t bytes; (bytes = getline(&text, &room, file)) > 0;) {
+        json_t *line = json_loadb(text, (size_t)bytes, JSON_ALLOW_NUL, NULL);
+        if (line != NULL && number_of(line, "step") == u->step_id) {
+            take(arg, line);
+        }
+        json_decref(line);
+    }
+    enum dr_code rc = feof(file) ? DR_OK : dr_fail_errno(err, errno, "read", path);
+    free(text);
     (void)fclose(file);
     return rc;
 }

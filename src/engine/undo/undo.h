@@ -40,6 +40,13 @@ void dr_undo_fini(struct dr_undo *u);
 DR_MUST enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err *err);
 void dr_undo_list(struct dr_undo *u, uint64_t position, const char *table,
                   const struct dr_reject *reject);
+/* The same with further members for the line, which are borrowed. */
+void dr_undo_list_with(struct dr_undo *u, uint64_t position, const char *table,
+                       const struct dr_reject *reject, json_t *more);
+/* After dr_undo_resume, gives the lines that this step has saved in this round. */
+DR_MUST enum dr_code dr_undo_recall(const struct dr_undo *u,
+                                    void (*take)(void *arg, const json_t *line), void *arg,
+                                    struct dr_err *err);
 /* One line for `items` items whose keys are lost with their frame. `table` may be NULL. */
 void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
                          const char *reason);

@@ -9,7 +9,16 @@
 
 /* The columns of the dialect's queries. */
 enum { TABLE_NAME, TABLE_UNFIT, TABLE_ROW_TRIGGERS, TABLE_UPDATE_TRIGGERS, TABLE_PARTITIONED };
-enum { COL_NAME, COL_TYPE, COL_NULLABLE, COL_GENERATED, COL_NUMBER, COL_STAMPED, COL_DEFAULT };
+enum {
+    COL_NAME,
+    COL_TYPE,
+    COL_NULLABLE,
+    COL_GENERATED,
+    COL_NUMBER,
+    COL_STAMPED,
+    COL_DEFAULT,
+    COL_CASELESS
+};
 enum { INDEX_NAME, INDEX_COLUMN, INDEX_UNIQUE, INDEX_COLLATION };
 
 struct fam_rows fam_catalog(struct fam_db *db, const char *sql, const char *first,
@@ -96,11 +105,11 @@ static void read_columns(struct fam_db *db, struct fam_table *t)
             .quoted = fam_quote(db, fam_cell(&v[COL_NAME])),
             .type = fam_cell(&v[COL_TYPE]),
             .fallback = v[COL_DEFAULT].data == NULL ? "NULL" : v[COL_DEFAULT].data,
-            .number = i,
             .is_nullable = is_true(&v[COL_NULLABLE]),
             .is_generated = is_true(&v[COL_GENERATED]),
             .is_number = is_true(&v[COL_NUMBER]),
             .is_stamped = is_true(&v[COL_STAMPED]),
+            .ignores_case = is_true(&v[COL_CASELESS]),
             .is_rowid = strcmp(fam_cell(&v[COL_TYPE]), "hidden rowid") == 0,
         };
         fam_columns_add(db, &t->all, &column[i]);

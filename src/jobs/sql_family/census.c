@@ -202,17 +202,38 @@ static void leave_out_held(struct fam_model *m)
     }
 }
 
+const char *fam_erasable(struct fam_db *db, const struct fam_table *t, const char *condition)
+{
+    return t->restorable.sql == NULL ? condition
+                                     : fam_text(db, "(%s) AND %s", condition, t->restorable.sql);
+}
+
+static void choose(const struct fam_model *m, struct fam_table *t)
+{
+    struct fam_db *db = m->db;
+    const char *erasable = fam_erasable(db, t, t->seed);
+    if (t->key.count == 0) {
+        t->chosen = fam_number(db, "SELECT count(*) FROM %s WHERE %s", t->quoted, erasable);
+    } else {
+        create_set(m, t, CHOSEN);
+        extend(m, t, CHOSEN, t->quoted, erasable, &t->chosen);
+    }
+    if (t->restorable.sql != NULL) {
+        t->unrestorable = fam_number(db, "SELECT count(*) FROM %s WHERE (%s) AND NOT %s", t->quoted,
+                                     t->seed, t->restorable.sql);
+    }
+    t->kept = t->unrestorable;
+    t->chosen += t->unrestorable;
+}
+
 void fam_census_choose(struct fam_model *m)
 {
     bool has_keep = false;
     fam_enter_zone(m->db, m->zone);
     for (size_t i = 0; i < m->order_count; i++) {
         struct fam_table *t = m->order[i];
-        if (t->seed != NULL && t->key.count == 0) {
-            t->chosen = fam_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
-        } else if (t->seed != NULL) {
-            create_set(m, t, CHOSEN);
-            extend(m, t, CHOSEN, t->quoted, t->seed, &t->chosen);
+        if (t->seed != NULL) {
+            choose(m, t);
         }
         for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
             has_keep = has_keep || l->action == FAM_KEEP;
@@ -230,7 +251,7 @@ static const char *count_leaf(const struct fam_model *m, struct fam_table *t)
     struct fam_db *db = m->db;
     const char *stays = t->seed == NULL ? "1 = 1" : fam_text(db, "(%s) IS NOT TRUE", t->seed);
     size_t copy = COPY_LINK;
-    t->rows = t->chosen;
+    t->rows = t->chosen - t->kept;
     for (struct fam_link *l = t->links_up; l != NULL; l = l->next_up) {
         if (l->action == FAM_DELETE && l->parent->rows > 0) {
             l->rows = fam_number(db, "SELECT count(*) FROM %s WHERE %s AND %s", t->quoted,
@@ -242,6 +263,20 @@ static const char *count_leaf(const struct fam_model *m, struct fam_table *t)
         }
     }
     return stays;
+}
+
+bool fam_census_has(struct fam_model *m, const struct fam_table *t, const char *condition)
+{
+    static const char query[] = "SELECT 1 FROM %s WHERE %s AND %s LIMIT 1";
+    struct fam_db *db = m->db;
+    fam_enter_zone(db, m->zone);
+    bool has_row = t->seed != NULL && fam_number(db, query, t->quoted, t->seed, condition) > 0;
+    fam_leave_zone(db, m->zone);
+    for (const struct fam_link *l = t->links_up; l != NULL && !has_row; l = l->next_up) {
+        has_row = l->action == FAM_DELETE && l->parent->rows > 0 &&
+                  fam_number(db, query, t->quoted, is_reached(m, l, NULL), condition) > 0;
+    }
+    return has_row;
 }
 
 void fam_census_count(struct fam_model *m)

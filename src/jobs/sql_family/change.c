@@ -10,7 +10,7 @@
 struct recording {
     struct fam_run *run;
     const struct fam_table *table;
-    const struct fam_columns *columns;
+    const struct fam_layout *layout;
     bool is_stored; /* the rows become items of the frame */
 };
 
@@ -19,11 +19,15 @@ static void record(void *arg, const struct dr_value *value, uint32_t count)
     const struct recording *what = arg;
     struct fam_run *r = what->run;
     struct fam_frame *f = &r->frame;
+    if (count != what->layout->count) {
+        fam_fail(&r->db, DR_STALE, "the columns of %s have changed", what->table->shown);
+        return;
+    }
     if (f->bytes > r->bytes_max && r->rows_max > 1) {
         r->stop = FAM_HEAVY; /* the transaction will be rolled back */
         return;
     }
-    fam_journal_note(r, what->table, what->columns, value);
+    fam_witness_offer(r, what->table, what->layout, value);
     if (!what->is_stored) {
         return;
     }
@@ -51,28 +55,32 @@ static void add_section(const struct recording *what, uint64_t count, bool is_jo
     if (fam_table_stamp(&r->db, t) != t->stamp) {
         fam_fail(&r->db, DR_STALE, "the definition of %s has changed; it is read again", t->shown);
     }
-    json_t *names = json_array();
-    for (size_t i = 0; i < what->columns->count; i++) {
-        dr_json_push(&names, json_string(what->columns->at[i]->name));
+    size_t entry = 0;
+    while (entry < json_array_size(r->frame.tables) &&
+           json_array_get(r->frame.tables, entry) != what->layout->entry) {
+        entry++;
+    }
+    if (entry == json_array_size(r->frame.tables)) {
+        dr_json_push(&r->frame.tables, json_incref(what->layout->entry));
     }
     dr_json_push(&r->frame.sections,
-                 json_pack("{s:s, s:s, s:s, s:o, s:I, s:b, s:b, s:O*}", "schema", t->schema,
-                           "table", t->name, "shown", t->shown, "columns", names, "rows",
-                           (json_int_t)count, "stored", what->is_stored, "joined", is_joined,
-                           "reset", reset));
+                 json_pack("{s:I, s:s, s:I, s:b, s:b, s:O*}", "entry", (json_int_t)entry, "shown",
+                           t->shown, "rows", (json_int_t)count, "stored", what->is_stored, "joined",
+                           is_joined, "reset", reset));
 }
 
 /* Without an archive, only the handles that the search for orphans needs are stored. */
-static struct recording recording_of(struct fam_run *r, const struct fam_table *t)
+static struct recording recording_of(struct fam_run *r, struct fam_table *t)
 {
-    return (struct recording){r, t, r->with_archive || t->key.count == 0 ? &t->all : &t->handle,
+    bool is_whole = r->with_archive || !fam_has_own_key(t);
+    return (struct recording){r, t, fam_layout_of(r->model, t, NULL, is_whole),
                               r->with_archive || fam_may_get_orphans(r, t)};
 }
 
 static uint64_t record_where(struct recording *what, const char *condition)
 {
     struct fam_db *db = &what->run->db;
-    return fam_query(db, record, what, "SELECT %s FROM %s WHERE %s%s", what->columns->text,
+    return fam_query(db, record, what, "SELECT %s FROM %s WHERE %s%s", what->layout->reads,
                      what->table->quoted, condition, db->sql->lock);
 }
 
@@ -102,7 +110,7 @@ static void delete_recorded(struct fam_db *db, const struct fam_table *t, const 
     }
 }
 
-uint64_t fam_delete_where(struct fam_run *r, const struct fam_table *t, const char *condition)
+uint64_t fam_delete_where(struct fam_run *r, struct fam_table *t, const char *condition)
 {
     struct fam_db *db = &r->db;
     struct recording what = recording_of(r, t);
@@ -110,7 +118,7 @@ uint64_t fam_delete_where(struct fam_run *r, const struct fam_table *t, const ch
     bool is_unchecked = prevent_cascades(r, t, condition);
     if (db->has_returning) {
         count = fam_query(db, record, &what, "DELETE FROM %s WHERE %s RETURNING %s", t->quoted,
-                          condition, what.columns->text);
+                          condition, what.layout->reads);
     } else {
         count = record_where(&what, condition);
         delete_recorded(db, t, condition, count);
@@ -120,7 +128,7 @@ uint64_t fam_delete_where(struct fam_run *r, const struct fam_table *t, const ch
     return count;
 }
 
-bool fam_delete_if_few(struct fam_run *r, const struct fam_table *t, const char *condition,
+bool fam_delete_if_few(struct fam_run *r, struct fam_table *t, const char *condition,
                        uint64_t rows_max)
 {
     struct recording what = recording_of(r, t);
@@ -146,7 +154,7 @@ void fam_delete_together(struct fam_run *r, const struct fam_rows *groups)
     uint64_t deleted = 0;
     fam_set(db, db->sql->checks_off);
     for (const struct fam_rows *g = groups; g != NULL; g = g->next) {
-        const struct fam_table *t = g->table;
+        struct fam_table *t = g->table;
         const char *condition = fam_by_key(db, g);
         struct recording what = recording_of(r, t);
         uint64_t count = record_where(&what, condition);
@@ -213,31 +221,23 @@ bool fam_reset(struct fam_run *r, const struct fam_link *l, const char *conditio
                uint64_t rows_max)
 {
     struct fam_db *db = &r->db;
-    const struct fam_table *t = l->child;
-    struct fam_columns columns = {0};
-    struct recording what = {r, t, &columns, r->with_archive};
-    struct fam_rows rows = {.table = l->child};
+    struct fam_table *t = l->child;
+    struct recording what = {r, t, fam_layout_of(r->model, t, l, !fam_has_own_key(t)),
+                             r->with_archive};
+    struct fam_rows rows = {.table = t};
     for (size_t i = 0; i < t->key.count; i++) { /* the key comes first, as in a handle */
         t->key.at[i]->slot = i;
-        fam_columns_add(db, &columns, t->key.at[i]);
-    }
-    for (size_t i = 0; i < t->all.count; i++) {
-        struct fam_column *c = t->all.at[i];
-        if (!fam_columns_have(&t->key, c) &&
-            (fam_columns_have(&l->from, c) || json_object_get(l->when_values, c->name) != NULL)) {
-            fam_columns_add(db, &columns, c);
-        }
     }
     fam_rows_read(db, &rows,
-                  fam_text(db, "SELECT %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", columns.text,
-                           t->quoted, condition, rows_max + 1, db->sql->lock));
+                  fam_text(db, "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", t->key.text,
+                           what.layout->reads, t->quoted, condition, rows_max + 1, db->sql->lock));
     bool is_all = rows.count <= rows_max;
     rows = fam_rows_slice(&rows, 0, rows_max);
     if (rows.count == 0 || !fam_ok(db)) {
         return is_all;
     }
     for (size_t i = 0; i < rows.count; i++) {
-        record(&what, rows.at[i], (uint32_t)columns.count);
+        record(&what, rows.at[i] + t->key.count, what.layout->count);
     }
     const char *changed = fam_by_key(db, &rows);
     update(&what, l, changed, rows.count);

@@ -67,6 +67,20 @@ void fam_fail(struct fam_db *db, enum dr_code code, const char *fmt, ...)
     }
 }
 
+bool fam_is_connected(struct fam_db *db)
+{
+    if (fam_ok(db) && !dr_sqldb_in_transaction(db->server) && !dr_sqldb_is_alive(db->server)) {
+        fam_fail(db, DR_UNREACHABLE, "the connection to the database was lost");
+    }
+    return fam_ok(db);
+}
+
+bool fam_is_refusal(const struct fam_db *db)
+{
+    return !fam_ok(db) && db->rc != DR_NOMEM && dr_sqldb_in_transaction(db->server) &&
+           dr_sqldb_refusal(db->server).kind != DR_REFUSAL_NONE;
+}
+
 enum dr_code fam_result(struct fam_db *db, struct dr_err *err)
 {
     enum dr_code rc = db->rc;
@@ -158,15 +172,12 @@ static uint64_t run(struct fam_db *db, struct reading *reading, const char *fmt,
     enum dr_code rc;
     uint64_t affected = 0;
     uint32_t count = (uint32_t)db->param_count;
-    char *sql = fam_ok(db) ? format(db, fmt, args) : NULL;
+    char *sql = fam_is_connected(db) ? format(db, fmt, args) : NULL;
     db->param_count = 0;
     if (sql == NULL) {
         return 0;
     }
-    if (!dr_sqldb_in_transaction(db->server) && !dr_sqldb_is_alive(db->server)) {
-        /* A new connection would lack the zone and the temporary tables. */
-        rc = dr_fail(&err, DR_UNREACHABLE, "the connection to the database was lost");
-    } else if (reading != NULL) {
+    if (reading != NULL) {
         rc = dr_sqldb_query(db->server, sql, db->param, count, pass_row, reading, &err);
     } else {
         rc = dr_sqldb_exec(db->server, sql, db->param, count, &affected, &err);
@@ -265,7 +276,7 @@ void fam_begin(struct fam_db *db)
     if (is_file) {
         let_writers_in(db);
     }
-    if (fam_ok(db)) {
+    if (fam_is_connected(db)) {
         db->rc = dr_sqldb_begin(db->server, &db->err);
     }
     if (is_file && db->locked_at == 0) {

@@ -15,12 +15,12 @@ struct fam_dialect {
     enum fam_engine engine;
     /* Queries of the catalog; catalog.c and model.c name their columns. */
     const char *links, *table, *columns, *indexes, *tenants;
-    const char *stamp;                    /* a number that changes when a table gets a column */
+    const char *stamp;                    /* a number that changes with the columns of a table */
     const char *quick_plans, *full_plans; /* these queries take longer to plan than to run */
     const char *temp_schema;              /* NULL: the job's database */
     const char *lock;
     const char *same; /* equality that holds for two NULLs */
-    const char *insert, *values;
+    const char *update;
     const char *tuples_open, *tuples_close;
     const char *set_zone, *utc;
     const char *brief_wait, *long_wait; /* statements that set how long a lock is waited for */
@@ -62,6 +62,11 @@ static inline bool fam_have(struct fam_db *db, bool is_there)
 }
 
 void fam_fail(struct fam_db *db, enum dr_code code, const char *fmt, ...) DR_PRINTF(3, 4);
+/* Fails if the connection was lost: a new one would lack the session's settings, and might lead to
+ * a server that has lost commits. Ask before using db->server directly. */
+bool fam_is_connected(struct fam_db *db);
+/* Whether the failure is a row's fault, such as a violated constraint. */
+bool fam_is_refusal(const struct fam_db *db);
 /* Returns the failure, or DR_OK, and forgets it. `err` may be NULL. */
 enum dr_code fam_result(struct fam_db *db, struct dr_err *err);
 

@@ -120,7 +120,7 @@ static void clear_children(struct fam_run *r, const struct fam_rows *groups)
 struct closure {
     struct fam_rows *groups;       /* one for each table */
     struct fam_rows *first, *last; /* the same rows in the order in which they were found */
-    struct fam_hashes seen;
+    struct fam_counts seen;
 };
 
 static struct fam_rows *group_of(struct fam_db *db, struct closure *c, struct fam_table *t)
@@ -148,7 +148,7 @@ static void add_level(struct fam_db *db, struct closure *c, struct fam_rows foun
     }
     level->table = t;
     for (size_t i = 0; i < found.count; i++) {
-        if (fam_hashes_add(db, &c->seen, fam_rows_hash(&found, i, &t->key) + 2 * t->number)) {
+        if (fam_counts_add(db, &c->seen, fam_rows_hash(&found, i, &t->key) + 2 * t->number)) {
             fam_rows_add(db, level, found.at[i]);
             fam_rows_add(db, group, found.at[i]);
         }
@@ -176,8 +176,9 @@ static uint64_t find_closure(struct fam_run *r, struct fam_rows start, uint64_t 
         }
     }
     dr_str_fini(&buffer);
-    dr_free(c->seen.slot);
-    return c->seen.count;
+    uint64_t size = c->seen.count;
+    fam_counts_clear(&c->seen);
+    return size;
 }
 
 /* The closure of any rows can go by itself. If it is too large, the search starts again from some
@@ -239,7 +240,7 @@ void fam_purge_rows(struct fam_run *r, struct fam_rows locked)
 }
 
 /* Rows without children go without being locked first. False if they must go by key instead. */
-static bool purge_leaves(struct fam_run *r, const struct fam_table *t, const char *condition)
+static bool purge_leaves(struct fam_run *r, struct fam_table *t, const char *condition)
 {
     struct fam_db *db = &r->db;
     uint64_t room = room_of(r);

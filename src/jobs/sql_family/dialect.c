@@ -5,6 +5,7 @@
 #include <text/jobs/sql_family/sql/mariadb_columns.sql.h>
 #include <text/jobs/sql_family/sql/mariadb_indexes.sql.h>
 #include <text/jobs/sql_family/sql/mariadb_links.sql.h>
+#include <text/jobs/sql_family/sql/mariadb_stamp.sql.h>
 #include <text/jobs/sql_family/sql/mariadb_table.sql.h>
 #include <text/jobs/sql_family/sql/mariadb_tenants.sql.h>
 #include <text/jobs/sql_family/sql/postgres_columns.sql.h>
@@ -26,12 +27,10 @@ static const struct fam_dialect dialects[] = {
         .columns = mariadb_columns_sql,
         .indexes = mariadb_indexes_sql,
         .tenants = mariadb_tenants_sql,
-        .stamp = "SELECT count(*) FROM information_schema.columns WHERE table_schema = ? AND "
-                 "table_name = ?",
+        .stamp = mariadb_stamp_sql,
         .lock = " FOR UPDATE",
         .same = "<=>",
-        .insert = "INSERT INTO",
-        .values = "VALUES",
+        .update = "UPDATE",
         .tuples_open = "(",
         .tuples_close = ")",
         .set_zone = "SET time_zone",
@@ -54,8 +53,7 @@ static const struct fam_dialect dialects[] = {
         .temp_schema = "pg_temp",
         .lock = " FOR UPDATE",
         .same = "IS NOT DISTINCT FROM",
-        .insert = "INSERT INTO",
-        .values = "OVERRIDING SYSTEM VALUE VALUES",
+        .update = "UPDATE",
         .tuples_open = "(VALUES ",
         .tuples_close = ")",
         .set_zone = "SET TimeZone",
@@ -77,8 +75,7 @@ static const struct fam_dialect dialects[] = {
         .temp_schema = "temp",
         .lock = "",
         .same = "IS",
-        .insert = "INSERT OR ABORT INTO", /* overrides a table's ON CONFLICT REPLACE */
-        .values = "VALUES",
+        .update = "UPDATE OR ABORT", /* overrides a table's ON CONFLICT REPLACE */
         .tuples_open = "(SELECT * FROM (VALUES ",
         .tuples_close = "))",
     },

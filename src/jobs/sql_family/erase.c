@@ -62,9 +62,9 @@ static struct fam_rows lock_roots(struct fam_run *r, const struct fam_rows *keys
     bool is_skipping = db->has_skip_locked && !is_patient(r);
     const char *seed = r->state.is_begun && dr_sql_has_name(t->seed, "select") ? "1 = 1" : t->seed;
     fam_enter_zone(db, r->model->zone);
-    struct fam_rows locked =
-        fam_handles(db, t, fam_text(db, "%s AND (%s) IS TRUE", fam_by_key(db, keys), seed),
-                    is_skipping ? " FOR UPDATE SKIP LOCKED" : db->sql->lock);
+    struct fam_rows locked = fam_handles(
+        db, t, fam_text(db, "%s AND (%s) IS TRUE", fam_by_key(db, keys), fam_erasable(db, t, seed)),
+        is_skipping ? " FOR UPDATE SKIP LOCKED" : db->sql->lock);
     fam_leave_zone(db, r->model->zone);
     if (is_skipping && locked.count < keys->count && fam_keys_matching(r, keys) > locked.count) {
         r->state.needs_pass = true;
@@ -77,7 +77,7 @@ static void erase_families(struct fam_run *r, const struct fam_rows *keys)
     r->stop = FAM_GOING;
     r->is_alone = keys->count == 1;
     if (keys->table->key.count == 0) {
-        fam_purge_where(r, keys->table, keys->table->seed);
+        fam_purge_where(r, keys->table, fam_erasable(&r->db, keys->table, keys->table->seed));
         return;
     }
     struct fam_rows locked = {0};
@@ -250,7 +250,11 @@ bool fam_erase_batch(struct fam_run *r, const struct dr_budget *budget,
                      struct dr_step_report *report)
 {
     if (r->state.is_sweeping ? (uint64_t)r->state.frame >= r->frame_count : fam_keys_at_end(r)) {
-        return end_pass(r);
+        bool is_done = end_pass(r);
+        if (is_done) {
+            fam_journal_seal(r);
+        }
+        return is_done;
     }
     uint64_t count_max = size_batch(r, budget);
     if (r->state.is_sweeping) {

@@ -177,6 +177,9 @@ const char *fam_model_shape(const struct fam_model *m)
         const struct fam_table *t = m->order[i];
         hash = hash_columns(hash_text(hash, t->quoted), &t->handle) + (t->seed != NULL);
         for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
+            if (l->is_guard) {
+                continue;
+            }
             hash = hash_text(hash + l->action, l->child->quoted);
             hash = hash_columns(hash_columns(hash, &l->from), &l->to);
         }

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The erase step's archive segment, which is also its journal.
  *
- * Each transaction syncs one frame before it commits. The key of the frame's first item is a
- * manifest in JSON: the progress before and after, the tables of the items, and some witnesses,
- * which are queries for sample rows. Only the last frame can be in doubt. Its witnesses tell
- * whether it committed; if not, a frame that "voids" it is appended. A rollback appends frames
- * without rows in the same way. */
+ * Each transaction syncs one frame before it commits. The frame's schema describes its rows. The
+ * key of its first item is a manifest in JSON: the progress before and after, and some witnesses.
+ * Only the last frame can be in doubt, unless the server has failed over. A frame whose transaction
+ * did not commit is void: the next frame starts from the progress before it. */
 #include "jobs/sql_family/run_private.h"
 
 #include <inttypes.h>
@@ -15,27 +14,37 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 
-enum { WITNESS_VALUE_BYTES_MAX = 256, WITNESS_SPACING = 8 };
-
-#define STATE_FORMAT "{sI sI sI sI sI sI sI sb sb sb sb sO sO sI sI sI sb}"
+#define STATE_FORMAT "{sI sI sI sI sI sb sb sb sO sO sI sI sb}"
 /* clang-format off */
 #define STATE_FIELDS(FIELD) \
     "pass", FIELD(pass), "frame", FIELD(frame), "offset", FIELD(offset), "done", FIELD(done), \
-    "undone", FIELD(undone), "conflicts", FIELD(conflicts), "started_at", FIELD(started_at), \
-    "undo", FIELD(is_undo), "begun", FIELD(is_begun), "again", FIELD(needs_pass), \
-    "void", FIELD(is_void), "deleted", FIELD(deleted), "changed", FIELD(changed), \
-    "first", FIELD(first_frame), "orphans", FIELD(orphans), "listed", FIELD(listed_bytes), \
-    "sweep", FIELD(is_sweeping)
+    "started_at", FIELD(started_at), "undo", FIELD(is_undo), "begun", FIELD(is_begun), \
+    "again", FIELD(needs_pass), "deleted", FIELD(deleted), "changed", FIELD(changed), \
+    "first", FIELD(first_frame), "orphans", FIELD(orphans), "sweep", FIELD(is_sweeping)
 /* clang-format on */
 #define VALUE(name) (s->name)
 #define ADDRESS(name) (&s->name)
 
-static json_t *state_to_json(const struct fam_state *s)
+json_t *fam_state_json(struct fam_run *r)
 {
+    const struct fam_state *s = &r->state;
     json_t *shared = json_pack(STATE_FORMAT, STATE_FIELDS(VALUE));
     json_t *copy = json_deep_copy(shared);
     json_decref(shared);
+    fam_have(&r->db, copy != NULL);
     return copy;
+}
+
+uint64_t fam_state_progress(const json_t *state)
+{
+    uint64_t rows = fam_count(state, "done");
+    const char *table;
+    json_t *count;
+    json_object_foreach(json_object_get(state, "changed"), table, count)
+    {
+        rows += (uint64_t)json_integer_value(count);
+    }
+    return rows;
 }
 
 /* NULL is the start. */
@@ -53,196 +62,203 @@ static void load_state(struct fam_run *r, json_t *stored)
     }
 }
 
+/* ---- reading ---- */
+
+static struct dr_archive_known known_of(const struct dr_lease *l)
+{
+    return (struct dr_archive_known){l->mark.archive_frames, l->mark.archive_bytes, l->query};
+}
+
 void fam_segment_read(struct fam_run *r, enum fam_step step, struct dr_archive_reader **out)
 {
+    const struct dr_archive_known known =
+        step == r->step ? known_of(r->lease) : (struct dr_archive_known){0};
     struct dr_archive_place place = r->env->archive;
     place.step_id = r->lease->step_id - r->step + step;
-    if (*out != NULL) {
-        dr_archive_read_close(*out);
-        *out = NULL;
-    }
+    dr_archive_read_close(*out);
+    *out = NULL;
     if (fam_ok(&r->db)) {
-        r->db.rc = dr_archive_read_open(&place, &(struct dr_archive_known){0}, out, &r->db.err);
+        r->db.rc = dr_archive_read_open(&place, &known, out, &r->db.err);
     }
 }
 
-json_t *fam_journal_read(struct fam_run *r, uint64_t n, const struct dr_archive_item **item_out,
-                         uint64_t *count_out)
+static json_t *parse(struct fam_db *db, const char *text, size_t bytes)
+{
+    json_t *parsed = NULL;
+    if (fam_ok(db)) {
+        db->rc = dr_json_parse_upto("archive", text, bytes, bytes, &parsed, &db->err);
+    }
+    return parsed;
+}
+
+struct fam_entry fam_journal_read(struct fam_run *r, uint64_t n)
 {
     struct fam_db *db = &r->db;
-    json_t *manifest = NULL;
-    *count_out = 0;
+    struct fam_entry e = {0};
     if (fam_ok(db) && n >= dr_archive_frame_count(r->reader)) { /* appended since it was opened */
         fam_segment_read(r, FAM_ERASE, &r->reader);
     }
     if (fam_ok(db)) {
-        db->rc = dr_archive_read(r->reader, n, item_out, count_out, &db->err);
+        db->rc = dr_archive_read(r->reader, n, &e.item, &e.item_count, &db->err);
     }
-    if (*count_out > 0 && fam_ok(db)) {
-        const struct dr_archive_item *first = *item_out;
-        db->rc = dr_json_parse_upto("archive", first->key, first->key_len, first->key_len,
-                                    &manifest, &db->err);
+    if (fam_ok(db) && e.item_count > 0) {
+        const char *text = dr_archive_schema(r->reader);
+        json_t *schema = text == NULL ? NULL : parse(db, text, strlen(text));
+        e.manifest = parse(db, e.item->key, e.item->key_len);
+        fam_have(db, schema == NULL || json_object_update(e.manifest, schema) == 0);
+        json_decref(schema);
     }
-    if (json_object_get(manifest, "after") == NULL) {
+    if (!fam_ok(db) || json_object_get(e.manifest, "after") == NULL) {
         fam_fail(db, DR_CORRUPT, "frame %" PRIu64 " of the archive has no manifest", n);
+        json_decref(e.manifest);
+        e = (struct fam_entry){0};
     }
-    return manifest;
+    return e;
 }
 
-static json_t *read_last(struct fam_run *r)
+struct fam_entry fam_journal_try(struct fam_run *r, uint64_t n)
 {
-    const struct dr_archive_item *item = NULL;
-    uint64_t count = 0;
+    bool was_ok = fam_ok(&r->db);
+    struct fam_entry e = fam_journal_read(r, n);
+    if (was_ok && r->db.rc == DR_CORRUPT) {
+        (void)fam_result(&r->db, NULL);
+    }
+    return e;
+}
+
+bool fam_journal_inspect(struct fam_run *r)
+{
+    struct fam_entry e = {0};
     fam_segment_read(r, FAM_ERASE, &r->reader);
     r->frame_count = fam_ok(&r->db) ? dr_archive_frame_count(r->reader) : 0;
-    json_t *manifest =
-        r->frame_count == 0 ? NULL : fam_journal_read(r, r->frame_count - 1, &item, &count);
-    load_state(r, json_object_get(manifest, "after"));
-    return manifest;
+    uint64_t n = r->frame_count;
+    while (e.manifest == NULL && n > 0 && fam_ok(&r->db)) {
+        e = r->lease->is_undo ? fam_journal_try(r, --n) : fam_journal_read(r, --n);
+    }
+    bool has_end = e.manifest != NULL && n + 1 == r->frame_count;
+    load_state(r, json_object_get(e.manifest, "after"));
+    r->state.first_frame = e.manifest == NULL ? 0 : r->state.first_frame;
+    r->history = json_integer_value(json_object_get(e.manifest, "history"));
+    json_decref(e.manifest);
+    return has_end && fam_ok(&r->db);
 }
 
-void fam_journal_inspect(struct fam_run *r)
-{
-    json_decref(read_last(r));
-}
+/* ---- writing ---- */
 
 static void release_frame(struct fam_run *r)
 {
     json_decref(r->frame.sections);
+    json_decref(r->frame.tables);
     json_decref(r->frame.witnesses);
-    json_decref(r->frame.lost);
     json_decref(r->before);
+    r->before = NULL;
+}
+
+void fam_frame_begin(struct fam_run *r)
+{
+    release_frame(r);
+    r->frame = (struct fam_frame){
+        .sections = json_array(), .tables = json_array(), .witnesses = json_array()};
 }
 
 void fam_journal_begin(struct fam_run *r)
 {
-    release_frame(r);
-    r->frame = (struct fam_frame){
-        .sections = json_array(), .witnesses = json_array(), .lost = json_array()};
-    r->before = state_to_json(&r->state);
+    fam_frame_begin(r);
+    r->before = fam_state_json(r);
     fam_begin(&r->db);
-    if (r->lease->is_undo && r->db.sql->engine == FAM_POSTGRES) {
-        /* Waits for a dead worker's COMMIT. No row lock can, since its new rows are invisible. */
-        fam_number(&r->db, "SELECT pg_advisory_xact_lock(%" PRId64 ")",
-                   (int64_t)(dr_fnv1a((uint64_t)r->lease->step_id, &r->state.started_at,
-                                      sizeof r->state.started_at) >>
-                             1));
-        fam_exec(&r->db, "SET CONSTRAINTS ALL IMMEDIATE");
-    }
 }
 
-static void add_equal(const struct fam_db *db, const struct fam_column *c, const struct dr_value *v,
-                      struct dr_str *out)
+static bool touches(const json_t *link, const json_t *entry)
 {
-    if (v->type == DR_V_NULL) {
-        dr_str_addf(out, " AND %s IS NULL", c->quoted);
-        return;
-    }
-    bool is_cast = db->sql->engine == FAM_POSTGRES && !c->is_indexed; /* json has no equality */
-    dr_str_addf(out, " AND %s%s = (", c->quoted, is_cast ? "::text" : "");
-    fam_add_literal(db, c, v, out);
-    dr_str_addc(out, ')');
-    if (is_cast) {
-        dr_str_addf(out, "::%s::text", c->type);
-    }
+    const char *schema = fam_string(entry, "schema");
+    const char *table = fam_string(entry, "table");
+    return fam_end_is(json_object_get(link, "child"), schema, table) ||
+           fam_end_is(json_object_get(link, "parent"), schema, table);
 }
 
-const char *fam_journal_lookup(struct fam_run *r, const struct fam_table *t,
-                               const struct fam_columns *columns, const struct dr_value *value)
+json_t *fam_frame_schema(struct fam_run *r)
 {
-    struct dr_str sql = {0};
-    dr_str_addf(&sql, "SELECT 1 FROM %s WHERE 1 = 1", t->quoted);
-    for (size_t i = 0; i < columns->count; i++) {
-        const struct fam_column *c = columns->at[i];
-        const struct dr_value *v = &value[r->lease->is_undo ? c->number : i];
-        bool is_plain = v->type == DR_V_NULL || v->type == DR_V_INT ||
-                        (v->type != DR_V_REAL && v->len <= WITNESS_VALUE_BYTES_MAX);
-        bool may_move = c->is_rowid && r->lease->is_undo;
-        if (!may_move &&
-            (fam_columns_have(&t->key, c) || (is_plain && !c->is_generated && !c->is_rowid))) {
-            add_equal(&r->db, c, v, &sql);
+    const struct fam_frame *f = &r->frame;
+    json_t *links = json_array();
+    if (json_array_size(f->tables) > 0 && r->model->links == NULL) {
+        r->model->links = fam_links_json(r->model, r->job);
+    }
+    const json_t *all = json_array_size(f->tables) > 0 ? r->model->links : NULL;
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        size_t k = 0;
+        while (k < json_array_size(f->tables) &&
+               !touches(json_array_get(all, i), json_array_get(f->tables, k))) {
+            k++;
+        }
+        if (k < json_array_size(f->tables)) {
+            dr_json_push(&links, json_incref(json_array_get(all, i)));
         }
     }
-    return fam_take(&r->db, &sql);
+    json_t *schema = fam_ok(&r->db) && f->tables != NULL
+                         ? dr_sql_schema_json(r->db.server, json_incref(f->tables))
+                         : NULL;
+    dr_json_put(&schema, "sections", json_incref(f->sections));
+    dr_json_put(&schema, "links", links);
+    fam_have(&r->db, schema != NULL);
+    return schema;
 }
 
-/* The witnesses are rows 1, 8, 64 and so on of those with a key. A row without one is costly to
- * find and easily mistaken, so it serves only until a better one comes. */
-static bool is_witness(struct fam_frame *f, const struct fam_table *t)
-{
-    if (!fam_has_own_key(t)) {
-        return f->rows == 1;
-    }
-    uint64_t n = ++f->keyed_rows;
-    if (n == 1) {
-        (void)json_array_clear(f->witnesses);
-    }
-    while (n % WITNESS_SPACING == 0) {
-        n /= WITNESS_SPACING;
-    }
-    return n == 1;
-}
-
-void fam_journal_note(struct fam_run *r, const struct fam_table *t,
-                      const struct fam_columns *columns, const struct dr_value *value)
-{
-    r->frame.rows++;
-    if (!is_witness(&r->frame, t)) {
-        return;
-    }
-    /* As a value, because SQLite's texts need not be UTF-8. A count of -1 is still to be made. */
-    const char *sql = fam_journal_lookup(r, t, columns, value);
-    const struct dr_value query = {.type = DR_V_TEXT, .data = sql, .len = strlen(sql)};
-    dr_json_push(&r->frame.witnesses, json_pack("[o, i]", dr_value_to_json(&query),
-                                                r->lease->is_undo || t->key.count == 0 ? -1 : 0));
-}
-
-static json_int_t ask(struct fam_db *db, const json_t *witness, const char *lock)
-{
-    struct dr_value query = {0};
-    if (fam_ok(db)) {
-        db->rc = dr_value_from_json(json_array_get(witness, 0), db->arena, &query, &db->err);
-    }
-    return (json_int_t)fam_query(db, NULL, NULL, "%.*s%s", (int)query.len, fam_cell(&query), lock);
-}
-
-/* The application may have changed witnesses since. So an erase has committed only if all of them
- * are gone, and a restore only if most of them are there: repeating either is safe. */
-static bool has_committed(struct fam_run *r, const json_t *witnesses)
-{
-    size_t agreeing = 0;
-    size_t asked = 0;
-    for (size_t i = 0; i < json_array_size(witnesses); i++) {
-        const json_t *witness = json_array_get(witnesses, i);
-        json_int_t after = json_integer_value(json_array_get(witness, 1));
-        if (!r->state.is_undo || after > 0) {
-            json_int_t now = ask(&r->db, witness, r->db.sql->lock);
-            agreeing += r->state.is_undo ? now >= after : now <= after;
-            asked++;
-        }
-    }
-    return r->state.is_undo ? 2 * agreeing > asked : agreeing == asked;
-}
-
-static void put_frame(struct fam_run *r, bool voids)
+/* `twins` may be NULL. A frame without rows has one empty item, which is noted as not deleted. */
+static void put_frame(struct fam_run *r, json_t *twins)
 {
     struct fam_db *db = &r->db;
     struct fam_frame *f = &r->frame;
     struct dr_archive_item alone = {.value = ""};
     struct dr_archive_item *item = f->item_count == 0 ? &alone : f->item;
-    json_t *manifest = json_pack("{s:O, s:o, s:O, s:O, s:O, s:b}", "before", r->before, "after",
-                                 state_to_json(&r->state), "sections", f->sections, "witnesses",
-                                 f->witnesses, "lost", f->lost, "voids", voids);
+    json_t *schema = fam_frame_schema(r);
+    json_t *manifest =
+        json_pack("{s:O, s:o, s:O, s:I, s:O*}", "before", r->before, "after", fam_state_json(r),
+                  "witnesses", f->witnesses, "history", r->history, "twins", twins);
     char *text = manifest == NULL ? NULL : dr_json_text_in_order(manifest);
-    if (fam_have(db, text != NULL) && fam_ok(db)) {
+    char *schema_text = schema == NULL ? NULL : dr_json_text_in_order(schema);
+    if (fam_have(db, text != NULL && schema_text != NULL) && fam_ok(db)) {
         item->key = text;
         item->key_len = (uint32_t)strlen(text);
-        db->rc =
-            dr_archive_put(r->writer, NULL, item, f->item_count == 0 ? 1 : f->item_count, &db->err);
-        r->frame_count++;
+        db->rc = dr_archive_put(r->writer, schema_text, item,
+                                f->item_count == 0 ? 1 : f->item_count, &db->err);
+        item->key = "";
+        item->key_len = 0;
+        r->frame_count += fam_ok(db);
+    }
+    if (fam_ok(db) && f->item_count == 0) {
+        dr_archive_note_all(r->writer, r->frame_count - 1, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
     }
     dr_free(text);
+    dr_free(schema_text);
     json_decref(manifest);
+    json_decref(schema);
+}
+
+/* Records r->state without a transaction. */
+static void put_state(struct fam_run *r, json_t *twins)
+{
+    fam_frame_begin(r);
+    r->before = fam_state_json(r);
+    put_frame(r, twins);
+}
+
+/* Notes that frame `n` has committed. The rows that it only changed were not deleted. */
+static void note_committed(struct fam_run *r, uint64_t n, enum dr_archive_certainty certainty,
+                           const json_t *sections, struct dr_archive_item *item, uint64_t count)
+{
+    uint64_t at = 0;
+    for (size_t i = 0; item != NULL && i < json_array_size(sections); i++) {
+        const json_t *s = json_array_get(sections, i);
+        enum dr_archive_outcome outcome =
+            json_object_get(s, "reset") == NULL ? DR_ARCHIVE_DELETED : DR_ARCHIVE_STAYED;
+        for (uint64_t k = fam_flag(s, "stored") ? fam_count(s, "rows") : 0; k > 0 && at < count;
+             k--) {
+            item[at++].outcome = outcome;
+        }
+    }
+    if (at > 0) {
+        dr_archive_note(r->writer, n, certainty, item, count);
+    }
 }
 
 /* Tells the queue that no frame is in doubt. */
@@ -251,53 +267,18 @@ static void acknowledge(struct fam_run *r)
     if (fam_ok(&r->db)) {
         r->lease->mark.archive_frames = r->frame_count;
         r->lease->mark.archive_bytes = dr_archive_length(r->writer);
-        r->lease->mark.conflicts = (uint64_t)r->state.conflicts;
-    }
-}
-
-void fam_journal_open(struct fam_run *r)
-{
-    struct fam_db *db = &r->db;
-    struct dr_lease *l = r->lease;
-    const struct dr_archive_known known = {
-        .frames = l->mark.archive_frames, .bytes = l->mark.archive_bytes, .context = l->query};
-    db->rc =
-        dr_archive_open(&r->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &r->writer, &db->err);
-    json_t *last = read_last(r);
-    const json_t *witnesses = json_object_get(last, "witnesses");
-    if (r->state.is_undo && !l->is_undo) { /* run again after a rollback */
-        load_state(r, NULL);
-    } else if (l->mark.archive_frames < r->frame_count && json_array_size(witnesses) > 0) {
-        fam_journal_begin(r);
-        bool is_void = !has_committed(r, witnesses);
-        fam_rollback(db);
-        if (is_void) {
-            load_state(r, json_object_get(last, "before"));
-        }
-        r->state.needs_pass = true; /* so that no row stays even if the witnesses misled */
-        put_frame(r, is_void);
-    }
-    json_decref(last);
-    acknowledge(r);
-    if (fam_ok(db)) {
-        l->mark.done = (uint64_t)r->state.done;
-        l->mark.undone = (uint64_t)r->state.undone;
     }
 }
 
 void fam_journal_commit(struct fam_run *r)
 {
     struct fam_db *db = &r->db;
-    for (size_t i = 0; i < json_array_size(r->frame.witnesses); i++) {
-        const json_t *witness = json_array_get(r->frame.witnesses, i);
-        if (json_integer_value(json_array_get(witness, 1)) < 0) {
-            (void)json_integer_set(json_array_get(witness, 1), ask(db, witness, ""));
-        }
-    }
+    struct fam_frame *f = &r->frame;
+    fam_witness_complete(r);
     if (fam_ok(db)) {
         db->rc = dr_fault_pass("family.changed", &db->err);
     }
-    put_frame(r, false);
+    put_frame(r, NULL);
     if (fam_ok(db)) {
         db->rc = r->env->still_mine(r->env->arg, &db->err);
     }
@@ -305,18 +286,145 @@ void fam_journal_commit(struct fam_run *r)
     if (fam_ok(db)) {
         db->rc = dr_fault_pass("family.committed", &db->err);
     }
+    if (fam_ok(db)) {
+        note_committed(r, r->frame_count - 1, DR_ARCHIVE_CERTAIN, f->sections, f->item,
+                       f->item_count);
+    }
+    acknowledge(r);
+}
+
+void fam_journal_seal(struct fam_run *r)
+{
+    if (fam_ok(&r->db)) {
+        dr_archive_seal(r->writer);
+    }
     acknowledge(r);
 }
 
 void fam_journal_close(struct fam_run *r)
 {
-    if (r->writer != NULL) {
-        dr_archive_close(r->writer);
-    }
-    if (r->reader != NULL) {
-        dr_archive_read_close(r->reader);
-    }
+    dr_archive_close(r->writer);
+    dr_archive_read_close(r->reader);
     release_frame(r);
     json_decref(r->state.deleted);
     json_decref(r->state.changed);
+}
+
+/* ---- frames in doubt ---- */
+
+static bool is_in_doubt(const struct fam_run *r)
+{
+    return r->lease->mark.archive_frames < r->frame_count && !r->state.is_undo;
+}
+
+bool fam_journal_is_last_void(struct fam_run *r)
+{
+    struct fam_entry e =
+        is_in_doubt(r) ? fam_journal_read(r, r->frame_count - 1) : (struct fam_entry){0};
+    bool is_void = !fam_witness_says_committed(&r->db, json_object_get(e.manifest, "witnesses"));
+    if (is_void) {
+        load_state(r, json_object_get(e.manifest, "before"));
+    }
+    json_decref(e.manifest);
+    return is_void;
+}
+
+/* The note on the last frame is durable only once another frame follows it. */
+static void note_last(struct fam_run *r, bool is_void)
+{
+    uint64_t n = r->frame_count - 1;
+    enum dr_archive_certainty certainty = is_in_doubt(r) ? DR_ARCHIVE_PROBABLE : DR_ARCHIVE_CERTAIN;
+    struct fam_entry e = fam_journal_read(r, n);
+    if (e.manifest != NULL && is_void) {
+        dr_archive_note_all(r->writer, n, certainty, DR_ARCHIVE_STAYED);
+    } else if (e.manifest != NULL && e.item->outcome == DR_ARCHIVE_UNKNOWN) {
+        note_committed(r, n, certainty, json_object_get(e.manifest, "sections"),
+                       fam_alloc(&r->db, e.item_count, sizeof *e.item), e.item_count);
+    }
+    json_decref(e.manifest);
+}
+
+static void open_writer(struct fam_run *r, enum dr_archive_damage damage)
+{
+    const struct dr_archive_known known = known_of(r->lease);
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_archive_open(&r->env->archive, &known, damage, &r->writer, &r->db.err);
+    }
+}
+
+/* The queue learns of this frame only if it settles a doubt. Otherwise a copy of the segment from
+ * before the rollback is still complete. */
+void fam_journal_end(struct fam_run *r, bool is_last_void, const struct fam_counts *twins)
+{
+    bool was_in_doubt = is_in_doubt(r);
+    json_t *list = fam_counts_to_json(twins);
+    fam_have(&r->db, list != NULL);
+    open_writer(r, DR_ARCHIVE_ACCEPT_DAMAGE);
+    note_last(r, is_last_void);
+    r->state.is_undo = true;
+    put_state(r, list);
+    if (was_in_doubt) {
+        fam_journal_seal(r);
+    }
+    dr_archive_close(r->writer);
+    r->writer = NULL;
+    json_decref(list);
+}
+
+/* A server that has failed over may lack the last commits. Takes the state back to the newest one
+ * that it has, so that those rows are erased again and counted once. */
+static void void_lost_frames(struct fam_run *r)
+{
+    bool is_lost = true;
+    for (uint64_t n = r->frame_count; is_lost && n-- > (uint64_t)r->state.first_frame;) {
+        struct fam_entry e = fam_journal_read(r, n);
+        const json_t *witnesses = json_object_get(e.manifest, "witnesses");
+        json_t *now = fam_state_json(r);
+        if (json_array_size(witnesses) > 0 &&
+            fam_state_progress(json_object_get(e.manifest, "after")) <= fam_state_progress(now)) {
+            is_lost = !fam_witness_says_committed(&r->db, witnesses);
+            if (is_lost) {
+                load_state(r, json_object_get(e.manifest, "before"));
+                dr_archive_note_all(r->writer, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
+            }
+        }
+        is_lost = is_lost && fam_ok(&r->db);
+        json_decref(now);
+        json_decref(e.manifest);
+    }
+}
+
+static json_int_t read_history(struct fam_run *r)
+{
+    struct dr_store_identity now = {0};
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_store_identify(r->env->session.store, r->lease->node, &now, &r->db.err);
+    }
+    return (json_int_t)(dr_fnv1a(DR_FNV_START, now.history, strlen(now.history)) >> 1);
+}
+
+void fam_journal_open(struct fam_run *r)
+{
+    open_writer(r, DR_ARCHIVE_REFUSE_DAMAGE);
+    bool has_frames = fam_journal_inspect(r);
+    json_int_t history = read_history(r);
+    bool has_failed_over = r->history != 0 && r->history != history;
+    r->history = history;
+    if (r->state.is_undo) { /* run again after a rollback */
+        load_state(r, NULL);
+    } else if (has_frames) {
+        bool needs_check = is_in_doubt(r) || has_failed_over;
+        note_last(r, fam_journal_is_last_void(r));
+        if (has_failed_over) {
+            void_lost_frames(r);
+        }
+        if (needs_check) {
+            r->state.needs_pass = true; /* so that no row stays even if the witnesses misled */
+            put_state(r, NULL);
+        }
+    }
+    acknowledge(r);
+    if (fam_ok(&r->db)) {
+        r->lease->mark.done = (uint64_t)r->state.done;
+    }
 }

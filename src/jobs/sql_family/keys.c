@@ -154,9 +154,10 @@ void fam_keys_advance(struct fam_run *r, size_t count)
 uint64_t fam_keys_matching(struct fam_run *r, const struct fam_rows *keys)
 {
     const struct fam_table *t = keys->table;
+    const char *seed = r->step == FAM_ERASE ? fam_erasable(&r->db, t, t->seed) : t->seed;
     fam_enter_zone(&r->db, r->model->zone);
     uint64_t count = fam_number(&r->db, "SELECT count(*) FROM %s WHERE %s AND (%s) IS TRUE",
-                                t->quoted, fam_by_key(&r->db, keys), t->seed);
+                                t->quoted, fam_by_key(&r->db, keys), seed);
     fam_leave_zone(&r->db, r->model->zone);
     return count;
 }

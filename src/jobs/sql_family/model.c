@@ -11,14 +11,20 @@
 
 enum { BLOCK_BYTES = 64 * 1024 };
 
-/* "name" or "schema.name". A table with a dot in its name wins. */
-static struct fam_table *need_table(struct fam_model *m, const char *name)
+/* A table with a dot in its name wins. */
+struct fam_table *fam_model_table(struct fam_model *m, const char *name)
 {
     const char *dot = strchr(name, '.');
     struct fam_table *t = fam_table_find(m, m->database, name);
     if (t == NULL && dot != NULL) {
         t = fam_table_find(m, fam_text(m->db, "%.*s", (int)(dot - name), name), dot + 1);
     }
+    return t;
+}
+
+static struct fam_table *need_table(struct fam_model *m, const char *name)
+{
+    struct fam_table *t = fam_model_table(m, name);
     if (t == NULL) {
         fam_fail(m->db, DR_NOT_FOUND, "there is no table %s in %s", name, m->database);
     }
@@ -167,27 +173,6 @@ static void read_key_columns(struct fam_db *db, const struct fam_rows *keys, siz
     } while (i < keys->count && keys->at[i][FK_POSITION].i > 1);
 }
 
-const struct fam_link *fam_model_parents(struct fam_model *m, struct fam_table *t)
-{
-    struct fam_link *first = NULL;
-    for (size_t i = 0; i < m->foreign_keys.count; i++) {
-        const struct dr_value *v = m->foreign_keys.at[i];
-        if (v[FK_POSITION].i != 1 || strcmp(fam_cell(&v[FK_CHILD]), t->name) != 0 ||
-            strcmp(fam_cell(&v[FK_CHILD_SCHEMA]), t->schema) != 0) {
-            continue;
-        }
-        struct fam_table *parent =
-            fam_table_find(m, fam_cell(&v[FK_PARENT_SCHEMA]), fam_cell(&v[FK_PARENT]));
-        struct fam_link *l = parent == NULL ? NULL : fam_alloc(m->db, 1, sizeof *l);
-        if (l != NULL) {
-            *l = (struct fam_link){.parent = parent, .child = t, .next = first};
-            read_key_columns(m->db, &m->foreign_keys, i, l);
-            first = l;
-        }
-    }
-    return fam_ok(m->db) ? first : NULL;
-}
-
 static void add_foreign_key(struct fam_model *m, const json_t *job, struct fam_table *parent,
                             const struct fam_rows *keys, size_t i)
 {
@@ -286,6 +271,31 @@ static void add_boundary(struct fam_db *db, const json_t *tenant, struct fam_lin
     add_link(db, boundary);
 }
 
+/* Rows that could not be put back stay, and keep their family like the rows of a kept table. */
+static void add_guard(struct fam_model *m, const struct fam_link *l)
+{
+    struct fam_link guard = *l;
+    guard.action = FAM_KEEP;
+    guard.is_guard = true;
+    guard.when = fam_text(m->db, "%s AND NOT %s", l->when, l->child->restorable.sql);
+    add_link(m->db, guard);
+}
+
+static void find_restorable(struct fam_model *m, struct fam_table *t)
+{
+    struct fam_db *db = m->db;
+    const struct dr_sql_promise_table table = {db->server, m->arena, t->schema, t->name, NULL};
+    if (db->sql->engine != FAM_SQLITE && t->unfit == NULL && fam_is_connected(db)) {
+        db->rc = dr_sql_promise_restorable(&table, &t->restorable, &db->err);
+    }
+    for (const struct fam_link *l = t->links_up; l != NULL && t->restorable.sql != NULL;
+         l = l->next_up) {
+        if (l->action == FAM_DELETE) {
+            add_guard(m, l);
+        }
+    }
+}
+
 static void add_links(struct fam_model *m, const json_t *job, struct fam_table *t,
                       const struct fam_rows *keys)
 {
@@ -324,7 +334,6 @@ static void reach(struct fam_model *m, struct fam_table *t)
 static void follow(struct fam_model *m, const json_t *job)
 {
     m->may_miss_links = fam_references_may_be_hidden(m->db);
-    m->foreign_keys = fam_catalog(m->db, m->db->sql->links, "", "");
     for (size_t i = 0; i < m->table_count; i++) {
         if (m->table[i]->seed != NULL) {
             reach(m, m->table[i]);
@@ -338,9 +347,12 @@ static void follow(struct fam_model *m, const json_t *job)
             }
         }
     }
+    for (size_t i = 0; !fam_flag(job, "irreversible") && i < m->order_count; i++) {
+        find_restorable(m, m->order[i]);
+    }
 }
 
-struct fam_model *fam_model_create(struct fam_db *db, const json_t *job)
+static struct fam_model *create(struct fam_db *db, const json_t *job, bool is_bare)
 {
     struct dr_arena *scratch = db->arena;
     struct fam_model *m = fam_ok(db) ? dr_calloc(1, sizeof *m) : NULL;
@@ -350,11 +362,15 @@ struct fam_model *fam_model_create(struct fam_db *db, const json_t *job)
     m->db = db;
     m->database = fam_string(job, "database");
     m->arena = dr_arena_create(BLOCK_BYTES);
-    if (fam_have(db, m->arena != NULL)) {
+    m->entries = json_array();
+    if (fam_have(db, m->arena != NULL && m->entries != NULL)) {
         db->arena = m->arena;
         fam_set(db, db->sql->quick_plans);
-        seed(m, job);
-        follow(m, job);
+        m->foreign_keys = fam_catalog(db, db->sql->links, "", "");
+        if (!is_bare) {
+            seed(m, job);
+            follow(m, job);
+        }
         fam_set(db, db->sql->full_plans);
         db->arena = scratch;
     }
@@ -366,10 +382,26 @@ struct fam_model *fam_model_create(struct fam_db *db, const json_t *job)
     return m;
 }
 
+struct fam_model *fam_model_create(struct fam_db *db, const json_t *job)
+{
+    return create(db, job, false);
+}
+
+struct fam_model *fam_model_create_bare(struct fam_db *db, const json_t *job)
+{
+    return create(db, job, true);
+}
+
 void fam_model_destroy(struct fam_model *m)
 {
-    if (m != NULL) {
-        dr_arena_destroy(m->arena);
-        dr_free(m);
+    if (m == NULL) {
+        return;
     }
+    for (size_t i = 0; i < m->table_count; i++) {
+        dr_sql_table_destroy(m->table[i]->described);
+    }
+    json_decref(m->entries);
+    json_decref(m->links);
+    dr_arena_destroy(m->arena);
+    dr_free(m);
 }

@@ -4,6 +4,8 @@
 #define DR_JOBS_SQL_FAMILY_MODEL_PRIVATE_H
 
 #include "jobs/sql_family/db_private.h"
+#include "store/sql_promise.h"
+#include "store/sql_rows.h"
 
 enum { FAM_TABLES_MAX = 2000 };
 /* The columns of the dialect's `links`, which has a row for each column of a foreign key. */
@@ -23,9 +25,9 @@ struct fam_column {
     const char *name, *quoted, *type;
     const char *fallback;  /* its default, as SQL */
     const char *collation; /* SQLite: in its first index, or NULL */
-    size_t number;         /* position in a whole row */
     size_t slot;           /* position in a handle */
     bool is_nullable, is_generated, is_number, is_indexed;
+    bool ignores_case;
     bool is_stamped; /* ON UPDATE CURRENT_TIMESTAMP */
     bool is_rowid;   /* SQLite's hidden rowid */
 };
@@ -54,9 +56,24 @@ struct fam_link {
     const char *of_tenant;     /* the condition for the tenant's children, or NULL */
     bool is_declared;
     bool is_boundary;         /* keeps the rows of other tenants */
+    bool is_guard;            /* keeps the rows that a rollback could not put back */
     uint64_t rows;            /* census: rows first reached this way; FAM_KEEP: parents that stay */
     struct fam_link *next;    /* of the same parent */
     struct fam_link *next_up; /* of the same child */
+};
+
+/* The columns of a table that go into a frame. */
+struct fam_layout {
+    const struct fam_link *reset; /* whose changed rows it is for, or NULL */
+    bool is_whole;
+    const char *reads; /* for a SELECT or RETURNING */
+    json_t *entry;     /* for "tables" of the frame's schema */
+    uint32_t count;
+    struct fam_archived {
+        const struct dr_sql_column *described;
+        const struct fam_column *own; /* NULL if it is newer than the model */
+    } * column;
+    struct fam_layout *next;
 };
 
 struct fam_table {
@@ -67,8 +84,11 @@ struct fam_table {
     struct fam_columns handle; /* the key and all columns that links refer to */
     struct fam_index *indexes;
     struct fam_link *links, *links_up;
-    const char *unfit; /* why it cannot be changed, or NULL */
-    const char *seed;  /* the condition that chooses rows of it, or NULL */
+    const char *unfit;                  /* why it cannot be changed, or NULL */
+    const char *seed;                   /* the condition that chooses rows of it, or NULL */
+    struct dr_sql_condition restorable; /* the rows that a rollback could put back */
+    struct dr_sql_table *described;     /* see fam_describe */
+    struct fam_layout *layouts;
     uint64_t stamp;
     bool has_row_triggers, has_update_triggers;
     bool is_partitioned; /* in PostgreSQL, which then cannot index it concurrently */
@@ -78,13 +98,13 @@ struct fam_table {
     size_t visit, low;                 /* of the search for cycles */
     struct fam_table *below;           /* on that search's stack */
     uint64_t chosen, kept, held, rows; /* census */
+    uint64_t unrestorable;             /* of the chosen rows; they count as kept */
 };
 
 struct fam_rows {
     struct fam_table *table;
     struct dr_value **at; /* texts are terminated */
     size_t count, room;
-    bool is_whole; /* whole rows, not handles */
     struct fam_rows *next;
 };
 
@@ -98,6 +118,8 @@ struct fam_model {
     struct fam_table *order[FAM_TABLES_MAX]; /* the purged ones, children first */
     size_t order_count;
     struct fam_rows foreign_keys; /* all of them, as the catalog lists them */
+    json_t *entries;              /* owns those of the layouts */
+    json_t *links;                /* NULL until a frame needs them */
     bool may_miss_links;          /* the server may hide foreign keys from this user */
 };
 
@@ -145,8 +167,10 @@ void fam_columns_add(struct fam_db *db, struct fam_columns *list, struct fam_col
 /* Reads what a resolved job reaches, and borrows the job. NULL after a failure. */
 struct fam_model *fam_model_create(struct fam_db *db, const json_t *job);
 void fam_model_destroy(struct fam_model *m);
-/* All foreign keys of a table, also to tables that the job does not reach, chained by `next`. */
-const struct fam_link *fam_model_parents(struct fam_model *m, struct fam_table *t);
+/* Only the catalog's foreign keys, so that no table of the job need exist. */
+struct fam_model *fam_model_create_bare(struct fam_db *db, const json_t *job);
+/* "name" or "schema.name". NULL if there is none, which is not a failure. */
+struct fam_table *fam_model_table(struct fam_model *m, const char *name);
 /* `key` is a row of fam_model.foreign_keys. */
 bool fam_refers_to(const struct dr_value *key, const struct fam_table *t);
 void fam_model_order(struct fam_model *m);
@@ -154,6 +178,23 @@ void fam_model_order(struct fam_model *m);
 void fam_model_guard(const struct fam_model *m, const json_t *job);
 /* A hash of the tables, their keys and their links. */
 const char *fam_model_shape(const struct fam_model *m);
+
+/* ---- layout.c ---- */
+
+/* The table as the loader sees it. NULL after a failure. */
+const struct dr_sql_table *fam_describe(struct fam_model *m, struct fam_table *t);
+/* Whole rows or only handles; with `reset`, at least the columns of that link. Never NULL. */
+const struct fam_layout *fam_layout_of(struct fam_model *m, struct fam_table *t,
+                                       const struct fam_link *reset, bool is_whole);
+
+/* ---- links.c ---- */
+
+/* [{"child": END, "parent": END, "enforced", "ignores_case", "when"}], where END is
+ * {"schema", "table", "columns"}. Release it with json_decref. */
+json_t *fam_links_json(struct fam_model *m, const json_t *job);
+bool fam_end_is(const json_t *end, const char *schema, const char *table);
+/* Gives today's links the names that were archived, by the rollback's options. */
+void fam_links_rename_back(struct fam_db *db, json_t *links, const json_t *fit);
 
 /* ---- references.c ---- */
 
@@ -163,21 +204,34 @@ const char *fam_references_unknown(const struct fam_model *m);
 
 /* ---- census.c ---- */
 
+/* Narrows a condition to the rows that a rollback could put back. */
+const char *fam_erasable(struct fam_db *db, const struct fam_table *t, const char *condition);
 /* Puts the handles of the chosen rows that may go into temporary tables. Once per connection. */
 void fam_census_choose(struct fam_model *m);
 const char *fam_census_chosen(const struct fam_model *m, const struct fam_table *t);
 /* After that, counts the rows of every table and link. */
 void fam_census_count(struct fam_model *m);
+/* After that, whether a row that is to be deleted meets the condition. */
+bool fam_census_has(struct fam_model *m, const struct fam_table *t, const char *condition);
 
-/* ---- rows.c ---- */
+/* ---- counts.c ---- */
 
-/* A set of hashes. Zeroed, it is empty. */
-struct fam_hashes {
-    uint64_t *slot; /* release with dr_free */
+/* A number for each hash; 0 for those that it lacks. Zeroed, it is empty. The hash 0 stands for no
+ * row, and is never stored. */
+struct fam_counts {
+    struct fam_slot {
+        uint64_t hash, number;
+    } * slot;
     size_t count, room;
 };
-bool fam_hashes_have(const struct fam_hashes *set, uint64_t hash);
-bool fam_hashes_add(struct fam_db *db, struct fam_hashes *set, uint64_t hash); /* true: it is new */
+uint64_t fam_counts_get(const struct fam_counts *c, uint64_t hash);
+void fam_counts_set(struct fam_db *db, struct fam_counts *c, uint64_t hash, uint64_t number);
+bool fam_counts_add(struct fam_db *db, struct fam_counts *c, uint64_t hash); /* true: it is new */
+void fam_counts_clear(struct fam_counts *c);            /* releases its memory */
+json_t *fam_counts_to_json(const struct fam_counts *c); /* NULL when memory is short */
+void fam_counts_from_json(struct fam_db *db, const json_t *list, struct fam_counts *c);
+
+/* ---- rows.c ---- */
 
 /* Appends a row, which stays the caller's. */
 void fam_rows_add(struct fam_db *db, struct fam_rows *rows, struct dr_value *row);
@@ -190,6 +244,7 @@ struct fam_rows fam_handles(struct fam_db *db, struct fam_table *t, const char *
                             const char *tail);
 struct fam_rows fam_rows_slice(const struct fam_rows *rows, size_t from, size_t count_max);
 /* The number 7 and the text "7" have the same hash: a link may join such columns. */
+uint64_t fam_value_hash(uint64_t hash, const struct dr_value *v);
 uint64_t fam_rows_hash(const struct fam_rows *rows, size_t i, const struct fam_columns *columns);
 void fam_add_literal(const struct fam_db *db, const struct fam_column *c, const struct dr_value *v,
                      struct dr_str *out);

@@ -6,6 +6,8 @@
  * to the journal, and so is swept in turn. */
 #include "jobs/sql_family/run_private.h"
 
+enum { VALUES_PER_STATEMENT = 500 };
+
 /* SQLite enforces foreign keys only for the connections that ask for it. */
 static bool allows_orphans(const struct fam_run *r, const struct fam_link *l)
 {
@@ -24,18 +26,18 @@ bool fam_may_get_orphans(const struct fam_run *r, const struct fam_table *t)
 static struct fam_rows gone_of(struct fam_run *r, const struct fam_rows *keys)
 {
     struct fam_table *t = keys->table;
-    struct fam_hashes there = {0};
+    struct fam_counts there = {0};
     struct fam_rows gone = {.table = t};
     struct fam_rows present = fam_handles(&r->db, t, fam_by_key(&r->db, keys), "");
     for (size_t i = 0; i < present.count; i++) {
-        fam_hashes_add(&r->db, &there, fam_rows_hash(&present, i, &t->key));
+        fam_counts_add(&r->db, &there, fam_rows_hash(&present, i, &t->key));
     }
     for (size_t i = 0; i < keys->count; i++) {
-        if (!fam_hashes_have(&there, fam_rows_hash(keys, i, &t->key))) {
+        if (fam_counts_get(&there, fam_rows_hash(keys, i, &t->key)) == 0) {
             fam_rows_add(&r->db, &gone, keys->at[i]);
         }
     }
-    dr_free(there.slot);
+    fam_counts_clear(&there);
     return gone;
 }
 
@@ -88,38 +90,60 @@ void fam_orphans_erase(struct fam_run *r, const struct fam_rows *parents)
     for (const struct fam_link *l = parents->table->links; l != NULL; l = l->next) {
         const char *condition = orphans_of(r, l, parents);
         if (condition != NULL) {
-            fam_follow(r, l, condition);
+            fam_follow(r, l,
+                       l->action == FAM_DELETE ? fam_erasable(&r->db, l->child, condition)
+                                               : condition);
         }
     }
 }
 
-/* A column that has been dropped since is skipped: no link can refer to it. */
-static struct fam_rows decode_handles(struct fam_db *db, struct fam_table *t, const json_t *names,
+/* Handles hold text as the driver gives it, and the archive as the server stores it. */
+static void convert_text(struct fam_model *m, const struct fam_rows *rows,
+                         const struct fam_column *c)
+{
+    struct fam_db *db = m->db;
+    const struct dr_sql_table *table = fam_describe(m, rows->table);
+    const struct dr_sql_column *column = table == NULL ? NULL : dr_sql_table_column(table, c->name);
+    for (size_t from = 0; column != NULL && from < rows->count; from += VALUES_PER_STATEMENT) {
+        struct fam_rows part = fam_rows_slice(rows, from, VALUES_PER_STATEMENT);
+        struct fam_rows converted = {0};
+        struct dr_str sql = {0};
+        for (size_t i = 0; i < part.count; i++) {
+            dr_str_add(&sql, i > 0 ? ", " : "SELECT ");
+            dr_sql_table_add_literal(table, column, &part.at[i][c->slot], &sql);
+        }
+        fam_rows_read(db, &converted, fam_take(db, &sql));
+        for (size_t i = 0; converted.count > 0 && i < part.count; i++) {
+            part.at[i][c->slot] = converted.at[0][i];
+        }
+    }
+}
+
+static struct fam_rows decode_handles(struct fam_model *m, struct fam_table *t,
+                                      const struct dr_sql_shape *shape,
                                       const struct dr_archive_item *item, uint64_t count)
 {
+    struct fam_db *db = m->db;
     struct fam_rows rows = {.table = t};
-    uint32_t width = (uint32_t)json_array_size(names);
-    struct dr_value *stored = fam_alloc(db, width, sizeof *stored);
-    size_t *position = fam_alloc(db, t->handle.count, sizeof *position);
-    if (stored == NULL || position == NULL) {
-        return rows;
-    }
-    for (size_t k = 0; k < width; k++) {
-        const struct fam_column *c =
-            fam_column_find(db, t, json_string_value(json_array_get(names, k)));
-        if (c != NULL && fam_columns_have(&t->handle, c)) {
-            position[c->slot] = k;
-        }
+    struct dr_value *stored = fam_alloc(db, (size_t)shape->column_count + 1, sizeof *stored);
+    uint32_t *position = fam_alloc(db, t->handle.count, sizeof *position);
+    for (size_t k = 0; fam_ok(db) && k < t->handle.count; k++) {
+        position[k] = fam_shape_find(db, shape, t->handle.at[k]->name);
     }
     for (uint64_t i = 0; fam_ok(db) && i < count; i++) {
         uint32_t found = 0;
-        db->rc =
-            dr_values_decode(item[i].value, item[i].value_len, stored, width, &found, &db->err);
+        db->rc = dr_values_decode(item[i].value, item[i].value_len, stored, shape->column_count,
+                                  &found, &db->err);
         struct dr_value *row = fam_alloc(db, t->handle.count, sizeof *row);
         for (size_t k = 0; row != NULL && k < t->handle.count; k++) {
             row[k] = stored[position[k]];
         }
         fam_rows_add(db, &rows, row);
+    }
+    for (size_t k = 0; fam_ok(db) && k < t->handle.count; k++) {
+        if (position[k] < shape->column_count && shape->column[position[k]].charset != NULL) {
+            convert_text(m, &rows, t->handle.at[k]);
+        }
     }
     return rows;
 }
@@ -127,27 +151,23 @@ static struct fam_rows decode_handles(struct fam_db *db, struct fam_table *t, co
 struct fam_rows fam_deleted_parents(struct fam_run *r, uint64_t frame, json_int_t *offset,
                                     uint64_t count_max)
 {
-    const struct dr_archive_item *item = NULL;
     struct fam_rows rows = {0};
-    uint64_t item_count = 0;
     uint64_t upto = 0;
-    json_t *manifest = fam_journal_read(r, frame, &item, &item_count);
-    const json_t *sections = json_object_get(manifest, "sections");
-    for (size_t i = 0; fam_ok(&r->db) && rows.count == 0 && i < json_array_size(sections); i++) {
-        const json_t *s = json_array_get(sections, i);
-        struct fam_table *t =
-            fam_table_known(r->model, fam_string(s, "schema"), fam_string(s, "table"));
+    struct fam_entry e = fam_journal_read(r, frame);
+    const struct fam_sections all = fam_sections_parse(&r->db, e.manifest);
+    for (size_t i = 0; fam_ok(&r->db) && rows.count == 0 && i < all.count; i++) {
+        const struct fam_section *s = &all.at[i];
+        struct fam_table *t = fam_table_known(r->model, s->shape.schema, s->shape.table);
         uint64_t from = upto > (uint64_t)*offset ? upto : (uint64_t)*offset;
-        upto += fam_flag(s, "stored") ? fam_count(s, "rows") : 0;
-        if (upto > item_count) {
+        upto += s->count;
+        if (upto > e.item_count) {
             fam_fail(&r->db, DR_CORRUPT, "a frame of the archive has fewer rows than it lists");
-        } else if (from < upto && t != NULL && json_object_get(s, "reset") == NULL &&
-                   fam_may_get_orphans(r, t)) {
+        } else if (from < upto && t != NULL && s->reset == NULL && fam_may_get_orphans(r, t)) {
             *offset = (json_int_t)from;
-            rows = decode_handles(&r->db, t, json_object_get(s, "columns"), item + from,
+            rows = decode_handles(r->model, t, &s->shape, e.item + from,
                                   upto - from < count_max ? upto - from : count_max);
         }
     }
-    json_decref(manifest);
+    json_decref(e.manifest);
     return rows;
 }

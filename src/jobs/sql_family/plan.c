@@ -112,6 +112,23 @@ static void add_warnings(struct dr_plan *p)
     }
 }
 
+static void add_promise(struct dr_plan *p)
+{
+    const json_t *promise = json_object_get(p->extra, "promise");
+    const json_t *warnings = json_object_get(promise, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
+    }
+    if (fam_count(p->facts, "rehearsed_rows") > 0) {
+        dr_plan_add_scope(p, "rehearsal",
+                          "rehearsed on %s of the rows: deleted, restored and found equal in a "
+                          "transaction that was rolled back",
+                          dr_plan_count_text(p, fam_count(p->facts, "rehearsed_rows")));
+    } else if (fam_string(promise, "obstacle") != NULL) {
+        dr_plan_add_scope(p, "rehearsal", "none (%s)", fam_string(promise, "obstacle"));
+    }
+}
+
 static const char *command(struct dr_plan *p, const char *what)
 {
     return dr_plan_json_text(p, json_pack("{s:s, s:s, s:{s:s}}", "family", what, "shape",
@@ -155,6 +172,7 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
     add_selection(p);
     add_tables(p, tree);
     add_warnings(p);
+    add_promise(p);
     add_tree(p, tree);
     if (fam_count(p->extra, "rows") > 0) {
         add_steps(p);

@@ -9,47 +9,7 @@
 #include "base/array.h"
 #include "base/hash.h"
 
-enum { NUMBER_BYTES = 32, HASHES_FIRST = 64 };
-
-/* Hashes are stored with the lowest bit set, so that 0 marks a free slot. */
-static uint64_t *find_slot(const struct fam_hashes *set, uint64_t hash)
-{
-    size_t i = (size_t)((hash >> 1) ^ (hash >> 32)) & (set->room - 1);
-    while (set->slot[i] != 0 && set->slot[i] != (hash | 1)) {
-        i = (i + 1) & (set->room - 1);
-    }
-    return &set->slot[i];
-}
-
-bool fam_hashes_have(const struct fam_hashes *set, uint64_t hash)
-{
-    return set->count > 0 && *find_slot(set, hash) != 0;
-}
-
-bool fam_hashes_add(struct fam_db *db, struct fam_hashes *set, uint64_t hash)
-{
-    if (fam_hashes_have(set, hash)) {
-        return false;
-    }
-    if (set->count * 2 >= set->room) {
-        struct fam_hashes larger = {.count = set->count,
-                                    .room = set->room == 0 ? HASHES_FIRST : set->room * 2};
-        larger.slot = dr_calloc(larger.room, sizeof *larger.slot);
-        if (!fam_have(db, larger.slot != NULL)) {
-            return false;
-        }
-        for (size_t i = 0; i < set->room; i++) {
-            if (set->slot[i] != 0) {
-                *find_slot(&larger, set->slot[i]) = set->slot[i];
-            }
-        }
-        dr_free(set->slot);
-        *set = larger;
-    }
-    *find_slot(set, hash) = hash | 1;
-    set->count++;
-    return true;
-}
+enum { NUMBER_BYTES = 32 };
 
 void fam_rows_add(struct fam_db *db, struct fam_rows *rows, struct dr_value *row)
 {
@@ -110,14 +70,13 @@ struct fam_rows fam_rows_slice(const struct fam_rows *rows, size_t from, size_t 
     return (struct fam_rows){.table = rows->table,
                              .at = count == 0 ? NULL : rows->at + from,
                              .count = count,
-                             .room = count,
-                             .is_whole = rows->is_whole};
+                             .room = count};
 }
 
 static const struct dr_value *value_of(const struct fam_rows *rows, size_t i,
                                        const struct fam_column *c)
 {
-    return &rows->at[i][rows->is_whole ? c->number : c->slot];
+    return &rows->at[i][c->slot];
 }
 
 static size_t print_number(const struct dr_value *v, char text[NUMBER_BYTES])
@@ -126,21 +85,25 @@ static size_t print_number(const struct dr_value *v, char text[NUMBER_BYTES])
                                         : snprintf(text, NUMBER_BYTES, "%.17e", v->r));
 }
 
-uint64_t fam_rows_hash(const struct fam_rows *rows, size_t i, const struct fam_columns *columns)
+uint64_t fam_value_hash(uint64_t hash, const struct dr_value *v)
 {
     char number[NUMBER_BYTES];
+    uint64_t length = UINT64_MAX;
+    if (has_bytes(v)) {
+        length = v->len;
+        hash = dr_fnv1a(hash, v->data, v->len);
+    } else if (v->type == DR_V_INT || v->type == DR_V_REAL) {
+        length = print_number(v, number);
+        hash = dr_fnv1a(hash, number, length);
+    }
+    return dr_fnv1a(hash, &length, sizeof length);
+}
+
+uint64_t fam_rows_hash(const struct fam_rows *rows, size_t i, const struct fam_columns *columns)
+{
     uint64_t hash = DR_FNV_START;
     for (size_t k = 0; k < columns->count; k++) {
-        const struct dr_value *v = value_of(rows, i, columns->at[k]);
-        uint64_t length = UINT64_MAX;
-        if (has_bytes(v)) {
-            length = v->len;
-            hash = dr_fnv1a(hash, v->data, v->len);
-        } else if (v->type == DR_V_INT || v->type == DR_V_REAL) {
-            length = print_number(v, number);
-            hash = dr_fnv1a(hash, number, length);
-        }
-        hash = dr_fnv1a(hash, &length, sizeof length);
+        hash = fam_value_hash(hash, value_of(rows, i, columns->at[k]));
     }
     return hash;
 }

@@ -3,9 +3,8 @@
 #ifndef DR_JOBS_SQL_FAMILY_RUN_PRIVATE_H
 #define DR_JOBS_SQL_FAMILY_RUN_PRIVATE_H
 
-#include "archive/archive.h"
 #include "engine/step/step.h"
-#include "jobs/sql_family/model_private.h"
+#include "jobs/sql_family/restore_private.h"
 
 /* In the order of the plan. */
 enum fam_step { FAM_COLLECT, FAM_ERASE, FAM_VERIFY };
@@ -14,17 +13,15 @@ enum { FAM_KEYS_PER_FRAME = 10000 };
 /* Progress, as each frame of the journal records it. The types are those of json_unpack. */
 struct fam_state {
     json_int_t pass;          /* over the collected keys */
-    json_int_t frame, offset; /* the next key; in a rollback, the frames left to put back */
-    json_int_t done, undone, conflicts;
-    json_int_t first_frame;  /* of the journal; earlier ones have been rolled back */
-    json_int_t orphans;      /* found by the sweep, but needed by kept rows */
-    json_int_t listed_bytes; /* the length of the list of conflicts */
+    json_int_t frame, offset; /* the next key */
+    json_int_t done;
+    json_int_t first_frame; /* of the journal; earlier ones have been rolled back */
+    json_int_t orphans;     /* found by the sweep, but needed by kept rows */
     json_int_t started_at;
     int is_sweeping; /* `frame` and `offset` point into the journal instead of the keys */
-    int is_undo;
-    int is_begun; /* the family of the next key is partly erased */
+    int is_undo;     /* a rollback has begun */
+    int is_begun;    /* the family of the next key is partly erased */
     int needs_pass;
-    int is_void;               /* rollback: the next frame's transaction did not commit */
     json_t *deleted, *changed; /* counts by table */
 };
 
@@ -35,7 +32,26 @@ struct fam_frame {
     uint64_t rows, keyed_rows, bytes;
     json_t *sections;  /* which items belong to which table */
     json_t *witnesses; /* [query, count after the commit] */
-    json_t *lost;      /* rollback: new members of fam_run.lost */
+    json_t *tables;    /* the entries that the sections refer to */
+};
+
+/* A frame of the journal, as it is read. */
+struct fam_entry {
+    json_t *manifest; /* with the members of the frame's schema; release it with json_decref */
+    const struct dr_archive_item *item; /* valid until the journal is read again */
+    uint64_t item_count;
+};
+
+/* A round of the rollback. */
+struct fam_walk {
+    uint64_t position;  /* frames passed, from the newest */
+    json_t *state;      /* that the next frame must have ended with; NULL: not known yet */
+    uint64_t done;      /* deleted rows of the frames that are still to come */
+    bool has_damage;    /* since the last readable frame */
+    uint64_t tail_rows; /* that the damaged frames at the end have deleted, as far as is known */
+    uint64_t rejected[DR_FATE_DAMAGED + 1]; /* by this batch */
+    json_t *todays_links;
+    bool lacks_named_locks;
 };
 
 /* Why a batch stopped before its families were gone. */
@@ -58,6 +74,7 @@ struct fam_run {
     struct dr_archive_writer *writer;
     struct dr_archive_reader *reader;
     uint64_t frame_count;
+    json_int_t history; /* a hash of the server's; it changes when commits may have been lost */
     struct fam_state state;
     json_t *before; /* the state when the transaction began */
     struct fam_frame frame;
@@ -68,10 +85,9 @@ struct fam_run {
     uint64_t rows_max, bytes_max;
     uint64_t roots_max, rows_per_root, bytes_per_row; /* learnt from earlier batches */
     uint64_t unsaved_batches;                         /* of the sweep */
-    /* rollback: keys of rows that could not be put back */
-    struct fam_hashes lost;
-    struct fam_hashes taken; /* keys of this frame's missing parents that new rows have now */
-    struct dr_str conflicts; /* this frame's lines for the list */
+    /* rollback */
+    struct fam_walk walk;
+    struct fam_restorer restorer;
     /* verify */
     uint64_t present, matching;
 };
@@ -79,24 +95,40 @@ struct fam_run {
 /* ---- journal.c ---- */
 
 void fam_segment_read(struct fam_run *r, enum fam_step step, struct dr_archive_reader **out);
-/* The manifest of a frame of r->reader, or NULL. Release it with json_decref. */
-json_t *fam_journal_read(struct fam_run *r, uint64_t n, const struct dr_archive_item **item_out,
-                         uint64_t *count_out);
-/* Opens the journal, finds out whether its last transaction committed, and sets r->state. */
+/* Both leave the manifest NULL if the frame is damaged; only the first fails then. */
+struct fam_entry fam_journal_read(struct fam_run *r, uint64_t n);
+struct fam_entry fam_journal_try(struct fam_run *r, uint64_t n);
+json_t *fam_state_json(struct fam_run *r); /* a copy of r->state */
+/* The rows that a state counts as deleted or changed. */
+uint64_t fam_state_progress(const json_t *state);
+/* Opens the journal for the purge, finds out which transactions committed, and sets r->state. */
 void fam_journal_open(struct fam_run *r);
-/* Only reads the state that the erase step ended with. */
-void fam_journal_inspect(struct fam_run *r);
+/* Only reads the newest state. False if the last frame is damaged, or there is none. */
+bool fam_journal_inspect(struct fam_run *r);
+/* After that, whether the last transaction was in doubt and did not commit. Corrects r->state. */
+bool fam_journal_is_last_void(struct fam_run *r);
+/* After that, records the answer, that a rollback has begun, and the twins that it has found. */
+void fam_journal_end(struct fam_run *r, bool is_last_void, const struct fam_counts *twins);
+/* Starts an empty frame. */
+void fam_frame_begin(struct fam_run *r);
+/* The schema of the frame. Release it with json_decref. */
+json_t *fam_frame_schema(struct fam_run *r);
 /* Starts a transaction and its frame. */
 void fam_journal_begin(struct fam_run *r);
-/* A query for the rows that look like this one. In a rollback, `value` is a whole row. */
-const char *fam_journal_lookup(struct fam_run *r, const struct fam_table *t,
-                               const struct fam_columns *columns, const struct dr_value *value);
-/* Offers a row that is being deleted, changed or put back as a witness, and counts it. */
-void fam_journal_note(struct fam_run *r, const struct fam_table *t,
-                      const struct fam_columns *columns, const struct dr_value *value);
 /* Syncs the frame with r->state, then commits the transaction. */
 void fam_journal_commit(struct fam_run *r);
+void fam_journal_seal(struct fam_run *r); /* when the step ends */
 void fam_journal_close(struct fam_run *r);
+
+/* ---- witness.c ---- */
+
+/* Offers a row that is being deleted or changed as a witness, and counts it. */
+void fam_witness_offer(struct fam_run *r, const struct fam_table *t,
+                       const struct fam_layout *layout, const struct dr_value *value);
+/* Asks the frame's witnesses whose answer is not known beforehand. Call it after all changes. */
+void fam_witness_complete(struct fam_run *r);
+/* Uses a transaction of its own. */
+bool fam_witness_says_committed(struct fam_db *db, const json_t *witnesses);
 
 /* ---- keys.c ---- */
 
@@ -125,9 +157,9 @@ void fam_orphans_erase(struct fam_run *r, const struct fam_rows *parents);
 /* ---- change.c: statements that change rows, which go into the frame ---- */
 
 /* `condition` may end in a LIMIT. Returns the number of rows. */
-uint64_t fam_delete_where(struct fam_run *r, const struct fam_table *t, const char *condition);
+uint64_t fam_delete_where(struct fam_run *r, struct fam_table *t, const char *condition);
 /* SQLite. False if more than `rows_max` rows match; the batch must then be rolled back. */
-bool fam_delete_if_few(struct fam_run *r, const struct fam_table *t, const char *condition,
+bool fam_delete_if_few(struct fam_run *r, struct fam_table *t, const char *condition,
                        uint64_t rows_max);
 /* Deletes a list of locked groups of rows that may refer to each other. */
 void fam_delete_together(struct fam_run *r, const struct fam_rows *groups);
@@ -141,19 +173,11 @@ void fam_purge_rows(struct fam_run *r, struct fam_rows locked);
 void fam_purge_where(struct fam_run *r, struct fam_table *t, const char *condition);
 void fam_follow(struct fam_run *r, const struct fam_link *l, const char *condition);
 
-/* ---- restore.c ---- */
+/* ---- promise.c ---- */
 
-/* Archived rows of one table. They are whole rows, with values only in `columns`. */
-struct fam_section {
-    struct fam_rows rows;
-    struct fam_columns columns;
-    struct fam_section *next; /* that was deleted together with this one */
-};
-/* Fills r->taken from the handles of deleted parents. */
-void fam_restore_note_taken(struct fam_run *r, const struct fam_rows *parents);
-void fam_restore_deleted(struct fam_run *r, struct fam_section *first);
-/* `reset` has the SQL of the value that each changed column was set to. */
-void fam_restore_changed(struct fam_run *r, struct fam_section *s, json_t *reset);
+/* After the census: refuses a job whose rollback could not work, and rehearses it. Returns
+ * {"warnings": [TEXT], "rehearsed": ROWS, "obstacle": TEXT}; release it with json_decref. */
+json_t *fam_promise(struct fam_run *r);
 
 /* ---- one batch of each step; they return whether the step is done ---- */
 
@@ -161,6 +185,7 @@ bool fam_erase_batch(struct fam_run *r, const struct dr_budget *budget,
                      struct dr_step_report *report);
 void fam_undo_open(struct fam_run *r);
 bool fam_undo_batch(struct fam_run *r, struct dr_step_report *report);
+void fam_undo_close(struct fam_run *r);
 bool fam_verify_batch(struct fam_run *r, struct dr_step_report *report);
 
 #endif

@@ -23,6 +23,7 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
 static void end_step(void *impl)
 {
     struct fam_run *r = impl;
+    fam_undo_close(r);
     fam_db_close(&r->db); /* rolls back a transaction that failed */
     fam_journal_close(r);
     if (r->keys != NULL) {
@@ -32,8 +33,6 @@ static void end_step(void *impl)
     json_decref(r->job);
     json_decref(r->command);
     dr_str_fini(&r->encoded);
-    dr_str_fini(&r->conflicts);
-    dr_free(r->lost.slot);
     memset(r, 0, sizeof *r);
 }
 
@@ -63,11 +62,10 @@ static void begin_step(struct fam_run *r, const struct dr_step_env *env, struct 
         db->rc = dr_json_parse("step", l->query, strlen(l->query), &r->command, &db->err);
     }
     r->with_archive = !fam_flag(r->job, "irreversible");
-    if (fam_ok(db) && r->step == FAM_ERASE) {
-        fam_journal_open(r);
-    }
     if (fam_ok(db) && l->is_undo) {
         fam_undo_open(r);
+    } else if (fam_ok(db) && r->step == FAM_ERASE) {
+        fam_journal_open(r);
     }
 }
 
@@ -79,7 +77,7 @@ static void read_model(struct fam_run *r)
     r->model = fam_model_create(&r->db, r->job);
     dr_mono_ms valid_ms = (dr_mono_now() - start) * MODEL_VALID_FACTOR;
     r->model_until = start + (valid_ms > MODEL_VALID_MS ? valid_ms : MODEL_VALID_MS);
-    if (r->model == NULL || r->lease->is_undo) {
+    if (r->model == NULL) {
         return;
     }
     fam_model_guard(r->model, r->job);
@@ -111,11 +109,12 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
 {
     struct fam_run *r = impl;
     uint64_t done = lease->mark.done;
-    (void)cursor; /* the position is in the journal, which is never behind the database */
+    (void)cursor; /* the purge has its position in the journal, and the rollback in the mark */
     if (r->lease == NULL) {
         begin_step(r, env, lease);
     }
-    if (fam_ok(&r->db) && (r->model == NULL || dr_mono_now() >= r->model_until)) {
+    if (fam_ok(&r->db) && !lease->is_undo &&
+        (r->model == NULL || dr_mono_now() >= r->model_until)) {
         read_model(r);
     }
     /* If the journal knew of more erased rows than the queue, the budget must be calculated again.

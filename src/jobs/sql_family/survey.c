@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
-#include "jobs/sql_family/model_private.h"
+#include "jobs/sql_family/run_private.h"
 
 enum { BLOCK_BYTES = 4096 };
 
@@ -99,12 +99,14 @@ static void add_children(struct tree *tree, const struct fam_table *t, int depth
     struct fam_db *db = tree->db;
     for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
         const char *index = index_of(l);
-        if (l->is_boundary && l->rows == 0) {
+        if ((l->is_boundary || l->is_guard) && l->rows == 0) {
             continue;
         }
-        const char *via =
-            fam_text(db, "%s -> %s(%s)%s", names_of(db, &l->from, ", "), t->shown,
-                     names_of(db, &l->to, ", "), l->is_boundary ? ", other tenants" : l->when);
+        const char *via = fam_text(db, "%s -> %s(%s)%s", names_of(db, &l->from, ", "), t->shown,
+                                   names_of(db, &l->to, ", "),
+                                   l->is_guard      ? ", could not be put back"
+                                   : l->is_boundary ? ", other tenants"
+                                                    : l->when);
         dr_json_push(&tree->lines,
                      json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:I, s:s?, s:s*}", "depth", depth,
                                "table", l->child->shown, "parent", t->shown, "via", via, "declared",
@@ -120,7 +122,8 @@ static void add_children(struct tree *tree, const struct fam_table *t, int depth
     }
 }
 
-static json_t *describe(const struct fam_model *m, const json_t *job)
+/* Takes the reference of `promise`. */
+static json_t *describe(const struct fam_model *m, const json_t *job, json_t *promise)
 {
     struct tree tree = {.db = m->db, .lines = json_array(), .names = json_array()};
     json_int_t chosen = 0;
@@ -143,10 +146,11 @@ static json_t *describe(const struct fam_model *m, const json_t *job)
         add_names(&tree, t);
         add_children(&tree, t, 1);
     }
-    return json_pack("{s:{s:I, s:I, s:o}, s:I, s:I, s:o, s:s, s:b, s:O*}", "layout", "chosen",
-                     chosen, "kept", kept, "tree", tree.lines, "rows", rows, "unchosen", unchosen,
-                     "names", tree.names, "shape", fam_model_shape(m), "may_miss_links",
-                     m->may_miss_links, "moment", json_object_get(job, "moment"));
+    return json_pack("{s:{s:I, s:I, s:o, s:I}, s:o, s:I, s:I, s:o, s:s, s:b, s:O*}", "layout",
+                     "chosen", chosen, "kept", kept, "tree", tree.lines, "rehearsed_rows",
+                     (json_int_t)fam_count(promise, "rehearsed"), "promise", promise, "rows", rows,
+                     "unchosen", unchosen, "names", tree.names, "shape", fam_model_shape(m),
+                     "may_miss_links", m->may_miss_links, "moment", json_object_get(job, "moment"));
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */
@@ -183,28 +187,32 @@ static enum dr_code create_survey(struct dr_survey **out, struct dr_err *err)
     return (*out)->arena == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code survey_family(const char *url, const json_t *job, struct dr_survey *s,
+static enum dr_code survey_family(const char *url, json_t *job, struct dr_survey *s,
                                   struct dr_err *err)
 {
-    struct fam_db db;
-    fam_db_open(&db, url);
-    struct fam_model *m = fam_model_create(&db, job);
-    if (m != NULL) {
-        fam_model_guard(m, job);
+    struct fam_run r = {.job = job, .step = FAM_ERASE};
+    struct fam_db *db = &r.db;
+    fam_db_open(db, url);
+    r.model = fam_model_create(db, job);
+    if (r.model != NULL) {
+        fam_model_guard(r.model, job);
     }
-    if (m != NULL && fam_ok(&db)) {
-        fam_census_choose(m);
-        fam_census_count(m);
-        json_t *extra = describe(m, job);
+    if (r.model != NULL && fam_ok(db)) {
+        fam_census_choose(r.model);
+        fam_census_count(r.model);
+        json_t *extra = describe(r.model, job, fam_promise(&r));
         char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
         s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-        fam_have(&db, s->extra != NULL);
+        fam_have(db, s->extra != NULL);
         dr_free(text);
         json_decref(extra);
     }
-    enum dr_code rc = fam_result(&db, err);
-    fam_model_destroy(m);
-    fam_db_close(&db);
+    enum dr_code rc = fam_result(db, err);
+    fam_restorer_fini(&r.restorer);
+    fam_journal_close(&r);
+    dr_str_fini(&r.encoded);
+    fam_model_destroy(r.model);
+    fam_db_close(db);
     return rc;
 }
 

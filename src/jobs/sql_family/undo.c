@@ -1,177 +1,473 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One batch of a rollback: reads the newest frame that is not yet back and reverses its sections,
- * last one first, in one transaction. That brings parents back before their children. */
+/* A round of the rollback: walks the journal from its newest frame to its oldest, with one
+ * transaction for each frame. A frame can be put back any number of times.
+ *
+ * The progress in the frames must join up. A frame that claims more than the next one starts from
+ * is void, and a gap is what the damaged frames in between have deleted. So the counts add up to
+ * the deleted rows without anything being read from a damaged frame. */
 #include "jobs/sql_family/run_private.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/fault.h"
+#include "base/hash.h"
+#include "base/json_build.h"
 #include "engine/operation/certificate.h"
-#include "engine/undo/conflicts.h"
 
-static bool is_of_rollback(const json_t *manifest)
+static bool is_writing(const struct fam_run *r)
 {
-    return fam_flag(json_object_get(manifest, "after"), "undo");
+    return r->env->undo->restore.mode == DR_RESTORE_WRITE;
 }
 
-/* Reads the conflicts that this rollback met before it was interrupted. */
-static void read_lost(struct fam_run *r)
+/* ---- the list ---- */
+
+static void list_row(void *arg, const struct fam_section *s, const struct dr_reject *reject,
+                     json_t *marks)
 {
-    const struct dr_archive_item *item = NULL;
-    uint64_t count = 0;
-    bool is_ours = true;
-    bool is_void = false;
-    for (uint64_t n = r->frame_count; is_ours && n-- > 0;) {
-        json_t *manifest = fam_journal_read(r, n, &item, &count);
-        const json_t *lost = is_void ? NULL : json_object_get(manifest, "lost");
-        for (size_t i = 0; i < json_array_size(lost); i++) {
-            fam_hashes_add(&r->db, &r->lost, (uint64_t)json_integer_value(json_array_get(lost, i)));
+    struct fam_run *r = arg;
+    json_t *more = s->reset != NULL ? json_pack("{s:b}", "reference", true)
+                                    : json_pack("{s:O}", "hashes", marks);
+    if (fam_have(&r->db, more != NULL)) {
+        dr_undo_list_with(r->env->undo, r->walk.position, s->shown, reject, more);
+    }
+    json_decref(more);
+    r->walk.rejected[dr_reject_fate(reject->cause)]++;
+}
+
+/* The list is also the memory of the rows that stayed out before this lease. */
+static void recall_line(void *arg, const json_t *line)
+{
+    struct fam_run *r = arg;
+    const json_t *hashes = json_object_get(line, "hashes");
+    const char *fate = fam_string(line, "fate");
+    bool is_conflict = fate != NULL && strcmp(fate, dr_fate_name(DR_FATE_CONFLICT)) == 0;
+    for (size_t i = 0; i < json_array_size(hashes); i++) {
+        const char *text = json_string_value(json_array_get(hashes, i));
+        fam_counts_set(&r->db, &r->restorer.lost, text == NULL ? 0 : strtoull(text, NULL, 16),
+                       1 + (is_conflict ? DR_FATE_CONFLICT : DR_FATE_MISFIT));
+    }
+}
+
+static void list_damage(struct fam_run *r, const char *table, uint64_t rows)
+{
+    dr_undo_list_damage(r->env->undo, r->walk.position, table, rows,
+                        "the part of the archive that held these rows is damaged or missing");
+    r->walk.rejected[DR_FATE_DAMAGED] += rows;
+}
+
+/* ---- frames ---- */
+
+/* Format 1 has no links in its frames, so today's are used. */
+static const json_t *links_of(struct fam_run *r, const json_t *manifest)
+{
+    const json_t *links = json_object_get(manifest, "links");
+    if (links == NULL && r->walk.todays_links == NULL && fam_ok(&r->db)) {
+        struct fam_model *m = fam_model_create_bare(&r->db, r->job);
+        r->walk.todays_links = m == NULL ? NULL : fam_links_json(m, r->job);
+        fam_links_rename_back(&r->db, r->walk.todays_links, r->env->undo->restore.fit);
+        fam_model_destroy(m);
+    }
+    return links != NULL ? links : r->walk.todays_links;
+}
+
+static struct fam_sections sections_of(struct fam_run *r, const struct fam_entry *e)
+{
+    struct fam_sections all = fam_sections_parse(&r->db, e->manifest);
+    fam_sections_fill(&r->db, &all, e->item, e->item_count);
+    for (size_t i = 0; i < all.count; i++) {
+        fam_section_link(&r->restorer, &all.at[i], links_of(r, e->manifest));
+    }
+    return all;
+}
+
+static bool has_flag(const struct fam_entry *e, const char *state, const char *flag)
+{
+    return fam_flag(json_object_get(e->manifest, state), flag);
+}
+
+/* Calls `visit` for the readable frames, newest first, until it returns false. */
+static void each_frame(struct fam_run *r,
+                       bool (*visit)(struct fam_run *r, const struct fam_entry *e))
+{
+    bool is_wanted = true;
+    for (uint64_t n = r->frame_count;
+         is_wanted && fam_ok(&r->db) && n-- > (uint64_t)r->state.first_frame;) {
+        struct fam_entry e = fam_journal_try(r, n);
+        dr_arena_reset(r->db.arena);
+        is_wanted = e.manifest == NULL || visit(r, &e);
+        json_decref(e.manifest);
+    }
+}
+
+/* Takes the frame's tables off the state's lists, until none is left. */
+static bool compare_frame(struct fam_run *r, const struct fam_entry *e)
+{
+    struct fam_sections all = fam_sections_parse(&r->db, e->manifest);
+    for (size_t i = 0; i < all.count; i++) {
+        struct fam_section *s = &all.at[i];
+        if (json_object_del(s->reset == NULL ? r->state.deleted : r->state.changed, s->shown) ==
+            0) {
+            fam_section_link(&r->restorer, s, NULL);
+            fam_restore_compare(&r->restorer, &(struct fam_sections){s, 1});
         }
-        is_ours = is_of_rollback(manifest);
-        is_void = fam_flag(manifest, "voids");
-        json_decref(manifest);
+    }
+    return json_object_size(r->state.deleted) + json_object_size(r->state.changed) > 0;
+}
+
+static bool survey_twins(struct fam_run *r, const struct fam_entry *e)
+{
+    if (has_flag(e, "after", "begun")) {
+        struct fam_sections all = sections_of(r, e);
+        fam_begin(&r->db);
+        for (size_t i = 0; i < all.count; i++) {
+            fam_twins_survey(&r->restorer, &all.at[i]);
+        }
+        fam_rollback(&r->db);
+    }
+    return true;
+}
+
+static bool note_resets(struct fam_run *r, const struct fam_entry *e)
+{
+    const json_t *changed = json_object_get(json_object_get(e->manifest, "after"), "changed");
+    struct fam_sections all = sections_of(r, e);
+    for (size_t i = 0; i < all.count; i++) {
+        if (all.at[i].reset != NULL && json_object_get(r->state.deleted, all.at[i].shown) != NULL) {
+            fam_resets_note(&r->restorer, &all.at[i]);
+        }
+    }
+    return json_object_size(changed) > 0;
+}
+
+static bool has_reset_and_deleted_rows(const struct fam_state *s)
+{
+    const char *table;
+    json_t *count;
+    json_object_foreach(s->changed, table, count)
+    {
+        if (json_object_get(s->deleted, table) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the walk ---- */
+
+static uint64_t difference(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+/* Lists the rows between the state `after` (NULL: the start) and the one that the walk has reached.
+ * Rows that were only changed count if nothing else does, so that the loss is never silent. */
+static void list_gap(struct fam_run *r, const json_t *after)
+{
+    const struct fam_walk *w = &r->walk;
+    const char *table;
+    json_t *count;
+    uint64_t rows = difference(w->done, fam_count(after, "done"));
+    if (rows == 0 && w->state != NULL) {
+        rows = difference(fam_state_progress(w->state), fam_state_progress(after));
+    } else if (rows == 0) {
+        rows = w->has_damage && fam_flag(after, "begun");
+    } else if (w->state != NULL) {
+        json_object_foreach(json_object_get(w->state, "deleted"), table, count)
+        {
+            uint64_t own = difference((uint64_t)json_integer_value(count),
+                                      fam_count(json_object_get(after, "deleted"), table));
+            if (own > 0 && own <= rows) {
+                list_damage(r, table, own);
+                rows -= own;
+            }
+        }
+    }
+    if (rows > 0) {
+        list_damage(r, NULL, rows);
+    }
+}
+
+/* The queue has not heard of a damaged frame at the end, so its rows may be deleted and uncounted.
+ * The number of its items stands in for them. */
+static void count_unknown_tail(struct fam_run *r, const json_t *after)
+{
+    struct dr_progress_mark *m = &r->lease->mark;
+    struct fam_walk *w = &r->walk;
+    uint64_t done = fam_count(after, "done") + w->tail_rows;
+    m->done = w->done = done > m->done ? done : m->done;
+}
+
+static void pass_damaged(struct fam_run *r, uint64_t n)
+{
+    const struct dr_archive_frame f = dr_archive_frame_at(r->reader, n);
+    r->walk.has_damage = true;
+    r->walk.tail_rows += f.count == 0 && n >= r->lease->mark.archive_frames
+                             ? 1
+                             : f.deleted + (n >= r->lease->mark.archive_frames
+                                                ? difference(f.count, f.deleted + f.stayed)
+                                                : 0);
+}
+
+/* Moves the walk to a readable frame, and tells the restorer what kind of frame it is. */
+static void reach(struct fam_run *r, const struct fam_entry *e)
+{
+    struct fam_walk *w = &r->walk;
+    struct fam_restorer *x = &r->restorer;
+    json_t *after = json_object_get(e->manifest, "after");
+    bool has_rows = json_array_size(json_object_get(e->manifest, "sections")) > 0;
+    fam_counts_from_json(&r->db, json_object_get(e->manifest, "twins"), &x->twins);
+    x->is_void = w->state != NULL && fam_state_progress(after) > fam_state_progress(w->state);
+    if (x->is_void) {
+        return;
+    }
+    if (w->state == NULL) {
+        count_unknown_tail(r, after);
+    }
+    uint64_t damaged = w->rejected[DR_FATE_DAMAGED];
+    list_gap(r, after);
+    bool has_gap = w->rejected[DR_FATE_DAMAGED] > damaged;
+    x->follows_damage |= has_gap;
+    x->is_root_damaged = fam_flag(after, "begun") &&
+                         (x->is_root_damaged || (has_gap && !fam_flag(w->state, "begun")));
+    json_decref(w->state);
+    w->state = json_incref(has_rows ? json_object_get(e->manifest, "before") : after);
+    w->done = fam_count(w->state, "done");
+    w->has_damage = false;
+}
+
+/* Identical rows have the same parent, so they are in several frames only if their family is, or if
+ * some of them were written after it had gone. */
+static void count_twins(struct fam_run *r, const struct fam_entry *e, struct fam_sections *all)
+{
+    struct fam_restorer *x = &r->restorer;
+    const json_t *before = json_object_get(e->manifest, "before");
+    bool is_late = fam_flag(before, "sweep") || fam_count(before, "pass") > 0;
+    if (x->is_void) {
+        return;
+    }
+    if (!fam_flag(before, "begun")) {
+        fam_counts_clear(&x->family_twins);
+    }
+    if (!is_late && !fam_flag(before, "begun")) {
+        return;
+    }
+    if (all->at == NULL) {
+        *all = sections_of(r, e);
+    }
+    for (size_t i = 0; i < all->count; i++) {
+        fam_twins_add(x, &all->at[i], is_late ? &x->twins : &x->family_twins);
+    }
+}
+
+/* Orphans come back before their parents, so the parents' fate is looked up ahead. Reads another
+ * frame. */
+static void foresee_parents(struct fam_run *r, const json_t *before)
+{
+    struct fam_entry source = fam_journal_try(r, fam_count(before, "frame"));
+    struct fam_sections all =
+        source.manifest == NULL ? (struct fam_sections){0} : sections_of(r, &source);
+    for (size_t n = 0; n < all.count; n++) {
+        struct fam_section *s = &all.at[n];
+        if (s->reset != NULL || s->children == NULL) {
+            continue;
+        }
+        fam_resets_find_restored(&r->restorer, s);
+        fam_look(&r->restorer, &(struct dr_sql_part){&s->shape, s->row, s->count});
+        for (size_t i = 0; i < s->count; i++) {
+            if (s->row[i].outcome == DR_ROW_REJECTED) {
+                fam_lose(&r->restorer, s, &s->row[i], NULL);
+            }
+        }
+    }
+    json_decref(source.manifest);
+}
+
+/* Waits for the COMMIT of a worker that has died. No row lock can, since its rows are invisible. */
+static void await_earlier_worker(struct fam_run *r)
+{
+    struct fam_db *db = &r->db;
+    uint64_t id =
+        dr_fnv1a((uint64_t)r->lease->step_id, &r->state.started_at, sizeof r->state.started_at);
+    if (db->sql->engine == FAM_POSTGRES) {
+        fam_number(db, "SELECT pg_advisory_xact_lock(%" PRId64 ")", (int64_t)(id >> 1));
+    } else if (db->sql->engine == FAM_MARIADB && !r->walk.lacks_named_locks && fam_ok(db)) {
+        bool is_ours = fam_number(db, "SELECT GET_LOCK('drover %" PRIx64 "', 10)", id) == 1;
+        if (!fam_ok(db) && dr_sqldb_is_alive(db->server)) { /* as on Galera */
+            r->walk.lacks_named_locks = fam_result(db, NULL) != DR_OK;
+        } else if (!is_ours) {
+            fam_fail(db, DR_BUSY, "an earlier connection of this rollback is still at work");
+        }
+    }
+}
+
+static void commit(struct fam_run *r)
+{
+    struct fam_db *db = &r->db;
+    if (fam_ok(db)) {
+        db->rc = dr_fault_pass("family.changed", &db->err);
+    }
+    if (fam_ok(db)) {
+        db->rc = r->env->still_mine(r->env->arg, &db->err);
+    }
+    fam_commit(db);
+    if (fam_ok(db)) {
+        db->rc = dr_fault_pass("family.committed", &db->err);
+    }
+    if (db->sql->engine == FAM_MARIADB && !r->walk.lacks_named_locks) {
+        fam_exec(db, "DO RELEASE_ALL_LOCKS()");
+    }
+}
+
+static struct fam_sections put_back(struct fam_run *r, uint64_t n, struct fam_entry *e)
+{
+    fam_begin(&r->db);
+    if (is_writing(r)) {
+        await_earlier_worker(r);
+    }
+    if (has_flag(e, "before", "sweep")) {
+        foresee_parents(r, json_object_get(e->manifest, "before"));
+        json_decref(e->manifest);
+        *e = fam_journal_read(r, n);
+    }
+    struct fam_sections all = sections_of(r, e);
+    fam_restore(&r->restorer, &all);
+    if (is_writing(r)) {
+        commit(r);
+    } else {
+        fam_rollback(&r->db);
+    }
+    return all;
+}
+
+/* Handles the frame at the walk's position. With `is_done_already` it only learns from it. Returns
+ * the number of its items. */
+static uint64_t step(struct fam_run *r, bool is_done_already)
+{
+    uint64_t n = r->frame_count - 1 - r->walk.position;
+    struct fam_entry e = fam_journal_try(r, n);
+    struct fam_sections all = {0};
+    if (e.manifest == NULL) {
+        if (fam_ok(&r->db)) {
+            pass_damaged(r, n);
+        }
+        return 0;
+    }
+    reach(r, &e);
+    if (json_array_size(json_object_get(e.manifest, "sections")) > 0) {
+        all = is_done_already ? all : put_back(r, n, &e);
+        count_twins(r, &e, &all);
+    }
+    json_decref(e.manifest);
+    return e.item_count;
+}
+
+static bool is_at_end(const struct fam_run *r)
+{
+    return r->walk.position + (uint64_t)r->state.first_frame >= r->frame_count;
+}
+
+/* The only time that a rollback writes to the journal. A purge that runs again must know of it. */
+static void begin_first_round(struct fam_run *r, bool is_void)
+{
+    const struct dr_lease *l = r->lease;
+    if (l->undo_round <= (is_writing(r) ? 0U : 1U)) {
+        each_frame(r, survey_twins);
+    }
+    if (is_writing(r)) {
+        fam_journal_end(r, is_void, &r->restorer.twins);
+    }
+}
+
+static void resume(struct fam_run *r)
+{
+    struct dr_undo *undo = r->env->undo;
+    struct dr_progress_mark *m = &r->lease->mark;
+    while (fam_ok(&r->db) && r->walk.position < m->undo_position && !is_at_end(r)) {
+        dr_arena_reset(r->db.arena);
+        (void)step(r, true);
+        r->walk.position++;
+    }
+    dr_undo_discard(undo);
+    if (m->undo_position == 0) { /* version 0.2 has left counts, but no position */
+        m->undone = m->conflicts = m->misfits = m->damaged = 0;
+    }
+    undo->is_repeat_possible = true;
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_undo_resume(undo, m->undo_position, &r->db.err);
+    }
+    if (fam_ok(&r->db) && m->conflicts + m->misfits + m->damaged > 0) {
+        r->db.rc = dr_undo_recall(undo, recall_line, r, &r->db.err);
     }
 }
 
 void fam_undo_open(struct fam_run *r)
 {
-    r->db.rc = dr_certificate_withdraw(r->env->data_dir, r->lease->op_id, &r->db.err);
-    if (r->state.is_undo) {
-        read_lost(r);
-    } else {
-        r->state.is_undo = true;
-        r->state.frame = (json_int_t)r->frame_count;
-    }
-}
-
-static void decode_rows(struct fam_db *db, struct fam_section *s,
-                        const struct dr_archive_item *item, uint64_t count)
-{
-    struct dr_value *stored = fam_alloc(db, s->columns.count, sizeof *stored);
-    for (uint64_t i = 0; stored != NULL && fam_ok(db) && i < count; i++) {
-        uint32_t width = 0;
-        db->rc = dr_values_decode(item[i].value, item[i].value_len, stored,
-                                  (uint32_t)s->columns.count, &width, &db->err);
-        struct dr_value *row = fam_alloc(db, s->rows.table->all.count, sizeof *row);
-        for (size_t k = 0; row != NULL && k < s->columns.count; k++) {
-            row[s->columns.at[k]->number] = stored[k];
-        }
-        fam_rows_add(db, &s->rows, row);
-    }
-}
-
-/* Without this check, every row would be given up as a conflict. */
-static void check_new_columns(struct fam_db *db, const struct fam_section *s)
-{
-    const struct fam_table *t = s->rows.table;
-    for (size_t i = 0; i < t->all.count; i++) {
-        const struct fam_column *c = t->all.at[i];
-        if (!c->is_nullable && !c->is_generated && !c->is_rowid &&
-            strcmp(c->fallback, "NULL") == 0 && !fam_columns_have(&s->columns, c)) {
-            fam_fail(db, DR_CONFLICT, "%s.%s is new and NOT NULL; give it a default, then retry",
-                     t->shown, c->name);
-        }
-    }
-}
-
-/* Columns are matched by name: a new one gets its default, a lost one is a failure. */
-static struct fam_section *read_section(struct fam_run *r, const json_t *described,
-                                        const struct dr_archive_item *item)
-{
     struct fam_db *db = &r->db;
-    const json_t *names = json_object_get(described, "columns");
-    struct fam_table *t =
-        fam_table_find(r->model, fam_string(described, "schema"), fam_string(described, "table"));
-    struct fam_section *s = fam_alloc(db, 1, sizeof *s);
-    if (t == NULL || s == NULL) {
-        fam_fail(db, DR_NOT_FOUND, "the table %s is gone; create it again, then retry",
-                 fam_string(described, "shown"));
-        return NULL;
+    struct dr_progress_mark *m = &r->lease->mark;
+    fam_restorer_init(&r->restorer, db, &r->env->undo->restore);
+    r->restorer.list = list_row;
+    r->restorer.arg = r;
+    if (fam_ok(db) && is_writing(r)) {
+        db->rc = dr_certificate_withdraw(r->env->data_dir, r->lease->op_id, &db->err);
     }
-    s->rows = (struct fam_rows){.table = t, .is_whole = true};
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        fam_columns_add(db, &s->columns,
-                        fam_column_need(db, t, json_string_value(json_array_get(names, i))));
+    bool has_end = fam_journal_inspect(r);
+    if (r->env->undo->restore.mode == DR_RESTORE_COMPARE) {
+        return;
     }
-    if (json_object_get(described, "reset") == NULL) {
-        check_new_columns(db, s);
+    if (has_end && !r->state.is_undo && m->undo_position == 0) {
+        begin_first_round(r, fam_journal_is_last_void(r));
     }
-    decode_rows(db, s, item, fam_count(described, "rows"));
-    return fam_ok(db) ? s : NULL;
-}
-
-static void reverse_frame(struct fam_run *r, const json_t *sections,
-                          const struct dr_archive_item *item, uint64_t count)
-{
-    struct fam_section *joined = NULL;
-    for (size_t i = json_array_size(sections); i-- > 0;) {
-        const json_t *described = json_array_get(sections, i);
-        if (fam_count(described, "rows") > count) {
-            fam_fail(&r->db, DR_CORRUPT, "a frame of the archive has fewer rows than it lists");
-            return;
-        }
-        count -= fam_count(described, "rows");
-        struct fam_section *s = read_section(r, described, item + count);
-        if (s == NULL) {
-            return;
-        }
-        s->next = joined;
-        joined = fam_flag(described, "joined") ? s : NULL;
-        if (json_object_get(described, "reset") != NULL) {
-            fam_restore_changed(r, s, json_object_get(described, "reset"));
-        } else if (joined == NULL) {
-            fam_restore_deleted(r, s);
-        }
+    r->walk.done = m->done;
+    if (has_end && fam_ok(db)) {
+        r->walk.state = fam_state_json(r);
+        r->walk.done = m->done = (uint64_t)r->state.done;
     }
-}
-
-/* Orphans come back before their parents, so a parent that exists now is somebody else. */
-static void find_new_parents(struct fam_run *r, const json_t *manifest)
-{
-    const json_t *before = json_object_get(manifest, "before");
-    json_int_t offset = (json_int_t)fam_count(before, "offset");
-    uint64_t count = fam_count(json_object_get(manifest, "after"), "offset") - (uint64_t)offset;
-    struct fam_rows parents =
-        fam_deleted_parents(r, fam_count(before, "frame"), &offset, count > 0 ? count : 1);
-    if (parents.count > 0) {
-        fam_restore_note_taken(r, &parents);
+    if (has_reset_and_deleted_rows(&r->state)) {
+        each_frame(r, note_resets);
     }
-}
-
-/* The state has the list's length, so a frame that is repeated overwrites its lines. */
-static void save_conflicts(struct fam_run *r)
-{
-    if (fam_ok(&r->db)) {
-        r->db.rc = dr_conflicts_write(r->env->data_dir, r->lease->op_id,
-                                      (uint64_t)r->state.listed_bytes, &r->conflicts, &r->db.err);
-    }
-    r->state.listed_bytes += (json_int_t)r->conflicts.len;
-    dr_str_clear(&r->conflicts);
+    resume(r);
 }
 
 bool fam_undo_batch(struct fam_run *r, struct dr_step_report *report)
 {
-    struct fam_state *s = &r->state;
-    const struct dr_archive_item *item = NULL;
-    json_int_t undone = s->undone;
-    if (s->frame == 0) {
+    struct fam_walk *w = &r->walk;
+    struct dr_progress_mark *m = &r->lease->mark;
+    bool is_last = is_at_end(r);
+    if (r->env->undo->restore.mode == DR_RESTORE_COMPARE) {
+        each_frame(r, compare_frame);
         return true;
     }
-    json_t *manifest = fam_journal_read(r, (uint64_t)s->frame - 1, &item, &report->read);
-    fam_journal_begin(r);
-    const json_t *sections = json_object_get(manifest, "sections");
-    if (json_array_size(sections) > 0 && fam_flag(json_object_get(manifest, "before"), "sweep")) {
-        find_new_parents(r, manifest); /* reads another frame, so `item` must be read again */
-        json_decref(fam_journal_read(r, (uint64_t)s->frame - 1, &item, &report->read));
+    memset(w->rejected, 0, sizeof w->rejected);
+    r->restorer.undone = r->restorer.written = 0;
+    if (!is_last) {
+        report->read = step(r, false);
+    } else if (m->undo_position == w->position) { /* otherwise the last batch has been saved */
+        if (w->state == NULL) {
+            count_unknown_tail(r, NULL);
+        }
+        list_gap(r, NULL);
     }
-    reverse_frame(r, sections, item, report->read);
-    save_conflicts(r);
-    dr_free(r->taken.slot);
-    r->taken = (struct fam_hashes){0};
-    s->frame = is_of_rollback(manifest) ? 0 : s->frame - 1; /* an earlier rollback did the rest */
-    s->is_void = fam_flag(manifest, "voids");
-    s->undone = s->undone < s->done ? s->undone : s->done;
-    fam_journal_commit(r);
-    report->items = (uint64_t)(s->undone - undone);
-    json_decref(manifest);
-    return s->frame == 0;
+    if (fam_ok(&r->db)) {
+        r->db.rc = dr_undo_save(r->env->undo, &r->db.err);
+    }
+    if (!fam_ok(&r->db)) {
+        dr_undo_discard(r->env->undo);
+        return false;
+    }
+    report->items = r->restorer.undone;
+    r->env->undo->written += r->restorer.written;
+    m->conflicts += w->rejected[DR_FATE_CONFLICT];
+    m->misfits += w->rejected[DR_FATE_MISFIT];
+    m->damaged += w->rejected[DR_FATE_DAMAGED];
+    m->undo_position = ++w->position;
+    return is_last;
+}
+
+void fam_undo_close(struct fam_run *r)
+{
+    fam_restorer_fini(&r->restorer);
+    json_decref(r->walk.state);
+    json_decref(r->walk.todays_links);
 }

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The last step: looks for every collected key again, and writes the certificate. It changes
- * nothing in the database, so an interrupted try starts over. */
+/* The last step: looks for every collected key again, and writes the certificate. It fails
+ * unless that says "verified". It changes nothing in the database, so an interrupted try starts
+ * over. */
 #include "jobs/sql_family/run_private.h"
+
+#include <inttypes.h>
 
 #include "base/fault.h"
 #include "base/json_build.h"
@@ -74,7 +77,7 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
     uint64_t chosen = 0;
     uint64_t kept = 0;
     fam_keys_totals(r, &chosen, &kept);
-    fam_journal_inspect(r);
+    (void)fam_journal_inspect(r);
     uint64_t selected = count_selected(r->model);
     if (!fam_ok(&r->db)) {
         return;
@@ -107,13 +110,20 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
     }
     json_decref(facts);
     dr_fault_mark("family.certified");
+    if (r->matching + (uint64_t)r->state.orphans > 0) {
+        fam_fail(&r->db, DR_CONFLICT,
+                 "the purge could not be verified: %" PRIu64 " chosen rows and %" PRIu64
+                 " orphans remain, because kept rows depend on them now or the server has lost "
+                 "commits; stop this operation and run the job again",
+                 r->matching, (uint64_t)r->state.orphans);
+    }
 }
 
 static bool is_certified(struct fam_run *r)
 {
     json_t *facts = NULL;
     r->db.rc = dr_certificate_read(r->env->data_dir, r->lease->op_id, &facts, &r->db.err);
-    bool is_there = facts != NULL;
+    bool is_there = fam_flag(facts, "verified");
     json_decref(facts);
     return is_there;
 }

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes foreign keys and the job's relations by their names, so that a rollback can follow them
+ * whatever has become of the tables. */
+#include "jobs/sql_family/model_private.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/json_build.h"
+
+static bool ignores_case(const struct fam_model *m, const struct fam_table *parent,
+                         const json_t *names)
+{
+    for (size_t i = 0; parent != NULL && i < json_array_size(names); i++) {
+        const struct fam_column *c =
+            fam_column_find(m->db, parent, json_string_value(json_array_get(names, i)));
+        if (c != NULL && (c->ignores_case ||
+                          (c->collation != NULL && strcasecmp(c->collation, "NOCASE") == 0))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static json_t *key_names(const struct fam_rows *keys, size_t i, int side)
+{
+    json_t *names = json_array();
+    do {
+        dr_json_push(&names, json_string(fam_cell(&keys->at[i++][side])));
+    } while (i < keys->count && keys->at[i][FK_POSITION].i > 1);
+    return names;
+}
+
+/* Takes the reference of `columns`. */
+static json_t *end_json(const char *schema, const char *table, json_t *columns)
+{
+    return json_pack("{s:s, s:s, s:o}", "schema", schema, "table", table, "columns", columns);
+}
+
+static json_t *foreign_key_json(const struct fam_model *m, size_t i)
+{
+    const struct dr_value *v = m->foreign_keys.at[i];
+    const char *schema = fam_cell(&v[FK_PARENT_SCHEMA]);
+    json_t *to = key_names(&m->foreign_keys, i, FK_TO);
+    bool is_caseless = ignores_case(m, fam_table_known(m, schema, fam_cell(&v[FK_PARENT])), to);
+    return json_pack("{s:o, s:o, s:b, s:b}", "child",
+                     end_json(fam_cell(&v[FK_CHILD_SCHEMA]), fam_cell(&v[FK_CHILD]),
+                              key_names(&m->foreign_keys, i, FK_FROM)),
+                     "parent", end_json(schema, fam_cell(&v[FK_PARENT]), to), "enforced",
+                     m->db->sql->engine != FAM_SQLITE, "ignores_case", is_caseless);
+}
+
+/* `names` is one name, a list, or NULL for the key. A missing table gets the commonest key. */
+static json_t *relation_end(struct fam_model *m, const char *table, const json_t *names)
+{
+    const struct fam_table *t = fam_model_table(m, table);
+    const char *dot = t == NULL ? strchr(table, '.') : NULL;
+    json_t *columns = json_is_array(names)    ? json_deep_copy(names)
+                      : json_is_string(names) ? json_pack("[s]", json_string_value(names))
+                      : t == NULL             ? json_pack("[s]", "id")
+                                              : json_array();
+    for (size_t i = 0; names == NULL && t != NULL && i < t->key.count; i++) {
+        dr_json_push(&columns, json_string(t->key.at[i]->name));
+    }
+    if (dot != NULL) {
+        return end_json(fam_text(m->db, "%.*s", (int)(dot - table), table), dot + 1, columns);
+    }
+    return t != NULL ? end_json(t->schema, t->name, columns)
+                     : end_json(m->database, table, columns);
+}
+
+static json_t *relation_json(struct fam_model *m, const json_t *relation)
+{
+    const char *of = fam_string(relation, "of");
+    json_t *parent = relation_end(m, of, json_object_get(relation, "references"));
+    bool is_caseless = ignores_case(m, fam_model_table(m, of), json_object_get(parent, "columns"));
+    return json_pack(
+        "{s:o, s:o, s:b, s:b, s:O*}", "child",
+        relation_end(m, fam_string(relation, "table"), json_object_get(relation, "column")),
+        "parent", parent, "enforced", false, "ignores_case", is_caseless, "when",
+        json_object_get(relation, "when"));
+}
+
+json_t *fam_links_json(struct fam_model *m, const json_t *job)
+{
+    const json_t *relations = json_object_get(job, "relations");
+    json_t *links = json_array();
+    for (size_t i = 0; i < m->foreign_keys.count; i++) {
+        const struct dr_value *v = m->foreign_keys.at[i];
+        bool is_reached = m->order_count == 0 || fam_table_known(m, fam_cell(&v[FK_CHILD_SCHEMA]),
+                                                                 fam_cell(&v[FK_CHILD])) != NULL;
+        if (v[FK_POSITION].i == 1 && is_reached) {
+            dr_json_push(&links, foreign_key_json(m, i));
+        }
+    }
+    for (size_t i = 0; i < json_array_size(relations); i++) {
+        dr_json_push(&links, relation_json(m, json_array_get(relations, i)));
+    }
+    fam_have(m->db, links != NULL);
+    return links;
+}
+
+bool fam_end_is(const json_t *end, const char *schema, const char *table)
+{
+    const char *own_schema = fam_string(end, "schema");
+    const char *own_table = fam_string(end, "table");
+    return own_schema != NULL && own_table != NULL && strcmp(own_table, table) == 0 &&
+           strcmp(own_schema, schema) == 0;
+}
+
+/* ---- today's names, taken back to the archived ones ---- */
+
+static const char *last_part(const char *name)
+{
+    const char *dot = strrchr(name, '.');
+    return dot == NULL ? name : dot + 1;
+}
+
+static void rename_table_back(struct fam_db *db, json_t *end, const json_t *fit)
+{
+    const char *old_name;
+    json_t *new_name;
+    json_object_foreach(json_object_get(fit, "rename_table"), old_name, new_name)
+    {
+        const char *wanted = json_string_value(new_name);
+        if (strcmp(last_part(wanted), fam_string(end, "table")) == 0) {
+            fam_have(db, json_object_set_new(end, "table", json_string(last_part(old_name))) == 0);
+            return;
+        }
+    }
+}
+
+static void rename_columns_back(struct fam_db *db, json_t *end, const json_t *fit)
+{
+    const struct dr_fit_place place = {fit, fam_string(end, "schema"), fam_string(end, "table")};
+    json_t *columns = json_object_get(end, "columns");
+    const char *old_name;
+    json_t *new_name;
+    for (size_t i = 0; i < json_array_size(columns); i++) {
+        json_object_foreach(json_object_get(fit, "rename_column"), old_name, new_name)
+        {
+            if (json_equal(new_name, json_array_get(columns, i)) &&
+                dr_fit_column_name(&place, last_part(old_name)) == json_string_value(new_name)) {
+                fam_have(db, json_array_set_new(columns, i, json_string(last_part(old_name))) == 0);
+                break;
+            }
+        }
+    }
+}
+
+void fam_links_rename_back(struct fam_db *db, json_t *links, const json_t *fit)
+{
+    static const char *const ends[] = {"child", "parent"};
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        for (size_t k = 0; k < sizeof ends / sizeof ends[0]; k++) {
+            json_t *end = json_object_get(json_array_get(links, i), ends[k]);
+            rename_table_back(db, end, fit);
+            rename_columns_back(db, end, fit);
+        }
+    }
+}

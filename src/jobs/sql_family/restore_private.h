@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Puts the rows of frames back, for a rollback or a rehearsal. Tables and columns have their
+ * archived names here; only the loader knows today's. One thread per restorer. */
+#ifndef DR_JOBS_SQL_FAMILY_RESTORE_PRIVATE_H
+#define DR_JOBS_SQL_FAMILY_RESTORE_PRIVATE_H
+
+#include "archive/archive.h"
+#include "jobs/sql_family/model_private.h"
+
+/* Columns of a section by which rows refer to a parent, or are referred to. */
+struct fam_reference {
+    struct dr_sql_columns columns;
+    uint64_t salt;      /* the same at both ends of a link */
+    const json_t *link; /* NULL for a row's own key */
+    bool ignores_case;
+    struct fam_reference *next;
+};
+
+/* Rows of one table that one statement deleted or changed. */
+struct fam_section {
+    const char *shown;
+    struct dr_sql_shape shape;
+    struct dr_sql_row *row;
+    size_t count;
+    const json_t *reset; /* NULL if deleted; else the SQL that each changed column was set to */
+    bool is_joined;      /* deleted together with the section before */
+    /* Set by fam_section_link. */
+    struct fam_reference identity; /* without columns if the table has no key */
+    struct fam_reference *parents, *children;
+};
+
+struct fam_sections {
+    struct fam_section *at;
+    size_t count;
+};
+
+struct fam_restorer {
+    struct fam_db *db;
+    struct dr_sql_loader *loader;
+    struct dr_restore restore;
+    /* Is told each row that stays out. `marks` is borrowed; it has what the row added to `lost`. */
+    void (*list)(void *arg, const struct fam_section *s, const struct dr_reject *reject,
+                 json_t *marks);
+    void *arg;
+    /* The frame at hand. */
+    bool is_void;         /* its transaction seems not to have committed */
+    bool follows_damage;  /* its parents may have been in a damaged frame */
+    bool is_root_damaged; /* it is a part of a family whose last part is damaged */
+    uint64_t undone, written;
+    /* References, by their hashes. */
+    struct fam_counts lost;    /* rows that stayed out, with 1 + their dr_fate */
+    struct fam_counts present; /* parents of this frame, and others that were looked up */
+    struct fam_counts missing; /* parents that were looked up for this frame in vain */
+    struct fam_counts assumed; /* dry run: rows that earlier frames would have put back */
+    /* Rows that were reset, and their columns as {TABLE: {COLUMN: SQL}}; see resets.c. */
+    struct fam_counts reset_rows;
+    json_t *reset_columns;
+    /* Rows without a key that must be there beside those of the frame at hand; see twins.c. */
+    struct fam_counts twins, family_twins;
+};
+
+/* ---- sections.c ---- */
+
+/* `schema` has the frame's "sections", and from format 2 on their "tables". Sections without stored
+ * rows are left out. Everything is in db->arena or borrowed from the arguments. */
+struct fam_sections fam_sections_parse(struct fam_db *db, const json_t *schema);
+/* Decodes the rows of all sections. */
+void fam_sections_fill(struct fam_db *db, struct fam_sections *all,
+                       const struct dr_archive_item *item, uint64_t count);
+/* The position of a column, or shape->column_count. */
+uint32_t fam_shape_find(const struct fam_db *db, const struct dr_sql_shape *shape,
+                        const char *name);
+/* Today's table and columns. Valid until the loader's next call. */
+struct dr_sql_place fam_place(struct fam_restorer *x, const struct dr_sql_shape *shape);
+/* Finds out which rows of a section are there, and writes nothing. */
+void fam_look(struct fam_restorer *x, const struct dr_sql_part *part);
+
+/* ---- lineage.c ---- */
+
+/* `links` is the result of fam_links_json. */
+void fam_section_link(struct fam_restorer *x, struct fam_section *s, const json_t *links);
+/* 0 if the row refers to nothing. */
+uint64_t fam_reference_hash(const struct fam_reference *ref, const struct dr_sql_row *row);
+/* A hash of the row's key, or else of SQLite's rowid; 0 if it has neither. */
+uint64_t fam_row_identity(const struct fam_section *s, const struct dr_sql_row *row);
+/* Adds the section's rows to x->present. */
+void fam_note_present(struct fam_restorer *x, const struct fam_section *s);
+/* Looks up the parents that are not known yet, of every link or only of those that are enforced. */
+void fam_find_parents(struct fam_restorer *x, const struct fam_section *s, bool is_every_link);
+/* Whether a parent is lost or missing. If so, sets the row's reject, but not its outcome. */
+bool fam_is_orphan(struct fam_restorer *x, const struct fam_section *s, struct dr_sql_row *row);
+bool fam_has_assumed_parent(struct fam_restorer *x, const struct fam_section *s,
+                            const struct dr_sql_row *row);
+/* Adds a rejected row to x->lost, and appends the hashes to `marks` unless that is NULL. */
+void fam_lose(struct fam_restorer *x, const struct fam_section *s, const struct dr_sql_row *row,
+              json_t *marks);
+
+/* ---- twins.c ---- */
+
+/* Tells each row without a key how many identical rows are not its own. */
+void fam_twins_set(struct fam_restorer *x, struct fam_section *s);
+/* Counts the rows without a key. */
+void fam_twins_add(struct fam_restorer *x, const struct fam_section *s, struct fam_counts *counts);
+/* Records in x->twins how many rows like these the table holds. */
+void fam_twins_survey(struct fam_restorer *x, struct fam_section *s);
+
+/* ---- resets.c ---- */
+
+void fam_resets_compare(struct fam_restorer *x, const struct fam_section *s);
+void fam_resets_undo(struct fam_restorer *x, struct fam_section *s);
+/* Adds a section of changed rows to x->reset_rows. */
+void fam_resets_note(struct fam_restorer *x, const struct fam_section *s);
+/* Finds those deleted rows that are back, and have their references back as well. */
+void fam_resets_find_restored(struct fam_restorer *x, struct fam_section *s);
+
+/* ---- restore.c ---- */
+
+void fam_restorer_init(struct fam_restorer *x, struct fam_db *db, const struct dr_restore *restore);
+void fam_restorer_fini(struct fam_restorer *x); /* accepts a zeroed one */
+/* Reports the differences of the sections' tables. */
+void fam_restore_compare(struct fam_restorer *x, const struct fam_sections *all);
+/* Inside a transaction. The sections are linked. Sets x->undone and x->written. */
+void fam_restore(struct fam_restorer *x, const struct fam_sections *all);
+/* Lists a rejected row. */
+void fam_restore_list(struct fam_restorer *x, const struct fam_section *s, struct dr_sql_row *row);
+
+#endif

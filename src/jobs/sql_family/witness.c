@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Witnesses are queries for sample rows of a frame, each with the count that it gives after the
+ * commit. They tell whether a transaction in doubt has committed. */
+#include "jobs/sql_family/run_private.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+
+enum { VALUE_BYTES_MAX = 256, SPACING = 8 };
+
+static void add_equal(const struct fam_db *db, const struct fam_table *t,
+                      const struct fam_archived *c, const struct dr_value *v, struct dr_str *out)
+{
+    if (v->type == DR_V_NULL) {
+        dr_str_addf(out, " AND %s IS NULL", c->own->quoted);
+        return;
+    }
+    bool is_cast =
+        db->sql->engine == FAM_POSTGRES && !c->own->is_indexed; /* json has no equality */
+    dr_str_addf(out, " AND %s%s = (", c->own->quoted, is_cast ? "::text" : "");
+    dr_sql_table_add_literal(t->described, c->described, v, out);
+    dr_str_addc(out, ')');
+    if (is_cast) {
+        dr_str_addf(out, "::%s::text", c->own->type);
+    }
+}
+
+static bool is_comparable(const struct fam_db *db, const struct fam_archived *c,
+                          const struct dr_value *v)
+{
+    bool is_opaque = db->sql->engine == FAM_MARIADB && (c->described->logical == DR_LOGICAL_JSON ||
+                                                        c->described->logical == DR_LOGICAL_OTHER);
+    return !c->own->is_generated && !c->own->is_rowid && !is_opaque && v->type != DR_V_REAL &&
+           (v->type <= DR_V_INT || v->len <= VALUE_BYTES_MAX);
+}
+
+/* The witnesses are rows 1, 8, 64 and so on of those with a key. A row without one is costly to
+ * find and easily mistaken, so it serves only until a better one comes. */
+static bool is_witness(struct fam_frame *f, const struct fam_table *t)
+{
+    if (!fam_has_own_key(t)) {
+        return f->rows == 1;
+    }
+    uint64_t n = ++f->keyed_rows;
+    if (n == 1) {
+        (void)json_array_clear(f->witnesses);
+    }
+    while (n % SPACING == 0) {
+        n /= SPACING;
+    }
+    return n == 1;
+}
+
+void fam_witness_offer(struct fam_run *r, const struct fam_table *t,
+                       const struct fam_layout *layout, const struct dr_value *value)
+{
+    struct dr_str sql = {0};
+    r->frame.rows++;
+    if (!is_witness(&r->frame, t)) {
+        return;
+    }
+    dr_str_addf(&sql, "SELECT 1 FROM %s WHERE 1 = 1", t->quoted);
+    for (uint32_t k = 0; k < layout->count; k++) {
+        const struct fam_archived *c = &layout->column[k];
+        if (c->own != NULL && ((fam_has_own_key(t) && fam_columns_have(&t->key, c->own)) ||
+                               is_comparable(&r->db, c, &value[k]))) {
+            add_equal(&r->db, t, c, &value[k], &sql);
+        }
+    }
+    /* As a value, because SQLite's texts need not be UTF-8. A count of -1 is still to be made. */
+    const char *text = fam_take(&r->db, &sql);
+    const struct dr_value query = {.type = DR_V_TEXT, .data = text, .len = strlen(text)};
+    dr_json_push(&r->frame.witnesses,
+                 json_pack("[o, i]", dr_value_to_json(&query), fam_has_own_key(t) ? 0 : -1));
+}
+
+static json_int_t ask(struct fam_db *db, const json_t *witness, const char *lock)
+{
+    struct dr_value query = {0};
+    if (fam_ok(db)) {
+        db->rc = dr_value_from_json(json_array_get(witness, 0), db->arena, &query, &db->err);
+    }
+    return (json_int_t)fam_query(db, NULL, NULL, "%.*s%s", (int)query.len, fam_cell(&query), lock);
+}
+
+void fam_witness_complete(struct fam_run *r)
+{
+    for (size_t i = 0; i < json_array_size(r->frame.witnesses); i++) {
+        const json_t *witness = json_array_get(r->frame.witnesses, i);
+        if (json_integer_value(json_array_get(witness, 1)) < 0) {
+            (void)json_integer_set(json_array_get(witness, 1), ask(&r->db, witness, ""));
+        }
+    }
+}
+
+/* The application may have changed witnesses since, so it has committed only if all of them are
+ * gone. One that no longer fits its table says nothing. The lock waits for a COMMIT under way. */
+bool fam_witness_says_committed(struct fam_db *db, const json_t *witnesses)
+{
+    bool is_gone = true;
+    for (size_t i = 0; is_gone && fam_ok(db) && i < json_array_size(witnesses); i++) {
+        const json_t *witness = json_array_get(witnesses, i);
+        fam_begin(db);
+        is_gone = ask(db, witness, db->sql->lock) <= json_integer_value(json_array_get(witness, 1));
+        if (db->rc == DR_NOT_FOUND || db->rc == DR_INPUT || fam_is_refusal(db)) {
+            (void)fam_result(db, NULL);
+        }
+        fam_rollback(db);
+    }
+    return is_gone;
+}

@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Commands and checks that the cases share."""
+import time
+
+LEFT = ["--table", "users", "--where", "has_left = 1", "--with-children"]
+GO_ON = ["run", "1", "--yes"]
+ROLLBACK = ["rollback", "1", "--yes"]
+KILLED, USAGE, REFUSED, INPUT, DENIED, EARLY, BLOCKED, NOT_FOUND = -9, 2, 3, 4, 5, 8, 9, 11
+
+
+def same(found, wanted):
+    assert found == wanted, f"found {str(found)[:700]}\nwanted {str(wanted)[:700]}"
+
+
+def wait_for(condition):
+    limit = time.monotonic() + 200
+    while not condition():
+        assert time.monotonic() < limit
+        time.sleep(0.05)
+
+
+def check_purged(site, schema):
+    same(site.content(), schema.after)
+    report = site.report()
+    same({t["table"]: t["deleted"] for t in report["certificate"]["tables"] if t["deleted"]}, schema.deleted)
+    same((report["erased"], report["certificate"]["verified"]), (sum(schema.deleted.values()), True))
+
+
+def roll_back(site, before):
+    site.drover(*ROLLBACK)
+    check_restored(site, before)
+
+
+def check_restored(site, before):
+    same(site.content(), before)
+    report = site.report()
+    same((report["put_back"], report["conflicts"], report.get("certificate")), (report["erased"], 0, None))
