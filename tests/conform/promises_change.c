@@ -37,6 +37,24 @@ static void assert_tally(const struct dr_tally *tally, uint64_t erased, uint64_t
     assert_int_equal(tally->restored + tally->conflicts, 0);
 }
 
+static uint64_t count_stayed(const struct conform *c)
+{
+    uint64_t count = 0;
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        count += c->batch->item[i].has_stayed;
+    }
+    return count;
+}
+
+static uint64_t count_rejects(const struct conform *c)
+{
+    uint64_t count = 0;
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        count += c->batch->item[i].reject != NULL;
+    }
+    return count;
+}
+
 static void assert_probe(struct conform *c, const struct dr_range *range, uint64_t same,
                          uint64_t absent, uint64_t changed)
 {
@@ -46,6 +64,7 @@ static void assert_probe(struct conform *c, const struct dr_range *range, uint64
     assert_int_equal(tally.absent, absent);
     assert_int_equal(tally.changed, changed);
     assert_int_equal(tally.erased + tally.restored, 0);
+    assert_int_equal(count_stayed(c), same + changed);
 }
 
 static void assert_restore(struct conform *c, const struct dr_range *range, uint64_t restored,
@@ -56,6 +75,7 @@ static void assert_restore(struct conform *c, const struct dr_range *range, uint
     assert_int_equal(tally.restored, restored);
     assert_int_equal(tally.same, same);
     assert_int_equal(tally.conflicts, conflicts);
+    assert_int_equal(count_rejects(c), conflicts);
 }
 
 /* ---- erase ---- */
@@ -168,6 +188,21 @@ static void a_row_erased_by_others_is_absent_and_the_rest_goes(void **state)
     assert_probe(c, &range, count - 1, 1, 0);
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     assert_tally(&tally, count - 1, 1, 0);
+}
+
+static void an_erase_marks_the_items_that_it_did_not_remove(void **state)
+{
+    struct conform *c = *state;
+    struct dr_tally tally;
+    struct dr_range range = conform_range(c, C_ORDERS, 0);
+    conform_read(c, &range, 10, true);
+    assert_non_null(c->batch->schema);
+    change_row(c, C_ORDERS, conform_id(&c->batch->item[2]));
+    assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
+    assert_true(c->batch->item[2].has_stayed);
+    assert_int_equal(count_stayed(c), 1);
+    assert_probe(c, &range, 0, c->batch->count - 1, 1);
+    assert_true(c->batch->item[2].has_stayed);
 }
 
 static void keys_alone_erase_only_what_is_still_selected(void **state)
@@ -353,6 +388,80 @@ static void restore_never_overwrites(void **state)
     assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
 }
 
+static void a_conflict_is_rejected_with_its_key(void **state)
+{
+    struct conform *c = *state;
+    struct dr_tally tally;
+    json_t *key = NULL;
+    struct dr_range range = conform_range(c, C_ORDERS, 0);
+    conform_read(c, &range, 6, true);
+    assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
+    change_row(c, C_ORDERS, conform_id(&c->batch->item[1]));
+    assert_restore(c, &range, c->batch->count - 1, 0, 1);
+    const struct dr_reject *reject = c->batch->item[1].reject;
+    assert_non_null(reject);
+    assert_int_equal(reject->cause, DR_REJECT_KEY_TAKEN);
+    assert_ok(c, dr_json_parse("key", reject->key, strlen(reject->key), &key, &c->err));
+    assert_true(json_object_size(key) > 0);
+    json_decref(key);
+}
+
+static void a_damaged_item_holds_back_no_other(void **state)
+{
+    struct conform *c = *state;
+    struct dr_tally tally;
+    struct dr_range range = conform_range(c, C_ORDERS, 0);
+    conform_read(c, &range, 3, true);
+    assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
+    assert_ok(c, dr_batch_add(c->batch, "\xff\xfe", 2, "\xff", 1, &c->err));
+    assert_ok(c, dr_store_restore(c->s, &range, c->batch, &tally, &c->err));
+    assert_int_equal(tally.restored, 3);
+    assert_int_equal(count_rejects(c), 1);
+    assert_int_equal(c->batch->item[3].reject->cause, DR_REJECT_DAMAGED);
+    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+}
+
+static void a_dry_run_counts_like_a_restore_and_writes_nothing(void **state)
+{
+    struct conform *c = *state;
+    struct dr_tally tally;
+    struct dr_range range = conform_range(c, C_ORDERS, 0);
+    conform_read(c, &range, 6, true);
+    const uint64_t count = c->batch->count;
+    assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
+    change_row(c, C_ORDERS, conform_id(&c->batch->item[1]));
+    struct dr_restore restore = {.mode = DR_RESTORE_COMPARE, .differences = json_array()};
+    range.restore = &restore;
+    assert_ok(c, dr_store_restore(c->s, &range, c->batch, &tally, &c->err));
+    assert_int_equal(count_rejects(c), 0);
+    restore.mode = DR_RESTORE_DRY_RUN;
+    assert_restore(c, &range, count - 1, 0, 1);
+    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT - count + 1);
+    restore.mode = DR_RESTORE_WRITE;
+    assert_restore(c, &range, count - 1, 0, 1);
+    assert_int_equal(json_array_size(restore.differences), 0);
+    json_decref(restore.differences);
+}
+
+static void identity_is_the_same_after_writes_and_for_another_handle(void **state)
+{
+    struct conform *c = *state;
+    struct dr_tally tally;
+    struct dr_store_identity before, after;
+    struct dr_store *other = NULL;
+    struct dr_range range = conform_range(c, C_ORDERS, 0);
+    assert_ok(c, dr_store_identify(c->s, range.node, &before, &c->err));
+    conform_read(c, &range, 6, true);
+    assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
+    assert_restore(c, &range, c->batch->count, 0, 0);
+    assert_ok(c, dr_store_open(dr_arena_printf(c->arena, "%s%s", c->f->prefix, c->f->url()), &other,
+                               &c->err));
+    assert_ok(c, dr_store_identify(other, range.node, &after, &c->err));
+    dr_store_close(other);
+    assert_string_equal(before.history, after.history);
+    assert_string_equal(before.database, after.database);
+}
+
 static void restore_without_values_is_refused(void **state)
 {
     struct conform *c = *state;
@@ -464,7 +573,9 @@ static void an_empty_collection_is_dropped_and_made_again(void **state)
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     assert_ok(c, dr_store_command(c->s, range.node, settings->drop_text, &c->err));
     assert_ok(c, dr_store_command(c->s, range.node, settings->drop_text, &c->err));
-    assert_int_equal(dr_store_restore(c->s, &range, c->batch, &tally, &c->err), DR_NOT_FOUND);
+    assert_ok(c, dr_store_restore(c->s, &range, c->batch, &tally, &c->err));
+    assert_int_equal(tally.misfits, count);
+    assert_int_equal(c->batch->item[0].reject->cause, DR_REJECT_TABLE_MISSING);
     assert_ok(c, dr_store_command(c->s, range.node, settings->create_text, &c->err));
     assert_ok(c, dr_store_command(c->s, range.node, settings->create_text, &c->err));
     assert_restore(c, &range, count, 0, 0);
@@ -538,6 +649,7 @@ const struct CMUnitTest conform_changing[] = {
     PROMISE(a_scan_goes_on_after_its_rows_were_erased),
     PROMISE(a_row_changed_after_the_read_is_left_alone),
     PROMISE(a_row_erased_by_others_is_absent_and_the_rest_goes),
+    PROMISE(an_erase_marks_the_items_that_it_did_not_remove),
     PROMISE(keys_alone_erase_only_what_is_still_selected),
     PROMISE_IF(NEEDS_SHARDS, keys_alone_spare_a_row_that_left_the_chunk),
     PROMISE(an_erase_for_another_layout_is_stale_and_removes_nothing),
@@ -546,6 +658,10 @@ const struct CMUnitTest conform_changing[] = {
     PROMISE(restore_puts_back_and_repeating_is_harmless),
     PROMISE(restored_rows_are_found_by_every_walk),
     PROMISE(restore_never_overwrites),
+    PROMISE(a_conflict_is_rejected_with_its_key),
+    PROMISE(a_damaged_item_holds_back_no_other),
+    PROMISE(a_dry_run_counts_like_a_restore_and_writes_nothing),
+    PROMISE(identity_is_the_same_after_writes_and_for_another_handle),
     PROMISE(restore_without_values_is_refused),
     PROMISE(malformed_items_change_nothing),
     PROMISE(creating_and_dropping_an_index_is_idempotent),

@@ -147,7 +147,7 @@ static void computed_columns_are_computed_again(void **state)
     uint32_t count = 0;
     assert_ok(s, dr_values_decode(s->batch->item[0].value, s->batch->item[0].value_len, v, 16,
                                   &count, &s->err));
-    assert_int_equal(count, 1 + 2 * 4); /* names and values of id, a, b, e */
+    assert_int_equal(count, s->is_pg ? 6 : 5); /* all but a virtual column */
     /* A filter may speak of a computed column all the same. */
     struct dr_range r = range_of(s, "g", NULL);
     r.filter = filter_of(s, "{\"p\": 15}");
@@ -217,7 +217,7 @@ static void keys_of_many_types_come_back(void **state)
     }
 }
 
-static void a_new_column_gets_its_default_and_a_lost_one_is_a_conflict(void **state)
+static void a_new_column_gets_its_default_and_a_lost_one_is_a_misfit(void **state)
 {
     struct side *s = *state;
     struct dr_tally tally;
@@ -231,8 +231,10 @@ static void a_new_column_gets_its_default_and_a_lost_one_is_a_conflict(void **st
     assert_int_equal(sql_number(s->db, "SELECT count(*) FROM shop.w WHERE extra = 42"), 10);
     assert_int_equal(restore(s, &r).same, 10);
     run(s, "ALTER TABLE shop.w DROP COLUMN t");
-    assert_fails(s, DR_CONFLICT, dr_store_restore(s->store, &r, s->batch, &tally, &s->err));
-    assert_says(s, "\"t\"");
+    run(s, "DELETE FROM shop.w");
+    assert_int_equal(restore(s, &r).misfits, 10);
+    assert_int_equal(s->batch->item[0].reject->cause, DR_REJECT_COLUMNS_CHANGED);
+    assert_int_equal(rows_of(s, "w"), 0);
 }
 
 static void another_row_in_the_way_is_a_conflict_and_stays(void **state)
@@ -252,10 +254,9 @@ static void another_row_in_the_way_is_a_conflict_and_stays(void **state)
     assert_int_equal(rows_of(s, "u"), 4);
 }
 
-static void a_missing_parent_is_said_and_nothing_comes_back(void **state)
+static void a_missing_parent_holds_back_only_its_child(void **state)
 {
     struct side *s = *state;
-    struct dr_tally tally;
     run(s, "CREATE TABLE shop.p (id int PRIMARY KEY)");
     run(s, "CREATE TABLE shop.c (id int PRIMARY KEY, p int NOT NULL, FOREIGN KEY (p) REFERENCES "
            "shop.p (id))");
@@ -265,10 +266,53 @@ static void a_missing_parent_is_said_and_nothing_comes_back(void **state)
     read_some(s, &r, 10, true);
     assert_int_equal(erase(s, &r).erased, 2);
     run(s, "DELETE FROM shop.p WHERE id = 2");
-    assert_fails(s, DR_CONFLICT, dr_store_restore(s->store, &r, s->batch, &tally, &s->err));
-    assert_int_equal(rows_of(s, "c"), 0);
+    assert_int_equal(restore(s, &r).misfits, 1);
+    assert_non_null(s->batch->item[1].reject);
+    assert_int_equal(rows_of(s, "c"), 1);
     run(s, "INSERT INTO shop.p VALUES (2)");
+    assert_int_equal(restore(s, &r).restored, 1);
+}
+
+static void add_format_1_row(struct side *s, int64_t id, const char *text, int64_t twins)
+{
+    const struct dr_value row[] = {sql_int(2),  sql_text("id"), sql_text("t"),
+                                   sql_int(id), sql_text(text), sql_int(twins)};
+    struct dr_str key = {0};
+    struct dr_str value = {0};
+    dr_values_encode(&row[3], 1, &key);
+    dr_values_encode(row, twins > 0 ? 6 : 5, &value);
+    assert_ok(s, dr_batch_add(s->batch, key.data, key.len, value.data, value.len, &s->err));
+    dr_str_fini(&key);
+    dr_str_fini(&value);
+}
+
+static void rows_of_format_1_are_probed_restored_and_checked(void **state)
+{
+    struct side *s = *state;
+    run(s, "CREATE TABLE shop.old (added int DEFAULT 7, t varchar(5), id int PRIMARY KEY)");
+    run(s, "INSERT INTO shop.old (id, t) VALUES (1, 'one'), (2, 'other')");
+    struct dr_range r = range_of(s, "old", NULL);
+    add_format_1_row(s, 1, "one", 0);
+    add_format_1_row(s, 2, "two", 0);
+    add_format_1_row(s, 3, "three", 0);
+    add_format_1_row(s, 4, "too long now", 0);
+    struct dr_tally tally = probe(s, &r);
+    assert_true(tally.same == 1 && tally.changed == 1 && tally.absent == 2);
+    assert_ok(s, dr_batch_add(s->batch, "", 0, "\xff", 1, &s->err));
+    tally = restore(s, &r);
+    assert_true(tally.same == 1 && tally.conflicts == 1 && tally.restored == 1);
+    assert_int_equal(dr_reject_fate(s->batch->item[3].reject->cause), DR_FATE_MISFIT);
+    assert_int_equal(s->batch->item[4].reject->cause, DR_REJECT_DAMAGED);
+    assert_int_equal(sql_number(s->db, "SELECT sum(added) FROM shop.old"), 21);
+
+    run(s, "CREATE TABLE shop.bag (id int, t varchar(5))");
+    run(s, "INSERT INTO shop.bag VALUES (1, 'twin')");
+    r = range_of(s, "bag", NULL);
+    dr_batch_reset(s->batch);
+    add_format_1_row(s, 1, "twin", 1);
+    add_format_1_row(s, 1, "twin", 0);
     assert_int_equal(restore(s, &r).restored, 2);
+    assert_int_equal(restore(s, &r).same, 2);
 }
 
 static void large_rows_and_many_columns_come_back(void **state)
@@ -334,9 +378,10 @@ int main(void)
         ON_BOTH(identities_keep_their_values),
         ON_BOTH(computed_columns_are_computed_again),
         ON_BOTH(keys_of_many_types_come_back),
-        ON_BOTH(a_new_column_gets_its_default_and_a_lost_one_is_a_conflict),
+        ON_BOTH(a_new_column_gets_its_default_and_a_lost_one_is_a_misfit),
         ON_BOTH(another_row_in_the_way_is_a_conflict_and_stays),
-        ON_BOTH(a_missing_parent_is_said_and_nothing_comes_back),
+        ON_BOTH(a_missing_parent_holds_back_only_its_child),
+        ON_BOTH(rows_of_format_1_are_probed_restored_and_checked),
         ON_BOTH(large_rows_and_many_columns_come_back),
         ON_BOTH(identity_tells_databases_apart_and_history_shows_a_restart),
     };

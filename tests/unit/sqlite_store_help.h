@@ -202,6 +202,7 @@ static DR_UNUSED struct dr_batch *scan_all(void *s, const struct dr_range *r, bo
             must(dr_batch_add(all, b->item[i].key, b->item[i].key_len, b->item[i].value,
                               b->item[i].value_len, &err));
         }
+        all->schema = b->schema == NULL ? NULL : dr_arena_strdup(all->arena, b->schema);
         at = b->after;
     } while (!b->is_end);
     dr_batch_destroy(b);

@@ -225,12 +225,16 @@ static void restoring_leaves_others_alone(void **state)
     assert_int_equal(t.conflicts, 2);
     assert_int_equal(ask_file("f.db", "SELECT count(*) FROM t WHERE b IN ('other', 'y')"), 2);
     change_file("f.db", "DELETE FROM t; ALTER TABLE t ADD COLUMN c;");
-    assert_int_equal(ops->restore(s, &r, b, &t, &err), DR_UNSUPPORTED);
-    assert_names(err.msg, " t *columns");
+    must(ops->restore(s, &r, b, &t, &err));
+    assert_int_equal(t.restored, 3);
     change_file("f.db", "DROP TABLE t; CREATE TABLE t(a INTEGER PRIMARY KEY);");
-    assert_int_equal(ops->restore(s, &r, b, &t, &err), DR_UNSUPPORTED);
+    must(ops->restore(s, &r, b, &t, &err));
+    assert_int_equal(t.misfits, 3);
+    assert_int_equal(b->item[0].reject->cause, DR_REJECT_COLUMNS_CHANGED);
     change_file("f.db", "DROP TABLE t;");
-    assert_int_equal(ops->restore(s, &r, b, &t, &err), DR_NOT_FOUND);
+    must(ops->restore(s, &r, b, &t, &err));
+    assert_int_equal(t.misfits, 3);
+    assert_int_equal(b->item[0].reject->cause, DR_REJECT_TABLE_MISSING);
     dr_batch_destroy(b);
     ops->close(s);
 }
@@ -251,7 +255,7 @@ static void restoring_never_lowers_a_sequence(void **state)
     ops->close(s);
 }
 
-static void tables_with_triggers_are_refused(void **state)
+static void triggers_refuse_an_erase_but_not_a_restore(void **state)
 {
     (void)state;
     void *s = open_fresh("f.db", "CREATE TABLE t(a); CREATE TABLE u(a); INSERT INTO t VALUES(1);");
@@ -261,7 +265,8 @@ static void tables_with_triggers_are_refused(void **state)
     must(scan(s, &r, 9, true, NULL, b));
     change_file("f.db", "CREATE TRIGGER g AFTER DELETE ON T BEGIN DELETE FROM u; END");
     assert_int_equal(ops->erase(s, &r, b, &t, &err), DR_REFUSED);
-    assert_int_equal(ops->restore(s, &r, b, &t, &err), DR_REFUSED);
+    change_file("f.db", "DELETE FROM t");
+    must(ops->restore(s, &r, b, &t, &err));
     assert_int_equal(ask_file("f.db", "SELECT count(*) FROM t"), 1);
     dr_batch_destroy(b);
     ops->close(s);
@@ -692,7 +697,7 @@ int main(void)
         cmocka_unit_test(rows_between_those_of_a_batch_stay),
         cmocka_unit_test(restoring_leaves_others_alone),
         cmocka_unit_test(restoring_never_lowers_a_sequence),
-        cmocka_unit_test(tables_with_triggers_are_refused),
+        cmocka_unit_test(triggers_refuse_an_erase_but_not_a_restore),
         cmocka_unit_test(a_changed_layout_erases_nothing),
         cmocka_unit_test(a_lying_hash_stops_the_walk),
         cmocka_unit_test(batches_keep_to_their_budget),

@@ -58,6 +58,7 @@ static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t co
     c->param = c->type == NULL ? NULL : dr_arena_printf(t->arena, "?::%s", c->type);
     c->class = class_of(&v[3]);
     c->is_bool = sa_is(&v[3], "bool");
+    c->is_oid = sa_is(&v[3], "oid");
     c->is_nullable = sa_int(&v[4]) == 0;
     c->is_generated = v[5].len > 0;
     c->is_sortable = true; /* any type with a B-tree index has an order */

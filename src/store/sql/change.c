@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by erase, probe and restore: looks up a batch's rows by key and finds out whether each is
+/* Shared by erase and probe: looks up a batch's rows by key and finds out whether each is
  * absent, unchanged, changed or locked. */
 #include <assert.h>
 #include <stdlib.h>
@@ -85,9 +85,7 @@ static enum dr_code decode_keys(struct sa_change *c, struct dr_err *err)
     c->sorted = dr_arena_alloc(c->arena, (count + 1) * sizeof *c->sorted);
     c->state = dr_arena_alloc(c->arena, (count + 1) * sizeof *c->state);
     c->is_double = dr_arena_alloc(c->arena, count + 1);
-    c->room = sa_row_template(t, c->arena);
-    if (c->key == NULL || c->sorted == NULL || c->state == NULL || c->is_double == NULL ||
-        c->room == NULL) {
+    if (c->key == NULL || c->sorted == NULL || c->state == NULL || c->is_double == NULL) {
         return dr_fail_nomem(err);
     }
     c->has_values = true;
@@ -104,63 +102,16 @@ static enum dr_code decode_keys(struct sa_change *c, struct dr_err *err)
     return DR_OK;
 }
 
-/* Was the item read without a key? Then its identity is all the values of its row, which is
- * [count, names ..., values ...]. */
-static enum dr_code is_named_by_row(struct sa_change *c, const struct dr_item *item, bool *out,
-                                    struct dr_err *err)
-{
-    uint32_t count = 0;
-    uint32_t room = sa_row_room(c->walk.table);
-    struct dr_value *row = dr_arena_alloc(c->arena, room * sizeof *row);
-    enum dr_code rc = row == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_values_decode(item->value, item->value_len, row, room, &count, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    count -= sa_row_twins(row, count) > 0;
-    dr_values_encode(row + count - count / 2, count / 2, &c->key_text);
-    *out = compare_keys(c->key_text.data, c->key_text.len, item->key, item->key_len) == 0;
-    return c->key_text.is_short ? dr_fail_nomem(err) : DR_OK;
-}
-
-/* A restore may run long after the purge, so it needs the table's current definition. */
-static enum dr_code find_table(struct sa_change *c, struct dr_err *err)
-{
-    uint64_t epoch = 0;
-    const char *name = c->range->collection;
-    enum dr_code rc = sa_epoch_now(c->store, name, &epoch, err);
-    if (rc == DR_OK) {
-        rc = sa_table_get(c->store, name, &c->walk.table, err);
-    }
-    if (rc == DR_OK && c->walk.table->epoch != epoch) {
-        sa_table_forget(c->store, name);
-        rc = sa_table_get(c->store, name, &c->walk.table, err);
-    }
-    if (rc == DR_OK && c->walk.table->by_enum != NULL && c->batch->count > 0) {
-        bool is_keyless = true;
-        rc = is_named_by_row(c, &c->batch->item[0], &is_keyless, err);
-        c->walk.table = is_keyless ? c->walk.table : c->walk.table->by_enum;
-    }
-    return rc == DR_OK ? sa_table_usable(c->walk.table, true, err) : rc;
-}
-
 /* A walk by index has no bounds of its own, and its index may be gone by now. */
 static enum dr_code plan_change(struct sa_change *c, struct dr_err *err)
 {
     struct dr_range r = *c->range;
     r.access = r.access == DR_BY_INDEX ? DR_BY_SCAN : r.access;
-    enum dr_code rc = sa_walk_plan(c->store, &r, c->arena, &c->walk, err);
-    if (rc == DR_OK && c->walk.table->epoch != r.epoch) {
-        /* Either the plan or the cached description is out of date. */
-        sa_table_forget(c->store, r.collection);
-        rc = sa_walk_plan(c->store, &r, c->arena, &c->walk, err);
-    }
-    return rc;
+    return sa_walk_plan_current(c->store, &r, c->arena, &c->walk, err);
 }
 
 enum dr_code sa_change_init(struct sa_change *c, void *impl, const struct dr_range *r,
-                            const struct dr_batch *batch, struct dr_tally *tally, bool is_restore,
+                            const struct dr_batch *batch, struct dr_tally *tally,
                             struct dr_err *err)
 {
     *c = (struct sa_change){.store = impl, .range = r, .batch = batch, .tally = tally};
@@ -170,10 +121,16 @@ enum dr_code sa_change_init(struct sa_change *c, void *impl, const struct dr_ran
     c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
     enum dr_code rc = c->arena == NULL ? dr_fail_nomem(err) : sa_find_node(r->node, err);
     if (rc == DR_OK) {
-        rc = is_restore ? find_table(c, err) : plan_change(c, err);
+        rc = plan_change(c, err);
     }
     c->table = c->walk.table;
-    return rc == DR_OK ? decode_keys(c, err) : rc;
+    if (rc == DR_OK) {
+        rc = decode_keys(c, err);
+    }
+    if (rc == DR_OK && (c->has_values || c->table->key_count == 0)) {
+        rc = sa_describe_rows(c->store, c->table, err);
+    }
+    return rc;
 }
 
 void sa_change_fini(struct sa_change *c)
@@ -205,7 +162,7 @@ void sa_add_looked_columns(struct sa_change *c, struct sa_query *q)
     sa_add_read_key(q, c->table);
     if (c->has_values) {
         dr_str_add(&q->text, ", ");
-        sa_add_stored(q, c->table);
+        sa_add_archived(q, c->table);
     }
 }
 
@@ -221,7 +178,7 @@ enum dr_code sa_take_look(void *arg, const struct dr_value *value, uint32_t coun
     struct sa_change *c = arg;
     const struct sa_table *t = c->table;
     uint64_t at = 0;
-    assert(count == t->key_count + (c->has_values ? t->stored_count : 0));
+    assert(count == t->key_count + (c->has_values ? t->archived_count : 0));
     dr_str_clear(&c->key_text);
     dr_values_encode(value, t->key_count, &c->key_text);
     if (c->key_text.is_short) {
@@ -235,7 +192,7 @@ enum dr_code sa_take_look(void *arg, const struct dr_value *value, uint32_t coun
     c->state[at] = SA_SAME;
     if (c->has_values) {
         dr_str_clear(&c->text);
-        sa_row_encode(t, value + t->key_count, c->room, &c->text);
+        dr_values_encode(value + t->key_count, t->archived_count, &c->text);
         if (c->text.is_short) {
             return dr_fail_nomem(err);
         }
@@ -428,7 +385,10 @@ enum dr_code sa_probe(void *impl, const struct dr_range *r, const struct dr_batc
                       struct dr_tally *tally, struct dr_err *err)
 {
     struct sa_change c;
-    enum dr_code rc = sa_change_init(&c, impl, r, batch, tally, false, err);
+    if (batch->count > 0 && batch->item[0].value != NULL) {
+        return sa_probe_rows(impl, r, batch, tally, err);
+    }
+    enum dr_code rc = sa_change_init(&c, impl, r, batch, tally, err);
     if (rc == DR_OK) {
         rc = c.table->key_count == 0 ? sa_keyless_probe(&c, err) : probe_keys(&c, err);
     }

@@ -434,6 +434,38 @@ static enum dr_code erase_keys(struct sa_change *c, struct dr_err *err)
     return rc;
 }
 
+/* On PostgreSQL the short lock timeout is enough, and locking first would need the UPDATE
+ * privilege. */
+static enum dr_code delete_keys(struct sa_change *c, struct dr_err *err)
+{
+    const uint64_t count = c->batch->count;
+    bool must_lock = !c->store->is_pg || c->walk.checks_references;
+    for (uint64_t i = 0; i < count; i++) {
+        c->state[i] = SA_SAME;
+    }
+    enum dr_code rc = must_lock ? sa_look_at(c, c->sorted, count, SA_LOOK_LOCK, err) : DR_OK;
+    for (uint64_t i = 0; i < count; i++) {
+        c->batch->item[i].has_stayed = c->state[i] != SA_SAME;
+    }
+    return rc == DR_OK ? delete_same(c, c->sorted, count, err) : rc;
+}
+
+enum dr_code sa_delete_for_rehearsal(struct sa_store *s, const struct dr_range *r,
+                                     const struct dr_batch *batch, struct dr_err *err)
+{
+    struct sa_change c;
+    struct dr_tally unused;
+    enum dr_code rc = sa_change_init(&c, s, r, batch, &unused, err);
+    if (rc == DR_OK) {
+        rc = refuse_code(&c, err);
+    }
+    if (rc == DR_OK) {
+        rc = c.table->key_count == 0 ? sa_keyless_delete(&c, err) : delete_keys(&c, err);
+    }
+    sa_change_fini(&c);
+    return rc;
+}
+
 void sa_remember_table(struct sa_store *s, const char *name)
 {
     if (s->last_table == NULL || strcmp(s->last_table, name) != 0) {
@@ -446,7 +478,7 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
                       struct dr_tally *tally, struct dr_err *err)
 {
     struct sa_change c;
-    enum dr_code rc = sa_change_init(&c, impl, r, batch, tally, false, err);
+    enum dr_code rc = sa_change_init(&c, impl, r, batch, tally, err);
     if (rc != DR_OK) {
         rc = c.arena == NULL ? rc : explain_failure(&c, rc, err);
     }

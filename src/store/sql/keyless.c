@@ -14,12 +14,12 @@ static enum dr_code decode_row(const struct sa_change *c, const struct dr_item *
 {
     uint32_t count = 0;
     enum dr_code rc =
-        dr_values_decode(item->key, item->key_len, row, c->table->stored_count, &count, err);
+        dr_values_decode(item->key, item->key_len, row, c->table->archived_count, &count, err);
     if (rc != DR_OK) {
         dr_wrap(err, "a row of %s", c->table->shown);
         return rc;
     }
-    return count == c->table->stored_count
+    return count == c->table->archived_count
                ? DR_OK
                : dr_fail(err, DR_UNSUPPORTED,
                          "table %s has different columns than when its rows were read",
@@ -28,6 +28,11 @@ static enum dr_code decode_row(const struct sa_change *c, const struct dr_item *
 
 static void add_same_value(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
 {
+    if (v->type != DR_V_NULL && !sa_is_archived_plainly(c)) {
+        dr_str_addf(&q->text, "%s = ?", c->read);
+        sa_bind(q, v);
+        return;
+    }
     bool is_plain = c->class == SA_INT || (!q->is_pg && c->class == SA_DECIMAL) ||
                     (!q->is_pg && c->class == SA_FLOAT);
     if (v->type == DR_V_NULL || is_plain) {
@@ -52,7 +57,7 @@ static void add_same_row(struct sa_query *q, const struct sa_table *t, const str
 {
     uint32_t at = 0;
     for (uint32_t i = 0; i < t->column_count; i++) {
-        if (!t->column[i].is_generated) {
+        if (t->column[i].read != NULL) {
             sa_add_and(q, is_first);
             add_same_value(q, &t->column[i], &row[at++]);
         }
@@ -89,21 +94,35 @@ static enum dr_code delete_one(struct sa_change *c, const struct dr_value *row, 
                : rc;
 }
 
-enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err)
+static struct dr_value *make_row(const struct sa_change *c)
 {
-    struct dr_value *row = dr_arena_alloc(c->arena, (c->table->stored_count + 1) * sizeof *row);
-    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : dr_sqldb_begin(c->store->db, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = dr_fault_pass("store.sql.erase.begun", err);
+    return dr_arena_alloc(c->arena, (c->table->archived_count + 1) * sizeof(struct dr_value));
+}
+
+enum dr_code sa_keyless_delete(struct sa_change *c, struct dr_err *err)
+{
+    struct dr_value *row = make_row(c);
+    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
-        rc = decode_row(c, &c->batch->item[i], row, err);
         uint64_t erased = c->tally->erased;
+        rc = decode_row(c, &c->batch->item[i], row, err);
         if (rc == DR_OK) {
             rc = delete_one(c, row, err);
         }
         c->batch->item[i].has_stayed = c->tally->erased == erased;
+    }
+    return rc;
+}
+
+enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err)
+{
+    enum dr_code rc = dr_sqldb_begin(c->store->db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_fault_pass("store.sql.erase.begun", err);
+    if (rc == DR_OK) {
+        rc = sa_keyless_delete(c, err);
     }
     if (rc == DR_OK) {
         rc = sa_check_epoch(c, err);
@@ -111,8 +130,8 @@ enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err)
     return sa_end_change(c, rc, "store.sql.erase.committed", err);
 }
 
-enum dr_code sa_keyless_count(struct sa_change *c, const struct dr_value *stored, int64_t *out,
-                              struct dr_err *err)
+static enum dr_code count_identical(struct sa_change *c, const struct dr_value *stored,
+                                    int64_t *out, struct dr_err *err)
 {
     struct sa_query q;
     bool is_first = true;
@@ -158,7 +177,7 @@ static enum dr_code count_twins(struct twins *t, struct dr_err *err)
     }
     sa_query_init_in(&q, c->store, &c->walk);
     dr_str_add(&q.text, "SELECT ");
-    sa_add_stored(&q, c->table);
+    sa_add_archived(&q, c->table);
     sa_add_from(&q, &c->walk);
     sa_add_selection(&q, &c->walk, &is_first);
     enum dr_code rc = sa_query_rows(c->store, &q, count_twin, t, err);
@@ -166,27 +185,20 @@ static enum dr_code count_twins(struct twins *t, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code append_twins(struct sa_change *c, struct dr_batch *batch, struct dr_item *item,
-                                 int64_t twins, struct dr_err *err)
+static enum dr_code append_twins(struct twins *t, struct dr_batch *batch, struct dr_err *err)
 {
-    uint32_t count = 0;
-    enum dr_code rc = dr_values_decode(item->value, item->value_len, c->room,
-                                       sa_row_room(c->table) - 1, &count, err);
-    if (rc != DR_OK) {
-        return rc;
+    const struct sa_change *c = &t->change;
+    struct dr_value *row = make_row(c);
+    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
+    uint64_t first = 0;
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        first = c->is_double[c->sorted[i]] ? first : c->sorted[i];
+        if (t->outside[first] > 0) {
+            rc = dr_sql_batch_note_twins(batch, c->sorted[i], t->outside[first], row,
+                                         c->table->archived_count, err);
+        }
     }
-    c->room[count] = (struct dr_value){.type = DR_V_INT, .i = twins};
-    dr_str_clear(&c->text);
-    dr_values_encode(c->room, count + 1, &c->text);
-    const void *value =
-        c->text.is_short ? NULL : dr_arena_memdup(batch->arena, c->text.data, c->text.len);
-    if (value == NULL) {
-        return dr_fail_nomem(err);
-    }
-    batch->bytes += c->text.len - item->value_len;
-    item->value = value;
-    item->value_len = (uint32_t)c->text.len;
-    return DR_OK;
+    return rc;
 }
 
 enum dr_code sa_keyless_note_twins(struct sa_store *s, const struct dr_range *r,
@@ -197,45 +209,30 @@ enum dr_code sa_keyless_note_twins(struct sa_store *s, const struct dr_range *r,
     if (t.outside == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = sa_change_init(&t.change, s, r, batch, &unused, false, err);
+    enum dr_code rc = sa_change_init(&t.change, s, r, batch, &unused, err);
     if (rc == DR_OK) {
         rc = count_twins(&t, err);
     }
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        if (t.outside[i] > 0) {
-            rc = append_twins(&t.change, batch, &batch->item[i], t.outside[i], err);
-        }
+    if (rc == DR_OK) {
+        rc = append_twins(&t, batch, err);
     }
     sa_change_fini(&t.change);
     dr_free(t.outside);
     return rc;
 }
 
-/* How many of the batch's rows that equal `item` are in the table. */
-static enum dr_code count_present(struct sa_change *c, const struct dr_item *item, int64_t *out,
-                                  struct dr_err *err)
-{
-    uint32_t count = 0;
-    enum dr_code rc = decode_row(c, item, c->room, err);
-    if (rc == DR_OK) {
-        rc = sa_keyless_count(c, c->room, out, err);
-    }
-    if (rc == DR_OK && item->value != NULL) {
-        rc = dr_values_decode(item->value, item->value_len, c->room, sa_row_room(c->table), &count,
-                              err);
-        *out -= sa_row_twins(c->room, count);
-    }
-    return rc;
-}
-
 enum dr_code sa_keyless_probe(struct sa_change *c, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
+    struct dr_value *row = make_row(c);
+    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
     int64_t left = 0;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
         uint64_t at = c->sorted[i];
         if (!c->is_double[at]) {
-            rc = count_present(c, &c->batch->item[at], &left, err);
+            rc = decode_row(c, &c->batch->item[at], row, err);
+        }
+        if (rc == DR_OK && !c->is_double[at]) {
+            rc = count_identical(c, row, &left, err);
         }
         c->batch->item[at].has_stayed = left > 0;
         c->tally->same += left > 0;

@@ -138,6 +138,9 @@ static enum dr_code check_planned(struct checking *k, struct dr_err *err)
     if (rc == DR_OK) {
         rc = add_warnings(k, err);
     }
+    if (rc == DR_OK && obstacle == NULL && k->check->may_rehearse) {
+        rc = sa_rehearse(k->store, &k->range, k->check, err);
+    }
     return rc;
 }
 

@@ -1,51 +1,66 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Encodes keys and rows. A row is [count, names ..., values ...] of its stored columns. The names
- * allow a restore after columns were added, and prevent one into the wrong columns. */
+/* Describes how rows are archived, and writes lists of columns and keys. */
 #include <string.h>
 
 #include "store/sql/sql_private.h"
 
-uint32_t sa_row_room(const struct sa_table *t)
+static enum dr_code take_reads(struct sa_table *t, const struct dr_sql_table *described,
+                               struct dr_err *err)
 {
-    return 2 + 2 * t->column_count;
-}
-
-int64_t sa_row_twins(const struct dr_value *row, uint32_t count)
-{
-    bool has_twins = count > 0 && count % 2 == 0 && row[count - 1].type == DR_V_INT;
-    return has_twins && row[count - 1].i > 0 ? row[count - 1].i : 0;
-}
-
-struct dr_value *sa_row_template(const struct sa_table *t, struct dr_arena *a)
-{
-    uint32_t count = 0;
-    struct dr_value *row = dr_arena_alloc(a, sa_row_room(t) * sizeof *row);
-    if (row == NULL) {
-        return NULL;
-    }
-    row[count++] = (struct dr_value){.type = DR_V_INT, .i = t->stored_count};
-    for (uint32_t i = 0; i < t->column_count; i++) {
-        if (!t->column[i].is_generated) {
-            row[count++] = sa_text(t->column[i].name);
+    bool is_same = described->column_count == t->column_count;
+    t->archived_count = 0;
+    for (uint32_t i = 0; is_same && i < t->column_count; i++) {
+        const struct dr_sql_column *from = &described->column[i];
+        struct sa_column *c = &t->column[i];
+        is_same = strcmp(from->name, c->name) == 0;
+        if (!from->is_archived) {
+            continue;
+        }
+        c->archived_at = t->archived_count++;
+        c->read =
+            strcmp(from->read, c->quoted) == 0 ? c->quoted : dr_arena_strdup(t->arena, from->read);
+        if (c->read == NULL) {
+            return dr_fail_nomem(err);
         }
     }
-    return row;
+    return is_same ? DR_OK : dr_fail(err, DR_NOT_FOUND, "the columns of %s have changed", t->shown);
 }
 
-void sa_row_encode(const struct sa_table *t, const struct dr_value *stored, struct dr_value *row,
-                   struct dr_str *out)
+enum dr_code sa_describe_rows(struct sa_store *s, struct sa_table *t, struct dr_err *err)
 {
-    memcpy(row + 1 + t->stored_count, stored, t->stored_count * sizeof *stored);
-    dr_values_encode(row, 1 + 2 * t->stored_count, out);
-}
-
-uint32_t sa_stored_position(const struct sa_table *t, int column)
-{
-    uint32_t at = 0;
-    for (int i = 0; i < column; i++) {
-        at += !t->column[i].is_generated;
+    struct dr_sql_table *described = NULL;
+    if (t->schema_text != NULL) {
+        return DR_OK;
     }
-    return at;
+    enum dr_code rc = dr_sql_table_describe(s->db, t->schema, t->name, &described, err);
+    if (rc == DR_OK) {
+        rc = take_reads(t, described, err);
+    }
+    if (rc == DR_OK) {
+        t->schema_text = dr_sql_batch_schema(s->db, described, t->arena);
+        rc = t->schema_text == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_sql_table_destroy(described);
+    return rc;
+}
+
+bool sa_is_archived_plainly(const struct sa_column *c)
+{
+    return c->read == c->quoted;
+}
+
+void sa_add_archived(struct sa_query *q, const struct sa_table *t)
+{
+    q->returns_columns = true;
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        const struct sa_column *c = &t->column[i];
+        dr_str_add(&q->text, c->read == NULL || c->archived_at == 0 ? "" : ", ");
+        if (sa_is_archived_plainly(c)) {
+            sa_add_read(q, c);
+        } else if (c->read != NULL) {
+            dr_str_add(&q->text, c->read);
+        }
+    }
 }
 
 void sa_add_stored(struct sa_query *q, const struct sa_table *t)

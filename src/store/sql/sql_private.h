@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "store/purge_spec.h"
+#include "store/sql_batch.h"
 #include "store/sql_promise.h"
 #include "store/sqlclock.h"
 #include "store/sqldb.h"
@@ -17,7 +18,6 @@ enum {
     SA_FACTS_MS = 30000,   /* triggers and references are looked up again after this */
     SA_KEYS_MAX = 1000,    /* keys of one statement */
     SA_PARAMS_MAX = 30000, /* servers take 65535 */
-    SA_STATEMENT_BYTES_MAX = 4 * 1024 * 1024,
 };
 
 /* How a filter sees a column's values. SA_PLAIN is compared as the text that is read of it. */
@@ -30,10 +30,13 @@ struct sa_column {
     const char *param; /* the placeholder in a comparison: "?" with its casts */
     const char *whole_type; /* as a CREATE TABLE has it */
     const char *rank; /* ENUM, SET, BIT: stands for the number that a value is sorted by, or NULL */
+    const char *read; /* after sa_describe_rows: gives the archived value; NULL: there is none */
+    uint32_t archived_at; /* its place in an archived row */
     enum sa_class class;
     bool is_nullable;
-    bool is_generated; /* computed: neither archived nor restored */
-    bool is_bool;      /* PostgreSQL's boolean, which is read as an integer */
+    bool is_generated;
+    bool is_oid;  /* may point to a large object of PostgreSQL */
+    bool is_bool; /* PostgreSQL's boolean, which is read as an integer */
     bool is_unsigned;
     bool is_sortable; /* its values compare the way they are sorted, so a walk may follow it */
 };
@@ -69,7 +72,9 @@ struct sa_table {
     dr_mono_ms loaded_at;
     uint32_t column_count;
     struct sa_column *column;
-    uint32_t stored_count; /* columns that are not computed */
+    uint32_t stored_count;   /* columns that are not computed */
+    const char *schema_text; /* for dr_batch.schema; NULL until sa_describe_rows */
+    uint32_t archived_count;
     uint32_t index_count;
     struct sa_index *index;
     uint32_t key_count; /* 0: no usable key */
@@ -109,6 +114,7 @@ struct sa_pace {
 
 struct sa_store {
     struct dr_sqldb *db;
+    struct dr_sql_loader *loader; /* made when first needed */
     const struct dr_sqldb_info *info;
     bool is_pg;
     uint64_t lag_s_max;
@@ -243,6 +249,9 @@ struct sa_walk {
 };
 enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct dr_arena *a,
                           struct sa_walk *out, struct dr_err *err);
+/* The same, but loads the table again if its cached description is not of the range's epoch. */
+enum dr_code sa_walk_plan_current(struct sa_store *s, const struct dr_range *r, struct dr_arena *a,
+                                  struct sa_walk *out, struct dr_err *err);
 /* Orders the walk by the key of its spec. */
 enum dr_code sa_walk_by_key(struct sa_walk *w, struct dr_err *err);
 /* Adds " WHERE ..." or " AND ...": filter, where and last key. */
@@ -276,15 +285,13 @@ enum dr_code sa_survey_references(struct sa_store *s, const struct sa_walk *w, j
                                   struct dr_str *warning, struct dr_err *err);
 
 /* ---- rows.c: identities and encoded rows ---- */
-/* A row is [count, names ..., values ...] of its stored columns; a key the identity's values. */
-struct dr_value *sa_row_template(const struct sa_table *t,
-                                 struct dr_arena *a);             /* NULL: no memory */
-int64_t sa_row_twins(const struct dr_value *row, uint32_t count); /* see keyless.c */
-uint32_t sa_stored_position(const struct sa_table *t, int column);
-/* `row` is the table's template; its values are overwritten. */
-void sa_row_encode(const struct sa_table *t, const struct dr_value *stored, struct dr_value *row,
-                   struct dr_str *out);
-uint32_t sa_row_room(const struct sa_table *t); /* values that encoding needs room for */
+/* A row is encoded as ../sql_rows.h says. A key is the values of its columns as plain SQL reads
+ * them, or without a usable key the whole row. */
+/* Finds out how the table's rows are archived. DR_NOT_FOUND if it has been altered. */
+enum dr_code sa_describe_rows(struct sa_store *s, struct sa_table *t, struct dr_err *err);
+/* Whether the archived value of the column is what plain SQL reads. */
+bool sa_is_archived_plainly(const struct sa_column *c);
+void sa_add_archived(struct sa_query *q, const struct sa_table *t);
 void sa_add_stored(struct sa_query *q, const struct sa_table *t);   /* "a", "b", "c" */
 void sa_add_read_key(struct sa_query *q, const struct sa_table *t); /* for a result */
 void sa_add_key_columns(struct sa_query *q, const struct sa_table *t);
@@ -294,7 +301,7 @@ enum dr_code sa_key_decode(const struct sa_table *t, const struct dr_item *item,
 void sa_add_keys(struct sa_query *q, const struct sa_table *t, const struct dr_value *keys,
                  const uint64_t *pick, uint64_t from, uint64_t upto);
 
-/* ---- change.c: what erase, probe and restore share ---- */
+/* ---- change.c: what erase and probe share ---- */
 enum sa_state { SA_ABSENT, SA_SAME, SA_CHANGED, SA_LOCKED };
 struct sa_change {
     struct sa_store *store;
@@ -304,20 +311,18 @@ struct sa_change {
     struct dr_arena *arena;
     struct sa_walk walk;
     struct sa_table *table;
-    struct dr_value *key;  /* key_count values of each item */
-    uint64_t *sorted;      /* items in order of their keys' bytes */
-    enum sa_state *state;  /* of each item */
-    bool *is_double;       /* the same key stands earlier in the batch */
-    struct dr_value *room; /* for encoding */
+    struct dr_value *key; /* key_count values of each item */
+    uint64_t *sorted;     /* items in order of their keys' bytes */
+    enum sa_state *state; /* of each item */
+    bool *is_double;      /* the same key stands earlier in the batch */
     struct dr_str text;
     struct dr_str key_text;
     uint64_t strangers; /* rows whose key is equal in its collation but not in bytes */
     bool has_values;
     bool has_yielded; /* a DELETE gave way to the lock of another session */
 };
-/* With `is_restore` only the table's name of the range matters. */
 enum dr_code sa_change_init(struct sa_change *c, void *impl, const struct dr_range *r,
-                            const struct dr_batch *batch, struct dr_tally *tally, bool is_restore,
+                            const struct dr_batch *batch, struct dr_tally *tally,
                             struct dr_err *err);
 void sa_change_fini(struct sa_change *c);
 /* Finds the first item with this key. */
@@ -338,7 +343,7 @@ uint64_t sa_keys_each(const struct sa_table *t); /* of one statement */
 /* Copy the states of keys to the items that name them again. */
 void sa_settle_doubles(struct sa_change *c);
 
-/* ---- erase.c, take.c, keyless.c, restore.c ---- */
+/* ---- erase.c, take.c, keyless.c ---- */
 enum dr_code sa_take(void *impl, const struct dr_range *r, struct dr_take *take,
                      struct dr_err *err);
 /* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.
@@ -350,21 +355,38 @@ void sa_add_delete(const struct sa_change *c, struct sa_query *q);
 void sa_remember_table(struct sa_store *s, const char *name);
 enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                       struct dr_tally *tally, struct dr_err *err);
-enum dr_code sa_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
-                        struct dr_tally *tally, struct dr_err *err);
+/* Deletes what it can of the batch in the caller's transaction, and sets has_stayed. */
+enum dr_code sa_delete_for_rehearsal(struct sa_store *s, const struct dr_range *r,
+                                     const struct dr_batch *batch, struct dr_err *err);
 /* Adds to the rows of a scanned batch how many identical rows lie outside it. */
 enum dr_code sa_keyless_note_twins(struct sa_store *s, const struct dr_range *r,
                                    struct dr_batch *batch, struct dr_err *err);
+enum dr_code sa_keyless_delete(struct sa_change *c, struct dr_err *err); /* without a commit */
 enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err);
 enum dr_code sa_keyless_probe(struct sa_change *c, struct dr_err *err);
 enum dr_code sa_check_epoch(struct sa_change *c, struct dr_err *err);
 enum dr_code sa_end_change(struct sa_change *c, enum dr_code rc, const char *point,
                            struct dr_err *err);
-/* Counts the rows that are identical to this one. */
-enum dr_code sa_keyless_count(struct sa_change *c, const struct dr_value *stored, int64_t *out,
-                              struct dr_err *err);
+
+/* ---- restore.c, objects.c ---- */
+/* Decodes the batch for the loader. Call sa_batch_fini also after a failure. */
+enum dr_code sa_batch_init(struct dr_sql_batch *b, struct sa_store *s, const struct dr_range *range,
+                           const struct dr_batch *batch, struct dr_err *err);
+void sa_batch_fini(struct dr_sql_batch *b);
+enum dr_code sa_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                        struct dr_tally *tally, struct dr_err *err);
+/* The probe of items that have values. */
+enum dr_code sa_probe_rows(struct sa_store *s, const struct dr_range *range,
+                           const struct dr_batch *batch, struct dr_tally *tally,
+                           struct dr_err *err);
+/* Sets the schema of a batch that was read with values. */
+enum dr_code sa_set_schema(struct sa_store *s, const struct sa_table *t, struct dr_batch *batch,
+                           struct dr_err *err);
+enum dr_code sa_reject_lost_objects(struct sa_store *s, struct dr_sql_batch *b, struct dr_err *err);
 
 /* ---- promise.c, rehearse.c ---- */
+enum dr_code sa_rehearse(struct sa_store *s, const struct dr_range *range,
+                         struct dr_undo_check *check, struct dr_err *err);
 /* Narrows a walk to the rows that could be put back. */
 enum dr_code sa_select_restorable(struct sa_store *s, struct sa_walk *w, struct dr_err *err);
 enum dr_code sa_check_undo(void *impl, const struct dr_range *range, struct dr_undo_check *check,

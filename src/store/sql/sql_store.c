@@ -28,6 +28,7 @@ static void close_store(void *impl)
     for (uint32_t i = 0; i < s->ignored_count; i++) {
         dr_free(s->ignored_standby[i]);
     }
+    dr_sql_loader_destroy(s->loader);
     dr_sqldb_close(s->db);
     dr_free(s->last_table);
     dr_free(s);

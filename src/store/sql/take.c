@@ -67,9 +67,13 @@ static bool plan_windows(struct taking *x)
     }
     x->rows_max = budget->items_max < INT32_MAX ? budget->items_max : INT32_MAX;
     if (budget->with_values) {
-        x->key_position = sa_stored_position(x->change.table, x->change.table->key[0]);
+        const struct sa_column *key = &x->change.table->column[x->change.table->key[0]];
+        if (!sa_is_archived_plainly(key)) {
+            return false;
+        }
+        x->key_position = key->archived_at;
         uint64_t row_bytes = x->change.table->row_bytes;
-        uint64_t fit = row_bytes == 0 ? 0 : budget->bytes_max / row_bytes / 4 * 3;
+        uint64_t fit = budget->bytes_max / row_bytes / 4 * 3;
         x->rows_max = fit < x->rows_max ? fit : x->rows_max;
     }
     return x->at < x->last && x->rows_max > FIRST_WINDOW;
@@ -85,7 +89,7 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, DR_UNUSED 
     dr_str_clear(&c->text);
     dr_values_encode(value + x->key_position, 1, &c->key_text);
     if (c->has_values) {
-        sa_row_encode(c->table, value, c->room, &c->text);
+        dr_values_encode(value, c->table->archived_count, &c->text);
     }
     if (c->key_text.is_short || c->text.is_short) {
         return dr_fail_nomem(err);
@@ -120,7 +124,7 @@ static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err
     if (c->has_values || x->rows == 0) {
         dr_str_add(&q.text, " RETURNING ");
         if (c->has_values) {
-            sa_add_stored(&q, c->table);
+            sa_add_archived(&q, c->table);
         } else {
             sa_add_read_key(&q, c->table);
         }
@@ -191,19 +195,22 @@ static enum dr_code hand_over(struct taking *x, struct dr_err *err)
     }
     batch->after.len = (uint32_t)c->key_text.len;
     memcpy(batch->after.data, c->key_text.data, c->key_text.len);
+    enum dr_code rc = DR_OK;
     if (c->has_values) {
         c->table->row_bytes = batch->bytes / batch->count + 1;
+        rc = sa_set_schema(c->store, c->table, batch, err);
     }
     x->take->count = x->rows;
-    enum dr_code rc = dr_fault_pass("store.sql.take.deleted", err);
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sql.take.deleted", err);
+    }
     return rc == DR_OK ? x->take->before_commit(x->take->arg, err) : rc;
 }
 
 static enum dr_code take_batch(struct taking *x, struct dr_err *err)
 {
     struct sa_change *c = &x->change;
-    c->room = sa_row_template(c->table, c->arena);
-    enum dr_code rc = c->room == NULL ? dr_fail_nomem(err) : dr_sqldb_begin(c->store->db, err);
+    enum dr_code rc = dr_sqldb_begin(c->store->db, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -239,11 +246,13 @@ enum dr_code sa_take(void *impl, const struct dr_range *r, struct dr_take *take,
     c->arena = dr_arena_create(BLOCK_BYTES);
     enum dr_code rc =
         c->arena == NULL ? dr_fail_nomem(err) : sa_walk_plan(s, r, c->arena, &c->walk, err);
-    if (rc == DR_OK && c->has_values) {
+    c->table = c->walk.table;
+    /* With an archive it builds on what a scan has found out about the table. */
+    bool is_ready = rc == DR_OK && (!c->has_values || c->table->row_bytes > 0);
+    if (is_ready && c->has_values) {
         rc = sa_select_restorable(s, &c->walk, err);
     }
-    c->table = c->walk.table;
-    if (rc == DR_OK && plan_windows(&x)) {
+    if (is_ready && rc == DR_OK && plan_windows(&x)) {
         rc = take_batch(&x, err);
     }
     sa_change_fini(c);

@@ -198,6 +198,18 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
     return rc == DR_OK ? check_last(out, err) : rc;
 }
 
+enum dr_code sa_walk_plan_current(struct sa_store *s, const struct dr_range *r, struct dr_arena *a,
+                                  struct sa_walk *out, struct dr_err *err)
+{
+    enum dr_code rc = sa_walk_plan(s, r, a, out, err);
+    if (rc == DR_OK && out->table->epoch != r->epoch) {
+        /* Either the plan or the cached description is out of date. */
+        sa_table_forget(s, r->collection);
+        rc = sa_walk_plan(s, r, a, out, err);
+    }
+    return rc;
+}
+
 /* ---- conditions ---- */
 
 void sa_add_and(struct sa_query *q, bool *is_first)
@@ -384,12 +396,11 @@ struct scan {
     struct sa_walk walk;
     struct dr_value at[2 * DR_KEY_PARTS_MAX];
     uint32_t at_count;
-    uint32_t stored;                /* stored columns in the result, first */
+    uint32_t stored;                /* archived columns in the result, first */
     int more[3 * DR_KEY_PARTS_MAX]; /* result columns behind them */
     uint32_t more_count;
     uint32_t key_at[DR_KEY_PARTS_MAX]; /* where the result has each part */
     uint32_t ref_at[2 * DR_KEY_PARTS_MAX];
-    struct dr_value *room;
     struct dr_str key_text;
     struct dr_str at_text;
     struct dr_str row_text;
@@ -401,8 +412,8 @@ struct scan {
 static uint32_t select_column(struct scan *c, int column)
 {
     const struct sa_table *t = c->walk.table;
-    if (c->stored > 0 && !t->column[column].is_generated) {
-        return sa_stored_position(t, column);
+    if (c->stored > 0 && sa_is_archived_plainly(&t->column[column])) {
+        return t->column[column].archived_at;
     }
     for (uint32_t i = 0; i < c->more_count; i++) {
         if (c->more[i] == column) {
@@ -418,7 +429,7 @@ static void add_select(struct scan *c, struct sa_query *q)
     const struct sa_table *t = c->walk.table;
     dr_str_add(&q->text, "SELECT ");
     if (c->stored > 0) {
-        sa_add_stored(q, t);
+        sa_add_archived(q, t);
     }
     for (uint32_t i = 0; i < c->more_count; i++) {
         dr_str_add(&q->text, c->stored + i == 0 ? "" : ", ");
@@ -441,7 +452,7 @@ static void encode_row(struct scan *c, const struct dr_value *value)
         dr_values_encode(part, w->table->key_count, &c->key_text);
     }
     if (c->budget->with_values) {
-        sa_row_encode(w->table, value, c->room, &c->row_text);
+        dr_values_encode(value, c->stored, &c->row_text);
     }
 }
 
@@ -595,15 +606,19 @@ static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, s
     struct sa_table *t = c->walk.table;
     c->at_count = 0;
     c->more_count = 0;
-    c->stored = c->budget->with_values || t->key_count == 0 ? t->stored_count : 0;
+    bool has_rows = c->budget->with_values || t->key_count == 0;
+    enum dr_code rc = has_rows ? sa_describe_rows(c->store, t, err) : DR_OK;
+    if (rc == DR_OK && c->budget->with_values) {
+        rc = sa_select_restorable(c->store, &c->walk, err);
+    }
+    c->stored = has_rows ? t->archived_count : 0;
     for (uint32_t i = 0; i < t->key_count; i++) {
         c->key_at[i] = select_column(c, t->key[i]);
     }
     for (uint32_t i = 0; i < c->walk.ref_count; i++) {
         c->ref_at[i] = select_column(c, c->walk.ref[i]);
     }
-    c->room = sa_row_template(t, c->arena);
-    return c->room == NULL ? dr_fail_nomem(err) : read_position(c, from, err);
+    return rc == DR_OK ? read_position(c, from, err) : rc;
 }
 
 /* A pass that follows a complete one usually finds nothing. Without columns and order the server
@@ -626,10 +641,7 @@ static enum dr_code check_empty(struct scan *c, bool *is_empty_out, struct dr_er
 static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     bool is_end = false;
-    enum dr_code rc = sa_walk_plan(c->store, c->range, c->arena, &c->walk, err);
-    if (rc == DR_OK && c->budget->with_values) {
-        rc = sa_select_restorable(c->store, &c->walk, err);
-    }
+    enum dr_code rc = sa_walk_plan_current(c->store, c->range, c->arena, &c->walk, err);
     if (rc == DR_OK) {
         rc = prepare_scan(c, from, err);
     }
@@ -668,7 +680,7 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
     if (c->batch->count > 0 && c->budget->with_values) {
         c->walk.table->row_bytes = c->batch->bytes / c->batch->count + 1;
     }
-    return DR_OK;
+    return c->budget->with_values ? sa_set_schema(c->store, c->walk.table, c->batch, err) : DR_OK;
 }
 
 enum dr_code sa_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
@@ -692,7 +704,9 @@ enum dr_code sa_scan(void *impl, const struct dr_range *r, const struct dr_budge
         dr_err_clear(err);
         rc = DR_OK;
     }
-    if (rc == DR_OK && c.walk.table->key_count == 0 && budget->with_values && batch->count > 0) {
+    /* A rehearsal needs no twins, and counting them reads all selected rows. */
+    if (rc == DR_OK && c.walk.table->key_count == 0 && budget->with_values && !budget->is_check &&
+        batch->count > 0) {
         rc = sa_keyless_note_twins(impl, r, batch, err);
     }
     dr_str_fini(&c.key_text);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Erases, restores and probes batches, each in one transaction.
+/* Erases and probes batches, each in one transaction.
  *
  * Only unchanged rows are erased. If the file's mark shows no commit since the batch was read, rows
  * are deleted by identity alone. Otherwise each is read again and compared first. */
@@ -11,7 +11,7 @@
 #include "base/fault.h"
 #include "store/sqlite/sqlite_private.h"
 
-enum { CHANGE_BLOCK_BYTES = 16 * 1024, RUN_ROWS_MIN = 4, ROW_VALUES_MAX = 40000 };
+enum { CHANGE_BLOCK_BYTES = 16 * 1024, RUN_ROWS_MIN = 4 };
 
 struct change {
     struct sq_store *store;
@@ -26,7 +26,8 @@ struct change {
     struct dr_value *id;
     struct dr_value *value;
     struct dr_value *row;
-    struct dr_str text;
+    struct dr_str text;     /* the row as it is now */
+    struct dr_str archived; /* the row as it was read, without its twins */
 };
 
 static enum dr_code init_change(struct change *c, void *impl, const struct dr_range *r,
@@ -46,6 +47,7 @@ static void fini_change(struct change *c)
     dr_arena_destroy(c->arena);
     dr_arena_destroy(c->row_arena);
     dr_str_fini(&c->text);
+    dr_str_fini(&c->archived);
 }
 
 /* Loads the table's description and allocates buffers. Needs an open transaction. */
@@ -66,13 +68,14 @@ static enum dr_code load_change(struct change *c, struct dr_err *err)
     return c->id == NULL || c->value == NULL || c->row == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code refuse_triggers(const struct change *c, const char *verb, struct dr_err *err)
+static enum dr_code refuse_triggers(const struct change *c, struct dr_err *err)
 {
     return c->table->has_triggers
-               ? dr_fail(err, DR_REFUSED,
-                         "node %s: table %s has triggers; %s its rows would run them and change "
-                         "other rows",
-                         c->node->name, c->table->name, verb)
+               ? dr_fail(
+                     err, DR_REFUSED,
+                     "node %s: table %s has triggers; erasing its rows would run them and change "
+                     "other rows",
+                     c->node->name, c->table->name)
                : DR_OK;
 }
 
@@ -91,6 +94,26 @@ static enum dr_code plan_selection(struct change *c, struct dr_err *err)
 }
 
 enum row_state { ROW_ABSENT, ROW_SAME, ROW_CHANGED };
+
+/* Compares c->text with the item's value, which may go on with a count of twins. */
+static bool is_same_row(struct change *c, const struct dr_item *item)
+{
+    const uint32_t count = c->table->archived_count + 1;
+    uint32_t found = 0;
+    if (c->text.len == item->value_len) {
+        return memcmp(c->text.data, item->value, item->value_len) == 0;
+    }
+    if (!sq_has_hidden_rowid(c->table) || c->batch->schema == NULL ||
+        c->table->schema_text == NULL || strcmp(c->batch->schema, c->table->schema_text) != 0 ||
+        dr_values_decode(item->value, item->value_len, c->row, count + 1, &found, NULL) != DR_OK ||
+        found != count + 1) {
+        return false;
+    }
+    dr_str_clear(&c->archived);
+    dr_values_encode(c->row, count, &c->archived);
+    return c->archived.len == c->text.len &&
+           memcmp(c->archived.data, c->text.data, c->text.len) == 0;
+}
 
 /* Compare the row that has the item's identity (in c->id) with what was read. */
 static enum dr_code look_at_row(struct change *c, const struct dr_item *item,
@@ -117,10 +140,8 @@ static enum dr_code look_at_row(struct change *c, const struct dr_item *item,
     if (c->text.is_short) {
         return dr_fail_nomem(err);
     }
-    bool is_same =
-        c->text.len == item->value_len && memcmp(c->text.data, item->value, item->value_len) == 0;
-    *state_out = is_same ? ROW_SAME : ROW_CHANGED;
-    return DR_OK;
+    *state_out = is_same_row(c, item) ? ROW_SAME : ROW_CHANGED;
+    return c->archived.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* ---- erase ---- */
@@ -191,6 +212,9 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
     sqlite3_stmt *st = NULL;
     bool *is_free = NULL;
     enum dr_code rc = plan_selection(c, err);
+    if (rc == DR_OK && c->batch->schema != NULL) {
+        rc = sq_table_describe(c->node, c->table, err);
+    }
     if (rc == DR_OK) {
         rc = find_unreferenced(c, &is_free, err);
     }
@@ -327,7 +351,10 @@ static enum dr_code erase_rowids(struct change *c, struct dr_err *err)
     sqlite3_stmt *one = NULL;
     sqlite3_stmt *run = NULL;
     enum dr_code rc = read_rowids(c, &rowid, &is_unique, err);
-    if (rc == DR_OK && is_unique) {
+    if (rc == DR_OK && !is_unique) {
+        return erase_carefully(c, err); /* which tells the items apart */
+    }
+    if (rc == DR_OK) {
         rc = is_whole_interval(c, rowid[0], rowid[count - 1], &is_whole, err);
     }
     if (rc == DR_OK) {
@@ -364,10 +391,12 @@ static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
     sqlite3_stmt *st = NULL;
     enum dr_code rc = prepare_delete(c, &st, err);
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+        const uint64_t erased = c->tally->erased;
         rc = sq_key_decode(c->table, &c->batch->item[i], c->id, err);
         if (rc == DR_OK) {
             rc = delete_one(c, st, err);
         }
+        c->batch->item[i].has_stayed = c->tally->erased == erased;
     }
     sq_done(st);
     return rc;
@@ -398,7 +427,7 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
         rc = load_change(c, err);
     }
     if (rc == DR_OK) {
-        rc = refuse_triggers(c, "erasing", err);
+        rc = refuse_triggers(c, err);
     }
     if (rc == DR_OK) {
         rc = sq_node_mark(c->node, c->table->name, &mark, err);
@@ -453,6 +482,25 @@ out:
     return rc;
 }
 
+enum dr_code sq_delete_for_rehearsal(struct sq_store *s, const struct dr_range *r,
+                                     const struct dr_batch *batch, struct dr_err *err)
+{
+    struct change c;
+    struct dr_tally unused = {0};
+    enum dr_code rc = init_change(&c, s, r, batch, &unused, err);
+    if (rc == DR_OK) {
+        rc = load_change(&c, err);
+    }
+    if (rc == DR_OK) {
+        rc = refuse_triggers(&c, err);
+    }
+    if (rc == DR_OK) {
+        rc = erase_carefully(&c, err);
+    }
+    fini_change(&c);
+    return rc;
+}
+
 /* ---- probe ---- */
 
 static enum dr_code run_probe(struct change *c, struct dr_err *err)
@@ -487,146 +535,9 @@ enum dr_code sq_probe(void *impl, const struct dr_range *r, const struct dr_batc
         rc = sq_begin_read(c.node, err);
     }
     if (rc == DR_OK) {
-        rc = run_probe(&c, err);
+        bool has_values = batch->count > 0 && batch->item[0].value != NULL;
+        rc = has_values ? sq_probe_rows(impl, c.node, r, batch, tally, err) : run_probe(&c, err);
         sq_end_read(c.node);
-    }
-    fini_change(&c);
-    return rc;
-}
-
-/* ---- restore ---- */
-
-static enum dr_code prepare_insert(struct change *c, sqlite3_stmt **out, struct dr_err *err)
-{
-    const struct sq_table *t = c->table;
-    struct sq_query q;
-    const char *comma = "";
-    sq_query_init(&q);
-    dr_str_addf(&q.text, "INSERT INTO %s(", t->quoted);
-    if (sq_row_extra(t) > 1) {
-        dr_str_add(&q.text, t->rowid);
-        comma = ", ";
-    }
-    for (uint32_t i = 0; i < t->column_count; i++) {
-        if (!t->column[i].is_generated) {
-            dr_str_addf(&q.text, "%s%s", comma, t->column[i].quoted);
-            comma = ", ";
-        }
-    }
-    dr_str_add(&q.text, ") VALUES(");
-    for (uint32_t i = 1; i < sq_row_extra(t) + t->stored_count; i++) {
-        dr_str_add(&q.text, i == 1 ? "?" : ",?");
-    }
-    /* Without a target it also overrides a constraint's own ON CONFLICT REPLACE. */
-    dr_str_add(&q.text, ") ON CONFLICT DO NOTHING");
-    enum dr_code rc = sq_query_start(c->node, &q, out, err);
-    sq_query_fini(&q);
-    return rc;
-}
-
-/* Tells a damaged row from one whose table had more columns. */
-static bool is_other_shape(struct change *c, const struct dr_item *item)
-{
-    uint32_t count = 0;
-    dr_arena_reset(c->row_arena);
-    struct dr_value *row = dr_arena_alloc(c->row_arena, ROW_VALUES_MAX * sizeof *row);
-    return row != NULL && dr_values_decode(item->value, item->value_len, row, ROW_VALUES_MAX,
-                                           &count, NULL) == DR_OK;
-}
-
-/* The row's values into c->row. */
-static enum dr_code decode_row(struct change *c, const struct dr_item *item, uint32_t *count_out,
-                               struct dr_err *err)
-{
-    const struct sq_table *t = c->table;
-    if (item->value == NULL) {
-        return dr_fail(err, DR_INPUT, "table %s: an item without its value cannot be put back",
-                       t->name);
-    }
-    enum dr_code rc =
-        dr_values_decode(item->value, item->value_len, c->row, t->column_count + 2, count_out, err);
-    if (rc == DR_OK ? *count_out != sq_row_extra(t) + t->stored_count ||
-                          c->row[0].type != DR_V_INT || c->row[0].i != t->shape
-                    : is_other_shape(c, item)) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "node %s: table %s has different columns than when its rows were erased; "
-                       "restore the columns first",
-                       c->node->name, t->name);
-    }
-    if (rc != DR_OK) {
-        dr_wrap(err, "a row of table %s", t->name);
-    }
-    return rc;
-}
-
-static enum dr_code restore_one(struct change *c, sqlite3_stmt *st, const struct dr_item *item,
-                                struct dr_err *err)
-{
-    uint32_t count = 0;
-    bool is_row = false;
-    enum dr_code rc = decode_row(c, item, &count, err);
-    for (uint32_t i = 1; rc == DR_OK && i < count; i++) {
-        rc = sq_bind(c->node, st, (int)i, &c->row[i], err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_step(&c->node->sql, st, &is_row, err);
-    }
-    (void)sqlite3_reset(st);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    if (sqlite3_changes(c->node->sql.db) > 0) {
-        c->tally->restored++;
-        return DR_OK;
-    }
-    enum row_state state = ROW_ABSENT;
-    rc = sq_key_decode(c->table, item, c->id, err);
-    if (rc == DR_OK) {
-        rc = look_at_row(c, item, &state, err);
-    }
-    if (rc == DR_OK) {
-        c->tally->same += state == ROW_SAME;
-        c->tally->conflicts += state != ROW_SAME; /* absent: another unique key is taken */
-    }
-    return rc;
-}
-
-static enum dr_code run_restore(struct change *c, struct dr_err *err)
-{
-    sqlite3_stmt *st = NULL;
-    enum dr_code rc = dr_fault_pass("store.sqlite.restore.begun", err);
-    if (rc == DR_OK) {
-        rc = load_change(c, err);
-    }
-    if (rc == DR_OK) {
-        rc = refuse_triggers(c, "restoring", err);
-    }
-    if (rc == DR_OK) {
-        rc = prepare_insert(c, &st, err);
-    }
-    c->node->writes++;
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
-        rc = restore_one(c, st, &c->batch->item[i], err);
-    }
-    sq_done(st);
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("store.sqlite.restore.inserted", err);
-    }
-    return rc;
-}
-
-enum dr_code sq_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
-                        struct dr_tally *tally, struct dr_err *err)
-{
-    struct change c;
-    *tally = (struct dr_tally){0};
-    enum dr_code rc = init_change(&c, impl, r, batch, tally, err);
-    if (rc == DR_OK) {
-        rc = sq_begin_write(c.node, err);
-    }
-    if (rc == DR_OK) {
-        rc = run_restore(&c, err);
-        rc = end_change(&c, rc, "store.sqlite.restore.committed", err);
     }
     fini_change(&c);
     return rc;

@@ -62,6 +62,11 @@ struct sq_node *sq_node_create(const char *name, const char *path)
 
 static void disconnect(struct sq_node *n)
 {
+    sq_twins_forget(n);
+    dr_sql_loader_destroy(n->loader);
+    dr_sqldb_close(n->db);
+    n->loader = NULL;
+    n->db = NULL;
     for (int i = 0; i < SQ_STATEMENTS_MAX; i++) {
         (void)sqlite3_finalize(n->statement[i].st);
         dr_free(n->statement[i].text);
@@ -99,6 +104,16 @@ enum dr_code sq_node_connect(struct sq_node *n, struct dr_err *err)
     sqlite3_randomness((int)sizeof n->mark, &n->mark);
     n->mark_version = -1;
     return DR_OK;
+}
+
+enum dr_code sq_node_open_loader(struct sq_node *n, struct dr_err *err)
+{
+    enum dr_code rc = n->db == NULL ? sq_node_wrap(n, &n->db, err) : DR_OK;
+    if (rc == DR_OK && n->loader == NULL) {
+        n->loader = dr_sql_loader_create(n->db);
+        rc = n->loader == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    return rc;
 }
 
 enum dr_code sq_node_follow_path(struct sq_node *n, struct dr_err *err)

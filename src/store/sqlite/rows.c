@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Converts values to and from SQLite, and encodes identities and rows. A row is [shape, rowid
- * unless a column holds it, stored columns in table order]. */
-#include <assert.h>
+/* Converts values to and from SQLite, and encodes identities and rows. A row is encoded as
+ * ../sql_rows.h says; its identity is the rowid, or the primary key of a table WITHOUT ROWID. */
 #include <string.h>
 
 #include "base/array.h"
@@ -143,11 +142,6 @@ void sq_add_identity_where(const struct sq_table *t, struct sq_query *q, const s
 
 /* ---- whole rows ---- */
 
-uint32_t sq_row_extra(const struct sq_table *t)
-{
-    return !t->is_without_rowid && t->rowid_column < 0 ? 2 : 1;
-}
-
 static enum dr_code copy_value(struct dr_value *v, struct dr_arena *a, struct dr_err *err)
 {
     if ((v->type == DR_V_TEXT || v->type == DR_V_BLOB) && v->len > 0) {
@@ -208,15 +202,13 @@ void sq_row_encode(const struct sq_table *t, const struct dr_value *id,
                    const struct dr_value *value, struct dr_value *scratch, struct dr_str *out)
 {
     uint32_t count = 0;
-    scratch[count++] = (struct dr_value){.type = DR_V_INT, .i = t->shape};
-    if (sq_row_extra(t) > 1) {
-        scratch[count++] = id[0];
-    }
     for (uint32_t i = 0; i < t->column_count; i++) {
-        if (!t->column[i].is_generated) {
+        if (t->column[i].is_archived) {
             scratch[count++] = value[i];
         }
     }
-    assert(count == sq_row_extra(t) + t->stored_count);
+    if (sq_has_hidden_rowid(t)) {
+        scratch[count++] = id[0];
+    }
     dr_values_encode(scratch, count, out);
 }

@@ -6,7 +6,7 @@
 #include "base/sql.h"
 #include "base/str.h"
 #include "store/purge_spec.h"
-#include "store/sqldb.h"
+#include "store/sql_batch.h"
 #include "store/store.h"
 
 enum { SQ_STATEMENTS_MAX = 16, SQ_TABLES_MAX = 8, SQ_BUSY_MS = 5000, SQ_SLICE_COLUMNS = 1000 };
@@ -22,6 +22,7 @@ struct sq_column {
     const char *quoted; /* "name", ready for SQL */
     enum sq_affinity affinity;
     bool is_generated;
+    bool is_archived; /* all but virtual generated columns */
 };
 
 /* Something a row is ordered or found by: a column or the rowid. */
@@ -40,6 +41,7 @@ struct sq_table {
     int64_t schema_version;
     uint32_t column_count;
     uint32_t stored_count; /* columns that are not generated */
+    uint32_t archived_count;
     struct sq_column *column;
     bool is_view;
     bool is_virtual;
@@ -51,7 +53,10 @@ struct sq_table {
     struct sq_ref *id;
     uint32_t index_count;
     struct dr_index *index;
-    int64_t shape; /* hash of the stored columns' names: rows fit only the shape they came from */
+    const char
+        *schema_text; /* for dr_batch.schema; this and the key are set by sq_table_describe */
+    uint32_t declared_key_count;
+    uint32_t *declared_key; /* places in an archived row */
 };
 
 struct sq_statement {
@@ -73,6 +78,9 @@ struct sq_node {
     uint64_t mark;
     uint64_t mark_writes;
     int64_t mark_version;
+    struct dr_sqldb *db; /* this and the loader: see sq_node_open_loader */
+    struct dr_sql_loader *loader;
+    struct sq_twins *twins;          /* see twins.c */
     struct dr_sqldb_refusal refusal; /* see driver.c */
 };
 
@@ -106,6 +114,8 @@ enum dr_code sq_node_find(struct sq_store *s, const char *name, struct sq_node *
                           struct dr_err *err);
 enum dr_code sq_connect(struct dr_sql *sql, const char *path, struct dr_err *err);
 enum dr_code sq_node_connect(struct sq_node *n, struct dr_err *err);
+/* Sets n->db and n->loader, which last as long as the connection. */
+enum dr_code sq_node_open_loader(struct sq_node *n, struct dr_err *err);
 /* Connects again if another file has taken the node's path. Not inside a transaction. */
 enum dr_code sq_node_follow_path(struct sq_node *n, struct dr_err *err);
 /* A cached statement, reset and without bindings; give it back with sq_done(). */
@@ -135,6 +145,9 @@ enum dr_code sq_table_get(struct sq_node *n, const char *name, const struct sq_t
 /* As before, and refuses what cannot be walked or changed (views, virtual tables, no identity). */
 enum dr_code sq_table_usable(struct sq_node *n, const char *name, const struct sq_table **out,
                              struct dr_err *err);
+/* Finds out how the rows of a table of sq_table_get are archived. Inside a transaction. */
+enum dr_code sq_table_describe(struct sq_node *n, const struct sq_table *t, struct dr_err *err);
+bool sq_has_hidden_rowid(const struct sq_table *t);
 void sq_table_destroy(struct sq_table *t);
 int sq_column_find(const struct sq_table *t, const char *name); /* -1: no such column */
 char *sq_quote(struct dr_arena *a, const char *name);
@@ -154,8 +167,6 @@ enum dr_code sq_column_value(struct sq_node *n, sqlite3_stmt *st, int at, struct
 /* Values of an item's key, checked against the table's identity. */
 enum dr_code sq_key_decode(const struct sq_table *t, const struct dr_item *item,
                            struct dr_value *id, struct dr_err *err);
-/* Values in a stored row before its columns: the shape, and the rowid when no column holds it. */
-uint32_t sq_row_extra(const struct sq_table *t);
 void sq_add_identity_where(const struct sq_table *t, struct sq_query *q, const struct dr_value *id);
 /* Look one row up by identity. With `all`, value[column_count] of every column, generated ones too.
  * The values are copied into the arena. */
@@ -247,13 +258,36 @@ enum dr_code sq_count(void *impl, const struct dr_range *r, uint64_t *out, struc
 enum dr_code sq_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
                      const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);
 
+/* Gives `row` the archived columns of each row that could be identical to one of the walk. */
+enum dr_code sq_walk_rows(struct sq_node *n, const struct sq_walk *w, const struct dr_range *r,
+                          dr_sqldb_row_fn row, void *arg, struct dr_err *err);
+
+/* ---- twins.c ---- */
+/* Completes the rows without a key of a batch that was just read, in the same transaction. */
+enum dr_code sq_twins_note(struct sq_node *n, const struct sq_walk *w, const struct dr_range *r,
+                           const struct dr_cursor *from, struct dr_batch *batch,
+                           struct dr_err *err);
+void sq_twins_forget(struct sq_node *n);
+
+/* ---- restore.c, format_1.c ---- */
+enum dr_code sq_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                        struct dr_tally *tally, struct dr_err *err);
+/* The probe of items that have values, inside a transaction. */
+enum dr_code sq_probe_rows(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
+                           const struct dr_batch *batch, struct dr_tally *tally,
+                           struct dr_err *err);
+enum dr_code sq_check_undo(void *impl, const struct dr_range *range, struct dr_undo_check *check,
+                           struct dr_err *err);
+enum dr_code sq_decode_format_1(struct sq_node *n, struct dr_sql_batch *b, struct dr_err *err);
+
 /* ---- change.c, layout.c, command.c ---- */
+/* Deletes what it can of the batch in the caller's transaction, and sets has_stayed. */
+enum dr_code sq_delete_for_rehearsal(struct sq_store *s, const struct dr_range *r,
+                                     const struct dr_batch *batch, struct dr_err *err);
 enum dr_code sq_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                       struct dr_tally *tally, struct dr_err *err);
 enum dr_code sq_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                       struct dr_tally *tally, struct dr_err *err);
-enum dr_code sq_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
-                        struct dr_tally *tally, struct dr_err *err);
 enum dr_code sq_survey(void *impl, const char *database, const struct dr_filter *filter,
                        struct dr_survey *survey, struct dr_err *err);
 /* One table of a plain file, as a survey with one collection; DR_NOT_FOUND without it. */

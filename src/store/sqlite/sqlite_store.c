@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The adapter's table of functions, opening and closing, epoch and health. Layout and survey are in
- * layout.c, reading in walk.c, erasing and restoring in change.c, commands in command.c. */
+ * layout.c, reading in walk.c, erasing in change.c, restoring in restore.c, commands in command.c.
+ */
 #include "store/sqlite/sqlite_store.h"
 
 #include <errno.h>
@@ -203,6 +204,7 @@ static const struct dr_store_ops ops = {
     .probe = sq_probe,
     .restore = sq_restore,
     .identify = identify,
+    .check_undo = sq_check_undo,
     .run = sq_command,
     .legacy = DR_LEGACY_SQLITE,
     .survey_spec = sq_survey_spec,

@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "store/sqlite/sqlite_private.h"
 
-enum { TABLE_BLOCK_BYTES = 8 * 1024 };
+enum { TABLE_BLOCK_BYTES = 8 * 1024, HIDDEN_VIRTUAL = 2 /* in table_xinfo; 3 is stored */ };
 
 char *sq_quote(struct dr_arena *a, const char *name)
 {
@@ -127,7 +127,8 @@ static enum dr_code read_columns(struct sq_node *n, struct sq_table *t, int *key
         bool is_key = sqlite3_column_int(st, 2) > 0;
         struct sq_column *c = &t->column[t->column_count];
         *c = (struct sq_column){.affinity = affinity_of(type),
-                                .is_generated = sqlite3_column_int(st, 3) > 1};
+                                .is_generated = sqlite3_column_int(st, 3) >= HIDDEN_VIRTUAL,
+                                .is_archived = sqlite3_column_int(st, 3) != HIDDEN_VIRTUAL};
         if (is_key) {
             keys++;
             *key_out = strcasecmp(type, "INTEGER") == 0 ? (int)t->column_count : -1;
@@ -138,6 +139,7 @@ static enum dr_code read_columns(struct sq_node *n, struct sq_table *t, int *key
             rc = dr_fail_nomem(err);
         }
         t->stored_count += !c->is_generated;
+        t->archived_count += c->is_archived;
         t->column_count++;
     }
     sq_done(st);
@@ -251,25 +253,6 @@ static enum dr_code read_indexes(struct sq_node *n, struct sq_table *t, struct d
     return rc;
 }
 
-/* Names cannot hold a NUL, so joining with it is unambiguous. */
-static enum dr_code compute_shape(struct sq_table *t, struct dr_err *err)
-{
-    struct dr_str names;
-    dr_str_init(&names);
-    dr_str_addc(&names, t->is_without_rowid ? 'w' : t->rowid_column >= 0 ? 'c' : 'r');
-    for (uint32_t i = 0; i < t->column_count; i++) {
-        if (!t->column[i].is_generated) {
-            dr_str_add(&names, t->column[i].name);
-            dr_str_addc(&names, '\0');
-        }
-    }
-    struct dr_value v = {.type = DR_V_TEXT, .data = names.data, .len = names.len};
-    bool is_short = names.is_short;
-    t->shape = is_short ? 0 : dr_value_hash(&v);
-    dr_str_fini(&names);
-    return is_short ? dr_fail_nomem(err) : DR_OK;
-}
-
 static enum dr_code load_table(struct sq_node *n, struct sq_table *t, struct dr_err *err)
 {
     int key = -1;
@@ -283,10 +266,7 @@ static enum dr_code load_table(struct sq_node *n, struct sq_table *t, struct dr_
     if (rc == DR_OK && !t->is_without_rowid) {
         rc = read_rowid(n, t, key, err);
     }
-    if (rc == DR_OK) {
-        rc = read_indexes(n, t, err);
-    }
-    return rc == DR_OK ? compute_shape(t, err) : rc;
+    return rc == DR_OK ? read_indexes(n, t, err) : rc;
 }
 
 static enum dr_code create_table(struct sq_node *n, const char *name, int64_t version,
@@ -385,4 +365,56 @@ enum dr_code sq_table_usable(struct sq_node *n, const char *name, const struct s
     }
     *out = t;
     return DR_OK;
+}
+
+/* ---- archived rows ---- */
+
+bool sq_has_hidden_rowid(const struct sq_table *t)
+{
+    return !t->is_without_rowid && t->rowid_column < 0;
+}
+
+static enum dr_code take_description(struct sq_table *t, const struct dr_sqldb *db,
+                                     const struct dr_sql_table *described, struct dr_err *err)
+{
+    if (described->column_count != t->column_count + sq_has_hidden_rowid(t)) {
+        return dr_fail(err, DR_INTERNAL, "table %s: two descriptions differ", t->name);
+    }
+    t->declared_key = dr_arena_alloc(t->arena, (described->key.count + 1) * sizeof(uint32_t));
+    if (t->declared_key == NULL) {
+        return dr_fail_nomem(err);
+    }
+    t->declared_key_count = described->key.count;
+    for (uint32_t k = 0; k < described->key.count; k++) {
+        const uint32_t column = described->key.at[k];
+        t->declared_key[k] = 0;
+        for (uint32_t i = 0; i < column; i++) {
+            t->declared_key[k] += t->column[i].is_archived;
+        }
+        t->declared_key_count = t->column[column].is_archived ? t->declared_key_count : 0;
+    }
+    t->schema_text = dr_sql_batch_schema(db, described, t->arena);
+    return t->schema_text == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+enum dr_code sq_table_describe(struct sq_node *n, const struct sq_table *t, struct dr_err *err)
+{
+    struct dr_sql_table *described = NULL;
+    uint32_t slot = 0;
+    if (t->schema_text != NULL) {
+        return DR_OK;
+    }
+    while (slot + 1 < SQ_TABLES_MAX && n->table[slot] != t) {
+        slot++;
+    }
+    assert(n->table[slot] == t);
+    enum dr_code rc = sq_node_open_loader(n, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_table_describe(n->db, "main", t->name, &described, err);
+    }
+    if (rc == DR_OK) {
+        rc = take_description(n->table[slot], n->db, described, err);
+    }
+    dr_sql_table_destroy(described);
+    return rc;
 }

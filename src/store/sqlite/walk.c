@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "store/sqlite/sqlite_private.h"
+#include "store/sqltext.h"
 
 enum { SCAN_BLOCK_BYTES = 16 * 1024, CLOCK_EVERY_ROWS = 64 };
 
@@ -188,9 +189,55 @@ out:
     return rc;
 }
 
+/* ---- all rows at once ---- */
+
+/* Whether identical rows may differ in being selected. */
+static bool tells_twins_apart(const char *where)
+{
+    static const char *const names[] = {"rowid", "_rowid_", "oid", "random", "randomblob"};
+    bool is_so = false;
+    for (size_t i = 0; where != NULL && i < sizeof names / sizeof names[0]; i++) {
+        is_so = is_so || dr_sql_has_name(where, names[i]);
+    }
+    return is_so;
+}
+
+enum dr_code sq_walk_rows(struct sq_node *n, const struct sq_walk *w, const struct dr_range *r,
+                          dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+{
+    const struct sq_table *t = w->table;
+    struct sq_walk whole = *w;
+    struct sq_span span;
+    whole.last.parts = 0;
+    whole.where = tells_twins_apart(w->where) ? NULL : w->where;
+    enum dr_code rc = make_span(&whole, r, NULL, NULL, &span, err);
+    for (uint32_t i = 0; rc == DR_OK && i < sq_span_segments(&span); i++) {
+        struct sq_query q;
+        bool is_first = true;
+        const char *before = "SELECT ";
+        sq_query_init(&q);
+        for (uint32_t k = 0; k < t->column_count; k++) {
+            if (t->column[k].is_archived) {
+                dr_str_addf(&q.text, "%s%s", before, t->column[k].quoted);
+                before = ", ";
+            }
+        }
+        add_from(&q, &whole);
+        if (sq_add_segment(&q, &whole, &span, i, &is_first)) {
+            sq_add_filter(&q, t, r->filter, &is_first);
+            sq_add_where(&q, &whole, &is_first);
+            rc = q.is_short || q.text.is_short
+                     ? dr_fail_nomem(err)
+                     : dr_sqldb_query(n->db, q.text.data, q.bind, q.bind_count, row, arg, err);
+        }
+        sq_query_fini(&q);
+    }
+    return rc;
+}
+
 /* ---- scan ---- */
 
-/* The state of a scan. The result columns are [stored columns when values are wanted,] then
+/* The state of a scan. The result columns are [archived columns when values are wanted,] then
  * whatever identity, order and hash need beside them. */
 struct scan {
     struct sq_node *node;
@@ -202,7 +249,7 @@ struct scan {
     struct sq_walk walk;
     struct sq_span span;
     dr_mono_ms started;
-    uint32_t stored;     /* stored columns in the result */
+    uint32_t stored;     /* archived columns in the result */
     bool is_wide;        /* values are fetched row by row: too many columns for one result */
     struct sq_ref *more; /* result columns behind the stored ones */
     uint32_t more_count;
@@ -223,10 +270,10 @@ struct scan {
 static int select_ref(struct scan *c, const struct sq_ref *r)
 {
     const struct sq_table *t = c->walk.table;
-    if (c->stored > 0 && r->column >= 0 && !t->column[r->column].is_generated) {
+    if (c->stored > 0 && r->column >= 0 && t->column[r->column].is_archived) {
         int at = 0;
         for (int i = 0; i < r->column; i++) {
-            at += !t->column[i].is_generated;
+            at += t->column[i].is_archived;
         }
         return at;
     }
@@ -245,8 +292,8 @@ static enum dr_code prepare_scan(struct scan *c, struct dr_err *err)
     uint32_t refs = c->walk.ref_count;
     struct dr_arena *a = c->arena;
     uint32_t limit = (uint32_t)sqlite3_limit(c->node->sql.db, SQLITE_LIMIT_COLUMN, -1);
-    c->is_wide = c->budget->with_values && t->stored_count + t->id_count + refs + 1 > limit;
-    c->stored = c->budget->with_values && !c->is_wide ? t->stored_count : 0;
+    c->is_wide = c->budget->with_values && t->archived_count + t->id_count + refs + 1 > limit;
+    c->stored = c->budget->with_values && !c->is_wide ? t->archived_count : 0;
     c->more = dr_arena_alloc(a, (t->id_count + refs + 1) * sizeof *c->more);
     c->id_at = dr_arena_alloc(a, t->id_count * sizeof *c->id_at);
     c->ref_at = dr_arena_alloc(a, refs * sizeof *c->ref_at);
@@ -278,7 +325,7 @@ static void add_columns(const struct scan *c, struct sq_query *q)
     const char *comma = "";
     dr_str_add(&q->text, "SELECT ");
     for (uint32_t i = 0; c->stored > 0 && i < t->column_count; i++) {
-        if (!t->column[i].is_generated) {
+        if (t->column[i].is_archived) {
             dr_str_addf(&q->text, "%s%s", comma, t->column[i].quoted);
             comma = ", ";
         }
@@ -436,15 +483,14 @@ static enum dr_code read_values(struct scan *c, sqlite3_stmt *st, struct dr_err 
         return DR_OK;
     }
     uint32_t count = 0;
-    c->row[count++] = (struct dr_value){.type = DR_V_INT, .i = t->shape};
-    if (sq_row_extra(t) > 1) {
-        c->row[count++] = c->id[0];
-    }
     for (uint32_t i = 0; i < c->stored; i++) {
         enum dr_code rc = sq_column_value(c->node, st, (int)i, &c->row[count++], err);
         if (rc != DR_OK) {
             return rc;
         }
+    }
+    if (sq_has_hidden_rowid(t)) {
+        c->row[count++] = c->id[0];
     }
     dr_values_encode(c->row, count, &c->row_text);
     return DR_OK;
@@ -561,6 +607,21 @@ static enum dr_code save_cursor(const struct scan *c, const struct dr_cursor *fr
     return DR_OK;
 }
 
+static enum dr_code describe_batch(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
+{
+    enum dr_code rc = sq_table_describe(c->node, c->walk.table, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    c->batch->schema = dr_arena_strdup(c->batch->arena, c->walk.table->schema_text);
+    if (c->batch->schema == NULL) {
+        return dr_fail_nomem(err);
+    }
+    /* A rehearsal needs no twins, and counting them reads all selected rows. */
+    return c->budget->is_check ? DR_OK
+                               : sq_twins_note(c->node, &c->walk, c->range, from, c->batch, err);
+}
+
 /* Inside the read transaction. */
 static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *name,
                              const struct dr_cursor *from, struct dr_err *err)
@@ -597,7 +658,10 @@ static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *nam
         rc = scan_segment(c, i, err);
     }
     c->batch->is_end = !c->is_full;
-    return rc == DR_OK ? save_cursor(c, from, err) : rc;
+    if (rc == DR_OK) {
+        rc = save_cursor(c, from, err);
+    }
+    return rc == DR_OK && c->budget->with_values ? describe_batch(c, from, err) : rc;
 }
 
 enum dr_code sq_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Restores and probes archived rows with the loader of ../sql_rows.h, and rehearses that for a
+ * plan. Each call is one transaction. */
+#include "base/fault.h"
+#include "store/sqlite/sqlite_private.h"
+
+enum { BLOCK_BYTES = 64 * 1024, REHEARSAL_BUSY_MS = 100, REHEARSAL_SCAN_MS = 5000 };
+
+/* Inside a transaction. Call fini_batch also after a failure. */
+static enum dr_code init_batch(struct dr_sql_batch *b, struct sq_store *s, struct sq_node *n,
+                               const struct dr_range *r, const struct dr_batch *batch,
+                               struct dr_err *err)
+{
+    const char *name = NULL;
+    *b = (struct dr_sql_batch){.range = r, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
+    enum dr_code rc = b->arena == NULL ? dr_fail_nomem(err) : sq_node_open_loader(n, err);
+    b->loader = n->loader;
+    if (rc == DR_OK) {
+        rc = sq_table_name(s, r->collection, &name, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_batch_decode(b, "main", name, err);
+    }
+    return rc == DR_OK && batch->schema == NULL ? sq_decode_format_1(n, b, err) : rc;
+}
+
+static void fini_batch(struct dr_sql_batch *b)
+{
+    dr_sql_batch_fini(b);
+    dr_arena_destroy(b->arena);
+}
+
+static enum dr_code write_rows(struct sq_node *n, struct dr_sql_batch *b, struct dr_tally *tally,
+                               struct dr_err *err)
+{
+    enum dr_code rc = dr_fault_pass("store.sqlite.restore.begun", err);
+    if (rc == DR_OK) {
+        rc = dr_sql_batch_restore(b, tally, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("store.sqlite.restore.inserted", err);
+    }
+    if (rc == DR_OK) {
+        rc = sq_commit(n, err);
+    }
+    if (rc == DR_OK && dr_fault_pass("store.sqlite.restore.committed", err) != DR_OK) {
+        rc = dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
+    }
+    return rc;
+}
+
+enum dr_code sq_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
+                        struct dr_tally *tally, struct dr_err *err)
+{
+    struct sq_node *n = NULL;
+    struct dr_sql_batch b;
+    const enum dr_restore_mode mode = r->restore == NULL ? DR_RESTORE_WRITE : r->restore->mode;
+    *tally = (struct dr_tally){0};
+    enum dr_code rc = sq_node_find(impl, r->node, &n, err);
+    if (rc == DR_OK) {
+        rc = mode == DR_RESTORE_COMPARE ? sq_begin_read(n, err) : sq_begin_write(n, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    n->writes++;
+    sq_twins_forget(n);
+    rc = init_batch(&b, impl, n, r, batch, err);
+    if (rc == DR_OK) {
+        rc = mode == DR_RESTORE_WRITE ? write_rows(n, &b, tally, err)
+                                      : dr_sql_batch_restore(&b, tally, err);
+    }
+    dr_sql_rollback(&n->sql);
+    if (rc != DR_OK) {
+        *tally = (struct dr_tally){0};
+    }
+    fini_batch(&b);
+    return rc;
+}
+
+enum dr_code sq_probe_rows(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
+                           const struct dr_batch *batch, struct dr_tally *tally, struct dr_err *err)
+{
+    struct dr_sql_batch b;
+    enum dr_code rc = init_batch(&b, s, n, r, batch, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_batch_probe(&b, tally, err);
+    }
+    fini_batch(&b);
+    return rc;
+}
+
+/* ---- the plan's rehearsal ---- */
+
+static enum dr_code read_some(struct sq_store *s, struct dr_range *r, struct dr_batch *batch,
+                              struct dr_err *err)
+{
+    const struct dr_budget budget = {.items_max = DR_REHEARSED_ROWS,
+                                     .bytes_max = DR_REHEARSED_BYTES,
+                                     .ms_max = REHEARSAL_SCAN_MS,
+                                     .with_values = true,
+                                     .is_check = true};
+    enum dr_code rc = sq_scan(s, r, &budget, NULL, batch, err);
+    if (rc == DR_NOT_FOUND && r->access == DR_BY_INDEX) { /* the plan has yet to create it */
+        dr_err_clear(err);
+        r->access = DR_BY_SCAN;
+        rc = sq_scan(s, r, &budget, NULL, batch, err);
+    }
+    return rc;
+}
+
+static enum dr_code rehearse(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
+                             const struct dr_batch *batch, struct dr_undo_check *check,
+                             struct dr_err *err)
+{
+    struct dr_sql_batch b = {0};
+    (void)sqlite3_busy_timeout(n->sql.db, REHEARSAL_BUSY_MS);
+    enum dr_code rc = sq_begin_write(n, err);
+    (void)sqlite3_busy_timeout(n->sql.db, SQ_BUSY_MS);
+    if (rc == DR_OK) {
+        rc = sq_delete_for_rehearsal(s, r, batch, err);
+    }
+    if (rc != DR_OK && rc != DR_NOMEM) { /* the run will wait for it, or report it */
+        dr_copy_text(check->obstacle, sizeof check->obstacle,
+                     rc == DR_BUSY       ? "the file is in use"
+                     : rc == DR_READONLY ? "the file is read-only"
+                                         : "its first rows cannot be deleted now");
+        dr_err_clear(err);
+        rc = DR_OK;
+    } else if (rc == DR_OK && (rc = init_batch(&b, s, n, r, batch, err)) == DR_OK) {
+        rc = dr_sql_batch_rehearse(&b, check, err);
+    }
+    dr_sql_rollback(&n->sql);
+    fini_batch(&b);
+    return rc;
+}
+
+enum dr_code sq_check_undo(void *impl, const struct dr_range *range, struct dr_undo_check *check,
+                           struct dr_err *err)
+{
+    struct dr_range r = *range;
+    struct dr_batch *batch = NULL;
+    struct sq_node *n = NULL;
+    if (check->is_erased || !check->may_rehearse) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_batch_create(&batch, err);
+    if (rc == DR_OK) {
+        rc = read_some(impl, &r, batch, err);
+    }
+    if (rc == DR_OK) {
+        rc = sq_node_find(impl, r.node, &n, err);
+    }
+    if (rc == DR_OK && batch->count > 0) {
+        rc = rehearse(impl, n, &r, batch, check, err);
+    } else if (rc != DR_NOMEM) {
+        dr_copy_text(check->obstacle, sizeof check->obstacle,
+                     rc == DR_OK ? "no row can be deleted now" : "its first rows cannot be read");
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    dr_batch_destroy(batch);
+    return rc;
+}
