@@ -74,6 +74,8 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, struct dr_err *err)
         }
         return DR_OK;
     }
+    shape.schema = b->shape.schema; /* the range says where the rows go */
+    shape.table = b->shape.table;
     b->shape = shape;
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         rc = dr_sql_row_decode(&b->shape, batch->item[i].value, batch->item[i].value_len, b->arena,

@@ -85,6 +85,7 @@ struct conform_fixture {
     void (*set_health)(const char *node, bool is_ok); /* NULL: cannot be made unwell */
     const char *(*table)(enum conform_collection of); /* as a CREATE INDEX names it, quoted */
     bool has_typed_columns; /* a column cannot hold both numbers and texts */
+    bool has_no_schema;     /* its batches have none, and it knows no misfits */
     bool cannot_drop;       /* its survey has no commands to drop and create a collection */
     /* Of stores that are no SQL database; NULL: as the others do it. */
     bool is_routed; /* one walk reaches all nodes, orphans are never seen, and a chunk's bounds
@@ -171,6 +172,7 @@ enum conform_need {
     NEEDS_UNHASH,
     NEEDS_MIXED_TYPES,
     NEEDS_DROP,
+    NEEDS_SCHEMA,
 };
 #define PROMISE_IF(need, f)                                                                        \
     cmocka_unit_test_prestate_setup_teardown(f, conform_setup, conform_teardown, (void *)(need))

@@ -117,4 +117,5 @@ const struct conform_fixture conform_memory = {
     .set_health = set_health,
     .table = quoted_table,
     .cannot_drop = true,
+    .has_no_schema = true,
 };

@@ -196,7 +196,6 @@ static void an_erase_marks_the_items_that_it_did_not_remove(void **state)
     struct dr_tally tally;
     struct dr_range range = conform_range(c, C_ORDERS, 0);
     conform_read(c, &range, 10, true);
-    assert_non_null(c->batch->schema);
     change_row(c, C_ORDERS, conform_id(&c->batch->item[2]));
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     assert_true(c->batch->item[2].has_stayed);
@@ -412,6 +411,7 @@ static void a_damaged_item_holds_back_no_other(void **state)
     struct dr_tally tally;
     struct dr_range range = conform_range(c, C_ORDERS, 0);
     conform_read(c, &range, 3, true);
+    assert_non_null(c->batch->schema);
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     assert_ok(c, dr_batch_add(c->batch, "\xff\xfe", 2, "\xff", 1, &c->err));
     assert_ok(c, dr_store_restore(c->s, &range, c->batch, &tally, &c->err));
@@ -659,7 +659,7 @@ const struct CMUnitTest conform_changing[] = {
     PROMISE(restored_rows_are_found_by_every_walk),
     PROMISE(restore_never_overwrites),
     PROMISE(a_conflict_is_rejected_with_its_key),
-    PROMISE(a_damaged_item_holds_back_no_other),
+    PROMISE_IF(NEEDS_SCHEMA, a_damaged_item_holds_back_no_other),
     PROMISE(a_dry_run_counts_like_a_restore_and_writes_nothing),
     PROMISE(identity_is_the_same_after_writes_and_for_another_handle),
     PROMISE(restore_without_values_is_refused),

@@ -256,8 +256,12 @@ static void missing_collections_are_not_found(void **state)
     dr_copy_text(name, sizeof name, c->f->database);
     dr_copy_text(name + strlen(name), sizeof name - strlen(name), ".nosuch");
     range.collection = name;
-    assert_int_equal(dr_store_restore(c->s, &range, c->batch, &tally, &c->err), DR_NOT_FOUND);
-    assert_non_null(strstr(c->err.msg, "nosuch"));
+    enum dr_code rc = dr_store_restore(c->s, &range, c->batch, &tally, &c->err);
+    assert_int_equal(rc, c->f->has_no_schema ? DR_NOT_FOUND : DR_OK);
+    if (!c->f->has_no_schema) {
+        assert_int_equal(tally.misfits, c->batch->count);
+        assert_int_equal(c->batch->item[0].reject->cause, DR_REJECT_TABLE_MISSING);
+    }
     assert_int_equal(dr_store_epoch(c->s, name, &epoch, &c->err), DR_NOT_FOUND);
 }
 

@@ -28,6 +28,8 @@ static bool applies(enum conform_need need, const struct conform_fixture *f)
         return !f->has_typed_columns; /* tests/sql/test_sql_store.c covers their filters */
     case NEEDS_DROP:
         return !f->cannot_drop;
+    case NEEDS_SCHEMA:
+        return !f->has_no_schema;
     }
     return true;
 }
