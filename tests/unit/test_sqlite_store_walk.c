@@ -57,16 +57,12 @@ static void fill_randomly(const char *name, const char *sql, int columns, int ro
 
 enum { ROWS = 120, FIELDS = 3 };
 
-/* The row of an item: [shape, rowid, a, b, c]; the rowid is left out where a column holds it. */
+/* The row of an item: a, b, c, and perhaps a hidden rowid and a count of twins. */
 static void decode_item(const struct dr_item *item, struct dr_value *v)
 {
     uint32_t count = 0;
     must(dr_values_decode(item->value, item->value_len, v, FIELDS + 2, &count, &err));
-    if (count == FIELDS + 1) {
-        memmove(v + 2, v + 1, FIELDS * sizeof *v);
-    } else {
-        assert_int_equal(count, FIELDS + 2);
-    }
+    assert_true(count >= FIELDS);
 }
 
 static struct dr_bound random_bound(uint32_t parts)
@@ -110,7 +106,7 @@ static void check_chunks(void *s, uint32_t keys, const struct dr_batch *all)
             struct dr_value v[FIELDS + 2];
             struct dr_bound at = {.parts = keys};
             decode_item(&all->item[k], v);
-            memcpy(at.part, v + 2, keys * sizeof v[0]);
+            memcpy(at.part, v, keys * sizeof v[0]);
             at.parts = r.from.parts;
             bool is_in = dr_bound_compare(&at, &r.from) >= 0;
             at.parts = r.upto.parts;
@@ -127,8 +123,8 @@ static void check_chunks(void *s, uint32_t keys, const struct dr_batch *all)
             struct dr_bound n = {.parts = keys};
             decode_item(&b->item[k - 1], x);
             decode_item(&b->item[k], y);
-            memcpy(m.part, x + 2, keys * sizeof x[0]);
-            memcpy(n.part, y + 2, keys * sizeof y[0]);
+            memcpy(m.part, x, keys * sizeof x[0]);
+            memcpy(n.part, y, keys * sizeof y[0]);
             int c = dr_bound_compare(&m, &n);
             assert_true(c < 0 || (c == 0 && memcmp(b->item[k - 1].key, b->item[k].key,
                                                    b->item[k].key_len) != 0));
@@ -189,7 +185,7 @@ static void chunks_hold_each_row_once_whatever_the_keys(void **state)
 static const struct dr_value *find_in_row(void *arg, const char *field)
 {
     struct dr_value *v = arg;
-    return &v[2 + (field[0] - 'a')];
+    return &v[field[0] - 'a'];
 }
 
 static void make_filter(struct dr_filter *f, struct dr_value *room)
