@@ -5,6 +5,8 @@
 # tests/support/mongo_server.sh finds and says which. Usage: bench_mongodb.sh BUILD DIR [DOCUMENTS] [ROUNDS] [BATCH]
 # BATCH is that of the loops, and BENCH_MONGODB_LOOPS may name fewer of them. Another tenant writes meanwhile.
 # The collection lies first on two shards, then only on that tenant's; BENCH_MONGODB_SHARDS may name one of 2 and 1.
+# Then the rollback is compared with unordered bulk inserts of the same documents; BENCH_MONGODB_PARTS may name one of
+# drop and rollback.
 set -eu
 build=$(cd "$1" && pwd)
 mkdir -p "$2"
@@ -17,7 +19,7 @@ if ! reason=$("$support/mongo_server.sh" available); then
     echo "SKIP the MongoDB benchmark: $reason"
     exit 0
 fi
-trap '"$support/mongo_server.sh" stop "$dir/server"; rm -rf "$dir/data" "$dir/running"' EXIT
+trap '"$support/mongo_server.sh" stop "$dir/server"; rm -rf "$dir/data" "$dir/running" "$dir/dump"' EXIT
 eval "$("$support/mongo_server.sh" start "$dir/server")"
 export DROVER_DATA="$dir/data"
 tool="python3 -S $support/mongo_tool.py $ROUTER"
@@ -59,10 +61,7 @@ loop() { "$build/mongo_loop" "$URI" "$db" docs k "$batch" "$1"; }
 loops="unbounded ${BENCH_MONGODB_LOOPS-ids ids-key one}"
 names="$loops drover drover-archive"
 median() { sort -n "$dir/$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
-echo "server: $KIND; batches of the loops: $batch"
-for shards in ${BENCH_MONGODB_SHARDS:-2 1}; do
-    b=$a
-    [ "$shards" = 1 ] || b=$($tool shards | grep -vxF "$a" | head -n 1)
+compare_drop() {
     for name in $names; do rm -f "$dir/$name" "$dir/$name.p99"; done
     for _ in $(seq "$rounds"); do
         for way in $loops; do run "$way" loop "$way"; done
@@ -75,5 +74,41 @@ for shards in ${BENCH_MONGODB_SHARDS:-2 1}; do
         awk -v n="$name" -v m="$(median "$name")" -v u="$u" -v p="$(median "$name.p99")" -v k="$documents" \
             'BEGIN { printf "%-34s %9.2f %12.0f %14.2f %16.2f\n", n, m, k / m, m / u, p }'
     done
+}
+measure() { # measure COMMAND...: prints its seconds and KiB of memory
+    python3 -S -c 'import resource, subprocess, sys, time
+begin = time.monotonic()
+subprocess.run(sys.argv[1:], stdout=sys.stderr, check=True)
+print(time.monotonic() - begin, resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)' "$@"
+}
+put_back() { # put_back NAME COMMAND...: after a drop; seconds into $dir/NAME, and KiB of memory into $dir/NAME.kib
+    name=$1
+    shift
+    refill
+    loop dump >"$dir/dump"
+    drover
+    measure "$@" <"$dir/dump" >"$dir/took" 2>"$dir/said" || { cat "$dir/said" >&2; exit 1; }
+    back=$($tool left "$db" docs)
+    [ "$back" = "$documents" ] || { echo "bench_mongodb: $name put back $back documents" >&2; exit 1; }
+    cut -d ' ' -f 1 "$dir/took" >>"$dir/$name"
+    cut -d ' ' -f 2 "$dir/took" >>"$dir/$name.kib"
+}
+compare_rollback() {
+    rm -f "$dir"/inserts* "$dir"/rollback*
+    for _ in $(seq "$rounds"); do
+        put_back inserts "$build/mongo_loop" "$URI" "$db" docs k "$batch" insert
+        put_back rollback "$build/drover" rollback 1 --yes --quiet
+    done
+    printf '%-34s %9s %12s %14s %16s\n' "$documents documents, shards: $shards" seconds documents/s "speed/inserts" "memory, MiB"
+    for name in inserts rollback; do
+        awk -v n="$name" -v m="$(median "$name")" -v u="$(median inserts)" -v r="$(median "$name.kib")" -v k="$documents" \
+            'BEGIN { printf "%-34s %9.2f %12.0f %14.2f %16.0f\n", n, m, k / m, u / m, r / 1024 }'
+    done
+}
+echo "server: $KIND; batches of the loops: $batch"
+for shards in ${BENCH_MONGODB_SHARDS:-2 1}; do
+    b=$a
+    [ "$shards" = 1 ] || b=$($tool shards | grep -vxF "$a" | head -n 1)
+    for part in ${BENCH_MONGODB_PARTS:-drop rollback}; do "compare_$part"; done
 done
 $tool drop "$db" "${db}_other"

@@ -8,7 +8,9 @@
  *      ids-key     deleteMany {_id: {$in}, KEY: {$in}}
  *      one         an unordered bulk of deleteOne {_id, KEY}
  *      unbounded   one deleteMany {}
- * Prints the number of documents that the server says it has deleted. */
+ * These print the number of documents that the server says it has deleted. For the rollback:
+ *      dump        writes the documents to standard output, as mongodump does
+ *      insert      inserts them from standard input in unordered bulks, as mongorestore does */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -147,11 +149,56 @@ static bool run_batch(struct loop *l)
     return found > 0;
 }
 
+static void dump(const struct loop *l)
+{
+    bson_error_t e;
+    bson_t empty = BSON_INITIALIZER;
+    const bson_t *doc = NULL;
+    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(l->collection, &empty, NULL, NULL);
+    while (mongoc_cursor_next(cursor, &doc)) {
+        (void)fwrite(bson_get_data(doc), doc->len, 1, stdout);
+    }
+    if (mongoc_cursor_error(cursor, &e)) {
+        stop_on(&e, "find");
+    }
+    mongoc_cursor_destroy(cursor);
+}
+
+static void insert(struct loop *l)
+{
+    bson_reader_t *reader = bson_reader_new_from_fd(fileno(stdin), false);
+    const bson_t *doc = bson_reader_read(reader, NULL);
+    BSON_APPEND_BOOL(&l->opts, "ordered", false);
+    while (doc != NULL) {
+        mongoc_bulk_operation_t *bulk =
+            mongoc_collection_create_bulk_operation_with_opts(l->collection, &l->opts);
+        for (uint32_t n = 0; doc != NULL && n < l->batch; n++) {
+            mongoc_bulk_operation_insert(bulk, doc);
+            doc = bson_reader_read(reader, NULL);
+        }
+        execute(l, bulk);
+        mongoc_bulk_operation_destroy(bulk);
+    }
+    bson_reader_destroy(reader);
+}
+
+static void delete_all(struct loop *l, const char *way)
+{
+    if (strcmp(way, "unbounded") == 0) {
+        bson_t all = BSON_INITIALIZER;
+        delete_many(l, &all);
+    } else {
+        while (run_batch(l)) {
+        }
+    }
+    (void)printf("%lld\n", (long long)l->deleted);
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 7) {
         (void)fprintf(stderr, "usage: mongo_loop URI DATABASE COLLECTION KEY BATCH "
-                              "ids|ids-key|one|unbounded\n");
+                              "ids|ids-key|one|unbounded|dump|insert\n");
         return 2;
     }
     const char *way = argv[6];
@@ -171,14 +218,13 @@ int main(int argc, char **argv)
     BSON_APPEND_BOOL(&concern, "j", true);
     bson_append_document_end(&l.opts, &concern);
     l.collection = mongoc_client_get_collection(client, argv[2], argv[3]);
-    if (strcmp(way, "unbounded") == 0) {
-        bson_t all = BSON_INITIALIZER;
-        delete_many(&l, &all);
+    if (strcmp(way, "dump") == 0) {
+        dump(&l);
+    } else if (strcmp(way, "insert") == 0) {
+        insert(&l);
     } else {
-        while (run_batch(&l)) {
-        }
+        delete_all(&l, way);
     }
-    (void)printf("%lld\n", (long long)l.deleted);
     mongoc_collection_destroy(l.collection);
     bson_destroy(&l.opts);
     mongoc_client_destroy(client);

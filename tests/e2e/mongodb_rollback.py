@@ -118,7 +118,8 @@ def new_indexes_and_documents(shop):
     shop.index("hash", {"h.x": "hashed"})
     shop.index("mail", {"mail": 1}, unique=True, sparse=True, collation={"locale": "en", "strength": 2})
     shop.index("tags", {"tags.t": 1}, unique=True, partialFilterExpression={"on": True})
-    shop.insert([{"_id": 7, "n": 7.0}, {"_id": 8, "n": 8}, {"_id": 400, "mail": "private", "tags": {"t": 2}, "on": True}])
+    shop.insert([{"_id": 7, "n": 7.0}, {"_id": 8, "n": 8},
+                 {"_id": 400, "mail": "private", "tags": {"t": 2}, "on": True}])
     conflicts = {7: "key_taken", 306: "unique_taken", 307: "unique_taken"}
     shop.roll_back(301, {**conflicts, **dict.fromkeys([301, 302, 303, 305], "refused")})
     shop.run(dropIndexes="c", index=["pair", "place", "hash"])

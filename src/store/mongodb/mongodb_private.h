@@ -97,6 +97,7 @@ struct mg_store {
     char confirmed_ns[MG_NS_BYTES]; /* see mg_confirm_writes */
     uint64_t confirmed_failures;
     uint64_t emptied_epoch; /* of the collection in which the last restore found nothing in place */
+    uint64_t scattered_epoch; /* see restore_look.c */
     struct mg_unwritten unwritten;
 };
 

@@ -13,12 +13,6 @@ static bool is_duplicate(int32_t code)
     return code == 11000 || code == 11001 || code == 12582;
 }
 
-static enum dr_code look(struct mg_restorer *r, struct dr_err *err)
-{
-    const struct dr_batch open = {.item = r->item, .count = r->count};
-    return r->count == 0 ? DR_OK : mg_look(r->s, &open, 0, r->count, NULL, r->seen, err);
-}
-
 /* ---- before the insert ---- */
 
 /* The server moves _id to the front. */
@@ -77,7 +71,7 @@ static enum dr_code open_slice(struct mg_restorer *r, uint64_t from, uint64_t up
  * because it may be another shard's document. */
 static enum dr_code settle_present(struct mg_restorer *r, struct dr_err *err)
 {
-    enum dr_code rc = look(r, err);
+    enum dr_code rc = mg_restorer_look(r, err);
     for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
         r->tally.same += r->seen[k] == MG_SEEN_SAME ? 1 : 0;
         rc = r->seen[k] == MG_SEEN_CHANGED ? mg_restorer_reject_taken(r, k, true, err) : DR_OK;
@@ -112,7 +106,7 @@ static enum dr_code screen(struct mg_restorer *r, struct dr_err *err)
     return rc;
 }
 
-/* Looking first costs a third of the time, and is needless while all documents are missing. */
+/* Looking first is needless while all documents are missing. */
 static bool needs_screening(struct mg_restorer *r)
 {
     return r->is_dry || r->s->emptied_epoch != r->s->coll.epoch || mg_has_expiry(r) ||
@@ -190,9 +184,9 @@ static enum dr_code try_insert(struct mg_restorer *r, struct insert_options *opt
         rc = mg_restorer_reject_picked(
             r, DR_REJECT_ALTERED,
             "this server version would replace its Timestamp(0, 0) with the current time", err);
-    } else {
+    } else if (rc == DR_OK) {
         *is_repeated_out = false;
-        rc = rc == DR_OK ? note_refusals(r, &reply, err) : rc;
+        rc = note_refusals(r, &reply, err);
     }
     bson_destroy(&reply);
     bson_destroy(command);
@@ -243,7 +237,7 @@ static enum dr_code write_open(struct mg_restorer *r, struct dr_err *err)
 {
     enum dr_code rc = insert(r, err);
     if (rc == DR_OK) {
-        rc = look(r, err);
+        rc = mg_restorer_look(r, err);
     }
     for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
         rc = judge(r, k, err);

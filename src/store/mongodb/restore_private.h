@@ -57,6 +57,10 @@ DR_MUST enum dr_code mg_restorer_reject_picked(struct mg_restorer *r, enum dr_re
 /* The reason for a write error with this code, or NULL if the document is not to blame. */
 const char *mg_refusal_reason(int32_t code);
 
+/* ---- restore_look.c ---- */
+/* Fills seen[]. */
+DR_MUST enum dr_code mg_restorer_look(struct mg_restorer *r, struct dr_err *err);
+
 /* ---- restore_target.c ---- */
 /* Loads the collection that the documents go to, and reports how it differs. `why_not` is "" if it
  * takes documents. */
