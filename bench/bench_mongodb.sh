@@ -86,7 +86,7 @@ put_back() { # put_back NAME COMMAND...: after a drop; seconds into $dir/NAME, a
     shift
     refill
     loop dump >"$dir/dump"
-    drover
+    drover --note "to be rolled back"
     measure "$@" <"$dir/dump" >"$dir/took" 2>"$dir/said" || { cat "$dir/said" >&2; exit 1; }
     back=$($tool left "$db" docs)
     [ "$back" = "$documents" ] || { echo "bench_mongodb: $name put back $back documents" >&2; exit 1; }

@@ -107,6 +107,26 @@ def every_byte(shop):
     same(shop.documents(), whole)
 
 
+def server_replaces_timestamps(cluster, drover):
+    """An older server refuses the option that keeps them."""
+    shop = Shop(cluster.router, f"mongodb://{cluster.address}", drover)
+    shop.run(insert="c", bypassEmptyTsReplacement=True, documents=[{"_id": 0, "at": Ts(0, 0)}, {"_id": 1}])
+    shop.erase()
+    for exit_code, options, ids in (9, [], [1]), (0, ["--convert-column", "at"], [0, 1]):
+        with FailPoint(cluster.router, "failCommand", {"times": 1}, failCommands=["insert"], errorCode=40415):
+            same(shop.answer(exit_code, *options)["items"]["undone"], len(ids))
+        same(shop.ids(), ids)
+
+
+def among_others(shop):
+    """The scan that reads documents back ends before it has seen them all."""
+    shop.insert({"_id": i, "n": i % 10} for i in range(1000))
+    whole = shop.documents()
+    shop.erase("--collection", "c", "--filter", '{"n": 9}', "--allow-scan")
+    shop.roll_back(100, {})
+    same(shop.documents(), whole)
+
+
 def new_indexes_and_documents(shop):
     shop.insert([*numbered(300), {"_id": 301, "a": ["private"], "b": [2]}, {"_id": 302, "at": "private"},
                  {"_id": 303, "at": {"type": "Point", "coordinates": [500, 1]}}, {"_id": 304, "at": [5, 1]},
@@ -241,6 +261,16 @@ def created_differently(shop):
     same((shop.definition("before"), shop.documents("before")), whole)
 
 
+def created_as_a_time_series(shop):
+    shop.index("n", {"n": 1})
+    shop.insert(numbered(3))
+    shop.erase("--drop-when-empty")
+    shop.run(create="c", timeseries={"timeField": "at"})
+    theirs = shop.definition()
+    same(shop.answer(9)["items"]["undone"], 0)
+    same((shop.definition(), shop.ids()), (theirs, []))
+
+
 def index_added_after_planning(cluster, drover):
     shop = Shop(cluster.router, f"mongodb://{cluster.address}", drover)
     shop.insert(numbered(5))
@@ -340,6 +370,8 @@ def election(_, drover):
 
 CASES = {
     "every byte comes back, also in a second round": on_cluster(every_byte),
+    "an empty timestamp is replaced only on request": server_replaces_timestamps,
+    "documents that lie among others are read back": on_cluster(among_others),
     "new indexes and documents hold back only what they must": on_cluster(new_indexes_and_documents),
     "a new shard key holds back only what it must": on_cluster(new_shard_key),
     "nothing is pushed out of a capped collection": on_cluster(capped),
@@ -348,6 +380,7 @@ CASES = {
     "a dropped collection comes back exactly": on_cluster(exact_definition),
     "a collection that an insert has created gets the rest back": on_cluster(created_by_an_insert),
     "a collection that was created differently is reported": on_cluster(created_differently),
+    "a time series of the same name is left alone": on_cluster(created_as_a_time_series),
     "a collection with an index that the plan has not seen is not dropped": index_added_after_planning,
     "a standalone server is recognised at another address": standalone,
     "an election during the rollback loses nothing": election,

@@ -46,7 +46,7 @@ expect 11 "an operation that is not there" -- "$drover" report 77
 expect 0 "run of one that is done writes it too" -- "$drover" run 1 --report "$top/third.json"
 truth "again the same" cmp -s "$report" "$top/third.json"
 
-expect 0 "a rollback shows the table" '^TOTAL +pending +0/' -- "$drover" rollback 1 --yes
+expect 0 "a rollback shows the table" '^TOTAL +rolled back +[1-9]' -- "$drover" rollback 1 --yes
 "$drover" report 1 --json >"$report"
 same "what was put back is not deleted" "$(reported 'r["status"], r["totals"]["done"], r["put_back"]')" "('rolled back', 0, 4000)"
 "$drover" --quiet tenant drop --store "sqlite:$top/cluster/cluster.db" --database acme --yes --report "$report" >"$out" 2>&1

@@ -360,6 +360,27 @@ static void options_of_drover_are_taken_out_of_the_url(void **state)
     mg_url_fini(&u);
 }
 
+static void a_password_comes_from_the_variable_that_the_url_names(void **state)
+{
+    static const char *const pairs[][2] = {
+        {"mongodb://u@h?password_env=DROVER_TEST_PW", "mongodb://u:a%40%2F%3F@h/"},
+        {"mongodb://u:old@h,i/db?w=1&password_env=DROVER_TEST_PW&tls=true",
+         "mongodb://u:a%40%2F%3F@h,i/db?w=1&tls=true"},
+        {"mongodb://u:p@h/?w=1", "mongodb://u:p@h/?w=1"}};
+    char *uri = NULL;
+    (void)state;
+    assert_int_equal(setenv("DROVER_TEST_PW", "a@/?", 1), 0);
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+        must(mg_url_add_password(pairs[i][0], &uri, &err));
+        assert_string_equal(uri, pairs[i][1]);
+        dr_free(uri);
+    }
+    assert_int_equal(mg_url_add_password("mongodb://h/?password_env=DROVER_TEST_PW", &uri, &err),
+                     DR_INPUT);
+    assert_int_equal(unsetenv("DROVER_TEST_PW"), 0);
+    assert_int_equal(mg_url_add_password(pairs[0][0], &uri, &err), DR_INPUT);
+}
+
 static void wrong_options_are_refused_without_showing_the_url(void **state)
 {
     static const char *const wrong[] = {
@@ -659,6 +680,7 @@ int main(void)
         T(damaged_tagged_values_are_refused),
         T(paths_go_through_documents_only),
         T(options_of_drover_are_taken_out_of_the_url),
+        T(a_password_comes_from_the_variable_that_the_url_names),
         T(wrong_options_are_refused_without_showing_the_url),
         T(no_message_or_shown_url_holds_a_secret),
         T(an_address_where_nobody_listens_is_unreachable),

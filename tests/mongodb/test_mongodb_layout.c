@@ -371,6 +371,21 @@ static void memory_that_runs_short_ends_a_survey_cleanly(void **state)
     assert_int_equal(survey->collection[0].chunk_count, 3);
 }
 
+static void a_cluster_has_one_identity_and_each_shard_its_own_history(void **state)
+{
+    struct dr_store_identity a, again, b;
+    (void)state;
+    start();
+    must(dr_store_identify(store, "a", &a, &err));
+    must(dr_store_identify(store, "a", &again, &err));
+    must(dr_store_identify(store, "b", &b, &err));
+    assert_has(a.database, "mongodb-cluster:");
+    assert_string_equal(a.database, b.database);
+    assert_has(a.history, "election:");
+    assert_string_equal(a.history, again.history);
+    assert_string_not_equal(a.history, b.history);
+}
+
 int main(int argc, char **argv)
 {
     struct CMUnitTest tests[] = {
@@ -388,6 +403,7 @@ int main(int argc, char **argv)
         T(missing_rights_are_reported_and_do_not_hide_a_move),
         T(metadata_may_be_read_from_an_address_of_its_own),
         T(reads_go_to_primaries_and_writes_are_confirmed_by_the_majority),
+        T(a_cluster_has_one_identity_and_each_shard_its_own_history),
         T(a_shard_past_its_router_is_refused),
         T(memory_that_runs_short_ends_a_survey_cleanly),
     };

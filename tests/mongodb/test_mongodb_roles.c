@@ -57,6 +57,22 @@ static void restore_works_without_the_right_to_bypass_validation(void **state)
     finish(w);
 }
 
+static void a_login_that_cannot_see_the_set_is_identified_by_its_collections(void **state)
+{
+    struct dr_store_identity found;
+    (void)state;
+    struct world *w = begin();
+    must(w, dr_store_identify(w->s, "a", &found, &w->err));
+    assert_has(found.database, "mongodb-set:");
+    finish(w);
+    w = begin_as("readWrite");
+    must(w, dr_store_identify(w->s, "a", &found, &w->err));
+    assert_has(found.database, "mongodb-collection:");
+    assert_has(found.history, "process:");
+    assert_has(found.hosts, "127.0.0.1:");
+    finish(w);
+}
+
 static void an_erase_without_the_right_is_denied(void **state)
 {
     (void)state;
@@ -99,6 +115,7 @@ int main(int argc, char **argv)
     struct CMUnitTest tests[] = {
         cmocka_unit_test(a_replica_set_is_one_node_with_its_own_name),
         cmocka_unit_test(restore_works_without_the_right_to_bypass_validation),
+        cmocka_unit_test(a_login_that_cannot_see_the_set_is_identified_by_its_collections),
         cmocka_unit_test(an_erase_without_the_right_is_denied),
         cmocka_unit_test(health_that_may_not_be_read_is_a_warning),
         cmocka_unit_test(a_wrong_password_is_denied_and_not_shown),

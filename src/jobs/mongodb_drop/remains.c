@@ -98,8 +98,8 @@ static bool plan_ttl(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
     }
     dr_plan_warn(p, &w->part,
                  dr_plan_text(p,
-                              "after a rollback, the TTL index %s deletes expired documents "
-                              "again within a minute",
+                              "a rollback leaves out documents that the TTL index %s would "
+                              "delete at once",
                               index));
     return true;
 }
@@ -111,7 +111,7 @@ static const struct topic {
     {plan_kept, "not emptied, because documents cannot be deleted one by one"},
     {plan_orphans, "orphans may stay, because they could not be counted"},
     {plan_storage, "disk space comes back only with compact"},
-    {plan_ttl, "a TTL index deletes expired documents again after a rollback"},
+    {plan_ttl, "a rollback leaves out documents that have expired by a TTL index"},
 };
 
 void dr_mongodb_plan_remains(struct dr_plan *p, struct dr_walk *walks, uint32_t count)

@@ -30,8 +30,8 @@ static void add_word(char *words, const char *prefix, const char *text)
 static void add_id(char *words, const char *prefix, const bson_t *doc, const char *path)
 {
     char text[MG_UUID_TEXT_BYTES];
-    bson_iter_t it;
-    if (!mg_find_path(doc, path, &it)) {
+    bson_iter_t top, it;
+    if (!bson_iter_init(&top, doc) || !bson_iter_find_descendant(&top, path, &it)) {
         return;
     }
     if (BSON_ITER_HOLDS_OID(&it)) {

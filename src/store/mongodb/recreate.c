@@ -188,7 +188,9 @@ static enum dr_code create_collection(struct recreation *r, const bson_t *comman
     if (rc != DR_OK) {
         goto out;
     }
-    rc = tolerate(add_options(r, command, before, &why), &why, err);
+    if (!bson_has_field(before, "viewOn") && !bson_has_field(before, "timeseries")) {
+        rc = tolerate(add_options(r, command, before, &why), &why, err);
+    }
     if (rc != DR_OK) {
         goto out;
     }
@@ -249,7 +251,7 @@ static enum dr_code create_index(struct recreation *r, const bson_t *wanted, boo
     bson_t *command = BCON_NEW("createIndexes", BCON_UTF8(r->s->coll.name), "indexes", "[",
                                BCON_DOCUMENT(index), "]");
     enum dr_code rc = tolerate(mg_run_command(r->s, r->s->coll.database, command, &why), &why, err);
-    if (rc == DR_OK && r->s->coll.kind != MG_VIEW) {
+    if (rc == DR_OK) {
         rc = mg_read_indexes(r->s, &indexes, err);
     }
     if (rc == DR_OK) {
@@ -364,8 +366,9 @@ static enum dr_code make_part(struct recreation *r, const struct part *part, con
                               struct dr_err *err)
 {
     enum dr_code rc = mg_coll_use(r->s, r->ns, err);
-    if (rc != DR_OK) {
-        return rc;
+    bool is_other_kind = r->s->coll.kind == MG_VIEW || r->s->coll.kind == MG_TIMESERIES;
+    if (rc != DR_OK || (is_other_kind && part->make != create_collection)) {
+        return rc; /* its options are reported, and it is left alone */
     }
     bson_t *command =
         BCON_NEW(part->command, BCON_UTF8(part->names_database ? r->ns : r->s->coll.name));

@@ -24,17 +24,21 @@ static bool has_late_id(const bson_t *doc)
 }
 
 /* The server replaces such a value with the current time, unless it is told not to. */
-static bool has_empty_timestamp(const bson_t *doc)
+static bool find_empty_timestamp(bson_iter_t *it)
 {
-    bson_iter_t it;
     uint32_t seconds = 1, increment = 1;
-    (void)bson_iter_init(&it, doc);
-    while ((seconds != 0 || increment != 0) && bson_iter_next(&it)) {
-        if (BSON_ITER_HOLDS_TIMESTAMP(&it)) {
-            bson_iter_timestamp(&it, &seconds, &increment);
+    while ((seconds != 0 || increment != 0) && bson_iter_next(it)) {
+        if (BSON_ITER_HOLDS_TIMESTAMP(it)) {
+            bson_iter_timestamp(it, &seconds, &increment);
         }
     }
     return seconds == 0 && increment == 0;
+}
+
+static bool has_empty_timestamp(const bson_t *doc)
+{
+    bson_iter_t it;
+    return bson_iter_init(&it, doc) && find_empty_timestamp(&it);
 }
 
 static bool pick(struct mg_restorer *r, bool (*is_meant)(const bson_t *doc))
@@ -167,6 +171,31 @@ static enum dr_code note_refusals(struct mg_restorer *r, const bson_t *reply, st
     return rc;
 }
 
+/* For a server that replaces empty timestamps in any case. */
+static enum dr_code reject_timestamps(struct mg_restorer *r, struct dr_err *err)
+{
+    char reason[MG_REASON_BYTES];
+    bson_t doc;
+    bson_iter_t it;
+    enum dr_code rc = DR_OK;
+    for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
+        mg_restorer_document(r, k, &doc);
+        (void)bson_iter_init(&it, &doc);
+        while (rc == DR_OK && find_empty_timestamp(&it)) {
+            if (!dr_fit_converts(&r->place, bson_iter_key(&it))) {
+                (void)snprintf(reason, sizeof reason,
+                               "this server would replace Timestamp(0, 0) with the current time; "
+                               "--convert-column %.200s accepts that",
+                               bson_iter_key(&it));
+                rc = mg_restorer_reject(r, r->at[k], DR_REJECT_ALTERED, reason, err);
+            }
+        }
+    }
+    r->converts_timestamps = true;
+    mg_restorer_sweep(r, false);
+    return rc;
+}
+
 /* Sets *is_repeated_out if the server has refused one of the options, and so has written nothing.
  */
 static enum dr_code try_insert(struct mg_restorer *r, struct insert_options *options,
@@ -181,9 +210,7 @@ static enum dr_code try_insert(struct mg_restorer *r, struct insert_options *opt
         options->bypasses_validation = false;
     } else if (code == UNKNOWN_FIELD && options->keeps_timestamps) {
         options->keeps_timestamps = false;
-        rc = mg_restorer_reject_picked(
-            r, DR_REJECT_ALTERED,
-            "this server version would replace its Timestamp(0, 0) with the current time", err);
+        rc = reject_timestamps(r, err);
     } else if (rc == DR_OK) {
         *is_repeated_out = false;
         rc = note_refusals(r, &reply, err);
@@ -215,8 +242,12 @@ static enum dr_code insert(struct mg_restorer *r, struct dr_err *err)
 static enum dr_code judge(struct mg_restorer *r, uint32_t k, struct dr_err *err)
 {
     char reason[MG_REASON_BYTES];
+    bson_t doc;
     int32_t code = r->refusal[k];
-    if (r->seen[k] == MG_SEEN_SAME) {
+    mg_restorer_document(r, k, &doc);
+    bool is_converted = r->converts_timestamps && code == 0 && r->seen[k] == MG_SEEN_CHANGED &&
+                        has_empty_timestamp(&doc);
+    if (r->seen[k] == MG_SEEN_SAME || is_converted) {
         *(code == 0 ? &r->tally.restored : &r->tally.same) += 1;
         return DR_OK;
     }

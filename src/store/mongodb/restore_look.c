@@ -128,7 +128,8 @@ static enum dr_code look_up_rest(struct mg_restorer *r, struct dr_err *err)
             rest.item[rest.count++] = r->item[k];
         }
     }
-    enum dr_code rc = rest.count == 0 ? DR_OK : mg_look(r->s, &rest, 0, rest.count, NULL, seen, err);
+    enum dr_code rc =
+        rest.count == 0 ? DR_OK : mg_look(r->s, &rest, 0, rest.count, NULL, seen, err);
     for (uint32_t k = 0, n = 0; rc == DR_OK && k < r->count && n < rest.count; k++) {
         if (r->seen[k] != MG_SEEN_SAME) {
             r->seen[k] = seen[n++];

@@ -21,8 +21,11 @@ struct mg_restorer {
     struct mg_store *s;
     const struct dr_batch *batch;
     bool is_dry;
-    bson_t *listed;  /* the collection's entry of listCollections */
-    bson_t *indexes; /* and its indexes */
+    bool converts_timestamps; /* the server cannot keep empty ones */
+    char database[MG_NS_BYTES];
+    struct dr_fit_place place; /* as archived */
+    bson_t *listed;            /* the collection's entry of listCollections */
+    bson_t *indexes;           /* and its indexes */
     struct dr_tally tally;
     /* The slice's items whose fate is still open. The arrays share their positions. */
     uint32_t count;

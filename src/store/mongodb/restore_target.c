@@ -60,14 +60,20 @@ static bool is_built_in(const struct mg_coll *c)
            strcmp(c->database, "local") == 0;
 }
 
+/* The result points into `ns` and `database`. */
+static struct dr_fit_place place_of(const char *ns, const json_t *fit, char database[MG_NS_BYTES])
+{
+    const char *dot = strchr(ns, '.');
+    (void)snprintf(database, MG_NS_BYTES, "%.*s", (int)strcspn(ns, "."), ns);
+    return (struct dr_fit_place){
+        .fit = fit, .schema = database, .table = dot == NULL ? ns : dot + 1};
+}
+
 enum dr_code mg_coll_use_renamed(struct mg_store *s, const char *ns, const json_t *fit,
                                  struct dr_err *err)
 {
     char database[MG_NS_BYTES], renamed[2 * MG_NS_BYTES];
-    const char *dot = strchr(ns, '.');
-    (void)snprintf(database, sizeof database, "%.*s", (int)strcspn(ns, "."), ns);
-    const struct dr_fit_place place = {
-        .fit = fit, .schema = database, .table = dot == NULL ? ns : dot + 1};
+    const struct dr_fit_place place = place_of(ns, fit, database);
     const char *name = dr_fit_table_name(&place);
     if (name == NULL) {
         return mg_coll_use(s, ns, err);
@@ -123,6 +129,7 @@ enum dr_code mg_restorer_aim(struct mg_restorer *r, const struct dr_range *range
     const struct mg_coll *c = &r->s->coll;
     const json_t *fit = range->restore == NULL ? NULL : range->restore->fit;
     why_not[0] = '\0';
+    r->place = place_of(range->collection, fit, r->database);
     enum dr_code rc = mg_coll_use_renamed(r->s, range->collection, fit, err);
     if (rc != DR_OK) {
         return rc;
