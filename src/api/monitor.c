@@ -350,6 +350,7 @@ static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
     const struct dr_config *config = api->serve->config;
     enum dr_code rc = dr_health_rules_of(config == NULL ? NULL : config->json, &rules, err);
     rules.asks_nodes = false;
+    rules.archive_bytes = 0;
     if (rc == DR_OK) {
         rc = dr_health_look(q, NULL, &rules, &r, err);
     }

@@ -19,6 +19,8 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_err *err)
         .context = s->context,
         .timeline = api->timeline,
         .threads = s->threads,
+        .expires_archives =
+            dr_scheduler_expires_archives(s->config == NULL ? NULL : s->config->json),
         .is_forever = true,
         .ask_stop = s->ask_stop,
     };

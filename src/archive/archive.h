@@ -126,13 +126,27 @@ void dr_archive_read_close(struct dr_archive_reader *r); /* accepts NULL */
 DR_MUST enum dr_code dr_archive_verify(const struct dr_archive_place *place,
                                        const struct dr_archive_known *known,
                                        struct dr_archive_summary *summary_out, struct dr_err *err);
+struct dr_archive_portion {
+    uint64_t frame;         /* in: the first to read; out: the next */
+    uint64_t bytes;         /* in: no frame is begun after so many; out: what is left of them */
+    uint64_t damaged_frame; /* out: the first that was read and is damaged, or 0 */
+};
+/* The same for the headers of all frames, and the contents of some. */
+DR_MUST enum dr_code dr_archive_verify_part(const struct dr_archive_place *place,
+                                            const struct dr_archive_known *known,
+                                            struct dr_archive_portion *portion,
+                                            struct dr_archive_summary *summary_out,
+                                            struct dr_err *err);
+/* DR_OK if the segment is this step's, or missing. */
+DR_MUST enum dr_code dr_archive_check_owner(const struct dr_archive_place *place,
+                                            struct dr_err *err);
 
 /* --- removing; nobody may be writing ---------------------------------------------------------- */
 
 /* Removes the step's segment. Missing is fine. */
 DR_MUST enum dr_code dr_archive_discard(const struct dr_archive_place *place, struct dr_err *err);
 /* Removes the operation's folder, except for what belongs to others. Missing is fine. `bytes_out`
- * may be NULL. */
+ * (may be NULL) counts segments. */
 DR_MUST enum dr_code dr_archive_remove(const struct dr_archive_place *place, uint64_t *bytes_out,
                                        struct dr_err *err);
 

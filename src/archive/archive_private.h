@@ -6,6 +6,7 @@
 #include <zstd.h>
 
 #include "archive/archive.h"
+#include "base/json.h"
 
 enum {
     ARCHIVE_CHECKSUM_BYTES = 8,
@@ -95,8 +96,12 @@ struct archive_segment {
     ZSTD_DCtx *unpacker;
 };
 char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES]);
-/* The step of a segment's name, or 0 for any other name. */
+char *archive_manifest_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES]);
+char *archive_segment_name(const struct dr_archive_place *place,
+                           char name[DR_REPOSITORY_NAME_BYTES]);
+/* The number in the name of a segment or of a folder, or 0 for any other name. */
 int64_t archive_step_of(const char *name);
+int64_t archive_op_of(const char *name);
 void archive_segment_init(struct archive_segment *s, const struct dr_archive_place *place,
                           const struct dr_archive_known *known);
 void archive_segment_fini(struct archive_segment *s);
@@ -123,6 +128,8 @@ DR_MUST enum dr_code archive_unpack(struct archive_segment *s, const struct arch
 
 /* The text of a new file header; dr_free it. NULL when memory is short. */
 char *archive_identity_text(const struct dr_archive_place *place, const char *context);
+/* Whether a file header or a manifest names the operation of this place. */
+bool archive_is_of_operation(const struct dr_archive_place *place, const json_t *identity);
 /* Reads the file header, and checks whose it is. A damaged header is not an error. */
 DR_MUST enum dr_code archive_identify(struct archive_segment *s, const char *context,
                                       struct dr_err *err);

@@ -92,13 +92,18 @@ static bool has_text(const json_t *header, const char *key, const char *text)
 
 /* An operation without a uid is older than its installation's id, which is made anew if queue.db
  * comes back from a backup of that time. Its number and context stand in for both. */
+bool archive_is_of_operation(const struct dr_archive_place *place, const json_t *identity)
+{
+    return has_text(identity, "uid", place->op_uid) &&
+           (place->op_uid[0] != '\0'
+                ? has_text(identity, "installation", place->installation)
+                : json_integer_value(json_object_get(identity, "operation")) == place->op_id);
+}
+
 static bool is_own(const struct dr_archive_place *place, const json_t *header)
 {
-    return has_text(header, "uid", place->op_uid) &&
-           json_integer_value(json_object_get(header, "step")) == place->step_id &&
-           (place->op_uid[0] != '\0'
-                ? has_text(header, "installation", place->installation)
-                : json_integer_value(json_object_get(header, "operation")) == place->op_id);
+    return archive_is_of_operation(place, header) &&
+           json_integer_value(json_object_get(header, "step")) == place->step_id;
 }
 
 static enum dr_code take_text(struct archive_segment *s, uint64_t version, const char *text,

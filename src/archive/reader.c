@@ -208,26 +208,52 @@ void dr_archive_read_close(struct dr_archive_reader *r)
     }
 }
 
-enum dr_code dr_archive_verify(const struct dr_archive_place *place,
-                               const struct dr_archive_known *known,
-                               struct dr_archive_summary *summary_out, struct dr_err *err)
+static enum dr_code read_portion(struct dr_archive_reader *r, struct dr_archive_portion *portion,
+                                 struct dr_err *err)
+{
+    bool has_damage = false;
+    for (; portion->frame < dr_archive_frame_count(r) && portion->bytes > 0; portion->frame++) {
+        const struct dr_archive_item *item = NULL;
+        uint64_t count = 0;
+        const uint64_t bytes = dr_archive_frame_at(r, portion->frame).bytes;
+        enum dr_code rc = dr_archive_read(r, portion->frame, &item, &count, err);
+        portion->bytes -= bytes < portion->bytes ? bytes : portion->bytes;
+        if (rc != DR_OK && !has_damage) {
+            portion->damaged_frame = portion->frame;
+            has_damage = true;
+        }
+        if (rc != DR_OK && rc != DR_CORRUPT) {
+            return rc;
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_archive_verify_part(const struct dr_archive_place *place,
+                                    const struct dr_archive_known *known,
+                                    struct dr_archive_portion *portion,
+                                    struct dr_archive_summary *summary_out, struct dr_err *err)
 {
     struct dr_archive_reader *r = NULL;
     *summary_out = (struct dr_archive_summary){0};
+    portion->damaged_frame = 0;
     enum dr_code rc = dr_archive_read_open(place, known, &r, err);
-    if (rc != DR_OK) {
+    if (r == NULL) {
         return rc;
     }
-    for (uint64_t n = 0; (rc == DR_OK || rc == DR_CORRUPT) && n < dr_archive_frame_count(r); n++) {
-        const struct dr_archive_item *item = NULL;
-        uint64_t count = 0;
-        rc = dr_archive_read(r, n, &item, &count, err);
-    }
+    rc = read_portion(r, portion, err);
     *summary_out = r->segment.summary;
-    if ((rc == DR_OK || rc == DR_CORRUPT) &&
-        summary_out->damaged_frames + summary_out->damaged_bytes > 0) {
+    if (rc == DR_OK && summary_out->damaged_frames + summary_out->damaged_bytes > 0) {
         rc = archive_refuse_damage(&r->segment, err);
     }
     dr_archive_read_close(r);
     return rc;
+}
+
+enum dr_code dr_archive_verify(const struct dr_archive_place *place,
+                               const struct dr_archive_known *known,
+                               struct dr_archive_summary *summary_out, struct dr_err *err)
+{
+    struct dr_archive_portion all = {.bytes = UINT64_MAX};
+    return dr_archive_verify_part(place, known, &all, summary_out, err);
 }

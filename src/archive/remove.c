@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Removes segments, but only those that belong to the operation. No state; any thread. */
+/* Removes what belongs to an operation, and nothing else. No state; any thread. */
 #include "archive/archive_private.h"
 
 #include <string.h>
 
-enum dr_code dr_archive_discard(const struct dr_archive_place *place, struct dr_err *err)
+#include "archive/manifest.h"
+
+enum dr_code dr_archive_check_owner(const struct dr_archive_place *place, struct dr_err *err)
 {
     struct archive_segment s;
     archive_segment_init(&s, place, &(struct dr_archive_known){0});
@@ -15,16 +17,24 @@ enum dr_code dr_archive_discard(const struct dr_archive_place *place, struct dr_
     if (rc == DR_OK && s.header_bytes == 0) { /* then the records say whose it is */
         rc = archive_scan(&s, NULL, ARCHIVE_BY_HEADER, err);
     }
-    if (rc == DR_OK) {
-        rc = place->repository.ops->remove(&place->repository, s.name, err);
-    }
     archive_segment_fini(&s);
     return rc;
 }
 
+enum dr_code dr_archive_discard(const struct dr_archive_place *place, struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    enum dr_code rc = dr_archive_check_owner(place, err);
+    return rc == DR_OK ? place->repository.ops->remove(&place->repository,
+                                                       archive_segment_name(place, name), err)
+                       : rc;
+}
+
 struct removal {
     struct dr_archive_place place;
-    uint64_t bytes;
+    char manifest[DR_REPOSITORY_NAME_BYTES];
+    bool is_own_folder; /* no manifest says otherwise */
+    uint64_t bytes;     /* of segments */
 };
 
 static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *entry,
@@ -33,8 +43,12 @@ static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *en
     struct removal *r = arg;
     const struct dr_repository *repository = &r->place.repository;
     r->place.step_id = archive_step_of(entry->name);
-    enum dr_code rc = r->place.step_id != 0 ? dr_archive_discard(&r->place, err)
-                                            : repository->ops->remove(repository, entry->name, err);
+    if (r->place.step_id == 0) {
+        return r->is_own_folder && strcmp(entry->name, r->manifest) != 0
+                   ? repository->ops->remove(repository, entry->name, err)
+                   : DR_OK;
+    }
+    enum dr_code rc = dr_archive_discard(&r->place, err);
     if (rc == DR_CONFLICT) {
         dr_err_clear(err);
         return DR_OK;
@@ -43,14 +57,35 @@ static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *en
     return rc;
 }
 
+static enum dr_code check_manifest(struct removal *r, struct dr_err *err)
+{
+    struct dr_manifest manifest;
+    enum dr_code rc = dr_manifest_load(&r->place, &manifest, err);
+    dr_manifest_fini(&manifest);
+    r->is_own_folder = rc != DR_CONFLICT;
+    if (rc == DR_CONFLICT || rc == DR_NOT_FOUND || rc == DR_CORRUPT) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+/* The manifest goes last, so that a folder that is half removed still says whose it is. */
 enum dr_code dr_archive_remove(const struct dr_archive_place *place, uint64_t *bytes_out,
                                struct dr_err *err)
 {
     char folder[DR_REPOSITORY_NAME_BYTES];
     const struct dr_repository *repository = &place->repository;
     struct removal r = {.place = *place};
-    enum dr_code rc = repository->ops->list(repository, archive_folder_name(place->op_id, folder),
-                                            remove_entry, &r, err);
+    (void)archive_folder_name(place->op_id, folder);
+    (void)archive_manifest_name(place->op_id, r.manifest);
+    enum dr_code rc = check_manifest(&r, err);
+    if (rc == DR_OK) {
+        rc = repository->ops->list(repository, folder, remove_entry, &r, err);
+    }
+    if (rc == DR_OK && r.is_own_folder) {
+        rc = repository->ops->remove(repository, r.manifest, err);
+    }
     if (bytes_out != NULL) {
         *bytes_out = r.bytes;
     }

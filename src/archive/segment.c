@@ -34,33 +34,46 @@ char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
     return name;
 }
 
-static char *name_segment(const struct dr_archive_place *place, char name[DR_REPOSITORY_NAME_BYTES])
+char *archive_segment_name(const struct dr_archive_place *place,
+                           char name[DR_REPOSITORY_NAME_BYTES])
 {
     (void)snprintf(name, DR_REPOSITORY_NAME_BYTES, "op-%" PRId64 "/step-%" PRId64 ".dra",
                    place->op_id, place->step_id);
     return name;
 }
 
-int64_t archive_step_of(const char *name)
+/* The number in PREFIX + NUMBER + SUFFIX, written as drover writes it, or 0. */
+static int64_t parse_name(const char *name, const char *prefix, const char *suffix)
 {
-    static const char prefix[] = "/step-";
     char digits[24];
-    int64_t step_id = 0;
-    const char *from = strstr(name, prefix);
-    dr_copy_text(digits, sizeof digits, from == NULL ? "" : from + strlen(prefix));
-    char *suffix = strchr(digits, '.');
-    if (suffix == NULL || strcmp(suffix, ".dra") != 0) {
+    int64_t number = 0;
+    if (name == NULL || strncmp(name, prefix, strlen(prefix)) != 0) {
         return 0;
     }
-    *suffix = '\0';
-    return dr_parse_i64(digits, &step_id) && step_id > 0 ? step_id : 0;
+    name += strlen(prefix);
+    const size_t length = strspn(name, "0123456789");
+    if (length >= sizeof digits || name[0] == '0' || strcmp(name + length, suffix) != 0) {
+        return 0;
+    }
+    dr_copy_text(digits, length + 1, name);
+    return dr_parse_i64(digits, &number) ? number : 0;
+}
+
+int64_t archive_step_of(const char *name)
+{
+    return parse_name(strchr(name, '/'), "/step-", ".dra");
+}
+
+int64_t archive_op_of(const char *name)
+{
+    return parse_name(name, "op-", "/");
 }
 
 char *dr_archive_path(const struct dr_archive_place *place, char *text, size_t bytes)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    return place->repository.ops->locate(&place->repository, name_segment(place, name), text,
-                                         bytes);
+    return place->repository.ops->locate(&place->repository, archive_segment_name(place, name),
+                                         text, bytes);
 }
 
 void archive_segment_init(struct archive_segment *s, const struct dr_archive_place *place,
@@ -72,7 +85,7 @@ void archive_segment_init(struct archive_segment *s, const struct dr_archive_pla
                                   .known_frames = known->frames,
                                   .known_bytes = known->bytes,
                                   .owner = XXH3_64bits(owner, strlen(owner))};
-    (void)name_segment(place, s->name);
+    (void)archive_segment_name(place, s->name);
     (void)dr_archive_path(place, s->path, sizeof s->path);
 }
 

@@ -24,6 +24,7 @@ void dr_alert_rules_default(struct dr_alert_rules *r)
                                  .failed_last_hour = 10,
                                  .dead_nodes = 1,
                                  .lost_copies = 1,
+                                 .lost_archives = 1,
                                  .repeat_ms = hour_ms};
 }
 
@@ -42,6 +43,7 @@ enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, s
     (void)dr_jr_count(&r, "failed_last_hour", false, 0, COUNT_MAX, &out->failed_last_hour);
     (void)dr_jr_count(&r, "dead_nodes", false, 0, COUNT_MAX, &out->dead_nodes);
     (void)dr_jr_count(&r, "lost_copies", false, 0, COUNT_MAX, &out->lost_copies);
+    (void)dr_jr_count(&r, "lost_archives", false, 0, COUNT_MAX, &out->lost_archives);
     (void)dr_jr_string(&r, "webhook", false, &out->webhook);
     (void)dr_jr_string(&r, "command", false, &out->command);
     (void)dr_jr_duration(&r, "repeat", false, &out->repeat_ms);
@@ -122,6 +124,8 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
                              "nodes of sharded tables do not answer");
     alert[6] = judge_finding("lost_copies", r, "under_replicated", rules->lost_copies,
                              "shards have fewer copies than they should");
+    alert[7] = judge_finding("lost_archives", r, "damaged_archives", rules->lost_archives,
+                             "operations have a damaged or missing archive");
     (void)snprintf(alert[0].text, sizeof alert[0].text,
                    "%" PRIu64 " of %" PRIu64 " rollbacks of the last 24 hours met a step that "
                    "could not be undone at once (limit %.1f %%)",
@@ -208,5 +212,9 @@ void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out
     if (rules->lost_copies > 0) {
         add_rule(out, "DroverLostCopies", "drover_alert_firing{alert=\"lost_copies\"} > 0",
                  "critical", "Shards have fewer copies than they should");
+    }
+    if (rules->lost_archives > 0) {
+        add_rule(out, "DroverLostArchives", "drover_alert_firing{alert=\"lost_archives\"} > 0",
+                 "critical", "The archive of an operation is damaged or missing");
     }
 }

@@ -4,7 +4,6 @@
  * removed. */
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "care/health_private.h"
@@ -12,7 +11,7 @@
 #include "engine/operation/steer.h"
 #include "tables/health/health.h"
 
-enum { RECORDS_MAX = 1024, PATH_BYTES = 4096 };
+enum { RECORDS_MAX = 1024 };
 
 static const uint64_t hour_ms = 3600ULL * 1000;
 
@@ -257,41 +256,23 @@ static enum dr_code clean_state(struct sweep *w, struct dr_err *err)
 /* --- archives ----------------------------------------------------------------------------------
  */
 
-static bool has_archive(const struct sweep *w, int64_t op_id)
-{
-    char path[PATH_BYTES];
-    (void)snprintf(path, sizeof path, DR_ARCHIVE_FOLDER, dr_queue_data_dir(w->queue), op_id);
-    return access(path, F_OK) == 0;
-}
-
-/* Update the queue first, so that no rollback can start on a half-deleted archive. */
-static enum dr_code clean_archive(void *arg, const struct dr_op *op, struct dr_err *err)
+static enum dr_code tell_expiry(void *arg, const struct dr_op *op, uint64_t bytes,
+                                const struct dr_err *failure, struct dr_err *err)
 {
     struct sweep *w = arg;
-    struct dr_err failure = {0};
-    uint64_t bytes = 0;
-    const struct dr_archive_place place = dr_custody_place(w->queue, op);
-    enum dr_code did = DR_OK;
-    bool is_over =
-        op->archive_until > 0 && op->archive_until <= w->now && dr_op_status_is_final(op->status);
-    if (!op->is_archive_expired ? !is_over : !has_archive(w, op->id)) {
-        return DR_OK;
-    }
-    if (!w->is_dry_run) {
-        did = op->is_archive_expired ? DR_OK
-                                     : dr_queue_archive_expire(w->queue, op->id, w->by, &failure);
-        did = did == DR_OK ? dr_archive_remove(&place, &bytes, &failure) : did;
-    }
-    return did != DR_OK ? add_error(w->errors, op->group, failure.msg, err)
-                        : add(w->items,
-                              json_pack("{s:s, s:I, s:s}", "kind", "archive", "operation",
-                                        (json_int_t)op->id, "group", op->group),
-                              err);
+    (void)bytes;
+    return failure != NULL ? add_error(w->errors, op->group, failure->msg, err)
+                           : add(w->items,
+                                 json_pack("{s:s, s:I, s:s}", "kind", "archive", "operation",
+                                           (json_int_t)op->id, "group", op->group),
+                                 err);
 }
 
 static enum dr_code clean_archives(struct sweep *w, struct dr_err *err)
 {
-    return dr_each_op(w->queue, clean_archive, w, err);
+    const struct dr_expiry expiry = {
+        .now = w->now, .by = w->by, .is_dry_run = w->is_dry_run, .tell = tell_expiry, .arg = w};
+    return dr_custody_expire_due(w->queue, &expiry, err);
 }
 
 /* --- all of it ---------------------------------------------------------------------------------

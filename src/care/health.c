@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks the queue for stuck and failed operations and dead workers. tables/health checks the
- * nodes, and health_findings.c formats the report. Changes nothing. */
+ * nodes, health_archives.c the archives, and health_findings.c formats the report. */
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/operation/steer.h"
@@ -18,7 +19,8 @@ void dr_health_rules_default(struct dr_health_rules *r)
                                   .queue_depth = 1000,
                                   .dead_ms = 30000,
                                   .asks_nodes = true,
-                                  .node_wait_ms = 5000};
+                                  .node_wait_ms = 5000,
+                                  .archive_bytes = 16ULL * 1024 * 1024};
 }
 
 /* --- operations --------------------------------------------------------------------------------
@@ -30,8 +32,9 @@ struct ops_look {
     dr_wall_ms now;
     bool is_owned;
     struct dr_step *step; /* scratch */
-    json_t *stuck, *ownerless, *failed, *rollbacks, *quarantine;
+    json_t *stuck, *ownerless, *failed, *rollbacks, *quarantine, *incomplete;
     uint64_t stuck_count, ownerless_count, failed_count, rollback_count, quarantine_count;
+    uint64_t incomplete_count;
 };
 
 /* A summary of an operation's leased and waiting steps. */
@@ -190,11 +193,23 @@ static enum dr_code add_failed(struct ops_look *l, const struct dr_op *op,
     return append(list, one, err);
 }
 
+static enum dr_code add_incomplete(struct ops_look *l, const struct dr_op *op, struct dr_err *err)
+{
+    json_t *one = op_json(op);
+    dr_json_put(&one, "misfits", json_integer((json_int_t)op->items_misfit));
+    dr_json_put(&one, "damaged", json_integer((json_int_t)op->items_damaged));
+    l->incomplete_count++;
+    return append(l->incomplete, one, err);
+}
+
 static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct ops_look *l = arg;
     enum dr_code rc = DR_OK;
     bool is_failed = op->status == DR_O_BLOCKED;
+    if (dr_op_is_incomplete(op) && !op->is_archive_expired) {
+        return add_incomplete(l, op, err);
+    }
     if (op->count[DR_S_UNDO_FAILED] > 0) {
         l->rollback_count++;
         rc = add_failed(l, op, DR_S_UNDO_FAILED, l->rollbacks, err);
@@ -227,42 +242,32 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     return DR_OK;
 }
 
-static json_t *take(json_t **list)
+static enum dr_code tell_ops(const struct ops_look *l, struct dr_health_report *r,
+                             struct dr_err *err)
 {
-    json_t *j = *list;
-    *list = NULL;
-    return j;
-}
-
-static enum dr_code tell_ops(struct ops_look *l, struct dr_health_report *r, struct dr_err *err)
-{
-    enum dr_code rc =
-        dr_finding_add(r, "stuck_operations", true, l->stuck_count, take(&l->stuck),
-                       "drover explain OPERATION says what it waits for; then resume, stop or roll "
-                       "it back",
-                       err);
-    rc = rc != DR_OK
-             ? rc
-             : dr_finding_add(r, "owner_missing", true, l->ownerless_count, take(&l->ownerless),
-                              "no process is working on this data folder: start drover serve, or "
-                              "drover run OPERATION",
-                              err);
-    rc = rc != DR_OK
-             ? rc
-             : dr_finding_add(r, "failed_operations", true, l->failed_count, take(&l->failed),
-                              "fix the cause, then drover quarantine retry OPERATION, or drover "
-                              "rollback OPERATION",
-                              err);
-    rc = rc != DR_OK
-             ? rc
-             : dr_finding_add(r, "rollback_failures", true, l->rollback_count, take(&l->rollbacks),
-                              "fix the cause, then drover quarantine retry OPERATION", err);
-    return rc != DR_OK
-               ? rc
-               : dr_finding_add(r, "quarantine", false, l->quarantine_count, take(&l->quarantine),
-                                "drover quarantine list shows the steps; fix the cause, then "
-                                "drover quarantine retry OPERATION",
-                                err);
+    const struct dr_finding found[] = {
+        {"stuck_operations", true, l->stuck_count, l->stuck,
+         "drover explain OPERATION says what it waits for; then resume, stop or roll it back"},
+        {"owner_missing", true, l->ownerless_count, l->ownerless,
+         "no process is working on this data folder: start drover serve, or drover run OPERATION"},
+        {"failed_operations", true, l->failed_count, l->failed,
+         "fix the cause, then drover quarantine retry OPERATION, or drover rollback OPERATION"},
+        {"rollback_failures", true, l->rollback_count, l->rollbacks,
+         "fix the cause, then drover quarantine retry OPERATION"},
+        {"incomplete_rollbacks", true, l->incomplete_count, l->incomplete,
+         "drover report OPERATION lists what did not come back; fix the cause and run drover "
+         "rollback OPERATION again, or give it up with drover archive expire OPERATION"},
+        {"quarantine", false, l->quarantine_count, l->quarantine,
+         "drover quarantine list shows the steps; fix the cause, then drover quarantine retry "
+         "OPERATION"},
+    };
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof found / sizeof found[0]; i++) {
+        const struct dr_finding *f = &found[i];
+        rc = dr_finding_add(r, f->type, f->is_issue, f->count, json_incref(f->details), f->advice,
+                            err);
+    }
+    return rc;
 }
 
 static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules *rules,
@@ -278,9 +283,10 @@ static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules
                          .ownerless = json_array(),
                          .failed = json_array(),
                          .rollbacks = json_array(),
-                         .quarantine = json_array()};
+                         .quarantine = json_array(),
+                         .incomplete = json_array()};
     bool is_short = l.step == NULL || l.stuck == NULL || l.ownerless == NULL || l.failed == NULL ||
-                    l.rollbacks == NULL || l.quarantine == NULL;
+                    l.rollbacks == NULL || l.quarantine == NULL || l.incomplete == NULL;
     enum dr_code rc = is_short ? dr_fail_nomem(err) : dr_each_op(q, look_at_op, &l, err);
     if (rc == DR_OK) {
         rc = tell_ops(&l, r, err);
@@ -290,6 +296,7 @@ static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules
     json_decref(l.failed);
     json_decref(l.rollbacks);
     json_decref(l.quarantine);
+    json_decref(l.incomplete);
     dr_free(l.step);
     return rc;
 }
@@ -366,6 +373,9 @@ enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context
     if (rc == DR_OK) {
         rc = dr_findings_of_tables(q, rules->asks_nodes ? context : NULL, rules->node_wait_ms, out,
                                    err);
+    }
+    if (rc == DR_OK && rules->archive_bytes > 0) {
+        rc = dr_findings_of_archives(q, rules->archive_bytes, out, err);
     }
     out->is_healthy = true;
     for (uint32_t i = 0; i < out->count; i++) {

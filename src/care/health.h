@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Health checks, recovery, cleanup and alerts for a data folder. A check reads the queue and asks
- * the nodes of sharded tables; it changes nothing. */
+/* Health checks, recovery, cleanup and alerts for a data folder. A check reads the queue and the
+ * archives, and asks the nodes of sharded tables. It only records how far it has read. */
 #ifndef DR_CARE_HEALTH_H
 #define DR_CARE_HEALTH_H
 
@@ -17,10 +17,11 @@
 
 struct dr_health_rules {
     uint64_t stuck_ms; /* no progress for this long though not paused, braked or held: 1,800,000 */
-    uint64_t queue_depth;  /* steps waiting: 1000 */
-    uint64_t dead_ms;      /* a worker silent for this long is dead: 30,000 */
-    bool asks_nodes;       /* look at the nodes of sharded tables as well */
-    uint32_t node_wait_ms; /* for all nodes together; late ones are reported */
+    uint64_t queue_depth;   /* steps waiting: 1000 */
+    uint64_t dead_ms;       /* a worker silent for this long is dead: 30,000 */
+    bool asks_nodes;        /* look at the nodes of sharded tables as well */
+    uint32_t node_wait_ms;  /* for all nodes together; late ones are reported */
+    uint64_t archive_bytes; /* of the archives to read at least: 16 MiB; 0 skips their checks */
 };
 void dr_health_rules_default(struct dr_health_rules *r);
 /* The same with what the configuration file's object (may be NULL) says under "alerts" and "tend";
@@ -33,7 +34,9 @@ struct dr_finding {
     char type[32]; /* "stuck_operations" "failed_operations" "rollback_failures" "quarantine"
                       "orphaned_resources" "high_queue_depth" "dead_workers" "owner_missing"
                       "unreachable_nodes" "under_replicated" "table_mismatch" "cleanup_failing"
-                      "locked_tables" "non_primary_clusters" */
+                      "locked_tables" "non_primary_clusters" "incomplete_rollbacks"
+                      "damaged_archives" "overdue_archives" "orphaned_archives" "outdated_queue"
+                      "low_disk_space" */
     bool is_issue; /* else a warning */
     uint64_t count;
     json_t *details;  /* an owned array of the affected things */
@@ -109,6 +112,7 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
     uint64_t failed_last_hour; /* 10 */
     uint64_t dead_nodes;       /* 1; fires at this number, not above it */
     uint64_t lost_copies;      /* 1; shards that lack a copy, likewise */
+    uint64_t lost_archives;    /* 1; operations whose archive is damaged, likewise */
     const char *webhook;       /* URL: POST of the JSON below; NULL: none */
     const char *command;       /* program run with the JSON on standard input; NULL: none */
     uint64_t repeat_ms;        /* interval between repeats: 3,600,000 */
@@ -117,7 +121,7 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
 DR_MUST enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out,
                                           struct dr_err *err);
 void dr_alert_rules_default(struct dr_alert_rules *r);
-enum { DR_ALERT_COUNT = 7 };
+enum { DR_ALERT_COUNT = 8 };
 struct dr_alert {
     const char *name; /* "rollback_failure_rate" ... */
     bool is_firing;
@@ -143,7 +147,8 @@ void dr_alerter_destroy(struct dr_alerter *a);
 void dr_alerts_prometheus(const struct dr_alert_rules *rules, struct dr_str *out);
 
 /* --- the schedule of a daemon: health every 5 minutes, clusters hourly, groups and queue daily at
- * 02:00, everything weekly on Sunday at 03:00 (local time), all configurable under "tend"
+ * 02:00, all of these and the state weekly on Sunday at 03:00 (local time), all configurable under
+ * "tend"
  * ---------- */
 struct dr_scheduler_config {
     struct dr_queue *queue;
@@ -157,6 +162,8 @@ struct dr_scheduler;
 DR_MUST enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c,
                                         struct dr_scheduler **out, struct dr_err *err);
 void dr_scheduler_stop(struct dr_scheduler *t); /* waits for the running check; accepts NULL */
+/* Whether the owner of the data folder removes archives when they are due. `config` may be NULL. */
+bool dr_scheduler_expires_archives(const json_t *config);
 /* Validates the sections "tend" and "alerts". DR_INPUT names the key. */
 DR_MUST enum dr_code dr_scheduler_check(const json_t *config, struct dr_err *err);
 

@@ -111,10 +111,11 @@ void dr_health_report_fini(struct dr_health_report *r)
  */
 
 static const char *const all_types[] = {
-    "stuck_operations",   "failed_operations",    "rollback_failures", "quarantine",
-    "orphaned_resources", "high_queue_depth",     "dead_workers",      "owner_missing",
-    "unreachable_nodes",  "under_replicated",     "table_mismatch",    "cleanup_failing",
-    "locked_tables",      "non_primary_clusters",
+    "stuck_operations",   "failed_operations",    "rollback_failures",    "quarantine",
+    "orphaned_resources", "high_queue_depth",     "dead_workers",         "owner_missing",
+    "unreachable_nodes",  "under_replicated",     "table_mismatch",       "cleanup_failing",
+    "locked_tables",      "non_primary_clusters", "incomplete_rollbacks", "damaged_archives",
+    "overdue_archives",   "orphaned_archives",    "outdated_queue",       "low_disk_space",
 };
 
 static const struct dr_finding *find_type(const struct dr_health_report *r, const char *type)

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "care/health_private.h"
+#include "engine/custody/custody.h"
 #include "engine/operation/steer.h"
 #include "tables/health/manticore.h"
 
@@ -197,16 +198,43 @@ static enum dr_code revive(struct recovery *v, const struct dr_finding *f, struc
                : rc;
 }
 
+/* A manifest can be written again from the queue. A segment needs a backup. */
+static enum dr_code repair_manifests(struct recovery *v, const struct dr_finding *f,
+                                     struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(f->details); i++) {
+        char what[64];
+        struct dr_err failure = {0};
+        const json_t *one = json_array_get(f->details, i);
+        const int64_t op_id = json_integer_value(json_object_get(one, "operation"));
+        (void)snprintf(what, sizeof what, "the archive of operation %" PRId64, op_id);
+        if (json_integer_value(json_object_get(one, "segments")) > 0) {
+            rc = ask_person(v, what, f->advice, err);
+        } else if (dr_custody_repair(v->queue, op_id, &failure) != DR_OK) {
+            rc = fail(v, what, failure.msg, err);
+        } else {
+            rc = add(v->recovered, json_string(what), err);
+        }
+    }
+    return rc;
+}
+
 /* Chooses the remedy for a type of finding. */
 static const struct answer {
     const char *type;
-    enum { HEAL_OPS, CLEAN, SWEEP, REVIVE, TELL } how;
+    enum { HEAL_OPS, CLEAN, SWEEP, REVIVE, REPAIR, TELL } how;
 } answers[] = {
-    {"failed_operations", HEAL_OPS},  {"rollback_failures", HEAL_OPS}, {"quarantine", HEAL_OPS},
-    {"orphaned_resources", CLEAN},    {"cleanup_failing", CLEAN},      {"dead_workers", SWEEP},
-    {"stuck_operations", TELL},       {"owner_missing", TELL},         {"table_mismatch", TELL},
-    {"under_replicated", TELL},       {"unreachable_nodes", TELL},     {"high_queue_depth", TELL},
-    {"non_primary_clusters", REVIVE},
+    {"failed_operations", HEAL_OPS},  {"rollback_failures", HEAL_OPS},
+    {"quarantine", HEAL_OPS},         {"orphaned_resources", CLEAN},
+    {"cleanup_failing", CLEAN},       {"dead_workers", SWEEP},
+    {"stuck_operations", TELL},       {"owner_missing", TELL},
+    {"table_mismatch", TELL},         {"under_replicated", TELL},
+    {"unreachable_nodes", TELL},      {"high_queue_depth", TELL},
+    {"non_primary_clusters", REVIVE}, {"damaged_archives", REPAIR},
+    {"incomplete_rollbacks", TELL},   {"overdue_archives", TELL},
+    {"orphaned_archives", TELL},      {"outdated_queue", TELL},
+    {"low_disk_space", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,
@@ -230,6 +258,9 @@ static enum dr_code answer_all(struct recovery *v, const struct dr_health_report
                 break;
             case REVIVE:
                 rc = revive(v, f, err);
+                break;
+            case REPAIR:
+                rc = repair_manifests(v, f, err);
                 break;
             case SWEEP:
                 break;

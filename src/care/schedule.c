@@ -25,7 +25,7 @@ struct at_time {
 };
 
 struct schedule {
-    bool is_enabled, recovers, asks_nodes;
+    bool is_enabled, recovers, asks_nodes, expires_archives;
     uint64_t health_ms, clusters_ms, node_wait_ms; /* 0: never */
     struct at_time daily, weekly;
     struct dr_cleanup_ages ages;
@@ -135,6 +135,7 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
     *out = (struct schedule){.is_enabled = true,
                              .recovers = true,
                              .asks_nodes = true,
+                             .expires_archives = true,
                              .health_ms = 5ULL * MINUTE_MS,
                              .clusters_ms = 60ULL * MINUTE_MS,
                              .node_wait_ms = 5000};
@@ -151,6 +152,8 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
         (void)dr_jr_string(&r, "daily_at", false, &daily);
         (void)dr_jr_string(&r, "weekly_at", false, &weekly);
         (void)dr_jr_object(&r, "ages", false, &ages);
+        out->expires_archives = out->is_enabled && strcmp(weekly, "off") != 0;
+        (void)dr_jr_bool(&r, "expire_archives", false, &out->expires_archives);
         rc = dr_jr_finish(&r);
     }
     if (rc == DR_OK && out->node_wait_ms > MINUTE_MS) {
@@ -192,6 +195,13 @@ enum dr_code dr_cleanup_ages_of(const json_t *config, struct dr_cleanup_ages *ou
     enum dr_code rc = parse_schedule(config, &schedule, err);
     *out = schedule.ages;
     return rc;
+}
+
+bool dr_scheduler_expires_archives(const json_t *config)
+{
+    struct schedule schedule;
+    struct dr_err ignored = {0};
+    return parse_schedule(config, &schedule, &ignored) == DR_OK && schedule.expires_archives;
 }
 
 enum dr_code dr_scheduler_check(const json_t *config, struct dr_err *err)
@@ -389,7 +399,7 @@ static void do_round(struct dr_scheduler *t, enum round round)
         clean(t, DR_CLEAN_GROUPS | DR_CLEAN_QUEUE);
         return;
     case WEEKLY:
-        clean(t, DR_CLEAN_ALL);
+        clean(t, DR_CLEAN_ALL & ~DR_CLEAN_ARCHIVES); /* the pool expires archives */
         return;
     case ROUNDS:
         return;

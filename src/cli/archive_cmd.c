@@ -1,112 +1,60 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands archive list, verify and expire. They compare the segment files with the queue. */
+/* The commands archive list, verify and expire. Main thread. */
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/cli_private.h"
-#include "engine/custody/custody.h"
+#include "engine/custody/inventory.h"
 
-enum { PATH_BYTES = 4096, WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160 };
+enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160 };
 
 struct segments {
     struct dr_cli *c;
-    struct dr_archive_place place;
     bool is_verify; /* read everything, else headers only */
-    uint64_t files, bytes, frames, items, damaged;
+    uint64_t files, bytes, frames, items;
+    uint64_t damaged, damaged_frames; /* `damaged` counts files, the manifest included */
     char first_damage[512];
     json_t *list; /* archive list --json */
 };
 
-static void note_damage(struct segments *s, const char *path, const struct dr_err *why)
+static void note_damage(struct segments *s, const struct dr_err *why)
 {
-    char text[DR_ERR_BYTES + PATH_BYTES];
-    bool is_named = strstr(why->msg, path) != NULL;
-    (void)snprintf(text, sizeof text, "%s%s%s", is_named ? "" : path, is_named ? "" : ": ",
-                   why->msg);
     if (s->damaged++ == 0) {
-        dr_copy_text(s->first_damage, sizeof s->first_damage, text);
+        dr_copy_text(s->first_damage, sizeof s->first_damage, why->msg);
     }
     if (s->is_verify) {
-        (void)fprintf(stderr, "drover: %s\n", text);
+        (void)fprintf(stderr, "drover: %s\n", why->msg);
     }
 }
 
-/* True for damage to the archive, which is reported and counted. Other errors end the command. */
-static bool is_damage(enum dr_code rc)
+/* Damage is reported and counted. Other errors end the command. */
+static enum dr_code check_segments(struct segments *s, const struct dr_op *op, struct dr_err *err)
 {
-    return rc == DR_CORRUPT || rc == DR_CONFLICT || rc == DR_UNSUPPORTED;
-}
-
-static enum dr_code verify_segment(struct segments *s, int64_t step_id, const char *path,
-                                   struct dr_err *err)
-{
-    struct stat st;
-    uint64_t acked = 0;
-    struct dr_archive_summary found;
-    enum dr_code rc = dr_queue_archive_acked(s->c->queue, step_id, &acked, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
-    /* Frames that were never acknowledged may belong to an erased batch as well. */
-    if (acked == 0 && stat(path, &st) != 0) {
-        return DR_OK;
-    }
-    s->files++;
-    rc = dr_archive_verify(&s->place, &(struct dr_archive_known){.bytes = acked}, &found, err);
-    if (is_damage(rc)) {
-        note_damage(s, path, err);
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    s->frames += found.frames;
-    s->items += found.items;
-    s->bytes += found.bytes;
-    return rc;
-}
-
-static enum dr_code measure_segment(struct segments *s, const char *path, struct dr_err *err)
-{
-    struct stat st;
-    struct dr_archive_reader *reader = NULL;
-    if (stat(path, &st) != 0) {
-        return DR_OK;
-    }
-    s->files++;
-    s->bytes += (uint64_t)st.st_size;
-    enum dr_code rc = dr_archive_read_open(&s->place, &(struct dr_archive_known){0}, &reader, err);
-    if (is_damage(rc)) {
-        note_damage(s, path, err);
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    uint64_t frames = dr_archive_frame_count(reader);
-    for (uint64_t n = 0; n < frames; n++) {
-        s->items += dr_archive_frame_at(reader, n).count;
-    }
-    s->frames += frames;
-    dr_archive_read_close(reader);
-    return DR_OK;
-}
-
-static enum dr_code visit_step(void *arg, const struct dr_step *step, bool *more,
-                               struct dr_err *err)
-{
-    struct segments *s = arg;
-    char path[PATH_BYTES];
-    (void)more;
-    if (step->kind != DR_STEP_ERASE) {
-        return DR_OK;
-    }
-    s->place.step_id = step->id;
-    (void)dr_archive_path(&s->place, path, sizeof path);
+    struct dr_inventory v;
     s->c->place = DR_AT_ARCHIVE;
-    return s->is_verify ? verify_segment(s, step->id, path, err) : measure_segment(s, path, err);
+    enum dr_code rc = dr_inventory_take(s->c->queue, op, &v, err);
+    for (size_t i = 0; rc == DR_OK && i < v.expected.count; i++) {
+        struct dr_archive_portion portion = {.bytes = s->is_verify ? UINT64_MAX : 0};
+        struct dr_archive_summary found;
+        rc = dr_inventory_check(&v, &v.expected.at[i], &portion, &found, err);
+        if (dr_inventory_is_damage(rc)) {
+            note_damage(s, err);
+            dr_err_clear(err);
+            rc = DR_OK;
+        }
+        s->files++;
+        s->bytes += found.is_missing ? 0 : found.bytes;
+        s->frames += found.frames;
+        s->items += found.items;
+        s->damaged_frames += found.damaged_frames;
+    }
+    if (rc == DR_OK && v.manifest_error.code != DR_OK && op->archive_until != 0) {
+        note_damage(s, &v.manifest_error);
+    }
+    dr_inventory_fini(&v);
+    return rc;
 }
 
 static json_t *archive_json(const struct dr_op *op, const struct segments *s)
@@ -124,14 +72,14 @@ static json_t *archive_json(const struct dr_op *op, const struct segments *s)
 static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct segments *all = arg;
-    struct segments s = {.c = all->c, .place = dr_custody_place(all->c->queue, op)};
+    struct segments s = {.c = all->c};
     char bytes[COUNT_BYTES];
     char items[COUNT_BYTES];
     char when[WHEN_BYTES];
     if (op->is_irreversible || op->is_archive_expired) {
         return DR_OK;
     }
-    enum dr_code rc = dr_each_step(all->c->queue, op->id, DR_S_COUNT, visit_step, &s, err);
+    enum dr_code rc = check_segments(&s, op, err);
     if (rc != DR_OK || s.files == 0) {
         return rc;
     }
@@ -191,18 +139,17 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
                      (long long)op.id);
     }
     if (rc == DR_OK) {
-        s.place = dr_custody_place(c->queue, &op);
-        rc = dr_each_step(c->queue, op.id, DR_S_COUNT, visit_step, &s, err);
+        rc = check_segments(&s, &op, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
     if (s.damaged > 0) {
-        c->place = DR_AT_ARCHIVE;
         return dr_fail(err, DR_CORRUPT,
-                       "%llu of %llu segments of operation %lld are damaged or missing, the first "
-                       "is %s; restore the files from a backup before a rollback",
-                       (unsigned long long)s.damaged, (unsigned long long)s.files, (long long)op.id,
+                       "%llu files of operation %lld are damaged or missing, with %llu of %llu "
+                       "frames; the first is %s",
+                       (unsigned long long)s.damaged, (long long)op.id,
+                       (unsigned long long)s.damaged_frames, (unsigned long long)s.frames,
                        s.first_damage);
     }
     if (c->is_json) {
@@ -219,35 +166,35 @@ struct expiry {
     struct dr_cli *c;
     dr_wall_ms now;
     uint64_t count, bytes;
+    struct dr_err failure; /* the first; it does not hold up the other archives */
 };
 
-/* Forbid rollbacks first, then delete the files. A crash in between only leaves files for the next
- * expire. */
-static enum dr_code expire_op(struct expiry *x, const struct dr_op *op, struct dr_err *err)
-{
-    uint64_t bytes = 0;
-    enum dr_code rc = DR_OK;
-    x->c->place = DR_AT_DATA;
-    if (!op->is_archive_expired) {
-        rc = dr_queue_archive_expire(x->c->queue, op->id, x->c->who, err);
-    }
-    if (rc == DR_OK) {
-        const struct dr_archive_place place = dr_custody_place(x->c->queue, op);
-        rc = dr_archive_remove(&place, &bytes, err);
-    }
-    if (rc == DR_OK && (bytes > 0 || !op->is_archive_expired)) {
-        x->count++;
-        x->bytes += bytes;
-    }
-    return rc;
-}
-
-static enum dr_code expire_if_due(void *arg, const struct dr_op *op, struct dr_err *err)
+static enum dr_code count_expiry(void *arg, const struct dr_op *op, uint64_t bytes,
+                                 const struct dr_err *failure, struct dr_err *err)
 {
     struct expiry *x = arg;
-    bool is_due =
-        op->archive_until != 0 && op->archive_until < x->now && dr_op_status_is_final(op->status);
-    return is_due || op->is_archive_expired ? expire_op(x, op, err) : DR_OK;
+    (void)err;
+    if (failure != NULL && x->failure.code == DR_OK) {
+        x->failure = *failure;
+    }
+    x->count += failure == NULL && (bytes > 0 || !op->is_archive_expired);
+    x->bytes += bytes;
+    return DR_OK;
+}
+
+static enum dr_code expire_due(struct expiry *x, struct dr_err *err)
+{
+    const struct dr_expiry expiry = {
+        .now = x->now, .by = x->c->who, .tell = count_expiry, .arg = x};
+    enum dr_code rc = dr_cli_queue(x->c, true, err);
+    if (rc == DR_OK) {
+        rc = dr_custody_expire_due(x->c->queue, &expiry, err);
+    }
+    if (rc == DR_OK && x->failure.code != DR_OK) {
+        *err = x->failure;
+        rc = err->code;
+    }
+    return rc;
 }
 
 static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
@@ -256,7 +203,7 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
     char what[WHAT_BYTES];
     char when[WHEN_BYTES];
     enum dr_code rc = dr_cli_op(x->c, &op, err);
-    if (rc == DR_OK && !dr_op_status_is_final(op.status)) {
+    if (rc == DR_OK && !dr_custody_has_ended(&op)) {
         rc = dr_fail(err, DR_REFUSED,
                      "operation %lld is %s; its archive can be removed only after it has ended",
                      (long long)op.id, dr_op_status_name(op.status));
@@ -269,7 +216,12 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
                        op.target);
         rc = dr_cli_confirm(x->c, what, op.target, err);
     }
-    return rc == DR_OK ? expire_op(x, &op, err) : rc;
+    uint64_t bytes = 0;
+    if (rc == DR_OK) {
+        x->c->place = DR_AT_DATA;
+        rc = dr_custody_expire(x->c->queue, &op, x->c->who, &bytes, err);
+    }
+    return rc == DR_OK ? count_expiry(x, &op, bytes, NULL, err) : rc;
 }
 
 enum dr_code dr_cli_archive_expire(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -282,15 +234,7 @@ enum dr_code dr_cli_archive_expire(struct dr_cli *c, int *exit_out, struct dr_er
         return dr_fail(err, DR_USAGE,
                        "drover archive expire needs the number of an operation or --due");
     }
-    enum dr_code rc;
-    if (is_due) {
-        rc = dr_cli_queue(c, true, err);
-        if (rc == DR_OK) {
-            rc = dr_each_op(c->queue, expire_if_due, &x, err);
-        }
-    } else {
-        rc = expire_one(&x, err);
-    }
+    enum dr_code rc = is_due ? expire_due(&x, err) : expire_one(&x, err);
     if (rc != DR_OK) {
         return rc;
     }

@@ -10,6 +10,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "care/health.h"
 #include "care/mirror.h"
 #include "care/notify.h"
 #include "cli/cli_private.h"
@@ -175,6 +176,15 @@ static enum dr_code fail_interrupted(const struct dr_cli *c, int64_t op_id, stru
                    is_undo ? "rollback" : "run", (long long)op_id);
 }
 
+/* Whoever rolls one operation back may need the archive of the next one too. */
+static bool may_expire_archives(struct dr_cli *c, int64_t op_id)
+{
+    struct dr_op op;
+    return dr_scheduler_expires_archives(c->config.json) &&
+           (op_id == 0 ||
+            (dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK && op.wish == DR_WISH_RUN));
+}
+
 static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *err)
 {
     struct dr_cli *c = w->c;
@@ -188,6 +198,7 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
         .context = &c->context,
         .until_op = w->op_id,
         .waits_in_pause = true,
+        .expires_archives = may_expire_archives(c, w->op_id),
         .is_forever = is_forever,
         .ask_stop = &c->stop->is_asked,
         .tick = on_tick,

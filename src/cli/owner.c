@@ -10,9 +10,12 @@
 #include "base/backoff.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "care/health.h"
 #include "care/mirror.h"
 #include "cli/cli_private.h"
+#include "engine/custody/custody.h"
 #include "engine/operation/paths.h"
+#include "engine/queue/archives.h"
 
 enum { TURN_MS_MAX = 5 * 60 * 1000, TURN_SILENT_MS = 1000, TURN_PAUSE_MS = 20 };
 
@@ -92,6 +95,14 @@ enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op, struct
     return DR_OK;
 }
 
+static void record_manifests(struct dr_cli *c)
+{
+    struct dr_err err = {0};
+    if (dr_custody_record(c->queue, &err) != DR_OK) {
+        dr_cli_say(c, "an archive's manifest could not be written: %s", err.msg);
+    }
+}
+
 void dr_cli_catch_up_records(struct dr_cli *c)
 {
     struct dr_mirror *mirror = NULL;
@@ -101,6 +112,23 @@ void dr_cli_catch_up_records(struct dr_cli *c)
         if (dr_mirror_start(&mirrored, &mirror, &ignored) == DR_OK) {
             dr_mirror_stop(mirror);
         }
+        record_manifests(c);
+    }
+}
+
+void dr_cli_tend_archives(struct dr_cli *c)
+{
+    struct dr_err ignored = {0};
+    if (dr_cli_queue(c, true, &ignored) != DR_OK) {
+        return;
+    }
+    if (dr_scheduler_expires_archives(c->config.json)) {
+        dr_custody_expire_on_time(c->queue, 0, c->log);
+    }
+    int64_t due = 0;
+    if (dr_queue_find_manifest_due(c->queue, 1, INT64_MAX, &due, &ignored) == DR_OK && due != 0 &&
+        dr_cli_own(c, &ignored) == DR_OK) {
+        record_manifests(c);
     }
 }
 

@@ -393,6 +393,9 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
         return try_job(c, job, name, exit_out, err);
     }
     rc = enqueue(c, job, name, true, &op_id, err);
+    if (rc == DR_OK && op_id == 0) {
+        dr_cli_tend_archives(c);
+    }
     if (rc != DR_OK || op_id == 0) {
         return rc;
     }

@@ -78,7 +78,8 @@ same "nothing was touched so far" "$(sums '%')" "$before"
 expect 0 "run after all that" -- "$drover" --quiet run 1 --yes
 file=$(find "$DROVER_DATA/archive" -name '*.dra' | head -n 1)
 cp "$file" "$top/segment"
-dd if=/dev/zero of="$file" bs=1 seek=200 count=4 conv=notrunc 2>/dev/null
+frame=$("$support/read_archive.py" "${file%/*}" | jq -s --arg name "${file##*/}" 'map(select(.name == $name))[0].offset')
+dd if=/dev/zero of="$file" bs=1 seek="$frame" count=4 conv=notrunc 2>/dev/null
 expect 7 "verify names the damaged segment" "$(basename "$file")" -- "$drover" archive verify 1
 expect 9 "a rollback with a damaged segment ends blocked" -- "$drover" --quiet rollback 1 --yes
 cp "$top/segment" "$file"

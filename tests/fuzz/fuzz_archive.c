@@ -1,95 +1,107 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A segment's image from anywhere: no crash, no endless loop, no unbounded memory. The input is
- * tried as it is, then with the checksums made right: as frames behind a good file header, as the
- * payload of a good frame, and as the items inside of a good payload. Otherwise checksums would
- * keep the fuzzer out of all that lies behind them. */
-#include <stddef.h>
-#include <stdint.h>
+/* A segment from anywhere: no crash, no endless loop, no unbounded memory. The input is tried as it
+ * is, and then inside right checksums, which would otherwise keep the fuzzer out: as a file
+ * header's text, a record's header, a payload, a frame's content and a note. */
+#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include <xxhash.h>
-#include <zstd.h>
+#include "support/archive_bytes.h"
 
-#include "archive/archive.h"
+enum { INPUT_BYTES_MAX = 1 << 16, RAW_BYTES_MAX = 1 << 20, FRAME = 1 };
 
-enum { HEADER_BYTES = 16 + 2 + 8, FRAME_BYTES = 40, SUM_BYTES = 8, INPUT_BYTES_MAX = 1 << 16 };
+static const char owner[] = "/1";
+static uint8_t image[4 * INPUT_BYTES_MAX];
+static size_t image_bytes;
 
-static void put_number(uint8_t *to, uint64_t value, size_t bytes)
+static enum dr_code get_range(const struct dr_repository *r, const char *name, uint64_t offset,
+                              void *data, size_t bytes, size_t *got_out, struct dr_err *err)
 {
-    for (size_t i = 0; i < bytes; i++) {
-        to[i] = (uint8_t)(value >> (8 * i));
-    }
+    (void)r, (void)name, (void)err;
+    *got_out = image_bytes - offset < bytes ? (size_t)(image_bytes - offset) : bytes;
+    memcpy(data, image + offset, *got_out);
+    return DR_OK;
 }
 
-/* Written here byte by byte as the format's second, independent description. */
-static uint64_t put_file_header(uint8_t *to)
+static enum dr_code stat_image(const struct dr_repository *r, const char *name, uint64_t *bytes_out,
+                               struct dr_err *err)
 {
-    memcpy(to, "DRARCH1\n", 8);
-    put_number(to + 8, 1, 4);
-    put_number(to + 12, 2, 4);
-    memcpy(to + 16, "{}", 2);
-    uint64_t seed = XXH3_64bits(to, 18);
-    put_number(to + 18, seed, 8);
-    return seed;
+    (void)r, (void)name, (void)err;
+    *bytes_out = image_bytes;
+    return DR_OK;
 }
 
-static size_t put_frame(uint8_t *to, uint64_t seed, uint64_t count, uint64_t raw_bytes,
-                        size_t packed_bytes)
+static char *locate(const struct dr_repository *r, const char *name, char *text, size_t bytes)
 {
-    static const uint8_t magic[4] = {0xF7, 'D', 'F', 0xFE};
-    memcpy(to, magic, sizeof magic);
-    put_number(to + 4, 1, 4);
-    put_number(to + 8, 0, 8);
-    put_number(to + 16, count, 8);
-    put_number(to + 24, raw_bytes, 8);
-    put_number(to + 32, packed_bytes, 8);
-    put_number(to + FRAME_BYTES + packed_bytes,
-               XXH3_64bits_withSeed(to, FRAME_BYTES + packed_bytes, seed), 8);
-    return FRAME_BYTES + packed_bytes + SUM_BYTES;
+    (void)r;
+    (void)snprintf(text, bytes, "%s", name);
+    return text;
 }
 
-static void check(const uint8_t *image, size_t bytes)
+static void check(size_t bytes)
 {
+    static const struct dr_repository_ops ops = {
+        .get = get_range, .stat = stat_image, .locate = locate};
+    const struct dr_archive_place place = {.repository.ops = &ops, .op_id = 1, .step_id = 1};
+    const struct dr_archive_known known = {.frames = bytes % 3,
+                                           .bytes = bytes % 3 * bytes,
+                                           .context = "{\"store\":\"a://b/c\",\"node\":\"d\"}"};
+    struct dr_archive_summary summary;
     struct dr_err err = {0};
-    enum dr_code rc = dr_archive_check_image(image, bytes, &err);
-    if (rc != DR_OK && err.msg[0] == '\0') {
+    image_bytes = bytes;
+    if (dr_archive_verify(&place, &known, &summary, &err) != DR_OK && err.msg[0] == '\0') {
         abort(); /* a refusal says why */
     }
+}
+
+static void check_records(size_t at, const uint8_t *data, size_t size)
+{
+    uint8_t *record = image + at;
+    memcpy(record, data, size);
+    check(at + size);
+    if (size >= RECORD_HEADER_BYTES) {
+        const size_t body = size - RECORD_HEADER_BYTES;
+        (void)put_record(record, owner, data[5] % 6, data[24], data[28], body);
+        memcpy(record + 16, data + 16, data[0] % 21); /* the number and the sizes */
+        dr_put_le(record + 48, XXH3_64bits(record, 48), 8);
+        check(at + size);
+    }
+    const unsigned long long raw = ZSTD_getFrameContentSize(data, size);
+    if (raw <= RAW_BYTES_MAX) { /* larger ones are sound, but slow */
+        memcpy(record + RECORD_HEADER_BYTES, data, size);
+        check(at + put_record(record, owner, FRAME, raw / 9, raw, size));
+    }
+}
+
+static void check_contents(size_t at, const uint8_t *data, size_t size)
+{
+    const uint64_t seed = dr_get_le(image + at - 8, 8);
+    const uint64_t count = 1 + data[size - 1] % 4;
+    uint8_t *record = image + at;
+    const size_t room = ZSTD_compressBound(size);
+    const size_t packed = ZSTD_compress(record + OLD_HEADER_BYTES, room, data, size, 1);
+    if (ZSTD_isError(packed)) {
+        return;
+    }
+    check(at + old_put_frame(record, seed, 0, count, size, packed));
+    memmove(record + RECORD_HEADER_BYTES, record + OLD_HEADER_BYTES, packed);
+    at += put_record(record, owner, FRAME, count, size, packed);
+    memcpy(image + at + RECORD_HEADER_BYTES, data, size);
+    check(at + put_record(image + at, owner, 2 + data[0] % 2, count, 0, size));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    if (size > INPUT_BYTES_MAX) {
+    static char text[INPUT_BYTES_MAX + 1];
+    if (size == 0 || size > INPUT_BYTES_MAX) {
         return 0;
     }
-    check(data, size);
-
-    const size_t room = HEADER_BYTES + FRAME_BYTES + ZSTD_compressBound(size) + SUM_BYTES;
-    uint8_t *image = malloc(room);
-    if (image == NULL) {
-        return 0;
-    }
-    const uint64_t seed = put_file_header(image);
-    uint8_t *frame = image + HEADER_BYTES;
-
-    memcpy(frame, data, size);
-    check(image, HEADER_BYTES + size);
-    if (size >= FRAME_BYTES + SUM_BYTES) {
-        put_number(frame + size - SUM_BYTES, XXH3_64bits_withSeed(frame, size - SUM_BYTES, seed),
-                   8);
-        check(image, HEADER_BYTES + size);
-    }
-    unsigned long long raw = ZSTD_getFrameContentSize(data, size);
-    if (raw <= 1 << 20) { /* larger ones are sound, but slow */
-        memcpy(frame + FRAME_BYTES, data, size);
-        check(image, HEADER_BYTES + put_frame(frame, seed, raw / 9, raw, size));
-    }
-    size_t packed = ZSTD_compress(frame + FRAME_BYTES, ZSTD_compressBound(size), data, size, 1);
-    if (size > 0 && !ZSTD_isError(packed)) {
-        check(image, HEADER_BYTES + put_frame(frame, seed, 1 + data[0] % 4, size, packed));
-    }
-    free(image);
+    memcpy(image, data, size);
+    check(size);
+    memcpy(text, data, size);
+    text[size] = '\0';
+    check(old_put_header(image, text));
+    check_records(old_put_header(image, "{}"), data, size);
+    check_contents(old_put_header(image, "{}"), data, size);
     return 0;
 }

@@ -21,15 +21,16 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "support/archive_bytes.h"
 #include "support/asserts.h"
 
-enum { OP = 7, STEP = 41, FRAMES = 3, LEVEL = 1, IMAGE_BYTES_MAX = 1 << 20, LOOP_MAX = 400 };
+enum { OP = 7, STEP = 41, FRAMES = 3, SEAL_BYTES = 72, IMAGE_BYTES_MAX = 1 << 20, LOOP_MAX = 400 };
 
-static const char context[] = "{\"store\":\"sqlite:x\",\"collection\":\"acme.orders\"}";
-static const size_t header_bytes = 16 + sizeof context - 1 + 8;
+static const char context[] = "{\"store\":\"sqlite:/a/x.db\",\"collection\":\"acme.orders\"}";
 
 static char folder[64];
 static char segment[160];
+static struct dr_archive_place place;
 
 static inline void remove_tree(void)
 {
@@ -47,7 +48,12 @@ static inline int make_folder(void **state)
     if (mkdtemp(folder) == NULL) {
         return -1;
     }
-    (void)dr_archive_path(folder, OP, STEP, segment, sizeof segment);
+    place = (struct dr_archive_place){.repository = dr_repository_folder(folder),
+                                      .installation = "1234",
+                                      .op_uid = "abcd",
+                                      .op_id = OP,
+                                      .step_id = STEP};
+    (void)dr_archive_path(&place, segment, sizeof segment);
     return 0;
 }
 
@@ -69,6 +75,7 @@ struct sample {
     struct dr_archive_item item[ITEMS_MAX];
     char key[ITEMS_MAX][24];
     char value[ITEMS_MAX][40];
+    char schema[24];
     uint64_t count;
 };
 
@@ -76,6 +83,7 @@ struct sample {
 static inline void make_sample(uint64_t sequence, struct sample *s)
 {
     s->count = 3 + sequence % 3;
+    (void)snprintf(s->schema, sizeof s->schema, "{\"n\":%u}", (unsigned)sequence);
     for (uint64_t i = 0; i < s->count; i++) {
         int key_len = snprintf(s->key[i], sizeof s->key[i], "key-%llu-%llu",
                                (unsigned long long)sequence, (unsigned long long)i);
@@ -111,17 +119,35 @@ static inline bool is_sample(uint64_t sequence, const struct dr_archive_item *it
 }
 
 static inline enum dr_code put_sample(struct dr_archive_writer *w, uint64_t sequence,
-                                      uint64_t *length, struct dr_err *err)
+                                      struct dr_err *err)
 {
     struct sample s;
     make_sample(sequence, &s);
-    return dr_archive_put(w, s.item, s.count, length, err);
+    return dr_archive_put(w, s.schema, s.item, s.count, err);
 }
 
-static inline enum dr_code open_writer(uint64_t acked, struct dr_archive_writer **w,
+static inline struct dr_archive_known acked(uint64_t frames, uint64_t bytes)
+{
+    return (struct dr_archive_known){.frames = frames, .bytes = bytes, .context = context};
+}
+
+static inline enum dr_code open_writer(struct dr_archive_known known, struct dr_archive_writer **w,
                                        struct dr_err *err)
 {
-    return dr_archive_open(folder, OP, STEP, acked, context, LEVEL, w, err);
+    return dr_archive_open(&place, &known, DR_ARCHIVE_REFUSE_DAMAGE, w, err);
+}
+
+static inline struct dr_archive_reader *open_reader(struct dr_archive_known known)
+{
+    struct dr_archive_reader *r = NULL;
+    assert_int_equal(dr_archive_read_open(&place, &known, &r, NULL), DR_OK);
+    return r;
+}
+
+static inline enum dr_code verify(struct dr_archive_known known)
+{
+    struct dr_archive_summary summary;
+    return dr_archive_verify(&place, &known, &summary, NULL);
 }
 
 /* ---- images of a segment ---- */
@@ -129,7 +155,7 @@ static inline enum dr_code open_writer(uint64_t acked, struct dr_archive_writer 
 struct image {
     char *data;
     size_t bytes;
-    uint64_t end[FRAMES + 1]; /* end[0] is the file header's, end[n] the n-th frame's */
+    uint64_t begin[FRAMES], end[FRAMES]; /* of each frame */
 };
 
 static inline void load(struct image *image)
@@ -162,60 +188,65 @@ static inline void assert_stored(const void *data, size_t bytes)
     dr_free(now.data);
 }
 
+/* Each frame is followed by a note that it was deleted, and the last note by a seal. */
 static inline void make_image(struct image *image)
 {
-    struct dr_err err = {0};
     struct dr_archive_writer *w = NULL;
-    assert_int_equal(open_writer(0, &w, &err), DR_OK);
-    image->end[0] = dr_archive_length(w);
-    assert_int_equal(image->end[0], header_bytes);
-    for (uint64_t i = 0; i < FRAMES; i++) {
-        assert_int_equal(put_sample(w, i, &image->end[i + 1], &err), DR_OK);
-        assert_int_equal(dr_archive_length(w), image->end[i + 1]);
+    (void)unlink(segment);
+    assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_OK);
+    for (uint64_t n = 0; n < FRAMES; n++) {
+        image->begin[n] = bytes_of(segment);
+        assert_int_equal(put_sample(w, n, NULL), DR_OK);
+        image->end[n] = dr_archive_length(w);
+        dr_archive_note_all(w, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_DELETED);
     }
     dr_archive_close(w);
     load(image);
-    assert_int_equal(image->bytes, image->end[FRAMES]);
 }
 
-/* How many whole frames the first `bytes` bytes hold. */
-static inline uint64_t frames_in(const struct image *image, uint64_t bytes)
+/* The same frames in format 1, for an operation without a uid. */
+static inline void make_old_image(struct image *image)
 {
-    uint64_t n = 0;
-    while (n < FRAMES && image->end[n + 1] <= bytes) {
-        n++;
+    char op_folder[sizeof segment];
+    uint8_t *data = dr_calloc(1, IMAGE_BYTES_MAX);
+    size_t at = old_put_header(data, context);
+    const uint64_t seed = dr_get_le(data + at - 8, 8);
+    for (uint64_t n = 0; n < FRAMES; n++) {
+        struct sample s;
+        uint8_t raw[sizeof s];
+        make_sample(n, &s);
+        const size_t raw_bytes = put_items(raw, s.item, s.count);
+        const size_t packed = ZSTD_compress(data + at + OLD_HEADER_BYTES, 1024, raw, raw_bytes, 1);
+        image->begin[n] = at;
+        at += old_put_frame(data + at, seed, n, s.count, raw_bytes, packed);
+        image->end[n] = at;
     }
-    return n;
+    image->data = (char *)data;
+    image->bytes = at;
+    place.op_uid[0] = '\0';
+    (void)snprintf(op_folder, sizeof op_folder, DR_ARCHIVE_FOLDER, folder, place.op_id);
+    assert_int_equal(dr_dir_make(op_folder, NULL), DR_OK);
+    store(data, at);
 }
 
-/* Read all frames: each is right or DR_CORRUPT, never wrong. Returns the number of right ones. */
-static inline uint64_t read_right_frames(uint64_t *listed_out, uint64_t *torn_out)
+/* Reads all frames, of which each must be right or damaged. Returns the right ones as bits. */
+static inline unsigned read_right_frames(struct dr_archive_known known, uint64_t frames)
 {
-    struct dr_err err = {0};
-    struct dr_archive_reader *r = NULL;
-    enum dr_code rc = dr_archive_read_open(segment, &r, &err);
-    *listed_out = 0;
-    *torn_out = 0;
-    if (rc != DR_OK) {
-        assert_int_equal(rc, DR_CORRUPT);
-        assert_null(r);
-        return 0;
-    }
-    *listed_out = dr_archive_frame_count(r);
-    *torn_out = dr_archive_torn_bytes(r);
-    uint64_t right = 0;
-    for (uint64_t n = 0; n < *listed_out; n++) {
+    struct dr_archive_reader *r = open_reader(known);
+    unsigned right = 0;
+    assert_int_equal(dr_archive_frame_count(r), frames);
+    for (uint64_t n = frames; n-- > 0;) {
+        struct dr_err err = {0};
         const struct dr_archive_item *item = NULL;
         uint64_t count = 0;
-        rc = dr_archive_read(r, n, &item, &count, &err);
+        enum dr_code rc = dr_archive_read(r, n, &item, &count, &err);
         if (rc == DR_OK) {
             assert_true(is_sample(n, item, count));
-            right++;
+            right |= 1U << n;
         } else {
             assert_int_equal(rc, DR_CORRUPT);
             assert_null(item);
             assert_has(err.msg, segment);
-            assert_has(err.msg, "offset");
         }
     }
     dr_archive_read_close(r);
@@ -224,11 +255,13 @@ static inline uint64_t read_right_frames(uint64_t *listed_out, uint64_t *torn_ou
 
 static inline void assert_holds(uint64_t frames)
 {
-    uint64_t listed = 0;
-    uint64_t torn = 0;
-    assert_int_equal(read_right_frames(&listed, &torn), frames);
-    assert_int_equal(listed, frames);
-    assert_int_equal(torn, 0);
+    struct dr_archive_summary summary;
+    assert_int_equal(read_right_frames(acked(0, 0), frames), (1U << frames) - 1);
+    assert_int_equal(dr_archive_verify(&place, &(struct dr_archive_known){0}, &summary, NULL),
+                     DR_OK);
+    assert_int_equal(summary.torn_bytes, 0);
 }
+
+#define EACH(name) cmocka_unit_test_setup_teardown(name, make_folder, remove_folder)
 
 #endif

@@ -2,6 +2,7 @@
 /* The promises of queue/ about putting, leasing and finishing. */
 #include <sys/resource.h>
 
+#include "engine/queue/archives.h"
 #include "support/asserts.h"
 #include "unit/queue_help.h"
 
@@ -510,9 +511,11 @@ static void a_lease_carries_everything_and_a_save_comes_back(void **state)
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, true, &r->err));
     assert_int_equal(op_of(r, id).items_done, 4);
     assert_true(op_of(r, id).progress_at > 0);
-    uint64_t acked = 0;
-    OK(r, dr_queue_archive_acked(r->q, l.step_id, &acked, &r->err));
-    assert_int_equal(acked, 99);
+    struct dr_queue_segment segment = {0};
+    uint32_t segments = 0;
+    OK(r, dr_queue_segments(r->q, id, l.step_id - 1, &segment, 1, &segments, &r->err));
+    assert_int_equal(segment.bytes, 99);
+    assert_int_equal(segment.frames, 3);
     l.mark.done = 6;
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, false, &r->err));
     OK(r, dr_queue_flush(r->q, &r->err));

@@ -4,12 +4,16 @@
 
 #include "base/str.h"
 
+struct dr_repository dr_custody_repository(const struct dr_queue *q)
+{
+    return dr_repository_folder(dr_queue_data_dir(q));
+}
+
 static struct dr_archive_place make_place(const struct dr_queue *q, int64_t op_id, const char *uid,
                                           int64_t step_id)
 {
-    struct dr_archive_place place = {.repository = dr_repository_folder(dr_queue_data_dir(q)),
-                                     .op_id = op_id,
-                                     .step_id = step_id};
+    struct dr_archive_place place = {
+        .repository = dr_custody_repository(q), .op_id = op_id, .step_id = step_id};
     dr_copy_text(place.installation, sizeof place.installation, dr_queue_installation(q));
     dr_copy_text(place.op_uid, sizeof place.op_uid, uid);
     return place;

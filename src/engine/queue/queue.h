@@ -446,9 +446,6 @@ DR_MUST enum dr_code dr_queue_cleanups(struct dr_queue *q, bool only_due, struct
                                        uint32_t max, uint32_t *count_out, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_cleanup_done(struct dr_queue *q, int64_t cleanup_id,
                                            const char *error_or_null, struct dr_err *err);
-/* The acknowledged length of each step's archive segment. */
-DR_MUST enum dr_code dr_queue_archive_acked(struct dr_queue *q, int64_t step_id,
-                                            uint64_t *bytes_out, struct dr_err *err);
 /* Say that an operation's archive is gone (rollback refused from now on). Store first, then act. */
 DR_MUST enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const char *by,
                                              struct dr_err *err);

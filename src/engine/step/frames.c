@@ -2,14 +2,17 @@
 /* Moves batches into the step's archive segment and out of it, and records what each has erased.
  * Runs on the step's thread. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/fault.h"
+#include "base/json_build.h"
 #include "engine/step/step_private.h"
 #include "obs/log.h"
 
-enum { URL_BYTES = 1024 };
+enum { URL_BYTES = 1024, COMMAND_BYTES_MAX = 16 * 1024 };
 
-/* Where the items come from; dr_free it. Segments of format 1 begin with exactly this text. */
+/* Where the items come from; dr_free it. For an operation without a uid, this is exactly the text
+ * that its segments of format 1 begin with. */
 static char *make_context(const struct dr_step_run *run)
 {
     char url[URL_BYTES];
@@ -18,6 +21,9 @@ static char *make_context(const struct dr_step_run *run)
                           l->has_new_url ? NULL : dr_url_redact(l->store_url, url, sizeof url),
                           "collection", run->spec.range.collection, "node", run->spec.range.node,
                           "codec", 1);
+    if (l->op_uid[0] != '\0' && strlen(l->query) <= COMMAND_BYTES_MAX) {
+        dr_json_put(&j, "command", json_string(l->query));
+    }
     char *text = j == NULL ? NULL : dr_json_text(j);
     json_decref(j);
     return text;
@@ -104,14 +110,18 @@ static void note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_cert
     }
 }
 
-/* A probe proves nothing: a delete may land late, and a failover may bring items back. */
-static enum dr_code probe_frame(struct dr_step_run *run, struct dr_archive_reader *reader,
-                                uint64_t n, uint64_t *gone_out, struct dr_err *err)
+/* The count comes from the store even if the archive has outcomes, since a partial rollback may
+ * have put the items back. It proves nothing: a delete may land late, and a failover may undo one.
+ */
+enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_reader *reader,
+                                   uint64_t n, struct dr_err *err)
 {
-    struct dr_tally tally = {0};
+    struct dr_progress_mark *m = &run->lease->mark;
     struct dr_batch *batch = run->env->batch;
+    struct dr_tally tally = {0};
+    const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
     enum dr_code rc = dr_step_load_frame(reader, n, batch, err);
-    if (rc == DR_OK) {
+    if (rc == DR_OK && batch->count > 0) {
         rc = dr_store_probe(run->env->session.store, &run->spec.range, batch, &tally, err);
     }
     if (rc != DR_OK) {
@@ -119,29 +129,15 @@ static enum dr_code probe_frame(struct dr_step_run *run, struct dr_archive_reade
                 run->lease->step_id);
         return rc;
     }
-    if (run->writer != NULL) {
+    if (run->writer != NULL && frame.deleted + frame.stayed == 0) {
         note_frame(run, n, DR_ARCHIVE_PROBABLE, tally.absent);
     }
-    *gone_out = tally.absent;
-    return DR_OK;
-}
-
-enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_reader *reader,
-                                   uint64_t n, struct dr_err *err)
-{
-    struct dr_progress_mark *m = &run->lease->mark;
-    const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
-    uint64_t gone = frame.deleted;
-    enum dr_code rc =
-        frame.deleted + frame.stayed > 0 ? DR_OK : probe_frame(run, reader, n, &gone, err);
-    if (rc == DR_OK) {
-        m->done += gone;
-        m->archive_frames = n + 1;
-        m->archive_bytes = frame.offset + frame.bytes > m->archive_bytes
-                               ? frame.offset + frame.bytes
-                               : m->archive_bytes;
+    m->done += tally.absent;
+    m->archive_frames = n + 1;
+    if (m->archive_bytes < frame.offset + frame.bytes) {
+        m->archive_bytes = frame.offset + frame.bytes;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err *err)

@@ -115,7 +115,7 @@ void dr_step_seal(struct dr_step_run *run);
 DR_MUST enum dr_code dr_step_open_reader(const struct dr_step_run *run,
                                          struct dr_archive_reader **out, struct dr_err *err);
 /* Counts what frame `n`, which the queue has not recorded, has erased, in the lease's mark. Probes
- * the store unless the archive knows. */
+ * the store. */
 DR_MUST enum dr_code dr_step_resolve_frame(struct dr_step_run *run,
                                            struct dr_archive_reader *reader, uint64_t n,
                                            struct dr_err *err);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "engine/custody/custody.h"
 #include "engine/operation/paths.h"
 #include "engine/undo/address.h"
 
@@ -121,6 +122,10 @@ void dr_rollback_fini(struct dr_rollback *r)
 enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const char *reason,
                              struct dr_err *err)
 {
+    enum dr_code rc = dr_custody_catch_up(r->queue, &r->op, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
     char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
     if (r->has_new_fit && fit == NULL) {
         return dr_fail_nomem(err);
@@ -130,7 +135,7 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
                                           .store_url = r->has_new_url ? r->op.store_url : NULL,
                                           .by = by,
                                           .reason = reason};
-    enum dr_code rc = dr_queue_rollback(r->queue, r->op.id, &wish, err);
+    rc = dr_queue_rollback(r->queue, r->op.id, &wish, err);
     dr_free(fit);
     return rc;
 }

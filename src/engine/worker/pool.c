@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/str.h"
+#include "engine/custody/custody.h"
 #include "engine/worker/worker_private.h"
 
 enum {
@@ -20,11 +21,10 @@ enum {
     QUEUE_PATIENCE_MS = 10000, /* a queue that fails for longer ends the run */
     CLEANUPS_MAX = 8,
     CLEANUP_EVERY_MS = 2000,
+    EXPIRY_EVERY_MS = 60000,
     DISK_EVERY_MS = 1000,
     BEAT_EVERY_MS = 2000,
 };
-
-static const uint64_t disk_free_min = UINT64_C(16) << 20;
 
 bool dr_pool_is_over(void *arg)
 {
@@ -122,7 +122,7 @@ static void look_at_disk(struct pool *p)
     char reason[DR_REASON_BYTES] = "";
     char have[32];
     const char *dir = dr_queue_data_dir(p->config->queue);
-    if (dr_disk_free(dir, &bytes, &err) == DR_OK && bytes < disk_free_min) {
+    if (dr_disk_free(dir, &bytes, &err) == DR_OK && bytes < DR_CUSTODY_FREE_BYTES_MIN) {
         (void)snprintf(reason, sizeof reason, "no space for the archive: %s free under %.300s",
                        dr_human_bytes(bytes, have, sizeof have), dir);
     }
@@ -167,11 +167,46 @@ static void *keeper_main(void *arg)
     return NULL;
 }
 
+static bool record_manifests(struct pool *p)
+{
+    struct dr_err err = {0};
+    enum dr_code rc = dr_custody_record(p->config->queue, &err);
+    if (rc != DR_OK) {
+        dr_log_err(p->config->log, DR_LOG_WARN, "an archive's manifest could not be written", &err);
+    }
+    return rc == DR_OK;
+}
+
+static void expire_archives(struct pool *p, struct dr_clock_watch *watch)
+{
+    const struct dr_pool_config *c = p->config;
+    const bool was_trusted = watch->jumped_at == 0;
+    if (!c->expires_archives) {
+        return;
+    }
+    if (dr_custody_trusts_clock(watch, dr_wall_now(), dr_mono_now())) {
+        dr_custody_expire_on_time(c->queue, c->until_op, c->log);
+    } else if (was_trusted) {
+        dr_log_event(c->log, DR_LOG_WARN,
+                     "the clock has jumped ahead; no archive expires for a day");
+    }
+}
+
 /* A clean-up can wait long for its server. In the keeper, that would let every lease expire. */
 static void *cleaner_main(void *arg)
 {
     struct pool *p = arg;
+    struct dr_clock_watch watch = {0};
+    dr_mono_ms expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
+    bool can_record = true; /* after a failure, the next try comes with the next expiry */
+    expire_archives(p, &watch);
     while (dr_bell_wait(&p->workers_gone, CLEANUP_EVERY_MS)) {
+        if (dr_mono_now() >= expiry_at) {
+            expire_archives(p, &watch);
+            expiry_at = dr_mono_now() + EXPIRY_EVERY_MS;
+            can_record = true;
+        }
+        can_record = can_record && record_manifests(p);
         (void)run_cleanups(p);
     }
     return NULL;
@@ -312,6 +347,7 @@ enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
         rc = flushed;
         *err = late;
     }
+    (void)record_manifests(p);
     while (rc == DR_OK && run_cleanups(p)) {
     }
     if (rc == DR_OK && c->ask_stop != NULL && atomic_load(c->ask_stop)) {

@@ -394,6 +394,9 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
     if (rc == DR_OK) {
         rc = dr_history_begin(w->pool->config->queue, s->session.store, l, err);
     }
+    if (rc == DR_OK) {
+        rc = dr_custody_begin(w->pool->config->queue, l, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

@@ -31,7 +31,8 @@ struct dr_pool_config {
     int64_t until_op;    /* work on this operation alone, and return when it has ended or is blocked
                             or paused for good; 0: on all, until nothing is left to do */
     bool waits_in_pause; /* with until_op: a pause by a person does not end the run */
-    bool is_forever;     /* ignore until_op and run until asked to stop */
+    bool expires_archives;       /* those that are due, except that of until_op */
+    bool is_forever;             /* ignore until_op and run until asked to stop */
     const atomic_bool *ask_stop; /* set by a signal handler: finish the batch, release, return */
     /* Called by the pool's own caller thread about 5 times a second; may be NULL. */
     void (*tick)(void *arg);

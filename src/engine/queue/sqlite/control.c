@@ -101,6 +101,10 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
 {
     switch (wish) {
     case DR_WISH_RUN:
+        if (op->status == DR_O_STOPPED && op->is_archive_expired && op->archive_until != 0 &&
+            !op->is_atomic) {
+            return refuse(op, "cannot go on: its archive has expired; submit its job again", err);
+        }
         return check_run(op, err);
     case DR_WISH_PAUSE:
         if (dr_op_status_is_final(op->status) || dr_op_is_incomplete(op)) {

@@ -174,7 +174,8 @@ static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const st
     static const char take[] =
         "UPDATE steps SET status=1, lease_token=?, lease_owner=?, lease_until=?, touched=1,"
         " next_attempt_at=?, updated_at=? WHERE id=?";
-    static const char start[] = "UPDATE operations SET started_at=? WHERE id=? AND started_at=0";
+    static const char start[] =
+        "UPDATE operations SET started_at=?, is_uid_used=1 WHERE id=? AND started_at=0";
     struct dr_lease *l = &w->lease[w->count];
     enum dr_step_status from = DR_S_CREATED;
     enum dr_step_status to = DR_S_LEASED;

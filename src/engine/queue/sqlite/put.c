@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stores an operation with all its steps: one transaction, one step in memory at a time. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "archive/manifest.h"
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/queue/sqlite/queue_private.h"
@@ -37,14 +40,39 @@ static int64_t number_of(const char *tuning_json, const char *key)
     return n > 0 ? n : 0;
 }
 
+static bool has_certificate(const struct dr_queue *q, int64_t op_id)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    (void)snprintf(path, sizeof path, "%s/certificates/op-%" PRId64 ".json", q->dir, op_id);
+    return access(path, F_OK) == 0;
+}
+
+/* A queue from a backup has forgotten operations. Their files keep their numbers. */
+static enum dr_code choose_number(struct dr_queue *q, struct put_work *w, struct dr_err *err)
+{
+    static const char last[] = "SELECT seq FROM sqlite_sequence WHERE name='operations'";
+    const struct dr_repository repository = dr_repository_folder(q->dir);
+    struct dr_archive_objects folders = {0};
+    enum dr_code rc = dr_q_int(&q->w, &w->op_id, 0, err, last, "");
+    if (rc == DR_OK && w->put->archive_days > 0) {
+        rc = dr_archive_list_folders(&repository, &folders, err);
+    } else if (rc == DR_OK && dr_archive_list_folders(&repository, &folders, NULL) == DR_NOMEM) {
+        rc = dr_fail_nomem(err); /* work without an archive does not depend on that folder */
+    }
+    do {
+        w->op_id++;
+    } while (dr_archive_objects_find(&folders, w->op_id) != NULL || has_certificate(q, w->op_id));
+    dr_free(folders.at);
+    return rc;
+}
+
 static enum dr_code insert_operation(struct dr_queue *q, struct put_work *w, struct dr_err *err)
 {
     static const char add[] =
-        "INSERT INTO operations(operation_group, kind, target, store_url, priority, per_node, "
-        "lanes,"
-        " wish, wish_by, irreversible, plan_hash, archive_days, archive_until, idempotency_key,"
-        " created_at, atomic, give_up_s) VALUES('new', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?,"
-        " ?)";
+        "INSERT INTO operations(id, operation_group, kind, target, store_url, priority, per_node,"
+        " lanes, wish, wish_by, irreversible, plan_hash, archive_days, archive_until,"
+        " idempotency_key, created_at, atomic, give_up_s)"
+        " VALUES(?, 'new', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
     static const char name[] =
         "UPDATE operations SET operation_group=?, uid=lower(hex(randomblob(16))) WHERE id=?";
     static const char texts[] =
@@ -54,7 +82,7 @@ static enum dr_code insert_operation(struct dr_queue *q, struct put_work *w, str
     char group[DR_NAME_BYTES + 32];
     int64_t until = p->archive_days > 0 ? w->now + (int64_t)p->archive_days * 86400000 : 0;
     enum dr_code rc =
-        dr_q_run(&q->w, err, add, "sssiiiisiiiisiii", p->kind, p->target, p->store_url,
+        dr_q_run(&q->w, err, add, "isssiiiisiiiisiii", w->op_id, p->kind, p->target, p->store_url,
                  (int64_t)p->priority, number_of(p->tuning_json, "per_node"),
                  number_of(p->tuning_json, "lanes"), (int64_t)p->wish, or_empty(p->by),
                  (int64_t)p->is_irreversible, (int64_t)p->plan_hash, (int64_t)p->archive_days,
@@ -62,7 +90,6 @@ static enum dr_code insert_operation(struct dr_queue *q, struct put_work *w, str
     if (rc != DR_OK) {
         return rc;
     }
-    w->op_id = sqlite3_last_insert_rowid(q->w.sql.db);
     (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, w->op_id);
     rc = dr_q_run(&q->w, err, name, "si", group, w->op_id);
     if (rc == DR_OK) {
@@ -171,6 +198,9 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
         if (rc == DR_OK && w->op_id != 0) {
             return DR_OK;
         }
+    }
+    if (rc == DR_OK) {
+        rc = choose_number(q, w, err);
     }
     if (rc == DR_OK) {
         rc = insert_operation(q, w, err);

@@ -122,18 +122,6 @@ enum dr_code dr_queue_cleanup_done(struct dr_queue *q, int64_t cleanup_id,
 /* --- archive -----------------------------------------------------------------------------------
  */
 
-enum dr_code dr_queue_archive_acked(struct dr_queue *q, int64_t step_id, uint64_t *bytes_out,
-                                    struct dr_err *err)
-{
-    static const char sql[] = "SELECT archive_bytes FROM steps WHERE id=?";
-    int64_t bytes = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_int(&q->r, &bytes, 0, err, sql, "i", step_id);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    *bytes_out = (uint64_t)bytes;
-    return rc;
-}
-
 struct expire_work {
     int64_t op_id;
     const char *by;
@@ -167,10 +155,13 @@ enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const ch
 /* --- retention ---------------------------------------------------------------------------------
  */
 
-/* Ended, old, nothing left to clean up, and no archive that could still bring data back. */
+/* Ended, old, nothing left to clean up, and no archive that could still bring data back. An erase
+ * step (kind 0) that has begun may have erased more than it has counted. */
 /* An atomic operation that was stopped half way (wish 3) still holds what it has begun. */
 #define RETAIN_DUE                                                                                 \
-    "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR items_done=0)"         \
+    "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR (items_done=0 AND "    \
+    "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
+    "s.id<first_step+operations.steps AND s.kind=0 AND s.lease_token>0))))"                        \
     " AND NOT (atomic=1 AND wish=3 AND started_at>0)"                                              \
     " AND NOT EXISTS(SELECT 1 FROM cleanups c WHERE c.op_id=operations.id AND c.is_done=0)"
 

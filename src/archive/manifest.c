@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes and reads op-N/manifest.json. No state; any thread. */
+#include "archive/manifest.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "archive/archive_private.h"
+#include "base/json_build.h"
+
+enum { MANIFEST_BYTES_MAX = 1024 * 1024 * 1024, HEX_BYTES = 17 };
+
+void dr_manifest_fini(struct dr_manifest *m)
+{
+    json_decref(m->facts);
+    dr_free(m->objects.at);
+    *m = (struct dr_manifest){0};
+}
+
+char *archive_manifest_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
+{
+    (void)snprintf(name, DR_REPOSITORY_NAME_BYTES, "op-%" PRId64 "/manifest.json", op_id);
+    return name;
+}
+
+static json_t *hex_json(uint64_t number)
+{
+    char text[HEX_BYTES];
+    (void)snprintf(text, sizeof text, "%016" PRIx64, number);
+    return json_string(text);
+}
+
+/* Of the compact text with sorted keys, so that reformatting does not change it. */
+static json_t *checksum_json(const json_t *manifest)
+{
+    char *text = manifest == NULL ? NULL : dr_json_text(manifest);
+    json_t *checksum = text == NULL ? NULL : hex_json(XXH3_64bits(text, strlen(text)));
+    dr_free(text);
+    return checksum;
+}
+
+static json_t *object_json(const struct dr_archive_object *o)
+{
+    return json_pack("{s:o, s:I, s:I, s:I, s:o, s:o}", "name",
+                     json_sprintf("step-%" PRId64 ".dra", o->id), "step", (json_int_t)o->id,
+                     "bytes", (json_int_t)o->bytes, "frames", (json_int_t)o->frames, "items",
+                     o->has_checksum ? json_integer((json_int_t)o->items) : json_null(), "checksum",
+                     o->has_checksum ? hex_json(o->checksum) : json_null());
+}
+
+enum dr_code dr_manifest_save(const struct dr_archive_place *place, const struct dr_manifest *m,
+                              struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    json_t *objects = json_array();
+    for (size_t i = 0; i < m->objects.count; i++) {
+        dr_json_push(&objects, object_json(&m->objects.at[i]));
+    }
+    json_t *j =
+        json_pack("{s:i, s:s, s:s, s:I}", "format", DR_ARCHIVE_VERSION, "installation",
+                  place->installation, "uid", place->op_uid, "operation", (json_int_t)place->op_id);
+    const bool is_short = json_object_update_missing(j, m->facts) != 0;
+    dr_json_put(&j, "objects", objects);
+    dr_json_put(&j, "checksum", checksum_json(j));
+    char *text = j == NULL || is_short ? NULL : dr_json_text_in_order(j);
+    json_decref(j);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    const size_t bytes = strlen(text);
+    text[bytes] = '\n';
+    enum dr_code rc = place->repository.ops->put(
+        &place->repository, archive_manifest_name(place->op_id, name), text, bytes + 1, err);
+    dr_free(text);
+    return rc;
+}
+
+/* DR_CORRUPT comes without a message. */
+static enum dr_code fetch(const struct dr_repository *r, const char *name, json_t **out,
+                          struct dr_err *err)
+{
+    uint64_t bytes = 0;
+    size_t got = 0;
+    enum dr_code rc = r->ops->stat(r, name, &bytes, err);
+    if (rc != DR_OK || bytes > MANIFEST_BYTES_MAX) {
+        return rc != DR_OK ? rc : DR_CORRUPT;
+    }
+    char *text = dr_malloc((size_t)bytes + 1);
+    if (text == NULL) {
+        return dr_fail_nomem(err);
+    }
+    rc = r->ops->get(r, name, 0, text, (size_t)bytes + 1, &got, err);
+    if (rc == DR_OK && got != bytes) {
+        rc = dr_fail(err, DR_BUSY, "%s: was replaced while it was read; try again", name);
+    }
+    if (rc == DR_OK) {
+        rc = dr_json_parse_upto(name, text, got, MANIFEST_BYTES_MAX, out, err);
+    }
+    dr_free(text);
+    return rc == DR_INPUT ? DR_CORRUPT : rc;
+}
+
+static enum dr_code check_checksum(json_t *manifest, struct dr_err *err)
+{
+    json_t *stored = json_incref(json_object_get(manifest, "checksum"));
+    (void)json_object_del(manifest, "checksum");
+    json_t *computed = checksum_json(manifest);
+    enum dr_code rc = json_equal(stored, computed) ? DR_OK : DR_CORRUPT;
+    if (computed == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(stored);
+    json_decref(computed);
+    return rc;
+}
+
+static uint64_t get_count(const json_t *object, const char *key)
+{
+    const json_int_t count = json_integer_value(json_object_get(object, key));
+    return count > 0 ? (uint64_t)count : 0;
+}
+
+static enum dr_code take_objects(struct dr_manifest *m, struct dr_err *err)
+{
+    const json_t *list = json_object_get(m->facts, "objects");
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+        const json_t *j = json_array_get(list, i);
+        const char *checksum = json_string_value(json_object_get(j, "checksum"));
+        const struct dr_archive_object object = {
+            .id = (int64_t)get_count(j, "step"),
+            .bytes = get_count(j, "bytes"),
+            .frames = get_count(j, "frames"),
+            .items = get_count(j, "items"),
+            .checksum = checksum == NULL ? 0 : strtoull(checksum, NULL, 16),
+            .has_checksum = checksum != NULL};
+        rc = dr_archive_objects_add(&m->objects, &object, err);
+    }
+    (void)json_object_del(m->facts, "objects");
+    return rc;
+}
+
+enum dr_code dr_manifest_load(const struct dr_archive_place *place, struct dr_manifest *out,
+                              struct dr_err *err)
+{
+    char name[DR_REPOSITORY_NAME_BYTES];
+    char path[DR_REPOSITORY_PATH_BYTES];
+    const struct dr_repository *r = &place->repository;
+    *out = (struct dr_manifest){0};
+    (void)r->ops->locate(r, archive_manifest_name(place->op_id, name), path, sizeof path);
+    enum dr_code rc = fetch(r, name, &out->facts, err);
+    if (rc == DR_OK) {
+        rc = check_checksum(out->facts, err);
+    }
+    if (rc == DR_OK && get_count(out->facts, "format") != DR_ARCHIVE_VERSION) {
+        rc = dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover", path);
+    }
+    if (rc == DR_OK) {
+        rc = take_objects(out, err);
+    }
+    if (rc != DR_OK) {
+        dr_manifest_fini(out);
+        return rc == DR_CORRUPT ? dr_fail(err, rc, "%s: is damaged", path) : rc;
+    }
+    return archive_is_of_operation(place, out->facts)
+               ? DR_OK
+               : dr_fail(err, DR_CONFLICT,
+                         "%s: belongs to another operation than this one with number %" PRId64
+                         ", so it is left alone; put the right folder there, or move this one away",
+                         path, place->op_id);
+}

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists folders and segments, and reads a segment's totals. No state; any thread. */
+#include "archive/archive_private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "archive/manifest.h"
+#include "base/array.h"
+#include "base/bytes.h"
+
+enum dr_code dr_archive_objects_add(struct dr_archive_objects *list,
+                                    const struct dr_archive_object *object, struct dr_err *err)
+{
+    if (!DR_ARRAY_GROW(list->at, list->count, list->room)) {
+        return dr_fail_nomem(err);
+    }
+    list->at[list->count++] = *object;
+    return DR_OK;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    const struct dr_archive_object *x = a;
+    const struct dr_archive_object *y = b;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_objects *list,
+                                                        int64_t id)
+{
+    const struct dr_archive_object key = {.id = id};
+    return list->count == 0 ? NULL : bsearch(&key, list->at, list->count, sizeof key, compare_ids);
+}
+
+struct listing {
+    struct dr_archive_objects *list;
+    int64_t (*id_of)(const char *name);
+};
+
+static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entry,
+                               struct dr_err *err)
+{
+    const struct listing *l = arg;
+    const struct dr_archive_object object = {.id = l->id_of(entry->name), .bytes = entry->bytes};
+    return object.id == 0 ? DR_OK : dr_archive_objects_add(l->list, &object, err);
+}
+
+static enum dr_code list_sorted(const struct dr_repository *repository, const char *folder,
+                                struct listing l, struct dr_err *err)
+{
+    *l.list = (struct dr_archive_objects){0};
+    enum dr_code rc = repository->ops->list(repository, folder, take_entry, &l, err);
+    if (l.list->count > 0) {
+        qsort(l.list->at, l.list->count, sizeof *l.list->at, compare_ids);
+    }
+    return rc;
+}
+
+enum dr_code dr_archive_list_folders(const struct dr_repository *repository,
+                                     struct dr_archive_objects *out, struct dr_err *err)
+{
+    return list_sorted(repository, "", (struct listing){out, archive_op_of}, err);
+}
+
+enum dr_code dr_archive_list_segments(const struct dr_archive_place *place,
+                                      struct dr_archive_objects *out, struct dr_err *err)
+{
+    char folder[DR_REPOSITORY_NAME_BYTES];
+    return list_sorted(&place->repository, archive_folder_name(place->op_id, folder),
+                       (struct listing){out, archive_step_of}, err);
+}
+
+char *dr_archive_folder_path(const struct dr_archive_place *place, char *text, size_t bytes)
+{
+    char folder[DR_REPOSITORY_NAME_BYTES];
+    folder[strlen(archive_folder_name(place->op_id, folder)) - 1] = '\0';
+    return place->repository.ops->locate(&place->repository, folder, text, bytes);
+}
+
+static enum dr_code read_seal(struct archive_segment *s, struct dr_archive_object *out,
+                              struct dr_err *err)
+{
+    struct archive_record seal;
+    const uint8_t *whole = NULL;
+    if (s->size < ARCHIVE_SEAL_BYTES) {
+        return DR_OK;
+    }
+    enum dr_code rc = archive_peek(s, s->size - ARCHIVE_SEAL_BYTES, &seal, err);
+    if (rc == DR_OK && seal.type == ARCHIVE_SEAL && seal.owner == s->owner &&
+        seal.payload_bytes == ARCHIVE_SEAL_BODY_BYTES) {
+        rc = archive_load(s, s->size - ARCHIVE_SEAL_BYTES, &seal, &whole, err);
+    }
+    if (whole != NULL) {
+        const uint8_t *body = archive_record_payload(&seal, whole);
+        *out = (struct dr_archive_object){.bytes = s->size,
+                                          .frames = seal.sequence,
+                                          .items = dr_get_le(body, 8),
+                                          .checksum = archive_chain(dr_get_le(body + 8, 8), &seal),
+                                          .has_checksum = true};
+    }
+    return rc;
+}
+
+enum dr_code dr_archive_describe(const struct dr_archive_place *place,
+                                 struct dr_archive_object *object, struct dr_err *err)
+{
+    struct archive_segment s;
+    struct dr_archive_object found = {0};
+    const struct dr_archive_known known = {.frames = object->frames, .bytes = object->bytes};
+    archive_segment_init(&s, place, &known);
+    enum dr_code rc = archive_segment_stat(&s, err);
+    if (rc == DR_OK) {
+        rc = read_seal(&s, &found, err);
+    }
+    if (rc == DR_OK && !found.has_checksum && place->op_uid[0] != '\0') {
+        rc = archive_scan(&s, NULL, ARCHIVE_BY_HEADER, err);
+        found = (struct dr_archive_object){.bytes = s.summary.bytes,
+                                           .frames = s.summary.frames,
+                                           .items = s.summary.items,
+                                           .checksum = s.summary.checksum,
+                                           .has_checksum = s.summary.damaged_bytes == 0};
+    }
+    if (rc == DR_OK && found.has_checksum && found.bytes >= known.bytes &&
+        found.frames >= known.frames) {
+        found.id = object->id;
+        *object = found;
+    }
+    archive_segment_fini(&s);
+    if (rc == DR_CONFLICT) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}

@@ -1,0 +1,366 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks the archives: every size, a share of the bytes, expiry, owners and free space. Runs on the
+ * caller's thread.
+ *
+ * The bytes are read in rotation. DIR/archive-check.json says where the next check goes on, and
+ * which frames were damaged. Those are read at every check until they are whole again. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/json_build.h"
+#include "care/health_private.h"
+#include "engine/custody/inventory.h"
+#include "engine/operation/steer.h"
+
+enum {
+    DETAILS_MAX = 1000,
+    REMEMBERED_MAX = 100,
+    SEGMENT_COST_BYTES = 64 * 1024, /* opening one counts as reading this much */
+    SHARE_BYTES_MAX = 1024 * 1024 * 1024,
+    SPACE_WARNING_BYTES = 256 * 1024 * 1024,
+    WHEN_BYTES = 32,
+};
+
+static const dr_wall_ms rotation_ms = 7LL * DR_DAY_MS;
+static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
+
+enum topic { DAMAGED, OVERDUE, ORPHANED, OUTDATED, TOPICS };
+
+static const struct {
+    const char *type;
+    bool is_issue;
+    const char *advice;
+} topics[TOPICS] = {
+    [DAMAGED] = {"damaged_archives", true,
+                 "drover archive verify OPERATION lists the files; restore them from a backup. "
+                 "drover health --recover writes a lost manifest again"},
+    [OVERDUE] = {"overdue_archives", false,
+                 "check that the clock is right, then drover archive expire --due removes them"},
+    [ORPHANED] = {"orphaned_archives", false,
+                  "queue.db does not know these, so drover never removes them; put back a newer "
+                  "queue.db to roll them back, or delete them yourself"},
+    [OUTDATED] = {"outdated_queue", false,
+                  "queue.db is older than these archives; drover run OPERATION or drover rollback "
+                  "OPERATION brings it up to date"},
+};
+
+/* Operations are read newest first, and their steps and frames in order. */
+struct position {
+    json_int_t op_id; /* 0: the beginning */
+    json_int_t step_id, frame;
+};
+
+struct look {
+    struct dr_queue *queue;
+    dr_wall_ms now;
+    struct dr_archive_objects folders; /* `items` is set once an operation has claimed one */
+    json_t *details[TOPICS];
+    uint64_t count[TOPICS];
+    json_t *was_damaged, *is_damaged; /* "OP/STEP": a frame's number */
+    struct position from, next;
+    uint64_t budget_bytes, total_bytes;
+};
+
+static void add_detail(struct look *l, enum topic topic, json_t *detail)
+{
+    if (l->count[topic]++ < DETAILS_MAX) {
+        dr_json_push(&l->details[topic], detail);
+    } else {
+        json_decref(detail);
+    }
+}
+
+static json_t *describe_folder(const struct dr_archive_place *place)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    return json_pack("{s:I, s:o?}", "operation", (json_int_t)place->op_id, "path",
+                     json_string(dr_archive_folder_path(place, path, sizeof path)));
+}
+
+/* --- damage ----------------------------------------------------------------------------------- */
+
+/* The first thing that is wrong with an operation's archive. */
+struct harm {
+    uint64_t segments;
+    int64_t step_id;
+    struct dr_err error;
+};
+
+static bool is_turn_of(const struct look *l, int64_t op_id, int64_t step_id)
+{
+    return l->next.op_id == 0 && (l->from.op_id == 0 || op_id < l->from.op_id ||
+                                  (op_id == l->from.op_id && step_id >= l->from.step_id));
+}
+
+static enum dr_code read_share(struct look *l, const struct dr_inventory *v,
+                               const struct dr_archive_object *expected,
+                               struct dr_archive_portion *portion, struct dr_err *why)
+{
+    struct dr_archive_summary summary = {0};
+    const bool is_resumed = v->place.op_id == l->from.op_id && expected->id == l->from.step_id;
+    *portion = (struct dr_archive_portion){.frame = is_resumed ? (uint64_t)l->from.frame : 0,
+                                           .bytes = l->budget_bytes};
+    enum dr_code rc =
+        portion->bytes == 0 ? DR_OK : dr_inventory_check(v, expected, portion, &summary, why);
+    if (rc == DR_OK && (l->budget_bytes == 0 || portion->frame < summary.frames)) {
+        l->next = (struct position){v->place.op_id, expected->id, (json_int_t)portion->frame};
+    }
+    l->budget_bytes = portion->bytes > SEGMENT_COST_BYTES ? portion->bytes - SEGMENT_COST_BYTES : 0;
+    return rc;
+}
+
+static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
+                                  const struct dr_archive_object *expected, struct harm *harm,
+                                  struct dr_err *err)
+{
+    char key[2 * WHEN_BYTES];
+    struct dr_archive_summary summary;
+    struct dr_err why = {0};
+    (void)snprintf(key, sizeof key, "%" PRId64 "/%" PRId64, v->place.op_id, expected->id);
+    const json_t *remembered = json_object_get(l->was_damaged, key);
+    const struct dr_archive_object *found = dr_archive_objects_find(&v->found, expected->id);
+    struct dr_archive_portion portion = {.frame = (uint64_t)json_integer_value(remembered),
+                                         .bytes = 1};
+    const bool is_short = found == NULL || found->bytes < expected->bytes;
+    const bool is_resized = is_short || (found->bytes > expected->bytes && expected->has_checksum);
+    enum dr_code rc = remembered != NULL || is_resized
+                          ? dr_inventory_check(v, expected, &portion, &summary, &why)
+                          : DR_OK;
+    l->total_bytes += (found == NULL ? 0 : found->bytes) + SEGMENT_COST_BYTES;
+    if (rc == DR_OK && is_turn_of(l, v->place.op_id, expected->id)) {
+        rc = read_share(l, v, expected, &portion, &why);
+    }
+    if (!dr_inventory_is_damage(rc)) {
+        return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    }
+    if (harm->segments++ == 0) {
+        harm->step_id = expected->id;
+        harm->error = why;
+    }
+    if (!is_short && json_object_size(l->is_damaged) < REMEMBERED_MAX) {
+        dr_json_put(&l->is_damaged, key, json_integer((json_int_t)portion.damaged_frame));
+    }
+    return DR_OK;
+}
+
+/* Somebody may have removed it on purpose during this check. */
+static bool is_still_kept(const struct look *l, int64_t op_id)
+{
+    struct dr_op op;
+    enum dr_code rc = dr_queue_op(l->queue, op_id, &op, NULL);
+    return rc == DR_OK ? !op.is_archive_expired : rc != DR_NOT_FOUND;
+}
+
+static void tell_harm(struct look *l, const struct dr_archive_place *place, const struct harm *harm)
+{
+    if (harm->error.code == DR_OK || !is_still_kept(l, place->op_id)) {
+        return;
+    }
+    json_t *detail = describe_folder(place);
+    json_t *error = json_string(harm->error.msg);
+    dr_json_put(&detail, "segments", json_integer((json_int_t)harm->segments));
+    dr_json_put(&detail, "step", harm->step_id == 0 ? json_null() : json_integer(harm->step_id));
+    dr_json_put(&detail, "error", error != NULL ? error : json_null());
+    add_detail(l, DAMAGED, detail);
+}
+
+static enum dr_code check_contents(struct look *l, const struct dr_inventory *v, struct dr_err *err)
+{
+    struct harm harm = {.error = v->manifest_error};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < v->expected.count; i++) {
+        rc = check_segment(l, v, &v->expected.at[i], &harm, err);
+    }
+    tell_harm(l, &v->place, &harm);
+    return rc;
+}
+
+/* --- owners and expiry ------------------------------------------------------------------------ */
+
+static bool has_own_segment(const struct dr_inventory *v)
+{
+    struct dr_archive_place place = v->place;
+    for (size_t i = 0; i < v->expected.count; i++) {
+        place.step_id = v->expected.at[i].id;
+        if (dr_archive_objects_find(&v->found, place.step_id) != NULL &&
+            dr_archive_check_owner(&place, NULL) != DR_CONFLICT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
+                                  const struct dr_inventory *v, struct dr_err *err)
+{
+    char when[WHEN_BYTES];
+    const bool is_kept = op->archive_until != 0 && !op->is_archive_expired;
+    const bool is_late = op->is_archive_expired || dr_custody_is_due(op, l->now - grace_ms);
+    if (v->strangers > 0 || (!is_kept && v->found.count > 0 && !has_own_segment(v))) {
+        add_detail(l, ORPHANED, describe_folder(&v->place));
+    }
+    if (is_kept && v->is_queue_behind) {
+        add_detail(l, OUTDATED, describe_folder(&v->place));
+    } else if (is_late && has_own_segment(v)) {
+        json_t *detail = describe_folder(&v->place);
+        dr_json_put(&detail, "until",
+                    json_string(dr_wall_text(op->archive_until, when, sizeof when)));
+        add_detail(l, OVERDUE, detail);
+    }
+    return is_kept && !dr_custody_is_due(op, l->now) ? check_contents(l, v, err) : DR_OK;
+}
+
+static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct look *l = arg;
+    struct dr_inventory v;
+    struct harm harm = {0};
+    const struct dr_archive_object *folder = dr_archive_objects_find(&l->folders, op->id);
+    if (folder != NULL) {
+        l->folders.at[folder - l->folders.at].items = 1;
+    } else if (op->archive_until == 0 || op->is_archive_expired || op->started_at == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_inventory_take(l->queue, op, &v, &harm.error);
+    if (rc == DR_OK) {
+        rc = judge_archive(l, op, &v, err);
+    } else if (dr_inventory_is_damage(rc)) {
+        tell_harm(l, &v.place, &harm);
+        rc = DR_OK;
+    } else {
+        (void)dr_fail(err, rc, "%s", harm.error.msg);
+    }
+    dr_inventory_fini(&v);
+    return rc;
+}
+
+static void tell_orphan(struct look *l, int64_t op_id)
+{
+    static const char *const shown[] = {"kind", "target", "store", "created_at", "expires_at"};
+    const struct dr_archive_place place = {.repository = dr_custody_repository(l->queue),
+                                           .op_id = op_id};
+    struct dr_manifest manifest;
+    json_t *detail = describe_folder(&place);
+    enum dr_code rc = dr_manifest_load(&place, &manifest, NULL);
+    for (size_t i = 0; (rc == DR_OK || rc == DR_CONFLICT) && i < sizeof shown / sizeof *shown;
+         i++) {
+        json_t *value = json_object_get(manifest.facts, shown[i]);
+        dr_json_put(&detail, shown[i], value == NULL ? json_null() : json_incref(value));
+    }
+    dr_manifest_fini(&manifest);
+    add_detail(l, ORPHANED, detail);
+}
+
+/* The folders are listed first, so that none is newer than the list of operations. */
+static enum dr_code look_at_archives(struct look *l, struct dr_err *err)
+{
+    const struct dr_repository repository = dr_custody_repository(l->queue);
+    enum dr_code rc = dr_archive_list_folders(&repository, &l->folders, err);
+    if (dr_inventory_is_damage(rc)) { /* each operation with an archive will say so */
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = dr_each_op(l->queue, look_at_op, l, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < l->folders.count; i++) {
+        if (l->folders.at[i].items == 0) {
+            tell_orphan(l, l->folders.at[i].id);
+        }
+    }
+    return rc;
+}
+
+/* --- the rotation ----------------------------------------------------------------------------- */
+
+#define STATE_FORMAT "{s:I, s:I, s:I, s:I, s:I, s:O}"
+
+/* The share grows with the time since the last check, so that a rotation takes about a week. */
+static void load_state(struct look *l, const char *path)
+{
+    json_t *state = NULL;
+    json_int_t at = 0;
+    json_int_t bytes = 0;
+    if (access(path, F_OK) == 0 && dr_json_load(path, &state, NULL) == DR_OK &&
+        json_unpack(state, STATE_FORMAT, "at", &at, "bytes", &bytes, "operation", &l->from.op_id,
+                    "step", &l->from.step_id, "frame", &l->from.frame, "damaged",
+                    &l->was_damaged) == 0) {
+        const double share = (double)bytes * ((double)l->now - (double)at) / (double)rotation_ms;
+        if (share > (double)l->budget_bytes) {
+            l->budget_bytes = share < SHARE_BYTES_MAX ? (uint64_t)share : SHARE_BYTES_MAX;
+        }
+    }
+    json_decref(state);
+}
+
+/* A folder that is full or read-only is still checked, always from the same position. */
+static void save_state(const struct look *l, const char *path)
+{
+    if (l->from.op_id == 0 && l->next.op_id == 0 &&
+        json_object_size(l->was_damaged) + json_object_size(l->is_damaged) == 0) {
+        return;
+    }
+    json_t *state = json_pack(STATE_FORMAT, "at", (json_int_t)l->now, "bytes",
+                              (json_int_t)l->total_bytes, "operation", l->next.op_id, "step",
+                              l->next.step_id, "frame", l->next.frame, "damaged", l->is_damaged);
+    char *text = state == NULL ? NULL : dr_json_text(state);
+    enum dr_code ignored =
+        text == NULL ? DR_NOMEM : dr_file_replace(path, text, strlen(text), NULL);
+    (void)ignored;
+    dr_free(text);
+    json_decref(state);
+}
+
+/* --- all of it -------------------------------------------------------------------------------- */
+
+static enum dr_code look_at_space(struct dr_queue *q, struct dr_health_report *r,
+                                  struct dr_err *err)
+{
+    const struct dr_repository repository = dr_custody_repository(q);
+    uint64_t bytes = 0;
+    uint64_t other = 0;
+    if (dr_disk_free(dr_queue_data_dir(q), &bytes, NULL) != DR_OK) {
+        bytes = UINT64_MAX;
+    }
+    if (repository.ops->space != NULL &&
+        repository.ops->space(&repository, &other, NULL) == DR_OK && other < bytes) {
+        bytes = other;
+    }
+    return dr_finding_add(r, "low_disk_space", bytes < DR_CUSTODY_FREE_BYTES_MIN,
+                          bytes < SPACE_WARNING_BYTES,
+                          json_pack("[{s:o?, s:I}]", "path", json_string(dr_queue_data_dir(q)),
+                                    "free_bytes", (json_int_t)bytes),
+                          "free space in the data folder, or operations will wait for it; drover "
+                          "archive list shows the archives' sizes",
+                          err);
+}
+
+enum dr_code dr_findings_of_archives(struct dr_queue *q, uint64_t share_bytes,
+                                     struct dr_health_report *r, struct dr_err *err)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    struct look l = {
+        .queue = q, .now = r->at, .is_damaged = json_object(), .budget_bytes = share_bytes};
+    (void)snprintf(path, sizeof path, "%s/archive-check.json", dr_queue_data_dir(q));
+    for (int t = 0; t < TOPICS; t++) {
+        l.details[t] = json_array();
+    }
+    load_state(&l, path);
+    enum dr_code rc = look_at_archives(&l, err);
+    if (rc == DR_OK) {
+        save_state(&l, path);
+    }
+    for (int t = 0; t < TOPICS; t++) {
+        if (rc == DR_OK) {
+            rc = dr_finding_add(r, topics[t].type, topics[t].is_issue, l.count[t],
+                                json_incref(l.details[t]), topics[t].advice, err);
+        }
+        json_decref(l.details[t]);
+    }
+    json_decref(l.was_damaged);
+    json_decref(l.is_damaged);
+    dr_free(l.folders.at);
+    return rc == DR_OK ? look_at_space(q, r, err) : rc;
+}

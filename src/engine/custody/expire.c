@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides when an archive expires, and removes it. Any thread. */
+#include "engine/custody/custody_private.h"
+
+#include "base/fault.h"
+#include "engine/custody/inventory.h"
+#include "engine/operation/steer.h"
+
+static const dr_wall_ms overdue_ms_max = 366LL * DR_DAY_MS;
+static const int64_t jump_ms_min = 60LL * 60 * 1000;
+static const dr_mono_ms distrust_ms = DR_DAY_MS;
+
+bool dr_custody_has_ended(const struct dr_op *op)
+{
+    return dr_op_status_is_final(op->status) || dr_op_is_incomplete(op);
+}
+
+bool dr_custody_is_due(const struct dr_op *op, dr_wall_ms now)
+{
+    return op->archive_until > 0 && op->archive_until <= now && dr_custody_has_ended(op);
+}
+
+/* Segments of format 1 do not name their operation, but those of other steps are not its own. */
+static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *bytes_out,
+                                     struct dr_err *err)
+{
+    struct dr_archive_place place = v->place;
+    for (size_t i = 0; i < v->expected.count; i++) {
+        place.step_id = v->expected.at[i].id;
+        const struct dr_archive_object *found = dr_archive_objects_find(&v->found, place.step_id);
+        enum dr_code rc = dr_archive_discard(&place, err);
+        if (rc != DR_OK && rc != DR_CONFLICT) {
+            return rc;
+        }
+        *bytes_out += rc == DR_OK && found != NULL ? found->bytes : 0;
+    }
+    dr_err_clear(err);
+    return DR_OK;
+}
+
+/* The queue forbids rollbacks first. A crash after that only leaves files for the next time. */
+static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const struct dr_inventory *v,
+                           const char *by, uint64_t *bytes_out, struct dr_err *err)
+{
+    enum dr_code rc = op->is_archive_expired ? DR_OK : dr_queue_archive_expire(q, op->id, by, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_fault_mark("archive.expired");
+    custody_lock();
+    rc = op->uid[0] == '\0' && v->strangers > 0 ? remove_own_steps(v, bytes_out, err)
+                                                : dr_archive_remove(&v->place, bytes_out, err);
+    custody_unlock();
+    return rc;
+}
+
+enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
+                               uint64_t *bytes_out, struct dr_err *err)
+{
+    struct dr_inventory v;
+    *bytes_out = 0;
+    enum dr_code rc = dr_inventory_take(q, op, &v, err);
+    if (rc == DR_OK) {
+        rc = expire(q, op, &v, by, bytes_out, err);
+    }
+    dr_inventory_fini(&v);
+    return rc;
+}
+
+struct sweep {
+    struct dr_queue *queue;
+    const struct dr_expiry *expiry;
+    struct dr_archive_objects folders;
+};
+
+static bool is_chosen(const struct sweep *s, const struct dr_op *op)
+{
+    const struct dr_expiry *x = s->expiry;
+    if (op->is_archive_expired) {
+        return dr_archive_objects_find(&s->folders, op->id) != NULL;
+    }
+    /* A change that was stopped half way still needs its rollback. */
+    const bool needs_person = x->now - op->archive_until > overdue_ms_max ||
+                              (op->is_atomic && op->status == DR_O_STOPPED);
+    return dr_custody_is_due(op, x->now) && op->id != x->spared_op &&
+           !(x->is_automatic && needs_person);
+}
+
+/* A queue from a backup may have an expiry that was put off since. */
+static bool is_put_off(const struct sweep *s, const struct dr_inventory *v)
+{
+    return v->is_queue_behind &&
+           json_integer_value(json_object_get(v->manifest.facts, "expires_ms")) > s->expiry->now;
+}
+
+static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_err *err)
+{
+    const struct sweep *s = arg;
+    const struct dr_expiry *x = s->expiry;
+    struct dr_inventory v = {0};
+    struct dr_err failure = {0};
+    struct dr_op op;
+    uint64_t bytes = 0;
+    /* Read again: removing the archives before it may have taken long. */
+    if (!is_chosen(s, listed) || dr_queue_op(s->queue, listed->id, &op, NULL) != DR_OK ||
+        !is_chosen(s, &op)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_inventory_take(s->queue, &op, &v, &failure);
+    const bool is_kept = rc == DR_OK && !op.is_archive_expired && is_put_off(s, &v);
+    const bool is_news = !op.is_archive_expired || v.found.count > v.strangers;
+    if (rc == DR_OK && !is_kept && !x->is_dry_run) {
+        rc = expire(s->queue, &op, &v, x->by, &bytes, &failure);
+    }
+    dr_inventory_fini(&v);
+    if (rc == DR_OK && (is_kept || !is_news)) {
+        return DR_OK;
+    }
+    return x->tell(x->arg, &op, bytes, rc == DR_OK ? NULL : &failure, err);
+}
+
+enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *expiry,
+                                   struct dr_err *err)
+{
+    const struct dr_repository repository = dr_custody_repository(q);
+    struct sweep s = {.queue = q, .expiry = expiry};
+    enum dr_code rc = dr_archive_list_folders(&repository, &s.folders, err);
+    if (rc == DR_OK) {
+        rc = dr_each_op(q, sweep_op, &s, err);
+    }
+    dr_free(s.folders.at);
+    return rc;
+}
+
+bool dr_custody_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_mono_ms mono)
+{
+    const int64_t offset = wall - mono;
+    if (!watch->is_set || offset - watch->offset < jump_ms_min ||
+        (watch->jumped_at != 0 && mono - watch->jumped_at >= distrust_ms)) {
+        *watch = (struct dr_clock_watch){.is_set = true, .offset = offset};
+        return true;
+    }
+    watch->jumped_at = watch->jumped_at == 0 ? mono : watch->jumped_at;
+    return false;
+}
+
+static enum dr_code log_expiry(void *arg, const struct dr_op *op, uint64_t bytes,
+                               const struct dr_err *failure, struct dr_err *err)
+{
+    (void)err;
+    if (failure != NULL) {
+        dr_log(arg, DR_LOG_WARN, "an expired archive could not be removed", "op=%" PRId64 " why=%s",
+               op->id, failure->msg);
+    } else {
+        dr_log(arg, DR_LOG_INFO, "archive expired", "op=%" PRId64 " bytes=%" PRIu64, op->id, bytes);
+    }
+    return DR_OK;
+}
+
+void dr_custody_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log)
+{
+    struct dr_err err = {0};
+    const struct dr_expiry expiry = {.now = dr_wall_now(),
+                                     .by = DR_BY_GUARD,
+                                     .is_automatic = true,
+                                     .spared_op = spared_op,
+                                     .tell = log_expiry,
+                                     .arg = log};
+    if (dr_custody_expire_due(q, &expiry, &err) != DR_OK) {
+        dr_log_err(log, DR_LOG_WARN, "expired archives could not be removed", &err);
+    }
+}

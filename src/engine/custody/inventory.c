@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Joins three views of an archive: the folder, the manifest and the queue. Either of the last two
+ * may be the older one, so a segment must have whatever one of them has seen. Any thread. */
+#include "engine/custody/inventory.h"
+
+#include <string.h>
+
+#include "engine/queue/archives.h"
+
+enum { STEPS_PER_PAGE = 256 };
+
+void dr_inventory_fini(struct dr_inventory *v)
+{
+    dr_free(v->found.at);
+    dr_free(v->expected.at);
+    dr_manifest_fini(&v->manifest);
+}
+
+bool dr_inventory_is_damage(enum dr_code rc)
+{
+    return rc != DR_OK && rc != DR_NOMEM && rc != DR_BUSY;
+}
+
+static enum dr_code load_manifest(struct dr_queue *q, struct dr_inventory *v, struct dr_err *err)
+{
+    int64_t due = 0;
+    const int64_t op_id = v->place.op_id;
+    enum dr_code rc = dr_queue_find_manifest_due(q, op_id, op_id + 1, &due, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_manifest_load(&v->place, &v->manifest, &v->manifest_error);
+    if (rc == DR_OK) {
+        return DR_OK;
+    }
+    dr_manifest_fini(&v->manifest);
+    v->manifest_error.code = rc;
+    if (rc == DR_NOMEM) {
+        return dr_fail_nomem(err);
+    }
+    if (rc == DR_BUSY || (rc == DR_NOT_FOUND && (due != 0 || v->found.count == 0))) {
+        dr_err_clear(&v->manifest_error); /* it is being written, or has nothing to describe */
+    }
+    return DR_OK;
+}
+
+static json_int_t get_fact(const struct dr_inventory *v, const char *key)
+{
+    return json_integer_value(json_object_get(v->manifest.facts, key));
+}
+
+static bool was_done(const struct dr_inventory *v)
+{
+    const char *status = json_string_value(json_object_get(v->manifest.facts, "status"));
+    return status != NULL && strcmp(status, dr_op_status_name(DR_O_DONE)) == 0;
+}
+
+static bool is_own(const struct dr_inventory *v, int64_t step_id)
+{
+    struct dr_archive_place place = v->place;
+    place.step_id = step_id;
+    return dr_archive_check_owner(&place, NULL) != DR_CONFLICT;
+}
+
+static enum dr_code take_step(struct dr_inventory *v, const struct dr_op *op,
+                              const struct dr_queue_segment *step, struct dr_err *err)
+{
+    const bool is_found = dr_archive_objects_find(&v->found, step->step_id) != NULL;
+    const struct dr_archive_object *listed =
+        dr_archive_objects_find(&v->manifest.objects, step->step_id);
+    /* A step that has acknowledged nothing may write its segment anew when it runs again. */
+    const bool is_binding = step->bytes > 0 || !step->was_leased ||
+                            (op->ended_at != 0 && op->ended_at == get_fact(v, "ended_ms"));
+    struct dr_archive_object expected = {
+        .id = step->step_id, .bytes = step->bytes, .frames = step->frames};
+    if (listed != NULL && is_binding && listed->bytes >= step->bytes) {
+        expected = *listed;
+    }
+    v->strangers -= is_found;
+    if (!step->was_leased && !v->is_queue_behind) {
+        v->is_queue_behind = was_done(v) || (is_found && is_own(v, step->step_id));
+    }
+    return is_found || expected.bytes > 0 ? dr_archive_objects_add(&v->expected, &expected, err)
+                                          : DR_OK;
+}
+
+static enum dr_code take_steps(struct dr_queue *q, const struct dr_op *op, struct dr_inventory *v,
+                               struct dr_err *err)
+{
+    struct dr_queue_segment page[STEPS_PER_PAGE];
+    uint32_t count = STEPS_PER_PAGE;
+    enum dr_code rc = DR_OK;
+    for (int64_t after = 0; rc == DR_OK && count == STEPS_PER_PAGE;) {
+        rc = dr_queue_segments(q, op->id, after, page, STEPS_PER_PAGE, &count, err);
+        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+            rc = take_step(v, op, &page[i], err);
+            after = page[i].step_id;
+        }
+    }
+    return rc;
+}
+
+/* The queue is read last, so a step that runs meanwhile does not make it look older. */
+enum dr_code dr_inventory_take(struct dr_queue *q, const struct dr_op *op, struct dr_inventory *out,
+                               struct dr_err *err)
+{
+    *out = (struct dr_inventory){.place = dr_custody_place(q, op)};
+    enum dr_code rc = dr_archive_list_segments(&out->place, &out->found, err);
+    out->strangers = out->found.count;
+    if (rc == DR_OK) {
+        rc = load_manifest(q, out, err);
+    }
+    out->is_queue_behind = op->ended_at != 0 && get_fact(out, "ended_ms") > op->ended_at &&
+                           get_fact(out, "items_done") > (json_int_t)op->items_done;
+    return rc == DR_OK ? take_steps(q, op, out, err) : rc;
+}
+
+enum dr_code dr_inventory_check(const struct dr_inventory *v,
+                                const struct dr_archive_object *expected,
+                                struct dr_archive_portion *portion,
+                                struct dr_archive_summary *summary_out, struct dr_err *err)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    const struct dr_archive_known known = {.frames = expected->frames, .bytes = expected->bytes};
+    struct dr_archive_place place = v->place;
+    place.step_id = expected->id;
+    enum dr_code rc = dr_archive_verify_part(&place, &known, portion, summary_out, err);
+    if (rc == DR_OK && expected->has_checksum &&
+        summary_out->known_checksum != expected->checksum) {
+        rc = dr_fail(
+            err, DR_CORRUPT,
+            "%s: does not have the checksum in the manifest; restore the file from a backup",
+            dr_archive_path(&place, path, sizeof path));
+    }
+    return rc;
+}
+
+enum dr_code dr_custody_catch_up(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+{
+    struct dr_inventory v;
+    if (op->archive_until == 0 || op->is_archive_expired ||
+        op->count[DR_S_CREATED] + op->count[DR_S_CANCELLED] == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_inventory_take(q, op, &v, err);
+    if (rc == DR_OK && v.is_queue_behind) {
+        rc = dr_queue_assume_begun(q, op->id, err);
+    } else if (dr_inventory_is_damage(rc)) { /* steps that need the folder will say so */
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    dr_inventory_fini(&v);
+    return rc;
+}

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes an operation's manifest from the queue and from the seals of its segments. Runs in the
+ * owner of the data folder, on any thread. */
+#include <pthread.h>
+#include <string.h>
+
+#include "base/fault.h"
+#include "base/json_build.h"
+#include "base/secret.h"
+#include "engine/custody/custody_private.h"
+#include "engine/custody/inventory.h"
+#include "engine/queue/archives.h"
+
+enum { WHEN_BYTES = 32, HIDING_ROOM_BYTES = 64 };
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+
+void custody_lock(void)
+{
+    (void)pthread_mutex_lock(&mutex);
+}
+
+void custody_unlock(void)
+{
+    (void)pthread_mutex_unlock(&mutex);
+}
+
+/* Hides the passwords in every text. The depth is limited by the parser. False: out of memory. */
+static bool hide_secrets(json_t *j) // NOLINT(misc-no-recursion)
+{
+    const char *key = NULL;
+    json_t *value = NULL;
+    bool is_fine = true;
+    json_object_foreach(j, key, value)
+    {
+        is_fine = is_fine && hide_secrets(value);
+    }
+    for (size_t i = 0; i < json_array_size(j); i++) {
+        is_fine = is_fine && hide_secrets(json_array_get(j, i));
+    }
+    if (!json_is_string(j) || !dr_secret_is_in(json_string_value(j))) {
+        return is_fine;
+    }
+    const size_t bytes = json_string_length(j);
+    const size_t room = 2 * bytes + HIDING_ROOM_BYTES;
+    char *text = dr_malloc(room);
+    is_fine = text != NULL &&
+              json_string_set(j, dr_secret_hide(json_string_value(j), bytes, text, room)) == 0;
+    dr_free(text);
+    return is_fine;
+}
+
+/* JSON's null for a text that is missing or cannot be parsed. NULL when memory is short. */
+static json_t *parse_stored(const char *text)
+{
+    json_t *j = NULL;
+    enum dr_code rc = text == NULL
+                          ? DR_INPUT
+                          : dr_json_parse_upto("queue", text, strlen(text), strlen(text), &j, NULL);
+    return rc == DR_OK ? j : rc == DR_NOMEM ? NULL : json_null();
+}
+
+static json_t *when_json(dr_wall_ms at)
+{
+    char text[WHEN_BYTES];
+    return at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text));
+}
+
+/* A name that was cut inside a character is left out. */
+static json_t *name_json(const char *name)
+{
+    json_t *j = json_string(name);
+    return j != NULL ? j : json_null();
+}
+
+static json_t *describe_op(const struct dr_op *op, const struct dr_store_identity *store)
+{
+    char url[DR_URL_BYTES];
+    const dr_wall_ms expiry = op->ended_at == 0 ? 0 : op->archive_until;
+    return json_pack(
+        "{s:s, s:o, s:s, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:o, s:o, s:o}", "kind", op->kind,
+        "target", name_json(op->target), "status", dr_op_status_name(op->status), "created_at",
+        when_json(op->created_at), "ended_at", when_json(op->ended_at), "expires_at",
+        when_json(expiry), "ended_ms", (json_int_t)op->ended_at, "expires_ms", (json_int_t)expiry,
+        "items_done", (json_int_t)op->items_done, "items_undone", (json_int_t)op->items_undone,
+        "store", name_json(dr_secret_hide_url(op->store_url, url, sizeof url)), "database",
+        name_json(store->database), "hosts", name_json(store->hosts));
+}
+
+static void add_texts(json_t **facts, const char *request, const char *summary)
+{
+    json_t *job = parse_stored(request);
+    json_t *plan = parse_stored(summary);
+    json_t *note = json_object_get(job, "note");
+    if (json_object_get(job, "store") != NULL) {
+        dr_json_put(&job, "store", json_incref(json_object_get(*facts, "store")));
+    }
+    dr_json_put(facts, "note", job != NULL && note != NULL ? json_incref(note) : json_null());
+    dr_json_put(facts, "job", job);
+    (void)json_object_del(plan, "asked_hash"); /* a hash of the job with its password */
+    dr_json_put(facts, "plan", plan);
+}
+
+static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, json_t **out,
+                                 struct dr_err *err)
+{
+    struct dr_undo_facts undo = {0};
+    char *request = NULL;
+    char *summary = NULL;
+    json_t *commands = NULL;
+    enum dr_code rc = dr_queue_undo_facts(q, op->id, &undo, err);
+    if (rc == DR_OK) {
+        rc = dr_queue_texts(q, op->id, &request, &summary, NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_undo_commands(q, op->id, &commands, err);
+    }
+    if (rc == DR_OK) {
+        *out = describe_op(op, &undo.store);
+        add_texts(out, request, summary);
+        dr_json_put(out, "commands", json_incref(commands));
+        rc = *out != NULL && hide_secrets(*out) ? DR_OK : dr_fail_nomem(err);
+    }
+    json_decref(commands);
+    json_decref(undo.fit);
+    dr_free(request);
+    dr_free(summary);
+    return rc;
+}
+
+/* Only segments that have grown are looked at, so a loss is never recorded as the new truth. */
+static enum dr_code describe_segments(struct dr_inventory *v, struct dr_err *err)
+{
+    struct dr_archive_place place = v->place;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < v->expected.count; i++) {
+        struct dr_archive_object *object = &v->expected.at[i];
+        const struct dr_archive_object *found = dr_archive_objects_find(&v->found, object->id);
+        place.step_id = object->id;
+        if (found != NULL && (found->bytes > object->bytes || !object->has_checksum)) {
+            rc = dr_archive_describe(&place, object, err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code write_manifest(struct dr_queue *q, const struct dr_op *op,
+                                   struct dr_inventory *v, struct dr_err *err)
+{
+    json_t *facts = NULL;
+    const enum dr_code found = v->manifest_error.code;
+    if (found != DR_OK && found != DR_NOT_FOUND && found != DR_CORRUPT) {
+        return dr_fail(err, found, "%s", v->manifest_error.msg);
+    }
+    enum dr_code rc = op->ended_at == 0 ? DR_OK : describe_segments(v, err);
+    if (rc == DR_OK) {
+        rc = gather_facts(q, op, &facts, err);
+    }
+    if (rc == DR_OK) {
+        dr_fault_mark("manifest.before");
+        rc = dr_manifest_save(&v->place, &(struct dr_manifest){facts, v->expected}, err);
+    }
+    json_decref(facts);
+    return rc;
+}
+
+enum occasion {
+    BEFORE_ARCHIVING,
+    WHEN_DUE, /* makes no folder, and gives up on a folder that is another's */
+    TO_REPAIR,
+};
+
+static enum dr_code record(struct dr_queue *q, int64_t op_id, enum occasion occasion,
+                           struct dr_err *err)
+{
+    struct dr_op op;
+    struct dr_inventory v = {0};
+    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
+    if (rc != DR_OK || op.is_archive_expired) {
+        return rc;
+    }
+    rc = dr_inventory_take(q, &op, &v, err);
+    const bool is_empty = v.found.count == 0 && v.manifest.facts == NULL;
+    const bool is_wanted =
+        occasion == BEFORE_ARCHIVING ||
+        (occasion == TO_REPAIR ? v.manifest_error.code != DR_OK
+                               : v.manifest_error.code != DR_CONFLICT && !is_empty);
+    if (rc == DR_OK && is_wanted) {
+        rc = write_manifest(q, &op, &v, err);
+    }
+    if (rc == DR_OK && (is_wanted || (occasion == WHEN_DUE && op.ended_at != 0))) {
+        rc = dr_queue_note_manifest(q, &op, err);
+    }
+    dr_inventory_fini(&v);
+    return rc;
+}
+
+static enum dr_code record_next(struct dr_queue *q, int64_t from, int64_t upto,
+                                enum occasion occasion, int64_t *op_id_out, struct dr_err *err)
+{
+    enum dr_code rc = dr_queue_find_manifest_due(q, from, upto, op_id_out, err);
+    if (rc != DR_OK || *op_id_out == 0) {
+        return rc;
+    }
+    int64_t due = 0;
+    custody_lock();
+    rc = dr_queue_find_manifest_due(q, *op_id_out, *op_id_out + 1, &due, err);
+    if (rc == DR_OK && due != 0) { /* no other thread was faster */
+        rc = record(q, due, occasion, err);
+    }
+    custody_unlock();
+    return rc;
+}
+
+enum dr_code dr_custody_begin(struct dr_queue *q, const struct dr_lease *l, struct dr_err *err)
+{
+    int64_t op_id = 0;
+    return l->is_undo || l->kind != DR_STEP_ERASE
+               ? DR_OK
+               : record_next(q, l->op_id, l->op_id + 1, BEFORE_ARCHIVING, &op_id, err);
+}
+
+enum dr_code dr_custody_record(struct dr_queue *q, struct dr_err *err)
+{
+    enum dr_code first = DR_OK;
+    int64_t op_id = 0;
+    do {
+        const int64_t from = op_id + 1;
+        op_id = 0;
+        enum dr_code rc =
+            record_next(q, from, INT64_MAX, WHEN_DUE, &op_id, first == DR_OK ? err : NULL);
+        first = first == DR_OK ? rc : first;
+    } while (op_id != 0);
+    return first;
+}
+
+enum dr_code dr_custody_repair(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    custody_lock();
+    enum dr_code rc = record(q, op_id, TO_REPAIR, err);
+    custody_unlock();
+    return rc;
+}

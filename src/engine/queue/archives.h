@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the queue knows about archives, for engine/custody. Any process, any thread. */
+#ifndef DR_ENGINE_QUEUE_ARCHIVES_H
+#define DR_ENGINE_QUEUE_ARCHIVES_H
+
+#include "engine/queue/queue.h"
+
+struct dr_queue_segment {
+    int64_t step_id;
+    uint64_t bytes, frames; /* acknowledged; 0 for a step that archives nothing */
+    bool was_leased;        /* ever, as far as this queue knows */
+};
+/* One for each step of the operation with an id above `after`, by id. */
+DR_MUST enum dr_code dr_queue_segments(struct dr_queue *q, int64_t op_id, int64_t after,
+                                       struct dr_queue_segment *segment, uint32_t max,
+                                       uint32_t *count_out, struct dr_err *err);
+/* The steps besides erasing and verifying that have a rollback command, as a JSON array of
+ * {"step", "stage", "node", "title", "command", "rollback"}. Release it with json_decref. */
+DR_MUST enum dr_code dr_queue_undo_commands(struct dr_queue *q, int64_t op_id, json_t **out,
+                                            struct dr_err *err);
+
+/* The first operation with an id from `from` up to `upto` that keeps an archive, and has begun,
+ * ended or resumed since its manifest was written. *op_id_out is 0 when there is none. */
+DR_MUST enum dr_code dr_queue_find_manifest_due(struct dr_queue *q, int64_t from, int64_t upto,
+                                                int64_t *op_id_out, struct dr_err *err);
+/* Records that the manifest describes `op` as it was read. Durable. */
+DR_MUST enum dr_code dr_queue_note_manifest(struct dr_queue *q, const struct dr_op *op,
+                                            struct dr_err *err);
+/* The operation has run further than this queue knows. A rollback then also undoes the steps that
+ * were never leased. Durable; in the audit. */
+DR_MUST enum dr_code dr_queue_assume_begun(struct dr_queue *q, int64_t op_id, struct dr_err *err);
+
+#endif

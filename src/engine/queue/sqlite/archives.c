@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and records what the queue knows about archives. Writes run inside a committer job. */
+#include "engine/queue/archives.h"
+
+#include "base/json_build.h"
+#include "engine/queue/sqlite/queue_private.h"
+
+enum dr_code dr_queue_segments(struct dr_queue *q, int64_t op_id, int64_t after,
+                               struct dr_queue_segment *segment, uint32_t max, uint32_t *count_out,
+                               struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT id, archive_bytes, archive_frames, lease_token>0 FROM steps WHERE"
+        " id > max(?2, (SELECT first_step - 1 FROM operations WHERE id=?1)) AND"
+        " id < (SELECT first_step + steps FROM operations WHERE id=?1) ORDER BY id LIMIT ?3";
+    sqlite3_stmt *st = NULL;
+    bool has_row = true;
+    *count_out = 0;
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op_id, after, (int64_t)max);
+    while (rc == DR_OK && (rc = dr_sql_step(&q->r.sql, st, &has_row, err)) == DR_OK && has_row) {
+        segment[(*count_out)++] =
+            (struct dr_queue_segment){.step_id = sqlite3_column_int64(st, 0),
+                                      .bytes = (uint64_t)sqlite3_column_int64(st, 1),
+                                      .frames = (uint64_t)sqlite3_column_int64(st, 2),
+                                      .was_leased = sqlite3_column_int(st, 3) != 0};
+    }
+    (void)sqlite3_reset(st);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc;
+}
+
+enum dr_code dr_queue_undo_commands(struct dr_queue *q, int64_t op_id, json_t **out,
+                                    struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT id, stage, node, title, query, rollback_query FROM steps WHERE " QUEUE_STEPS_OF_1
+        " AND kind NOT IN (?2, ?3) AND rollback_query IS NOT NULL ORDER BY id";
+    sqlite3_stmt *st = NULL;
+    bool has_row = true;
+    *out = json_array();
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op_id, (int64_t)DR_STEP_ERASE,
+                                (int64_t)DR_STEP_VERIFY);
+    while (rc == DR_OK && (rc = dr_sql_step(&q->r.sql, st, &has_row, err)) == DR_OK && has_row) {
+        json_t *title = json_string(dr_sql_text(st, 3)); /* may have been cut inside a character */
+        dr_json_push(out, json_pack("{s:I, s:I, s:s, s:o?, s:s, s:s}", "step",
+                                    (json_int_t)sqlite3_column_int64(st, 0), "stage",
+                                    (json_int_t)sqlite3_column_int64(st, 1), "node",
+                                    dr_sql_text(st, 2), "title", title, "command",
+                                    dr_sql_text(st, 4), "rollback", dr_sql_text(st, 5)));
+    }
+    (void)sqlite3_reset(st);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code dr_queue_find_manifest_due(struct dr_queue *q, int64_t from, int64_t upto,
+                                        int64_t *op_id_out, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT id FROM operations WHERE id>=? AND id<? AND archive_days>0 AND NOT archive_expired"
+        " AND started_at>0 AND manifest_ended_at IS NOT ended_at ORDER BY id LIMIT 1";
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_int(&q->r, op_id_out, 0, err, sql, "ii", from, upto);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    return rc;
+}
+
+struct archive_work {
+    int64_t op_id;
+    dr_wall_ms ended_at;
+};
+
+static enum dr_code run_note(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    const struct archive_work *w = job->arg;
+    return dr_q_run(&q->w, err, "UPDATE operations SET manifest_ended_at=? WHERE id=?", "ii",
+                    w->ended_at, w->op_id);
+}
+
+enum dr_code dr_queue_note_manifest(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+{
+    return dr_q_commit(q, run_note, &(struct archive_work){op->id, op->ended_at}, err);
+}
+
+static enum dr_code run_assume(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] = "UPDATE steps SET touched=1, needs_probe=1 WHERE " QUEUE_STEPS_OF_1
+                              " AND lease_token=0 AND rollback_query IS NOT NULL";
+    const struct archive_work *w = job->arg;
+    enum dr_code rc = dr_q_run(&q->w, err, sql, "i", w->op_id);
+    return rc == DR_OK
+               ? dr_q_audit(q, w->op_id, DR_BY_GUARD,
+                            "the archive is newer than the queue; every step counts as begun", err)
+               : rc;
+}
+
+enum dr_code dr_queue_assume_begun(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    return dr_q_commit(q, run_assume, &(struct archive_work){.op_id = op_id}, err);
+}
