@@ -130,7 +130,10 @@ enum dr_code mg_restorer_aim(struct mg_restorer *r, const struct dr_range *range
     const json_t *fit = range->restore == NULL ? NULL : range->restore->fit;
     why_not[0] = '\0';
     r->place = place_of(range->collection, fit, r->database);
-    enum dr_code rc = mg_coll_use_renamed(r->s, range->collection, fit, err);
+    enum dr_code rc = mg_node_use(r->s, range->node, err);
+    if (rc == DR_OK) {
+        rc = mg_coll_use_renamed(r->s, range->collection, fit, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

@@ -7,7 +7,7 @@ import http from 'node:http';
 import {PATIENCE_MS, bigTenant, build, run, sql, startBrowser, startDaemon, tokenOf, top, until} from './harness.js';
 
 const screenshots = process.argv[3] === '--screenshots' && process.argv[4];
-const SCREENS = {phone: {width: 390, height: 844}, desk: {width: 1200, height: 900}};
+const SCREENS = {phone: {width: 375, height: 812}, desk: {width: 1200, height: 900}};
 const MARKUP = '<img src=x onerror=alert(1)>';
 const PEOPLE = {read: 'wall', operate: 'sam', admin: 'kim'};
 const ROWS = 4000;
@@ -255,6 +255,32 @@ const journeys = {
     await press('Clean up');
     await enter('to go on', 'leftovers');
     await see('Result of the cleanup');
+  },
+
+  async 'selection, note and the result of a rollback are shown, and it can be run again'() {
+    sql('app.db', `CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT); INSERT INTO t SELECT value, 'x' FROM generate_series(1, 50)`);
+    const where = `id <= 40 AND v <> '${MARKUP}'`;
+    const {id} = await daemon.json('/operations', {kind: 'sql.purge', store: `sqlite:${top}/app.db`, table: 't', where, note: MARKUP});
+    await until(async () => await statusOf(id) === 'done');
+    sql('app.db', `DROP TABLE t; CREATE TABLE t(id INTEGER PRIMARY KEY CHECK (id <> 7), v TEXT); INSERT INTO t VALUES (3, 'new')`);
+    await daemon.json(`/operations/${id}/rollback`, {});
+    await visit(`operations/${id}`);
+    await stateIs('Rollback blocked');
+    await see(where, '.card:has(h2:text-is("Selection"))');
+    await see('{"id":7}', 'tr:has(.badge:text-is("Misfit"))');
+    await see('{"id":3}', 'tr:has(.badge:text-is("Conflict"))');
+    const counts = () => page.locator('.card:has(h2:text-is("Rollback")) strong').allInnerTexts();
+    assert.deepEqual(await counts(), ['38', '1', '1', '0']);
+    assert.equal(await page.locator('main img').count(), 0);
+    assert.equal((await daemon.ask(`/operations/${id}/conflicts`, undefined, 'read')).status, 403);
+    await checkLayout('incomplete');
+
+    sql('app.db', 'DROP TABLE t; CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT)');
+    await press('Roll back again');
+    await enter('to go on', (await daemon.json(`/operations/${id}`)).target);
+    await stateIs('Rolled back');
+    await page.getByText('Not put back').waitFor({state: 'detached'});
+    assert.deepEqual([await counts(), sql('app.db', 'SELECT count(*) FROM t')], [['40', '0', '0', '0'], '40']);
   },
 
   async 'the map of a large plan is small and counts every step'() {
