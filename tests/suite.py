@@ -53,18 +53,18 @@ ALSO_PLAIN = {"test_base", "test_plan", "test_queue", "test_step", "test_worker"
 ONLY_PLAIN = {"test_redis_trouble", "test_redis_cluster", "test_purge_trouble"}
 # These start first, so that none is left running alone at the end.
 SLOW = re.compile("clean root|crash|fuzz|e2e test_(table|sql|tokenserver|mongodb|points|page|docs|released|cluster)|"
-                  "test_(conform|shard_ops|fleet|"
+                  "test_(rollback_model|conform|shard_ops|fleet|"
                   "manticore_store|redis_trouble|redis_cluster|purge_trouble|cluster|raft|files|queue_io|sql_walk|"
                   "sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
 WITH_LONG_FORM = {"test_cluster", "test_passwords", "test_peers", "test_redis", "test_redis_production", "test_sql",
-                  "test_redis_rollback",
+                  "test_redis_rollback", "test_rollback_model",
                   "test_sql_family", "test_sql_rollback", "test_sql_servers", "test_table", "test_table_life",
                   "test_table_manticore", "test_week"}
 WITH_NPM = {"test_catalog", "test_cluster", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
-ON_INSTALLED = re.compile("crash|test_(table|sql|mongodb|redis|tokenserver|week)")
+ON_INSTALLED = re.compile("crash|test_(table|sql|rollback_model|mongodb|redis|tokenserver|week)")
 INSTALLED = "build/test/as-installed"
 
 

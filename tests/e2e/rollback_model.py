@@ -59,10 +59,10 @@ class Trial:
         """A purge that is killed is sometimes left half done."""
         words = ["sql", "purge", "--url", self.site.url, "--yes", "--table", "t0", "--where", "due = 1", "--allow-scan",
                  "--batch-min", "1", "--batch-max", self.draw.choice(["3", "8", "30"]), "--idempotency-key", "k",
-                 *(["--with-children", *self.tables.relations()] if self.with_children else [])]
+                 *(["--with-children", *self.tables.relations()] if self.with_children else ["--allow-no-key"])]
         before = self.tables.read()
         code = self.run_with_kill(PURGE_POINTS, *words) if self.draw.random() < 0.4 else KILLED
-        self.is_half_done = code == KILLED and self.story and self.draw.random() < 0.4
+        self.is_half_done = code == KILLED and len(self.story) > 0 and self.draw.random() < 0.4
         if code == KILLED and not self.is_half_done:
             code = self.run(*words)[0]
         assert code == 0 or self.is_half_done, self.errors
@@ -107,6 +107,11 @@ class Trial:
         """Returns the deleted rows that are not back."""
         loose = table.loose if self.has_options else ()
         resettable = [column for column, (_, rule) in table.links.items() if rule == "SET NULL"]
+        # A row that was reset first and deleted later may be back without its reference, which is then listed.
+        whole = {shape(table, {**row, column: None}, loose): row
+                 for row in self.deleted[table] for column in resettable}
+        unlinked = [row["id"] for row in now if shape(table, row, loose) in whole]
+        earlier, now = ([whole.get(shape(table, row, loose), row) for row in rows] for rows in (earlier, now))
         wanted = Counter(shape(table, row, loose) for row in self.deleted[table])
         stayed = Counter(shape(table, row, loose) for row in self.strangers[table])
         was, found = (Counter(shape(table, row, loose) for row in rows) for rows in (earlier, now))
@@ -117,7 +122,7 @@ class Trial:
              f"rows of {table.name} that were altered or doubled")
         out = wanted - (found - (Counter() if table.has_key else stayed))
         missing = [dict(row) for row in out.elements()]
-        ids = Counter(row["id"] for row in missing)
+        ids = Counter([*unlinked, *(row["id"] for row in missing)])
         ids.update(row["id"] for row in now if row["id"] in self.reset[table]
                    and any(row[c] != self.reset[table][row["id"]][c] for c in resettable))
         if table.has_key:

@@ -88,6 +88,22 @@ def test_a_renamed_or_dropped_table_does_not_block_the_others(site):
     same((causes(site), len(site.sql("SELECT id FROM items"))), ({("sessions", "table_missing"): 6}, 36))
 
 
+@case("mariadb", "postgres", long=ALL)
+def test_a_dry_run_counts_on_parents_in_distant_batches(site):
+    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); INSERT INTO users VALUES (1, 1), (2, 0);"
+             "CREATE TABLE teams (id int PRIMARY KEY); INSERT INTO teams VALUES (1), (2);"
+             "CREATE TABLE posts (id int PRIMARY KEY, u int REFERENCES users (id), team int REFERENCES teams (id));"
+             "CREATE TABLE notes (id int PRIMARY KEY, u int REFERENCES users (id) ON DELETE SET NULL);"
+             "INSERT INTO notes VALUES (1, 1)")
+    site.insert("posts", [(n, 1, 1 + (n == 0)) for n in range(60)])
+    site.purge(*LEFT, "--batch-max", "1")
+    site.sql("DELETE FROM teams WHERE id = 2")
+    wanted = (61, 0, 0, 0) if site.kind == "sqlite" else (60, 0, 1, 0)
+    same(dry_run(site), wanted)
+    site.drover(*ROLLBACK, code=BLOCKED * wanted[2])
+    same((site.counts(), site.numbers("SELECT u FROM notes")), (wanted, [1]))
+
+
 @case("sqlite", "mariadb", "postgres", long=ALL)
 def test_rows_that_were_reset_and_then_deleted_come_back_in_every_round(site):
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int,"

@@ -49,6 +49,7 @@ struct fam_walk {
     uint64_t done;      /* deleted rows of the frames that are still to come */
     bool has_damage;    /* since the last readable frame */
     uint64_t tail_rows; /* that the damaged frames at the end have deleted, as far as is known */
+    uint64_t undone, written;               /* by this batch */
     uint64_t rejected[DR_FATE_DAMAGED + 1]; /* by this batch */
     json_t *todays_links;
     bool lacks_named_locks;

@@ -16,6 +16,8 @@
 #include "base/json_build.h"
 #include "engine/operation/certificate.h"
 
+enum { TRIED_ROWS_MAX = 5000, TRIED_FRAMES_MAX = 50 };
+
 static bool is_writing(const struct fam_run *r)
 {
     return r->env->undo->restore.mode == DR_RESTORE_WRITE;
@@ -322,8 +324,8 @@ static void commit(struct fam_run *r)
 
 static struct fam_sections put_back(struct fam_run *r, uint64_t n, struct fam_entry *e)
 {
-    fam_begin(&r->db);
     if (is_writing(r)) {
+        fam_begin(&r->db);
         await_earlier_worker(r);
     }
     if (has_flag(e, "before", "sweep")) {
@@ -335,9 +337,9 @@ static struct fam_sections put_back(struct fam_run *r, uint64_t n, struct fam_en
     fam_restore(&r->restorer, &all);
     if (is_writing(r)) {
         commit(r);
-    } else {
-        fam_rollback(&r->db);
     }
+    r->walk.undone += r->restorer.undone;
+    r->walk.written += r->restorer.written;
     return all;
 }
 
@@ -366,6 +368,24 @@ static uint64_t step(struct fam_run *r, bool is_done_already)
 static bool is_at_end(const struct fam_run *r)
 {
     return r->walk.position + (uint64_t)r->state.first_frame >= r->frame_count;
+}
+
+/* A dry run takes several small frames in one transaction, so that children meet their parents.
+ * Leaves the walk at the last of them. */
+static uint64_t try_frames(struct fam_run *r)
+{
+    uint64_t rows = 0;
+    fam_begin(&r->db);
+    for (unsigned frames = 0;
+         fam_ok(&r->db) && !is_at_end(r) && rows < TRIED_ROWS_MAX && frames < TRIED_FRAMES_MAX;
+         frames++) {
+        dr_arena_reset(r->db.arena);
+        rows += step(r, false);
+        r->walk.position++;
+    }
+    r->walk.position--;
+    fam_rollback(&r->db);
+    return rows;
 }
 
 /* The only time that a rollback writes to the journal. A purge that runs again must know of it. */
@@ -440,9 +460,9 @@ bool fam_undo_batch(struct fam_run *r, struct dr_step_report *report)
         return true;
     }
     memset(w->rejected, 0, sizeof w->rejected);
-    r->restorer.undone = r->restorer.written = 0;
+    w->undone = w->written = 0;
     if (!is_last) {
-        report->read = step(r, false);
+        report->read = is_writing(r) ? step(r, false) : try_frames(r);
     } else if (m->undo_position == w->position) { /* otherwise the last batch has been saved */
         if (w->state == NULL) {
             count_unknown_tail(r, NULL);
@@ -456,8 +476,8 @@ bool fam_undo_batch(struct fam_run *r, struct dr_step_report *report)
         dr_undo_discard(r->env->undo);
         return false;
     }
-    report->items = r->restorer.undone;
-    r->env->undo->written += r->restorer.written;
+    report->items = w->undone;
+    r->env->undo->written += w->written;
     m->conflicts += w->rejected[DR_FATE_CONFLICT];
     m->misfits += w->rejected[DR_FATE_MISFIT];
     m->damaged += w->rejected[DR_FATE_DAMAGED];
