@@ -21,7 +21,7 @@ from tcp_proxy import Rule, TcpProxy  # noqa: E402
 BUILD, KIND = os.path.abspath(sys.argv[1]), sys.argv[2]
 ROWS = 1200
 READ_SECONDS = 2  # how long the client waits for an answer, so that a silent one costs little
-COMMIT, INSERT, LOCK = rb"(?<!AUTO)COMMIT(?!T)", rb"INSERT INTO", rb"FOR UPDATE"
+COMMIT, INSERT, LOCK = rb"(?<!AUTO)COMMIT(?!T)", rb"INSERT INTO|COPY |LOAD DATA", rb"FOR UPDATE"
 DELETE = rb"DELETE FROM"
 # What is lost, of which request in the run, of which in the rollback, and which of them.
 TRIALS = [(do, run, back, nth) for do in ("cut_after", "cut_before") for run, back, nths in
@@ -58,9 +58,10 @@ def trial(bench, proxy, kind, do, of_run, of_rollback, nth):
     gone = bench.whole[kind].count("\n") - bench.purged[kind].count("\n")
     proxy.set()
     t = ProxyTrial(bench, kind, proxy)
+    t.must("plan", t.job, "--save")  # its rehearsal deletes and inserts too
     rule = Rule(do, of_run, nth)
     proxy.set(rule)
-    t.must("run", t.job, "--yes")
+    t.must("run", "1", "--yes")
     if not rule.done:
         raise Failed("the proxy lost nothing in the run")
     proxy.set()

@@ -8,15 +8,15 @@ static struct dr_value number(int64_t i)
     return (struct dr_value){.type = DR_V_INT, .i = i};
 }
 
-/* Rows 1 to 3 of a table t(a, b, c) with a hidden rowid, as version 0.2.0 archived them. */
-static struct dr_batch *format_1_batch(void)
+/* Three rows of a table t(a, b, c) with a hidden rowid, as version 0.2.0 archived them. */
+static struct dr_batch *format_1_batch(int64_t first_rowid)
 {
     static const char names[] = "ra\0b\0c";
     const struct dr_value shape = {.type = DR_V_TEXT, .data = names, .len = sizeof names};
     struct dr_batch *b = new_batch();
     for (int64_t i = 1; i <= 3; i++) {
-        const struct dr_value row[] = {number(dr_value_hash(&shape)), number(i), number(10 * i),
-                                       number(100 * i), number(1000 * i)};
+        const struct dr_value row[] = {number(dr_value_hash(&shape)), number(first_rowid + i - 1),
+                                       number(10 * i), number(100 * i), number(1000 * i)};
         struct dr_str key = {0};
         struct dr_str value = {0};
         dr_values_encode(&row[1], 1, &key);
@@ -34,7 +34,7 @@ static void format_1_survives_reused_rowids_and_a_new_column(void **state)
     void *s = open_fresh("f.db", "CREATE TABLE t(a, b, c, d DEFAULT 7);"
                                  "INSERT INTO t(a) VALUES(4), (5);");
     struct dr_range r = plain_range("main.t");
-    struct dr_batch *b = format_1_batch();
+    struct dr_batch *b = format_1_batch(1);
     struct dr_tally t = {0};
     must(ops->probe(s, &r, b, &t, &err));
     assert_int_equal(t.absent, 3);
@@ -48,13 +48,45 @@ static void format_1_survives_reused_rowids_and_a_new_column(void **state)
     ops->close(s);
 }
 
+static int64_t restore_frames(void *s, int64_t newest_rowid)
+{
+    struct dr_range r = plain_range("main.t");
+    struct dr_tally t = {0};
+    for (int64_t rowid = newest_rowid; rowid > 0; rowid -= 3) {
+        for (int i = 0; i < 2; i++) { /* a crash leaves a frame twice */
+            struct dr_batch *b = format_1_batch(rowid);
+            must(ops->restore(s, &r, b, &t, &err));
+            dr_batch_destroy(b);
+        }
+    }
+    return ask_file("f.db", "SELECT count(*) FROM t WHERE a = 10");
+}
+
+static void format_1_counts_identical_rows_over_its_frames(void **state)
+{
+    (void)state;
+    void *s = open_fresh("f.db", "CREATE TABLE t(a, b, c);"
+                                 "INSERT INTO t(a) VALUES(0), (0), (0), (0), (0), (0), (0), (0);");
+    assert_int_equal(restore_frames(s, 7), 3);
+    ops->close(s);
+    change_file("f.db", "DELETE FROM t WHERE a = 0; VACUUM");
+    s = open_store("f.db");
+    assert_int_equal(restore_frames(s, 7), 3);
+    ops->close(s);
+    /* The purge was stopped before it reached the last copy. */
+    s = open_fresh("f.db", "CREATE TABLE t(a, b, c);"
+                           "INSERT INTO t(rowid, a, b, c) VALUES(10, 10, 100, 1000);");
+    assert_int_equal(restore_frames(s, 7), 4);
+    ops->close(s);
+}
+
 static void format_1_finds_its_columns_through_the_options(void **state)
 {
     (void)state;
     void *s = open_fresh("f.db", "CREATE TABLE u(a, z)");
     struct dr_restore restore = {.fit = NULL};
     struct dr_range r = plain_range("main.t");
-    struct dr_batch *b = format_1_batch();
+    struct dr_batch *b = format_1_batch(1);
     struct dr_tally t = {0};
     r.restore = &restore;
     must(ops->restore(s, &r, b, &t, &err));
@@ -115,7 +147,7 @@ static void a_replaced_file_has_another_history_and_gets_the_rows(void **state)
     struct dr_store_identity after = {0};
     void *s = open_fresh("f.db", "CREATE TABLE t(a, b, c)");
     struct dr_range r = plain_range("main.t");
-    struct dr_batch *b = format_1_batch();
+    struct dr_batch *b = format_1_batch(1);
     struct dr_tally t = {0};
     must(ops->identify(s, "main", &before, &err));
     must(ops->restore(s, &r, b, &t, &err));
@@ -133,6 +165,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(format_1_survives_reused_rowids_and_a_new_column),
+        cmocka_unit_test(format_1_counts_identical_rows_over_its_frames),
         cmocka_unit_test(format_1_finds_its_columns_through_the_options),
         cmocka_unit_test(identical_rows_come_back_as_many_as_they_were),
         cmocka_unit_test(a_replaced_file_has_another_history_and_gets_the_rows),

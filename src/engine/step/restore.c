@@ -4,6 +4,7 @@
  * erased later) must come back in its newest form. Every item is counted as restored, conflict,
  * misfit or damaged, and the last three are listed. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/fault.h"
 #include "engine/step/step_private.h"
@@ -43,6 +44,29 @@ static enum dr_code check_layout(struct dr_step_run *run, struct dr_err *err)
     return rc;
 }
 
+/* In format 1, SQLite's frames do not count identical rows, so the store counts those it is shown.
+ * A step that resumes shows it the frames that are back already. */
+static enum dr_code show_restored_frames(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_restore comparing = {.mode = DR_RESTORE_COMPARE,
+                                         .fit = run->env->undo->restore.fit};
+    const uint64_t frames = dr_archive_frame_count(run->reader);
+    struct dr_range range = run->spec.range;
+    struct dr_tally ignored;
+    enum dr_code rc = DR_OK;
+    range.restore = &comparing;
+    for (uint64_t n = 0; rc == DR_OK && n < run->lease->mark.undo_position && n < frames; n++) {
+        rc = dr_step_load_frame(run->reader, frames - 1 - n, run->env->batch, err);
+        if (rc == DR_CORRUPT) { /* counted when it had its turn */
+            dr_err_clear(err);
+            rc = DR_OK;
+        } else if (rc == DR_OK && run->env->batch->schema == NULL) {
+            rc = dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err);
+        }
+    }
+    return rc;
+}
+
 static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
@@ -63,6 +87,9 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         rc = dr_undo_resume(run->env->undo, l->mark.undo_position, err);
     }
     dr_step_offer_parts(run);
+    if (rc == DR_OK && l->op_uid[0] == '\0' && strncmp(l->store_url, "sqlite:", 7) == 0) {
+        rc = show_restored_frames(run, err);
+    }
     run->spec.range.restore = &run->env->undo->restore;
     l->needs_probe = l->needs_probe && rc != DR_OK;
     return rc;

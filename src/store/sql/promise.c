@@ -158,6 +158,10 @@ enum dr_code sa_check_undo(void *impl, const struct dr_range *range, struct dr_u
     if (rc == DR_OK) {
         rc = check->is_erased ? check_erased(&k, err) : check_planned(&k, err);
     }
+    if (rc == DR_UNKNOWN) { /* nothing here is committed */
+        const struct dr_err lost = *err;
+        rc = dr_fail(err, DR_UNREACHABLE, "%s", lost.msg);
+    }
     if (rc != DR_OK) {
         sa_table_forget(s, range->collection); /* a retry must see the remedy */
     }

@@ -168,7 +168,6 @@ static enum dr_code keep_row(struct dr_sql_batch *b, uint64_t i, struct dr_value
     const bool has_rowid = b->shape.column[count - 1].is_rowid;
     v[count + 1] = v[1];
     b->row[i].value = dr_arena_memdup(b->arena, v + 1 + has_rowid, count * sizeof *v);
-    b->row[i].twins = DR_TWINS_UNKNOWN;
     return b->row[i].value == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
@@ -227,5 +226,11 @@ enum dr_code sq_decode_format_1(struct sq_node *n, struct dr_sql_batch *b, struc
         dr_err_clear(err);
         return reject_all(b, err);
     }
-    return rc == DR_OK ? decode_rows(b, t, &place, err) : rc;
+    if (rc == DR_OK) {
+        rc = decode_rows(b, t, &place, err);
+    }
+    const uint32_t count = b->shape.column_count;
+    return rc == DR_OK && count > 0 && b->shape.column[count - 1].is_rowid
+               ? sq_guess_twins(n, t, b, err)
+               : rc;
 }

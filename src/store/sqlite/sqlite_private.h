@@ -80,6 +80,7 @@ struct sq_node {
     int64_t mark_version;
     struct dr_sqldb *db; /* this and the loader: see sq_node_open_loader */
     struct dr_sql_loader *loader;
+    struct sq_old_twins *old_twins;  /* see format_1_twins.c */
     struct sq_twins *twins;          /* see twins.c */
     struct dr_sqldb_refusal refusal; /* see driver.c */
 };
@@ -269,7 +270,7 @@ enum dr_code sq_twins_note(struct sq_node *n, const struct sq_walk *w, const str
                            struct dr_err *err);
 void sq_twins_forget(struct sq_node *n);
 
-/* ---- restore.c, format_1.c ---- */
+/* ---- restore.c, format_1*.c ---- */
 enum dr_code sq_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                         struct dr_tally *tally, struct dr_err *err);
 /* The probe of items that have values, inside a transaction. */
@@ -278,6 +279,9 @@ enum dr_code sq_probe_rows(struct sq_store *s, struct sq_node *n, const struct d
                            struct dr_err *err);
 enum dr_code sq_check_undo(void *impl, const struct dr_range *range, struct dr_undo_check *check,
                            struct dr_err *err);
+/* Sets the twins of decoded rows of format 1 that end with a rowid. */
+enum dr_code sq_guess_twins(struct sq_node *n, const struct sq_table *t, struct dr_sql_batch *b,
+                            struct dr_err *err);
 enum dr_code sq_decode_format_1(struct sq_node *n, struct dr_sql_batch *b, struct dr_err *err);
 
 /* ---- change.c, layout.c, command.c ---- */
