@@ -68,12 +68,14 @@ const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_
 {
     char a[COUNT_BYTES];
     char b[COUNT_BYTES];
-    int length = snprintf(buf, DR_SHOW_COUNTS_BYTES, "%s put back, %s conflicts",
+    int length = snprintf(buf, DR_SHOW_COUNTS_BYTES, "%s put back, %s conflict%s",
                           dr_human_count(op->items_undone, a, sizeof a),
-                          dr_human_count(op->items_conflict, b, sizeof b));
+                          dr_human_count(op->items_conflict, b, sizeof b),
+                          op->items_conflict == 1 ? "" : "s");
     if (op->items_misfit + op->items_damaged > 0) {
         (void)snprintf(buf + length, DR_SHOW_COUNTS_BYTES - (size_t)length,
-                       ", %s misfits, %s damaged", dr_human_count(op->items_misfit, a, sizeof a),
+                       ", %s misfit%s, %s damaged", dr_human_count(op->items_misfit, a, sizeof a),
+                       op->items_misfit == 1 ? "" : "s",
                        dr_human_count(op->items_damaged, b, sizeof b));
     }
     return buf;
