@@ -91,7 +91,7 @@ struct dr_sql_table {
 };
 
 /* DR_NOT_FOUND if there is no such table, which leaves a transaction usable. A view is not a table.
- * SQLite's schema is "main". Three or four queries of the catalog. */
+ * SQLite's schema is "main". Five queries of the catalog. */
 DR_MUST enum dr_code dr_sql_table_describe(struct dr_sqldb *db, const char *schema,
                                            const char *name, struct dr_sql_table **out,
                                            struct dr_err *err);
@@ -108,14 +108,6 @@ void dr_sql_table_add_literal(const struct dr_sql_table *t, const struct dr_sql_
 json_t *dr_sql_table_json(const struct dr_sql_table *t);
 /* A whole schema. Takes the reference of the array `tables`. NULL when memory is short. */
 json_t *dr_sql_schema_json(const struct dr_sqldb *db, json_t *tables);
-
-struct dr_sql_access {
-    bool can_restore;         /* the login may INSERT and SELECT every column */
-    uint64_t value_bytes_max; /* a row with a longer value cannot be put back */
-};
-/* For a plan. Writes nothing. */
-DR_MUST enum dr_code dr_sql_table_access(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                         struct dr_sql_access *out, struct dr_err *err);
 
 /* ---- archived rows ---- */
 

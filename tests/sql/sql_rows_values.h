@@ -129,8 +129,6 @@ static void test_sqlite_values_come_back(void **state)
 
 static void test_only_a_value_is_limited_by_the_packet(void **state)
 {
-    struct dr_sql_table *t = NULL;
-    struct dr_sql_access access;
     (void)state;
     run("CREATE TABLE t (id INT PRIMARY KEY, a LONGBLOB, b LONGTEXT CHARACTER SET latin1);;"
         "INSERT INTO t VALUES (1, REPEAT(x'00', 1048576), REPEAT('b', 1000000)),"
@@ -144,10 +142,6 @@ static void test_only_a_value_is_limited_by_the_packet(void **state)
 
     assert_int_equal(f.row[1].value[2].len, 1048577);
     expect("RFR", load(&f, 0));
-    sql_must(dr_sql_table_describe(db, "drover", "t", &t, &err), &err);
-    sql_must(dr_sql_table_access(db, t, &access, &err), &err);
-    assert_int_equal(access.value_bytes_max, 1048576);
-    dr_sql_table_destroy(t);
 
     dr_sqldb_close(db);
     db = sql_open(server.url);

@@ -109,8 +109,6 @@ static void test_row_security_that_hides_or_refuses_rows(void **state)
 
 static void test_a_missing_privilege_is_an_error(void **state)
 {
-    struct dr_sql_table *t = NULL;
-    struct dr_sql_access access;
     const char *letters = NULL;
     (void)state;
     run("CREATE TABLE t (id INT PRIMARY KEY);; INSERT INTO t SELECT n FROM %s", numbers(50));
@@ -121,17 +119,11 @@ static void test_a_missing_privilege_is_an_error(void **state)
         sql_open(dr_arena_printf(arena, "%s://reader:secret%s", is(POSTGRES) ? "postgres" : "mysql",
                                  strchr(server.url, '@')));
     use_connection(reader);
-    sql_must(dr_sql_table_describe(reader, f.shape.schema, "t", &t, &err), &err);
 
-    sql_must(dr_sql_table_access(reader, t, &access, &err), &err);
-    assert_false(access.can_restore);
     assert_int_equal(try_load(&f, 1, (struct options){.as = reader}, &letters), DR_DENIED);
 
     run_on(admin, "GRANT INSERT ON t TO reader");
-    sql_must(dr_sql_table_access(reader, t, &access, &err), &err);
-    assert_true(access.can_restore);
     assert_int_equal(count_of(load(&f, .as = reader), 'R'), 50);
-    dr_sql_table_destroy(t);
     dr_sqldb_close(reader);
 }
 

@@ -6,11 +6,7 @@
 #include "base/array.h"
 #include "store/sql_rows/sql_rows_private.h"
 
-enum {
-    BLOCK_BYTES = 8192,
-    POSTGRES_VALUE_BYTES_MAX = 500 << 20,
-    SQLITE_VALUE_BYTES_MAX = 1000000000
-};
+enum { BLOCK_BYTES = 8192 };
 
 struct reading {
     struct dr_sql_table *table;
@@ -313,64 +309,4 @@ void dr_sql_table_add_reads(const struct dr_sql_table *t, struct dr_str *sql)
             comma = ", ";
         }
     }
-}
-
-/* ---- privileges and limits ---- */
-
-static enum dr_code take_number(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                DR_UNUSED struct dr_err *err)
-{
-    *(uint64_t *)arg = v->type == DR_V_INT ? (uint64_t)v->i : 0;
-    return DR_OK;
-}
-
-/* Grants may come through roles and patterns, so the server is asked to plan the statement. */
-static enum dr_code explain_insert(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                   bool *is_allowed_out, struct dr_err *err)
-{
-    struct dr_str names = {0};
-    for (uint32_t i = 0; i < t->column_count; i++) {
-        if (!t->column[i].is_generated) {
-            dr_str_addf(&names, "%s%s", names.len == 0 ? "" : ", ", t->column[i].quoted);
-        }
-    }
-    char *sql = names.is_short
-                    ? NULL
-                    : dr_asprintf("EXPLAIN INSERT INTO %s (%s) SELECT %s FROM %s WHERE 0",
-                                  t->quoted, dr_str_text(&names), dr_str_text(&names), t->quoted);
-    enum dr_code rc = sql == NULL ? dr_fail_nomem(err) : dr_sqldb_exec(db, sql, NULL, 0, NULL, err);
-    dr_free(sql);
-    dr_str_fini(&names);
-    *is_allowed_out = rc != DR_DENIED;
-    if (rc == DR_DENIED || rc == DR_READONLY) {
-        dr_err_clear(err);
-        rc = DR_OK;
-    }
-    return rc;
-}
-
-enum dr_code dr_sql_table_access(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                 struct dr_sql_access *out, struct dr_err *err)
-{
-    static const char privileges[] =
-        "SELECT bool_and(has_column_privilege(attrelid, attnum, 'SELECT') AND (attgenerated <> '' "
-        "OR has_column_privilege(attrelid, attnum, 'INSERT'))) FROM pg_attribute "
-        "WHERE attrelid = ?::text::regclass AND attnum > 0 AND NOT attisdropped";
-    const struct dr_value name = {.type = DR_V_TEXT, .data = t->quoted, .len = strlen(t->quoted)};
-    uint64_t is_allowed = 0;
-    enum dr_code rc = DR_OK;
-    switch (t->dialect) {
-    case DR_SQL_MARIADB:
-        rc = dr_sqldb_query(db, "SELECT @@max_allowed_packet", NULL, 0, take_number,
-                            &out->value_bytes_max, err);
-        return rc == DR_OK ? explain_insert(db, t, &out->can_restore, err) : rc;
-    case DR_SQL_POSTGRES:
-        rc = dr_sqldb_query(db, privileges, &name, 1, take_number, &is_allowed, err);
-        *out = (struct dr_sql_access){is_allowed != 0, POSTGRES_VALUE_BYTES_MAX};
-        break;
-    case DR_SQL_SQLITE:
-        *out = (struct dr_sql_access){true, SQLITE_VALUE_BYTES_MAX};
-        break;
-    }
-    return rc;
 }
