@@ -440,7 +440,7 @@ enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *const *targ
     return rc;
 }
 
-enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr_str *data,
+enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr_sqldb_input *input,
                            uint64_t *affected_out, struct dr_err *err)
 {
     *affected_out = 0;
@@ -451,7 +451,7 @@ enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr
     if (rc != DR_OK) {
         return rc;
     }
-    rc = db->driver->feed(db->impl, sql, data, affected_out, err);
+    rc = db->driver->feed(db->impl, sql, input, affected_out, err);
     if (rc == DR_BUSY) {
         dr_sqldb_rollback(db);
         return lose_transaction(db, rc);

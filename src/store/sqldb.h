@@ -110,11 +110,18 @@ struct dr_sqldb_refusal {
 struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db);
 /* SQLite only: switches all triggers of this connection on or off. */
 void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on);
-/* Runs COPY ... FROM STDIN or LOAD DATA LOCAL with `data` as its input, inside a transaction.
+struct dr_sqldb_input {
+    /* Appends the next piece, or nothing at the end. The server works on one piece while the next
+     * is made. */
+    void (*add_next)(void *arg, struct dr_str *out);
+    void *arg;
+};
+/* Runs COPY ... FROM STDIN or LOAD DATA LOCAL on the input, inside a transaction.
  * MariaDB: DR_UNSUPPORTED if the server allows no LOCAL, and a warning is DR_CONFLICT with a
  * refusal, but leaves the other rows written. */
-DR_MUST enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr_str *data,
-                                   uint64_t *affected_out, struct dr_err *err);
+DR_MUST enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql,
+                                   const struct dr_sqldb_input *input, uint64_t *affected_out,
+                                   struct dr_err *err);
 
 /* Append "name" with quotes doubled. */
 void dr_sql_quote_name(struct dr_str *out, const char *name);
@@ -153,8 +160,8 @@ struct dr_sqldb_driver {
     enum dr_code (*pipe)(void *source, void *const *target, const char *const *into,
                          uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                          struct dr_sqldb_piped *out, struct dr_err *err);
-    enum dr_code (*feed)(void *impl, const char *sql, const struct dr_str *data, uint64_t *affected,
-                         struct dr_err *err);
+    enum dr_code (*feed)(void *impl, const char *sql, const struct dr_sqldb_input *input,
+                         uint64_t *affected, struct dr_err *err);
     struct dr_sqldb_refusal *(*refusal)(void *impl); /* set when a statement fails */
     void (*set_triggers)(void *impl, bool is_on);
 };

@@ -118,6 +118,17 @@ static void test_enum_error_values_come_back(void **state)
     assert_int_equal(number("SELECT @@sql_mode LIKE '%STRICT%'"), 1);
 }
 
+/* At each place of a word, and over several pieces of the bulk input. */
+static void test_characters_that_need_an_escape(void **state)
+{
+    (void)state;
+    run("CREATE TABLE t (id INT PRIMARY KEY, a TEXT);;"
+        "INSERT INTO t SELECT n, CONCAT(REPEAT('é', n %% 50), REPEAT('x', n %% 9),"
+        " SUBSTR(%s'\\t\\n\\r\\\\', n %% 4 + 1, 1), 'N and more') FROM series",
+        is(POSTGRES) ? "E" : "");
+    assert_round_trip("SELECT id, a FROM t");
+}
+
 static void test_sqlite_values_come_back(void **state)
 {
     (void)state;

@@ -409,6 +409,7 @@ int main(int count, char **argument)
         CASE(test_mysql_types_come_back, BOTH_MYSQL),
         CASE(test_mysql_character_sets_come_back, BOTH_MYSQL),
         CASE(test_enum_error_values_come_back, BOTH_MYSQL),
+        CASE(test_characters_that_need_an_escape, SERVERS),
         CASE(test_sqlite_values_come_back, SQLITE),
         CASE(test_only_a_value_is_limited_by_the_packet, BOTH_MYSQL),
         CASE(test_added_and_reordered_columns, ALL),

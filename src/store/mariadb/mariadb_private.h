@@ -56,7 +56,7 @@ bool md_is_binary(const MYSQL_FIELD *f); /* its values are DR_V_BLOB */
 DR_MUST enum dr_code md_pipe(void *source, void *const *target, const char *const *into,
                              uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                              struct dr_sqldb_piped *out, struct dr_err *err);
-DR_MUST enum dr_code md_feed(void *impl, const char *sql, const struct dr_str *data,
+DR_MUST enum dr_code md_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
                              uint64_t *affected, struct dr_err *err);
 void md_refuse_local(MYSQL *mysql); /* refuses a server's requests for files */
 

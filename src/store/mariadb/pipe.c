@@ -21,6 +21,7 @@ enum {
 /* ---- the rows on their way ---- */
 
 struct feed {
+    const struct dr_sqldb_input *input; /* instead of a source */
     struct md_conn *source;
     MYSQL_RES *result;
     const MYSQL_FIELD *field;
@@ -95,6 +96,10 @@ static void fill(struct feed *f, size_t bytes)
     if (!f->is_kept && f->taken == f->text.len) {
         dr_str_clear(&f->text);
         f->taken = 0;
+    }
+    if (f->input != NULL && f->text.len == 0) {
+        f->input->add_next(f->input->arg, &f->text);
+        f->rc = f->text.is_short ? dr_fail_nomem(f->err) : DR_OK;
     }
     while (f->rc == DR_OK && f->text.len - f->taken < bytes) {
         MYSQL_ROW row = read_row(f, &lengths);
@@ -214,17 +219,21 @@ static enum dr_code load(struct md_conn *c, const char *into, const char *column
     return rc == DR_OK ? check_warnings(c, err) : rc;
 }
 
-enum dr_code md_feed(void *impl, const char *sql, const struct dr_str *data, uint64_t *affected,
-                     struct dr_err *err)
+enum dr_code md_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
+                     uint64_t *affected, struct dr_err *err)
 {
     struct md_conn *c = impl;
-    struct feed f = {.text = *data, .is_kept = true, .is_end = true};
+    struct feed f = {.input = input, .is_end = true, .err = err};
     enum dr_code rc = DR_OK;
     if (!c->is_local_off) {
         mysql_set_local_infile_handler(c->mysql, begin_feed, read_feed, end_feed, tell_feed, &f);
         rc = md_run_text(c, sql, affected, NULL, NULL, err);
         md_refuse_local(c->mysql);
         c->is_local_off = rc != DR_OK && !c->is_lost && is_local_refused(c);
+    }
+    dr_str_fini(&f.text);
+    if (f.rc != DR_OK) {
+        return dr_fail_nomem(err);
     }
     if (c->is_local_off) {
         return dr_fail(err, DR_UNSUPPORTED, "%s does not allow LOAD DATA LOCAL", c->shown);

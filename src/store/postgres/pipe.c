@@ -201,10 +201,30 @@ enum dr_code pg_pipe(void *source, void *const *target, const char *const *into,
     return rc == DR_OK ? ended : rc;
 }
 
-enum dr_code pg_feed(void *impl, const char *sql, const struct dr_str *data, uint64_t *affected,
-                     struct dr_err *err)
+static enum dr_code send_input(struct pg_conn *c, const struct dr_sqldb_input *input,
+                               struct dr_err *err)
 {
-    enum { PIECE_BYTES = 64 * 1024 };
+    struct dr_str piece = {0};
+    enum dr_code rc = DR_OK;
+    do {
+        dr_str_clear(&piece);
+        input->add_next(input->arg, &piece);
+        if (piece.is_short) {
+            rc = dr_fail_nomem(err);
+        }
+        for (size_t at = 0; rc == DR_OK && at < piece.len; at += FLUSH_BYTES) {
+            size_t bytes = piece.len - at < FLUSH_BYTES ? piece.len - at : FLUSH_BYTES;
+            rc = PQputCopyData(c->pq, piece.data + at, (int)bytes) == 1 ? pg_flush_sent(c, err)
+                                                                        : pg_fail_conn(c, err);
+        }
+    } while (rc == DR_OK && piece.len > 0);
+    dr_str_fini(&piece);
+    return rc;
+}
+
+enum dr_code pg_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
+                     uint64_t *affected, struct dr_err *err)
+{
     struct pg_conn *c = impl;
     enum dr_code rc = begin_copy(c, sql, PGRES_COPY_IN, err);
     if (rc != DR_OK) {
@@ -213,13 +233,16 @@ enum dr_code pg_feed(void *impl, const char *sql, const struct dr_str *data, uin
         }
         return rc;
     }
-    for (size_t at = 0; rc == DR_OK && at < data->len; at += PIECE_BYTES) {
-        size_t bytes = data->len - at < PIECE_BYTES ? data->len - at : PIECE_BYTES;
-        rc = PQputCopyData(c->pq, data->data + at, (int)bytes) == 1 ? pg_flush_sent(c, err)
-                                                                    : pg_fail_conn(c, err);
+    rc = send_input(c, input, err);
+    if (c->is_lost) {
+        return rc;
     }
-    if (rc == DR_OK) {
-        rc = PQputCopyEnd(c->pq, NULL) == 1 ? pg_flush_sent(c, err) : pg_fail_conn(c, err);
+    struct dr_err *told = rc == DR_OK ? err : NULL;
+    enum dr_code ended = PQputCopyEnd(c->pq, rc == DR_OK ? NULL : "drover: given up") == 1
+                             ? pg_flush_sent(c, told)
+                             : pg_fail_conn(c, told);
+    if (ended == DR_OK) {
+        ended = finish_copy(c, affected, told);
     }
-    return rc == DR_OK ? finish_copy(c, affected, err) : rc;
+    return rc == DR_OK ? ended : rc;
 }

@@ -48,7 +48,7 @@ bool pg_wait(PGconn *pq, bool for_write, dr_mono_ms until);
 DR_MUST enum dr_code pg_pipe(void *source, void *const *target, const char *const *into,
                              uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                              struct dr_sqldb_piped *out, struct dr_err *err);
-DR_MUST enum dr_code pg_feed(void *impl, const char *sql, const struct dr_str *data,
+DR_MUST enum dr_code pg_feed(void *impl, const char *sql, const struct dr_sqldb_input *input,
                              uint64_t *affected, struct dr_err *err);
 
 #endif

@@ -4,16 +4,36 @@
 
 #include "store/sql_rows/sql_rows_private.h"
 
-enum { STATEMENT_BYTES = 1024 * 1024, STATEMENT_PARAMS_MAX = 2000, LOAD_DATA_ITEMS_MIN = 32 };
+enum {
+    STATEMENT_BYTES = 1024 * 1024,
+    STATEMENT_PARAMS_MAX = 2000,
+    LOAD_DATA_ITEMS_MIN = 32,
+    PIECE_BYTES = 60 * 1024
+};
 
 /* ---- COPY and LOAD DATA, which read the same lines ---- */
+
+/* Whether one of eight bytes is below a space, or a backslash. */
+static bool may_need_escape(const char *text)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    uint64_t word;
+    memcpy(&word, text, sizeof word);
+    uint64_t other = word ^ (ones * '\\');
+    return ((((word - ones * ' ') & ~word) | ((other - ones) & ~other)) & (ones << 7)) != 0;
+}
 
 static void add_escaped(const struct dr_value *v, struct dr_str *out)
 {
     static const char names[256] = {['\t'] = 't', ['\n'] = 'n', ['\r'] = 'r', ['\\'] = '\\'};
     const char *text = v->len == 0 ? "" : v->data;
+    const size_t len = v->len;
     size_t from = 0;
-    for (size_t i = 0; i < v->len; i++) {
+    size_t i = 0;
+    while (i + sizeof(uint64_t) <= len && !may_need_escape(text + i)) {
+        i += sizeof(uint64_t);
+    }
+    for (; i < len; i++) {
         char name = names[(unsigned char)text[i]];
         if (name != '\0') {
             char escape[] = {'\\', name};
@@ -22,10 +42,10 @@ static void add_escaped(const struct dr_value *v, struct dr_str *out)
             from = i + 1;
         }
     }
-    dr_str_addn(out, text + from, v->len - from);
+    dr_str_addn(out, text + from, len - from);
 }
 
-static void add_line(const struct sql_run *r, const struct sql_item *item, struct dr_str *out)
+static void add_line(const struct sql_item *item, struct dr_str *out)
 {
     const struct sql_target *t = item->target;
     for (uint32_t k = 0; k < t->written.count; k++) {
@@ -36,7 +56,7 @@ static void add_line(const struct sql_run *r, const struct sql_item *item, struc
             dr_str_addf(out, "%.17g", v->r);
         } else if (!sql_rows_has_bytes(v)) {
             dr_str_addn(out, "\\N", 2);
-        } else if (v->type == DR_V_BLOB && r->dialect == DR_SQL_POSTGRES &&
+        } else if (v->type == DR_V_BLOB && t->table->dialect == DR_SQL_POSTGRES &&
                    t->pair[t->written.at[k]].charset == NULL) {
             dr_str_addn(out, "\\\\x", 3);
             sql_rows_add_hex(v, out);
@@ -44,6 +64,15 @@ static void add_line(const struct sql_run *r, const struct sql_item *item, struc
             add_escaped(v, out);
         }
         dr_str_addc(out, k + 1 < t->written.count ? '\t' : '\n');
+    }
+}
+
+/* `arg` is the list of the items that are left. */
+static void add_lines(void *arg, struct dr_str *out)
+{
+    struct sql_list *left = arg;
+    for (; left->count > 0 && out->len < PIECE_BYTES; left->at++, left->count--) {
+        add_line(left->at[0], out);
     }
 }
 
@@ -92,16 +121,13 @@ static uint64_t feed(struct sql_run *r, struct sql_list items)
         dr_str_addf(&sql, "LOAD DATA LOCAL INFILE 'drover' INTO TABLE %s CHARACTER SET binary (%s)",
                     t->table->quoted, t->names);
     }
-    for (size_t i = 0; i < items.count; i++) {
-        add_line(r, items.at[i], &r->text);
-    }
+    const struct dr_sqldb_input input = {add_lines, &items};
     r->refusal.kind = DR_REFUSAL_NONE;
-    if (sql_rows_have(r, !sql.is_short && !r->text.is_short) && sql_rows_ok(r)) {
-        r->rc = dr_sqldb_feed(r->db, dr_str_text(&sql), &r->text, &affected, &r->err);
+    if (sql_rows_have(r, !sql.is_short) && sql_rows_ok(r)) {
+        r->rc = dr_sqldb_feed(r->db, dr_str_text(&sql), &input, &affected, &r->err);
         r->refusal = dr_sqldb_refusal(r->db);
     }
     dr_str_fini(&sql);
-    sql_rows_clear(r);
     return affected;
 }
 

@@ -11,11 +11,6 @@ enum { NUMBER_BYTES = 32, REAL_DIGITS_MIN = 15, REAL_DIGITS_MAX = 17 };
 
 static const char hex_digits[] = "0123456789abcdef";
 
-bool sql_rows_has_bytes(const struct dr_value *v)
-{
-    return v->type == DR_V_TEXT || v->type == DR_V_BLOB;
-}
-
 void sql_rows_add_integer(int64_t number, struct dr_str *out)
 {
     char text[NUMBER_BYTES];

@@ -100,7 +100,7 @@ void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t 
     sql_rows_add_value(r, item->target->table, p->to, p->charset, &item->value[pair]);
 }
 
-void sql_rows_clear(struct sql_run *r)
+static void clear_statement(struct sql_run *r)
 {
     dr_str_clear(&r->text);
     r->param_count = 0;
@@ -145,7 +145,7 @@ uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
             r->refusal = dr_sqldb_refusal(r->db);
         }
     }
-    sql_rows_clear(r);
+    clear_statement(r);
     return affected;
 }
 

@@ -27,7 +27,10 @@ bool sql_rows_is_listed(const char *word, const char *list); /* words between sp
 
 /* ---- literal.c ---- */
 
-bool sql_rows_has_bytes(const struct dr_value *v);
+static inline bool sql_rows_has_bytes(const struct dr_value *v)
+{
+    return v->type == DR_V_TEXT || v->type == DR_V_BLOB;
+}
 /* `charset` is that of a BLOB that holds text, or NULL. */
 void sql_rows_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
                           const char *charset, const struct dr_value *v, struct dr_str *sql);
@@ -171,7 +174,6 @@ void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
                         const struct dr_sql_column *c, const char *charset,
                         const struct dr_value *v);
 void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair);
-void sql_rows_clear(struct sql_run *r); /* forgets r->text and its parameters */
 /* Runs r->text and clears it. `row` may be NULL. Returns the number of rows affected. */
 uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
 void sql_rows_exec(struct sql_run *r, const char *sql); /* leaves r->text alone */
