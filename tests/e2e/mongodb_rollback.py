@@ -337,17 +337,20 @@ def election(_, drover):
                                for name in "abc"))
         first, second, arbiter = map(connect, ports)
         members = [{"_id": i, "host": f"127.0.0.1:{port}", "arbiterOnly": i == 2} for i, port in enumerate(ports)]
-        first.admin(replSetInitiate={"_id": "r", "members": members, "settings": SETTINGS})
+        second.admin(replSetInitiate={"_id": "r", "members": members, "settings": SETTINGS})
 
         def elect(client):
             wait_for("an election", lambda: client.call("admin", {"replSetStepUp": 1})["ok"] and
                      client.admin(isMaster=1)["ismaster"])
 
-        elect(first)
-        shop = Shop(first, f"mongodb://127.0.0.1:{ports[0]}/?replicaSet=r&w=1&serverSelectionTimeoutMS=1000", drover)
+        elect(second)
+        shop = Shop(second, f"mongodb://127.0.0.1:{ports[1]}/?w=1&serverSelectionTimeoutMS=1000", drover)
         shop.insert(numbered(300))
         whole = shop.documents()
         shop.erase_in_batches(50)
+        shop.run(insert="mark", documents=[{}], writeConcern={"w": 2})
+        elect(first)  # now the URL names only a secondary
+        shop.client = first
         shop.run(insert="mark", documents=[{}], writeConcern={"w": 2})
         with FailPoint(second, "stopReplProducer") as stopped:
             stopped.wait_until_hit()
@@ -361,10 +364,6 @@ def election(_, drover):
         elect(second)
         drover.finish()
         shop.client = second
-        same(shop.documents(), whole)
-
-        shop.run(delete="c", deletes=[{"q": {"_id": 0}, "limit": 1}], writeConcern={"w": 1})
-        shop.roll_back(300, {})  # a new process, whose URL names only the dead member
         same(shop.documents(), whole)
 
 

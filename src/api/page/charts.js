@@ -33,10 +33,11 @@ export function lineChart(lines, seconds, hasEnded) {
 
 // From the bottom of a cell to its top; `at` is the place in a cell of GET /operations/{id}/map.
 const DONE = {name: 'Done', tone: 'good', at: 3};
+const UNDONE = {name: 'Undone', tone: 'undo', at: 4};
 const TALLIES = [
   {name: 'Quarantined', tone: 'bad', at: 5},
   {name: 'Active', tone: 'busy', at: 2},
-  {name: 'Undone', tone: 'undo', at: 4},
+  UNDONE,
   DONE,
   {name: 'To do', tone: 'idle', at: 1},
 ];
@@ -70,7 +71,7 @@ export function stepMap(rows, nameOf, onPick) {
     return [
       h('span', name === null ? 'All others' : nameOf(name)),
       drawing({viewBox: `0 0 ${cells.length} 1`, 'aria-label': summary, onclick}, cellPaths(cells)),
-      h('small', `${count(total(DONE))} / ${count(sum(TALLIES.map(total)))}`),
+      h('small', `${count(total(UNDONE) || total(DONE))} / ${count(sum(TALLIES.map(total)))}`),
     ];
   }));
 }

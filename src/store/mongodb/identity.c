@@ -191,6 +191,13 @@ enum dr_code mg_identify(void *impl, const char *node, struct dr_store_identity 
     struct mg_store *s = impl;
     bson_t hello;
     enum dr_code rc = mg_ask(s, "isMaster", &hello, err);
+    /* A URL without replicaSet stays with its one host. This makes the engine try the others. */
+    if (rc == DR_OK && !s->is_planning && !mg_is_true(&hello, "ismaster")) {
+        rc = dr_fail(
+            err, DR_UNREACHABLE,
+            "mongodb: the URL names a member that is not the primary; add ?replicaSet=%.64s",
+            mg_text(&hello, "setName"));
+    }
     if (rc == DR_OK) {
         rc = learn_deployment(s, &hello, out, err);
     }

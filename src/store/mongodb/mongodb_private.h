@@ -83,7 +83,8 @@ struct mg_store {
     uint64_t rebalance_ms;
     bool is_router;
     bool is_standalone;
-    int wire; /* maxWireVersion: 7 is 4.0, 9 is 4.4, 13 is 5.0, 21 is 7.0 */
+    bool is_planning; /* it has made a survey */
+    int wire;         /* maxWireVersion: 7 is 4.0, 9 is 4.4, 13 is 5.0, 21 is 7.0 */
     char version[MG_VERSION_BYTES];
     uint32_t shard_count;
     struct mg_shard *shard; /* of a replica set: one, named by its set */

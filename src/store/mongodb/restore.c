@@ -44,13 +44,11 @@ static bool has_empty_timestamp(const bson_t *doc)
 static bool pick(struct mg_restorer *r, bool (*is_meant)(const bson_t *doc))
 {
     bson_t doc;
-    bool has_any = false;
     for (uint32_t k = 0; k < r->count; k++) {
         mg_restorer_document(r, k, &doc);
         r->is_picked[k] = is_meant(&doc);
-        has_any = has_any || r->is_picked[k];
     }
-    return has_any;
+    return mg_restorer_has_picked(r);
 }
 
 static enum dr_code open_slice(struct mg_restorer *r, uint64_t from, uint64_t upto,

@@ -82,7 +82,7 @@ static enum dr_code reject_before(struct mg_restorer *r, const bson_t *index, in
     }
     enum dr_code rc = mg_restorer_match(r, filter, err);
     bson_destroy(filter);
-    if (rc != DR_OK || memchr(r->is_picked, true, r->count) == NULL || is_monitor_off(r->s)) {
+    if (rc != DR_OK || !mg_restorer_has_picked(r) || is_monitor_off(r->s)) {
         return rc;
     }
     (void)snprintf(reason, sizeof reason,

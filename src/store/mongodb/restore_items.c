@@ -77,6 +77,15 @@ enum dr_code mg_restorer_reject_picked(struct mg_restorer *r, enum dr_reject_cau
     return rc;
 }
 
+bool mg_restorer_has_picked(const struct mg_restorer *r)
+{
+    bool has = false;
+    for (uint32_t k = 0; !has && k < r->count; k++) {
+        has = r->is_picked[k];
+    }
+    return has;
+}
+
 void mg_restorer_document(const struct mg_restorer *r, uint32_t k, bson_t *out)
 {
     (void)bson_init_static(out, r->item[k].value, r->item[k].value_len);
@@ -134,7 +143,7 @@ enum dr_code mg_restorer_match(struct mg_restorer *r, const bson_t *filter, stru
     const bson_t *found = NULL, *reply = NULL;
     bson_error_t e;
     uint32_t k = 0;
-    if (memchr(r->is_picked, true, r->count) == NULL) {
+    if (!mg_restorer_has_picked(r)) {
         return DR_OK;
     }
     bson_t *pipeline = make_pipeline(r, filter);

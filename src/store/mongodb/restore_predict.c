@@ -10,7 +10,9 @@ enum { CLAUSES_MAX = 200, BAD_VALUE = 2, SHARD_KEY_NOT_FOUND = 61 };
 
 static void pick_all(struct mg_restorer *r)
 {
-    memset(r->is_picked, true, r->count);
+    for (uint32_t k = 0; k < r->count; k++) {
+        r->is_picked[k] = true;
+    }
 }
 
 /* Picks the documents that the index would hold. */

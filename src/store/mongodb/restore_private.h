@@ -47,6 +47,7 @@ DR_MUST enum dr_code mg_restorer_reject_taken(struct mg_restorer *r, uint32_t k,
                                               struct dr_err *err);
 /* Removes the open items that were rejected, and with `drops_same` those seen as the same. */
 void mg_restorer_sweep(struct mg_restorer *r, bool drops_same);
+bool mg_restorer_has_picked(const struct mg_restorer *r);
 void mg_restorer_document(const struct mg_restorer *r, uint32_t k, bson_t *out);
 /* Appends the open documents as an array; with `only`, those that it marks. */
 void mg_restorer_append(const struct mg_restorer *r, const bool *only, const char *name,

@@ -635,6 +635,7 @@ static enum dr_code run_survey(struct work *w, struct dr_err *err)
     static enum dr_code (*const stages[])(struct work *, struct dr_err *) = {
         fill_nodes, list_collections, survey_all, check_concerns};
     json_t *balancer = NULL;
+    w->s->is_planning = true;
     dr_str_init(&w->unreadable);
     w->collections = json_object();
     enum dr_code rc =
