@@ -119,6 +119,39 @@ for name in $names; do
         'BEGIN { printf "%-28s %9.2f %12.0f %17.2f %16.2f %14.2f\n", n, m, k / m, p / m, u / m, c }'
 done
 
+# The way back: drover also reads every key again, and watches the server's memory.
+python3 - "$port" "$here/../tests/support" "$dir/fill" >"$dir/restore.commands" <<'P'
+import sys
+sys.path.insert(0, sys.argv[2])
+from redis_tool import Redis
+server = Redis(int(sys.argv[1]))
+payload = server.many([("SET", "sample", 7), ("DUMP", "sample"), ("DEL", "sample")])[1]
+for line in open(sys.argv[3], "rb"):
+    if b"{service:1006}" in line:
+        sys.stdout.buffer.write(server.send("RESTORE", line[:-2], 0, payload))
+P
+put_back() { # put_back NAME COMMAND...: after a purge with archive
+    name=$1
+    shift
+    refill "$name"
+    by_keys
+    begin=$(now)
+    "$@"
+    echo "$begin $(now)" | awk '{ printf "%.3f\n", $2 - $1 }' >>"$dir/$name"
+    [ "$(left)" = $((2 * keys)) ] || { echo "bench_redis: $name gave $(left) keys" >&2; exit 1; }
+}
+job no
+rm -f "$dir/restore" "$dir/rollback"
+for _ in $(seq "$rounds"); do
+    put_back restore send restore
+    put_back rollback drover rollback 1
+done
+printf '%-28s %9s %12s %17s\n' "putting them back" seconds keys/s "of bare RESTORE"
+for name in restore rollback; do
+    awk -v n="$name" -v m="$(median "$name")" -v r="$(median restore)" -v k="$keys" \
+        'BEGIN { printf "%-28s %9.2f %12.0f %17.2f\n", n, m, k / m, r / m }'
+done
+
 # drover holds back when the server has another client.
 run_beside_client() {
     run "$@" >"$dir/felt"

@@ -40,6 +40,8 @@ struct rd_big_type {
 
 /* ---- pieces.c: the encoding ---- */
 const struct rd_big_type *rd_big_type_of(const char *name, size_t bytes); /* NULL: unknown */
+/* A generous estimate of the memory that the key takes on a server. */
+uint64_t rd_big_memory(const struct rd_value *v);
 
 struct rd_span {
     const char *at;

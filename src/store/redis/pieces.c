@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "store/redis/big_private.h"
 
-enum { NUMBER_BYTES = 4, EXPIRING_FIELD_STRINGS = 3 };
+enum { STRING_SLACK_BYTES = 1024 * 1024, NUMBER_BYTES = 4, EXPIRING_FIELD_STRINGS = 3 };
 
 #define K RD_THE_KEY
 /* clang-format off */
@@ -41,6 +41,16 @@ const struct rd_big_type *rd_big_type_of(const char *name, size_t bytes)
         }
     }
     return NULL;
+}
+
+uint64_t rd_big_memory(const struct rd_value *v)
+{
+    const struct rd_big_type *type = rd_big_type_of(v->type, v->type_bytes);
+    const uint64_t bytes = v->big.bytes + v->big.bytes / 4;
+    if (type != NULL && type->kind == RD_BIG_STRING) { /* the server allocates ahead */
+        return bytes + (bytes < STRING_SLACK_BYTES ? bytes : STRING_SLACK_BYTES);
+    }
+    return bytes + v->big.digest.elements * (type == NULL ? 0 : type->overhead_bytes);
 }
 
 /* ---- elements ---- */

@@ -7,22 +7,30 @@
 
 #include "base/backoff.h"
 #include "base/file.h"
+#include "store/redis/big_private.h"
 #include "store/redis/erase_private.h"
 
 enum { BIG_BYTES = 1024 * 1024, LOGGED_BYTES_MAX = 4096 };
 
 /* An archived item that is a big collection gets a name to be renamed to: should we die while it is
- * shrunk, no half of it stays under its own name, where an undo would run into it. */
-static enum dr_code mark_archived(struct er_run *run, size_t i, const char *type,
-                                  struct dr_err *err)
+ * shrunk, no half of it stays under its own name, where an undo would run into it. A string is
+ * freed whole, by the server's background thread. */
+static enum dr_code mark_archived(struct er_run *run, size_t i, struct dr_err *err)
 {
     struct er_more *more = &run->all.more[i];
-    more->type = type;
+    struct rd_value v;
+    enum dr_code rc = rd_value_decode(&run->all.item[i], &v, err);
+    const struct rd_big_type *type = rd_big_type_of(v.type, v.type_bytes);
+    if (rc != DR_OK || type == NULL || type->kind == RD_BIG_STRING ||
+        (v.is_big ? rd_big_memory(&v) : rd_dump_memory(&v)) < BIG_BYTES) {
+        return rc;
+    }
+    more->type = type->name;
     return rd_temporary_name(run->s, &run->all.item[i], "trash", dr_random(), &more->trash, err);
 }
 
 /* A collection that is not archived will never be restored, so it is shrunk in place. */
-static enum dr_code handle_big(struct er_run *run, struct dr_err *err)
+static enum dr_code shrink_in_place(struct er_run *run, struct dr_err *err)
 {
     struct rd_store *s = run->s;
     size_t count = run->all.count;
@@ -40,16 +48,22 @@ static enum dr_code handle_big(struct er_run *run, struct dr_err *err)
         struct rd_node *n = NULL;
         if (size[i] < BIG_BYTES || strcmp(type[i], "string") == 0 ||
             !rd_spec_has_type(run->spec, type[i])) {
-            continue; /* a string is freed whole, by the server's background thread */
-        }
-        if (item->value != NULL) {
-            rc = mark_archived(run, i, type[i], err);
             continue;
         }
         rc = rd_route(s, run->range->node, rd_slot_of(s, item->key, item->key_len), &n, err);
         if (rc == DR_OK) {
             rc = rd_shrink(s, n, item->key, item->key_len, type[i], err);
         }
+    }
+    return rc;
+}
+
+static enum dr_code handle_big(struct er_run *run, struct dr_err *err)
+{
+    const bool is_archived = run->all.item[0].value != NULL;
+    enum dr_code rc = is_archived ? DR_OK : shrink_in_place(run, err);
+    for (size_t i = 0; rc == DR_OK && is_archived && i < run->all.count; i++) {
+        rc = mark_archived(run, i, err);
     }
     return rc;
 }

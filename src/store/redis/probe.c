@@ -24,8 +24,7 @@ static enum dr_code probe_values(struct rd_store *s, const char *node, struct dr
         if (rc == DR_OK && is->payload == NULL) {
             count_verdict(&item[i], RD_ABSENT, tally);
         } else if (rc == DR_OK) {
-            const bool is_same = rd_value_same(s, &was, is) ||
-                                 (rd_expiry_same(s, &was, is) && rd_dump_same_elements(&was, is));
+            const bool is_same = rd_value_equivalent(s, &was, is);
             count_verdict(&item[i], is_same ? RD_UNCHANGED : RD_CHANGED, tally);
         }
     }

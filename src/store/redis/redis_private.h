@@ -355,10 +355,10 @@ struct rd_look {
 DR_MUST enum dr_code rd_look(struct rd_store *s, const char *node, const struct dr_item *item,
                              size_t count, bool watch, struct rd_look *out, struct dr_err *err);
 void rd_look_free(struct rd_look *l);
-/* strings.c: the same for keys that count only if they are strings, with far fewer commands. */
-DR_MUST enum dr_code rd_look_strings(struct rd_store *s, const char *node,
-                                     const struct dr_item *item, size_t count, struct rd_look *out,
-                                     struct dr_err *err);
+/* bulk.c: the same with far fewer commands. With `are_strings`, other types count as absent. */
+DR_MUST enum dr_code rd_look_in_bulk(struct rd_store *s, const char *node,
+                                     const struct dr_item *item, size_t count, bool are_strings,
+                                     struct rd_look *out, struct dr_err *err);
 /* contents.c: whether a key holds what `was` holds, although their dumps differ. */
 enum rd_likeness { RD_ALIKE, RD_UNLIKE, RD_NOT_COMPARABLE };
 DR_MUST enum dr_code rd_compare_contents(struct rd_store *s, const char *node,
@@ -371,6 +371,9 @@ DR_MUST enum dr_code rd_sizes(struct rd_store *s, const char *node, const struct
                               struct dr_err *err);
 bool rd_expiry_same(const struct rd_store *s, const struct rd_value *a, const struct rd_value *b);
 bool rd_value_same(const struct rd_store *s, const struct rd_value *a, const struct rd_value *b);
+/* The same, but the order of a dump's elements does not matter. */
+bool rd_value_equivalent(const struct rd_store *s, const struct rd_value *was,
+                         const struct rd_value *is);
 /* The type of each key, borrowed from static text: "none", one of the spec's, or "other". */
 DR_MUST enum dr_code rd_types(struct rd_store *s, const char *node, const struct rd_spec *p,
                               const struct dr_item *item, size_t count, const char **type_out,

@@ -10,7 +10,7 @@
 #include "store/redis/restore_private.h"
 
 enum {
-    GROUP_BYTES = 512 * 1024,
+    GROUP_BYTES = 768 * 1024, /* below RD_SAFE_BYTES, so that a longer value is alone */
     KEY_OVERHEAD_BYTES = 64,
     EXPIRY_OVERHEAD_BYTES = 40,
     SPARE_DIVISOR = 4, /* others write too: a group uses only this share of the room */

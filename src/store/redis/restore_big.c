@@ -10,7 +10,7 @@
 #include "store/redis/restore_private.h"
 
 #define TEMPORARY_MS_TEXT "600000"
-enum { TEMPORARY_MS = 600000, STRING_SLACK_BYTES = 1024 * 1024, FIXED_WORDS = 8 };
+enum { TEMPORARY_MS = 600000, FIXED_WORDS = 8 };
 
 struct building {
     struct rd_restoring *run;
@@ -31,16 +31,6 @@ struct building {
     int argc;
     enum dr_code sending;
 };
-
-uint64_t rd_big_memory(const struct rd_value *v)
-{
-    const struct rd_big_type *type = rd_big_type_of(v->type, v->type_bytes);
-    const uint64_t bytes = v->big.bytes + v->big.bytes / 4;
-    if (type != NULL && type->kind == RD_BIG_STRING) { /* the server allocates ahead */
-        return bytes + (bytes < STRING_SLACK_BYTES ? bytes : STRING_SLACK_BYTES);
-    }
-    return bytes + v->big.digest.elements * (type == NULL ? 0 : type->overhead_bytes);
-}
 
 /* ---- transactions ---- */
 

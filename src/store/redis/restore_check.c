@@ -75,15 +75,16 @@ static enum dr_code settle_absent(struct rd_restoring *run, struct rd_entry *e, 
 }
 
 /* The usual case in a few commands. What does not compare equal is looked at again. */
-static enum dr_code check_strings(struct rd_restoring *run, const struct checked *c,
+static enum dr_code check_in_bulk(struct rd_restoring *run, const struct checked *c,
                                   struct dr_err *err)
 {
     struct rd_look look = {0};
     run->s->mark++; /* the write may have added the first key that expires */
-    enum dr_code rc = rd_look_strings(run->s, run->node, c->item, c->count, &look, err);
+    enum dr_code rc = rd_look_in_bulk(run->s, run->node, c->item, c->count,
+                                      c->entry[0]->value.is_plain, &look, err);
     for (size_t i = 0; rc == DR_OK && i < c->count; i++) {
         if (look.value[i].payload != NULL &&
-            rd_value_same(run->s, &c->entry[i]->value, &look.value[i])) {
+            rd_value_equivalent(run->s, &c->entry[i]->value, &look.value[i])) {
             settle_equal(run, c->entry[i]);
         }
     }
@@ -142,10 +143,10 @@ static enum dr_code judge_value(struct rd_restoring *run, struct rd_entry *e,
     if (is->payload == NULL) {
         return settle_absent(run, e, err);
     }
-    if (rd_value_same(run->s, was, is)) {
+    if (rd_value_equivalent(run->s, was, is)) {
         likeness = RD_ALIKE;
     } else if (!was->is_plain && rd_expiry_same(run->s, was, is)) {
-        likeness = rd_dump_same_elements(was, is) ? RD_ALIKE : RD_NOT_COMPARABLE;
+        likeness = RD_NOT_COMPARABLE;
     }
     if (likeness == RD_NOT_COMPARABLE && rd_room_spare(e->node) > 2 * e->memory_bytes) {
         rc = rd_compare_contents(run->s, run->node, e->item, was, &likeness, err);
@@ -170,25 +171,31 @@ static enum dr_code check_each(struct rd_restoring *run, const struct checked *c
     return rc;
 }
 
+/* Settles the dumped keys that must not be dumped again. */
+static enum dr_code check_big(struct rd_restoring *run, const struct checked *c, struct dr_err *err)
+{
+    struct rd_entry *first = c->entry[0];
+    if (first->value.is_plain) {
+        return DR_OK;
+    }
+    return first->state == RD_WRITTEN && first->memory_bytes > RD_SAFE_BYTES
+               ? check_expiry(run, first, err)
+               : check_sizes(run, c, err);
+}
+
 enum dr_code rd_check_group(struct rd_restoring *run, const struct rd_group *g, struct dr_err *err)
 {
-    struct checked c;
-    enum dr_code rc = select_open(run->s, g, &c, err);
-    if (rc != DR_OK || c.count == 0) {
-        return rc;
+    static enum dr_code (*const checks[])(struct rd_restoring *, const struct checked *,
+                                          struct dr_err *) = {check_big, check_in_bulk, check_each};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof checks / sizeof checks[0]; i++) {
+        struct checked open;
+        rc = select_open(run->s, g, &open, err);
+        if (rc == DR_OK && open.count > 0) {
+            rc = checks[i](run, &open, err);
+        }
     }
-    struct rd_entry *first = c.entry[0];
-    if (first->value.is_plain) {
-        rc = check_strings(run, &c, err);
-    } else if (first->state == RD_WRITTEN && first->memory_bytes > RD_SAFE_BYTES) {
-        rc = check_expiry(run, first, err);
-    } else {
-        rc = check_sizes(run, &c, err);
-    }
-    if (rc == DR_OK) {
-        rc = select_open(run->s, g, &c, err);
-    }
-    return rc == DR_OK && c.count > 0 ? check_each(run, &c, err) : rc;
+    return rc;
 }
 
 enum dr_code rd_find_taken(struct rd_restoring *run, const struct rd_group *g, struct dr_err *err)

@@ -9,7 +9,7 @@
 #define RD_CLOCK_UNKNOWN INT64_MIN
 
 enum {
-    RD_GROUP_KEYS = 1024,
+    RD_GROUP_KEYS = 4096, /* several packets, so that drover and the server work at the same time */
     RD_REASON_BYTES = 512,
     RD_WRITE_TRIES_MAX = 3,
 };
@@ -91,7 +91,6 @@ DR_MUST enum dr_code rd_find_taken(struct rd_restoring *run, const struct rd_gro
                                    struct dr_err *err);
 
 /* ---- restore_big.c ---- */
-uint64_t rd_big_memory(const struct rd_value *v);
 /* Settles the entry. */
 DR_MUST enum dr_code rd_restore_big(struct rd_restoring *run, struct rd_entry *e,
                                     struct dr_err *err);

@@ -299,8 +299,9 @@ static enum dr_code add_whole(struct fetching *f, size_t count, struct dr_err *e
     const bool watch = !are_strings && batch->read_mark != 0 && s->watched == batch->count &&
                        batch->count + count <= RD_WATCHED_MAX;
     const uint64_t redirects = s->redirects;
-    enum dr_code rc = are_strings ? rd_look_strings(s, f->range->node, item, count, &look, err)
-                                  : rd_look(s, f->range->node, item, count, watch, &look, err);
+    enum dr_code rc = are_strings
+                          ? rd_look_in_bulk(s, f->range->node, item, count, true, &look, err)
+                          : rd_look(s, f->range->node, item, count, watch, &look, err);
     for (size_t c = 0; watch && rc == DR_OK && c < look.call_count; c++) {
         look.call[c].to->watch_mark = s->mark;
     }

@@ -124,6 +124,13 @@ bool rd_value_same(const struct rd_store *s, const struct rd_value *a, const str
            rd_expiry_same(s, a, b);
 }
 
+bool rd_value_equivalent(const struct rd_store *s, const struct rd_value *was,
+                         const struct rd_value *is)
+{
+    return rd_value_same(s, was, is) ||
+           (rd_expiry_same(s, was, is) && rd_dump_same_elements(was, is));
+}
+
 /* ---- types ---- */
 
 static const char *type_of(const struct rd_spec *p, const redisReply *r)

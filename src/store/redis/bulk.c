@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads strings in bulk: MGET says which keys are strings and what they hold, and only those are
- * asked for their expiry. A key may change in between; erasing compares both again. */
+/* Reads values in bulk. MGET says which keys are strings and what they hold, and only those are
+ * asked for their expiry, if any key expires. A key may change in between; erasing compares both
+ * again. */
 #include <stdio.h>
 #include <string.h>
 
@@ -92,8 +93,40 @@ static enum dr_code note_expiries(const struct rd_store *s, struct rd_node *n, s
     return rc;
 }
 
-enum dr_code rd_look_strings(struct rd_store *s, const char *node, const struct dr_item *item,
-                             size_t count, struct rd_look *out, struct dr_err *err)
+static enum dr_code read_dumps(struct rd_store *s, const char *node, const struct dr_item *item,
+                               struct rd_look *l, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
+        rc = rd_call_make(s, &l->call[l->call_count++], "DUMP", &item[i], 1, err);
+    }
+    if (rc == DR_OK) {
+        rc = rd_exchange(s, node, l->call, l->call_count, NULL, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
+        const redisReply *r = l->call[i].reply;
+        l->value[i] =
+            (struct rd_value){.expires_ms = -1, .payload = r->str, .payload_bytes = r->len};
+        if (r->type != REDIS_REPLY_STRING && r->type != REDIS_REPLY_NIL) {
+            rc = rd_fail_reply(l->call[i].to, r, "DUMP", err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code read_strings(struct rd_store *s, const char *node, const struct dr_item *item,
+                                 struct rd_look *l, struct dr_err *err)
+{
+    enum dr_code rc = read_values(s, node, item, rd_pace_of(s, "MGET")->keys, l, err);
+    if (rc == DR_BUSY && s->is_cluster) { /* a moving slot serves only single keys */
+        rc = read_values(s, node, item, 1, l, err);
+    }
+    return rc;
+}
+
+enum dr_code rd_look_in_bulk(struct rd_store *s, const char *node, const struct dr_item *item,
+                             size_t count, bool are_strings, struct rd_look *out,
+                             struct dr_err *err)
 {
     *out = (struct rd_look){.count = count};
     out->call = dr_arena_alloc(s->scratch, 2 * count * sizeof *out->call);
@@ -101,10 +134,8 @@ enum dr_code rd_look_strings(struct rd_store *s, const char *node, const struct 
     if (out->call == NULL || out->value == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = read_values(s, node, item, rd_pace_of(s, "MGET")->keys, out, err);
-    if (rc == DR_BUSY && s->is_cluster) { /* a moving slot serves only single keys */
-        rc = read_values(s, node, item, 1, out, err);
-    }
+    enum dr_code rc =
+        are_strings ? read_strings(s, node, item, out, err) : read_dumps(s, node, item, out, err);
     bool may_expire = false;
     for (size_t c = 0; rc == DR_OK && c < out->call_count; c++) {
         rc = note_expiries(s, out->call[c].to, err);
