@@ -114,6 +114,23 @@ def values_that_compress_well_are_not_underestimated(site):
     fill(server, 100, 8)
     server.leave_room(1200000)
     assert site.rollback(code=BLOCKED)[2] > 20 and server.info()["evicted_keys"] == "0"
+    server.leave_room(20000000)
+    assert site.rollback() == (31, 0, 0)
+    server.leave_room(400000)
+    assert site.rollback() == (31, 0, 0) and server.info()["evicted_keys"] == "0", "reading evicts nothing either"
+
+
+@case(REDIS)
+def a_marked_service_does_not_wait_for_ever_on_a_full_server(site):
+    server = site.server()
+    fill(server, 10)
+    server("SADD", "set_with_services_marked_for_deletion", 7)
+    before = server.contents()
+    site.operation = site.run("redis", "purge-stats", "--url", server.url, "--marked", "--yes")["id"]
+    server("CONFIG", "SET", "maxmemory", 1)
+    site.rollback(code=BLOCKED)
+    server("CONFIG", "SET", "maxmemory", 0)
+    assert site.rollback() == (10, 0, 0) and server.contents() == before
 
 
 # ---- what comes back ----

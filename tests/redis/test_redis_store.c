@@ -576,6 +576,13 @@ static void what_changes_between_read_and_erase_is_left_alone(void **state)
         assert_int_equal(tally.erased, set - 3);
         assert_int_equal(tally.changed, 2);
         assert_int_equal(tally.absent, 1);
+        for (uint64_t i = 0; i < set; i++) {
+            assert_int_equal(batch->item[i].has_stayed, i == 10 || i == 20 || i == 30);
+        }
+        must(dr_store_probe(store, &r, batch, &tally, &err));
+        for (uint64_t i = 0; i < set; i++) {
+            assert_int_equal(batch->item[i].has_stayed, i == 10 || i == 20);
+        }
         assert_int_equal(number(v, "DBSIZE"), 2);
         assert_string_equal(text_of(v, "GET %s", nth_key(job_s1, 10)), "12");
     }

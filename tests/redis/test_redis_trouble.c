@@ -265,6 +265,8 @@ static enum dr_code whole_round(const struct dr_range *r, bool with_values)
     if (with_values) {
         rc = rc == DR_OK ? dr_store_restore(s, r, b, &tally, &err) : rc;
     }
+    struct dr_store_identity identity;
+    rc = rc == DR_OK ? dr_store_identify(s, r->node, &identity, &err) : rc;
     rc = rc == DR_OK ? dr_store_command(s, r->node, "SADD marked s1", &err) : rc;
     dr_survey_destroy(survey);
     dr_batch_destroy(b);
@@ -284,6 +286,7 @@ static void memory_that_runs_short_anywhere_is_said_and_nothing_leaks(void **sta
             tell(v, "FLUSHALL");
             tell(v, "SADD set_with_services_marked_for_deletion s1");
             tell(v, "SET %s 5", nth_key(spec, 3));
+            tell(v, "SETRANGE %s 300000 big", nth_key(spec, 4));
             (void)dr_mem_fail_at(n);
             enum dr_code rc = whole_round(&r, way & 2);
             uint64_t made = dr_mem_fail_at(0);

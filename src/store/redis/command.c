@@ -26,7 +26,13 @@ static enum dr_code change_set(struct rd_store *s, const char *node,
                      call.argv[0]);
     }
     assert(rc != DR_OK || call.reply != NULL);
-    if (rc == DR_OK && call.reply->type != REDIS_REPLY_INTEGER) {
+    if (rc == DR_OK &&
+        rd_is_error(call.reply, "OOM")) { /* a rollback must end, not wait for ever */
+        rc = dr_fail(err, DR_REFUSED,
+                     "redis %s: is out of memory; free some or raise maxmemory, and run the "
+                     "rollback again",
+                     call.to->name);
+    } else if (rc == DR_OK && call.reply->type != REDIS_REPLY_INTEGER) {
         rc = rd_fail_reply(call.to, call.reply, call.argv[0], err);
     }
     rd_calls_free(&call, 1);

@@ -236,7 +236,8 @@ enum dr_code rd_identify(void *impl, const char *node, struct dr_store_identity 
     }
     s->is_table_fresh = false;
     enum dr_code rc = rd_learn(s, err);
-    if (rc == DR_OK) {
+    /* A question about one of several servers does not wait for the others. */
+    if (rc == DR_OK && (node == NULL || s->is_cluster || s->seed_count == 1)) {
         rc = s->is_cluster ? add_cluster(s, out, err) : add_servers(s, out, err);
     }
     if (rc != DR_OK) {

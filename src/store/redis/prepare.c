@@ -12,8 +12,8 @@
 
 enum { BIG_BYTES = 1024 * 1024, LOGGED_BYTES_MAX = 4096 };
 
-/* An archived item that is a big collection gets a name to be renamed to: should we die while it is
- * shrunk, no half of it stays under its own name, where an undo would run into it. A string is
+/* A big collection that was archived in pieces gets a name to be renamed to: should we die while it
+ * is shrunk, no half of it stays under its own name, where an undo would run into it. A string is
  * freed whole, by the server's background thread. */
 static enum dr_code mark_archived(struct er_run *run, size_t i, struct dr_err *err)
 {
@@ -21,8 +21,8 @@ static enum dr_code mark_archived(struct er_run *run, size_t i, struct dr_err *e
     struct rd_value v;
     enum dr_code rc = rd_value_decode(&run->all.item[i], &v, err);
     const struct rd_big_type *type = rd_big_type_of(v.type, v.type_bytes);
-    if (rc != DR_OK || type == NULL || type->kind == RD_BIG_STRING ||
-        (v.is_big ? rd_big_memory(&v) : rd_dump_memory(&v)) < BIG_BYTES) {
+    if (rc != DR_OK || !v.is_big || type == NULL || type->kind == RD_BIG_STRING ||
+        rd_big_memory(&v) < BIG_BYTES) {
         return rc;
     }
     more->type = type->name;

@@ -11,6 +11,7 @@
 
 enum {
     GROUP_BYTES = 768 * 1024, /* below RD_SAFE_BYTES, so that a longer value is alone */
+    LOOK_BYTES_MIN = 32 * 1024,
     KEY_OVERHEAD_BYTES = 64,
     EXPIRY_OVERHEAD_BYTES = 40,
     SPARE_DIVISOR = 4, /* others write too: a group uses only this share of the room */
@@ -193,14 +194,19 @@ static enum dr_code handle_shortage(struct rd_restoring *run, const struct rd_gr
 
 /* ---- groups ---- */
 
-static bool is_looked_at(const struct rd_group *g)
+/* Selects entries whose key may exist. Replies take memory too, so few where that is short. */
+static void select_unseen(const struct rd_group *g, struct rd_group *out)
 {
+    const uint64_t most = LOOK_BYTES_MIN + rd_room_spare(g->entry[0]->node) / SPARE_DIVISOR;
+    uint64_t bytes = 0;
+    out->count = 0;
     for (size_t i = 0; i < g->count; i++) {
-        if (!g->entry[i]->needs_write) {
-            return false;
+        struct rd_entry *e = g->entry[i];
+        if (!e->needs_write && (out->count == 0 || bytes + e->memory_bytes <= most)) {
+            out->entry[out->count++] = e;
+            bytes += e->memory_bytes;
         }
     }
-    return true;
 }
 
 /* Settles some entries, or learns something about them. */
@@ -224,8 +230,12 @@ static enum dr_code advance_group(struct rd_restoring *run, struct rd_group *g, 
     select_fitting(g, &run->part);
     /* A key that is there already needs no room, and no limit refuses it. */
     const bool is_doubtful = run->part.count == 0 || g->entry[0]->item->value_len > RD_SAFE_BYTES;
-    if ((is_doubtful || run->is_dry_run) && !is_looked_at(g)) {
-        return rd_find_taken(run, g, err);
+    if (is_doubtful || run->is_dry_run) {
+        select_unseen(g, &run->part);
+        if (run->part.count > 0) {
+            return rd_find_taken(run, &run->part, err);
+        }
+        select_fitting(g, &run->part);
     }
     if (run->part.count == 0) {
         rc = handle_shortage(run, g, err);
