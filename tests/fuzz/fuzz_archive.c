@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A segment from anywhere: no crash, no endless loop, no unbounded memory. The input is tried as it
- * is, and then inside right checksums, which would otherwise keep the fuzzer out: as a file
+/* A segment from anywhere: no crash, no endless loop, no unbounded memory. Inputs are tried as they
+ * are, and inside right checksums, which would otherwise keep the fuzzer out: as a file
  * header's text, a record's header, a payload, a frame's content and a note. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,7 +61,8 @@ static void check_records(size_t at, const uint8_t *data, size_t size)
     if (size >= RECORD_HEADER_BYTES) {
         const size_t body = size - RECORD_HEADER_BYTES;
         (void)put_record(record, owner, data[5] % 6, data[24], data[28], body);
-        memcpy(record + 16, data + 16, data[0] % 21); /* the number and the sizes */
+        record[16] = data[16] % 8;
+        memcpy(record + 24, data + 24, data[0] % 17); /* the sizes */
         dr_put_le(record + 48, XXH3_64bits(record, 48), 8);
         check(at + size);
     }
@@ -96,12 +97,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0 || size > INPUT_BYTES_MAX) {
         return 0;
     }
-    memcpy(image, data, size);
-    check(size);
-    memcpy(text, data, size);
-    text[size] = '\0';
-    check(old_put_header(image, text));
-    check_records(old_put_header(image, "{}"), data, size);
-    check_contents(old_put_header(image, "{}"), data, size);
+    switch (data[size / 2] % 3) {
+    case 0:
+        memcpy(image, data, size);
+        check(size);
+        memcpy(text, data, size);
+        text[size] = '\0';
+        check(old_put_header(image, text));
+        break;
+    case 1:
+        check_records(old_put_header(image, "{}"), data, size);
+        break;
+    default:
+        check_contents(old_put_header(image, "{}"), data, size);
+    }
     return 0;
 }

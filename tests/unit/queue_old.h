@@ -11,6 +11,8 @@ static DR_UNUSED void downgrade_to_4(struct rig *r)
     dr_queue_close(r->q);
     r->q = NULL;
     raw_exec(r, "DROP TABLE installation;"
+                "ALTER TABLE operations DROP COLUMN is_uid_used;"
+                "ALTER TABLE operations DROP COLUMN manifest_ended_at;"
                 "ALTER TABLE operations DROP COLUMN uid;"
                 "ALTER TABLE texts DROP COLUMN store_identity;"
                 "ALTER TABLE texts DROP COLUMN store_hosts;"

@@ -101,7 +101,8 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
         "SELECT id, kind, is_undo, needs_probe, tries, estimated, lease_token, done, undone,"
         " conflicts, archive_bytes, archive_frames, undo_position, pass, cursor, node, query,"
         " rollback_query, cleanup, status, stage, deaths, failing_since, misfits, damaged,"
-        " (SELECT uid FROM operations WHERE id=op_id), (SELECT undo_round FROM operations WHERE"
+        " (SELECT " QUEUE_UID
+        " FROM operations WHERE id=op_id), (SELECT undo_round FROM operations WHERE"
         " id=op_id), (SELECT has_new_url OR store_url<>? FROM operations WHERE id=op_id)"
         " FROM steps WHERE id=?";
     sqlite3_stmt *st = NULL;

@@ -27,7 +27,8 @@
     ", atomic, rollback_to, iif(no_return_from=0, 0, EXISTS(SELECT 1 FROM steps WHERE"             \
     " id>=no_return_from AND id<first_step+operations.steps AND rollback_query IS NULL AND"        \
     " (status NOT IN (0,6) OR touched))), " SCAN_COLUMNS                                           \
-    ", pause_cause, waiting_cause, waiting_brake, uid, items_misfit, items_damaged, undo_round"
+    ", pause_cause, waiting_cause, waiting_brake, " QUEUE_UID                                      \
+    ", items_misfit, items_damaged, undo_round"
 
 enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT, CAUSES_AT = ATOMIC_AT + 5 };
 enum { UID_AT = CAUSES_AT + 3 };

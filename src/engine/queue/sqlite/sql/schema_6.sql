@@ -2,12 +2,8 @@
 CREATE TABLE installation(id TEXT NOT NULL);
 INSERT INTO installation VALUES (lower(hex(randomblob(16))));
 ALTER TABLE operations ADD COLUMN uid TEXT NOT NULL DEFAULT '';
--- A daemon of 0.2 that is still running writes archives of format 1, which cannot name a uid. So an
--- operation that it starts loses its uid, and counts as one from before.
+-- Set with started_at, except by a daemon of 0.2 that is still running. See QUEUE_UID.
 ALTER TABLE operations ADD COLUMN is_uid_used INTEGER NOT NULL DEFAULT 0;
-CREATE TRIGGER started_without_uid AFTER UPDATE OF started_at ON operations
-WHEN old.started_at=0 AND NOT new.is_uid_used
-BEGIN UPDATE operations SET uid='' WHERE id=new.id; END;
 -- The database as the plan found it: see struct dr_store_identity.
 ALTER TABLE texts ADD COLUMN store_identity TEXT NOT NULL DEFAULT '';
 ALTER TABLE texts ADD COLUMN store_hosts TEXT NOT NULL DEFAULT '';
