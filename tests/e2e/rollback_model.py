@@ -86,7 +86,7 @@ class Trial:
     def change(self):
         for change in self.draw.choices(Tables.CHANGES, k=self.draw.choice([0, 1, 2, 3, 5])):
             table = self.draw.choice(self.tables.all)
-            if self.is_half_done and change in (Tables.take_keys, Tables.rename_table):
+            if self.is_half_done and change in (Tables.take_keys, Tables.rename_table, Tables.rename_column):
                 continue  # they would hide whether the last batch was committed
             self.story.append(f"{change.__name__} {table.archived}")
             change(self.tables, table, self.deleted[table])

@@ -1,12 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cases for rollbacks after changes, damage and failovers, and for what the plan promises. cases.py runs them."""
+import contextlib
 import json
 import pathlib
+import sqlite3
+import sys
 from collections import Counter
 
 from checks import BLOCKED, GO_ON, KILLED, LEFT, REFUSED, ROLLBACK, check_restored, roll_back, same
 from shop import Backup, create_shop
 from sql_cases import ALL, INNODB, SERVERS, case
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "released"))
+import operations  # noqa: E402
+import program  # noqa: E402
+import stores  # noqa: E402
 
 
 def causes(site):
@@ -172,6 +180,24 @@ def test_a_new_user_inherits_nothing_from_a_damaged_one(site):
     site.insert("users", [(1, 0)])
     site.drover(*ROLLBACK, code=BLOCKED)
     same((site.counts(), site.numbers("SELECT id FROM posts")), ((0, 0, 6, 3), []))
+
+
+@case("sqlite")
+def test_children_in_format_1_wait_for_a_renamed_parent(site):
+    drover = program.Drover(site.program, pathlib.Path(site.folder))
+    operations.unpack(drover, stores.Sqlite(site.folder), "0.2.0/sqlite-family-finished")
+    with contextlib.closing(sqlite3.connect(drover.folder / "app.db", isolation_level=None)) as db:
+        def owners():
+            return {row[0] for row in db.execute("SELECT user_id FROM orders UNION SELECT user_id FROM events")}
+        left = owners()
+        db.executescript("ALTER TABLE users RENAME TO people; INSERT INTO people (id) VALUES (1)")
+        drover.run(*ROLLBACK, code=BLOCKED)
+        same(owners(), left)
+        for _ in range(2):
+            drover.run(*ROLLBACK, "--rename-table", "users=people")
+            same(owners(), {row[0] for row in db.execute("SELECT id FROM people")} - {1})
+        assert owners() > left
+        same(db.execute("SELECT DISTINCT count(*) FROM events GROUP BY user_id").fetchall(), [(2,)])
 
 
 @case("postgres", long=SERVERS)

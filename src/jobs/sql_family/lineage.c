@@ -106,6 +106,36 @@ void fam_section_link(struct fam_restorer *x, struct fam_section *s, const json_
     }
 }
 
+static bool has_columns_of(struct fam_restorer *x, const json_t *end, struct dr_sql_shape shape)
+{
+    shape.schema = fam_string(end, "schema");
+    shape.table = fam_string(end, "table");
+    const struct dr_sql_place place = fam_place(x, &shape);
+    uint32_t found = 0;
+    while (place.table != NULL && found < shape.column_count && place.column[found] != NULL) {
+        found++;
+    }
+    return found == shape.column_count;
+}
+
+void fam_follow_rename(struct fam_restorer *x, const struct dr_sql_shape *shape, json_t *links,
+                       const json_t *archived)
+{
+    if (fam_place(x, shape).table != NULL) {
+        return;
+    }
+    for (size_t i = 0; fam_ok(x->db) && i < json_array_size(links); i++) {
+        json_t *end = json_object_get(json_array_get(links, i), "parent");
+        const char *table = fam_string(end, "table");
+        const char *qualified = fam_text(x->db, "%s.%s", fam_string(end, "schema"), table);
+        if (json_object_get(archived, table) == NULL &&
+            json_object_get(archived, qualified) == NULL && has_columns_of(x, end, *shape)) {
+            fam_have(x->db, json_object_set_new(end, "schema", json_string(shape->schema)) == 0 &&
+                                json_object_set_new(end, "table", json_string(shape->table)) == 0);
+        }
+    }
+}
+
 static uint64_t hash_value(uint64_t hash, const struct dr_value *v, bool ignores_case)
 {
     return ignores_case && v->type == DR_V_TEXT ? hash_caseless(hash, v->data, v->len)

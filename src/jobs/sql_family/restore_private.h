@@ -79,6 +79,10 @@ void fam_look(struct fam_restorer *x, const struct dr_sql_part *part);
 
 /* `links` is the result of fam_links_json. */
 void fam_section_link(struct fam_restorer *x, struct fam_section *s, const json_t *links);
+/* For today's links: if the shape's table is missing, a parent with all its columns is taken for it
+ * under a new name, unless that name is a key of `archived`. Its children then wait for it. */
+void fam_follow_rename(struct fam_restorer *x, const struct dr_sql_shape *shape, json_t *links,
+                       const json_t *archived);
 /* 0 if the row refers to nothing. */
 uint64_t fam_reference_hash(const struct fam_reference *ref, const struct dr_sql_row *row);
 /* A hash of the row's key, or else of SQLite's rowid; 0 if it has neither. */

@@ -51,7 +51,8 @@ struct fam_walk {
     uint64_t tail_rows; /* that the damaged frames at the end have deleted, as far as is known */
     uint64_t undone, written;               /* by this batch */
     uint64_t rejected[DR_FATE_DAMAGED + 1]; /* by this batch */
-    json_t *todays_links;
+    json_t *todays_links;                   /* for format 1, */
+    struct fam_counts tables_met;           /* and the tables whose renaming they allow for */
     bool lacks_named_locks;
 };
 

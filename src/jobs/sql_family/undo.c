@@ -78,8 +78,17 @@ static struct fam_sections sections_of(struct fam_run *r, const struct fam_entry
 {
     struct fam_sections all = fam_sections_parse(&r->db, e->manifest);
     fam_sections_fill(&r->db, &all, e->item, e->item_count);
+    const json_t *links = all.count == 0 ? NULL : links_of(r, e->manifest);
+    for (size_t i = 0; links == r->walk.todays_links && i < all.count; i++) {
+        const char *table = all.at[i].shown;
+        uint64_t hash = dr_fnv1a(DR_FNV_START, table, strlen(table));
+        if (all.at[i].reset == NULL && fam_counts_add(&r->db, &r->walk.tables_met, hash)) {
+            fam_follow_rename(&r->restorer, &all.at[i].shape, r->walk.todays_links,
+                              r->state.deleted);
+        }
+    }
     for (size_t i = 0; i < all.count; i++) {
-        fam_section_link(&r->restorer, &all.at[i], links_of(r, e->manifest));
+        fam_section_link(&r->restorer, &all.at[i], links);
     }
     return all;
 }
@@ -490,4 +499,5 @@ void fam_undo_close(struct fam_run *r)
     fam_restorer_fini(&r->restorer);
     json_decref(r->walk.state);
     json_decref(r->walk.todays_links);
+    fam_counts_clear(&r->walk.tables_met);
 }
