@@ -164,10 +164,11 @@ def rows_that_a_constraint_would_refuse_stay(db):
 @case(*INNODB)
 def a_row_above_the_packet_limit_stays(db):
     db.fill("bulky", "id int PRIMARY KEY, a longblob, b longtext",
-            "n, REPEAT(x'27', CASE n WHEN 3 THEN 1200000 WHEN 4 THEN 400000 ELSE 1 END), NULL", 9)
-    columns = "id, MD5(a), b"
+            "n, REPEAT(x'27', CASE n WHEN 3 THEN 1200000 WHEN 4 THEN 1040000 ELSE 1 END),"
+            " REPEAT('x', (n = 4) * 1040000)", 9)
+    columns = "id, MD5(a), MD5(b)"
     whole, kept = db.rows("bulky", columns=columns), db.rows("bulky", "id IN (3, 9)", columns)
-    db.admin("SET GLOBAL max_allowed_packet = 1048576")
+    db.admin("SET GLOBAL max_allowed_packet = 1048576, GLOBAL local_infile = OFF")
     try:
         assert "max_allowed_packet" in db.plan("bulky", "id < 9")["warning"]
         assert "max_allowed_packet" in db.purge("bulky", "id < 9", code=BLOCKED)
@@ -176,7 +177,7 @@ def a_row_above_the_packet_limit_stays(db):
         assert db.rows("bulky", columns=columns) == whole
         db.purge("bulky", "id < 9", code=BLOCKED)
     finally:
-        db.admin("SET GLOBAL max_allowed_packet = 67108864")
+        db.admin("SET GLOBAL max_allowed_packet = 67108864, GLOBAL local_infile = ON")
     db.drover("quarantine", "retry", "1")
     db.drover("run", "1", "--yes")
     assert db.rows("bulky", columns="id") == ["9"]
@@ -356,6 +357,17 @@ def a_new_password_or_address_is_taken_and_another_database_is_not(db):
     db.admin(f"ALTER USER mover {password_words(db)} 'third';")
     os.environ["SHOP_PASSWORD"] = "third"
     assert roll_back(db) == (10, 0, 0)
+
+
+@case("postgres", "pgbouncer-transaction")
+def a_login_that_cannot_read_the_system_identifier_still_rolls_back(db):
+    db.fill("nameless", "id int PRIMARY KEY", "n", 20)
+    db.admin("REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC;")
+    db.purge("nameless", "id <= 10")
+    url = db.url.replace("127.0.0.1", "localhost")
+    db.drover("rollback", "1", "--yes", "--url", url, code=REFUSED)
+    db.admin("GRANT EXECUTE ON FUNCTION pg_control_system TO PUBLIC;")
+    assert roll_back(db, "--url", url, "--same-database") == (10, 0, 0)
 
 
 @case("sqlite")
