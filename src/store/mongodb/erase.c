@@ -484,7 +484,7 @@ enum dr_code mg_erase(void *impl, const struct dr_range *range, const struct dr_
     }
     mg_reader_prefetch(e.s->live.reader, batch->count);
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
-        upto = mg_slice_end(batch, from, SLICE_ITEMS);
+        upto = mg_slice_end(batch, from, SLICE_ITEMS, MG_STATEMENT_BYTES);
         rc = erase_slice(&e, from, upto, &sum, err);
     }
     mg_reader_wait(e.s->live.reader);

@@ -74,8 +74,9 @@ enum mg_seen {
  * `query` NULL: everything is selected. */
 DR_MUST enum dr_code mg_look(struct mg_store *s, const struct dr_batch *batch, uint64_t from,
                              uint64_t upto, const bson_t *query, uint8_t *seen, struct dr_err *err);
-/* The end of the slice that starts at `from`: at most `items_max` items and MG_STATEMENT_BYTES. */
-uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t items_max);
+/* The end of the slice that starts at `from`. It holds at least one item. */
+uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t items_max,
+                      uint64_t bytes_max);
 /* {locale: "simple"}: of sharded collections, whose shard key index has no other order. */
 void mg_append_collation(const struct mg_coll *c, bson_t *to);
 

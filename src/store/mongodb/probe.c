@@ -84,14 +84,15 @@ enum dr_code mg_item_value(const struct mg_coll *c, const struct dr_item *item, 
     return DR_OK;
 }
 
-uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t items_max)
+uint64_t mg_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t items_max,
+                      uint64_t bytes_max)
 {
     uint64_t bytes = 0;
     uint64_t at = from;
     while (at < batch->count && at - from < items_max) {
         const struct dr_item *item = &batch->item[at];
         bytes += item->key_len + ITEM_OVERHEAD_BYTES + item->value_len;
-        if (at > from && bytes > MG_STATEMENT_BYTES) {
+        if (at > from && bytes > bytes_max) {
             break;
         }
         at++;
@@ -312,7 +313,7 @@ enum dr_code mg_probe(void *impl, const struct dr_range *range, const struct dr_
         rc = mg_confirm_writes(s, err);
     }
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < batch->count; from = upto) {
-        upto = mg_slice_end(batch, from, MG_STATEMENT_ITEMS);
+        upto = mg_slice_end(batch, from, MG_STATEMENT_ITEMS, MG_STATEMENT_BYTES);
         rc = mg_look(s, batch, from, upto, query, seen, err);
         for (uint64_t i = 0; rc == DR_OK && i < upto - from; i++) {
             /* Under another shard key it may be another document, and then this one is gone. */

@@ -7,6 +7,7 @@
 #include "store/mongodb/restore_private.h"
 
 enum { UNAUTHORIZED = 13, UNKNOWN_FIELD = 40415 };
+enum { SLICE_BYTES = 2 * 1024 * 1024 }; /* the command and the reply each hold copies */
 
 static bool is_duplicate(int32_t code)
 {
@@ -309,7 +310,7 @@ static enum dr_code restore_batch(struct mg_restorer *r, const struct dr_range *
     r->is_dry = mode == DR_RESTORE_DRY_RUN;
     rc = r->is_dry ? mg_check_may_insert(r->s, err) : mg_confirm_writes(r->s, err);
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < r->batch->count; from = upto) {
-        upto = mg_slice_end(r->batch, from, MG_RESTORE_ITEMS);
+        upto = mg_slice_end(r->batch, from, MG_RESTORE_ITEMS, SLICE_BYTES);
         rc = restore_slice(r, from, upto, err);
     }
     return rc;
