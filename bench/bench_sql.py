@@ -83,7 +83,7 @@ def run(*command, env=None):
                    stdout=subprocess.DEVNULL)
 
 
-def drover(program, db, top, *options):
+def drover(program: str, db: Database, top: str, *options: str) -> None:
     data = os.path.join(top, "data")
     shutil.rmtree(data, ignore_errors=True)
     run(program, "--data", data, "sql", "purge", "--url", db.url, "--table", "t", "--where", WHERE, "--allow-scan",

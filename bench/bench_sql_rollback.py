@@ -12,7 +12,8 @@ import sys
 import time
 from typing import Callable, NamedTuple
 
-from bench_sql import AGAIN, COLUMNS, FILL, OPTIONS, WHERE, Database, drover
+from bench_sql import AGAIN, COLUMNS, FILL, OPTIONS, WHERE, drover
+from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
 
 BULK = {"mariadb": "LOAD DATA", "postgres": "COPY"}
 DUMP = {"mariadb": f"SELECT * FROM base WHERE {WHERE} ORDER BY id;",
@@ -57,7 +58,7 @@ def roll_back(program: str, top: str) -> float:
         _, status, usage = os.wait4(process.pid, 0)
     if status != 0:
         raise RuntimeError("the rollback failed")
-    return usage.ru_maxrss / 1024
+    return int(usage.ru_maxrss) / 1024
 
 
 def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
@@ -85,7 +86,7 @@ def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
                     raise RuntimeError(f"{name} left something else")
     finally:
         db.stop()
-    median = {name: Cost(*map(statistics.median, zip(*found))) for name, found in costs.items()}
+    median = {name: Cost._make(statistics.median(part) for part in zip(*found)) for name, found in costs.items()}
     bare = median[BULK[kind]]
     print(f"{kind + f': {gone} of {rows} rows':34} {'seconds':>8} {'rows/s':>9} {'of bare':>8}"
           f" {'processor s':>12} {'of bare':>8} {'peak MiB':>9}")

@@ -464,8 +464,8 @@ enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr
 
 struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db)
 {
-    return db->impl == NULL || db->tx == TX_GONE ? (struct dr_sqldb_refusal){0}
-                                                 : *db->driver->refusal(db->impl);
+    const struct dr_sqldb_refusal none = {.kind = DR_REFUSAL_NONE};
+    return db->impl == NULL || db->tx == TX_GONE ? none : *db->driver->refusal(db->impl);
 }
 
 void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on)

@@ -180,6 +180,10 @@ static void test_another_primary_key(void **state)
     expect("RKR", load(&f, 0));
     expect("SKS", load(&f, 0));
 
+    f = migrate("(id INT, a INT)", "(1, 5), (1, 5), (3, 6)", before);
+    expect("RKR", load(&f, 0));
+    expect("SKS", load(&f, 0));
+
     f = migrate(before, rows, "(id INT, a INT)");
     run("INSERT INTO t VALUES (1, 5), (2, 0)");
     expect("SKR", load(&f, 0));

@@ -51,6 +51,16 @@ static void count_twins(struct sql_run *r, struct sql_item *first)
     }
 }
 
+/* A row with a key can stand for only one of several archived rows that are equal now. The first
+ * item of a key remembers that the row has been counted. */
+static bool claim_row(struct sql_item *item)
+{
+    int64_t twins = item->row->twins;
+    bool is_claimed = item->first->is_claimed || (twins > 0 && twins != DR_TWINS_ABSENT);
+    item->first->is_claimed = true;
+    return !item->target->may_collide || !is_claimed;
+}
+
 void sql_rows_look(struct sql_run *r, struct sql_target *t)
 {
     struct sql_list items = sql_rows_select(r, t, SQL_TODO);
@@ -66,9 +76,9 @@ void sql_rows_look(struct sql_run *r, struct sql_target *t)
             if (item->first == item) {
                 count_twins(r, item);
             }
-        } else if (item->found > 0) {
+        } else if (item->found > 0 && claim_row(item)) {
             item->state = SQL_SAME;
-        } else if (item->differs != NULL) {
+        } else if (item->found > 0 || item->differs != NULL) {
             sql_rows_reject(item, DR_REJECT_KEY_TAKEN, key_taken);
         }
     }
@@ -86,7 +96,7 @@ void sql_rows_explain_duplicate(struct sql_run *r, struct sql_item *item)
         return;
     }
     sql_rows_scan(r, item->target, (struct sql_list){&item, 1});
-    if (item->found > 0) {
+    if (item->found > 0 && !item->target->may_collide) {
         item->state = SQL_SAME;
     } else if (r->rows_seen > 0) {
         sql_rows_reject(item, DR_REJECT_KEY_TAKEN, key_taken);

@@ -273,6 +273,17 @@ static void choose_key(struct fitting *f)
     }
 }
 
+static bool may_collide(const struct fitting *f)
+{
+    bool may =
+        f->shape->key.count == 0 && f->shape->column_count > 0 && f->shape->column[0].type != NULL;
+    for (uint32_t k = 0; k < f->shape->key.count; k++) {
+        const struct sql_pair *p = &f->target->pair[f->shape->key.at[k]];
+        may = may || p->to == NULL || p->converts;
+    }
+    return may;
+}
+
 void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
 {
     const struct dr_sql_shape *shape = t->part->shape;
@@ -310,6 +321,7 @@ void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
     }
     list_columns(&f);
     choose_key(&f);
+    t->may_collide = may_collide(&f);
 }
 
 enum dr_code dr_sql_loader_place(struct dr_sql_loader *loader, const struct dr_sql_shape *shape,

@@ -80,6 +80,7 @@ struct sql_target {
     const char *names;                            /* of the written and the filled columns */
     const char *obstacle;                         /* the reason why no row can come back */
     bool is_key_enforced;
+    bool may_collide; /* different archived rows may now be equal, key and all */
     bool has_dropped; /* archived values are left out */
     bool fires;       /* triggers or rules will run */
     bool is_looked_at;
@@ -105,6 +106,7 @@ struct sql_item {
     enum sql_state state;
     bool is_provisional; /* its state may be due to rows that are then taken back */
     bool is_keyless;
+    bool is_claimed;     /* see check.c */
     bool continues_ring; /* it must be written together with the item before it */
     enum dr_reject_cause cause;
     const char *reason;

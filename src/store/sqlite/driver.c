@@ -4,7 +4,7 @@
 
 #include "store/sqlite/sqlite_private.h"
 
-enum { VALUES_ON_STACK = 32, CACHED_SQL_BYTES_MAX = 8192 };
+enum { CACHED_SQL_BYTES_MAX = 8192 };
 
 static struct dr_sqldb_info describe_node(const struct sq_node *n)
 {
@@ -79,8 +79,7 @@ static enum dr_code note_refusal(struct sq_node *n, enum dr_code rc, struct dr_e
 static enum dr_code read_rows(struct sq_node *n, sqlite3_stmt *st, dr_sqldb_row_fn row, void *arg,
                               struct dr_err *err)
 {
-    struct dr_value few[VALUES_ON_STACK];
-    struct dr_value *many = NULL;
+    struct dr_value *value = NULL;
     enum dr_code rc = DR_OK;
     while (rc == DR_OK) {
         bool has_row = false;
@@ -92,11 +91,10 @@ static enum dr_code read_rows(struct sq_node *n, sqlite3_stmt *st, dr_sqldb_row_
             break;
         }
         int count = row == NULL ? 0 : sqlite3_column_count(st);
-        if (count > VALUES_ON_STACK && many == NULL &&
-            (many = dr_calloc((size_t)count, sizeof *many)) == NULL) {
+        if (count > 0 && value == NULL &&
+            (value = dr_calloc((size_t)count, sizeof *value)) == NULL) {
             return dr_fail_nomem(err);
         }
-        struct dr_value *value = many == NULL ? few : many;
         for (int i = 0; rc == DR_OK && i < count; i++) {
             rc = sq_column_value(n, st, i, &value[i], err);
         }
@@ -104,7 +102,7 @@ static enum dr_code read_rows(struct sq_node *n, sqlite3_stmt *st, dr_sqldb_row_
             rc = row(arg, value, (uint32_t)count, err);
         }
     }
-    dr_free(many);
+    dr_free(value);
     return rc;
 }
 
