@@ -28,9 +28,9 @@ enum rd_big_kind {
 };
 
 struct rd_big_type {
-    enum rd_big_kind kind;
     const char *name;
     const char *length_command, *read_command, *write_command;
+    enum rd_big_kind kind;
     bool is_ordered;
     uint32_t strings;        /* of an element, at least */
     uint32_t overhead_bytes; /* of an element in the server's memory */

@@ -15,18 +15,18 @@ enum { STRING_SLACK_BYTES = 1024 * 1024, NUMBER_BYTES = 4, EXPIRING_FIELD_STRING
 #define K RD_THE_KEY
 /* clang-format off */
 static const struct rd_big_type types[] = {
-    {RD_BIG_STRING, "string", "STRLEN", "GETRANGE", "SETRANGE", true, 1, 0,
+    {"string", "STRLEN", "GETRANGE", "SETRANGE", RD_BIG_STRING, true, 1, 0,
      {{"GETRANGE", K, "0", "0"}, {"SETRANGE", K, "0", ""}}},
-    {RD_BIG_LIST, "list", "LLEN", "LRANGE", "RPUSH", true, 1, 0,
+    {"list", "LLEN", "LRANGE", "RPUSH", RD_BIG_LIST, true, 1, 0,
      {{"LRANGE", K, "0", "0"}, {"RPUSH", K, "a"}}},
-    {RD_BIG_SET, "set", "SCARD", "SSCAN", "SADD", false, 1, 56,
+    {"set", "SCARD", "SSCAN", "SADD", RD_BIG_SET, false, 1, 56,
      {{"SSCAN", K, "0"}, {"SADD", K, "a"}}},
-    {RD_BIG_HASH, "hash", "HLEN", "HSCAN", "HSET", false, 2, 56,
+    {"hash", "HLEN", "HSCAN", "HSET", RD_BIG_HASH, false, 2, 56,
      {{"HSCAN", K, "0"}, {"HSET", K, "a", "b"}, {"HPEXPIRETIME", K, "FIELDS", "1", "a"},
       {"HPEXPIREAT", K, "1", "FIELDS", "1", "a"}}},
-    {RD_BIG_ZSET, "zset", "ZCARD", "ZRANGE", "ZADD", false, 2, 112,
+    {"zset", "ZCARD", "ZRANGE", "ZADD", RD_BIG_ZSET, false, 2, 112,
      {{"ZRANGE", K, "0", "0"}, {"ZADD", K, "0", "a"}}},
-    {RD_BIG_STREAM, "stream", "XLEN", "XRANGE", "XADD", true, 3, 0,
+    {"stream", "XLEN", "XRANGE", "XADD", RD_BIG_STREAM, true, 3, 0,
      {{"XRANGE", K, "-", "+"}, {"XADD", K, "1-1", "a", "b"}, {"XINFO", "STREAM", K},
       {"XSETID", K, "1-1"}}},
 };
@@ -167,7 +167,10 @@ enum dr_code rd_pieces_visit(const struct rd_value *v, const struct dr_parts *pa
 {
     const struct rd_big_type *type = rd_big_type_of(v->type, v->type_bytes);
     const bool is_out_of_reach = v->big.part_count > 0 && (parts == NULL || parts->get == NULL);
-    enum dr_code rc = type == NULL || is_out_of_reach ? fail_malformed(err) : DR_OK;
+    if (type == NULL || is_out_of_reach) {
+        return fail_malformed(err);
+    }
+    enum dr_code rc = DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i <= v->big.part_count; i++) {
         const void *data = v->payload;
         size_t bytes = v->payload_bytes;

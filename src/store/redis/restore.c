@@ -4,6 +4,7 @@
  *   leave out what has expired -> take what there is room for -> write -> read back
  *
  * until every item is counted. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -166,6 +167,7 @@ static void select_fitting(const struct rd_group *g, struct rd_group *out)
 
 static uint64_t bytes_needed(const struct rd_restoring *run, const struct rd_group *g)
 {
+    assert(g->count > 0);
     const struct rd_entry *last = g->entry[g->count - 1];
     const uint64_t later = run->batch->count - (uint64_t)(last->item - run->batch->item) - 1;
     uint64_t bytes = 0;

@@ -374,8 +374,8 @@ static enum dr_code publish(struct building *b, bool *is_renamed_out, struct dr_
     end_command(b, err);
     send_command(b, unlink_command(b), NULL, err);
     rc = commit(b, &exec, err);
-    *is_renamed_out =
-        rc == DR_OK && exec->elements >= 2 && exec->element[exec->elements - 2]->integer == 1;
+    *is_renamed_out = rc == DR_OK && exec != NULL && exec->elements >= 2 &&
+                      exec->element[exec->elements - 2]->integer == 1;
     freeReplyObject(exec);
     return rc;
 }
