@@ -8,6 +8,9 @@
 #include "store/store.h"
 
 enum { DR_REHEARSED_ROWS = 5, DR_REHEARSED_BYTES = 1024 * 1024 };
+/* Without a key the loader reads the whole table several times, while the rehearsal holds locks. */
+enum { DR_REHEARSED_KEYLESS_ROWS_MAX = 10000 };
+#define DR_OBSTACLE_KEYLESS "the table is large and has no key"
 
 /* The caller sets the first four fields, and then decodes. */
 struct dr_sql_batch {

@@ -66,6 +66,10 @@ def a_plan_rehearses_and_leaves_no_trace(db):
     db.fill("unkeyed", "v int", "n % 2", 20)
     assert whole_plan(db, "unkeyed", "v = 1", "--allow-no-key")["rehearsed"]
     assert len(db.rows("unkeyed")) == 20
+    if db.dialect != "mariadb":  # whose estimate of the rows comes late
+        db.fill("large", "v int", "n", 10001)
+        db.sql("ANALYZE large;")
+        assert not whole_plan(db, "large", "v = 1", "--allow-no-key")["rehearsed"]
 
 
 @case(*ALL)

@@ -79,7 +79,16 @@ enum dr_code sa_rehearse(struct sa_store *s, const struct dr_range *range,
                          struct dr_undo_check *check, struct dr_err *err)
 {
     struct rehearsal r = {.store = s, .range = *range, .check = check};
-    enum dr_code rc = dr_batch_create(&r.batch, err);
+    struct sa_table *t = NULL;
+    enum dr_code rc = sa_table_get(s, range->collection, &t, err);
+    if (rc == DR_OK && t->key_count == 0 && t->by_enum == NULL &&
+        t->rows_estimate > DR_REHEARSED_KEYLESS_ROWS_MAX) {
+        dr_copy_text(check->obstacle, sizeof check->obstacle, DR_OBSTACLE_KEYLESS);
+        return DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = dr_batch_create(&r.batch, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

@@ -109,6 +109,26 @@ static enum dr_code read_some(struct sq_store *s, struct dr_range *r, struct dr_
     return rc;
 }
 
+static enum dr_code is_large_and_keyless(struct sq_store *s, struct sq_node *n,
+                                         const struct dr_range *r, bool *out, struct dr_err *err)
+{
+    const struct sq_table *t = NULL;
+    const char *name = NULL;
+    int64_t is_large = 0;
+    enum dr_code rc = sq_table_name(s, r->collection, &name, err);
+    if (rc == DR_OK) {
+        rc = sq_table_get(n, name, &t, err);
+    }
+    if (rc == DR_OK && sq_has_hidden_rowid(t) && t->declared_key_count == 0) {
+        char *sql = dr_asprintf("SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted,
+                                DR_REHEARSED_KEYLESS_ROWS_MAX);
+        rc = sql == NULL ? dr_fail_nomem(err) : dr_sql_int(&n->sql, sql, 0, &is_large, err);
+        dr_free(sql);
+    }
+    *out = is_large != 0;
+    return rc;
+}
+
 static enum dr_code rehearse(struct sq_store *s, struct sq_node *n, const struct dr_range *r,
                              const struct dr_batch *batch, struct dr_undo_check *check,
                              struct dr_err *err)
@@ -141,6 +161,7 @@ enum dr_code sq_check_undo(void *impl, const struct dr_range *range, struct dr_u
     struct dr_range r = *range;
     struct dr_batch *batch = NULL;
     struct sq_node *n = NULL;
+    bool is_too_large = false;
     if (check->is_erased || !check->may_rehearse) {
         return DR_OK;
     }
@@ -151,7 +172,12 @@ enum dr_code sq_check_undo(void *impl, const struct dr_range *range, struct dr_u
     if (rc == DR_OK) {
         rc = sq_node_find(impl, r.node, &n, err);
     }
-    if (rc == DR_OK && batch->count > 0) {
+    if (rc == DR_OK) {
+        rc = is_large_and_keyless(impl, n, &r, &is_too_large, err);
+    }
+    if (is_too_large) {
+        dr_copy_text(check->obstacle, sizeof check->obstacle, DR_OBSTACLE_KEYLESS);
+    } else if (rc == DR_OK && batch->count > 0) {
         rc = rehearse(impl, n, &r, batch, check, err);
     } else if (rc != DR_NOMEM) {
         dr_copy_text(check->obstacle, sizeof check->obstacle,
