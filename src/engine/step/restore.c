@@ -122,8 +122,8 @@ static enum dr_code forgive_stayers(struct dr_step_run *run, uint64_t n, struct 
     return rc;
 }
 
-/* An item that a newer frame holds as well has had its turn there. Only if this frame is certain to
- * have erased it too is its misfit one of its own. */
+/* Unless this frame is certain to have erased it, an item that a newer frame holds as well has had
+ * its turn there. */
 static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_err *err)
 {
@@ -138,10 +138,9 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
             continue;
         }
         const enum dr_fate fate = dr_reject_fate(reject->cause);
-        const bool may_be_older = fate == DR_FATE_CONFLICT || !is_certain;
         const bool awaits_table = reject->cause == DR_REJECT_TABLE_MISSING && undo->creates_tables;
-        rc = may_be_older ? dr_seen_add_newer(&run->seen, run->reader, n, err) : DR_OK;
-        if (awaits_table || (may_be_older && dr_seen_has(&run->seen, &b->item[i]))) {
+        rc = is_certain ? DR_OK : dr_seen_add_newer(&run->seen, run->reader, n, err);
+        if (awaits_table || (!is_certain && dr_seen_has(&run->seen, &b->item[i]))) {
             c->back++;
             c->written += awaits_table;
             continue;
