@@ -216,6 +216,31 @@ def test_the_purge_erases_again_what_a_failover_has_lost(site):
     roll_back(site, before)
 
 
+@case("postgres", long=SERVERS)
+def test_a_failover_before_the_check_is_not_certified(site):
+    """The rows have no key, so no collected key shows that they are back."""
+    site.sql("CREATE TABLE audit (account int); INSERT INTO audit VALUES (42), (42), (0)")
+    backup = Backup(site)
+    site.drover("tenant", "drop", "--store", site.url, "--yes", "--tenant-column", "account=42", code=KILLED,
+                DROVER_FAULT="family.certified=kill")
+    backup.restore()
+    site.drover(*GO_ON, code=BLOCKED)
+    assert dict(deleted=0, verified=False).items() <= site.report()["certificate"].items()
+
+
+@case("postgres")
+def test_a_deferred_trigger_costs_only_the_rows_that_it_refuses(site):
+    create_shop(site, 4)
+    site.purge(*LEFT)
+    site.db.query("CREATE FUNCTION veto() RETURNS trigger LANGUAGE plpgsql AS "
+                  "$$BEGIN IF NEW.id = 1 THEN RAISE 'no'; END IF; RETURN NULL; END$$;"
+                  "CREATE CONSTRAINT TRIGGER veto AFTER INSERT ON orders INITIALLY DEFERRED FOR EACH ROW "
+                  "EXECUTE FUNCTION veto()")
+    same(dry_run(site), (35, 0, 5, 0))
+    site.drover(*ROLLBACK, code=BLOCKED)
+    same(causes(site), {("orders", "refused"): 1, ("items", "parent_misfit"): 3, ("payments", "parent_misfit"): 1})
+
+
 @case(*INNODB)
 def test_bytes_of_old_character_sets_and_empty_enums_come_back(site):
     site.sql("SET sql_mode = ''; CREATE TABLE users (id varchar(9) CHARSET latin1 PRIMARY KEY, has_left int, "

@@ -385,6 +385,8 @@ static void void_lost_frames(struct fam_run *r)
             is_lost = !fam_witness_says_committed(&r->db, witnesses);
             if (is_lost) {
                 load_state(r, json_object_get(e.manifest, "before"));
+            }
+            if (is_lost && r->writer != NULL) {
                 dr_archive_note_all(r->writer, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
             }
         }
@@ -401,6 +403,19 @@ static json_int_t read_history(struct fam_run *r)
         r->db.rc = dr_store_identify(r->env->session.store, r->lease->node, &now, &r->db.err);
     }
     return (json_int_t)(dr_fnv1a(DR_FNV_START, now.history, strlen(now.history)) >> 1);
+}
+
+bool fam_journal_has_lost_commits(struct fam_run *r)
+{
+    json_t *before = fam_state_json(r);
+    if (r->history != 0 && r->history != read_history(r)) {
+        void_lost_frames(r);
+    }
+    json_t *after = fam_state_json(r);
+    bool has_lost = fam_state_progress(after) < fam_state_progress(before);
+    json_decref(before);
+    json_decref(after);
+    return has_lost;
 }
 
 void fam_journal_open(struct fam_run *r)

@@ -274,10 +274,10 @@ static void find_parents_of(struct fam_restorer *x, const struct fam_section *s,
     fam_set(db, is_placed ? "RELEASE SAVEPOINT parents" : NULL);
 }
 
-void fam_find_parents(struct fam_restorer *x, const struct fam_section *s, bool is_every_link)
+void fam_find_parents(struct fam_restorer *x, const struct fam_section *s, bool also_purged)
 {
     for (const struct fam_reference *ref = s->parents; ref != NULL; ref = ref->next) {
-        if (is_every_link || fam_flag(ref->link, "enforced")) {
+        if (fam_flag(ref->link, "enforced") || (also_purged && fam_flag(ref->link, "purged"))) {
             find_parents_of(x, s, ref);
         }
     }
@@ -299,7 +299,7 @@ bool fam_is_orphan(struct fam_restorer *x, const struct fam_section *s, struct d
         }
         if (fate != 0) {
             reason = "its parent was not put back";
-        } else if (hash != 0 && x->is_root_damaged) {
+        } else if (hash != 0 && x->is_root_damaged && fam_flag(ref->link, "purged")) {
             reason = "it belonged to a row in a damaged part of the archive";
         } else if (hash != 0 && fam_counts_get(&x->missing, hash) > 0) {
             reason = "its parent is missing";

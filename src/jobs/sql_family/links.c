@@ -22,6 +22,12 @@ static bool ignores_case(const struct fam_model *m, const struct fam_table *pare
     return false;
 }
 
+/* A bare model cannot tell. */
+static bool may_be_purged(const struct fam_model *m, const struct fam_table *t)
+{
+    return m->order_count == 0 || (t != NULL && t->is_purged);
+}
+
 static json_t *key_names(const struct fam_rows *keys, size_t i, int side)
 {
     json_t *names = json_array();
@@ -42,12 +48,14 @@ static json_t *foreign_key_json(const struct fam_model *m, size_t i)
     const struct dr_value *v = m->foreign_keys.at[i];
     const char *schema = fam_cell(&v[FK_PARENT_SCHEMA]);
     json_t *to = key_names(&m->foreign_keys, i, FK_TO);
-    bool is_caseless = ignores_case(m, fam_table_known(m, schema, fam_cell(&v[FK_PARENT])), to);
-    return json_pack("{s:o, s:o, s:b, s:b}", "child",
+    const struct fam_table *parent = fam_table_known(m, schema, fam_cell(&v[FK_PARENT]));
+    bool is_caseless = ignores_case(m, parent, to);
+    return json_pack("{s:o, s:o, s:b, s:b, s:b}", "child",
                      end_json(fam_cell(&v[FK_CHILD_SCHEMA]), fam_cell(&v[FK_CHILD]),
                               key_names(&m->foreign_keys, i, FK_FROM)),
                      "parent", end_json(schema, fam_cell(&v[FK_PARENT]), to), "enforced",
-                     m->db->sql->engine != FAM_SQLITE, "ignores_case", is_caseless);
+                     m->db->sql->engine != FAM_SQLITE, "purged", may_be_purged(m, parent),
+                     "ignores_case", is_caseless);
 }
 
 /* `names` is one name, a list, or NULL for the key. A missing table gets the commonest key. */
@@ -75,10 +83,10 @@ static json_t *relation_json(struct fam_model *m, const json_t *relation)
     json_t *parent = relation_end(m, of, json_object_get(relation, "references"));
     bool is_caseless = ignores_case(m, fam_model_table(m, of), json_object_get(parent, "columns"));
     return json_pack(
-        "{s:o, s:o, s:b, s:b, s:O*}", "child",
+        "{s:o, s:o, s:b, s:b, s:b, s:O*}", "child",
         relation_end(m, fam_string(relation, "table"), json_object_get(relation, "column")),
-        "parent", parent, "enforced", false, "ignores_case", is_caseless, "when",
-        json_object_get(relation, "when"));
+        "parent", parent, "enforced", false, "purged", may_be_purged(m, fam_model_table(m, of)),
+        "ignores_case", is_caseless, "when", json_object_get(relation, "when"));
 }
 
 json_t *fam_links_json(struct fam_model *m, const json_t *job)

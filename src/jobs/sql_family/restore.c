@@ -30,7 +30,7 @@ static void load(struct fam_restorer *x, const struct fam_sections *group, bool 
     struct dr_sql_load request = {.part = fam_alloc(db, group->count, sizeof *request.part),
                                   .restore = &x->restore,
                                   .arena = db->arena,
-                                  .follows_parents = !x->is_void,
+                                  .follows_parents = !x->is_void && !x->checks_at_once,
                                   .expects_parents = expects_parents};
     for (size_t i = group->count; request.part != NULL && i-- > 0;) {
         const struct fam_section *s = &group->at[i];

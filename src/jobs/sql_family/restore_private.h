@@ -46,6 +46,7 @@ struct fam_restorer {
     bool is_void;         /* its transaction seems not to have committed */
     bool follows_damage;  /* its parents may have been in a damaged frame */
     bool is_root_damaged; /* it is a part of a family whose last part is damaged */
+    bool checks_at_once;  /* deferred triggers do not wait for the rest of it */
     uint64_t undone, written;
     /* References, by their hashes. */
     struct fam_counts lost;    /* rows that stayed out, with 1 + their dr_fate */
@@ -89,8 +90,9 @@ uint64_t fam_reference_hash(const struct fam_reference *ref, const struct dr_sql
 uint64_t fam_row_identity(const struct fam_section *s, const struct dr_sql_row *row);
 /* Adds the section's rows to x->present. */
 void fam_note_present(struct fam_restorer *x, const struct fam_section *s);
-/* Looks up the parents that are not known yet, of every link or only of those that are enforced. */
-void fam_find_parents(struct fam_restorer *x, const struct fam_section *s, bool is_every_link);
+/* Looks up the parents that are not known yet, of enforced links, or also of those to
+ * purged tables. */
+void fam_find_parents(struct fam_restorer *x, const struct fam_section *s, bool also_purged);
 /* Whether a parent is lost or missing. If so, sets the row's reject, but not its outcome. */
 bool fam_is_orphan(struct fam_restorer *x, const struct fam_section *s, struct dr_sql_row *row);
 bool fam_has_assumed_parent(struct fam_restorer *x, const struct fam_section *s,

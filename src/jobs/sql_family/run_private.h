@@ -107,6 +107,8 @@ uint64_t fam_state_progress(const json_t *state);
 void fam_journal_open(struct fam_run *r);
 /* Only reads the newest state. False if the last frame is damaged, or there is none. */
 bool fam_journal_inspect(struct fam_run *r);
+/* After that, whether a failover has lost some of the purge. Corrects r->state. */
+bool fam_journal_has_lost_commits(struct fam_run *r);
 /* After that, whether the last transaction was in doubt and did not commit. Corrects r->state. */
 bool fam_journal_is_last_void(struct fam_run *r);
 /* After that, records the answer, that a rollback has begun, and the twins that it has found. */

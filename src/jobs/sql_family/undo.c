@@ -277,8 +277,7 @@ static void count_twins(struct fam_run *r, const struct fam_entry *e, struct fam
 static void foresee_parents(struct fam_run *r, const json_t *before)
 {
     struct fam_entry source = fam_journal_try(r, fam_count(before, "frame"));
-    struct fam_sections all =
-        source.manifest == NULL ? (struct fam_sections){0} : sections_of(r, &source);
+    struct fam_sections all = sections_of(r, &source);
     for (size_t n = 0; n < all.count; n++) {
         struct fam_section *s = &all.at[n];
         if (s->reset != NULL || s->children == NULL) {
@@ -331,6 +330,43 @@ static void commit(struct fam_run *r)
     }
 }
 
+/* Deferred triggers are asked at the end of the frame, since they may need a whole family. If one
+ * objects, the frame is done again with each row checked at once, so that the others come back. */
+static struct fam_sections restore_checked(struct fam_run *r, const struct fam_entry *e)
+{
+    struct fam_db *db = &r->db;
+    struct dr_str *lines = &r->env->undo->lines;
+    const struct fam_walk before = r->walk;
+    const size_t listed_bytes = lines->len;
+    bool may_defer = db->sql->engine == FAM_POSTGRES;
+    struct fam_sections all = sections_of(r, e);
+    fam_set(db, may_defer ? "SAVEPOINT frame" : NULL);
+    fam_restore(&r->restorer, &all);
+    if (!may_defer || !fam_ok(db)) {
+        return all;
+    }
+    fam_exec(db, "SAVEPOINT deferred");
+    fam_exec(db, "SET CONSTRAINTS ALL IMMEDIATE");
+    if (!fam_is_refusal(db)) {
+        fam_set(db, is_writing(r) ? NULL : "ROLLBACK TO SAVEPOINT deferred");
+        fam_exec(db, "RELEASE SAVEPOINT frame");
+        return all;
+    }
+    (void)fam_result(db, NULL);
+    fam_exec(db, "ROLLBACK TO SAVEPOINT frame");
+    memcpy(r->walk.rejected, before.rejected, sizeof before.rejected);
+    if (lines->len > listed_bytes) {
+        lines->len = listed_bytes;
+        lines->data[listed_bytes] = '\0';
+    }
+    all = sections_of(r, e);
+    r->restorer.checks_at_once = true;
+    fam_restore(&r->restorer, &all);
+    r->restorer.checks_at_once = false;
+    fam_exec(db, "RELEASE SAVEPOINT frame");
+    return all;
+}
+
 static struct fam_sections put_back(struct fam_run *r, uint64_t n, struct fam_entry *e)
 {
     if (is_writing(r)) {
@@ -342,8 +378,7 @@ static struct fam_sections put_back(struct fam_run *r, uint64_t n, struct fam_en
         json_decref(e->manifest);
         *e = fam_journal_read(r, n);
     }
-    struct fam_sections all = sections_of(r, e);
-    fam_restore(&r->restorer, &all);
+    struct fam_sections all = restore_checked(r, e);
     if (is_writing(r)) {
         commit(r);
     }

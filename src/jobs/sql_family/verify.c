@@ -78,6 +78,8 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
     uint64_t kept = 0;
     fam_keys_totals(r, &chosen, &kept);
     (void)fam_journal_inspect(r);
+    bool is_verified =
+        !fam_journal_has_lost_commits(r) && r->matching == 0 && r->state.orphans == 0;
     uint64_t selected = count_selected(r->model);
     if (!fam_ok(&r->db)) {
         return;
@@ -99,7 +101,7 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         dr_json_put(&facts, counts[i].name, json_integer((json_int_t)counts[i].count));
     }
-    dr_json_put(&facts, "verified", json_boolean(r->matching == 0 && r->state.orphans == 0));
+    dr_json_put(&facts, "verified", json_boolean(is_verified));
     if (r->model->may_miss_links) {
         dr_json_put(&facts, "not_checked",
                     json_string("tables that the database user may not see"));
@@ -110,7 +112,7 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
     }
     json_decref(facts);
     dr_fault_mark("family.certified");
-    if (r->matching + (uint64_t)r->state.orphans > 0) {
+    if (!is_verified) {
         fam_fail(&r->db, DR_CONFLICT,
                  "the purge could not be verified: %" PRIu64 " chosen rows and %" PRIu64
                  " orphans remain, because kept rows depend on them now or the server has lost "
