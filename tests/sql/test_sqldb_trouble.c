@@ -404,7 +404,7 @@ static void a_killed_connection_in_a_transaction_is_unreachable_until_rolled_bac
         sql_must(dr_sqldb_begin(db, &err), &err);
         sql_do(db, "UPDATE t SET v = 2");
         kill_session(d, session_of(d, db));
-        expect(d, run(db, "UPDATE t SET v = 3"), DR_UNREACHABLE, "in a transaction");
+        expect(d, run(db, "UPDATE t SET v = 3"), DR_UNREACHABLE, "open transaction");
         assert_false(dr_sqldb_in_transaction(db));
         expect(d, run(db, "UPDATE t SET v = 4"), DR_UNREACHABLE, "still");
         expect(d, ask(db, "SELECT 1"), DR_UNREACHABLE, "still, for queries");
