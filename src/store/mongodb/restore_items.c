@@ -10,7 +10,7 @@ enum { LOCATION_CODE_MIN = 10000 };
 static json_t *hex_key(const struct dr_item *item)
 {
     struct dr_str hex = {0};
-    for (uint32_t i = 0; i < item->key_len; i++) {
+    for (uint32_t i = 0; item->key != NULL && i < item->key_len; i++) {
         dr_str_addf(&hex, "%02x", ((const uint8_t *)item->key)[i]);
     }
     json_t *key = hex.is_short ? NULL : json_pack("{s:s}", "bson", dr_str_text(&hex));

@@ -76,6 +76,7 @@ static enum dr_code count_copies(struct sq_old_twins *t, const struct dr_sql_bat
     struct dr_str text = {0};
     for (uint64_t i = 0; i < b->batch->count; i++) {
         if (b->row[i].value == NULL) {
+            of[i] = NULL;
             continue;
         }
         dr_str_clear(&text);
