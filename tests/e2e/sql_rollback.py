@@ -85,6 +85,18 @@ def a_plan_goes_on_without_rehearsal_when_rows_are_locked(db):
     assert "rehearsal" in [line["label"] for line in plan["scope"]]
 
 
+@case("mysql")
+def decimals_in_json_come_back_unless_digits_are_lost(db):
+    db.sql("CREATE TABLE priced (id int PRIMARY KEY, doc json); INSERT INTO priced VALUES"
+           " (1, JSON_OBJECT('a', 1.50, 'b', JSON_ARRAY(2.00, 100.10), 'c', '1.50')), (2, '{}'),"
+           " (3, JSON_OBJECT('a', 0.12345678901234567890123)), (4, '{}');")
+    db.purge("priced", "id < 3")
+    assert roll_back(db) == roll_back(db) == (2, 0, 0)
+    assert db.number("SELECT count(*) FROM priced WHERE"
+                     " doc = JSON_OBJECT('a', 1.50, 'b', JSON_ARRAY(2.00, 100.10), 'c', '1.50')") == 1
+    db.purge("priced", "id = 3", code=REFUSED)
+
+
 @case("mariadb", long=INNODB)
 def a_table_without_transactions_is_not_rehearsed(db):
     db.fill("plain", "id int PRIMARY KEY", "n", 5)

@@ -34,13 +34,44 @@ struct dr_value sql_rows_trim(const struct dr_value *v)
     return trimmed;
 }
 
+/* MySQL reads the decimal 1.50 of a document back from its text as the double 1.5. MariaDB's JSON
+ * is a text type, and is compared byte for byte. */
+static bool is_parsed_json(const struct sql_run *r, const struct sql_pair *p)
+{
+    return r->dialect == DR_SQL_MARIADB && p->to != NULL && strcmp(p->to->base_type, "json") == 0;
+}
+
+/* Appends JSON text without the zeros at the end of its numbers' fractions. */
+static void add_trimmed_json(const char *text, size_t len, struct dr_str *out)
+{
+    bool is_in_string = false;
+    size_t from = 0;
+    for (size_t i = 0; i < len; i++) {
+        if (is_in_string && text[i] == '\\') {
+            i++;
+        } else if (text[i] == '"') {
+            is_in_string = !is_in_string;
+        } else if (!is_in_string && text[i] == '.') {
+            size_t kept = i + 1;
+            for (; i + 1 < len && text[i + 1] >= '0' && text[i + 1] <= '9'; i++) {
+                kept = text[i + 1] == '0' ? kept : i + 2;
+            }
+            dr_str_addn(out, text + from, kept - from);
+            from = i + 1;
+        }
+    }
+    dr_str_addn(out, text + from, len - from);
+}
+
 /* Each value ends with its type and length, so that a sequence of them is unambiguous. */
 void sql_rows_add_canonical(const struct sql_run *r, const struct sql_pair *p,
                             const struct dr_value *v, struct dr_str *out)
 {
     size_t from = out->len;
     uint64_t end[2] = {0, v->type};
-    if (sql_rows_has_bytes(v)) {
+    if (sql_rows_has_bytes(v) && v->len > 0 && is_parsed_json(r, p)) {
+        add_trimmed_json(v->data, v->len, out);
+    } else if (sql_rows_has_bytes(v)) {
         dr_str_addn(out, v->len == 0 ? "" : v->data,
                     p->ignores_zeros ? sql_rows_trim(v).len : v->len);
     } else if (v->type == DR_V_INT && p->is_loose) {
@@ -79,7 +110,7 @@ bool sql_rows_is_equal(struct sql_run *r, const struct sql_pair *p, const struct
                        const struct dr_value *b)
 {
     bool is_equal = is_identical(a, b);
-    if (is_equal || !p->is_loose) {
+    if (is_equal || !(p->is_loose || is_parsed_json(r, p))) {
         return is_equal;
     }
     struct dr_str both = {0};
