@@ -11,12 +11,13 @@ find_rank() {
     case "$1" in
     base) rank=0 ;;
     obs) rank=1 ;;
-    store | archive) rank=2 ;;
-    engine | raft) rank=3 ;;
-    jobs | tables | collections | tokenserver) rank=4 ;;
-    care) rank=5 ;;
-    api | cli) rank=6 ;;
-    drover) rank=7 ;;
+    store) rank=2 ;;
+    archive | raft) rank=3 ;;
+    engine) rank=4 ;;
+    jobs | tables | collections | tokenserver) rank=5 ;;
+    care) rank=6 ;;
+    api | cli) rank=7 ;;
+    drover) rank=8 ;;
     *) rank=none ;;
     esac
 }

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds archives by a path, without a queue. Only reads. Calls block; any thread. */
+#ifndef DR_ARCHIVE_BARE_H
+#define DR_ARCHIVE_BARE_H
+
+#include "archive/manifest.h"
+
+struct dr_bare_archives { /* zeroed it is empty */
+    /* By operation. The identity is that of the manifest, or else of the segments' headers. */
+    struct dr_archive_place *at;
+    size_t count;
+    struct dr_arena *arena; /* owns the places and what their repositories point to */
+};
+/* `path` is an operation's folder under any name, a repository, or a data folder. DR_NOT_FOUND if
+ * it holds no archive. Release *out in any case. */
+DR_MUST enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *out,
+                                           struct dr_err *err);
+void dr_bare_archives_fini(struct dr_bare_archives *list);
+
+#endif

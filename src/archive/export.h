@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns rows into a file of another format, piece by piece, so that the caller can write to a
+ * file or answer a request. Calls block. One thread per export. */
+#ifndef DR_ARCHIVE_EXPORT_H
+#define DR_ARCHIVE_EXPORT_H
+
+#include "archive/rows.h"
+
+struct dr_export_options {
+    const char *format; /* "jsonl", "csv", "parquet", "sql" or "bson" */
+    bool is_exact;      /* CSV: nothing is changed for the sake of spreadsheets */
+};
+
+struct dr_export;
+/* Selects `query` in `rows`, which it borrows until it is closed. query->table may be NULL if
+ * the archive has one table, or the format can hold several. DR_INPUT says what does not fit. */
+DR_MUST enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *query,
+                                    const struct dr_export_options *options, struct dr_export **out,
+                                    struct dr_err *err);
+/* The next bytes of the file, borrowed until the next call. *bytes_out is 0 at the end. */
+DR_MUST enum dr_code dr_export_next(struct dr_export *x, const void **data_out, size_t *bytes_out,
+                                    struct dr_err *err);
+uint64_t dr_export_count(const struct dr_export *x); /* rows so far */
+const char *dr_export_media_type(const struct dr_export *x);
+/* Such as "users.csv". Safe as a file's name and in a header, and differs for each table. */
+const char *dr_export_file_name(const struct dr_export *x);
+void dr_export_close(struct dr_export *x); /* accepts NULL */
+
+#endif

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Looking into archives: what the command line and the API both show. Calls block; any thread. */
+#ifndef DR_ENGINE_CUSTODY_LOOK_H
+#define DR_ENGINE_CUSTODY_LOOK_H
+
+#include "archive/rows.h"
+#include "engine/custody/custody.h"
+
+/* Opens an operation's archive. DR_REFUSED if it has expired, or the operation kept none. */
+DR_MUST enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
+                                  struct dr_err *err);
+
+/* What a person asks for. Each member may be NULL or 0. */
+struct dr_look {
+    const char *table;
+    const char *filter; /* JSON text */
+    const char *const *key;
+    size_t key_count;
+    const char *after; /* "next" of an earlier answer */
+    uint64_t limit;    /* of rows */
+    bool wants_cells;  /* rows have "cells" instead of "row" */
+};
+enum { DR_LOOK_ROWS_MAX = 10000 };
+
+/* Release out->filter with dr_look_query_fini, also after an error. Borrows look->key. */
+DR_MUST enum dr_code dr_look_query(const struct dr_rows *rows, const struct dr_look *look,
+                                   struct dr_rows_query *out, struct dr_err *err);
+void dr_look_query_fini(struct dr_rows_query *query);
+
+/* [{"table", "engine", "root": BOOL, "key": [NAME], "columns": [{"name", "type", "logical"}],
+ *   "rows": COUNT}] */
+DR_MUST enum dr_code dr_look_tables(struct dr_rows *rows, json_t **out, struct dr_err *err);
+/* {"rows": [ROW], "next": TEXT or null}. A page also ends when it has grown big.
+ * ROW: {"table", "key": TEXT as `key` takes it, or null, "deleted_at": TIME or null,
+ *       "uncertain": BOOL, and "row": as in JSON Lines, or "cells": [shortened TEXT or null]} */
+DR_MUST enum dr_code dr_look_rows(struct dr_rows *rows, const struct dr_look *look, json_t **out,
+                                  struct dr_err *err);
+/* What the reader has found missing so far: [{"code", "message"}]. NULL when memory is short. */
+json_t *dr_look_gaps(const struct dr_rows *rows);
+
+/* Searches all archives that have the table: {"found": [ROW with "operation", "status" and "note"],
+ * "searched": COUNT, "gaps": [{"operation", "code", "message"}]}, newest operation first. */
+DR_MUST enum dr_code dr_look_find(struct dr_queue *q, const struct dr_look *look, json_t **out,
+                                  struct dr_err *err);
+
+#endif
