@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shows some of the items that a plan selects. Only reads. Runs on the planning thread. */
+#ifndef DR_ENGINE_OPERATION_SAMPLE_H
+#define DR_ENGINE_OPERATION_SAMPLE_H
+
+#include "archive/rows.h"
+#include "engine/operation/job.h"
+
+enum { DR_SAMPLE_ROWS_MAX = 1000, DR_SAMPLE_MS_MAX = 10 * 1000 };
+
+/* Reads the first `count` items, spread over the plan's tables:
+ *   {"tables": [...], "rows": [...], "timed_out": BOOL}
+ * with the entries and rows of engine/custody/look.h. A search that finds too few ends after about
+ * DR_SAMPLE_MS_MAX. DR_INPUT for a count of 0 or too many, or a kind that has no items to show. */
+DR_MUST enum dr_code dr_sample_take(const struct dr_prepared *p, uint64_t count, bool wants_cells,
+                                    json_t **out, struct dr_err *err);
+
+/* For dr_kind.sample, which for each table asks how many rows are wanted, and adds up to as many.
+ */
+struct dr_sample;
+uint64_t dr_sample_begin_table(struct dr_sample *s, uint32_t table_count);
+DR_MUST enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *batch,
+                                         struct dr_err *err);
+/* Adds from the reader's current selection. */
+DR_MUST enum dr_code dr_sample_add_rows(struct dr_sample *s, struct dr_rows *rows,
+                                        struct dr_err *err);
+/* Adds what a scan of the range finds. */
+DR_MUST enum dr_code dr_sample_add_range(struct dr_sample *s, struct dr_store *store,
+                                         const struct dr_range *range, struct dr_err *err);
+
+#endif
