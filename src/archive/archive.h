@@ -23,6 +23,9 @@ struct dr_archive_place {
     char op_uid[DR_ARCHIVE_ID_BYTES]; /* "" for an operation that version 0.2 or before stored */
     int64_t op_id;
     int64_t step_id; /* not used by calls about a whole operation */
+    /* An imported archive keeps the numbers that it was written with. All calls translate them. */
+    int64_t written_op_id; /* 0: op_id */
+    int64_t step_shift;    /* a step's id less the number of its segment */
 };
 /* The segment's path or URL, for people. Returns `text`. */
 char *dr_archive_path(const struct dr_archive_place *place, char *text, size_t bytes);

@@ -95,6 +95,11 @@ struct archive_segment {
     struct archive_buffer raw;
     ZSTD_DCtx *unpacker;
 };
+/* The numbers in the files of this place. */
+int64_t archive_written_op(const struct dr_archive_place *place);
+int64_t archive_written_step(const struct dr_archive_place *place);
+/* The step that a segment's number stands for, or 0 if there cannot be one. */
+int64_t archive_shift_step(const struct dr_archive_place *place, int64_t number);
 char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES]);
 char *archive_manifest_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES]);
 char *archive_segment_name(const struct dr_archive_place *place,
@@ -133,6 +138,9 @@ bool archive_is_of_operation(const struct dr_archive_place *place, const json_t 
 /* Reads the file header, and checks whose it is. A damaged header is not an error. */
 DR_MUST enum dr_code archive_identify(struct archive_segment *s, const char *context,
                                       struct dr_err *err);
+/* The file header's text, whoever wrote it: an empty object in format 1, NULL if it is damaged. */
+DR_MUST enum dr_code archive_read_identity(struct archive_segment *s, json_t **out,
+                                           struct dr_err *err);
 enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_err *err);
 
 /* --- scan.c: which frames there are --- */

@@ -6,7 +6,8 @@
 #include "archive/manifest.h"
 
 struct dr_bare_archives { /* zeroed it is empty */
-    /* By operation. The identity is that of the manifest, or else of the segments' headers. */
+    /* By operation. The identity is that of the manifest, or else of the segments' headers. The
+     * number is the one in the folder's name, or else in the files, or else 0. */
     struct dr_archive_place *at;
     size_t count;
     struct dr_arena *arena; /* owns the places and what their repositories point to */

@@ -25,10 +25,23 @@ struct dr_appender {
 /* The errno of a system call, or of a failure that a test has asked for; 0 on success. */
 #define FAILURE_OF(call) (dr_fault_io_pass() != 0 ? EIO : TEMP_FAILURE_RETRY(call) == 0 ? 0 : errno)
 
-static char *locate(const struct dr_repository *r, const char *name, char *text, size_t bytes)
+static char *locate_in_data(const struct dr_repository *r, const char *name, char *text,
+                            size_t bytes)
 {
     (void)snprintf(text, bytes, "%s/archive/%s", r->location, name);
     return text;
+}
+
+static char *locate_in_single(const struct dr_repository *r, const char *name, char *text,
+                              size_t bytes)
+{
+    (void)snprintf(text, bytes, "%s%s", r->location, name + strcspn(name, "/"));
+    return text;
+}
+
+static char *locate(const struct dr_repository *r, const char *name, char *text, size_t bytes)
+{
+    return r->ops->locate(r, name, text, bytes);
 }
 
 static char *locate_parent(const struct dr_repository *r, const char *name, char path[PATH_BYTES])
@@ -232,7 +245,7 @@ struct dr_repository dr_repository_folder(const char *data_dir)
                                                  .stat = stat_file,
                                                  .list = list_folder,
                                                  .remove = remove_name,
-                                                 .locate = locate,
+                                                 .locate = locate_in_data,
                                                  .space = measure_space,
                                                  .open = open_file,
                                                  .append = append_bytes,
@@ -240,4 +253,30 @@ struct dr_repository dr_repository_folder(const char *data_dir)
                                                  .sync = sync_file,
                                                  .close = close_file};
     return (struct dr_repository){.ops = &ops, .location = data_dir};
+}
+
+static enum dr_code refuse_removal(const struct dr_repository *r, const char *name,
+                                   struct dr_err *err)
+{
+    (void)name;
+    return dr_fail(err, DR_REFUSED, "%s: is only open for reading", r->location);
+}
+
+static enum dr_code refuse_put(const struct dr_repository *r, const char *name, const void *data,
+                               size_t bytes, struct dr_err *err)
+{
+    (void)data;
+    (void)bytes;
+    return refuse_removal(r, name, err);
+}
+
+struct dr_repository dr_repository_single(const char *path)
+{
+    static const struct dr_repository_ops ops = {.put = refuse_put,
+                                                 .get = get_range,
+                                                 .stat = stat_file,
+                                                 .list = list_folder,
+                                                 .remove = refuse_removal,
+                                                 .locate = locate_in_single};
+    return (struct dr_repository){.ops = &ops, .location = path};
 }

@@ -15,8 +15,8 @@ char *archive_identity_text(const struct dr_archive_place *place, const char *co
 {
     return dr_asprintf("{\"installation\":\"%s\",\"uid\":\"%s\",\"operation\":%" PRId64
                        ",\"step\":%" PRId64 ",\"context\":%s}",
-                       place->installation, place->op_uid, place->op_id, place->step_id,
-                       context == NULL ? "{}" : context);
+                       place->installation, place->op_uid, archive_written_op(place),
+                       archive_written_step(place), context == NULL ? "{}" : context);
 }
 
 enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_err *err)
@@ -95,15 +95,15 @@ static bool has_text(const json_t *header, const char *key, const char *text)
 bool archive_is_of_operation(const struct dr_archive_place *place, const json_t *identity)
 {
     return has_text(identity, "uid", place->op_uid) &&
-           (place->op_uid[0] != '\0'
-                ? has_text(identity, "installation", place->installation)
-                : json_integer_value(json_object_get(identity, "operation")) == place->op_id);
+           (place->op_uid[0] != '\0' ? has_text(identity, "installation", place->installation)
+                                     : json_integer_value(json_object_get(identity, "operation")) ==
+                                           archive_written_op(place));
 }
 
 static bool is_own(const struct dr_archive_place *place, const json_t *header)
 {
     return archive_is_of_operation(place, header) &&
-           json_integer_value(json_object_get(header, "step")) == place->step_id;
+           json_integer_value(json_object_get(header, "step")) == archive_written_step(place);
 }
 
 static enum dr_code take_text(struct archive_segment *s, uint64_t version, const char *text,
@@ -190,11 +190,30 @@ static size_t measure_header(const uint8_t *view, size_t bytes)
     return (size_t)covered + ARCHIVE_CHECKSUM_BYTES;
 }
 
+static size_t header_room(const struct archive_segment *s)
+{
+    return s->size < ARCHIVE_HEADER_BYTES_MAX ? (size_t)s->size : ARCHIVE_HEADER_BYTES_MAX;
+}
+
+enum dr_code archive_read_identity(struct archive_segment *s, json_t **out, struct dr_err *err)
+{
+    const uint8_t *view = NULL;
+    *out = NULL;
+    enum dr_code rc = s->size == 0 ? DR_OK : archive_view(s, 0, header_room(s), &view, err);
+    const size_t bytes = view == NULL ? 0 : measure_header(view, header_room(s));
+    if (bytes == 0) {
+        return rc;
+    }
+    return dr_get_le(view + 8, 4) == 1
+               ? parse("{}", 2, out, err)
+               : parse((const char *)view + ARCHIVE_FIXED_BYTES,
+                       bytes - ARCHIVE_FIXED_BYTES - ARCHIVE_CHECKSUM_BYTES, out, err);
+}
+
 enum dr_code archive_identify(struct archive_segment *s, const char *context, struct dr_err *err)
 {
     const uint8_t *view = NULL;
-    const size_t bytes =
-        s->size < ARCHIVE_HEADER_BYTES_MAX ? (size_t)s->size : ARCHIVE_HEADER_BYTES_MAX;
+    const size_t bytes = header_room(s);
     enum dr_code rc = bytes == 0 ? DR_OK : archive_view(s, 0, bytes, &view, err);
     if (view == NULL) {
         return rc;

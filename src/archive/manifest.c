@@ -41,11 +41,12 @@ static json_t *checksum_json(const json_t *manifest)
     return checksum;
 }
 
-static json_t *object_json(const struct dr_archive_object *o)
+static json_t *object_json(const struct dr_archive_place *place, const struct dr_archive_object *o)
 {
+    const json_int_t number = o->id - place->step_shift;
     return json_pack("{s:o, s:I, s:I, s:I, s:o, s:o}", "name",
-                     json_sprintf("step-%" PRId64 ".dra", o->id), "step", (json_int_t)o->id,
-                     "bytes", (json_int_t)o->bytes, "frames", (json_int_t)o->frames, "items",
+                     json_sprintf("step-%" PRId64 ".dra", (int64_t)number), "step", number, "bytes",
+                     (json_int_t)o->bytes, "frames", (json_int_t)o->frames, "items",
                      o->has_checksum ? json_integer((json_int_t)o->items) : json_null(), "checksum",
                      o->has_checksum ? hex_json(o->checksum) : json_null());
 }
@@ -56,11 +57,11 @@ enum dr_code dr_manifest_save(const struct dr_archive_place *place, const struct
     char name[DR_REPOSITORY_NAME_BYTES];
     json_t *objects = json_array();
     for (size_t i = 0; i < m->objects.count; i++) {
-        dr_json_push(&objects, object_json(&m->objects.at[i]));
+        dr_json_push(&objects, object_json(place, &m->objects.at[i]));
     }
-    json_t *j =
-        json_pack("{s:i, s:s, s:s, s:I}", "format", DR_ARCHIVE_VERSION, "installation",
-                  place->installation, "uid", place->op_uid, "operation", (json_int_t)place->op_id);
+    json_t *j = json_pack("{s:i, s:s, s:s, s:I}", "format", DR_ARCHIVE_VERSION, "installation",
+                          place->installation, "uid", place->op_uid, "operation",
+                          (json_int_t)archive_written_op(place));
     const bool is_short = json_object_update_missing(j, m->facts) != 0;
     dr_json_put(&j, "objects", objects);
     dr_json_put(&j, "checksum", checksum_json(j));
@@ -122,7 +123,8 @@ static uint64_t get_count(const json_t *object, const char *key)
     return count > 0 ? (uint64_t)count : 0;
 }
 
-static enum dr_code take_objects(struct dr_manifest *m, struct dr_err *err)
+static enum dr_code take_objects(const struct dr_archive_place *place, struct dr_manifest *m,
+                                 struct dr_err *err)
 {
     const json_t *list = json_object_get(m->facts, "objects");
     enum dr_code rc = DR_OK;
@@ -130,7 +132,7 @@ static enum dr_code take_objects(struct dr_manifest *m, struct dr_err *err)
         const json_t *j = json_array_get(list, i);
         const char *checksum = json_string_value(json_object_get(j, "checksum"));
         const struct dr_archive_object object = {
-            .id = (int64_t)get_count(j, "step"),
+            .id = archive_shift_step(place, (int64_t)get_count(j, "step")),
             .bytes = get_count(j, "bytes"),
             .frames = get_count(j, "frames"),
             .items = get_count(j, "items"),
@@ -158,7 +160,7 @@ enum dr_code dr_manifest_load(const struct dr_archive_place *place, struct dr_ma
         rc = dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover", path);
     }
     if (rc == DR_OK) {
-        rc = take_objects(out, err);
+        rc = take_objects(place, out, err);
     }
     if (rc != DR_OK) {
         dr_manifest_fini(out);

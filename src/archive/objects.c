@@ -35,14 +35,17 @@ const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_
 
 struct listing {
     struct dr_archive_objects *list;
-    int64_t (*id_of)(const char *name);
+    const struct dr_archive_place *place; /* NULL: folders are listed */
 };
 
 static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entry,
                                struct dr_err *err)
 {
     const struct listing *l = arg;
-    const struct dr_archive_object object = {.id = l->id_of(entry->name), .bytes = entry->bytes};
+    const int64_t id = l->place == NULL
+                           ? archive_op_of(entry->name)
+                           : archive_shift_step(l->place, archive_step_of(entry->name));
+    const struct dr_archive_object object = {.id = id, .bytes = entry->bytes};
     return object.id == 0 ? DR_OK : dr_archive_objects_add(l->list, &object, err);
 }
 
@@ -60,7 +63,7 @@ static enum dr_code list_sorted(const struct dr_repository *repository, const ch
 enum dr_code dr_archive_list_folders(const struct dr_repository *repository,
                                      struct dr_archive_objects *out, struct dr_err *err)
 {
-    return list_sorted(repository, "", (struct listing){out, archive_op_of}, err);
+    return list_sorted(repository, "", (struct listing){out, NULL}, err);
 }
 
 enum dr_code dr_archive_list_segments(const struct dr_archive_place *place,
@@ -68,7 +71,7 @@ enum dr_code dr_archive_list_segments(const struct dr_archive_place *place,
 {
     char folder[DR_REPOSITORY_NAME_BYTES];
     return list_sorted(&place->repository, archive_folder_name(place->op_id, folder),
-                       (struct listing){out, archive_step_of}, err);
+                       (struct listing){out, place}, err);
 }
 
 char *dr_archive_folder_path(const struct dr_archive_place *place, char *text, size_t bytes)

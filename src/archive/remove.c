@@ -42,7 +42,7 @@ static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *en
 {
     struct removal *r = arg;
     const struct dr_repository *repository = &r->place.repository;
-    r->place.step_id = archive_step_of(entry->name);
+    r->place.step_id = archive_shift_step(&r->place, archive_step_of(entry->name));
     if (r->place.step_id == 0) {
         return r->is_own_folder && strcmp(entry->name, r->manifest) != 0
                    ? repository->ops->remove(repository, entry->name, err)

@@ -65,6 +65,9 @@ struct dr_repository_ops {
 
 /* The folder DATA/archive. Borrows `data_dir`. */
 struct dr_repository dr_repository_folder(const char *data_dir);
+/* One operation's folder under any name, only for reading. It answers for every "op-N/". Borrows
+ * `path`. */
+struct dr_repository dr_repository_single(const char *path);
 /* The printf format of an operation's folder there: takes the data folder and its number. */
 #define DR_ARCHIVE_FOLDER "%s/archive/op-%" PRId64
 

@@ -28,6 +28,22 @@ enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, struct dr_e
     return b->data == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
+int64_t archive_written_op(const struct dr_archive_place *place)
+{
+    return place->written_op_id != 0 ? place->written_op_id : place->op_id;
+}
+
+int64_t archive_written_step(const struct dr_archive_place *place)
+{
+    return place->step_id - place->step_shift;
+}
+
+int64_t archive_shift_step(const struct dr_archive_place *place, int64_t number)
+{
+    int64_t id = 0;
+    return number <= 0 || __builtin_add_overflow(number, place->step_shift, &id) || id < 0 ? 0 : id;
+}
+
 char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
 {
     (void)snprintf(name, DR_REPOSITORY_NAME_BYTES, "op-%" PRId64 "/", op_id);
@@ -38,7 +54,7 @@ char *archive_segment_name(const struct dr_archive_place *place,
                            char name[DR_REPOSITORY_NAME_BYTES])
 {
     (void)snprintf(name, DR_REPOSITORY_NAME_BYTES, "op-%" PRId64 "/step-%" PRId64 ".dra",
-                   place->op_id, place->step_id);
+                   place->op_id, archive_written_step(place));
     return name;
 }
 
@@ -80,7 +96,7 @@ void archive_segment_init(struct archive_segment *s, const struct dr_archive_pla
                           const struct dr_archive_known *known)
 {
     char owner[DR_ARCHIVE_ID_BYTES + 24];
-    (void)snprintf(owner, sizeof owner, "%s/%" PRId64, place->op_uid, place->step_id);
+    (void)snprintf(owner, sizeof owner, "%s/%" PRId64, place->op_uid, archive_written_step(place));
     *s = (struct archive_segment){.place = *place,
                                   .known_frames = known->frames,
                                   .known_bytes = known->bytes,

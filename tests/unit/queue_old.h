@@ -10,7 +10,12 @@ static DR_UNUSED void downgrade_to_4(struct rig *r)
 {
     dr_queue_close(r->q);
     r->q = NULL;
-    raw_exec(r, "DROP TABLE installation;"
+    raw_exec(r, "DROP INDEX operations_reading;"
+                "ALTER TABLE operations DROP COLUMN source_op;"
+                "ALTER TABLE operations DROP COLUMN origin_installation;"
+                "ALTER TABLE operations DROP COLUMN origin_op;"
+                "ALTER TABLE operations DROP COLUMN step_shift;"
+                "DROP TABLE installation;"
                 "ALTER TABLE operations DROP COLUMN is_uid_used;"
                 "ALTER TABLE operations DROP COLUMN manifest_ended_at;"
                 "ALTER TABLE operations DROP COLUMN uid;"

@@ -17,7 +17,8 @@ bool dr_custody_has_ended(const struct dr_op *op)
 
 bool dr_custody_is_due(const struct dr_op *op, dr_wall_ms now)
 {
-    return op->archive_until > 0 && op->archive_until <= now && dr_custody_has_ended(op);
+    return op->archive_until > 0 && op->archive_until <= now && dr_custody_has_ended(op) &&
+           op->needed_by == 0;
 }
 
 /* Segments of format 1 do not name their operation, but those of other steps are not its own. */

@@ -28,7 +28,7 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/cause.h"
 
-enum { DR_QUEUE_SCHEMA = 6, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
+enum { DR_QUEUE_SCHEMA = 7, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
 enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33 };
 
 /* clang-format off */
@@ -89,6 +89,13 @@ bool dr_op_status_is_final(enum dr_op_status s); /* stopped, done, rolled back *
 /* Whether nothing moves without an operator: it is final, planned, paused or blocked. */
 bool dr_op_status_is_resting(enum dr_op_status s);
 
+/* Where an imported operation comes from; zeroed for any other. It can only be rolled back. */
+struct dr_origin {
+    char installation[DR_UID_BYTES];
+    int64_t op_id;      /* its number in the archive's files */
+    int64_t step_shift; /* a step's id here less its number there */
+};
+
 struct dr_op {
     int64_t id;
     char uid[DR_UID_BYTES];    /* random, in hexadecimal; "" if stored by version 0.2 or before */
@@ -110,6 +117,9 @@ struct dr_op {
     dr_wall_ms created_at, started_at, ended_at, progress_at; /* 0: not yet */
     dr_wall_ms archive_until; /* undo data is kept at least until then; 0: no archive */
     bool is_archive_expired;
+    struct dr_origin origin;
+    int64_t source_op; /* the operation whose archive it reads, or 0 */
+    int64_t needed_by; /* an operation that reads this one's archive and has not ended, or 0 */
     uint64_t plan_hash;
     uint64_t steps;             /* in all */
     uint64_t count[DR_S_COUNT]; /* steps by status */
@@ -199,12 +209,15 @@ struct dr_put {
     enum dr_wish wish; /* HOLD or RUN */
     bool is_irreversible;
     uint64_t plan_hash;
-    uint32_t archive_days;       /* 0: nothing is archived */
-    bool is_atomic;              /* a step that ends in quarantine rolls the operation back */
-    uint32_t give_up_s;          /* a step that has failed for so long (busy, unreachable) goes to
-                                    quarantine; 0: never, it is tried again as long as it takes */
-    int64_t no_return_from;      /* number of the first step that may have no rollback command, the
-                                    point of no return; 0: there is none */
+    uint32_t archive_days;  /* 0: nothing is archived */
+    bool is_atomic;         /* a step that ends in quarantine rolls the operation back */
+    uint32_t give_up_s;     /* a step that has failed for so long (busy, unreachable) goes to
+                               quarantine; 0: never, it is tried again as long as it takes */
+    int64_t no_return_from; /* number of the first step that may have no rollback command, the
+                               point of no return; 0: there is none */
+    /* The operation whose archive it reads, or 0. That archive cannot expire until this one has
+     * ended. DR_REFUSED if it has expired already. */
+    int64_t source_op;
     const char *by;              /* user@host */
     const char *idempotency_key; /* or NULL: a second put with the same key gives the first's id */
 };
@@ -244,6 +257,7 @@ struct dr_progress_mark {    /* what a save stores of a step */
 struct dr_lease {
     int64_t step_id, op_id;
     char op_uid[DR_UID_BYTES];
+    struct dr_origin origin;
     uint32_t undo_round;
     uint64_t token; /* fencing: only the newest token may save or finish */
     bool is_undo;

@@ -89,6 +89,7 @@ static enum dr_code fill_lease(sqlite3_stmt *st, const struct active_op *op, str
     dr_copy_text(l->op_uid, sizeof l->op_uid, dr_sql_text(st, 25));
     l->undo_round = (uint32_t)sqlite3_column_int64(st, 26);
     l->has_new_url = sqlite3_column_int(st, 27) != 0;
+    dr_q_fill_origin(st, 28, &l->origin);
     l->store_url = dr_strdup(op->store_url);
     return is_short || l->store_url == NULL ? dr_fail_nomem(err) : DR_OK;
 }
@@ -98,13 +99,11 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
                               struct dr_err *err)
 {
     static const char load[] =
-        "SELECT id, kind, is_undo, needs_probe, tries, estimated, lease_token, done, undone,"
-        " conflicts, archive_bytes, archive_frames, undo_position, pass, cursor, node, query,"
-        " rollback_query, cleanup, status, stage, deaths, failing_since, misfits, damaged,"
-        " (SELECT " QUEUE_UID
-        " FROM operations WHERE id=op_id), (SELECT undo_round FROM operations WHERE"
-        " id=op_id), (SELECT has_new_url OR store_url<>? FROM operations WHERE id=op_id)"
-        " FROM steps WHERE id=?";
+        "SELECT steps.id, steps.kind, is_undo, needs_probe, tries, estimated, lease_token, done,"
+        " undone, conflicts, archive_bytes, archive_frames, undo_position, pass, cursor, node,"
+        " query, rollback_query, cleanup, status, stage, deaths, failing_since, misfits, damaged,"
+        " " QUEUE_UID ", undo_round, has_new_url OR store_url<>?, " QUEUE_ORIGIN
+        " FROM steps JOIN operations o ON o.id=op_id WHERE steps.id=?";
     sqlite3_stmt *st = NULL;
     bool has_row = false;
     enum dr_code rc = dr_q_bind(c, &st, err, load, "si", op->store_url, step_id);

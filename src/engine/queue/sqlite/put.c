@@ -100,6 +100,19 @@ static enum dr_code insert_operation(struct dr_queue *q, struct put_work *w, str
     return rc;
 }
 
+static enum dr_code hold_source(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
+{
+    static const char kept[] = "SELECT NOT archive_expired FROM operations WHERE id=?";
+    static const char hold[] = "UPDATE operations SET source_op=? WHERE id=?";
+    int64_t is_kept = 0;
+    enum dr_code rc = dr_q_int(&q->w, &is_kept, 0, err, kept, "i", w->put->source_op);
+    if (rc == DR_OK && is_kept == 0) {
+        rc = dr_fail(err, DR_REFUSED, "the archive of operation %" PRId64 " has expired",
+                     w->put->source_op);
+    }
+    return rc == DR_OK ? dr_q_run(&q->w, err, hold, "ii", w->put->source_op, w->op_id) : rc;
+}
+
 static enum dr_code check_step(struct put_work *w, const struct dr_plan_step *s, struct dr_err *err)
 {
     if (s->number != w->steps + 1) {
@@ -204,6 +217,9 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
     }
     if (rc == DR_OK) {
         rc = insert_operation(q, w, err);
+    }
+    if (rc == DR_OK && w->put->source_op != 0) {
+        rc = hold_source(q, w, err);
     }
     if (rc == DR_OK) {
         rc = insert_steps(q, w, err);

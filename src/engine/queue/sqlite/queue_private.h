@@ -157,6 +157,9 @@ DR_MUST enum dr_code dr_q_can_move(struct queue_conn *c, int64_t op_id, bool *ca
 /* An operation that a daemon of 0.2 has started has archives of format 1, which cannot name a uid.
  * So it counts as one without. */
 #define QUEUE_UID "iif(started_at>0 AND NOT is_uid_used, '', uid)"
+#define QUEUE_ORIGIN "origin_installation, origin_op, step_shift"
+/* Reads those columns, which begin at `column`. */
+void dr_q_fill_origin(sqlite3_stmt *st, int column, struct dr_origin *out);
 /* All steps of the operation ?1, as a range of the primary key. */
 #define QUEUE_STEPS_OF_1                                                                           \
     "id >= (SELECT first_step FROM operations WHERE id=?1) AND"                                    \

@@ -28,10 +28,11 @@
     " id>=no_return_from AND id<first_step+operations.steps AND rollback_query IS NULL AND"        \
     " (status NOT IN (0,6) OR touched))), " SCAN_COLUMNS                                           \
     ", pause_cause, waiting_cause, waiting_brake, " QUEUE_UID                                      \
-    ", items_misfit, items_damaged, undo_round"
+    ", items_misfit, items_damaged, undo_round, " QUEUE_ORIGIN ", source_op, (SELECT min(r.id)"    \
+    " FROM operations r WHERE r.source_op=operations.id AND r.source_op>0 AND r.ended_at=0)"
 
 enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT, CAUSES_AT = ATOMIC_AT + 5 };
-enum { UID_AT = CAUSES_AT + 3 };
+enum { UID_AT = CAUSES_AT + 3, ORIGIN_AT = UID_AT + 4 };
 
 static uint64_t get_u64(sqlite3_stmt *st, int column)
 {
@@ -48,6 +49,13 @@ static void fill_causes(sqlite3_stmt *st, struct dr_op *op)
     if (op->waiting_cause == DR_CAUSE_BRAKE) {
         dr_copy_text(op->waiting_brake, sizeof op->waiting_brake, dr_sql_text(st, CAUSES_AT + 2));
     }
+}
+
+void dr_q_fill_origin(sqlite3_stmt *st, int column, struct dr_origin *out)
+{
+    dr_copy_text(out->installation, sizeof out->installation, dr_sql_text(st, column));
+    out->op_id = sqlite3_column_int64(st, column + 1);
+    out->step_shift = sqlite3_column_int64(st, column + 2);
 }
 
 static void fill_op(sqlite3_stmt *st, struct dr_op *op)
@@ -92,6 +100,9 @@ static void fill_op(sqlite3_stmt *st, struct dr_op *op)
     op->items_misfit = get_u64(st, UID_AT + 1);
     op->items_damaged = get_u64(st, UID_AT + 2);
     op->undo_round = (uint32_t)sqlite3_column_int64(st, UID_AT + 3);
+    dr_q_fill_origin(st, ORIGIN_AT, &op->origin);
+    op->source_op = sqlite3_column_int64(st, ORIGIN_AT + 3);
+    op->needed_by = sqlite3_column_int64(st, ORIGIN_AT + 4);
     op->status =
         dr_op_is_incomplete(op) ? DR_O_ROLLBACK_BLOCKED : dr_op_status_of(op->wish, op->count);
 }

@@ -137,6 +137,11 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
         rc = dr_fail(err, DR_REFUSED,
                      "operation %" PRId64 " is %s: its archive can expire only after it has ended",
                      w->op_id, dr_op_status_name(op->status));
+    } else if (rc == DR_OK && op->needed_by != 0) {
+        rc = dr_fail(err, DR_REFUSED,
+                     "operation %" PRId64 " still needs the archive of operation %" PRId64
+                     "; let it end, or use `drover stop %" PRId64 "`",
+                     op->needed_by, w->op_id, op->needed_by);
     }
     dr_free(op);
     if (rc == DR_OK) {

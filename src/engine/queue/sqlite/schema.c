@@ -9,6 +9,7 @@
 #include <text/engine/queue/sqlite/sql/convert_sentences.sql.h>
 #include <text/engine/queue/sqlite/sql/schema_5.sql.h>
 #include <text/engine/queue/sqlite/sql/schema_6.sql.h>
+#include <text/engine/queue/sqlite/sql/schema_7.sql.h>
 #include <unistd.h>
 
 #include "base/backoff.h"
@@ -122,8 +123,8 @@ static const char schema_4[] =
     " left_ms INTEGER NOT NULL, PRIMARY KEY(op_id, node)) WITHOUT ROWID;";
 
 /* What turns version n into n + 1, at place n. */
-static const char *const migrations[DR_QUEUE_SCHEMA] = {schema_1, schema_2,     schema_3,
-                                                        schema_4, schema_5_sql, schema_6_sql};
+static const char *const migrations[DR_QUEUE_SCHEMA] = {
+    schema_1, schema_2, schema_3, schema_4, schema_5_sql, schema_6_sql, schema_7_sql};
 
 /* The last version that kept facts in sentences. */
 enum { SCHEMA_WITH_SENTENCES = 4 };
