@@ -131,3 +131,13 @@ void dr_store_close(struct dr_store *s)
         dr_free(s);
     }
 }
+
+const struct dr_document_ops *dr_document_ops(struct dr_err *err)
+{
+#ifdef DROVER_STORE_MONGODB
+    return dr_store_mongodb_documents(err);
+#else
+    (void)dr_fail(err, DR_UNSUPPORTED, "this build was made without DROVER_STORE_MONGODB");
+    return NULL;
+#endif
+}

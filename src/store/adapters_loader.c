@@ -51,6 +51,16 @@ const struct dr_store_ops *dr_store_mongodb_srv_ops(void)
     return LOAD(&mongodb, dr_store_mongodb_srv_ops, &missing_store);
 }
 
+/* The archive's writer asks for each document, so the symbol is looked up only once. */
+const struct dr_document_ops *dr_store_mongodb_documents(struct dr_err *err)
+{
+    static const struct dr_document_ops *_Atomic ops;
+    if (ops == NULL && dr_module_load(&mongodb, err) == DR_OK) {
+        ops = DR_MODULE_FUNCTION(&mongodb, dr_store_mongodb_documents)(err);
+    }
+    return ops;
+}
+
 const struct dr_store_ops *dr_store_manticore_ops(void)
 {
     return LOAD(&manticore, dr_store_manticore_ops, &missing_store);

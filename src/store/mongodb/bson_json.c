@@ -41,7 +41,7 @@ static enum dr_code parse(const char *text, bson_t **out, struct dr_err *err)
                         : DR_OK;
 }
 
-static enum dr_code append_parsed(bson_t *to, const char *name, const json_t *j, struct dr_err *err)
+enum dr_code mg_append_json(bson_t *to, const char *name, const json_t *j, struct dr_err *err)
 {
     bson_t *doc = NULL;
     bson_iter_t it;
@@ -64,7 +64,7 @@ static enum dr_code append_value(bson_t *to, const char *name, const json_t *j, 
                                  struct dr_err *err)
 {
     if (!has_operator(j, name, is_filter)) {
-        return append_parsed(to, name, j, err);
+        return mg_append_json(to, name, j, err);
     }
     bson_t members = BSON_INITIALIZER;
     enum dr_code rc = append_members(&members, j, is_filter, err);

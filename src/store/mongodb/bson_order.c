@@ -84,7 +84,7 @@ static int compare_bytes(const void *a, size_t a_bytes, const void *b, size_t b_
     return order != 0 ? order : compare_u64(a_bytes, b_bytes);
 }
 
-static bool is_nan(const bson_iter_t *it)
+bool mg_is_nan(const bson_iter_t *it)
 {
     bson_decimal128_t bits;
     if (bson_iter_type(it) == BSON_TYPE_DOUBLE) {
@@ -99,8 +99,8 @@ static struct mg_decimal decimal_of_double(double r)
 {
     struct mg_decimal d = {.is = MG_DECIMAL_FINITE, .is_negative = r < 0};
     char text[NUMBER_BYTES];
-    if (isinf(r)) {
-        d.is = MG_DECIMAL_INFINITE;
+    if (!isfinite(r)) {
+        d.is = isinf(r) ? MG_DECIMAL_INFINITE : MG_DECIMAL_NAN;
         return d;
     }
     (void)snprintf(text, sizeof text, "%.*e", MG_DECIMAL_DIGITS - 1, fabs(r));
@@ -124,7 +124,7 @@ static struct mg_decimal widen(struct mg_decimal d)
     return d;
 }
 
-static struct mg_decimal decimal_of(const bson_iter_t *it)
+struct mg_decimal mg_decimal_of(const bson_iter_t *it)
 {
     struct mg_decimal d = {.is = MG_DECIMAL_FINITE};
     bson_decimal128_t bits;
@@ -137,7 +137,7 @@ static struct mg_decimal decimal_of(const bson_iter_t *it)
         d.is_negative = n < 0;
         d.coefficient = n < 0 ? 0 - (uint64_t)n : (uint64_t)n;
     }
-    return widen(d);
+    return d;
 }
 
 static int sign_of(const struct mg_decimal *d)
@@ -185,12 +185,12 @@ static int compare_numbers(const bson_iter_t *a, const bson_iter_t *b)
 {
     bson_type_t at = bson_iter_type(a);
     bson_type_t bt = bson_iter_type(b);
-    if (is_nan(a) || is_nan(b)) { /* below all numbers, equal to each other */
-        return (int)is_nan(b) - (int)is_nan(a);
+    if (mg_is_nan(a) || mg_is_nan(b)) { /* below all numbers, equal to each other */
+        return (int)mg_is_nan(b) - (int)mg_is_nan(a);
     }
     if (at == BSON_TYPE_DECIMAL128 || bt == BSON_TYPE_DECIMAL128) {
-        struct mg_decimal x = decimal_of(a);
-        struct mg_decimal y = decimal_of(b);
+        struct mg_decimal x = widen(mg_decimal_of(a));
+        struct mg_decimal y = widen(mg_decimal_of(b));
         return compare_decimals(&x, &y);
     }
     if (at == BSON_TYPE_DOUBLE && bt == BSON_TYPE_DOUBLE) {

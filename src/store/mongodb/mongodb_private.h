@@ -210,6 +210,9 @@ int mg_compare(const bson_iter_t *a, const bson_iter_t *b);
  */
 DR_MUST enum dr_code mg_filter_from_json(const json_t *filter, bson_t **out, struct dr_err *err);
 DR_MUST enum dr_code mg_command_from_text(const char *text, bson_t **out, struct dr_err *err);
+/* Appends one value, without operators. */
+DR_MUST enum dr_code mg_append_json(bson_t *to, const char *name, const json_t *j,
+                                    struct dr_err *err);
 
 /* ---- hash.c ---- */
 /* The hash of a hashed index over this value; NULL: the field is missing. */

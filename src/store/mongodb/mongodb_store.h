@@ -10,9 +10,11 @@
 #ifndef DR_STORE_MONGODB_MONGODB_STORE_H
 #define DR_STORE_MONGODB_MONGODB_STORE_H
 
+#include "store/document.h"
 #include "store/store.h"
 
 const struct dr_store_ops *dr_store_mongodb_ops(void);
 const struct dr_store_ops *dr_store_mongodb_srv_ops(void); /* mongodb+srv:// */
+const struct dr_document_ops *dr_store_mongodb_documents(struct dr_err *err);
 
 #endif

@@ -27,6 +27,10 @@ struct mg_decimal {
     int exponent;
 };
 
+bool mg_is_nan(const bson_iter_t *it);
+/* A number of any type. A double is rounded to 34 digits. */
+struct mg_decimal mg_decimal_of(const bson_iter_t *it);
+
 /* 10^34, one more than the largest coefficient. */
 static inline mg_u128 mg_decimal_limit(void)
 {

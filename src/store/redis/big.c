@@ -47,7 +47,7 @@ struct comparison {
     struct rd_digest is;
 };
 
-static enum dr_code compare_piece(void *arg, struct rd_span piece, struct dr_err *err)
+static enum dr_code compare_piece(void *arg, struct dr_span piece, struct dr_err *err)
 {
     struct comparison *c = arg;
     (void)err;
@@ -104,7 +104,7 @@ static enum dr_code store_part(struct taking *t, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code keep_piece(void *arg, struct rd_span piece, struct dr_err *err)
+static enum dr_code keep_piece(void *arg, struct dr_span piece, struct dr_err *err)
 {
     struct taking *t = arg;
     if (piece.bytes > (size_t)ELEMENT_MIB_MAX << 20) {

@@ -7,6 +7,7 @@
 #ifndef DR_STORE_REDIS_BIG_PRIVATE_H
 #define DR_STORE_REDIS_BIG_PRIVATE_H
 
+#include "store/element.h"
 #include "store/parts.h"
 #include "store/redis/redis_private.h"
 
@@ -43,32 +44,16 @@ const struct rd_big_type *rd_big_type_of(const char *name, size_t bytes); /* NUL
 /* A generous estimate of the memory that the key takes on a server. */
 uint64_t rd_big_memory(const struct rd_value *v);
 
-struct rd_span {
-    const char *at;
-    size_t bytes;
-};
-struct rd_element {
-    struct rd_span whole;
-    uint32_t string_count;
-    struct rd_span strings; /* those not taken yet */
-};
-void rd_element_begin(struct dr_str *piece, size_t string_count);
-void rd_element_add(struct dr_str *piece, const char *string, size_t bytes);
-/* Takes the first element off `piece`. False at the end, or if the rest is malformed. */
-bool rd_element_next(struct rd_span *piece, struct rd_element *out);
-struct rd_span
-rd_element_string(struct rd_element *e); /* takes the next string; empty at the end */
-
 /* Raises *wanted to what writing the piece asks of a server. */
-void rd_piece_measure(const struct rd_big_type *type, struct rd_span piece,
+void rd_piece_measure(const struct rd_big_type *type, struct dr_span piece,
                       struct rd_limits *wanted);
-typedef enum dr_code (*rd_piece_visitor)(void *arg, struct rd_span piece, struct dr_err *err);
+typedef enum dr_code (*rd_piece_visitor)(void *arg, struct dr_span piece, struct dr_err *err);
 /* Visits the pieces of an archived value in order. DR_CORRUPT if one is malformed or lost. */
 DR_MUST enum dr_code rd_pieces_visit(const struct rd_value *v, const struct dr_parts *parts,
                                      rd_piece_visitor visit, void *arg, struct dr_err *err);
 /* Hash fields that expire before `horizon_ms` are left out. */
 void rd_digest_add(struct rd_digest *d, const struct rd_big_type *type, int64_t horizon_ms,
-                   struct rd_span piece);
+                   struct dr_span piece);
 bool rd_digest_same(const struct rd_digest *a, const struct rd_digest *b);
 
 /* ---- big_read.c ---- */

@@ -49,7 +49,7 @@ static enum dr_code flush_piece(struct reading *r, struct dr_err *err)
 {
     enum dr_code rc = r->piece.is_short ? dr_fail_nomem(err) : DR_OK;
     if (rc == DR_OK && r->piece.len > 0) {
-        rc = r->visit(r->arg, (struct rd_span){r->piece.data, r->piece.len}, err);
+        rc = r->visit(r->arg, (struct dr_span){r->piece.data, r->piece.len}, err);
     }
     dr_str_clear(&r->piece);
     return rc;
@@ -59,7 +59,7 @@ static enum dr_code begin_element(struct reading *r, size_t string_count, size_t
                                   struct dr_err *err)
 {
     enum dr_code rc = r->piece.len + bytes > RD_PIECE_BYTES ? flush_piece(r, err) : DR_OK;
-    rd_element_begin(&r->piece, string_count);
+    dr_element_begin(&r->piece, string_count);
     r->elements++;
     r->bytes += bytes;
     return rc;
@@ -67,7 +67,7 @@ static enum dr_code begin_element(struct reading *r, size_t string_count, size_t
 
 static void add_text(struct reading *r, const char *text)
 {
-    rd_element_add(&r->piece, text, strlen(text));
+    dr_element_add(&r->piece, text, strlen(text));
 }
 
 static bool is_list_of_strings(const redisReply *list, size_t multiple)
@@ -112,11 +112,11 @@ static enum dr_code add_elements(struct reading *r, const redisReply *list,
         const long long expiry = expiries == NULL ? -1 : expiries->element[i / strings]->integer;
         rc =
             begin_element(r, strings + (expiry >= 0), first->len + (second ? second->len : 0), err);
-        rd_element_add(&r->piece, first->str, first->len);
+        dr_element_add(&r->piece, first->str, first->len);
         if (second != NULL && r->type->kind == RD_BIG_ZSET) {
             add_score(r, second);
         } else if (second != NULL) {
-            rd_element_add(&r->piece, second->str, second->len);
+            dr_element_add(&r->piece, second->str, second->len);
         }
         if (expiry >= 0) {
             char text[TEXT_BYTES];
@@ -169,9 +169,9 @@ static enum dr_code add_entry(struct reading *r, const redisReply *id, const red
         bytes += list->element[i]->len;
     }
     enum dr_code rc = begin_element(r, 1 + list->elements, bytes, err);
-    rd_element_add(&r->piece, id->str, id->len);
+    dr_element_add(&r->piece, id->str, id->len);
     for (size_t i = 0; i < list->elements; i++) {
-        rd_element_add(&r->piece, list->element[i]->str, list->element[i]->len);
+        dr_element_add(&r->piece, list->element[i]->str, list->element[i]->len);
     }
     (void)snprintf(r->cursor, sizeof r->cursor, "(%s", id->str);
     return rc;
@@ -192,7 +192,7 @@ static enum dr_code read_chunk(struct reading *r, struct rd_call *c, struct dr_e
     r->is_end = c->reply->len < RD_CHUNK_BYTES;
     if (c->reply->len > 0) {
         rc = begin_element(r, 1, c->reply->len, err);
-        rd_element_add(&r->piece, c->reply->str, c->reply->len);
+        dr_element_add(&r->piece, c->reply->str, c->reply->len);
     }
     return rc;
 }

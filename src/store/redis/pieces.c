@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The encoding of big keys, and their digest.
- *
- * An element is the number of its strings, then the length and the bytes of each. Numbers are 32
- * bits, little-endian. */
+/* The pieces of big keys, and their digest. */
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
-#include "base/bytes.h"
 #include "store/redis/big_private.h"
 
-enum { STRING_SLACK_BYTES = 1024 * 1024, NUMBER_BYTES = 4, EXPIRING_FIELD_STRINGS = 3 };
+enum { STRING_SLACK_BYTES = 1024 * 1024, EXPIRING_FIELD_STRINGS = 3 };
 
 #define K RD_THE_KEY
 /* clang-format off */
@@ -53,85 +49,15 @@ uint64_t rd_big_memory(const struct rd_value *v)
     return bytes + v->big.digest.elements * (type == NULL ? 0 : type->overhead_bytes);
 }
 
-/* ---- elements ---- */
-
-static void add_number(struct dr_str *piece, size_t number)
-{
-    uint8_t bytes[NUMBER_BYTES];
-    dr_put_le(bytes, number, NUMBER_BYTES);
-    dr_str_addn(piece, bytes, NUMBER_BYTES);
-}
-
-void rd_element_begin(struct dr_str *piece, size_t string_count)
-{
-    add_number(piece, string_count);
-}
-
-void rd_element_add(struct dr_str *piece, const char *string, size_t bytes)
-{
-    add_number(piece, bytes);
-    dr_str_addn(piece, string, bytes);
-}
-
-static bool take_bytes(struct rd_span *from, size_t bytes, struct rd_span *out)
-{
-    if (from->bytes < bytes) {
-        return false;
-    }
-    *out = (struct rd_span){from->at, bytes};
-    *from = (struct rd_span){from->at + bytes, from->bytes - bytes};
-    return true;
-}
-
-static bool take_number(struct rd_span *from, uint32_t *out)
-{
-    struct rd_span number;
-    if (!take_bytes(from, NUMBER_BYTES, &number)) {
-        return false;
-    }
-    *out = (uint32_t)dr_get_le((const uint8_t *)number.at, NUMBER_BYTES);
-    return true;
-}
-
-static bool take_string(struct rd_span *from, struct rd_span *out)
-{
-    uint32_t bytes = 0;
-    return take_number(from, &bytes) && take_bytes(from, bytes, out);
-}
-
-bool rd_element_next(struct rd_span *piece, struct rd_element *out)
-{
-    struct rd_span rest = *piece;
-    struct rd_span string;
-    if (!take_number(&rest, &out->string_count)) {
-        return false;
-    }
-    out->strings = rest;
-    for (uint32_t i = 0; i < out->string_count; i++) {
-        if (!take_string(&rest, &string)) {
-            return false;
-        }
-    }
-    out->strings.bytes -= rest.bytes;
-    return take_bytes(piece, piece->bytes - rest.bytes, &out->whole);
-}
-
-struct rd_span rd_element_string(struct rd_element *e)
-{
-    struct rd_span string = {"", 0};
-    (void)take_string(&e->strings, &string);
-    return string;
-}
-
 /* ---- pieces ---- */
 
-void rd_piece_measure(const struct rd_big_type *type, struct rd_span piece,
+void rd_piece_measure(const struct rd_big_type *type, struct dr_span piece,
                       struct rd_limits *wanted)
 {
-    struct rd_element e;
-    while (rd_element_next(&piece, &e)) {
+    struct dr_element e;
+    while (dr_element_next(&piece, &e)) {
         while (e.strings.bytes > 0) {
-            const size_t bytes = rd_element_string(&e).bytes;
+            const size_t bytes = dr_element_string(&e).bytes;
             wanted->argument_bytes =
                 bytes > wanted->argument_bytes ? bytes : wanted->argument_bytes;
             wanted->string_bytes += type->kind == RD_BIG_STRING ? bytes : 0;
@@ -145,13 +71,13 @@ static enum dr_code fail_malformed(struct dr_err *err)
 }
 
 /* Takes a piece off `rest`. False if an element is malformed. */
-static bool cut_piece(const struct rd_big_type *type, struct rd_span *rest, struct rd_span *out)
+static bool cut_piece(const struct rd_big_type *type, struct dr_span *rest, struct dr_span *out)
 {
-    struct rd_span ahead = *rest;
+    struct dr_span ahead = *rest;
     size_t bytes = 0;
     for (size_t count = 0; count < RD_PIECE_ELEMENTS && ahead.bytes > 0; count++) {
-        struct rd_element e;
-        if (!rd_element_next(&ahead, &e) || e.string_count < type->strings) {
+        struct dr_element e;
+        if (!dr_element_next(&ahead, &e) || e.string_count < type->strings) {
             return false;
         }
         if (count > 0 && bytes + e.whole.bytes > RD_PIECE_BYTES) {
@@ -159,7 +85,9 @@ static bool cut_piece(const struct rd_big_type *type, struct rd_span *rest, stru
         }
         bytes += e.whole.bytes;
     }
-    return take_bytes(rest, bytes, out);
+    *out = (struct dr_span){rest->at, bytes};
+    *rest = (struct dr_span){rest->at + bytes, rest->bytes - bytes};
+    return true;
 }
 
 enum dr_code rd_pieces_visit(const struct rd_value *v, const struct dr_parts *parts,
@@ -177,7 +105,7 @@ enum dr_code rd_pieces_visit(const struct rd_value *v, const struct dr_parts *pa
         if (i < v->big.part_count) {
             rc = parts->get(parts->arg, v->big.first_part + i, &data, &bytes, err);
         }
-        for (struct rd_span rest = {data, bytes}, piece; rc == DR_OK && rest.bytes > 0;) {
+        for (struct dr_span rest = {data, bytes}, piece; rc == DR_OK && rest.bytes > 0;) {
             rc = cut_piece(type, &rest, &piece) ? visit(arg, piece, err) : fail_malformed(err);
         }
     }
@@ -186,21 +114,21 @@ enum dr_code rd_pieces_visit(const struct rd_value *v, const struct dr_parts *pa
 
 /* ---- the digest ---- */
 
-static bool expires_before(struct rd_element e, int64_t horizon_ms)
+static bool expires_before(struct dr_element e, int64_t horizon_ms)
 {
     char text[24] = "";
-    (void)rd_element_string(&e);
-    (void)rd_element_string(&e);
-    const struct rd_span expiry = rd_element_string(&e);
+    (void)dr_element_string(&e);
+    (void)dr_element_string(&e);
+    const struct dr_span expiry = dr_element_string(&e);
     memcpy(text, expiry.at, expiry.bytes < sizeof text ? expiry.bytes : sizeof text - 1);
     return strtoll(text, NULL, 10) < horizon_ms;
 }
 
 void rd_digest_add(struct rd_digest *d, const struct rd_big_type *type, int64_t horizon_ms,
-                   struct rd_span piece)
+                   struct dr_span piece)
 {
-    struct rd_element e;
-    while (rd_element_next(&piece, &e)) {
+    struct dr_element e;
+    while (dr_element_next(&piece, &e)) {
         if (type->kind == RD_BIG_HASH && e.string_count == EXPIRING_FIELD_STRINGS &&
             expires_before(e, horizon_ms)) {
             continue;

@@ -34,7 +34,7 @@ struct building {
 
 /* ---- transactions ---- */
 
-static void add_word(struct building *b, struct rd_span word)
+static void add_word(struct building *b, struct dr_span word)
 {
     b->argv[b->argc] = word.at;
     b->bytes[b->argc++] = word.bytes;
@@ -42,12 +42,12 @@ static void add_word(struct building *b, struct rd_span word)
 
 static void add_text(struct building *b, const char *text)
 {
-    add_word(b, (struct rd_span){text, strlen(text)});
+    add_word(b, (struct dr_span){text, strlen(text)});
 }
 
 static void add_key(struct building *b, const struct dr_item *key)
 {
-    add_word(b, (struct rd_span){key->key, key->key_len});
+    add_word(b, (struct dr_span){key->key, key->key_len});
 }
 
 static void begin_command(struct building *b, const char *command)
@@ -157,10 +157,10 @@ static enum dr_code commit(struct building *b, redisReply **exec_out, struct dr_
 
 /* ---- pieces ---- */
 
-static void send_chunks(struct building *b, struct rd_span piece, struct dr_err *err)
+static void send_chunks(struct building *b, struct dr_span piece, struct dr_err *err)
 {
     char offset[24];
-    struct rd_element e;
+    struct dr_element e;
     if (b->string_bytes ==
         0) { /* the last byte first: a growing string is copied again and again */
         (void)snprintf(offset, sizeof offset, "%" PRIu64, b->wanted.string_bytes - 1);
@@ -169,8 +169,8 @@ static void send_chunks(struct building *b, struct rd_span piece, struct dr_err 
         add_text(b, " ");
         end_command(b, err);
     }
-    while (rd_element_next(&piece, &e)) {
-        const struct rd_span chunk = rd_element_string(&e);
+    while (dr_element_next(&piece, &e)) {
+        const struct dr_span chunk = dr_element_string(&e);
         (void)snprintf(offset, sizeof offset, "%" PRIu64, b->string_bytes);
         begin_command(b, "SETRANGE");
         add_text(b, offset);
@@ -180,54 +180,54 @@ static void send_chunks(struct building *b, struct rd_span piece, struct dr_err 
     }
 }
 
-static void send_entries(struct building *b, struct rd_span piece, struct dr_err *err)
+static void send_entries(struct building *b, struct dr_span piece, struct dr_err *err)
 {
-    struct rd_element e;
-    while (rd_element_next(&piece, &e)) {
-        const struct rd_span id = rd_element_string(&e);
+    struct dr_element e;
+    while (dr_element_next(&piece, &e)) {
+        const struct dr_span id = dr_element_string(&e);
         begin_command(b, id.bytes > 0 ? "XADD" : "XSETID");
         if (id.bytes > 0) {
             add_word(b, id);
             while (e.strings.bytes > 0) {
-                add_word(b, rd_element_string(&e));
+                add_word(b, dr_element_string(&e));
             }
         } else {
-            add_word(b, rd_element_string(&e));
+            add_word(b, dr_element_string(&e));
             add_text(b, "ENTRIESADDED");
-            add_word(b, rd_element_string(&e));
+            add_word(b, dr_element_string(&e));
             add_text(b, "MAXDELETEDID");
-            add_word(b, rd_element_string(&e));
+            add_word(b, dr_element_string(&e));
         }
         end_command(b, err);
     }
 }
 
-static void send_members(struct building *b, struct rd_span piece, struct dr_err *err)
+static void send_members(struct building *b, struct dr_span piece, struct dr_err *err)
 {
-    struct rd_element e;
+    struct dr_element e;
     begin_command(b, b->type->write_command);
-    while (rd_element_next(&piece, &e)) {
-        const struct rd_span first = rd_element_string(&e);
+    while (dr_element_next(&piece, &e)) {
+        const struct dr_span first = dr_element_string(&e);
         if (b->type->kind == RD_BIG_ZSET) {
-            add_word(b, rd_element_string(&e));
+            add_word(b, dr_element_string(&e));
         }
         add_word(b, first);
         if (b->type->kind == RD_BIG_HASH) {
-            add_word(b, rd_element_string(&e));
+            add_word(b, dr_element_string(&e));
         }
     }
     end_command(b, err);
 }
 
-static void send_field_expiries(struct building *b, struct rd_span piece, struct dr_err *err)
+static void send_field_expiries(struct building *b, struct dr_span piece, struct dr_err *err)
 {
-    struct rd_element e;
-    while (rd_element_next(&piece, &e)) {
+    struct dr_element e;
+    while (dr_element_next(&piece, &e)) {
         if (e.string_count > b->type->strings) {
-            const struct rd_span field = rd_element_string(&e);
-            (void)rd_element_string(&e);
+            const struct dr_span field = dr_element_string(&e);
+            (void)dr_element_string(&e);
             begin_command(b, "HPEXPIREAT");
-            add_word(b, rd_element_string(&e));
+            add_word(b, dr_element_string(&e));
             add_text(b, "FIELDS");
             add_text(b, "1");
             add_word(b, field);
@@ -236,12 +236,12 @@ static void send_field_expiries(struct building *b, struct rd_span piece, struct
     }
 }
 
-static enum dr_code send_piece(struct building *b, struct rd_span piece, struct dr_err *err)
+static enum dr_code send_piece(struct building *b, struct dr_span piece, struct dr_err *err)
 {
     redisReply *exec = NULL;
     size_t words = 0;
-    struct rd_element e;
-    for (struct rd_span rest = piece; rd_element_next(&rest, &e);) {
+    struct dr_element e;
+    for (struct dr_span rest = piece; dr_element_next(&rest, &e);) {
         words += e.string_count;
     }
     enum dr_code rc = begin_transaction(b, words, err);
@@ -285,7 +285,7 @@ static enum dr_code check_room(struct building *b, struct dr_err *err)
     return rc == DR_OK ? DR_STOPPED : rc;
 }
 
-static enum dr_code write_piece(void *arg, struct rd_span piece, struct dr_err *err)
+static enum dr_code write_piece(void *arg, struct dr_span piece, struct dr_err *err)
 {
     static const char *size_words[] = {"DBSIZE"};
     struct building *b = arg;
@@ -429,7 +429,7 @@ static enum dr_code build(struct building *b, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code measure_piece(void *arg, struct rd_span piece, struct dr_err *err)
+static enum dr_code measure_piece(void *arg, struct dr_span piece, struct dr_err *err)
 {
     struct building *b = arg;
     (void)err;

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The decoders, and what they share. */
+#ifndef DR_ARCHIVE_ROWS_DECODERS_PRIVATE_H
+#define DR_ARCHIVE_ROWS_DECODERS_PRIVATE_H
+
+#include "archive/rows/decoder_private.h"
+
+extern const struct rows_decoder rows_mongodb_decoder, rows_redis_decoder;
+
+/* Copies names and columns into the arena. The first column is the key. */
+DR_MUST enum dr_code rows_make_shape(const char *schema, const char *table,
+                                     const struct dr_sql_column *column, uint32_t column_count,
+                                     struct dr_arena *a, struct dr_sql_shape *out,
+                                     struct dr_err *err);
+
+#endif

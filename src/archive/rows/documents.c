@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The decoder for MongoDB documents. The adapter reads the BSON. One thread per state. */
+#include <string.h>
+
+#include "archive/rows/decoders_private.h"
+#include "store/document.h"
+
+enum { ID, DOCUMENT, COLUMNS };
+
+static const struct dr_sql_column columns[COLUMNS] = {
+    [ID] = {.name = "_id", .type = "json", .logical = DR_LOGICAL_JSON},
+    [DOCUMENT] = {.name = "document", .type = "json", .logical = DR_LOGICAL_JSON},
+};
+
+struct state {
+    const struct dr_document_ops *ops;
+    struct dr_document_filter *filter;  /* NULL: all documents */
+    const struct dr_archive_item *item; /* NULL: it has no further row */
+    struct dr_str json[COLUMNS];
+    struct dr_value row[COLUMNS];
+};
+
+static const struct dr_document_ops *find_ops(struct dr_err *err)
+{
+    const struct dr_document_ops *ops = dr_document_ops(err);
+    if (ops == NULL) {
+        dr_wrap(err, "cannot read MongoDB documents");
+    }
+    return ops;
+}
+
+static enum dr_code describe(const json_t *schema, const json_t *context, struct dr_arena *a,
+                             struct dr_archived_table *out, struct dr_err *err)
+{
+    const json_t *entry = json_array_get(json_object_get(schema, "tables"), 0);
+    const char *database = json_string_value(json_object_get(entry, "schema"));
+    const char *name = json_string_value(json_object_get(entry, "table"));
+    const char *whole = json_string_value(json_object_get(context, "collection"));
+    if (schema == NULL && whole != NULL && strchr(whole, '.') != NULL) {
+        name = strchr(whole, '.') + 1;
+        database = dr_arena_printf(a, "%.*s", (int)strcspn(whole, "."), whole);
+        if (database == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    if (database == NULL || name == NULL) {
+        return dr_fail(err, DR_CORRUPT, "the archive does not name the documents' collection");
+    }
+    *out = (struct dr_archived_table){.kind = DR_ARCHIVED_DOCUMENT, .engine = "mongodb"};
+    return rows_make_shape(database, name, columns, COLUMNS, a, &out->shape, err);
+}
+
+static bool add_key(const struct dr_archive_item *item, struct dr_str *out)
+{
+    const struct dr_document_ops *ops = dr_document_ops(NULL);
+    return ops != NULL && ops->add_key(item->key, item->key_len, out);
+}
+
+static bool take_key(void *keys, const void *key, size_t bytes)
+{
+    return rows_keys_add(keys, key, bytes);
+}
+
+static enum dr_code parse_key(const char *text, struct rows_keys *keys, struct dr_err *err)
+{
+    const struct dr_document_ops *ops = find_ops(err);
+    return ops == NULL ? DR_UNSUPPORTED
+                       : ops->parse_key(text, &(struct dr_document_keys){take_key, keys}, err);
+}
+
+static void destroy(void *state)
+{
+    struct state *s = state;
+    if (s != NULL) {
+        s->ops->filter_destroy(s->filter);
+        dr_str_fini(&s->json[ID]);
+        dr_str_fini(&s->json[DOCUMENT]);
+        dr_free(s);
+    }
+}
+
+static enum dr_code create(const json_t *filter, struct rows_keys *hints, void **state_out,
+                           struct dr_err *err)
+{
+    const struct dr_document_ops *ops = find_ops(err);
+    struct state *s = ops == NULL ? NULL : dr_calloc(1, sizeof *s);
+    *state_out = NULL;
+    if (s == NULL) {
+        return ops == NULL ? DR_UNSUPPORTED : dr_fail_nomem(err);
+    }
+    const struct dr_document_keys ids = {take_key, hints};
+    s->ops = ops;
+    enum dr_code rc = filter == NULL ? DR_OK : ops->filter_create(filter, &ids, &s->filter, err);
+    if (rc != DR_OK) {
+        destroy(s);
+        return rc;
+    }
+    *state_out = s;
+    return DR_OK;
+}
+
+static enum dr_code start(void *state, const struct dr_archive_item *item,
+                          const struct dr_parts *parts, struct dr_err *err)
+{
+    struct state *s = state;
+    (void)parts;
+    (void)err;
+    const bool is_match =
+        s->filter == NULL || s->ops->filter_match(s->filter, item->value, item->value_len);
+    s->item = is_match ? item : NULL;
+    return DR_OK;
+}
+
+static enum dr_code next(void *state, const struct dr_value **value_out, struct dr_err *err)
+{
+    struct state *s = state;
+    const struct dr_archive_item *item = s->item;
+    *value_out = NULL;
+    s->item = NULL;
+    if (item == NULL) {
+        return DR_OK;
+    }
+    dr_str_clear(&s->json[ID]);
+    dr_str_clear(&s->json[DOCUMENT]);
+    if (!s->ops->add_id_json(item->key, item->key_len, &s->json[ID]) ||
+        !s->ops->add_json(item->value, item->value_len, &s->json[DOCUMENT])) {
+        return dr_fail(err, DR_CORRUPT, "an archived document is malformed");
+    }
+    for (size_t i = 0; i < COLUMNS; i++) {
+        if (s->json[i].is_short) {
+            return dr_fail_nomem(err);
+        }
+        s->row[i] =
+            (struct dr_value){.type = DR_V_TEXT, .data = s->json[i].data, .len = s->json[i].len};
+    }
+    *value_out = s->row;
+    return DR_OK;
+}
+
+const struct rows_decoder rows_mongodb_decoder = {
+    .encoding = "bson",
+    .url_prefix = "mongodb",
+    .describe = describe,
+    .add_key = add_key,
+    .parse_key = parse_key,
+    .create = create,
+    .destroy = destroy,
+    .start = start,
+    .next = next,
+};
