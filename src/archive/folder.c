@@ -164,6 +164,18 @@ static enum dr_code remove_name(const struct dr_repository *r, const char *name,
                                                                       : DR_OK;
 }
 
+static enum dr_code move_folder(const struct dr_repository *r, const char *folder, const char *to,
+                                struct dr_err *err)
+{
+    char old_path[PATH_BYTES];
+    char new_path[PATH_BYTES];
+    (void)locate_parent(r, folder, old_path);
+    (void)locate_parent(r, to, new_path);
+    const int failure = FAILURE_OF(rename(old_path, new_path));
+    return failure == 0 ? sync_roots(r, err)
+                        : dr_fail_errno(err, failure, "move a folder to", new_path);
+}
+
 static enum dr_code measure_space(const struct dr_repository *r, uint64_t *free_bytes_out,
                                   struct dr_err *err)
 {
@@ -247,6 +259,7 @@ struct dr_repository dr_repository_folder(const char *data_dir)
                                                  .remove = remove_name,
                                                  .locate = locate_in_data,
                                                  .space = measure_space,
+                                                 .move = move_folder,
                                                  .open = open_file,
                                                  .append = append_bytes,
                                                  .resize = resize_file,

@@ -50,6 +50,9 @@ struct dr_repository_ops {
     /* The rest is NULL where a repository has no limit, or objects cannot grow. */
     enum dr_code (*space)(const struct dr_repository *r, uint64_t *free_bytes_out,
                           struct dr_err *err);
+    /* Gives a folder a name that is not in use. Atomic and durable. */
+    enum dr_code (*move)(const struct dr_repository *r, const char *folder, const char *to,
+                         struct dr_err *err);
     /* DR_BUSY while another appender has the object open. With `may_create`, its name is durable
      * afterwards; without, a missing object is DR_NOT_FOUND. */
     enum dr_code (*open)(const struct dr_repository *r, const char *name, bool may_create,

@@ -228,8 +228,9 @@ enum dr_op_status dr_op_status_of(enum dr_wish wish, const uint64_t count[DR_S_C
 
 bool dr_op_is_incomplete(const struct dr_op *op)
 {
+    const enum dr_op_status status = dr_op_status_of(op->wish, op->count);
     return op->items_misfit + op->items_damaged > 0 &&
-           dr_op_status_of(op->wish, op->count) == DR_O_ROLLED_BACK;
+           (status == DR_O_ROLLED_BACK || (status == DR_O_DONE && op->source_op != 0));
 }
 
 bool dr_op_is_paused_by_person(const struct dr_op *op)

@@ -138,8 +138,8 @@ struct dr_op {
 /* Whether a person paused it, and so can be expected to resume it. Pure. */
 bool dr_op_is_paused_by_person(const struct dr_op *op);
 
-/* Whether its rollback has ended with misfits or damage. Its status is "rollback blocked" then,
- * although no step is quarantined and ended_at is set. Pure. */
+/* Whether its rollback, or a restore, has ended with misfits or damage. Its status is "rollback
+ * blocked" or "blocked" then, although no step is quarantined and ended_at is set. Pure. */
 bool dr_op_is_incomplete(const struct dr_op *op);
 
 /* Derive the status. Pure. */

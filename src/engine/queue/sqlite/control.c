@@ -105,6 +105,14 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
             !op->is_atomic) {
             return refuse(op, "cannot go on: its archive has expired; submit its job again", err);
         }
+        if (op->status == DR_O_STOPPED && op->origin.op_id != 0) {
+            return refuse(
+                op, "was imported, so it can only be rolled back; submit its job again to go on",
+                err);
+        }
+        if (op->status == DR_O_BLOCKED && dr_op_is_incomplete(op)) {
+            return refuse(op, "has ended with misfits or damage; submit its job again", err);
+        }
         return check_run(op, err);
     case DR_WISH_PAUSE:
         if (dr_op_status_is_final(op->status) || dr_op_is_incomplete(op)) {
@@ -117,7 +125,8 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
                    ? refuse(op, "is only planned: there is nothing to pause", err)
                    : DR_OK;
     case DR_WISH_STOP:
-        if (op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK) {
+        if (op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK ||
+            (op->status == DR_O_BLOCKED && dr_op_is_incomplete(op))) {
             return refuse(op, "has ended: there is nothing to stop", err);
         }
         return is_rolling_back ? refuse(op, "is rolling back; pause it instead", err) : DR_OK;
@@ -125,7 +134,7 @@ static enum dr_code check_wish(struct dr_queue *q, const struct dr_op *op, enum 
         if (op->is_archive_expired && !op->is_irreversible) {
             return refuse(op, "cannot be rolled back: its archive has expired", err);
         }
-        return op->status == DR_O_ROLLED_BACK || dr_op_is_incomplete(op)
+        return dr_op_status_of(op->wish, op->count) == DR_O_ROLLED_BACK
                    ? refuse(op, "is rolled back already", err)
                    : dr_q_check_return(q, op, err);
     case DR_WISH_HOLD:

@@ -103,8 +103,10 @@ static void fill_op(sqlite3_stmt *st, struct dr_op *op)
     dr_q_fill_origin(st, ORIGIN_AT, &op->origin);
     op->source_op = sqlite3_column_int64(st, ORIGIN_AT + 3);
     op->needed_by = sqlite3_column_int64(st, ORIGIN_AT + 4);
-    op->status =
-        dr_op_is_incomplete(op) ? DR_O_ROLLBACK_BLOCKED : dr_op_status_of(op->wish, op->count);
+    op->status = dr_op_status_of(op->wish, op->count);
+    if (dr_op_is_incomplete(op)) {
+        op->status = op->status == DR_O_DONE ? DR_O_BLOCKED : DR_O_ROLLBACK_BLOCKED;
+    }
 }
 
 enum dr_code dr_q_can_move(struct queue_conn *c, int64_t op_id, bool *can_out, struct dr_err *err)

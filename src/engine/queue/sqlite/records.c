@@ -21,7 +21,8 @@ static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struc
     struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
     enum dr_wish wish = rc == DR_OK ? op->wish : DR_WISH_HOLD;
-    if (rc == DR_OK && w->step_id == 0 && dr_op_is_incomplete(op) && !op->is_archive_expired) {
+    if (rc == DR_OK && w->step_id == 0 && dr_op_is_incomplete(op) &&
+        op->status == DR_O_ROLLBACK_BLOCKED && !op->is_archive_expired) {
         w->count = op->count[DR_S_UNDONE];
         rc = dr_q_roll_back_again(q, op, w->by, "quarantine retry", err);
         dr_free(op);
