@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Appending and scanning for code that runs once for each value of an archive. Pure. */
+#ifndef DR_ARCHIVE_APPEND_H
+#define DR_ARCHIVE_APPEND_H
+
+#include <string.h>
+
+#include "base/str.h"
+
+/* Like dr_str_addn and dr_str_addc, without a call while there is room. */
+static inline void dr_append(struct dr_str *out, const char *data, size_t bytes)
+{
+    if (out->room - out->len > bytes) {
+        char *end = out->data + out->len;
+        out->len += bytes;
+        memcpy(end, data, bytes);
+        end[bytes] = '\0';
+    } else {
+        dr_str_addn(out, data, bytes);
+    }
+}
+
+static inline void dr_append_char(struct dr_str *out, char c)
+{
+    dr_append(out, &c, 1);
+}
+
+static inline void dr_append_hex(struct dr_str *out, const char *data, size_t bytes)
+{
+    char chunk[256];
+    for (size_t at = 0; at < bytes;) {
+        size_t used = 0;
+        for (; at < bytes && used < sizeof chunk; at++) {
+            chunk[used++] = "0123456789abcdef"[(unsigned char)data[at] >> 4];
+            chunk[used++] = "0123456789abcdef"[(unsigned char)data[at] & 15];
+        }
+        dr_append(out, chunk, used);
+    }
+}
+
+/* The number of bytes before the first that is below 32, or is `a`, `b` or `c`. */
+static inline size_t dr_plain_bytes(const char *data, size_t bytes, char a, char b, char c)
+{
+    typedef unsigned char block __attribute__((vector_size(16)));
+    size_t at = 0;
+    for (; at + sizeof(block) <= bytes; at += sizeof(block)) {
+        block in;
+        uint64_t found[2];
+        memcpy(&in, data + at, sizeof in);
+        in = (block)((in < ' ') | (in == (unsigned char)a) | (in == (unsigned char)b) |
+                     (in == (unsigned char)c));
+        memcpy(found, &in, sizeof found);
+        if ((found[0] | found[1]) != 0) {
+            break;
+        }
+    }
+    while (at < bytes && (unsigned char)data[at] >= ' ' && data[at] != a && data[at] != b &&
+           data[at] != c) {
+        at++;
+    }
+    return at;
+}
+
+#endif
