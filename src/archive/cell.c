@@ -5,9 +5,10 @@
 
 #include <math.h>
 
-#include "archive/append.h"
-#include "archive/json_text.h"
+#include "base/append.h"
 #include "base/json_build.h"
+#include "base/json_check.h"
+#include "base/json_write.h"
 
 enum { DOCUMENT_COLUMN = 1 };
 
@@ -22,6 +23,7 @@ void dr_cells_fini(struct dr_cells *c)
 {
     dr_charsets_fini(&c->charsets);
     dr_str_fini(&c->text);
+    dr_str_fini(&c->names);
 }
 
 static struct dr_cell word_cell(enum dr_cell_kind kind, const char *word)
@@ -59,11 +61,11 @@ static struct dr_cell text_cell(struct dr_cells *c, enum dr_logical_type logical
             bare.data++; /* ZEROFILL */
             bare.len--;
         }
-        if (dr_json_text_is_number(bare.data, bare.len)) {
+        if (dr_json_is_number(bare.data, bare.len)) {
             return (struct dr_cell){number, bare.data, bare.len};
         }
     }
-    if (!dr_charset_is_utf8(cell.data, cell.len)) {
+    if (!dr_is_utf8(cell.data, cell.len)) {
         return (struct dr_cell){DR_CELL_BAD_TEXT, cell.data, cell.len};
     }
     if (logical == DR_LOGICAL_TIMESTAMPTZ && c->is_mysql && cell.len > 0 && cell.data[0] != '0') {
@@ -150,9 +152,9 @@ static void add_embedded(const struct dr_cells *c, struct dr_cell cell, struct d
 {
     /* The JSON of documents and keys is drover's own. */
     if (c->table->kind == DR_ARCHIVED_SQL_ROW &&
-        (!dr_json_text_is_value(cell.data, cell.len) || is_ambiguous(cell))) {
+        (!dr_json_is_value(cell.data, cell.len) || is_ambiguous(cell))) {
         dr_str_add(out, "{\"$json\":");
-        dr_json_text_add_string(cell.data, cell.len, out);
+        dr_json_write_string(out, cell.data, cell.len);
         dr_append_char(out, '}');
         return;
     }
@@ -198,7 +200,7 @@ void dr_cells_add_json(struct dr_cells *c, uint32_t column, const struct dr_valu
         } else if (logical == DR_LOGICAL_BINARY && begins_with(cell, "\\x")) {
             add_hex_between("{\"$text\":\"", cell, "\"}", out);
         } else {
-            dr_json_text_add_string(cell.data, cell.len, out);
+            dr_json_write_string(out, cell.data, cell.len);
         }
         break;
     case DR_CELL_BYTES: /* geometry has no logical type */
@@ -215,24 +217,43 @@ void dr_cells_add_json(struct dr_cells *c, uint32_t column, const struct dr_valu
     }
 }
 
+static void list_names(struct dr_cells *c)
+{
+    const struct dr_sql_shape *shape = &c->table->shape;
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        dr_str_add(&c->names, i > 0 ? "," : "");
+        dr_json_write_string(&c->names, shape->column[i].name, strlen(shape->column[i].name));
+        dr_str_addn(&c->names, ":", sizeof ":");
+    }
+    c->is_short = c->is_short || c->names.is_short;
+}
+
+void dr_cells_add_row_json(struct dr_cells *c, const struct dr_value *value, struct dr_str *out)
+{
+    if (c->table->kind == DR_ARCHIVED_DOCUMENT) {
+        dr_cells_add_json(c, DOCUMENT_COLUMN, &value[DOCUMENT_COLUMN], out);
+        return;
+    }
+    if (c->names.len == 0) {
+        list_names(c);
+    }
+    const char *name = c->names.data;
+    dr_append_char(out, '{');
+    for (uint32_t i = 0; !c->is_short && i < c->table->shape.column_count; i++) {
+        const size_t bytes = strlen(name);
+        dr_append(out, name, bytes);
+        name += bytes + 1;
+        dr_cells_add_json(c, i, &value[i], out);
+    }
+    dr_append_char(out, '}');
+    out->is_short = out->is_short || c->is_short;
+}
+
 void dr_cell_add_row_json(const struct dr_archived_row *row, struct dr_str *out)
 {
-    const struct dr_sql_shape *shape = &row->table->shape;
     struct dr_cells c;
     dr_cells_init(&c, row->table);
-    if (row->table->kind == DR_ARCHIVED_DOCUMENT) {
-        dr_cells_add_json(&c, DOCUMENT_COLUMN, &row->value[DOCUMENT_COLUMN], out);
-    } else {
-        dr_str_addc(out, '{');
-        for (uint32_t i = 0; i < shape->column_count; i++) {
-            dr_str_add(out, i > 0 ? "," : "");
-            dr_json_text_add_string(shape->column[i].name, strlen(shape->column[i].name), out);
-            dr_str_addc(out, ':');
-            dr_cells_add_json(&c, i, &row->value[i], out);
-        }
-        dr_str_addc(out, '}');
-    }
-    out->is_short = out->is_short || c.is_short;
+    dr_cells_add_row_json(&c, row->value, out);
     dr_cells_fini(&c);
 }
 

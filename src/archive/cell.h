@@ -4,9 +4,9 @@
 #ifndef DR_ARCHIVE_CELL_H
 #define DR_ARCHIVE_CELL_H
 
-#include "archive/charset.h"
-#include "archive/digits.h"
 #include "archive/rows.h"
+#include "base/charset.h"
+#include "base/digits.h"
 
 enum dr_cell_kind {
     DR_CELL_NULL,
@@ -31,7 +31,8 @@ struct dr_cells {
     bool is_mysql; /* or MariaDB */
     struct dr_charsets charsets;
     struct dr_str text;
-    bool is_short; /* memory was short, and a cell is wrong; it sticks */
+    struct dr_str names; /* the columns' names as JSON, each with a NUL after it */
+    bool is_short;       /* memory was short, and a cell is wrong; it sticks */
     char digits[DR_DIGITS_BYTES];
 };
 void dr_cells_init(struct dr_cells *c, const struct dr_archived_table *table); /* borrows it */
@@ -41,6 +42,8 @@ struct dr_cell dr_cells_get(struct dr_cells *c, uint32_t column, const struct dr
 /* Appends a value as JSON, on one line. */
 void dr_cells_add_json(struct dr_cells *c, uint32_t column, const struct dr_value *value,
                        struct dr_str *out);
+/* Appends a row of the table as JSON, on one line. */
+void dr_cells_add_row_json(struct dr_cells *c, const struct dr_value *value, struct dr_str *out);
 
 /* Appends a value as valid UTF-8: text converted from its character set, true or false, numbers
  * with all their digits, an instant with its zone, and bytes as \x00ff. Nothing for NULL. Control

@@ -9,7 +9,20 @@
 struct dr_export_options {
     const char *format; /* "jsonl", "csv", "parquet", "sql" or "bson" */
     bool is_exact;      /* CSV: nothing is changed for the sake of spreadsheets */
+    /* Told where a format cannot hold something as it was, in one line. May be NULL. */
+    void (*warn)(void *arg, const char *message);
+    void *warn_arg;
 };
+
+/* DR_INPUT lists the formats. `is_binary_out` may be NULL. */
+DR_MUST enum dr_code dr_export_check_format(const char *format, bool *is_binary_out,
+                                            struct dr_err *err);
+/* Whether an export of `query` has rows of this table, if any match. */
+bool dr_export_has_table(const struct dr_rows_query *query, const struct dr_archived_table *table);
+/* Appends the path of a table's file in a folder, such as "users.csv". It differs for each table,
+ * also where file names ignore case, and has at most one subfolder. The format must be valid. */
+void dr_export_add_path(const struct dr_rows *rows, const struct dr_archived_table *table,
+                        const char *format, struct dr_str *out);
 
 struct dr_export;
 /* Selects `query` in `rows`, which it borrows until it is closed. query->table may be NULL if
@@ -17,7 +30,8 @@ struct dr_export;
 DR_MUST enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *query,
                                     const struct dr_export_options *options, struct dr_export **out,
                                     struct dr_err *err);
-/* The next bytes of the file, borrowed until the next call. *bytes_out is 0 at the end. */
+/* The next bytes of the file, borrowed until the next call. *bytes_out is 0 at the end. After an
+ * error, only close the export. */
 DR_MUST enum dr_code dr_export_next(struct dr_export *x, const void **data_out, size_t *bytes_out,
                                     struct dr_err *err);
 uint64_t dr_export_count(const struct dr_export *x); /* rows so far */

@@ -9,6 +9,9 @@
 struct dr_export_format {
     const char *name; /* also the file's extension */
     const char *media_type;
+    bool is_binary;
+    bool needs_table;         /* an empty file is not a valid one */
+    bool has_database_folder; /* in a folder, its files are SCHEMA/TABLE.name */
     /* Starts a table. It may read `rows` first, in which the table's rows are selected; the
      * caller selects them again afterwards. DR_INPUT if the format cannot hold the table. */
     enum dr_code (*begin)(const struct dr_archived_table *table, struct dr_rows *rows,
@@ -16,8 +19,17 @@ struct dr_export_format {
                           struct dr_str *out, struct dr_err *err);
     enum dr_code (*add)(void *state, const struct dr_archived_row *row, struct dr_str *out,
                         struct dr_err *err);
-    enum dr_code (*end)(void *state, struct dr_str *out, struct dr_err *err);
-    void (*destroy)(void *state); /* accepts NULL */
+    enum dr_code (*end)(void *state, struct dr_str *out, struct dr_err *err); /* may be NULL */
+    void (*destroy)(void *state);                                             /* accepts NULL */
+    /* Only a format that holds several tables has these: what comes before the first table, and
+     * after the last. `count` is at least 1. */
+    enum dr_code (*head)(const struct dr_archived_table *const *table, uint32_t count,
+                         const struct dr_rows *rows, struct dr_str *out, struct dr_err *err);
+    const char *tail;
 };
+
+extern const struct dr_export_format dr_export_jsonl;
+extern const struct dr_export_format dr_export_csv;
+extern const struct dr_export_format dr_export_sql;
 
 #endif

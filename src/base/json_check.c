@@ -1,33 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* JSON's grammar. Each skip function returns the end of what it skipped, or NULL. Pure. */
-#include "archive/json_text.h"
+#include "base/json_check.h"
 
 #include <ctype.h>
 
-#include "archive/append.h"
-
-void dr_json_text_add_string(const char *text, size_t bytes, struct dr_str *out)
-{
-    dr_append_char(out, '"');
-    for (size_t at = 0; at < bytes; at++) {
-        size_t plain = dr_plain_bytes(text + at, bytes - at, '"', '\\', '\\');
-        dr_append(out, text + at, plain);
-        at += plain;
-        if (at == bytes) {
-            break;
-        }
-        const char c = text[at];
-        if (c == '"' || c == '\\') {
-            dr_append(out, c == '"' ? "\\\"" : "\\\\", 2);
-        } else if (c == '\n' || c == '\r' || c == '\t') {
-            dr_append(out, c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t", 2);
-        } else {
-            dr_append(out, "\\u00", 4);
-            dr_append_hex(out, &c, 1);
-        }
-    }
-    dr_append_char(out, '"');
-}
+#include "base/append.h"
 
 static const char *skip_digits(const char *at, const char *end)
 {
@@ -53,7 +30,7 @@ static const char *skip_number(const char *at, const char *end)
     return at;
 }
 
-bool dr_json_text_is_number(const char *text, size_t bytes)
+bool dr_json_is_number(const char *text, size_t bytes)
 {
     return skip_number(text, text + bytes) == text + bytes;
 }
@@ -112,11 +89,11 @@ static const char *skip_scalar(const char *at, const char *end)
     return (size_t)(end - at) >= bytes && memcmp(at, word, bytes) == 0 ? at + bytes : NULL;
 }
 
-bool dr_json_text_is_value(const char *text, size_t bytes)
+bool dr_json_is_value(const char *text, size_t bytes)
 {
     const char *at = text;
     const char *end = text + bytes;
-    char closer[DR_JSON_TEXT_DEPTH_MAX];
+    char closer[DR_JSON_CHECK_DEPTH_MAX];
     size_t depth = 0;
     bool wants_value = true;
     while (at != NULL && (at = skip_space(at, end)) < end) {

@@ -4,7 +4,7 @@
  * A float is mantissa / 2^shift. Multiplied by a power of ten and rounded it gives its digits, and
  * the remainder says exactly whether they are close enough. Where that does not fit into 128 bits,
  * which is below 0.00001 and from 10^15, printf does the work. */
-#include "archive/digits.h"
+#include "base/digits.h"
 
 #include <float.h>
 #include <math.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes numbers as text, several times faster than printf. Pure. Each function returns the
  * length of the text, which it does not terminate. */
-#ifndef DR_ARCHIVE_DIGITS_H
-#define DR_ARCHIVE_DIGITS_H
+#ifndef DR_BASE_DIGITS_H
+#define DR_BASE_DIGITS_H
 
 #include <stddef.h>
 #include <stdint.h>

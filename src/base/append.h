@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Appending and scanning for code that runs once for each value of an archive. Pure. */
-#ifndef DR_ARCHIVE_APPEND_H
-#define DR_ARCHIVE_APPEND_H
+/* Appending and scanning for code that runs once for each of millions of values. Pure. */
+#ifndef DR_BASE_APPEND_H
+#define DR_BASE_APPEND_H
 
 #include <string.h>
 
@@ -36,6 +36,20 @@ static inline void dr_append_hex(struct dr_str *out, const char *data, size_t by
         }
         dr_append(out, chunk, used);
     }
+}
+
+static inline bool dr_is_ascii(const char *data, size_t bytes)
+{
+    uint64_t seen = 0;
+    size_t at = 0;
+    for (uint64_t word = 0; at + sizeof word <= bytes; at += sizeof word) {
+        memcpy(&word, data + at, sizeof word);
+        seen |= word;
+    }
+    for (; at < bytes; at++) {
+        seen |= (unsigned char)data[at];
+    }
+    return (seen & UINT64_C(0x8080808080808080)) == 0;
 }
 
 /* The number of bytes before the first that is below 32, or is `a`, `b` or `c`. */

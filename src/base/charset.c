@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The servers' names of character sets, and the conversion to UTF-8. */
-#include "archive/charset.h"
+#include "base/charset.h"
 
 #include <errno.h>
 #include <string.h>
-#include <unistr.h>
+
+#include "base/append.h"
+#include "base/json_write.h"
 
 enum { CHUNK_BYTES = 1024 };
 
@@ -37,25 +39,6 @@ static const struct {
     {"EUC_KR", "EUC-KR"}, {"EUC_TW", "EUC-TW"}, {"MULE_INTERNAL", "ASCII"},
     /* clang-format on */
 };
-
-static bool is_ascii(const char *data, size_t bytes)
-{
-    uint64_t seen = 0;
-    size_t at = 0;
-    for (uint64_t word = 0; at + sizeof word <= bytes; at += sizeof word) {
-        memcpy(&word, data + at, sizeof word);
-        seen |= word;
-    }
-    for (; at < bytes; at++) {
-        seen |= (unsigned char)data[at];
-    }
-    return (seen & UINT64_C(0x8080808080808080)) == 0;
-}
-
-bool dr_charset_is_utf8(const char *data, size_t bytes)
-{
-    return is_ascii(data, bytes) || u8_check((const uint8_t *)data, bytes) == NULL;
-}
 
 static void close_charset(struct dr_charset *set)
 {
@@ -141,11 +124,11 @@ bool dr_charsets_convert(struct dr_charsets *sets, const char *name, const char 
                          struct dr_str *out)
 {
     const struct dr_charset *set = open_charset(sets, name);
-    if (set->extends_ascii && is_ascii(data, bytes)) {
+    if (set->extends_ascii && dr_is_ascii(data, bytes)) {
         dr_str_addn(out, data, bytes);
         return true;
     }
     size_t from = out->len;
     return set->can_convert && convert(set, data, bytes, out) &&
-           dr_charset_is_utf8(dr_str_text(out) + from, out->len - from);
+           dr_is_utf8(dr_str_text(out) + from, out->len - from);
 }

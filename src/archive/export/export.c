@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Chooses the format and the tables of an export, names its files, and feeds it rows. */
+#include "archive/export.h"
+
+#include <assert.h>
+#include <string.h>
+#include <strings.h>
+
+#include "archive/export/format_private.h"
+
+enum {
+    PIECE_BYTES = 256 * 1024,
+    NAME_BYTES_MAX = 200, /* leaves room for a number, the extension and a temporary suffix */
+};
+
+static const struct dr_export_format *const formats[] = {
+    &dr_export_jsonl,
+    &dr_export_csv,
+    &dr_export_sql,
+};
+enum { FORMAT_COUNT = sizeof formats / sizeof formats[0] };
+
+struct dr_export {
+    struct dr_rows *rows;
+    const struct dr_export_format *format;
+    struct dr_export_options options;
+    const struct dr_archived_table **table;
+    uint32_t table_count, at; /* it has ended when they are equal */
+    void *state;              /* of table[at] */
+    uint64_t count;
+    struct dr_str piece, file_name;
+    bool is_piece_given;
+};
+
+static const struct dr_export_format *find_format(const char *name)
+{
+    for (size_t i = 0; name != NULL && i < FORMAT_COUNT; i++) {
+        if (strcasecmp(name, formats[i]->name) == 0) {
+            return formats[i];
+        }
+    }
+    return NULL;
+}
+
+enum dr_code dr_export_check_format(const char *format, bool *is_binary_out, struct dr_err *err)
+{
+    const struct dr_export_format *found = find_format(format);
+    if (found == NULL) {
+        struct dr_str names = {0};
+        for (size_t i = 0; i < FORMAT_COUNT; i++) {
+            dr_str_add(&names, i == 0 ? "" : i + 1 < FORMAT_COUNT ? ", " : " or ");
+            dr_str_add(&names, formats[i]->name);
+        }
+        (void)dr_fail(err, DR_INPUT, "\"%.40s\" is not a format; choose %s",
+                      format == NULL ? "" : format, dr_str_text(&names));
+        dr_str_fini(&names);
+        return DR_INPUT;
+    }
+    if (is_binary_out != NULL) {
+        *is_binary_out = found->is_binary;
+    }
+    return DR_OK;
+}
+
+/* ---- names ---- */
+
+/* Letters of other scripts are kept, but not U+0080 to U+00BF and U+2000 to U+2FFF, which have
+ * control characters and the marks that reverse the direction of text. */
+static bool is_letter(unsigned char lead)
+{
+    return lead > 0xc2 && lead != 0xe2;
+}
+
+/* Percent-encodes what is not safe in a file's name. False if the name had to be shortened. */
+static bool add_name(const char *name, bool is_ascii, struct dr_str *out)
+{
+    static const char safe[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
+    const size_t from = out->len;
+    bool is_kept = false;
+    for (const char *at = name; *at != '\0'; at++) {
+        const unsigned char c = (unsigned char)*at;
+        if ((c & 0xc0) != 0x80) { /* a character begins */
+            if (out->len - from >= NAME_BYTES_MAX) {
+                return false;
+            }
+            is_kept = strchr(safe, c) != NULL || (at > name && (c == '.' || c == '-')) ||
+                      (!is_ascii && is_letter(c));
+        }
+        dr_str_addf(out, is_kept ? "%c" : "%%%02X", c);
+    }
+    return *name != '\0';
+}
+
+static void add_file_name(const struct dr_rows *rows, const struct dr_archived_table *table,
+                          const char *name, bool is_ascii, struct dr_str *out)
+{
+    bool is_distinct = add_name(name, is_ascii, out);
+    uint32_t at = 0;
+    for (; at < dr_rows_table_count(rows) && dr_rows_table_at(rows, at) != table; at++) {
+        is_distinct =
+            is_distinct && strcasecmp(dr_rows_table_at(rows, at)->shown, table->shown) != 0;
+    }
+    if (!is_distinct) {
+        dr_str_addf(out, "~%u", at + 1);
+    }
+}
+
+void dr_export_add_path(const struct dr_rows *rows, const struct dr_archived_table *table,
+                        const char *format, struct dr_str *out)
+{
+    const struct dr_export_format *found = find_format(format);
+    assert(found != NULL);
+    const char *schema = table->shape.schema;
+    bool has_folder = found->has_database_folder && schema != NULL && *schema != '\0';
+    if (has_folder) {
+        (void)add_name(schema, false, out);
+        dr_str_addc(out, '/');
+    }
+    add_file_name(rows, table, has_folder ? table->shape.table : table->shown, false, out);
+    dr_str_addf(out, ".%s", found->name);
+}
+
+/* ---- the export ---- */
+
+bool dr_export_has_table(const struct dr_rows_query *query, const struct dr_archived_table *table)
+{
+    if (query->table != NULL) {
+        return table == query->table;
+    }
+    return table->is_root || (query->filter == NULL && query->key_count == 0);
+}
+
+static enum dr_code refuse_several(const struct dr_export *x, struct dr_err *err)
+{
+    struct dr_str names = {0};
+    for (uint32_t i = 0; i < x->table_count && names.len < DR_ERR_BYTES; i++) {
+        dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", x->table[i]->shown);
+    }
+    (void)dr_fail(err, DR_INPUT, "a %s file holds one table, and the archive has %u: %.600s",
+                  x->format->name, x->table_count, dr_str_text(&names));
+    dr_str_fini(&names);
+    return DR_INPUT;
+}
+
+static enum dr_code choose_tables(struct dr_export *x, const struct dr_rows_query *query,
+                                  struct dr_err *err)
+{
+    const uint32_t count = dr_rows_table_count(x->rows);
+    x->table = dr_calloc(count + 1, sizeof(const struct dr_archived_table *));
+    if (x->table == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (dr_export_has_table(query, dr_rows_table_at(x->rows, i))) {
+            x->table[x->table_count++] = dr_rows_table_at(x->rows, i);
+        }
+    }
+    if (x->table_count > 1 && x->format->head == NULL) {
+        return refuse_several(x, err);
+    }
+    if (x->table_count == 0 && x->format->needs_table) {
+        return dr_fail(err, DR_INPUT, "the archive has no rows, and %s needs their columns",
+                       x->format->name);
+    }
+    if (x->table_count == 1) {
+        add_file_name(x->rows, x->table[0], x->table[0]->shown, true, &x->file_name);
+    } else {
+        dr_str_add(&x->file_name, "archive");
+    }
+    dr_str_addf(&x->file_name, ".%s", x->format->name);
+    return x->file_name.is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code begin_table(struct dr_export *x, struct dr_rows_query query, struct dr_err *err)
+{
+    query.table = x->table[x->at];
+    enum dr_code rc = dr_rows_select(x->rows, &query, err);
+    if (rc == DR_OK) {
+        rc = x->format->begin(query.table, x->rows, &x->options, &x->state, &x->piece, err);
+    }
+    return rc == DR_OK ? dr_rows_select(x->rows, &query, err) : rc;
+}
+
+static enum dr_code end_table(struct dr_export *x, struct dr_err *err)
+{
+    enum dr_code rc = x->format->end == NULL ? DR_OK : x->format->end(x->state, &x->piece, err);
+    x->format->destroy(x->state);
+    x->state = NULL;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (++x->at < x->table_count) { /* a filter or a key would have chosen one table */
+        return begin_table(x, (struct dr_rows_query){0}, err);
+    }
+    dr_str_add(&x->piece, x->format->tail == NULL ? "" : x->format->tail);
+    return DR_OK;
+}
+
+static enum dr_code start(struct dr_export *x, const struct dr_rows_query *query,
+                          struct dr_err *err)
+{
+    enum dr_code rc = dr_rows_select(x->rows, query, err);
+    if (rc == DR_OK) {
+        rc = choose_tables(x, query, err);
+    }
+    if (rc != DR_OK || x->table_count == 0) {
+        return rc;
+    }
+    if (x->format->head != NULL) {
+        rc = x->format->head(x->table, x->table_count, x->rows, &x->piece, err);
+    }
+    return rc == DR_OK ? begin_table(x, *query, err) : rc;
+}
+
+enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *query,
+                            const struct dr_export_options *options, struct dr_export **out,
+                            struct dr_err *err)
+{
+    *out = NULL;
+    const struct dr_export_format *format = find_format(options->format);
+    if (format == NULL) {
+        return dr_export_check_format(options->format, NULL, err);
+    }
+    struct dr_export *x = dr_malloc(sizeof *x);
+    if (x == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *x = (struct dr_export){.rows = rows, .format = format, .options = *options};
+    x->options.format = format->name;
+    enum dr_code rc = start(x, query, err);
+    if (rc != DR_OK) {
+        dr_export_close(x);
+        return rc;
+    }
+    *out = x;
+    return DR_OK;
+}
+
+enum dr_code dr_export_next(struct dr_export *x, const void **data_out, size_t *bytes_out,
+                            struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    if (x->is_piece_given) {
+        dr_str_clear(&x->piece);
+    }
+    x->is_piece_given = true;
+    while (rc == DR_OK && x->at < x->table_count && x->piece.len < PIECE_BYTES &&
+           !x->piece.is_short) {
+        const struct dr_archived_row *row = NULL;
+        rc = dr_rows_next(x->rows, &row, err);
+        if (rc == DR_OK) {
+            x->count += row != NULL;
+            rc = row != NULL ? x->format->add(x->state, row, &x->piece, err) : end_table(x, err);
+        }
+    }
+    if (rc == DR_OK && x->piece.is_short) {
+        rc = dr_fail_nomem(err);
+    }
+    *data_out = dr_str_text(&x->piece);
+    *bytes_out = rc == DR_OK ? x->piece.len : 0;
+    return rc;
+}
+
+uint64_t dr_export_count(const struct dr_export *x)
+{
+    return x->count;
+}
+
+const char *dr_export_media_type(const struct dr_export *x)
+{
+    return x->format->media_type;
+}
+
+const char *dr_export_file_name(const struct dr_export *x)
+{
+    return dr_str_text(&x->file_name);
+}
+
+void dr_export_close(struct dr_export *x)
+{
+    if (x == NULL) {
+        return;
+    }
+    x->format->destroy(x->state);
+    dr_str_fini(&x->piece);
+    dr_str_fini(&x->file_name);
+    dr_free(x->table);
+    dr_free(x);
+}

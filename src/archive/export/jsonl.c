@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* JSON Lines: one object for each row. */
+#include "archive/cell.h"
+#include "archive/export/format_private.h"
+
+static void destroy(void *state)
+{
+    if (state != NULL) {
+        dr_cells_fini(state);
+        dr_free(state);
+    }
+}
+
+static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows DR_UNUSED,
+                          const struct dr_export_options *options DR_UNUSED, void **state_out,
+                          struct dr_str *out DR_UNUSED, struct dr_err *err)
+{
+    struct dr_cells *cells = dr_malloc(sizeof *cells);
+    if (cells == NULL) {
+        return dr_fail_nomem(err);
+    }
+    dr_cells_init(cells, table);
+    *state_out = cells;
+    return DR_OK;
+}
+
+static enum dr_code add(void *state, const struct dr_archived_row *row, struct dr_str *out,
+                        struct dr_err *err DR_UNUSED)
+{
+    dr_cells_add_row_json(state, row->value, out);
+    dr_str_addc(out, '\n');
+    return DR_OK;
+}
+
+const struct dr_export_format dr_export_jsonl = {
+    .name = "jsonl",
+    .media_type = "application/x-ndjson",
+    .begin = begin,
+    .add = add,
+    .destroy = destroy,
+};

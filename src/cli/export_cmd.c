@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `drover archive export`: writes an archive's rows to standard output, or to a folder. Main
+ * thread. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "archive/export.h"
+#include "base/file.h"
+#include "base/json_build.h"
+#include "cli/look_cmd.h"
+
+struct job {
+    struct dr_cli *c;
+    struct dr_cli_rows archive;
+    struct dr_rows_query query;
+    struct dr_export_options options;
+    const char *folder; /* NULL: standard output */
+    json_t *files, *warnings;
+    uint64_t rows;
+};
+
+struct sink {
+    int fd;
+    const char *name;
+    bool is_terminal;
+    uint64_t rows, bytes; /* written */
+};
+
+/* Shows control characters as ?, so that rows cannot send commands to a terminal. */
+static void add_printable(const char *text, size_t bytes, struct dr_str *out)
+{
+    for (size_t i = 0; i < bytes; i++) {
+        const unsigned char c = (unsigned char)text[i];
+        const bool is_c1 = c == 0xc2 && i + 1 < bytes && (unsigned char)text[i + 1] < 0xa0;
+        const bool is_c0 = (c < ' ' && c != '\n' && c != '\t') || c == 0x7f;
+        dr_str_addc(out, is_c0 || is_c1 ? '?' : text[i]);
+        i += is_c1;
+    }
+}
+
+static void warn(void *arg, const char *message)
+{
+    struct job *job = arg;
+    struct dr_str line = {0};
+    add_printable(message, strlen(message), &line);
+    (void)fprintf(stderr, "warning: %s\n", dr_str_text(&line));
+    dr_str_fini(&line);
+    dr_json_push(&job->warnings, dr_show_text_json(message));
+}
+
+/* Makes an error of the output give the exit code for files, and not that for a database. */
+static enum dr_code at_output(struct job *job, enum dr_code rc)
+{
+    if (rc != DR_OK) {
+        job->c->place = DR_AT_DATA;
+    }
+    return rc;
+}
+
+static enum dr_code write_piece(struct sink *sink, const char *data, size_t bytes,
+                                struct dr_err *err)
+{
+    struct dr_str shown = {0};
+    if (sink->is_terminal) {
+        add_printable(data, bytes, &shown);
+        data = shown.data;
+        bytes = shown.len;
+    }
+    enum dr_code rc = shown.is_short ? dr_fail_nomem(err)
+                                     : dr_file_write_all(sink->fd, sink->name, data, bytes, err);
+    sink->bytes += bytes;
+    dr_str_fini(&shown);
+    return rc;
+}
+
+static enum dr_code write_export(struct job *job, struct dr_export *x, struct sink *sink,
+                                 struct dr_err *err)
+{
+    for (;;) {
+        const void *data = NULL;
+        size_t bytes = 0;
+        if (atomic_load(&job->c->stop->is_asked)) {
+            return dr_fail(err, DR_STOPPED, "interrupted; %s was not written", sink->name);
+        }
+        enum dr_code rc = dr_export_next(x, &data, &bytes, err);
+        sink->rows = dr_export_count(x);
+        if (rc == DR_OK && bytes > 0) {
+            rc = at_output(job, write_piece(sink, data, bytes, err));
+        }
+        if (rc != DR_OK || bytes == 0) {
+            return rc;
+        }
+    }
+}
+
+static enum dr_code export_to_output(struct job *job, struct dr_err *err)
+{
+    struct sink sink = {STDOUT_FILENO, "standard output", isatty(STDOUT_FILENO) != 0, 0, 0};
+    struct dr_export *x = NULL;
+    bool is_one_of_several = false;
+    enum dr_code rc = dr_export_open(job->archive.rows, &job->query, &job->options, &x, err);
+    for (uint32_t i = 0, count = 0; i < dr_rows_table_count(job->archive.rows); i++) {
+        count += dr_export_has_table(&job->query, dr_rows_table_at(job->archive.rows, i));
+        is_one_of_several = count > 1;
+    }
+    if (rc == DR_INPUT && is_one_of_several) {
+        dr_wrap(err, "choose --table NAME or --output FOLDER");
+    }
+    if (rc == DR_OK) {
+        rc = write_export(job, x, &sink, err);
+    }
+    dr_export_close(x);
+    return rc;
+}
+
+/* ---- a folder ---- */
+
+static enum dr_code refuse_existing(const char *path, struct dr_err *err)
+{
+    return dr_fail(err, DR_REFUSED, "%s exists already; remove it, or choose another --output",
+                   path);
+}
+
+static enum dr_code rename_to_new(const char *from, const char *to, struct dr_err *err)
+{
+    /* NFS has no such rename, but it has links. The caller removes `from`. */
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0 ||
+        ((errno == EINVAL || errno == ENOSYS) && link(from, to) == 0)) {
+        return DR_OK;
+    }
+    return errno == EEXIST ? refuse_existing(to, err) : dr_fail_errno(err, errno, "create", to);
+}
+
+/* The file gets its name only when it is complete and synced. */
+static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink *sink,
+                               struct dr_err *err)
+{
+    const char *name = strrchr(sink->name, '/') + 1;
+    char *folder = dr_strndup(sink->name, (size_t)(name - sink->name));
+    char *partial = folder == NULL ? NULL : dr_asprintf("%s.%s.XXXXXX", folder, name);
+    enum dr_code rc =
+        partial == NULL ? dr_fail_nomem(err) : at_output(job, dr_dir_make(folder, err));
+    if (rc != DR_OK) {
+        goto out;
+    }
+    sink->fd = mkostemp(partial, O_CLOEXEC);
+    if (sink->fd < 0) {
+        rc = at_output(job, dr_fail_errno(err, errno, "create", sink->name));
+        goto out;
+    }
+    rc = write_export(job, x, sink, err);
+    if (rc == DR_OK) {
+        rc = at_output(job, dr_file_sync(sink->fd, sink->name, err));
+    }
+    if (rc == DR_OK) {
+        rc = at_output(job, rename_to_new(partial, sink->name, err));
+    }
+    (void)close(sink->fd);
+    (void)unlink(partial);
+    if (rc == DR_OK) {
+        rc = at_output(job, dr_dir_sync(folder, err));
+    }
+out:
+    dr_free(partial);
+    dr_free(folder);
+    return rc;
+}
+
+static enum dr_code check_free(struct job *job DR_UNUSED,
+                               const struct dr_archived_table *table DR_UNUSED, const char *path,
+                               struct dr_err *err)
+{
+    struct stat found;
+    return lstat(path, &found) == 0 ? refuse_existing(path, err) : DR_OK;
+}
+
+static enum dr_code export_table(struct job *job, const struct dr_archived_table *table,
+                                 const char *path, struct dr_err *err)
+{
+    struct sink sink = {.fd = -1, .name = path};
+    struct dr_rows_query query = job->query;
+    struct dr_export *x = NULL;
+    char rows[32];
+    char bytes[32];
+    query.table = table;
+    enum dr_code rc = dr_export_open(job->archive.rows, &query, &job->options, &x, err);
+    if (rc == DR_OK) {
+        rc = write_file(job, x, &sink, err);
+    }
+    dr_export_close(x);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    job->rows += sink.rows;
+    dr_json_push(&job->files, json_pack("{s:s, s:o, s:I, s:I}", "table", table->shown, "path",
+                                        dr_show_text_json(path), "rows", (json_int_t)sink.rows,
+                                        "bytes", (json_int_t)sink.bytes));
+    if (!job->c->is_json) {
+        (void)printf("%s: %s row%s, %s\n", path, dr_human_count(sink.rows, rows, sizeof rows),
+                     sink.rows == 1 ? "" : "s", dr_human_bytes(sink.bytes, bytes, sizeof bytes));
+        (void)fflush(stdout);
+    }
+    return DR_OK;
+}
+
+typedef enum dr_code file_fn(struct job *job, const struct dr_archived_table *table,
+                             const char *path, struct dr_err *err);
+
+static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err *err)
+{
+    const struct dr_rows *rows = job->archive.rows;
+    struct dr_str path = {0};
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+        const struct dr_archived_table *table = dr_rows_table_at(rows, i);
+        if (dr_export_has_table(&job->query, table)) {
+            dr_str_clear(&path);
+            dr_str_add(&path, job->folder);
+            dr_str_add(&path, job->folder[strlen(job->folder) - 1] == '/' ? "" : "/");
+            dr_export_add_path(rows, table, job->options.format, &path);
+            rc = path.is_short ? dr_fail_nomem(err) : visit(job, table, path.data, err);
+        }
+    }
+    dr_str_fini(&path);
+    return rc;
+}
+
+static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
+{
+    enum dr_code rc = dr_rows_select(job->archive.rows, &job->query, err);
+    if (rc == DR_OK) {
+        rc = for_each_file(job, check_free, err);
+    }
+    if (rc == DR_OK) {
+        dr_cli_become_graceful(job->c); /* to remove a partial file */
+        rc = for_each_file(job, export_table, err);
+    }
+    if (rc == DR_OK && dr_rows_table_count(job->archive.rows) == 0) {
+        dr_cli_say(job->c, "The archive has no rows, so no file was written.");
+    }
+    if (rc != DR_OK || !job->c->is_json) {
+        return rc;
+    }
+    return dr_cli_put_json(json_pack("{s:s, s:I, s:O, s:O, s:o}", "format", job->options.format,
+                                     "rows", (json_int_t)job->rows, "files", job->files, "warnings",
+                                     job->warnings, "gaps", dr_look_gaps(job->archive.rows)),
+                           err);
+}
+
+/* ---- the command ---- */
+
+static enum dr_code check_options(const struct job *job, struct dr_err *err)
+{
+    bool is_binary = false;
+    if (dr_export_check_format(job->options.format, &is_binary, err) != DR_OK) {
+        dr_wrap(err, "--format");
+        return DR_USAGE;
+    }
+    if (job->folder != NULL && job->folder[0] == '\0') {
+        return dr_fail(err, DR_USAGE, "--output needs the name of a folder");
+    }
+    if (is_binary && job->folder == NULL && isatty(STDOUT_FILENO) != 0) {
+        return dr_fail(err, DR_USAGE,
+                       "%s is a binary format; redirect it to a file, or add --output FOLDER",
+                       job->options.format);
+    }
+    return DR_OK;
+}
+
+enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out DR_UNUSED, struct dr_err *err)
+{
+    const char *output = dr_args_text(c->args, "output", "-");
+    struct job job = {.c = c,
+                      .options = {.format = dr_args_text(c->args, "format", "jsonl"),
+                                  .is_exact = dr_args_has(c->args, "exact"),
+                                  .warn = warn,
+                                  .warn_arg = &job},
+                      .folder = strcmp(output, "-") == 0 ? NULL : output,
+                      .files = json_array(),
+                      .warnings = json_array()};
+    enum dr_code rc = check_options(&job, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    rc = dr_cli_open_rows(c, &job.archive, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    rc = dr_look_query(job.archive.rows, &job.archive.look, &job.query, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
+    rc = job.folder == NULL ? export_to_output(&job, err) : export_to_folder(&job, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_report_gaps(dr_look_gaps(job.archive.rows), err);
+    }
+out:
+    dr_look_query_fini(&job.query);
+    dr_cli_close_rows(&job.archive);
+    json_decref(job.files);
+    json_decref(job.warnings);
+    return rc;
+}
