@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 
+struct dr_context;
 struct dr_form;
 struct dr_jr;
 struct dr_plan;
@@ -55,6 +56,10 @@ struct dr_kind {
     enum dr_code (*parse)(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
     /* Refuses a new job without looking at the store. Called again after `resolve`. */
     enum dr_code (*guard)(const struct dr_request *r, struct dr_err *err);
+    /* For a kind that reads another operation's archive, and whose jobs need not name a store:
+     * sets r->store_url if it is NULL. The context has the queue, and outlives the plan. */
+    enum dr_code (*locate)(struct dr_request *r, const struct dr_context *context,
+                           struct dr_err *err);
     /* Replaces the store's own survey. Only reads. */
     enum dr_code (*survey)(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err);
@@ -62,6 +67,9 @@ struct dr_kind {
     enum dr_code (*resolve)(struct dr_request *r, const struct dr_survey *s, struct dr_err *err);
     /* Adds the steps (engine/plan/builder.h). Pure. */
     enum dr_code (*plan)(struct dr_plan *p, struct dr_err *err);
+
+    /* Whether the job puts archived items where its sender chooses, who can then read them. */
+    bool (*reveals_rows)(const struct dr_request *r);
 };
 
 /* Registers a list that ends with NULL and keeps its pointers. A kind that is already registered is

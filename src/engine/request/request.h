@@ -39,6 +39,7 @@ struct dr_request {
     const struct dr_filter *filter; /* what the survey counts with */
     bool has_hold;                  /* what goes out of use is kept for `hold_s`, then dropped */
     uint32_t hold_s;
+    int64_t source_op; /* the operation whose archive it restores from; it has no undo itself */
 
     bool allow_scan;
     bool irreversible;
@@ -50,6 +51,7 @@ struct dr_request {
     struct dr_tuning tuning;
     json_t *json;              /* the job as given, for the record; times normalised to seconds */
     dr_wall_ms planned_at;     /* the moment of the plan; set before the survey, 0 until then */
+    bool is_dry_run;           /* the plan will not be stored; set before the survey */
     const char *spelling_hint; /* the first warning about look-alike text, or NULL */
     uint32_t warning_count;
     const char *warning[DR_REQUEST_WARNINGS_MAX]; /* complete after dr_request_resolve */
