@@ -214,10 +214,26 @@ static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_r
     return rc == DR_OK ? dr_q_audit(q, op_id, w->by, what, err) : rc;
 }
 
+static enum dr_code set_dest(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
+                             struct dr_err *err)
+{
+    static const char set[] =
+        "UPDATE texts SET request_json=json_replace(request_json, '$.dest', ?2) WHERE op_id=?1";
+    char shown[DR_REASON_BYTES / 2];
+    char what[DR_REASON_BYTES];
+    enum dr_code rc = dr_q_run(&q->w, err, set, "is", op_id, w->dest_url);
+    (void)snprintf(what, sizeof what, "destination: %s",
+                   dr_url_redact(w->dest_url, shown, sizeof shown));
+    return rc == DR_OK ? dr_q_audit(q, op_id, w->by, what, err) : rc;
+}
+
 enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *wish,
                            struct dr_err *err)
 {
     enum dr_code rc = wish->fit_json == NULL ? DR_OK : set_fit(q, op_id, wish, err);
+    if (rc == DR_OK && wish->dest_url != NULL) {
+        rc = set_dest(q, op_id, wish, err);
+    }
     return rc == DR_OK && wish->store_url != NULL ? set_url(q, op_id, wish, err) : rc;
 }
 
