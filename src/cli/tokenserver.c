@@ -243,11 +243,12 @@ static enum dr_code put_result(struct dr_cli *c, const struct dr_tokenserver_res
     char shown[32];
     if (c->is_json) {
         return dr_cli_put_json(
-            json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:I}", "backlog",
+            json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:I}", "backlog",
                       (json_int_t)r->backlog, "fetched", (json_int_t)r->fetched, "purged",
                       (json_int_t)r->purged, "nodeless", (json_int_t)r->nodeless, "skipped_downed",
                       (json_int_t)r->skipped_downed, "deferred", (json_int_t)r->deferred, "failed",
-                      (json_int_t)r->failed, "is_limit_reached", r->is_limit_reached, "ms",
+                      (json_int_t)r->failed, "kept", (json_int_t)r->kept, "nodes_left_out",
+                      (json_int_t)r->nodes_left_out, "is_limit_reached", r->is_limit_reached, "ms",
                       (json_int_t)r->ms),
             err);
     }
@@ -256,11 +257,11 @@ static enum dr_code put_result(struct dr_cli *c, const struct dr_tokenserver_res
     }
     dr_cli_say(c,
                "%s%llu records purged with their data, %llu without a node, %llu of downed nodes "
-               "left, %llu deferred, in %s",
+               "left, %llu deferred, %llu nodes left out, in %s",
                dr_args_has(c->args, "dryrun") ? "dry run, nothing done: " : "",
                (unsigned long long)r->purged, (unsigned long long)r->nodeless,
                (unsigned long long)r->skipped_downed, (unsigned long long)r->deferred,
-               dr_human_ms(r->ms, shown, sizeof shown));
+               (unsigned long long)r->nodes_left_out, dr_human_ms(r->ms, shown, sizeof shown));
     return DR_OK;
 }
 

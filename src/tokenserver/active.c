@@ -13,6 +13,13 @@ static const char account_sql[] =
     "SELECT uid, generation, created_at, COALESCE(keys_changed_at, 0), client_state, replaced_at"
     " FROM users WHERE email = ? AND service = ? ORDER BY created_at DESC, uid DESC LIMIT 20";
 
+/* The token server would make the same record at the user's next sign-in. */
+static const char successor_sql[] = "INSERT INTO users (service, email, generation, client_state, "
+                                    "keys_changed_at, created_at, nodeid)"
+                                    " SELECT service, email, generation, client_state, "
+                                    "keys_changed_at, GREATEST(created_at + 1, ?), ?"
+                                    " FROM users WHERE uid = ? AND replaced_at = ?";
+
 struct record {
     int64_t uid, generation, created_at;
     bool has_same_key;
@@ -71,24 +78,27 @@ static enum dr_code take_record(void *arg, const struct dr_value *v, uint32_t co
     return rc;
 }
 
-static bool is_in_use(const struct account *a, const struct dr_purge_row *row)
+static enum dr_purge_use use_of(const struct account *a, const struct dr_purge_row *row)
 {
     if (!a->has_newest) {
-        return true; /* another purger has already handled it */
+        return DR_USE_SHARED; /* another purger has already handled it */
     }
     if (a->newest.generation == DR_PURGE_RETIRED) {
-        return false;
+        return DR_USE_NONE;
+    }
+    if (row->node->is_override && a->newest.uid == row->uid && !a->is_key_live) {
+        return DR_USE_SOLE; /* a migrated user who has not signed in since */
     }
     if (row->node->is_override) {
-        /* The newest may be the old record itself: a migrated user who has not signed in since. */
-        return a->newest.has_same_key;
+        return a->newest.has_same_key ? DR_USE_SHARED : DR_USE_NONE;
     }
-    /* The last record takes its data along, because nothing else would ever delete it. */
-    return a->is_key_live || (a->newest.has_same_key && a->newest.uid != row->uid);
+    /* Elsewhere the last record takes its data along, because nothing else would ever delete it. */
+    return a->is_key_live || (a->newest.has_same_key && a->newest.uid != row->uid) ? DR_USE_SHARED
+                                                                                   : DR_USE_NONE;
 }
 
-enum dr_code dr_purge_is_active(struct dr_tokenserver *t, const struct dr_purge_row *row,
-                                bool *is_active_out, struct dr_err *err)
+enum dr_code dr_purge_find_use(struct dr_tokenserver *t, const struct dr_purge_row *row,
+                               enum dr_purge_use *use_out, struct dr_err *err)
 {
     const struct dr_token_user u = {.generation = row->generation,
                                     .keys_changed_at = row->keys_changed_at,
@@ -100,7 +110,7 @@ enum dr_code dr_purge_is_active(struct dr_tokenserver *t, const struct dr_purge_
     };
     struct account account = {0};
     bool is_spanner = t->o.has_spanner_node && row->node->id == t->o.spanner_node_id;
-    *is_active_out = false;
+    *use_out = DR_USE_NONE;
     if (!is_spanner && !row->node->is_override) {
         return DR_OK;
     }
@@ -108,7 +118,35 @@ enum dr_code dr_purge_is_active(struct dr_tokenserver *t, const struct dr_purge_
     if (rc == DR_OK) {
         rc = dr_sqldb_query(t->db, account_sql, param, 2, take_record, &account, err);
     }
-    *is_active_out = rc != DR_OK || is_in_use(&account, row);
+    *use_out = rc == DR_OK ? use_of(&account, row) : DR_USE_SOLE;
     dr_free(account.key_id);
     return rc;
+}
+
+/* It is never repeated: after a lost reply, the next run sees whether the record is there. */
+enum dr_code dr_purge_add_successor(struct dr_tokenserver *t, const struct dr_purge_row *row,
+                                    bool *is_added_out, struct dr_err *err)
+{
+    const struct dr_value param[] = {{.type = DR_V_INT, .i = dr_wall_now()},
+                                     {.type = DR_V_INT, .i = t->o.spanner_node_id},
+                                     {.type = DR_V_INT, .i = row->uid},
+                                     {.type = DR_V_INT, .i = row->replaced_at}};
+    uint64_t added = 0;
+    *is_added_out = false;
+    if (!t->o.has_spanner_node || t->is_insert_denied) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sqldb_exec(t->db, successor_sql, param, 4, &added, err);
+    *is_added_out = rc == DR_OK && added == 1;
+    if (rc == DR_DENIED) {
+        dr_log_err(t->log, DR_LOG_ERROR, "records of migrated users stay; grant INSERT on users",
+                   err);
+        t->is_insert_denied = true;
+    } else if (rc != DR_OK && dr_code_retry(rc) != DR_RETRY_NEVER) {
+        dr_log_err(t->log, DR_LOG_WARN, "a migrated user's record stays for the next run", err);
+    } else {
+        return rc;
+    }
+    dr_err_clear(err);
+    return DR_OK;
 }

@@ -27,7 +27,7 @@ bool dr_breaker_start(struct dr_breaker *b)
     return true;
 }
 
-static void open_breaker(struct dr_breaker *b, const struct dr_breaker_rule *rule, int64_t now_ms)
+void dr_breaker_open(struct dr_breaker *b, const struct dr_breaker_rule *rule, int64_t now_ms)
 {
     uint64_t open_ms = rule->open_ms;
     for (uint32_t i = 0; i < b->openings && open_ms < rule->open_ms_max; i++) {
@@ -57,7 +57,17 @@ bool dr_breaker_note(struct dr_breaker *b, const struct dr_breaker_rule *rule, b
     if (!is_probe && !is_too_much) {
         return false;
     }
-    open_breaker(b, rule, now_ms);
+    dr_breaker_open(b, rule, now_ms);
+    return true;
+}
+
+bool dr_breaker_doubt(struct dr_breaker *b, bool is_probe)
+{
+    if (b->state != DR_BREAKER_CLOSED && !is_probe) {
+        return false;
+    }
+    b->state = DR_BREAKER_CLOSED;
+    b->failures++;
     return true;
 }
 

@@ -37,6 +37,10 @@ bool dr_breaker_start(struct dr_breaker *b);
  * result opened it. */
 bool dr_breaker_note(struct dr_breaker *b, const struct dr_breaker_rule *rule, bool is_probe,
                      bool is_ok, int64_t now_ms);
+/* Records a failure that may not be the node's, and leaves the breaker closed. The caller decides
+ * whether to open it. False if the result is ignored. */
+bool dr_breaker_doubt(struct dr_breaker *b, bool is_probe);
+void dr_breaker_open(struct dr_breaker *b, const struct dr_breaker_rule *rule, int64_t now_ms);
 /* The probe ended without a result, for example because it was never sent. */
 void dr_breaker_forget_probe(struct dr_breaker *b);
 

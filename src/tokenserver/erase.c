@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/array.h"
 #include "base/fault.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -206,20 +205,6 @@ enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err *err)
     return DR_OK;
 }
 
-/* When memory is short the row comes once more in this run, which is safe. */
-static void remember_deferred(struct dr_tokenserver *t, int64_t uid)
-{
-    if (!DR_ARRAY_GROW(t->deferred, t->deferred_count, t->deferred_room)) {
-        return;
-    }
-    size_t at = t->deferred_count++;
-    while (at > 0 && t->deferred[at - 1] > uid) {
-        t->deferred[at] = t->deferred[at - 1];
-        at--;
-    }
-    t->deferred[at] = uid;
-}
-
 void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row)
 {
     struct dr_err err = {0};
@@ -237,7 +222,7 @@ void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row)
     } while (wait_to_repeat(t, rc, ++tries, &err));
     dr_purge_drop_claim(t, row->uid);
     if (rc != DR_OK || now < t->cutoff) {
-        remember_deferred(t, row->uid);
+        dr_purge_pass_over(t, row->uid);
     }
     if (rc != DR_OK) {
         dr_wrap(&err, "defer uid %" PRId64, row->uid);

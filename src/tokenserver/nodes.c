@@ -110,6 +110,8 @@ void dr_purge_give_up(struct dr_tokenserver *t, struct dr_purge_node *n, const c
         return;
     }
     n->is_dead = true;
+    n->trial = (struct dr_purge_trial){0};
+    t->result.nodes_left_out++;
     dr_log(t->log, DR_LOG_WARN, "node left out for the rest of this run",
            "node=%s why=%s rows_left=%u", n->url, why, dr_purge_node_waiting(n));
     struct dr_purge_row *row = NULL;
@@ -150,6 +152,7 @@ static void reset_node(struct dr_purge_node *n)
     dr_breaker_forget_probe(&n->breaker);
     n->delayed = 0;
     n->openings = 0;
+    n->trial = (struct dr_purge_trial){0};
     n->is_dead = n->has_scan = false;
     n->answers = n->not_found = 0;
 }

@@ -96,6 +96,7 @@ static enum dr_code open_http(struct dr_tokenserver *t, struct dr_err *err)
     /* We limit requests per node ourselves, because two nodes may share a host. */
     const struct dr_http_config config = {.connections_max = t->o.requests_max,
                                           .connections_per_host_max = t->o.requests_max,
+                                          .connect_timeout_ms = t->o.request_timeout_s * 1000,
                                           .ca_file = t->ca_file,
                                           .uses_proxy_variables = t->o.uses_proxy_variables};
     return dr_http_create(&config, &t->http, err);
@@ -155,11 +156,11 @@ static void reset_run(struct dr_tokenserver *t)
         t->gone_count[kind] = 0;
     }
     t->begun = t->confirmed = 0;
-    t->deferred_count = 0;
+    t->passed_count = 0;
     dr_sqldb_close(t->db); /* ends the remaining claims */
     t->db = NULL;
     t->claims = (struct dr_purge_claims){0};
-    t->is_stopping = t->is_denied = t->is_slot_denied = false;
+    t->is_stopping = t->is_denied = t->is_slot_denied = t->is_insert_denied = false;
     t->result = (struct dr_tokenserver_result){0};
 }
 
@@ -175,7 +176,7 @@ void dr_tokenserver_destroy(struct dr_tokenserver *t)
     }
     dr_http_destroy(t->http);
     dr_free(t->ca_file);
-    dr_free(t->deferred);
+    dr_free(t->passed);
     dr_free(t->override_node);
     dr_token_free_secret(t->database_url); /* it has a password in it */
     dr_token_free_secret(t->secret);
@@ -271,6 +272,8 @@ static void add_result(struct dr_tokenserver_result *sum, const struct dr_tokens
     sum->nodeless += one->nodeless;
     sum->deferred += one->deferred;
     sum->failed += one->failed;
+    sum->kept = one->kept;
+    sum->nodes_left_out = one->nodes_left_out;
     sum->ms += one->ms;
     sum->skipped_downed = one->skipped_downed; /* of the last run: the others saw the same rows */
     sum->backlog = one->backlog;

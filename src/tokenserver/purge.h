@@ -40,7 +40,9 @@ void dr_tokenserver_options_default(struct dr_tokenserver_options *o);
 
 struct dr_tokenserver_result {
     uint64_t fetched, purged, nodeless, skipped_downed, deferred, failed;
-    uint64_t backlog; /* eligible at the start */
+    uint64_t kept;           /* last records of data in use */
+    uint64_t nodes_left_out; /* for the rest of the run */
+    uint64_t backlog;        /* eligible at the start */
     bool is_limit_reached;
     uint64_t ms;
 };

@@ -114,6 +114,21 @@ struct dr_purge_scan {
     struct dr_purge_batch previous;
 };
 
+/* Whose fault the result of a request is. */
+enum dr_purge_blame {
+    DR_BLAME_NOBODY,
+    DR_BLAME_EITHER,      /* the node's, or that of this user's data */
+    DR_BLAME_NODE_RATHER, /* the node says that it is unavailable */
+    DR_BLAME_NODE,
+};
+
+/* While a node's trial is open, only witnesses are sent to it. They are first in its queue. */
+struct dr_purge_trial {
+    bool is_open;
+    uint32_t wanted, unsent; /* witnesses that are still to be fetched, and to be sent */
+    uint32_t acquittals;     /* since its last suspension */
+};
+
 struct dr_purge_node {
     int64_t id;       /* users.nodeid; unused for the override node */
     bool is_override; /* stands for all nodes that are down */
@@ -126,6 +141,7 @@ struct dr_purge_node {
     uint32_t in_flight;
     uint32_t delayed; /* retries that wait after a 409 */
     uint32_t openings;
+    struct dr_purge_trial trial;
     bool is_dead;  /* no more requests in this run */
     bool has_scan; /* walks its rows by itself; the main walk leaves them out */
     struct dr_purge_scan scan;
@@ -156,8 +172,9 @@ struct dr_tokenserver {
     bool (*should_stop)(void *arg);
     void *stop_arg;
     bool is_stopping;
-    bool skips_retired;         /* deleted accounts' last records wait for a later pass */
-    bool is_slot_denied;        /* the database user may not update nodes */
+    bool skips_retired;  /* deleted accounts' last records wait for a later pass */
+    bool is_slot_denied; /* the database user may not update nodes */
+    bool is_insert_denied;
     uint32_t deletes_uncounted; /* confirmed requests not yet sent to statsd */
     struct dr_purge_claims claims;
     bool is_denied;              /* a node refused our signature */
@@ -169,8 +186,8 @@ struct dr_tokenserver {
     dr_mono_ms gone_since;
     uint64_t begun;     /* counted rows that are done or under way */
     uint64_t confirmed; /* counted rows that are done */
-    int64_t *deferred;  /* sorted uids, kept when a deferred row stays eligible */
-    size_t deferred_count, deferred_room;
+    int64_t *passed;    /* sorted uids of eligible rows that no walk fetches again */
+    size_t passed_count, passed_room;
     struct dr_tokenserver_result result;
 };
 
@@ -189,6 +206,11 @@ DR_MUST enum dr_code dr_purge_survey(struct dr_tokenserver *t, struct dr_err *er
  * Rows go to their nodes' queues, nodeless ones to `gone`. */
 DR_MUST enum dr_code dr_purge_fetch(struct dr_tokenserver *t, struct dr_purge_node *node,
                                     struct dr_purge_scan *scan, struct dr_err *err);
+/* Queues up to `count` of the node's rows that its walk has not reached, evenly spread. */
+DR_MUST enum dr_code dr_purge_fetch_spread(struct dr_tokenserver *t, struct dr_purge_node *node,
+                                           uint32_t count, struct dr_err *err);
+/* Keeps the walks of this run from fetching a row. */
+void dr_purge_pass_over(struct dr_tokenserver *t, int64_t uid);
 /* Is a batch the same as the one before? Pure. */
 bool dr_purge_is_same_batch(const int64_t *before, size_t before_count, const int64_t *now,
                             size_t now_count);
@@ -203,9 +225,25 @@ void dr_purge_drop_claim(struct dr_tokenserver *t, int64_t uid);
 void dr_purge_release_claims(struct dr_tokenserver *t);
 
 /* ---- active.c ---- */
-/* Would this row's request delete data that is in use? */
-DR_MUST enum dr_code dr_purge_is_active(struct dr_tokenserver *t, const struct dr_purge_row *row,
-                                        bool *is_active_out, struct dr_err *err);
+enum dr_purge_use {
+    DR_USE_NONE,   /* the row's request may delete the data */
+    DR_USE_SHARED, /* another record has the same data */
+    DR_USE_SOLE,   /* the data is in use, and this is its last record */
+};
+DR_MUST enum dr_code dr_purge_find_use(struct dr_tokenserver *t, const struct dr_purge_row *row,
+                                       enum dr_purge_use *use_out, struct dr_err *err);
+/* For DR_USE_SOLE: gives the account a live record on the Spanner node, if that is possible. */
+DR_MUST enum dr_code dr_purge_add_successor(struct dr_tokenserver *t,
+                                            const struct dr_purge_row *row, bool *is_added_out,
+                                            struct dr_err *err);
+
+/* ---- trial.c ---- */
+/* Gives a result to the node's breaker. May open a trial, suspend the node, or give it up. */
+void dr_purge_note_result(struct dr_tokenserver *t, struct dr_purge_node *n, bool is_probe,
+                          enum dr_purge_blame blame);
+DR_MUST enum dr_code dr_purge_call_witnesses(struct dr_tokenserver *t, struct dr_purge_node *n,
+                                             struct dr_err *err);
+void dr_purge_convict(struct dr_tokenserver *t, struct dr_purge_node *n); /* no witness succeeded */
 
 /* ---- erase.c ---- */
 /* Delete the records in `gone` and free their slots; counts and metrics. */

@@ -13,6 +13,7 @@
 
 enum {
     HTTP_CONFLICT = 409,
+    HTTP_UNAVAILABLE = 503,
     TOKEN_LIFETIME_S = 300,  /* beyond the request's own time */
     SUSPICIOUS_ANSWERS = 20, /* this many initial 404s suggest a wrong host or path */
 };
@@ -98,13 +99,11 @@ static void fail_unsent(struct dr_tokenserver *t, struct dr_purge_row *row, bool
     if (row->is_probe && !is_node) {
         dr_breaker_forget_probe(&n->breaker);
     }
-    bool is_opened = is_node && dr_breaker_note(&n->breaker, &t->breaker_rule, row->is_probe, false,
-                                                dr_mono_now());
+    const bool is_probe = row->is_probe;
     row->reason = DR_PURGE_UNKNOWN;
     dr_purge_fail_row(t, row);
-    n->openings += is_opened;
-    if (is_opened && n->openings > 1) {
-        dr_purge_give_up(t, n, "it failed again after a suspension");
+    if (is_node) {
+        dr_purge_note_result(t, n, is_probe, DR_BLAME_NODE);
     }
 }
 
@@ -162,35 +161,59 @@ static enum dr_purge_kind kind_of(const struct dr_purge_row *row)
     return row->is_forced ? DR_PURGE_FORCED : DR_PURGE_NOT_DOWN;
 }
 
-/* The row's data is in use, so only the record is deleted. */
-static enum dr_code spare_data(struct dr_tokenserver *t, struct dr_purge_row *row,
-                               struct dr_err *err)
+/* The record stays as it is, so that the data is not left without one. */
+static void keep_record(struct dr_tokenserver *t, struct dr_purge_row *row)
 {
+    dr_log(t->log, DR_LOG_INFO, "keeping the last record of data that is in use",
+           "uid=%" PRId64 " action=keep_record", row->uid);
+    t->begun--;
+    t->result.kept++;
+    dr_purge_pass_over(t, row->uid);
+    dr_purge_drop_claim(t, row->uid);
+    dr_free(row);
+}
+
+/* The row's data is in use, so at most the record is deleted. */
+static enum dr_code spare_data(struct dr_tokenserver *t, struct dr_purge_row *row,
+                               enum dr_purge_use use, struct dr_err *err)
+{
+    bool has_other = use == DR_USE_SHARED;
+    enum dr_code rc = has_other ? DR_OK : dr_purge_add_successor(t, row, &has_other, err);
     dr_statsd_count(t->statsd, "override", 1, NULL);
-    dr_log(t->log, DR_LOG_INFO, "data is in use; deleting only the record",
-           "uid=%" PRId64 " action=delete_record", row->uid);
     if (row->is_probe) {
         dr_breaker_forget_probe(&row->node->breaker);
     }
+    if (!has_other) {
+        keep_record(t, row);
+        return rc;
+    }
+    dr_log(t->log, DR_LOG_INFO, "data is in use; deleting only the record",
+           "uid=%" PRId64 " action=%s", row->uid,
+           use == DR_USE_SOLE ? "move_record" : "delete_record");
     return dr_purge_confirm(t, row, kind_of(row), err);
 }
 
 static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row *row,
                                    struct dr_err *err)
 {
-    bool is_active = false;
-    enum dr_code rc = dr_purge_is_active(t, row, &is_active, err);
+    static const char *const said[][2] = {
+        [DR_USE_NONE] = {"would purge", "purge_user"},
+        [DR_USE_SHARED] = {"would delete only the record, its data is in use", "delete_record"},
+        [DR_USE_SOLE] = {"would replace the record with one on the Spanner node", "move_record"}};
+    enum dr_purge_use use = DR_USE_NONE;
+    enum dr_code rc = dr_purge_find_use(t, row, &use, err);
     if (rc != DR_OK && rc != DR_INPUT) {
         dr_free(row);
         return rc;
     }
     dr_err_clear(err);
-    const char *event =
-        is_active ? "would delete only the record, its data is in use" : "would purge";
-    const char *action = is_active ? "delete_record" : "purge_user";
-    dr_log(t->log, DR_LOG_INFO, rc == DR_OK ? event : "would defer, the key id is not valid",
+    if (rc == DR_OK && use == DR_USE_SOLE && !t->o.has_spanner_node) {
+        keep_record(t, row);
+        return DR_OK;
+    }
+    dr_log(t->log, DR_LOG_INFO, rc == DR_OK ? said[use][0] : "would defer, the key id is not valid",
            "uid=%" PRId64 " node=%s forced=%d action=%s", row->uid, row->node->url, row->is_forced,
-           rc == DR_OK ? action : "defer");
+           rc == DR_OK ? said[use][1] : "defer");
     return dr_purge_confirm(t, row, kind_of(row), err);
 }
 
@@ -221,14 +244,15 @@ static void note_landed(struct dr_tokenserver *t, struct dr_purge_row *row)
 enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *row,
                                 struct dr_err *err)
 {
-    bool is_node = false, is_active = false;
+    bool is_node = false;
+    enum dr_purge_use use = DR_USE_NONE;
     if (t->o.is_dry_run) {
         return report_dry_run(t, row, err);
     }
     row->is_probe = dr_breaker_start(&row->node->breaker);
-    enum dr_code rc = dr_purge_is_active(t, row, &is_active, err); /* before every try */
-    if (rc == DR_OK && is_active) {
-        return spare_data(t, row, err);
+    enum dr_code rc = dr_purge_find_use(t, row, &use, err); /* before every try */
+    if (rc == DR_OK && use != DR_USE_NONE) {
+        return spare_data(t, row, use, err);
     }
     if (rc == DR_OK) {
         rc = send_request(t, row, &is_node, err);
@@ -255,11 +279,11 @@ enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *r
 
 /* What an answer means for its row and its node. */
 struct verdict {
-    bool is_done;         /* the data is gone */
-    bool is_again;        /* worth another try in this run */
-    bool is_node_failure; /* counts against the node's breaker */
-    bool is_denied;       /* our signature was refused: the others would be, too */
+    bool is_done;   /* the data is gone */
+    bool is_again;  /* worth another try in this run */
+    bool is_denied; /* our signature was refused: the others would be, too */
     enum dr_purge_reason reason;
+    enum dr_purge_blame blame;
 };
 
 static struct verdict judge_status(uint32_t status)
@@ -270,7 +294,7 @@ static struct verdict judge_status(uint32_t status)
     }
     if (status >= 500) {
         v.reason = DR_PURGE_HTTP_5XX;
-        v.is_node_failure = true;
+        v.blame = status == HTTP_UNAVAILABLE ? DR_BLAME_NODE_RATHER : DR_BLAME_EITHER;
         v.is_again = status > 504; /* 500 to 504: in the next run at the earliest */
     } else if (status >= 400) {
         v.reason = DR_PURGE_HTTP_4XX;
@@ -284,12 +308,13 @@ static struct verdict judge_status(uint32_t status)
 
 static struct verdict judge_answer(const struct dr_http_answer *a)
 {
-    struct verdict v = {.is_again = true, .is_node_failure = true};
+    struct verdict v = {.is_again = true, .blame = DR_BLAME_EITHER};
     switch (a->failure) {
     case DR_HTTP_NONE:
         return judge_status(a->status);
     case DR_HTTP_CONNECT:
         v.reason = DR_PURGE_CONNECT;
+        v.blame = DR_BLAME_NODE;
         return v;
     case DR_HTTP_TIMEOUT: /* an unknown outcome: asking again is the only way to know */
         v.reason = DR_PURGE_TIMEOUT;
@@ -334,21 +359,13 @@ static void note_node_failure(struct dr_tokenserver *t, struct dr_purge_node *n,
                               const struct verdict *v, const struct dr_http_answer *a,
                               bool is_probe, dr_mono_ms now)
 {
-    bool is_opened =
-        dr_breaker_note(&n->breaker, &t->breaker_rule, is_probe, !v->is_node_failure, now);
-    if (is_opened) {
-        n->openings++;
-        dr_log(t->log, DR_LOG_WARN, "node is suspended", "node=%s ms=%lld", n->url,
-               (long long)(n->breaker.open_until_ms - now));
-    }
+    dr_purge_note_result(t, n, is_probe, v->blame);
     honour_pause(t, n, a, now);
     if (v->is_denied) {
         t->is_denied = true;
         dr_log(t->log, DR_LOG_ERROR, "node refuses our signature; check the secret and both clocks",
                "node=%s status=%u answer=%s", n->url, a->status, a->detail);
         dr_purge_give_up(t, n, "it refuses our signature");
-    } else if (is_opened && n->openings > 1) {
-        dr_purge_give_up(t, n, "it failed again after a suspension");
     }
 }
 
@@ -391,7 +408,7 @@ enum dr_code dr_purge_take_answer(struct dr_tokenserver *t, const struct dr_http
         take_failure(t, row, a, &v);
         return DR_OK;
     }
-    (void)dr_breaker_note(&n->breaker, &t->breaker_rule, row->is_probe, true, dr_mono_now());
+    dr_purge_note_result(t, n, row->is_probe, DR_BLAME_NOBODY);
     honour_pause(t, n, a, dr_mono_now());
     watch_not_found(t, n, a->status);
     t->deletes_uncounted++;

@@ -222,11 +222,26 @@ static int compare_uids(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* A failed row stays eligible if it could not be deferred, or if the clock was set back. */
-static bool was_deferred(const struct dr_tokenserver *t, int64_t uid)
+/* When memory is short the row comes once more in this run, which is safe. */
+void dr_purge_pass_over(struct dr_tokenserver *t, int64_t uid)
 {
-    return t->deferred_count > 0 &&
-           bsearch(&uid, t->deferred, t->deferred_count, sizeof *t->deferred, compare_uids) != NULL;
+    if (!DR_ARRAY_GROW(t->passed, t->passed_count, t->passed_room)) {
+        return;
+    }
+    size_t at = t->passed_count++;
+    while (at > 0 && t->passed[at - 1] > uid) {
+        t->passed[at] = t->passed[at - 1];
+        at--;
+    }
+    t->passed[at] = uid;
+}
+
+/* Witnesses, kept records, and failed rows that could not be deferred or whose clock was set back.
+ */
+static bool is_passed_over(const struct dr_tokenserver *t, int64_t uid)
+{
+    return t->passed_count > 0 &&
+           bsearch(&uid, t->passed, t->passed_count, sizeof *t->passed, compare_uids) != NULL;
 }
 
 /* uid, replaced_at, generation, keys_changed_at, email, client_state, nodeid, node, downed */
@@ -474,7 +489,7 @@ static enum dr_code next_batch(const struct dr_tokenserver *t, struct dr_purge_s
     while (page->next < page->count && out->count < t->o.max_per_loop) {
         scan->has_from = true;
         scan->from = page->key[page->next++];
-        if (!was_deferred(t, scan->from.uid) &&
+        if (!is_passed_over(t, scan->from.uid) &&
             (scan != &t->scan || !is_split_off(t, &scan->from))) {
             out->uid[out->count++] = scan->from.uid;
         }
@@ -558,4 +573,31 @@ enum dr_code dr_purge_fetch(struct dr_tokenserver *t, struct dr_purge_node *node
         dr_wrap(err, "read old user records");
     }
     return rc;
+}
+
+enum dr_code dr_purge_fetch_spread(struct dr_tokenserver *t, struct dr_purge_node *node,
+                                   uint32_t count, struct dr_err *err)
+{
+    struct dr_purge_scan rest = node->has_scan ? node->scan : t->scan;
+    struct dr_purge_batch batch = {0};
+    rest.page = (struct dr_purge_page){.limit = PAGE_KEYS_MAX};
+    enum dr_code rc = rest.is_done ? DR_OK : list_page(t, node, &rest, err);
+    size_t listed = 0;
+    for (size_t i = 0; i < rest.page.count; i++) { /* earlier witnesses may not be deleted yet */
+        if (!is_passed_over(t, rest.page.key[i].uid)) {
+            rest.page.key[listed++] = rest.page.key[i];
+        }
+    }
+    batch.count = listed < count ? listed : count;
+    for (size_t i = 0; i < batch.count; i++) {
+        batch.uid[i] = rest.page.key[(i + 1) * listed / batch.count - 1].uid;
+    }
+    dr_free(rest.page.key);
+    if (rc == DR_OK) {
+        rc = dr_purge_claim(t, &batch, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < batch.count; i++) {
+        dr_purge_pass_over(t, batch.uid[i]);
+    }
+    return rc == DR_OK && batch.count > 0 ? read_batch(t, node, &batch, err) : rc;
 }

@@ -104,7 +104,9 @@ static enum dr_code fetch_wanted(struct dr_tokenserver *t, struct dr_err *err)
     enum dr_code rc = fetch_main(t, err);
     for (size_t i = 0; rc == DR_OK && i < t->node_count; i++) {
         struct dr_purge_node *n = t->node[i];
-        if (wants_own(t, n) && !dr_purge_node_is_blocked(n, now)) {
+        if (n->trial.wanted > 0) {
+            rc = dr_purge_call_witnesses(t, n, err);
+        } else if (wants_own(t, n) && !dr_purge_node_is_blocked(n, now)) {
             rc = dr_purge_fetch(t, n, &n->scan, err);
         }
     }
@@ -134,11 +136,32 @@ static struct dr_purge_row *take_retry(struct dr_purge_list *l, dr_mono_ms now)
     return NULL;
 }
 
+static bool has_witness(const struct dr_tokenserver *t, const struct dr_purge_node *n)
+{
+    return n->trial.unsent > 0 && may_begin(t);
+}
+
+static struct dr_purge_row *take_witness(struct dr_tokenserver *t, struct dr_purge_node *n)
+{
+    if (has_witness(t, n)) {
+        n->trial.unsent--;
+        t->begun++;
+        return dr_purge_list_pop(&n->fresh);
+    }
+    if (n->in_flight == 0 && n->trial.wanted == 0) {
+        dr_purge_convict(t, n);
+    }
+    return NULL;
+}
+
 static struct dr_purge_row *take_next(struct dr_tokenserver *t, struct dr_purge_node *n,
                                       dr_mono_ms now)
 {
     if (dr_purge_node_is_blocked(n, now) || n->in_flight >= t->o.requests_per_node_max) {
         return NULL;
+    }
+    if (n->trial.is_open) {
+        return take_witness(t, n);
     }
     struct dr_purge_row *row = take_retry(&n->retries, now);
     n->delayed -= row != NULL && row->is_delayed;
@@ -187,7 +210,8 @@ static dr_mono_ms next_start(const struct dr_tokenserver *t, const struct dr_pur
 {
     dr_mono_ms far = now + WAIT_MS_MAX;
     if (!dr_purge_node_is_pending(n) || n->breaker.state == DR_BREAKER_PROBING ||
-        n->in_flight >= t->o.requests_per_node_max) {
+        n->in_flight >= t->o.requests_per_node_max ||
+        (n->trial.is_open && n->in_flight > 0 && !has_witness(t, n))) {
         return far;
     }
     bool has_fresh = (n->fresh.count > 0 && may_begin(t)) || wants_own(t, n);

@@ -89,6 +89,72 @@ def case_deleted_account_loses_its_data_on_the_override_node():
     same("with every key it had", (w.left(), w.nodes.report(0)["accounts"]), (0, []))
 
 
+def add_sleeper():
+    """A migrated user whose only record is the replaced one on the downed node."""
+    w.users([(50, 1, 2 * DAY_S)], email="sleeper@example.com")
+    w.down(1)
+    w.nodes.tell(0, accounts=[f"sleeper {KEY_ID}"])
+    return "--force", "--override_node", w.nodes.url(0)
+
+
+def sleepers(where="true"):
+    return w.db.number(f"SELECT COUNT(*) FROM users WHERE email = 'sleeper@example.com' AND {where}")
+
+
+def case_migrated_user_gets_a_record_on_the_spanner_node():
+    forced = add_sleeper()
+    same("the dry run", (len(once(*forced, "--dryrun", env=SPANNER).events(action="move_record")), w.left()), (1, 1))
+    end(begin("--oneshot", *forced, env={**SPANNER, "DROVER_FAULT": "tokenserver.confirmed"}))
+    same("killed between the two writes", sleepers(), 2)
+    e = once(*forced, env=SPANNER)
+    live = sleepers("nodeid = 1 AND replaced_at IS NULL AND generation = 1234 AND client_state = 'aabbccdd'")
+    same("one live record", (e.code, sleepers(), live, w.requests()), (DONE, 1, 1, 0))
+    w.db.sql(f"UPDATE users SET generation = {RETIRED}, keys_changed_at = 1234, replaced_at = 5"
+             " WHERE replaced_at IS NULL AND email = 'sleeper@example.com';")
+    once(*forced, env=SPANNER)
+    same("deleting the account reaches the data", (sleepers(), w.nodes.report(0)["accounts"]), (0, []))
+
+
+def case_migrated_user_keeps_the_old_record_if_no_new_one_can_be_made():
+    forced = add_sleeper()
+    as_admin(f"CREATE USER limited {'PASSWORD' if KIND == 'postgres' else 'IDENTIFIED BY'} 'pw'; GRANT SELECT ON"
+             " services TO limited; GRANT SELECT ON nodes TO limited;"
+             " GRANT SELECT, UPDATE, DELETE ON users TO limited;")
+    url = w.db.url.replace(f"drover:{w.db.password_url}", "limited:pw")
+    for e in once(*forced), once(*forced, url=url, env=SPANNER):
+        same("kept", (e.code, e.result()["kept"], e.result()["purged"], w.left("uid = 50"), w.left()),
+             (DONE, 1, 0, 1, 1))
+    same("with its data", w.requests(), 0)
+
+
+# ---- failing users ----
+
+def case_failing_users_do_not_stop_their_node():
+    for failing, how in ((range(1, 41), {"status": 500}), (range(1, 281), {"status": 504}),
+                         ([*range(1, 101), *range(201, 301)], {"status": 502})):
+        w.clear()
+        w.old(range(1, 301), node=0)
+        w.nodes.tell(0, only=list(failing), **how)
+        e = once("--breaker-rest", 3600)
+        result = e.result()
+        same(how, (e.code, result["purged"], result["nodes_left_out"]), (DONE, 300 - len(failing), 0))
+        same("each is asked once", w.requests(), 300)
+
+
+def case_users_that_get_503_cost_one_suspension():
+    w.old(range(1, 141), node=0)
+    w.nodes.tell(0, only=list(range(1, 41)), status=503)
+    same("the others", once("--breaker-rest", 1).result()["purged"], 100)
+
+
+def case_a_node_that_fails_for_everyone_is_left_out():
+    w.old(range(1, 301), node=0)
+    w.nodes.tell(0, status=500)
+    result = once("--breaker-rest", 1).result()
+    same("nothing is purged", (result["purged"], result["nodes_left_out"], w.left()), (0, 1, 300))
+    truth("after two trials", w.requests() <= 8 + 8 + 1 + 8, w.requests())
+
+
 # ---- speed and company ----
 
 def case_common_replaced_at_is_sorted_a_few_times():

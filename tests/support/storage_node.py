@@ -15,6 +15,7 @@ the master secret up. What a node does is set by POST /__control with JSON, aske
     {"held": true}                    no answer until "held" is false again
     {"status": 503, "times": 2}       that many answers with this status, data kept; without
                                       "times": always; "status": 0 ends it
+    {"only": [7, 8]}                  with "status" or "fail": other users succeed
     {"apply": true}                   with "status": the data goes nevertheless
     {"retry_after": "1"}              header on every answer that "status" makes
     {"fail": "close_before"|"close_after"|"hang"|"garbage"|"cut"|"flood", "times": 1}
@@ -266,6 +267,8 @@ class Handler(BaseHTTPRequestHandler):
             node.is_nonce_repeated |= nonce in node.nonces
             node.nonces.add(nonce)
             node.payloads.append(fields)
+        if uid not in mode.get("only", [uid]):
+            mode = {}
         if mode.get("fail"):
             return self.fail(mode["fail"], uid)
         if mode.get("redirect"):

@@ -125,16 +125,17 @@ static void override_node_is_asked_and_active_data_is_spared(void **state)
     w.o.is_forced = true;
     w.o.override_node = node;
     purge_ok();
-    /* user3 has no newer record: the old one is the newest, and its data is spared. */
-    assert_int_equal(w.result.purged, 3);
-    assert_int_equal(users_left(), 2);
+    /* user3 has no newer record: the old one is the newest, and stays with its data. */
+    assert_int_equal(w.result.purged, 2);
+    assert_int_equal(w.result.kept, 1);
+    assert_int_equal(users_left(), 3);
     assert_int_equal(node_number(0, "requests"), 0);
     assert_int_equal(node_number(1, "requests"), 1);
     json_t *report = ask_node(1);
     assert_int_equal(json_integer_value(json_array_get(json_object_get(report, "deleted"), 0)), 2);
     json_decref(report);
     assert_int_equal(counted("override", ""), 2);
-    assert_int_equal(counted("delete_data", "|#type:force"), 3);
+    assert_int_equal(counted("delete_data", "|#type:force"), 2);
 }
 
 static void override_without_force_changes_nothing(void **state)

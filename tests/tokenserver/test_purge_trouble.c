@@ -365,6 +365,22 @@ static void node_that_recovers_is_finished_in_the_same_run(void **state)
     assert_int_equal(node_number(0, "requests"), 60);
 }
 
+static void each_trial_gets_new_witnesses(void **state)
+{
+    (void)state;
+    add_node_row(0, false);
+    add_users(0, 1, 101, 2 * DAY_S);
+    tell_node(0,
+              "{\"status\": 500, \"only\": [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16,"
+              " 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30]}");
+    w.tuning.erase_rows_max = DR_PURGE_ERASE_ROWS_MAX; /* the first ones stay in the table */
+    w.tuning.erase_wait_ms = 3600 * 1000;
+    purge_ok();
+    assert_int_equal(w.result.purged, 70);
+    assert_int_equal(w.result.nodes_left_out, 0);
+    assert_int_equal(node_number(0, "requests"), 100);
+}
+
 static void breaker_rests_over_runs(void **state)
 {
     (void)state;
@@ -376,14 +392,14 @@ static void breaker_rests_over_runs(void **state)
     struct dr_statsd *statsd = NULL;
     struct dr_tokenserver *t = make_purger(&statsd);
     sql_must(dr_tokenserver_run_once(t, NULL, NULL, &w.result, &w.err), &w.err);
-    assert_int_equal(node_number(0, "requests"), 6); /* five, a rest, the probe */
+    assert_int_equal(node_number(0, "requests"), 22); /* five and a trial; a probe and a trial */
     struct dr_breaker *breaker = &t->node[0]->breaker;
     assert_int_equal(breaker->state, DR_BREAKER_OPEN);
     assert_int_equal(breaker->openings, 2);
     breaker->open_until_ms +=
         3600 * 1000; /* the second rest outlasts the next run on any machine */
     sql_must(dr_tokenserver_run_once(t, NULL, NULL, &w.result, &w.err), &w.err);
-    assert_int_equal(node_number(0, "requests"), 6);
+    assert_int_equal(node_number(0, "requests"), 22);
     assert_int_equal(w.result.deferred, 0);
     dr_tokenserver_destroy(t);
     dr_statsd_destroy(statsd);
@@ -579,6 +595,7 @@ int main(void)
         ON_STAGE(one_broken_node_among_ten_holds_up_nobody),
         ON_STAGE(one_slow_node_among_ten_holds_up_nobody),
         ON_STAGE(node_that_recovers_is_finished_in_the_same_run),
+        ON_STAGE(each_trial_gets_new_witnesses),
         ON_STAGE(breaker_rests_over_runs),
         ON_STAGE(killed_between_confirmation_and_delete_repeats_harmlessly),
         ON_STAGE(two_and_four_purgers_delete_each_record_once),
