@@ -12,6 +12,8 @@
 #ifndef DR_ARCHIVE_ROWS_H
 #define DR_ARCHIVE_ROWS_H
 
+#include <stdatomic.h>
+
 #include "archive/manifest.h"
 #include "base/clock.h"
 #include "store/sql_rows.h"
@@ -61,6 +63,10 @@ DR_MUST enum dr_code dr_rows_open(const struct dr_archive_place *place,
 DR_MUST enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item *item,
                                         uint64_t count, struct dr_rows **out, struct dr_err *err);
 void dr_rows_close(struct dr_rows *r); /* accepts NULL */
+/* Later calls end with DR_STOPPED at the next frame once *is_asked is true. Borrows it. */
+void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked);
+/* The members of the manifest, valid until the reader is closed. NULL without one. */
+const json_t *dr_rows_manifest(const struct dr_rows *r);
 
 /* Tables are valid until the reader is closed. Parents come before their children. */
 uint32_t dr_rows_table_count(const struct dr_rows *r);
@@ -94,6 +100,9 @@ DR_MUST enum dr_code dr_rows_select(struct dr_rows *r, const struct dr_rows_quer
 /* The next row in the order of positions; *out is NULL after the last. */
 DR_MUST enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
                                   struct dr_err *err);
+
+/* Appends the row's key as valid UTF-8, in a form that a query takes. Nothing without a key. */
+void dr_rows_add_key(const struct dr_archived_row *row, struct dr_str *out);
 
 /* Why the rows may differ from what was deleted, as far as the reader has seen. */
 struct dr_rows_gaps {

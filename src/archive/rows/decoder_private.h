@@ -42,13 +42,17 @@ struct rows_decoder {
     void (*destroy)(void *state); /* accepts NULL */
 
     /* Begins an item, which stays valid until the next start. `parts` has `get`, for the parts in
-     * the item's segment; it is valid as long as the item. DR_CORRUPT from start or next counts
-     * one damaged item, and the reader goes on with the next. */
+     * the item's segment; it is valid as long as the item, and NULL without an archive.
+     * DR_CORRUPT from start or next counts one damaged item, and the reader goes on with the next.
+     */
     enum dr_code (*start)(void *state, const struct dr_archive_item *item,
                           const struct dr_parts *parts, struct dr_err *err);
     /* The item's next row that matches the filter: a value for each column, borrowed until the
      * next call. NULL after the last, or at once if the item does not match. */
     enum dr_code (*next)(void *state, const struct dr_value **value_out, struct dr_err *err);
+    /* May be NULL. Called when a filter alone has seen every item and matched none. DR_INPUT if
+     * the items show that the filter is wrong. */
+    enum dr_code (*finish)(void *state, struct dr_err *err);
 };
 
 /* Every decoder, and then NULL. In decoders.c. */
