@@ -39,8 +39,8 @@ static const struct {
     [OVERDUE] = {"overdue_archives", false,
                  "check that the clock is right, then drover archive expire --due removes them"},
     [ORPHANED] = {"orphaned_archives", false,
-                  "queue.db does not know these, so drover never removes them; put back a newer "
-                  "queue.db to roll them back, or delete them yourself"},
+                  "queue.db does not know these, so drover never removes them; "
+                  "drover archive import makes them known again, or delete them yourself"},
     [OUTDATED] = {"outdated_queue", false,
                   "queue.db is older than these archives; drover run OPERATION or drover rollback "
                   "OPERATION brings it up to date"},

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cli/cli_private.h"
+#include "cli/import_cmd.h"
 #include "engine/option_shared.h"
 
 enum { WORDS_SHOWN_BYTES = 128, COMMANDS_MAX = 128 };
@@ -210,6 +211,10 @@ static const struct dr_option alert_options[] = {
     {"dry-run", NULL, "send nothing", .type = DR_OPT_FLAG},
     {0},
 };
+static const struct dr_option import_options[] = {
+    {"dry-run", NULL, "check the archives and show what would be imported", .type = DR_OPT_FLAG},
+    {0},
+};
 static const struct dr_option expire_options[] = {
     {"due", NULL, "all expired archives", .type = DR_OPT_FLAG},
     {0},
@@ -353,6 +358,14 @@ static const struct dr_command other_commands[] = {
      .action = dr_cli_archive_verify},
     {"archive restore", "OP", 1, 1, "the same as rollback", "See drover help rollback.",
      rollback_options, .action = dr_cli_rollback},
+    {"archive import", "[PATH]", 0, 1, "make archives known again after a lost data folder",
+     "Copies the archives at PATH into the data folder, so that their operations can be rolled "
+     "back. "
+     "PATH is one operation's folder, the folder that holds those, or a data folder, and is only "
+     "read. "
+     "Without PATH, takes the archives that are in the data folder already. An operation keeps its "
+     "number if that is free, and never goes on deleting. Exits with 7 if an archive is damaged.",
+     import_options, .action = dr_cli_archive_import},
     {"archive expire", "[OP]", 0, 1, "delete archives, which rules out their rollback",
      "Deletes the archive of OP, or with --due all expired ones. The operation must have ended. "
      "Deleting an archive early needs confirmation.",

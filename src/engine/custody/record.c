@@ -12,6 +12,9 @@
 #include "engine/queue/archives.h"
 
 enum { WHEN_BYTES = 32, HIDING_ROOM_BYTES = 64 };
+/* With more steps the manifest would be slow to write, and an import reads the segments' headers.
+ */
+enum { LISTED_STEPS_MAX = 5000 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
@@ -25,6 +28,19 @@ void custody_unlock(void)
     (void)pthread_mutex_unlock(&mutex);
 }
 
+/* A rollback after an import needs these exactly, even if they look like a login. */
+static bool is_name(const char *key, const json_t *value)
+{
+    static const char *const keys[] = {"table", "database", "target", "dest_table",
+                                       "dest_database"};
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (strcmp(key, keys[i]) == 0) {
+            return json_is_string(value) && strstr(json_string_value(value), "://") == NULL;
+        }
+    }
+    return false;
+}
+
 /* Hides the passwords in every text. The depth is limited by the parser. False: out of memory. */
 static bool hide_secrets(json_t *j) // NOLINT(misc-no-recursion)
 {
@@ -33,7 +49,7 @@ static bool hide_secrets(json_t *j) // NOLINT(misc-no-recursion)
     bool is_fine = true;
     json_object_foreach(j, key, value)
     {
-        is_fine = is_fine && hide_secrets(value);
+        is_fine = is_fine && (is_name(key, value) || hide_secrets(value));
     }
     for (size_t i = 0; i < json_array_size(j); i++) {
         is_fine = is_fine && hide_secrets(json_array_get(j, i));
@@ -101,27 +117,41 @@ static void add_texts(json_t **facts, const char *request, const char *summary)
     dr_json_put(facts, "plan", plan);
 }
 
+/* Commands are not hidden: they have no logins, and a rollback needs them exactly. */
+static enum dr_code add_steps(struct dr_queue *q, const struct dr_op *op, json_t **facts,
+                              struct dr_err *err)
+{
+    json_t *commands = NULL;
+    json_t *ranges = json_null();
+    enum dr_code rc = dr_queue_undo_steps(q, op, false, &commands, err);
+    if (rc == DR_OK && op->steps <= LISTED_STEPS_MAX) {
+        rc = dr_queue_undo_steps(q, op, true, &ranges, err);
+    }
+    dr_json_put(facts, "commands", commands);
+    dr_json_put(facts, "ranges", ranges);
+    return rc == DR_OK && *facts == NULL ? dr_fail_nomem(err) : rc;
+}
+
 static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, json_t **out,
                                  struct dr_err *err)
 {
     struct dr_undo_facts undo = {0};
     char *request = NULL;
     char *summary = NULL;
-    json_t *commands = NULL;
     enum dr_code rc = dr_queue_undo_facts(q, op->id, &undo, err);
     if (rc == DR_OK) {
         rc = dr_queue_texts(q, op->id, &request, &summary, NULL, err);
     }
     if (rc == DR_OK) {
-        rc = dr_queue_undo_commands(q, op->id, &commands, err);
-    }
-    if (rc == DR_OK) {
         *out = describe_op(op, &undo.store);
         add_texts(out, request, summary);
-        dr_json_put(out, "commands", json_incref(commands));
+        dr_json_put(out, "started_at", when_json(op->started_at));
+        dr_json_put(out, "items_conflict", json_integer((json_int_t)op->items_conflict));
         rc = *out != NULL && hide_secrets(*out) ? DR_OK : dr_fail_nomem(err);
     }
-    json_decref(commands);
+    if (rc == DR_OK) {
+        rc = add_steps(q, op, out, err);
+    }
     json_decref(undo.fit);
     dr_free(request);
     dr_free(summary);

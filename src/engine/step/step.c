@@ -24,6 +24,26 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
 
 static const struct step_way way_nothing = {.name = "nothing", .batch = do_nothing};
 
+/* An import could not find out what the step's segment holds. */
+static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget *budget,
+                                struct dr_step_report *report, struct dr_err *err)
+{
+    struct dr_progress_mark *m = &run->lease->mark;
+    const uint64_t items = m->done > 0 ? m->done : 1;
+    (void)budget;
+    enum dr_code rc = dr_undo_resume(run->env->undo, 0, err);
+    if (rc == DR_OK) {
+        dr_undo_list_damage(run->env->undo, 0, NULL, items,
+                            "the segment or its header was lost before the archive was imported");
+        rc = dr_undo_save(run->env->undo, err);
+    }
+    m->damaged = rc == DR_OK ? items : 0;
+    report->is_done = rc == DR_OK;
+    return rc;
+}
+
+static const struct step_way way_lost = {.name = "lost", .batch = report_loss};
+
 static bool is_batched_by_runner(const struct dr_lease *l)
 {
     return l->kind == DR_STEP_COPY ||
@@ -31,7 +51,8 @@ static bool is_batched_by_runner(const struct dr_lease *l)
             dr_runner_find(l->store_url, l->query) != NULL);
 }
 
-/* A rollback command is {"do": "restore"}, {"do": "nothing"}, or text for the store. */
+/* A rollback command is {"do": "restore"}, {"do": "nothing"}, {"do": "lost"}, or text for the
+ * store. */
 static enum dr_code choose_undo(const struct dr_lease *l, const struct step_way **out,
                                 struct dr_err *err)
 {
@@ -58,6 +79,8 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_way 
         *out = dr_step_way_restore();
     } else if (rc == DR_OK && strcmp(what, "nothing") == 0) {
         *out = &way_nothing;
+    } else if (rc == DR_OK && strcmp(what, "lost") == 0) {
+        *out = &way_lost;
     } else if (rc == DR_OK) {
         rc = dr_fail(err, DR_INPUT, "rollback.do: \"%.32s\" is not known", what);
     }

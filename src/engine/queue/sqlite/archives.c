@@ -30,25 +30,40 @@ enum dr_code dr_queue_segments(struct dr_queue *q, int64_t op_id, int64_t after,
     return rc;
 }
 
-enum dr_code dr_queue_undo_commands(struct dr_queue *q, int64_t op_id, json_t **out,
-                                    struct dr_err *err)
+static json_t *step_json(sqlite3_stmt *st)
+{
+    static const char *const numbers[] = {"step", "stage", "estimated", "done", "undone", "frames"};
+    enum { KIND_AT = sizeof numbers / sizeof numbers[0] };
+    json_t *j = json_object();
+    for (int i = 0; i < KIND_AT; i++) {
+        dr_json_put(&j, numbers[i], json_integer(sqlite3_column_int64(st, i)));
+    }
+    const enum dr_step_kind kind = (enum dr_step_kind)sqlite3_column_int(st, KIND_AT);
+    json_t *title = json_string(dr_sql_text(st, KIND_AT + 2)); /* may be cut inside a character */
+    dr_json_put(&j, "kind", json_string(dr_step_kind_name(kind)));
+    dr_json_put(&j, "node", json_string(dr_sql_text(st, KIND_AT + 1)));
+    dr_json_put(&j, "title", title != NULL ? title : json_null());
+    dr_json_put(&j, "command", json_string(dr_sql_text(st, KIND_AT + 3)));
+    dr_json_put(&j, "rollback", json_string(dr_sql_text(st, KIND_AT + 4)));
+    return j;
+}
+
+enum dr_code dr_queue_undo_steps(struct dr_queue *q, const struct dr_op *op, bool wants_ranges,
+                                 json_t **out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT id, stage, node, title, query, rollback_query FROM steps WHERE " QUEUE_STEPS_OF_1
-        " AND kind NOT IN (?2, ?3) AND rollback_query IS NOT NULL ORDER BY id";
+        "SELECT id - ?2, stage, estimated, done, undone, archive_frames, kind, node, title, query,"
+        " rollback_query FROM steps WHERE " QUEUE_STEPS_OF_1
+        " AND (kind IN (?3, ?4)) = ?5 AND rollback_query IS NOT NULL ORDER BY id";
     sqlite3_stmt *st = NULL;
     bool has_row = true;
     *out = json_array();
     (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op_id, (int64_t)DR_STEP_ERASE,
-                                (int64_t)DR_STEP_VERIFY);
+    enum dr_code rc =
+        dr_q_bind(&q->r, &st, err, sql, "iiiii", op->id, op->origin.step_shift,
+                  (int64_t)DR_STEP_ERASE, (int64_t)DR_STEP_VERIFY, (int64_t)wants_ranges);
     while (rc == DR_OK && (rc = dr_sql_step(&q->r.sql, st, &has_row, err)) == DR_OK && has_row) {
-        json_t *title = json_string(dr_sql_text(st, 3)); /* may have been cut inside a character */
-        dr_json_push(out, json_pack("{s:I, s:I, s:s, s:o?, s:s, s:s}", "step",
-                                    (json_int_t)sqlite3_column_int64(st, 0), "stage",
-                                    (json_int_t)sqlite3_column_int64(st, 1), "node",
-                                    dr_sql_text(st, 2), "title", title, "command",
-                                    dr_sql_text(st, 4), "rollback", dr_sql_text(st, 5)));
+        dr_json_push(out, step_json(st));
     }
     (void)sqlite3_reset(st);
     (void)pthread_mutex_unlock(&q->r_mutex);

@@ -40,7 +40,7 @@ static int64_t number_of(const char *tuning_json, const char *key)
     return n > 0 ? n : 0;
 }
 
-static bool has_certificate(const struct dr_queue *q, int64_t op_id)
+bool dr_q_has_certificate(const struct dr_queue *q, int64_t op_id)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
     (void)snprintf(path, sizeof path, "%s/certificates/op-%" PRId64 ".json", q->dir, op_id);
@@ -48,25 +48,28 @@ static bool has_certificate(const struct dr_queue *q, int64_t op_id)
 }
 
 /* A queue from a backup has forgotten operations. Their files keep their numbers. */
-static enum dr_code choose_number(struct dr_queue *q, struct put_work *w, struct dr_err *err)
+enum dr_code dr_q_choose_number(struct dr_queue *q, bool has_archive, int64_t *op_id_out,
+                                struct dr_err *err)
 {
     static const char last[] = "SELECT seq FROM sqlite_sequence WHERE name='operations'";
     const struct dr_repository repository = dr_repository_folder(q->dir);
     struct dr_archive_objects folders = {0};
-    enum dr_code rc = dr_q_int(&q->w, &w->op_id, 0, err, last, "");
-    if (rc == DR_OK && w->put->archive_days > 0) {
+    enum dr_code rc = dr_q_int(&q->w, op_id_out, 0, err, last, "");
+    if (rc == DR_OK && has_archive) {
         rc = dr_archive_list_folders(&repository, &folders, err);
     } else if (rc == DR_OK && dr_archive_list_folders(&repository, &folders, NULL) == DR_NOMEM) {
         rc = dr_fail_nomem(err); /* work without an archive does not depend on that folder */
     }
     do {
-        w->op_id++;
-    } while (dr_archive_objects_find(&folders, w->op_id) != NULL || has_certificate(q, w->op_id));
+        ++*op_id_out;
+    } while (dr_archive_objects_find(&folders, *op_id_out) != NULL ||
+             dr_q_has_certificate(q, *op_id_out));
     dr_free(folders.at);
     return rc;
 }
 
-static enum dr_code insert_operation(struct dr_queue *q, struct put_work *w, struct dr_err *err)
+enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, int64_t op_id,
+                                   dr_wall_ms now, struct dr_err *err)
 {
     static const char add[] =
         "INSERT INTO operations(id, operation_group, kind, target, store_url, priority, per_node,"
@@ -78,22 +81,21 @@ static enum dr_code insert_operation(struct dr_queue *q, struct put_work *w, str
     static const char texts[] =
         "INSERT INTO texts(op_id, request_json, summary_json, tuning_json, store_identity,"
         " store_hosts) VALUES(?,?,?,?,?,?)";
-    const struct dr_put *p = w->put;
     char group[DR_NAME_BYTES + 32];
-    int64_t until = p->archive_days > 0 ? w->now + (int64_t)p->archive_days * 86400000 : 0;
+    int64_t until = p->archive_days > 0 ? now + (int64_t)p->archive_days * 86400000 : 0;
     enum dr_code rc =
-        dr_q_run(&q->w, err, add, "isssiiiisiiiisiii", w->op_id, p->kind, p->target, p->store_url,
+        dr_q_run(&q->w, err, add, "isssiiiisiiiisiii", op_id, p->kind, p->target, p->store_url,
                  (int64_t)p->priority, number_of(p->tuning_json, "per_node"),
                  number_of(p->tuning_json, "lanes"), (int64_t)p->wish, or_empty(p->by),
                  (int64_t)p->is_irreversible, (int64_t)p->plan_hash, (int64_t)p->archive_days,
-                 until, p->idempotency_key, w->now, (int64_t)p->is_atomic, (int64_t)p->give_up_s);
+                 until, p->idempotency_key, now, (int64_t)p->is_atomic, (int64_t)p->give_up_s);
     if (rc != DR_OK) {
         return rc;
     }
-    (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, w->op_id);
-    rc = dr_q_run(&q->w, err, name, "si", group, w->op_id);
+    (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, op_id);
+    rc = dr_q_run(&q->w, err, name, "si", group, op_id);
     if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, texts, "isssss", w->op_id, or_empty(p->request_json),
+        rc = dr_q_run(&q->w, err, texts, "isssss", op_id, or_empty(p->request_json),
                       p->summary_json, p->tuning_json, p->store == NULL ? "" : p->store->database,
                       p->store == NULL ? "" : p->store->hosts);
     }
@@ -213,10 +215,10 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
         }
     }
     if (rc == DR_OK) {
-        rc = choose_number(q, w, err);
+        rc = dr_q_choose_number(q, w->put->archive_days > 0, &w->op_id, err);
     }
     if (rc == DR_OK) {
-        rc = insert_operation(q, w, err);
+        rc = dr_q_insert_operation(q, w->put, w->op_id, w->now, err);
     }
     if (rc == DR_OK && w->put->source_op != 0) {
         rc = hold_source(q, w, err);

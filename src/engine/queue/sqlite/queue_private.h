@@ -178,6 +178,16 @@ void dr_q_fill_origin(sqlite3_stmt *st, int column, struct dr_origin *out);
 DR_MUST enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                       const char *by, const char *reason, struct dr_err *err);
 
+/* ---- put.c ---- */
+
+bool dr_q_has_certificate(const struct dr_queue *q, int64_t op_id);
+/* The next number that neither the queue nor a file of the data folder has used. */
+DR_MUST enum dr_code dr_q_choose_number(struct dr_queue *q, bool has_archive, int64_t *op_id_out,
+                                        struct dr_err *err);
+/* Without its steps. */
+DR_MUST enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p,
+                                           int64_t op_id, dr_wall_ms now, struct dr_err *err);
+
 /* ---- rounds.c ---- */
 
 /* Stores the options and the URL of the wish. */

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes archives known to a queue from their manifests. Any process, any thread, also beside the
+ * owner. Blocks while it copies and reads them. It connects to no store. */
+#ifndef DR_ENGINE_CUSTODY_IMPORT_H
+#define DR_ENGINE_CUSTODY_IMPORT_H
+
+#include "engine/custody/custody.h"
+
+struct dr_import {
+    const char *path; /* as for dr_bare_archives_find; NULL: the data folder's own archives */
+    const char *by;
+    bool is_dry_run;
+};
+
+/* {"dry_run", "imported", "known", "failed", "damaged": COUNT of imported ones, "archives": [
+ *   {"path", "result": "imported", "known" or "failed", "operation", "was_operation", "kind",
+ *    "target", "status", "store", "items", "bytes", "expires_at",
+ *    "warnings": [{"code", "message"}], "error": {"code", "message"}}]}
+ * What is not known is null, such as a new number in a dry run. An archive that fails does not hold
+ * up the others, and does not change the code. DR_NOT_FOUND if there is no archive; DR_BUSY during
+ * another import. For a dry run, `q` may be NULL: a data folder that does not exist yet. */
+DR_MUST enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_import *request,
+                                       json_t **out, struct dr_err *err);
+
+#endif

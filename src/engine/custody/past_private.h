@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An operation as its archive tells it, for an import. Only reads; one thread per struct. */
+#ifndef DR_ENGINE_CUSTODY_PAST_PRIVATE_H
+#define DR_ENGINE_CUSTODY_PAST_PRIVATE_H
+
+#include "archive/manifest.h"
+#include "engine/queue/import.h"
+
+struct custody_past { /* zeroed it is empty */
+    struct dr_archive_place place;
+    const char *shown; /* the folder that messages name */
+    struct dr_manifest manifest;
+    struct dr_arena *arena;
+    struct dr_store_identity store;
+    struct dr_past_op op; /* its texts are in the manifest or the arena */
+    bool has_ended;       /* when the manifest was written */
+    json_t *warnings;     /* [{"code", "message"}]; NULL after memory was short */
+    /* From custody_past_survey. */
+    struct dr_past_step *step;
+    size_t step_room;
+    uint64_t items, bytes;
+    bool is_damaged;
+};
+
+/* Reads and checks the manifest. Borrows the repository and `shown`. Release *p in any case. */
+DR_MUST enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_place *place,
+                                       const char *shown, struct dr_err *err);
+/* Reads every segment, and finds the steps. Damage does not make it fail. */
+DR_MUST enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err);
+void custody_past_fini(struct custody_past *p);
+
+void custody_past_warn(struct custody_past *p, const char *code, const char *fmt, ...)
+    DR_PRINTF(3, 4);
+/* DR_CORRUPT, saying that this member of the manifest is wrong. */
+enum dr_code custody_past_refuse(const struct custody_past *p, const char *member,
+                                 struct dr_err *err);
+/* A member's text, or else "". */
+const char *custody_text(const json_t *object, const char *key);
+/* A member's number, held between 0 and a limit that keeps sums from overflowing. */
+uint64_t custody_count(const json_t *object, const char *key);
+
+#endif
