@@ -123,6 +123,13 @@ DR_MUST enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
                                      struct dr_err *err);
 /* The schema of the frame just read, borrowed like its items. NULL in format 1. */
 const char *dr_archive_schema(const struct dr_archive_reader *r);
+/* The sections of the frame just read, borrowed like its items. */
+const uint8_t *dr_archive_sections(const struct dr_archive_reader *r, size_t *bytes_out);
+/* Reads only the sections of frame `n`, or their first `bytes_max`, without checking them. A
+ * damaged frame has none. They are borrowed until the next call. */
+DR_MUST enum dr_code dr_archive_read_sections(struct dr_archive_reader *r, uint64_t n,
+                                              size_t bytes_max, const uint8_t **sections_out,
+                                              size_t *bytes_out, struct dr_err *err);
 void dr_archive_read_close(struct dr_archive_reader *r); /* accepts NULL */
 
 /* Reads every frame. DR_CORRUPT if anything is damaged; the summary is complete then too. */

@@ -69,6 +69,7 @@ uint64_t archive_items_decode(const uint8_t *data, uint64_t bytes, struct dr_arc
 struct archive_entry {
     struct dr_archive_frame frame;
     uint64_t note_offset; /* of the record with its outcomes, or 0 */
+    uint32_t section_bytes;
     bool is_note_certain;
 };
 

@@ -12,6 +12,8 @@ struct dr_archive_reader {
     struct archive_buffer items;
     struct archive_buffer schema;
     bool has_schema;
+    struct archive_buffer sections;
+    size_t section_bytes;
 };
 
 enum dr_code dr_archive_read_open(const struct dr_archive_place *place,
@@ -57,6 +59,42 @@ const char *dr_archive_context(const struct dr_archive_reader *r)
 const char *dr_archive_schema(const struct dr_archive_reader *r)
 {
     return r->has_schema ? (const char *)r->schema.data : NULL;
+}
+
+const uint8_t *dr_archive_sections(const struct dr_archive_reader *r, size_t *bytes_out)
+{
+    *bytes_out = r->section_bytes;
+    return r->sections.data;
+}
+
+enum dr_code dr_archive_read_sections(struct dr_archive_reader *r, uint64_t n, size_t bytes_max,
+                                      const uint8_t **sections_out, size_t *bytes_out,
+                                      struct dr_err *err)
+{
+    assert(n < r->segment.summary.frames);
+    const struct archive_entry *e = &r->segment.entry[n];
+    const size_t bytes = e->section_bytes < bytes_max ? e->section_bytes : bytes_max;
+    *sections_out = NULL;
+    *bytes_out = 0;
+    if (bytes == 0 || e->frame.is_damaged) {
+        return DR_OK;
+    }
+    enum dr_code rc = archive_view(&r->segment, e->frame.offset + ARCHIVE_RECORD_HEADER_BYTES,
+                                   bytes, sections_out, err);
+    *bytes_out = rc == DR_OK ? bytes : 0;
+    return rc;
+}
+
+static enum dr_code take_sections(struct dr_archive_reader *r, const struct archive_record *record,
+                                  const uint8_t *whole, struct dr_err *err)
+{
+    const size_t bytes = (size_t)record->section_bytes;
+    enum dr_code rc = bytes == 0 ? DR_OK : archive_reserve(&r->sections, bytes, err);
+    if (rc == DR_OK && bytes > 0) {
+        memcpy(r->sections.data, whole + ARCHIVE_RECORD_HEADER_BYTES, bytes);
+        r->section_bytes = bytes;
+    }
+    return rc;
 }
 
 static enum dr_code load_at(struct archive_segment *s, uint64_t offset,
@@ -125,7 +163,10 @@ static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct
         return dr_fail(err, DR_UNSUPPORTED, "%s: frame %" PRIu64 " needs a newer drover", s->path,
                        n);
     }
-    rc = archive_unpack(s, &record, whole, err);
+    rc = take_sections(r, &record, whole, err);
+    if (rc == DR_OK) {
+        rc = archive_unpack(s, &record, whole, err);
+    }
     if (rc == DR_OK && record.version != 1) {
         rc = take_schema(r, &record, &from, err);
     }
@@ -181,6 +222,7 @@ enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
     *item_out = NULL;
     *count_out = 0;
     r->has_schema = false;
+    r->section_bytes = 0;
     if (n >= s->summary.frames) {
         return dr_fail(err, DR_NOT_FOUND, "%s: has %" PRIu64 " frames, and no frame %" PRIu64,
                        s->path, s->summary.frames, n);
@@ -204,6 +246,7 @@ void dr_archive_read_close(struct dr_archive_reader *r)
         archive_segment_fini(&r->segment);
         dr_free(r->items.data);
         dr_free(r->schema.data);
+        dr_free(r->sections.data);
         dr_free(r);
     }
 }

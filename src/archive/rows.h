@@ -65,6 +65,8 @@ DR_MUST enum dr_code dr_rows_open_items(const char *schema, const struct dr_arch
 void dr_rows_close(struct dr_rows *r); /* accepts NULL */
 /* Later calls end with DR_STOPPED at the next frame once *is_asked is true. Borrows it. */
 void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked);
+/* NULL for items that are in no archive. */
+const struct dr_archive_place *dr_rows_place(const struct dr_rows *r);
 /* The members of the manifest, valid until the reader is closed. NULL without one. */
 const json_t *dr_rows_manifest(const struct dr_rows *r);
 
@@ -74,7 +76,8 @@ const struct dr_archived_table *dr_rows_table_at(const struct dr_rows *r, uint32
 /* By "name" or "schema.name". DR_NOT_FOUND lists the tables; DR_INPUT if it is ambiguous. */
 DR_MUST enum dr_code dr_rows_find_table(const struct dr_rows *r, const char *name,
                                         const struct dr_archived_table **out, struct dr_err *err);
-/* How many items of the table the archive gives without a filter. Ends the current selection. */
+/* How many items of the table the archive gives without a filter. Ends the current selection. It
+ * trusts the headers, so it includes a frame whose damage only reading shows. */
 DR_MUST enum dr_code dr_rows_count(struct dr_rows *r, const struct dr_archived_table *table,
                                    uint64_t *count_out, struct dr_err *err);
 
@@ -101,6 +104,8 @@ DR_MUST enum dr_code dr_rows_select(struct dr_rows *r, const struct dr_rows_quer
 DR_MUST enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
                                   struct dr_err *err);
 
+/* After the last row of a selection: the first of its keys that gave no row, or NULL. */
+const char *dr_rows_missing_key(const struct dr_rows *r);
 /* Appends the row's key as valid UTF-8, in a form that a query takes. Nothing without a key. */
 void dr_rows_add_key(const struct dr_archived_row *row, struct dr_str *out);
 
@@ -108,7 +113,7 @@ void dr_rows_add_key(const struct dr_archived_row *row, struct dr_str *out);
 struct dr_rows_gaps {
     uint64_t damaged_frames; /* or missing; each counts once */
     uint64_t damaged_items;  /* in those frames as far as is known, and single unreadable ones */
-    uint64_t uncertain;      /* rows with is_uncertain, since the last selection */
+    uint64_t uncertain;      /* rows with is_uncertain, in each table's last selection */
     bool lacks_outcomes;     /* format 1: some rows may have stayed in the database */
     bool lacks_types;        /* format 1 */
     bool lacks_names;        /* format 1 of SQLite: columns are called column_1 and so on */

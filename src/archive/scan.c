@@ -63,6 +63,7 @@ static enum dr_code take_frame(struct walk *w, uint64_t at, const struct archive
 {
     enum dr_code rc = extend(w, record->sequence + 1, err);
     if (rc == DR_OK) {
+        w->s->entry[record->sequence].section_bytes = (uint32_t)record->section_bytes;
         w->s->entry[record->sequence].frame =
             (struct dr_archive_frame){.offset = at,
                                       .bytes = archive_record_bytes(record),

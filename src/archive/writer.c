@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "archive/rows/index.h"
 #include "base/bytes.h"
 #include "base/fault.h"
 
@@ -25,6 +26,7 @@ struct dr_archive_writer {
     bool needs_seal;
     bool has_leftover; /* a failed write could not be cut off */
     ZSTD_CCtx *packer;
+    struct dr_indexer *indexer;
     struct archive_buffer raw;
     struct archive_buffer record;
 };
@@ -123,8 +125,10 @@ enum dr_code dr_archive_open(const struct dr_archive_place *place,
     w->ops = place->repository.ops;
     w->owner = s.owner;
     w->packer = ZSTD_createCCtx();
-    enum dr_code rc =
-        w->packer == NULL ? dr_fail_nomem(err) : open_segment(w, &s, known->context, damage, err);
+    w->indexer = dr_indexer_create();
+    enum dr_code rc = w->packer == NULL || w->indexer == NULL
+                          ? dr_fail_nomem(err)
+                          : open_segment(w, &s, known->context, damage, err);
     archive_segment_fini(&s);
     if (rc != DR_OK) {
         dr_archive_close(w);
@@ -213,19 +217,27 @@ static enum dr_code pack_frame(struct dr_archive_writer *w, const char *schema,
     }
     const size_t raw = (size_t)frame->raw_bytes;
     const size_t room = ZSTD_compressBound(raw);
-    enum dr_code rc = archive_reserve(&w->raw, raw, err);
+    const void *sections = NULL;
+    size_t section_bytes = 0;
+    enum dr_code rc = dr_indexer_make(w->indexer, frame->sequence, schema, item, frame->count,
+                                      &sections, &section_bytes, err);
+    const size_t payload_from = ARCHIVE_RECORD_HEADER_BYTES + section_bytes;
     if (rc == DR_OK) {
-        rc = archive_reserve(&w->record, ARCHIVE_RECORD_HEADER_BYTES + room, err);
+        rc = archive_reserve(&w->raw, raw, err);
+    }
+    if (rc == DR_OK) {
+        rc = archive_reserve(&w->record, payload_from + room, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
+    frame->section_bytes = section_bytes;
+    memcpy(w->record.data + ARCHIVE_RECORD_HEADER_BYTES, sections, section_bytes);
     dr_put_le(w->raw.data, schema_bytes, ARCHIVE_SCHEMA_HEADER_BYTES);
     memcpy(w->raw.data + ARCHIVE_SCHEMA_HEADER_BYTES, schema, schema_bytes);
     archive_items_encode(w->raw.data + items_from, item, frame->count);
-    frame->payload_bytes =
-        ZSTD_compressCCtx(w->packer, w->record.data + ARCHIVE_RECORD_HEADER_BYTES, room,
-                          w->raw.data, raw, ZSTD_LEVEL);
+    frame->payload_bytes = ZSTD_compressCCtx(w->packer, w->record.data + payload_from, room,
+                                             w->raw.data, raw, ZSTD_LEVEL);
     /* The buffer is large enough, so only memory can be short. */
     return ZSTD_isError((size_t)frame->payload_bytes) ? dr_fail_nomem(err) : DR_OK;
 }
@@ -330,6 +342,7 @@ void dr_archive_close(struct dr_archive_writer *w)
     }
     dr_archive_seal(w);
     w->ops->close(w->appender);
+    dr_indexer_destroy(w->indexer);
     (void)ZSTD_freeCCtx(w->packer);
     dr_free(w->raw.data);
     dr_free(w->record.data);

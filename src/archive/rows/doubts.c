@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides about items whose outcome nobody saw. One that a later frame has again was not deleted
+ * by its own frame. Of identical rows without a key, a frame has deleted as many as the table had
+ * fewer at the next frame with that row.
+ *
+ * One pass over the later frames settles all doubts in a window of frames. Runs on the reader's
+ * thread. */
+#include "archive/rows/rows_private.h"
+
+#include <string.h>
+
+#include "base/array.h"
+
+enum { WINDOW_DOUBTS = 400 * 1000, SLOTS_MIN = 1024 };
+
+/* The identical items of one frame. */
+struct rows_doubt {
+    uint64_t identity;
+    uint64_t frame, next_frame; /* the next one that has it, or 0 */
+    uint32_t earlier;           /* the same identity in an earlier frame: its index plus 1, or 0 */
+    uint32_t given;
+    uint32_t count, twins, next_count, next_twins;
+};
+
+enum rows_fate rows_fate_of(const struct dr_rows *r, const struct rows_cursor *c,
+                            const struct dr_archive_item *item)
+{
+    if (item->outcome == DR_ARCHIVE_DELETED || r->given_schema != NULL) {
+        return ROWS_DELETED;
+    }
+    if (item->outcome == DR_ARCHIVE_STAYED) {
+        return ROWS_STAYED;
+    }
+    if (item->guess == DR_ARCHIVE_DELETED) {
+        return ROWS_DELETED;
+    }
+    if (c->contents.is_family) { /* its journal has settled all frames but the last */
+        return item->guess == DR_ARCHIVE_STAYED ? ROWS_STAYED : ROWS_UNCERTAIN;
+    }
+    /* If a finished operation never met the item again, the delete may have landed late. */
+    return item->guess == DR_ARCHIVE_STAYED && !r->is_done ? ROWS_STAYED : ROWS_IN_DOUBT;
+}
+
+void rows_doubts_fini(struct rows_doubts *d)
+{
+    dr_free(d->at);
+    dr_free(d->slot);
+    rows_scratch_fini(&d->scratch);
+    *d = (struct rows_doubts){0};
+}
+
+/* A hash that is the same for an item and for its later version, in either format. */
+static uint64_t identify(const struct rows_form *form, const struct dr_archive_item *item,
+                         struct rows_scratch *s, uint32_t *twins_out)
+{
+    const struct dr_sql_shape *shape = &form->archived.shape;
+    const uint64_t table = (uint64_t)(uintptr_t)form->table;
+    int64_t twins = 0;
+    const struct dr_value *value =
+        form->decoder != NULL ? NULL : rows_item_decode(form, item, s, &twins);
+    bool has_key = shape->key.count > 0 || form->table->form[0]->old_key_parts > 0;
+    for (uint32_t i = 0; value != NULL && i < shape->key.count; i++) {
+        has_key = has_key && value[shape->key.at[i]].type != DR_V_NULL;
+    }
+    *twins_out = twins < INT32_MAX ? (uint32_t)twins : INT32_MAX;
+    if (value == NULL || form->table->form[0]->old_key_parts > 0) {
+        return table ^ rows_hash(item->key, item->key_len);
+    }
+    if (has_key) {
+        (void)rows_item_key(form, item, s);
+    } else {
+        dr_str_clear(&s->key);
+        dr_values_encode(
+            value, shape->column_count - shape->column[shape->column_count - 1].is_rowid, &s->key);
+    }
+    s->is_short = s->is_short || s->key.is_short;
+    return table ^ rows_hash(s->key.data, s->key.len);
+}
+
+/* It holds the latest doubt with this identity, or is free. */
+static uint32_t *find_slot(const struct rows_doubts *d, uint64_t identity)
+{
+    for (size_t i = (size_t)(identity >> 32);; i++) {
+        uint32_t *slot = &d->slot[i & (d->slot_count - 1)];
+        if (*slot == 0 || d->at[*slot - 1].identity == identity) {
+            return slot;
+        }
+    }
+}
+
+static bool make_room(struct rows_doubts *d)
+{
+    if (2 * d->count >= d->slot_count) {
+        const size_t count = d->slot_count == 0 ? SLOTS_MIN : 2 * d->slot_count;
+        uint32_t *slot = dr_calloc(count, sizeof *slot);
+        if (slot == NULL) {
+            return false;
+        }
+        dr_free(d->slot);
+        d->slot = slot;
+        d->slot_count = count;
+        for (size_t i = 0; i < d->count; i++) {
+            *find_slot(d, d->at[i].identity) = (uint32_t)i + 1;
+        }
+    }
+    return DR_ARRAY_GROW(d->at, d->count, d->room);
+}
+
+/* The latest doubt with this identity up to `frame`, or NULL. */
+static struct rows_doubt *find_doubt(const struct rows_doubts *d, uint64_t identity, uint64_t frame)
+{
+    uint32_t at = d->count == 0 ? 0 : *find_slot(d, identity);
+    while (at != 0 && d->at[at - 1].frame > frame) {
+        at = d->at[at - 1].earlier;
+    }
+    return at == 0 ? NULL : &d->at[at - 1];
+}
+
+static void note_return(struct rows_doubts *d, uint64_t identity, uint64_t frame, uint32_t twins)
+{
+    struct rows_doubt *doubt = frame == 0 ? NULL : find_doubt(d, identity, frame - 1);
+    if (doubt != NULL && (doubt->next_frame == 0 || doubt->next_frame == frame)) {
+        d->open_count -= doubt->next_frame == 0;
+        doubt->next_frame = frame;
+        doubt->next_count++;
+        doubt->next_twins = twins > doubt->next_twins ? twins : doubt->next_twins;
+    }
+}
+
+static bool note_doubt(struct rows_doubts *d, uint64_t identity, uint64_t frame, uint32_t twins,
+                       bool is_in_doubt)
+{
+    if (!make_room(d)) {
+        return false;
+    }
+    uint32_t *slot = find_slot(d, identity);
+    if (*slot == 0 || d->at[*slot - 1].frame != frame) {
+        d->at[d->count++] =
+            (struct rows_doubt){.identity = identity, .frame = frame, .earlier = *slot};
+        *slot = (uint32_t)d->count;
+        d->open_count++;
+    }
+    struct rows_doubt *doubt = &d->at[*slot - 1];
+    doubt->count += is_in_doubt;
+    doubt->twins = twins > doubt->twins ? twins : doubt->twins;
+    return true;
+}
+
+/* Identical rows that were seen to be deleted explain nothing, so they are left out of `count`. */
+static enum dr_code take_frame(struct dr_rows *r, const struct rows_cursor *c, bool is_in_window,
+                               struct dr_err *err)
+{
+    struct rows_doubts *d = &r->doubts;
+    const uint64_t frame = c->segment->frames_before + c->frame;
+    const struct dr_archive_item *item = c->item;
+    bool is_short = false;
+    for (size_t i = 0; i < c->run_count; item += c->run[i++].count) {
+        for (uint64_t k = 0; c->run[i].form != NULL && !is_short && k < c->run[i].count; k++) {
+            uint32_t twins = 0;
+            if (item[k].outcome == DR_ARCHIVE_STAYED) {
+                continue;
+            }
+            const uint64_t identity = identify(c->run[i].form, &item[k], &d->scratch, &twins);
+            const bool is_in_doubt = rows_fate_of(r, c, &item[k]) == ROWS_IN_DOUBT;
+            note_return(d, identity, frame, twins);
+            if (is_in_window &&
+                (is_in_doubt || (twins > 0 && item[k].outcome == DR_ARCHIVE_UNKNOWN))) {
+                is_short = !note_doubt(d, identity, frame, twins, is_in_doubt);
+            }
+        }
+    }
+    return is_short || rows_scratch_is_short(&d->scratch) ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* The window ends when it is full, or when all its doubts are settled. */
+static enum dr_code pass_segment(struct dr_rows *r, struct rows_segment *s, uint64_t n,
+                                 bool *is_over_out, struct dr_err *err)
+{
+    struct rows_doubts *d = &r->doubts;
+    enum dr_code rc = rows_cursor_open(r, &r->side, s, err);
+    for (; rc == DR_OK && !*is_over_out && n < s->frames; n++) {
+        const bool is_in_window = d->count < WINDOW_DOUBTS;
+        if ((s->flags[n] & (ROWS_FRAME_DAMAGED | ROWS_FRAME_EMPTY)) != 0) {
+            continue;
+        }
+        rc = rows_cursor_load(r, &r->side, n, false, err);
+        if (rc == DR_OK) {
+            rc = take_frame(r, &r->side, is_in_window, err);
+        }
+        d->upto = is_in_window ? s->frames_before + n + 1 : d->upto;
+        *is_over_out = d->open_count == 0;
+    }
+    return rc;
+}
+
+/* The window covers only the segments that can hold the table of the cursor's segment. */
+static enum dr_code fill_window(struct dr_rows *r, struct dr_err *err)
+{
+    struct rows_doubts *d = &r->doubts;
+    struct rows_segment *first = r->cursor.segment;
+    bool is_over = false;
+    enum dr_code rc = DR_OK;
+    rows_doubts_fini(d);
+    d->from = first->frames_before + r->cursor.frame;
+    d->table = first->table;
+    for (struct rows_segment *s = first;
+         rc == DR_OK && !is_over && s < r->segment + r->segment_count; s++) {
+        if (s->has_rows && (s->table == NULL || d->table == NULL || s->table == d->table)) {
+            rc = pass_segment(r, s, s == first ? r->cursor.frame : s->first_frame, &is_over, err);
+        }
+    }
+    if (rc != DR_OK) {
+        rows_doubts_fini(d);
+    }
+    return rc;
+}
+
+static uint32_t count_deleted(const struct rows_doubt *doubt)
+{
+    const int64_t fewer =
+        (int64_t)doubt->count + doubt->twins - doubt->next_count - doubt->next_twins;
+    return doubt->next_frame == 0 ? doubt->count : fewer > 0 ? (uint32_t)fewer : 0;
+}
+
+/* The first round clears what an earlier reading of this frame has counted. */
+static void mark_items(struct dr_rows *r, bool *is_hidden_out, bool is_first_round)
+{
+    const struct rows_cursor *c = &r->cursor;
+    const uint64_t frame = c->segment->frames_before + c->frame;
+    for (uint64_t i = 0, at = 0; i < c->run_count; at += c->run[i++].count) {
+        for (uint64_t k = at; c->run[i].form != NULL && k < at + c->run[i].count; k++) {
+            uint32_t twins = 0;
+            if (rows_fate_of(r, c, &c->item[k]) != ROWS_IN_DOUBT) {
+                continue;
+            }
+            struct rows_doubt *doubt = find_doubt(
+                &r->doubts, identify(c->run[i].form, &c->item[k], &r->doubts.scratch, &twins),
+                frame);
+            is_hidden_out[k] = false;
+            if (doubt != NULL && doubt->frame == frame) {
+                doubt->given = is_first_round ? 0 : doubt->given + 1;
+                is_hidden_out[k] = doubt->given > count_deleted(doubt);
+            }
+        }
+    }
+}
+
+enum dr_code rows_doubts_settle(struct dr_rows *r, bool *is_hidden_out, struct dr_err *err)
+{
+    const struct rows_doubts *d = &r->doubts;
+    const struct rows_segment *s = r->cursor.segment;
+    const uint64_t frame = s->frames_before + r->cursor.frame;
+    if (frame < d->from || frame >= d->upto || (d->table != NULL && d->table != s->table)) {
+        enum dr_code rc = fill_window(r, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    mark_items(r, is_hidden_out, true);
+    mark_items(r, is_hidden_out, false);
+    return rows_scratch_is_short(&d->scratch) ? dr_fail_nomem(err) : DR_OK;
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes the sections of a frame, by which a reader counts and skips frames without unpacking them.
+ * For the archive's writer. One thread per indexer. */
+#ifndef DR_ARCHIVE_ROWS_INDEX_H
+#define DR_ARCHIVE_ROWS_INDEX_H
+
+#include "archive/archive.h"
+
+struct dr_indexer;
+struct dr_indexer *dr_indexer_create(void);          /* NULL when memory is short */
+void dr_indexer_destroy(struct dr_indexer *indexer); /* accepts NULL */
+
+/* The sections of frame `n`, borrowed until the next call. None for a schema that is empty or not
+ * understood. Fails only when memory is short. */
+DR_MUST enum dr_code dr_indexer_make(struct dr_indexer *indexer, uint64_t n, const char *schema,
+                                     const struct dr_archive_item *item, uint64_t count,
+                                     const void **sections_out, size_t *bytes_out,
+                                     struct dr_err *err);
+
+#endif

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Makes one table of the forms that it had during an operation. Pure. */
+#include "archive/rows/rows_private.h"
+
+#include <string.h>
+
+static bool is_same_text(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+/* The hidden rowid is never found. `hint` is where the column usually is. */
+static uint32_t find_column(const struct dr_sql_shape *shape, const char *name, uint32_t hint)
+{
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        const uint32_t at = (hint + i) % shape->column_count;
+        if (!shape->column[at].is_rowid && strcmp(shape->column[at].name, name) == 0) {
+            return at;
+        }
+    }
+    return ROWS_ABSENT;
+}
+
+/* If this version has continued an operation on SQLite, its frames name the older ones' columns:
+ * the hidden rowid, and then those that are not generated. */
+static void adopt_names(struct dr_sql_shape *old, const struct dr_sql_shape *named)
+{
+    const bool has_rowid = named->column[named->column_count - 1].is_rowid;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < named->column_count; i++) {
+        count += !named->column[i].is_generated;
+    }
+    if (count != old->column_count) {
+        return;
+    }
+    old->column[0].is_rowid = has_rowid;
+    for (uint32_t i = 0, at = has_rowid; at < count && i < named->column_count; i++) {
+        if (!named->column[i].is_generated) {
+            old->column[at++].name = named->column[i].name;
+        }
+    }
+}
+
+/* The later type wins, unless it may not hold the earlier values. */
+static void merge_column(struct dr_sql_column *merged, const struct dr_sql_column *c,
+                         const char *engine)
+{
+    const bool is_mysql = engine[0] == 'm';
+    if (c->type == NULL) {
+        return;
+    }
+    if (merged->type == NULL) {
+        *merged = *c;
+        return;
+    }
+    if (merged->logical != c->logical || !is_same_text(merged->charset, c->charset)) {
+        *merged = (struct dr_sql_column){
+            .name = c->name, .type = is_mysql ? "longtext" : "text", .logical = DR_LOGICAL_TEXT};
+    } else if (strcmp(merged->type, c->type) != 0) {
+        merged->type = c->logical == DR_LOGICAL_DECIMAL ? (is_mysql ? "decimal(65,30)" : "numeric")
+                       : c->logical == DR_LOGICAL_TEXT  ? (is_mysql ? "longtext" : "text")
+                                                        : c->type;
+    }
+    merged->is_generated = merged->is_generated && c->is_generated;
+}
+
+static void merge_columns(struct dr_archived_table *merged, const struct rows_form *form)
+{
+    struct dr_sql_shape *shape = &merged->shape;
+    const struct dr_sql_shape *from = &form->archived.shape;
+    const bool is_first = shape->column_count == 0;
+    if (form->archived.engine[0] != '\0') {
+        merged->engine = form->archived.engine;
+    }
+    for (uint32_t i = 0; i < from->column_count; i++) {
+        const struct dr_sql_column *c = &from->column[i];
+        if (c->is_rowid) {
+            continue;
+        }
+        const uint32_t at = is_first ? ROWS_ABSENT : find_column(shape, c->name, i);
+        if (at == ROWS_ABSENT) {
+            shape->column[shape->column_count++] = *c;
+        } else {
+            merge_column(&shape->column[at], c, merged->engine);
+        }
+    }
+}
+
+/* The table has a key only if all forms that know theirs agree. */
+static void merge_key(struct rows_table *table)
+{
+    struct dr_sql_shape *shape = &table->shown.shape;
+    bool is_known = false;
+    for (size_t i = 0; i < table->form_count; i++) {
+        const struct dr_sql_shape *from = &table->form[i]->archived.shape;
+        bool is_same = !is_known || from->key.count == shape->key.count;
+        if (from->key.count == 0 && from->column[0].type == NULL) {
+            continue;
+        }
+        for (uint32_t k = 0; is_same && k < from->key.count; k++) {
+            const uint32_t at = find_column(shape, from->column[from->key.at[k]].name, 0);
+            is_same = at != ROWS_ABSENT && (!is_known || shape->key.at[k] == at);
+            shape->key.at[k] = at;
+        }
+        shape->key.count = is_same ? from->key.count : 0;
+        if (!is_same) {
+            return;
+        }
+        is_known = true;
+    }
+}
+
+static void place_columns(const struct dr_sql_shape *shape, struct rows_form *form)
+{
+    const struct dr_sql_shape *from = &form->archived.shape;
+    form->is_direct = true;
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        const struct dr_sql_column *to = &shape->column[i];
+        const uint32_t at = find_column(from, to->name, i);
+        const struct dr_sql_column *c = at == ROWS_ABSENT ? to : &from->column[at];
+        form->place[i] = (struct rows_place){
+            .column = at,
+            .becomes_text = c->type != NULL &&
+                            (c->logical != to->logical || !is_same_text(c->charset, to->charset))};
+        form->is_direct = form->is_direct && at == i && !form->place[i].becomes_text;
+    }
+}
+
+enum dr_code rows_table_merge(struct rows_table *table, struct dr_arena *a, struct dr_err *err)
+{
+    struct dr_sql_shape *shape = &table->shown.shape;
+    const struct rows_form *last = table->form[table->form_count - 1];
+    size_t columns_max = 1;
+    for (size_t i = 0; i < table->form_count; i++) {
+        struct rows_form *form = table->form[i];
+        columns_max += form->archived.shape.column_count + form->archived.shape.key.count;
+        if (form->encoding == ROWS_SQL_NAMELESS && last->encoding == ROWS_SQL) {
+            adopt_names(&form->archived.shape, &last->archived.shape);
+        }
+    }
+    table->shown = last->archived;
+    shape->column_count = 0;
+    shape->column = dr_arena_alloc(a, columns_max * sizeof *shape->column);
+    shape->key = (struct dr_sql_columns){.at = dr_arena_alloc(a, columns_max * sizeof(uint32_t))};
+    if (shape->column == NULL || shape->key.at == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < table->form_count; i++) {
+        merge_columns(&table->shown, table->form[i]);
+    }
+    merge_key(table);
+    for (size_t i = 0; i < table->form_count; i++) {
+        struct rows_form *form = table->form[i];
+        form->place = dr_arena_alloc(a, (shape->column_count + 1) * sizeof *form->place);
+        if (form->place == NULL) {
+            return dr_fail_nomem(err);
+        }
+        place_columns(shape, form);
+    }
+    return DR_OK;
+}

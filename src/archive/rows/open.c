@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Opens an archive: finds its segments, its tables, and the frames that give no rows. A frame is
+ * unpacked only if its index is missing or names a new form. Runs on the reader's thread. */
+#include "archive/rows/rows_private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* What the frames of one segment tell about each other. */
+struct survey {
+    /* A purge with children in format 1: for each frame, the rows done after it; 0 in format 2. */
+    uint64_t *progress;
+};
+
+static uint64_t count_progress(const json_t *state)
+{
+    uint64_t rows = rows_number(state, "done");
+    const char *table;
+    json_t *count;
+    json_object_foreach(json_object_get(state, "changed"), table, count)
+    {
+        rows += (uint64_t)json_integer_value(count);
+    }
+    return rows;
+}
+
+/* The progress in a frame of a purge with children, or NULL. */
+static enum dr_code read_progress(const struct rows_cursor *c, json_t **out, struct dr_err *err)
+{
+    *out = NULL;
+    const size_t bytes = c->count == 0 ? 0 : c->item->key_len;
+    return bytes > 0 &&
+                   dr_json_parse_upto("progress", c->item->key, bytes, bytes, out, NULL) == DR_NOMEM
+               ? dr_fail_nomem(err)
+               : DR_OK;
+}
+
+/* Format 1 has no notes, but a frame that starts from less progress voids those that had more. */
+static enum dr_code follow_progress(const struct rows_cursor *c, struct survey *survey,
+                                    struct dr_err *err)
+{
+    json_t *progress = NULL;
+    if (survey->progress == NULL) {
+        survey->progress = dr_calloc(c->segment->frames, sizeof *survey->progress);
+    }
+    enum dr_code rc =
+        survey->progress == NULL ? dr_fail_nomem(err) : read_progress(c, &progress, err);
+    if (progress == NULL) {
+        return rc;
+    }
+    const uint64_t before = count_progress(json_object_get(progress, "before"));
+    for (uint64_t n = c->frame;
+         n-- > 0 && (survey->progress[n] == 0 || survey->progress[n] > before);) {
+        c->segment->flags[n] |= survey->progress[n] > 0 ? ROWS_FRAME_EMPTY : 0;
+    }
+    if (c->schema == NULL) {
+        survey->progress[c->frame] = count_progress(json_object_get(progress, "after"));
+    }
+    json_decref(progress);
+    return DR_OK;
+}
+
+/* The last readable frame of a purge with children says where its last run began. */
+static enum dr_code find_first_frame(struct dr_rows *r, struct rows_cursor *c, struct dr_err *err)
+{
+    json_t *progress = NULL;
+    enum dr_code rc = DR_OK;
+    for (uint64_t n = c->segment->frames; rc == DR_OK && progress == NULL && n-- > 0;) {
+        rc = rows_cursor_read(r, c, n, err);
+        if (rc == DR_OK) {
+            rc = read_progress(c, &progress, err);
+        }
+        if (c->count > 0) {
+            break;
+        }
+    }
+    c->segment->first_frame = rows_number(json_object_get(progress, "after"), "first");
+    json_decref(progress);
+    return rc;
+}
+
+/* Whether the headers say of each run that it was deleted. */
+static bool is_countable(const struct rows_cursor *c, const struct dr_archive_frame *frame)
+{
+    uint64_t rows = 0;
+    for (size_t i = 0; i < c->run_count; i++) {
+        rows += c->run[i].form == NULL ? 0 : c->run[i].count;
+    }
+    return frame->deleted + frame->stayed == frame->count &&
+           (c->run_count == 1 || frame->deleted == rows);
+}
+
+static void take_runs(struct dr_rows *r, const struct rows_cursor *c)
+{
+    struct rows_segment *s = c->segment;
+    const struct dr_archive_frame frame = c->reader != NULL
+                                              ? dr_archive_frame_at(c->reader, c->frame)
+                                              : (struct dr_archive_frame){.count = c->count};
+    const bool is_counted = is_countable(c, &frame);
+    bool has_rows = false;
+    for (size_t i = 0; i < c->run_count; i++) {
+        const struct rows_form *form = c->run[i].form;
+        if (form == NULL) {
+            continue;
+        }
+        form->table->sure_count += !is_counted         ? 0
+                                   : c->run_count == 1 ? frame.deleted
+                                                       : c->run[i].count;
+        form->table->needs_scan |= !is_counted;
+        s->table = !s->has_rows || s->table == form->table ? form->table : NULL;
+        s->has_rows = true;
+        has_rows = true;
+        if (c->count > 0 && c->schema == NULL) {
+            r->gaps.lacks_outcomes |= !is_counted;
+            r->gaps.lacks_types |= form->decoder == NULL;
+        }
+    }
+    s->flags[c->frame] |= (is_counted ? ROWS_FRAME_COUNTED : 0) | (has_rows ? 0 : ROWS_FRAME_EMPTY);
+}
+
+static enum dr_code survey_frame(struct dr_rows *r, uint64_t n, struct survey *survey,
+                                 struct dr_err *err)
+{
+    struct rows_cursor *c = &r->cursor;
+    struct rows_index index;
+    const struct dr_archive_frame frame = dr_archive_frame_at(c->reader, n);
+    if (frame.count > 0 && frame.stayed == frame.count && survey->progress == NULL) {
+        c->segment->flags[n] |= ROWS_FRAME_EMPTY;
+        return DR_OK;
+    }
+    enum dr_code rc = rows_cursor_peek(r, c, n, false, &index, err);
+    if (rc == DR_OK && (c->run_count == 0 || survey->progress != NULL)) {
+        rc = rows_cursor_load(r, c, n, true, err);
+    }
+    if (rc == DR_OK && c->count > 0 && c->contents.is_family &&
+        (c->schema == NULL || survey->progress != NULL)) {
+        rc = follow_progress(c, survey, err);
+    }
+    if (rc == DR_OK) {
+        take_runs(r, c);
+    }
+    return rc;
+}
+
+/* Another's segment, or a missing one, counts as damage if it should be there. */
+static enum dr_code survey_segment(struct dr_rows *r, struct rows_segment *s, struct dr_err *err)
+{
+    struct rows_cursor *c = &r->cursor;
+    struct survey survey = {0};
+    enum dr_code rc = rows_cursor_open(r, c, s, err);
+    if (rc == DR_CONFLICT) {
+        r->gaps.damaged_frames += s->known.frames > 0 ? s->known.frames : s->known.bytes > 0;
+        r->gaps.damaged_items += s->known.items;
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const struct dr_archive_summary summary = dr_archive_summary(c->reader);
+    s->flags = dr_calloc(summary.frames + 1, 1);
+    if (s->flags == NULL) {
+        return dr_fail_nomem(err);
+    }
+    s->frames = summary.frames;
+    r->gaps.damaged_items += s->known.items > summary.items ? s->known.items - summary.items : 0;
+    r->gaps.damaged_frames += summary.frames == 0 && summary.damaged_bytes > 0;
+    if (c->collection[0] == '\0') {
+        rc = find_first_frame(r, c, err);
+    }
+    for (uint64_t n = s->first_frame; rc == DR_OK && n < s->frames; n++) {
+        rc = survey_frame(r, n, &survey, err);
+    }
+    dr_free(survey.progress);
+    return rc;
+}
+
+static int compare_segments(const void *a, const void *b)
+{
+    const struct rows_segment *x = a;
+    const struct rows_segment *y = b;
+    return (x->known.id > y->known.id) - (x->known.id < y->known.id);
+}
+
+/* The folder may have more than is known, while the operation runs or after a crash. Segments of
+ * format 1 do not name their operation, so the caller's list is the only one for them. */
+static enum dr_code list_segments(struct dr_rows *r, const struct dr_archive_objects *given,
+                                  struct dr_err *err)
+{
+    const struct dr_archive_objects *known = given != NULL ? given : &r->manifest.objects;
+    struct dr_archive_objects found = {0};
+    enum dr_code rc = given != NULL && r->place.op_uid[0] == '\0'
+                          ? DR_OK
+                          : dr_archive_list_segments(&r->place, &found, err);
+    r->segment = dr_calloc(known->count + found.count + 1, sizeof *r->segment);
+    if (r->segment == NULL) {
+        dr_free(found.at);
+        return dr_fail_nomem(err);
+    }
+    for (size_t i = 0; i < known->count; i++) {
+        r->segment[r->segment_count++].known = known->at[i];
+    }
+    for (size_t i = 0; i < found.count; i++) {
+        if (dr_archive_objects_find(known, found.at[i].id) == NULL) {
+            r->segment[r->segment_count++].known.id = found.at[i].id;
+        }
+    }
+    qsort(r->segment, r->segment_count, sizeof *r->segment, compare_segments);
+    dr_free(found.at);
+    return rc;
+}
+
+static enum dr_code load_manifest(struct dr_rows *r, struct dr_err *err)
+{
+    enum dr_code rc = dr_manifest_load(&r->place, &r->manifest, err);
+    if (rc == DR_NOT_FOUND || rc == DR_CORRUPT || rc == DR_CONFLICT) {
+        dr_manifest_fini(&r->manifest);
+        r->manifest = (struct dr_manifest){0};
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    r->is_done = strcmp(rows_text(r->manifest.facts, "status"), "done") == 0;
+    return rc;
+}
+
+static enum dr_code survey_archive(struct dr_rows *r, const struct dr_archive_objects *known,
+                                   struct dr_err *err)
+{
+    enum dr_code rc = load_manifest(r, err);
+    if (rc == DR_OK) {
+        r->gaps.lacks_manifest = known == NULL && r->manifest.facts == NULL;
+        rc = list_segments(r, known, err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < r->segment_count; i++) {
+        struct rows_segment *s = &r->segment[i];
+        s->frames_before = i == 0 ? 0 : s[-1].frames_before + s[-1].frames;
+        rc = survey_segment(r, s, err);
+    }
+    return rc;
+}
+
+static enum dr_code survey_items(struct dr_rows *r, struct dr_err *err)
+{
+    r->segment = dr_calloc(1, sizeof *r->segment);
+    if (r->segment == NULL) {
+        return dr_fail_nomem(err);
+    }
+    r->segment_count = 1;
+    *r->segment = (struct rows_segment){.known.id = 1, .frames = 1, .flags = dr_calloc(1, 1)};
+    enum dr_code rc = r->segment->flags == NULL ? dr_fail_nomem(err)
+                                                : rows_cursor_open(r, &r->cursor, r->segment, err);
+    if (rc == DR_OK) {
+        rc = rows_contents_parse(&r->cursor.contents, r->given_schema, NULL, err);
+    }
+    if (rc == DR_OK) { /* also without items */
+        rc = rows_tables_learn(&r->tables, &r->cursor.contents, "", err);
+    }
+    if (rc == DR_OK) {
+        rc = rows_cursor_load(r, &r->cursor, 0, false, err);
+    }
+    if (rc == DR_OK) {
+        take_runs(r, &r->cursor);
+    }
+    return rc;
+}
+
+/* `rc` is the result of the survey. */
+static enum dr_code finish(struct dr_rows *r, enum dr_code rc, struct dr_rows **out,
+                           struct dr_err *err)
+{
+    const char *root = rows_text(json_object_get(r->manifest.facts, "job"), "table");
+    if (root[0] == '\0') {
+        root = rows_text(json_object_get(r->cursor.context, "range"), "collection");
+    }
+    if (rc == DR_OK) {
+        rc = rows_tables_finish(&r->tables, root, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_rows_select(r, &(struct dr_rows_query){0}, err);
+    }
+    if (rc != DR_OK) {
+        dr_rows_close(r);
+        return rc;
+    }
+    for (size_t i = 0; i < r->tables.form_count; i++) {
+        r->gaps.lacks_names |= r->tables.form[i]->encoding == ROWS_SQL_NAMELESS;
+    }
+    *out = r;
+    return DR_OK;
+}
+
+enum dr_code dr_rows_open(const struct dr_archive_place *place,
+                          const struct dr_archive_objects *known, struct dr_rows **out,
+                          struct dr_err *err)
+{
+    struct dr_rows *r = dr_calloc(1, sizeof *r);
+    *out = NULL;
+    if (r == NULL) {
+        return dr_fail_nomem(err);
+    }
+    r->place = *place;
+    return finish(r, survey_archive(r, known, err), out, err);
+}
+
+enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item *item,
+                                uint64_t count, struct dr_rows **out, struct dr_err *err)
+{
+    *out = NULL;
+    if (schema == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "the items of this store cannot be read as rows");
+    }
+    struct dr_rows *r = dr_calloc(1, sizeof *r);
+    if (r == NULL) {
+        return dr_fail_nomem(err);
+    }
+    r->given_schema = schema;
+    r->given_item = item;
+    r->given_count = count;
+    return finish(r, survey_items(r, err), out, err);
+}
+
+void dr_rows_close(struct dr_rows *r)
+{
+    if (r == NULL) {
+        return;
+    }
+    rows_walk_destroy(r);
+    rows_doubts_fini(&r->doubts);
+    rows_keys_fini(&r->bad_items);
+    rows_cursor_fini(&r->cursor);
+    rows_cursor_fini(&r->side);
+    dr_arena_destroy(r->tables.arena);
+    for (size_t i = 0; i < r->segment_count; i++) {
+        dr_free(r->segment[i].flags);
+    }
+    dr_free(r->segment);
+    dr_manifest_fini(&r->manifest);
+    dr_free(r);
+}
+
+void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked)
+{
+    r->is_stop_asked = is_asked;
+}
+
+const struct dr_archive_place *dr_rows_place(const struct dr_rows *r)
+{
+    return r->given_schema == NULL ? &r->place : NULL;
+}
+
+const json_t *dr_rows_manifest(const struct dr_rows *r)
+{
+    return r->manifest.facts;
+}
+
+struct dr_rows_gaps dr_rows_gaps(const struct dr_rows *r)
+{
+    struct dr_rows_gaps gaps = r->gaps;
+    for (size_t i = 0; i < r->tables.count; i++) {
+        gaps.uncertain += r->tables.at[i]->uncertain;
+    }
+    return gaps;
+}

@@ -1,0 +1,316 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Collects the forms of an archive into tables, and names, orders and finds those. Runs on the
+ * reader's thread. */
+#include "archive/rows/rows_private.h"
+
+#include <assert.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/array.h"
+
+enum { LISTED_BYTES_MAX = 400 };
+
+/* ---- learning ---- */
+
+struct rows_form *rows_tables_form(struct rows_tables *t, uint64_t hash, const char *collection)
+{
+    for (size_t i = 0; i < t->form_count; i++) {
+        const size_t at = (t->last_found + i) % t->form_count;
+        struct rows_form *form = t->form[at];
+        if (form->hash == hash &&
+            (form->decoder == NULL || strcmp(form->collection, collection) == 0)) {
+            t->last_found = at;
+            return form;
+        }
+    }
+    return NULL;
+}
+
+struct copier {
+    struct dr_arena *arena;
+    bool is_short;
+};
+
+static void *copy_bytes(struct copier *c, const void *data, size_t bytes)
+{
+    void *copy = dr_arena_memdup(c->arena, bytes == 0 ? "" : data, bytes);
+    c->is_short = c->is_short || copy == NULL;
+    return copy;
+}
+
+static const char *copy_text(struct copier *c, const char *text)
+{
+    return text == NULL ? NULL : copy_bytes(c, text, strlen(text) + 1);
+}
+
+/* NULL when memory is short. */
+static struct rows_form *copy_form(struct dr_arena *a, const struct rows_form *from,
+                                   const char *collection)
+{
+    struct copier c = {.arena = a};
+    struct rows_form *form = copy_bytes(&c, from, sizeof *from);
+    if (form == NULL) {
+        return NULL;
+    }
+    struct dr_sql_shape *shape = &form->archived.shape;
+    form->collection = copy_text(&c, collection);
+    form->archived.engine = copy_text(&c, from->archived.engine);
+    shape->schema = copy_text(&c, shape->schema);
+    shape->table = copy_text(&c, shape->table);
+    shape->key.at = copy_bytes(&c, shape->key.at, shape->key.count * sizeof *shape->key.at);
+    shape->column = copy_bytes(&c, shape->column, shape->column_count * sizeof *shape->column);
+    for (uint32_t i = 0; !c.is_short && i < shape->column_count; i++) {
+        shape->column[i].name = copy_text(&c, shape->column[i].name);
+        shape->column[i].type = copy_text(&c, shape->column[i].type);
+        shape->column[i].charset = copy_text(&c, shape->column[i].charset);
+    }
+    return c.is_short || (form->decoder == NULL && rows_form_complete(form, a, NULL) != DR_OK)
+               ? NULL
+               : form;
+}
+
+static bool is_named(const struct rows_table *table, const char *schema, const char *name)
+{
+    const struct dr_sql_shape *shape = &table->form[0]->archived.shape;
+    return strcmp(shape->table, name) == 0 && strcmp(shape->schema, schema) == 0;
+}
+
+static bool join_table(struct rows_tables *t, struct rows_form *form)
+{
+    const struct dr_sql_shape *shape = &form->archived.shape;
+    for (size_t i = 0; form->table == NULL && i < t->count; i++) {
+        if (is_named(t->at[i], shape->schema, shape->table) &&
+            t->at[i]->form[0]->decoder == form->decoder) {
+            form->table = t->at[i];
+        }
+    }
+    if (form->table == NULL) {
+        form->table = dr_arena_memdup(t->arena, &(struct rows_table){0}, sizeof *form->table);
+        if (form->table == NULL || !DR_ARRAY_GROW_IN(t->arena, t->at, t->count, t->room)) {
+            return false;
+        }
+        t->at[t->count++] = form->table;
+    }
+    struct rows_table *table = form->table;
+    if (!DR_ARRAY_GROW_IN(t->arena, table->form, table->form_count, table->form_room) ||
+        !DR_ARRAY_GROW_IN(t->arena, t->form, t->form_count, t->form_room)) {
+        return false;
+    }
+    table->form[table->form_count++] = form;
+    t->form[t->form_count++] = form;
+    return true;
+}
+
+/* Keeps the links whose child is this table. */
+static bool add_links(struct rows_tables *t, struct rows_table *table, const json_t *links)
+{
+    struct copier c = {.arena = t->arena};
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        const json_t *child = json_object_get(json_array_get(links, i), "child");
+        const json_t *parent = json_object_get(json_array_get(links, i), "parent");
+        if (!is_named(table, rows_text(child, "schema"), rows_text(child, "table"))) {
+            continue;
+        }
+        if (!DR_ARRAY_GROW_IN(t->arena, table->parent, table->parent_count, table->parent_room)) {
+            return false;
+        }
+        table->parent[table->parent_count++] = (struct rows_parent){
+            copy_text(&c, rows_text(parent, "schema")), copy_text(&c, rows_text(parent, "table"))};
+    }
+    return !c.is_short;
+}
+
+enum dr_code rows_tables_learn(struct rows_tables *t, const struct rows_contents *c,
+                               const char *collection, struct dr_err *err)
+{
+    t->arena = t->arena != NULL ? t->arena : dr_arena_create(ROWS_ARENA_BYTES);
+    for (size_t i = 0; i < c->run_count; i++) {
+        const struct rows_form *found = c->run[i].form;
+        if (found == NULL || rows_tables_form(t, found->hash, collection) != NULL) {
+            continue;
+        }
+        struct rows_form *form = t->arena == NULL ? NULL : copy_form(t->arena, found, collection);
+        if (form == NULL || !join_table(t, form) ||
+            !add_links(t, form->table, json_object_get(c->schema, "links"))) {
+            return dr_fail_nomem(err);
+        }
+        form->table->is_in_family = c->is_family;
+    }
+    return DR_OK;
+}
+
+/* ---- names and order ---- */
+
+static bool has_name(const struct dr_sql_shape *shape, const char *name,
+                     int (*compare)(const char *, const char *, size_t))
+{
+    const size_t bytes = strlen(shape->schema);
+    return compare(name, shape->table, SIZE_MAX / 2) == 0 ||
+           (compare(name, shape->schema, bytes) == 0 && name[bytes] == '.' &&
+            compare(name + bytes + 1, shape->table, SIZE_MAX / 2) == 0);
+}
+
+static enum dr_code name_tables(struct rows_tables *t, struct dr_err *err)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        struct dr_archived_table *table = &t->at[i]->shown;
+        bool is_unique = true;
+        for (size_t k = 0; is_unique && k < t->count; k++) {
+            is_unique = k == i || !has_name(&t->at[k]->shown.shape, table->shape.table, strncmp);
+        }
+        table->shown =
+            is_unique || table->shape.schema[0] == '\0'
+                ? table->shape.table
+                : dr_arena_printf(t->arena, "%s.%s", table->shape.schema, table->shape.table);
+        if (table->shown == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return DR_OK;
+}
+
+/* Whether a parent of the table is among those from `from` on. */
+static bool has_parent(const struct rows_tables *t, const struct rows_table *table, size_t from)
+{
+    for (size_t i = 0; i < table->parent_count; i++) {
+        for (size_t k = from; k < t->count; k++) {
+            if (t->at[k] != table &&
+                is_named(t->at[k], table->parent[i].schema, table->parent[i].table)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Children are deleted first, so without links the order of the frames is reversed. */
+static void order_family(struct rows_tables *t)
+{
+    for (size_t placed = 0; placed < t->count; placed++) {
+        size_t best = t->count - 1;
+        int best_rank = -1;
+        for (size_t i = t->count; i-- > placed && best_rank < 2;) {
+            const int rank = t->at[i]->shown.is_root ? 2
+                             : best_rank < 1         ? !has_parent(t, t->at[i], placed)
+                                                     : 0;
+            best = rank > best_rank ? i : best;
+            best_rank = rank > best_rank ? rank : best_rank;
+        }
+        struct rows_table *next = t->at[best];
+        memmove(&t->at[placed + 1], &t->at[placed], (best - placed) * sizeof(struct rows_table *));
+        t->at[placed] = next;
+    }
+}
+
+/* Where two schemas have a table of the job's name, the root is the one that was deleted last. */
+static void find_root(struct rows_tables *t, const char *root)
+{
+    int (*const compares[])(const char *, const char *, size_t) = {strncmp, strncasecmp};
+    for (size_t k = 0; k < 2; k++) {
+        for (size_t i = t->count; i-- > 0;) {
+            if (has_name(&t->at[i]->shown.shape, root, compares[k])) {
+                t->at[i]->shown.is_root = true;
+                return;
+            }
+        }
+    }
+}
+
+enum dr_code rows_tables_finish(struct rows_tables *t, const char *root, struct dr_err *err)
+{
+    bool is_family = false;
+    for (size_t i = 0; i < t->count; i++) {
+        struct rows_table *table = t->at[i];
+        enum dr_code rc = rows_table_merge(table, t->arena, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        const uint32_t columns = table->shown.shape.column_count;
+        t->columns_max = columns > t->columns_max ? columns : t->columns_max;
+        table->shown.is_root = !table->is_in_family;
+        is_family = is_family || table->is_in_family;
+    }
+    if (is_family) {
+        find_root(t, root);
+        order_family(t);
+        t->at[0]->shown.is_root |= root[0] == '\0';
+    }
+    return name_tables(t, err);
+}
+
+/* ---- finding ---- */
+
+uint32_t dr_rows_table_count(const struct dr_rows *r)
+{
+    return (uint32_t)r->tables.count;
+}
+
+const struct dr_archived_table *dr_rows_table_at(const struct dr_rows *r, uint32_t i)
+{
+    assert(i < r->tables.count);
+    return &r->tables.at[i]->shown;
+}
+
+void rows_list_name(struct dr_str *list, const char *name)
+{
+    if (list->len < LISTED_BYTES_MAX) {
+        dr_str_addf(list, "%s%.100s", list->len > 0 ? ", " : "", name);
+    } else if (strcmp(list->data + list->len - 3, "...") != 0) {
+        dr_str_add(list, ", ...");
+    }
+}
+
+enum dr_code rows_refuse(struct dr_err *err, enum dr_code code)
+{
+    for (char *c = err == NULL ? NULL : err->msg; c != NULL && *c != '\0'; c++) {
+        *c = (unsigned char)*c < ' ' || *c == 0x7f ? '?' : *c;
+    }
+    return code;
+}
+
+static size_t count_named(const struct rows_tables *t, const char *name,
+                          int (*compare)(const char *, const char *, size_t), struct dr_str *list,
+                          const struct dr_archived_table **out)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        if (has_name(&t->at[i]->shown.shape, name, compare)) {
+            *out = &t->at[i]->shown;
+            rows_list_name(list, (*out)->shown);
+            count++;
+        }
+    }
+    return count;
+}
+
+enum dr_code dr_rows_find_table(const struct dr_rows *r, const char *name,
+                                const struct dr_archived_table **out, struct dr_err *err)
+{
+    const struct rows_tables *t = &r->tables;
+    struct dr_str list = {0};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; i < t->count; i++) {
+        if (strcmp(t->at[i]->shown.shown, name) == 0) {
+            *out = &t->at[i]->shown;
+            return DR_OK;
+        }
+    }
+    size_t count = count_named(t, name, strncmp, &list, out);
+    count = count > 0 ? count : count_named(t, name, strncasecmp, &list, out);
+    for (size_t i = 0; count == 0 && i < t->count; i++) {
+        rows_list_name(&list, t->at[i]->shown.shown);
+    }
+    if (count == 0) {
+        rc = dr_fail(err, DR_NOT_FOUND, "the archive has no table \"%.200s\"; it has %s", name,
+                     t->count == 0 ? "no rows" : dr_str_text(&list));
+    } else if (count > 1) {
+        rc = dr_fail(err, DR_INPUT, "\"%.200s\" may mean several tables; name one of %s", name,
+                     dr_str_text(&list));
+    }
+    dr_str_fini(&list);
+    if (rc != DR_OK) {
+        *out = NULL;
+    }
+    return rc == DR_OK ? rc : rows_refuse(err, rc);
+}
