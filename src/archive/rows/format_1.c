@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-enum { VALUES_MAX = 40000, FAMILY_POSITION_BYTES = 2 };
+enum { VALUES_MAX = 40000, COLLECTED_KEY_BYTES_MAX = 8 };
 
 static const char *engine_of(const char *url)
 {
@@ -189,7 +189,7 @@ enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *context,
         return add_collection(c, context, url, first, err);
     }
     /* The keys that a purge with children has collected have no progress, and no rows. */
-    if (first->key_len > FAMILY_POSITION_BYTES && *(const char *)first->key == '{') {
+    if (first->key_len > COLLECTED_KEY_BYTES_MAX) {
         rc = dr_json_parse_upto("progress", first->key, first->key_len, first->key_len, &progress,
                                 err);
         if (rc != DR_OK) {
