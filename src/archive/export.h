@@ -23,6 +23,12 @@ bool dr_export_has_table(const struct dr_rows_query *query, const struct dr_arch
  * also where file names ignore case, and has at most one subfolder. The format must be valid. */
 void dr_export_add_path(const struct dr_rows *rows, const struct dr_archived_table *table,
                         const char *format, struct dr_str *out);
+/* The small files that belong into the folder as well: an object of their paths and texts. Release
+ * *out in any case. */
+DR_MUST enum dr_code dr_export_companions(const struct dr_rows *rows,
+                                          const struct dr_rows_query *query,
+                                          const struct dr_export_options *options, json_t **out,
+                                          struct dr_err *err);
 
 struct dr_export;
 /* Selects `query` in `rows`, which it borrows until it is closed. query->table may be NULL if

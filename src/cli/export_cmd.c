@@ -15,13 +15,15 @@
 #include "base/json_build.h"
 #include "cli/look_cmd.h"
 
+enum { PARTIAL_NAME_BYTES_MAX = 240 };
+
 struct job {
     struct dr_cli *c;
     struct dr_cli_rows archive;
     struct dr_rows_query query;
     struct dr_export_options options;
     const char *folder; /* NULL: standard output */
-    json_t *files, *warnings;
+    json_t *files, *companions, *warnings;
     uint64_t rows;
 };
 
@@ -30,6 +32,7 @@ struct sink {
     const char *name;
     bool is_terminal;
     uint64_t rows, bytes; /* written */
+    const char *text;     /* of a file that holds no rows */
 };
 
 /* Shows control characters as ?, so that rows cannot send commands to a terminal. */
@@ -101,7 +104,8 @@ static enum dr_code write_export(struct job *job, struct dr_export *x, struct si
 
 static enum dr_code export_to_output(struct job *job, struct dr_err *err)
 {
-    struct sink sink = {STDOUT_FILENO, "standard output", isatty(STDOUT_FILENO) != 0, 0, 0};
+    struct sink sink = {
+        .fd = STDOUT_FILENO, .name = "standard output", .is_terminal = isatty(STDOUT_FILENO) != 0};
     struct dr_export *x = NULL;
     bool is_one_of_several = false;
     enum dr_code rc = dr_export_open(job->archive.rows, &job->query, &job->options, &x, err);
@@ -143,7 +147,8 @@ static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink
 {
     const char *name = strrchr(sink->name, '/') + 1;
     char *folder = dr_strndup(sink->name, (size_t)(name - sink->name));
-    char *partial = folder == NULL ? NULL : dr_asprintf("%s.%s.XXXXXX", folder, name);
+    char *partial =
+        folder == NULL ? NULL : dr_asprintf("%s.%.*s.XXXXXX", folder, PARTIAL_NAME_BYTES_MAX, name);
     enum dr_code rc =
         partial == NULL ? dr_fail_nomem(err) : at_output(job, dr_dir_make(folder, err));
     if (rc != DR_OK) {
@@ -154,7 +159,8 @@ static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink
         rc = at_output(job, dr_fail_errno(err, errno, "create", sink->name));
         goto out;
     }
-    rc = write_export(job, x, sink, err);
+    rc = x != NULL ? write_export(job, x, sink, err)
+                   : at_output(job, write_piece(sink, sink->text, strlen(sink->text), err));
     if (rc == DR_OK) {
         rc = at_output(job, dr_file_sync(sink->fd, sink->name, err));
     }
@@ -231,9 +237,35 @@ static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err
     return rc;
 }
 
+static enum dr_code put_companions(struct job *job, bool is_check, struct dr_err *err)
+{
+    const char *name = NULL;
+    json_t *text = NULL;
+    json_object_foreach(job->companions, name, text)
+    {
+        char *path = dr_asprintf("%s/%s", job->folder, name);
+        struct sink sink = {.fd = -1, .name = path, .text = json_string_value(text)};
+        enum dr_code rc = path == NULL ? dr_fail_nomem(err)
+                          : is_check   ? check_free(job, NULL, path, err)
+                                       : write_file(job, NULL, &sink, err);
+        dr_free(path);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
 {
     enum dr_code rc = dr_rows_select(job->archive.rows, &job->query, err);
+    if (rc == DR_OK) {
+        rc = dr_export_companions(job->archive.rows, &job->query, &job->options, &job->companions,
+                                  err);
+    }
+    if (rc == DR_OK) {
+        rc = put_companions(job, true, err);
+    }
     if (rc == DR_OK) {
         rc = for_each_file(job, check_free, err);
     }
@@ -241,7 +273,11 @@ static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
         dr_cli_become_graceful(job->c); /* to remove a partial file */
         rc = for_each_file(job, export_table, err);
     }
-    if (rc == DR_OK && dr_rows_table_count(job->archive.rows) == 0) {
+    if (rc == DR_OK) {
+        rc = put_companions(job, false, err);
+    }
+    if (rc == DR_OK && dr_rows_table_count(job->archive.rows) == 0 &&
+        json_object_size(job->companions) == 0) {
         dr_cli_say(job->c, "The archive has no rows, so no file was written.");
     }
     if (rc != DR_OK || !job->c->is_json) {
@@ -304,6 +340,7 @@ out:
     dr_look_query_fini(&job.query);
     dr_cli_close_rows(&job.archive);
     json_decref(job.files);
+    json_decref(job.companions);
     json_decref(job.warnings);
     return rc;
 }

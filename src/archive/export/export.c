@@ -17,6 +17,7 @@ static const struct dr_export_format *const formats[] = {
     &dr_export_jsonl,
     &dr_export_csv,
     &dr_export_sql,
+    &dr_export_bson,
 };
 enum { FORMAT_COUNT = sizeof formats / sizeof formats[0] };
 
@@ -110,14 +111,25 @@ void dr_export_add_path(const struct dr_rows *rows, const struct dr_archived_tab
 {
     const struct dr_export_format *found = find_format(format);
     assert(found != NULL);
-    const char *schema = table->shape.schema;
-    bool has_folder = found->has_database_folder && schema != NULL && *schema != '\0';
-    if (has_folder) {
-        (void)add_name(schema, false, out);
-        dr_str_addc(out, '/');
+    if (found->add_path != NULL) {
+        found->add_path(rows, table, out);
+    } else {
+        add_file_name(rows, table, table->shown, false, out);
     }
-    add_file_name(rows, table, has_folder ? table->shape.table : table->shown, false, out);
     dr_str_addf(out, ".%s", found->name);
+}
+
+enum dr_code dr_export_companions(const struct dr_rows *rows, const struct dr_rows_query *query,
+                                  const struct dr_export_options *options, json_t **out,
+                                  struct dr_err *err)
+{
+    const struct dr_export_format *found = find_format(options->format);
+    assert(found != NULL);
+    *out = json_object();
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    return found->companions == NULL ? DR_OK : found->companions(rows, query, options, out, err);
 }
 
 /* ---- the export ---- */

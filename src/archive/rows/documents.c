@@ -137,6 +137,12 @@ static enum dr_code next(void *state, const struct dr_value **value_out, struct 
     return DR_OK;
 }
 
+static enum dr_code finish(void *state, struct dr_err *err)
+{
+    const struct state *s = state;
+    return s->filter == NULL ? DR_OK : s->ops->filter_check(s->filter, err);
+}
+
 const struct rows_decoder rows_mongodb_decoder = {
     .encoding = "bson",
     .url_prefix = "mongodb",
@@ -147,4 +153,5 @@ const struct rows_decoder rows_mongodb_decoder = {
     .destroy = destroy,
     .start = start,
     .next = next,
+    .finish = finish,
 };

@@ -42,7 +42,7 @@ static bool add_key(const struct dr_archive_item *item, struct dr_str *out)
     return true;
 }
 
-/* A key is typed as it is, or as an export writes one that is not text: {"$blob": "hex"}. */
+/* A key is typed as it is, or as an export writes one that is not UTF-8: {"$text": "hex"}. */
 static enum dr_code parse_key(const char *text, struct rows_keys *keys, struct dr_err *err)
 {
     struct dr_value key = {.data = text, .len = strlen(text)};

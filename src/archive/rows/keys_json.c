@@ -22,7 +22,7 @@ void keys_write_bytes(struct dr_str *out, struct dr_span bytes)
     if (dr_is_utf8(bytes.at, bytes.bytes)) {
         dr_json_write_string(out, bytes.at, bytes.bytes);
     } else {
-        write_hex(out, "{\"$blob\":\"", bytes, "\"}");
+        write_hex(out, "{\"$text\":\"", bytes, "\"}");
     }
 }
 
@@ -53,10 +53,10 @@ static void write_field(struct dr_str *out, struct dr_element *e)
     const struct dr_span name = dr_element_string(e);
     const bool has_expiry = e->string_count > 2;
     if (dr_is_utf8(name.at, name.bytes) && memchr(name.at, 0, name.bytes) == NULL &&
-        !starts_with(name, "$blob") && !starts_with(name, "$dump")) {
+        !starts_with(name, "$text") && !starts_with(name, "$dump")) {
         dr_json_write_string(out, name.at, name.bytes);
     } else {
-        write_hex(out, "\"$blob:", name, "\"");
+        write_hex(out, "\"$text:", name, "\"");
     }
     dr_str_add(out, has_expiry ? ":{\"value\":" : ":");
     keys_write_bytes(out, dr_element_string(e));

@@ -48,6 +48,8 @@ static const struct rdb_layout {
     {22, 2, 0, IS_COUNTED | HAS_EXPIRY_AFTER | IS_VALKEY,        RDB_UNPACKED, "hash"},
     {24, 2, 0, IS_COUNTED | HAS_EXPIRY_BASE | HAS_EXPIRY_BEFORE, RDB_UNPACKED, "hash"},
     {25, 2, 0, HAS_EXPIRY_BASE | HAS_EXPIRY_AFTER,               RDB_LISTPACK, "hash"},
+    {26, 0, 4, IS_COUNTED,                                       RDB_LISTPACK, "stream"},
+    {27, 0, 5, IS_COUNTED,                                       RDB_LISTPACK, "stream"},
 };
 /* clang-format on */
 enum { FIRST_VENDOR_TYPE = 22 };

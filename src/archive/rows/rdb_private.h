@@ -60,7 +60,7 @@ struct rdb_pack rdb_pack_open(enum rdb_packing packing, struct dr_span data);
 bool rdb_pack_has_more(const struct rdb_pack *p);
 void rdb_pack_take(struct rdb_pack *p, struct rdb_entry *out);
 
-/* ---- rdb_stream.c; `version` is 1 to 3 ---- */
+/* ---- rdb_stream.c; `version` is 1 to 5 ---- */
 void rdb_add_stream_node(struct rdb_reader *r, struct dr_str *piece);
 void rdb_add_stream_state(struct rdb_reader *r, unsigned version, struct dr_str *piece);
 

@@ -181,6 +181,10 @@ static void write_group(struct group_writer *w)
     (void)write_list(w, write_pending);
     dr_str_add(&w->json, ",\"consumers\":");
     (void)write_list(w, write_consumer);
+    if (w->version >= 5) {
+        dr_str_add(&w->json, ",\"released\":");
+        (void)write_list(w, write_raw_id);
+    }
     dr_str_addc(&w->json, '}');
 }
 
@@ -196,6 +200,9 @@ void rdb_add_stream_state(struct rdb_reader *r, unsigned version, struct dr_str 
         added = rdb_take_number(&r->in);
     }
     const uint64_t group_count = write_list(&w, write_group);
+    if (version >= 4) { /* what the server remembers to refuse repeated additions */
+        (void)rdb_take(&r->in, (uint64_t)(r->in.end - r->in.at));
+    }
     dr_element_begin(piece, 6);
     dr_element_add(piece, "", 0);
     add_id(piece, last);
