@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# The servers that Debian 12 does not have, from conda-forge.
+# The servers and tools that Debian 12 does not have, from conda-forge.
 #
 #   conda.sh install             installs the missing ones, or does nothing without micromamba
 #   conda.sh bin NAME            prints the folder of its programs, or else why there is none, and fails
@@ -13,7 +13,8 @@ cache=${DROVER_TEST_SERVERS:-${XDG_CACHE_HOME:-$HOME/.cache}/drover/servers}
 # NAME PACKAGE...
 table='mongodb mongodb=8.0
 mysql mysql-server=8.4 mysql-client=8.4
-valkey valkey-server=9'
+valkey valkey-server=9
+duckdb duckdb-cli=1.5'
 
 look_up() { # NAME: sets $packages, $prefix and $given
     packages=$(echo "$table" | sed -n "s/^$1 //p")

@@ -16,6 +16,7 @@ enum {
 static const struct dr_export_format *const formats[] = {
     &dr_export_jsonl,
     &dr_export_csv,
+    &dr_export_parquet,
     &dr_export_sql,
     &dr_export_bson,
 };

@@ -36,6 +36,7 @@ struct dr_export_format {
 
 extern const struct dr_export_format dr_export_jsonl;
 extern const struct dr_export_format dr_export_csv;
+extern const struct dr_export_format dr_export_parquet;
 extern const struct dr_export_format dr_export_sql;
 extern const struct dr_export_format dr_export_bson;
 

@@ -1,0 +1,350 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Chooses each column's Parquet type, and describes it in the file's schema.
+ *
+ * A declared type gives a list of candidates, of which the first that holds every value is taken.
+ * So a table has the same schema in every export, until a value such as `infinity` turns up. */
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "archive/export/parquet_private.h"
+
+enum {
+    CANDIDATES_MAX = 3,
+    WIDE_SCALE = 18, /* of a decimal whose declaration Parquet's readers cannot follow */
+    DECLARED_DIGITS_MAX = 1000,
+};
+
+struct choice {
+    struct parquet_type candidate[CANDIDATES_MAX]; /* STRING and then BINARY follow them */
+    int count;
+    unsigned failed;  /* a bit for each candidate */
+    unsigned classes; /* a bit for each dr_value_type that was seen */
+    bool is_binary;   /* STRING is not wanted, or has failed too */
+    bool is_loose;    /* its values may be of any class */
+    bool is_untyped;  /* and nothing is declared: without any value it is STRING */
+};
+
+/* ---- candidates ---- */
+
+static void offer(struct choice *c, enum parquet_kind kind)
+{
+    assert(c->count < CANDIDATES_MAX);
+    c->candidate[c->count++] = (struct parquet_type){.kind = kind};
+}
+
+static bool begins_with_any(const char *type, const char *const *starts)
+{
+    for (; *starts != NULL; starts++) {
+        if (strncmp(type, *starts, strlen(*starts)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void offer_integer(struct choice *c, const char *type)
+{
+    static const char *const small[] = {"tinyint", "smallint", "mediumint", "year", NULL};
+    bool is_unsigned = strstr(type, " unsigned") != NULL;
+    if (is_unsigned && strncmp(type, "bigint", strlen("bigint")) == 0) {
+        offer(c, PARQUET_UINT64);
+    } else if (begins_with_any(type, small) || (!is_unsigned && strncmp(type, "int", 3) == 0)) {
+        offer(c, PARQUET_INT32);
+    }
+    offer(c, PARQUET_INT64);
+}
+
+/* Reads "(10,2)" or "(10)" in a type. PostgreSQL's scale may be negative or above the precision. */
+static bool parse_digits(const char *type, long *precision_out, long *scale_out)
+{
+    const char *open = strchr(type, '(');
+    if (open == NULL) {
+        return false;
+    }
+    char *end = NULL;
+    long precision = strtol(open + 1, &end, 10);
+    long scale = *end == ',' ? strtol(end + 1, &end, 10) : 0;
+    if (*end != ')' || precision < 1 || precision > DECLARED_DIGITS_MAX ||
+        scale < -DECLARED_DIGITS_MAX || scale > DECLARED_DIGITS_MAX) {
+        return false;
+    }
+    *scale_out = scale < 0 ? 0 : scale;
+    *precision_out = scale < 0 ? precision - scale : (scale > precision ? scale : precision);
+    return true;
+}
+
+static void offer_decimal(struct choice *c, const char *type)
+{
+    long precision = 0;
+    long scale = WIDE_SCALE;
+    if (!parse_digits(type, &precision, &scale) || precision > PARQUET_DECIMAL_DIGITS) {
+        precision = PARQUET_DECIMAL_DIGITS;
+        scale = scale < WIDE_SCALE ? scale : WIDE_SCALE;
+    }
+    c->candidate[c->count++] = (struct parquet_type){
+        .kind = PARQUET_DECIMAL, .precision = (int)precision, .scale = (int)scale};
+}
+
+static void offer_float(struct choice *c, const char *type)
+{
+    static const char *const narrow[] = {"real", "float", NULL};
+    if (begins_with_any(type, narrow)) {
+        offer(c, PARQUET_FLOAT);
+        c->candidate[c->count - 1].parses_text = true;
+    }
+    offer(c, PARQUET_DOUBLE);
+    c->candidate[c->count - 1].parses_text = true;
+}
+
+/* In SQLite and in format 1 a column may hold anything, whatever its declaration says. */
+static void offer_loosely(struct choice *c, const struct dr_sql_column *column, const char *type)
+{
+    enum dr_logical_type logical = column->logical;
+    c->is_loose = true;
+    if (logical == DR_LOGICAL_TEXT || logical == DR_LOGICAL_BINARY) {
+        c->is_binary = logical == DR_LOGICAL_BINARY;
+        return;
+    }
+    if (logical == DR_LOGICAL_DECIMAL && strchr(type, '(') != NULL) {
+        offer_decimal(c, type);
+    }
+    bool is_fractional = logical == DR_LOGICAL_DECIMAL || logical == DR_LOGICAL_FLOAT;
+    offer(c, is_fractional ? PARQUET_DOUBLE : PARQUET_INT64);
+    offer(c, is_fractional ? PARQUET_INT64 : PARQUET_DOUBLE);
+    c->is_untyped = logical == DR_LOGICAL_OTHER;
+}
+
+static void offer_strictly(struct choice *c, const struct dr_sql_column *column, const char *type,
+                           bool is_postgres)
+{
+    static const char *const spatial[] = {"geom", "point", "linestring", "polygon", "multi", NULL};
+    switch (column->logical) {
+    case DR_LOGICAL_INTEGER:
+        offer_integer(c, type);
+        break;
+    case DR_LOGICAL_DECIMAL:
+        offer_decimal(c, type);
+        break;
+    case DR_LOGICAL_FLOAT:
+        offer_float(c, type);
+        break;
+    case DR_LOGICAL_BOOLEAN:
+        offer(c, PARQUET_BOOLEAN);
+        break;
+    case DR_LOGICAL_DATE:
+        offer(c, PARQUET_DATE);
+        break;
+    case DR_LOGICAL_TIME:
+        offer(c, PARQUET_TIME);
+        break;
+    case DR_LOGICAL_TIMESTAMP:
+        offer(c, PARQUET_TIMESTAMP);
+        break;
+    case DR_LOGICAL_TIMESTAMPTZ:
+        offer(c, PARQUET_INSTANT);
+        break;
+    case DR_LOGICAL_JSON:
+        offer(c, PARQUET_JSON);
+        break;
+    case DR_LOGICAL_UUID:
+        offer(c, PARQUET_UUID);
+        break;
+    case DR_LOGICAL_BINARY:
+        c->is_binary = true;
+        break;
+    case DR_LOGICAL_OTHER:
+        c->is_binary = !is_postgres && begins_with_any(type, spatial);
+        break;
+    case DR_LOGICAL_TEXT:
+        break;
+    }
+}
+
+static void list_candidates(const struct dr_archived_table *table,
+                            const struct dr_sql_column *column, struct choice *c)
+{
+    const char *type = column->type != NULL ? column->type : "";
+    if (strcmp(table->engine, "sqlite") == 0 ||
+        (column->type == NULL && column->logical == DR_LOGICAL_OTHER)) {
+        offer_loosely(c, column, type);
+    } else {
+        offer_strictly(c, column, type, strcmp(table->engine, "postgresql") == 0);
+    }
+}
+
+/* ---- the survey ---- */
+
+/* What fits a candidate also fits STRING. */
+static void weigh(struct choice *c, struct dr_cells *cells, uint32_t column,
+                  const struct dr_value *v)
+{
+    static const struct parquet_type string = {.kind = PARQUET_STRING};
+    struct parquet_value converted;
+    bool fits = false;
+    for (int i = 0; i < c->count; i++) {
+        if ((c->failed >> i & 1) != 0) {
+            continue;
+        }
+        if (parquet_convert(&c->candidate[i], cells, column, v, &converted)) {
+            fits = true;
+        } else {
+            c->failed |= 1U << i;
+        }
+    }
+    if (!fits && !c->is_binary) {
+        c->is_binary = !parquet_convert(&string, cells, column, v, &converted);
+    }
+    c->classes |= 1U << v->type;
+}
+
+static enum dr_code survey(struct dr_cells *cells, struct dr_rows *rows, struct choice *choice,
+                           struct dr_err *err)
+{
+    const struct dr_archived_row *row = NULL;
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+        for (uint32_t i = 0; i < cells->table->shape.column_count; i++) {
+            if (row->value[i].type != DR_V_NULL) {
+                weigh(&choice[i], cells, i, &row->value[i]);
+            }
+        }
+        rc = cells->is_short ? dr_fail_nomem(err) : DR_OK;
+    }
+    return rc;
+}
+
+static struct parquet_type chosen(const struct choice *c)
+{
+    for (int i = 0; i < c->count && (c->classes != 0 || !c->is_untyped); i++) {
+        if ((c->failed >> i & 1) == 0) {
+            return c->candidate[i];
+        }
+    }
+    return (struct parquet_type){.kind = c->is_binary ? PARQUET_BINARY : PARQUET_STRING};
+}
+
+static void warn_of_change(const struct dr_archived_table *table, uint32_t column,
+                           const struct choice *c, const struct dr_export_options *options)
+{
+    struct choice declared = {0};
+    list_candidates(table, &table->shape.column[column], &declared);
+    enum parquet_kind kind = chosen(c).kind;
+    const char *reason = NULL;
+    if (c->is_loose && kind >= PARQUET_STRING && __builtin_popcount(c->classes) > 1) {
+        reason = "its values are of different types";
+    } else if (!c->is_untyped && kind != chosen(&declared).kind) {
+        reason = "Parquet's type for it cannot hold every value";
+    } else {
+        return;
+    }
+    const char *name = kind == PARQUET_BINARY   ? "bytes"
+                       : kind == PARQUET_STRING ? "STRING"
+                       : kind == PARQUET_DOUBLE ? "DOUBLE"
+                                                : "INT64";
+    char message[DR_ERR_BYTES];
+    (void)snprintf(message, sizeof message, "%s: column %s is written as %s, because %s",
+                   table->shown, table->shape.column[column].name, name, reason);
+    options->warn(options->warn_arg, message);
+}
+
+enum dr_code parquet_choose_types(struct dr_cells *cells, struct dr_rows *rows,
+                                  const struct dr_export_options *options,
+                                  struct parquet_column *columns, struct dr_err *err)
+{
+    const struct dr_archived_table *table = cells->table;
+    uint32_t count = table->shape.column_count;
+    struct choice *choice = dr_calloc(count, sizeof *choice);
+    if (choice == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        list_candidates(table, &table->shape.column[i], &choice[i]);
+    }
+    enum dr_code rc = survey(cells, rows, choice, err);
+    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        columns[i].type = chosen(&choice[i]);
+        if (options->warn != NULL) {
+            warn_of_change(table, i, &choice[i], options);
+        }
+    }
+    dr_free(choice);
+    return rc;
+}
+
+/* ---- the schema ---- */
+
+enum { NONE = -1, OPTIONAL = 1, UNIT_MICROS = 2 };
+
+/* Old readers know only the ConvertedType. The LogicalType is a union, given by its field's id. */
+static const struct {
+    enum parquet_physical physical;
+    int converted, logical;
+} annotations[] = {
+    [PARQUET_BOOLEAN] = {PHYSICAL_BOOLEAN, NONE, NONE},
+    [PARQUET_INT32] = {PHYSICAL_INT32, NONE, NONE},
+    [PARQUET_INT64] = {PHYSICAL_INT64, NONE, NONE},
+    [PARQUET_UINT64] = {PHYSICAL_INT64, 14, 10},
+    [PARQUET_FLOAT] = {PHYSICAL_FLOAT, NONE, NONE},
+    [PARQUET_DOUBLE] = {PHYSICAL_DOUBLE, NONE, NONE},
+    [PARQUET_DECIMAL] = {PHYSICAL_FIXED, 5, 5},
+    [PARQUET_DATE] = {PHYSICAL_INT32, 6, 6},
+    [PARQUET_TIME] = {PHYSICAL_INT64, 8, 7},
+    [PARQUET_TIMESTAMP] = {PHYSICAL_INT64, 10, 8},
+    [PARQUET_INSTANT] = {PHYSICAL_INT64, 10, 8},
+    [PARQUET_UUID] = {PHYSICAL_FIXED, NONE, 14},
+    [PARQUET_JSON] = {PHYSICAL_BYTE_ARRAY, 19, 12},
+    [PARQUET_STRING] = {PHYSICAL_BYTE_ARRAY, 0, 1},
+    [PARQUET_BINARY] = {PHYSICAL_BYTE_ARRAY, NONE, NONE},
+};
+
+enum parquet_physical parquet_physical(const struct parquet_type *type)
+{
+    bool is_short = type->kind == PARQUET_DECIMAL && type->precision <= PARQUET_INT64_DIGITS;
+    return is_short ? PHYSICAL_INT64 : annotations[type->kind].physical;
+}
+
+static void add_logical_type(struct thrift *t, const struct parquet_type *type)
+{
+    enum parquet_kind kind = type->kind;
+    thrift_begin(t, annotations[kind].logical);
+    if (kind == PARQUET_DECIMAL) {
+        thrift_i32(t, 1, type->scale);
+        thrift_i32(t, 2, type->precision);
+    } else if (kind == PARQUET_UINT64) {
+        thrift_byte(t, 1, 64);    /* bitWidth */
+        thrift_bool(t, 2, false); /* isSigned */
+    } else if (kind == PARQUET_TIME || kind == PARQUET_TIMESTAMP || kind == PARQUET_INSTANT) {
+        thrift_bool(t, 1, kind == PARQUET_INSTANT); /* isAdjustedToUTC */
+        thrift_begin(t, 2);                         /* unit */
+        thrift_empty(t, UNIT_MICROS);
+        thrift_end(t);
+    }
+    thrift_end(t);
+}
+
+void parquet_add_schema_element(struct thrift *t, const struct parquet_column *c)
+{
+    const struct parquet_type *type = &c->type;
+    thrift_begin(t, THRIFT_ELEMENT);
+    thrift_i32(t, 1, (int32_t)c->physical);
+    if (c->physical == PHYSICAL_FIXED) {
+        thrift_i32(t, 2, PARQUET_FIXED_BYTES); /* type_length */
+    }
+    thrift_i32(t, 3, OPTIONAL); /* repetition_type */
+    thrift_text(t, 4, c->name);
+    if (annotations[type->kind].converted != NONE) {
+        thrift_i32(t, 6, annotations[type->kind].converted);
+    }
+    if (type->kind == PARQUET_DECIMAL) {
+        thrift_i32(t, 7, type->scale);
+        thrift_i32(t, 8, type->precision);
+    }
+    if (annotations[type->kind].logical != NONE) {
+        thrift_begin(t, 10); /* logicalType */
+        add_logical_type(t, type);
+        thrift_end(t);
+    }
+    thrift_end(t);
+}
