@@ -12,6 +12,7 @@ cache=${DROVER_TEST_SERVERS:-${XDG_CACHE_HOME:-$HOME/.cache}/drover/servers}
 
 # NAME PACKAGE...
 table='mongodb mongodb=8.0
+mongo-tools mongo-tools=100
 mysql mysql-server=8.4 mysql-client=8.4
 valkey valkey-server=9
 duckdb duckdb-cli=1.5'
