@@ -11,6 +11,7 @@ import sys
 from mongodb_cases import SUPPORT, TENANT, FailPoint, main, same, wait_for
 
 import mongo_tool
+from lost_folder import lose
 from mongo_assemble import SETTINGS
 from mongo_bson import Date, Dec, Long, Ts
 from mongo_client import Client
@@ -367,6 +368,21 @@ def election(_, drover):
         same(shop.documents(), whole)
 
 
+def imported(shop):
+    shop.run(create="c", validator={"n": {"$gte": 0}})
+    shop.index("by_n", {"n": -1}, unique=True)
+    shop.insert(numbered(120))
+    shop.insert(numbered(30), "other")
+    before = shop.definition(), shop.documents(), shop.documents("other")
+    for lists_steps in True, False:
+        shop.erase("--drop-when-empty")
+        same(shop.names(), [])
+        shop.drover.run("archive", "import", lose(shop.drover.folder / "data", lists_steps))
+        same(shop.answer(0)["items"]["undone"], 150)
+        same((shop.definition(), shop.documents(), shop.documents("other")), before)
+        lose(shop.drover.folder / "data")
+
+
 CASES = {
     "every byte comes back, also in a second round": on_cluster(every_byte),
     "an empty timestamp is replaced only on request": server_replaces_timestamps,
@@ -377,6 +393,7 @@ CASES = {
     "documents that a TTL index would delete stay in the archive": on_cluster(expired),
     "a collection that was renamed or replaced is not created": on_cluster(renamed_or_replaced),
     "a dropped collection comes back exactly": on_cluster(exact_definition),
+    "dropped collections come back after a lost data folder": on_cluster(imported),
     "a collection that an insert has created gets the rest back": on_cluster(created_by_an_insert),
     "a collection that was created differently is reported": on_cluster(created_differently),
     "a time series of the same name is left alone": on_cluster(created_as_a_time_series),

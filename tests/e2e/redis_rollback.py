@@ -12,6 +12,7 @@ from pathlib import Path
 
 SUPPORT = Path(__file__).resolve().parent.parent / "support"
 sys.path.insert(0, str(SUPPORT))
+from lost_folder import lose  # noqa: E402
 from redis_site import Site, pairs, wait_until  # noqa: E402
 
 REDIS, VALKEY = "redis", "valkey"
@@ -335,6 +336,29 @@ def a_user_without_the_rights_for_pieces_takes_big_keys_whole(site):
     assert site.rollback(code=BLOCKED) == (count - 1, 0, 1)
     server.many([("ACL", "SETUSER", "default", "+config"), ("CONFIG", "SET", "client-query-buffer-limit", "1gb")])
     assert site.rollback() == (count, 0, 0) and server.contents() == before
+
+
+# ---- a lost data folder ----
+
+@case(REDIS)
+def an_imported_purge_brings_back_keys_and_marks(site):
+    server = site.server()
+    fill(server, 300)
+    count = 300 + fill_big(server)
+    server("SADD", "set_with_services_marked_for_deletion", 7)
+    whole = server.contents()
+    server("CONFIG", "SET", "requirepass", "hush")
+    url = server.url.replace("//", "//:hush@")
+    for lists_steps in True, False:
+        job = site.job(url, layout=TYPES)
+        Path(job).write_text(Path(job).read_text().replace('"services": ["7"]', '"marked": true'))
+        site.operation = site.run("run", job, "--yes")["id"]
+        assert server("DBSIZE") == 0
+        archive, = site.run("archive", "import", lose(f"{site.folder}/data", lists_steps))["archives"]
+        assert (archive["items"], [warning["code"] for warning in archive["warnings"]]) == (count, ["no_password"])
+        site.rollback(code=5)
+        assert site.rollback("--url", url) == (count, 0, 0) and server.contents() == whole
+        lose(f"{site.folder}/data")
 
 
 # ---- addresses ----

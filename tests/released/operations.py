@@ -6,11 +6,15 @@ import re
 import signal
 
 import snapshot
+from lost_folder import lose
 from program import same, same_or_more, wait_for
 
 SMALL_BATCHES = {"batch_items_max": 2, "lanes": 1}
 COMMANDS = {"end-hold": ("table", "hold", "users", "--for", "0s"),
             "undo-as-cleanup": ("rollback", 1, "--reason", "cleanup: failed and left alone")}
+# Once a later build has finished these, they have a manifest and can be imported.
+IMPORTED = ("0.2.0/sqlite-rows-killed", "0.2.0/sqlite-family-committed", "0.2.0/sharded-tenant-killed",
+            "0.2.0/redis-keys-killed")
 DATES = ("timestamp", "started", "ended")
 
 
@@ -126,7 +130,7 @@ def check_selection(drover, case, op):
 
 
 def check(new_drover, store, name, case):
-    for future in case.futures:
+    for future in case.futures + (("run import rollback",) if name in IMPORTED else ()):
         drover = new_drover()
         unpack(drover, store, name)
         expected = json.loads((drover.folder / "expected.json").read_text())
@@ -141,6 +145,10 @@ def check(new_drover, store, name, case):
             finish(drover, store, case, op)
             same("data after finishing", look(drover, store, case), expected["after"])
             same_or_more("finished", progress(drover, op), expected["finished"])
+        if "import" in future:
+            backup = lose(drover.folder / "drover-data")
+            for result in "imported", "known":
+                same(result, drover.json("archive", "import", backup)[result], 1)
         if "rollback" in future:
             if (drover.folder / "drover-data/archive").exists():
                 drover.run("archive", "verify", op)

@@ -13,8 +13,8 @@
 
 enum { WHEN_BYTES = 32, HIDING_ROOM_BYTES = 64 };
 /* With more steps the manifest would be slow to write, and an import reads the segments' headers.
- */
-enum { LISTED_STEPS_MAX = 5000 };
+ * Those of format 1 lack the command. */
+enum { LISTED_STEPS_MAX = 5000, LISTED_OLD_STEPS_MAX = 100000 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
@@ -124,7 +124,8 @@ static enum dr_code add_steps(struct dr_queue *q, const struct dr_op *op, json_t
     json_t *commands = NULL;
     json_t *ranges = json_null();
     enum dr_code rc = dr_queue_undo_steps(q, op, false, &commands, err);
-    if (rc == DR_OK && op->steps <= LISTED_STEPS_MAX) {
+    if (rc == DR_OK &&
+        op->steps <= (op->uid[0] != '\0' ? LISTED_STEPS_MAX : LISTED_OLD_STEPS_MAX)) {
         rc = dr_queue_undo_steps(q, op, true, &ranges, err);
     }
     dr_json_put(facts, "commands", commands);

@@ -120,6 +120,26 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
                    dr_url_redact(url, shown, sizeof shown), op->id, own);
 }
 
+enum dr_code dr_address_check_login(const struct dr_op *op, struct dr_err *err)
+{
+    struct dr_store *store = NULL;
+    struct dr_store_identity found;
+    enum dr_code rc = dr_store_open(op->store_url, &store, err);
+    if (rc == DR_OK) {
+        rc = dr_store_identify(store, NULL, &found, err);
+    }
+    dr_store_close(store);
+    if (rc == DR_DENIED || rc == DR_INPUT || rc == DR_NOT_FOUND) {
+        dr_wrap(err,
+                "operation %" PRId64
+                " was imported and needs --url with today's address and password",
+                op->id);
+        return rc;
+    }
+    dr_err_clear(err);
+    return DR_OK;
+}
+
 /* An address may have been given to another cluster since. */
 static bool open_member(const struct dr_context *context, const struct dr_lease *l,
                         const struct dr_store_identity *planned, struct dr_url_part host,

@@ -73,6 +73,11 @@ static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_req
                              const struct dr_store_identity *planned, enum dr_place *place_out,
                              struct dr_err *err)
 {
+    if (request->url == NULL && !request->is_same_database && r->op.origin.op_id != 0 &&
+        !r->op.is_archive_expired) {
+        *place_out = DR_AT_STORE;
+        return dr_address_check_login(&r->op, err);
+    }
     if (request->url == NULL) {
         return request->is_same_database ? dr_fail(err, DR_INPUT, "same_database: needs a url")
                                          : DR_OK;
