@@ -213,14 +213,14 @@ bool rows_runs_fit(const struct rows_run *run, size_t run_count, uint64_t items)
 void rows_scratch_fini(struct rows_scratch *s)
 {
     dr_free(s->value);
-    dr_str_fini(&s->text);
+    rows_room_fini(&s->room);
     dr_str_fini(&s->key);
     *s = (struct rows_scratch){0};
 }
 
 bool rows_scratch_is_short(const struct rows_scratch *s)
 {
-    return s->is_short || s->text.is_short || s->key.is_short;
+    return s->is_short || s->room.is_short || s->key.is_short;
 }
 
 uint32_t rows_scratch_decode(struct rows_scratch *s, const void *data, size_t bytes,
@@ -300,8 +300,7 @@ bool rows_item_key(const struct rows_form *form, const struct dr_archive_item *i
         if (s->value[column].type == DR_V_NULL) {
             return false;
         }
-        rows_typed_read(rule, rule->reading, &s->value[column], &s->text, &typed);
-        s->is_short = s->is_short || s->text.is_short;
+        rows_typed_read(rule, rule->reading, &s->value[column], &s->room, &typed);
         rows_typed_add_key(&typed, &s->key);
     }
     return true;

@@ -213,19 +213,19 @@ static enum dr_code refuse(const struct rows_rule *rule, const struct dr_value *
 /* Bytes mean what they would mean in the archive. */
 static enum dr_code add_exact(struct maker *m, const struct dr_value *value, struct dr_err *err)
 {
-    struct dr_str scratch = {0};
+    struct rows_room scratch = {0};
     struct rows_typed typed;
     struct dr_value copy = *value;
     copy.data = m->text.data;
     rows_typed_read(m->rule, m->rule->reading, &copy, &scratch, &typed);
-    if (scratch.len > 0) {
+    if (scratch.text.len > 0) {
         struct rows_span *span = typed.class == ROWS_BYTES ? &typed.bytes : &typed.decimal.whole;
         span->data = dr_arena_memdup(m->arena, span->data, span->len);
         m->is_short = span->data == NULL;
     }
     add(m, typed);
     m->is_short = m->is_short || scratch.is_short;
-    dr_str_fini(&scratch);
+    rows_room_fini(&scratch);
     return m->is_short ? dr_fail_nomem(err) : DR_OK;
 }
 

@@ -126,7 +126,7 @@ static bool compare_literal(const struct rows_typed *value, const struct rows_li
 }
 
 static bool match_term(const struct rows_rule *rule, const struct rows_term *term,
-                       const struct dr_value *value, struct dr_str *scratch)
+                       const struct dr_value *value, struct rows_room *room)
 {
     const bool wants_equality = term->op == DR_F_EQ || term->op == DR_F_IN || term->op == DR_F_NE;
     struct rows_typed typed;
@@ -135,7 +135,7 @@ static bool match_term(const struct rows_rule *rule, const struct rows_term *ter
     for (uint32_t i = 0; i < term->count && !(is_compared && order == 0); i++) {
         const struct rows_literal *literal = &term->literal[i];
         if (i == 0 || literal->reading != literal[-1].reading) {
-            rows_typed_read(rule, literal->reading, value, scratch, &typed);
+            rows_typed_read(rule, literal->reading, value, room, &typed);
         }
         is_compared = compare_literal(&typed, literal, wants_equality, &order);
     }
@@ -161,13 +161,13 @@ static bool match_term(const struct rows_rule *rule, const struct rows_term *ter
 }
 
 bool rows_match_row(const struct rows_form *form, const struct dr_value *value,
-                    struct dr_str *scratch)
+                    struct rows_room *room)
 {
-    for (uint32_t i = 0; i < form->match->term_count && !scratch->is_short; i++) {
+    for (uint32_t i = 0; i < form->match->term_count; i++) {
         const struct rows_term *term = &form->match->term[i];
         const bool is_null = term->column == ROWS_ABSENT || value[term->column].type == DR_V_NULL;
         if (is_null ? term->op != DR_F_IS_NULL
-                    : !match_term(&form->rule[term->column], term, &value[term->column], scratch)) {
+                    : !match_term(&form->rule[term->column], term, &value[term->column], room)) {
             return false;
         }
     }

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { FRAME_BYTES_MIN = 48, MISSING_FRAMES_MAX = 1000 * 1000 };
+
 /* What the frames of one segment tell about each other. */
 struct survey {
     /* A purge with children in format 1: for each frame, the rows done after it; 0 in format 2. */
@@ -65,14 +67,11 @@ static enum dr_code find_first_frame(struct dr_rows *r, struct rows_cursor *c, s
 {
     json_t *progress = NULL;
     enum dr_code rc = DR_OK;
-    for (uint64_t n = c->segment->frames; rc == DR_OK && progress == NULL && n-- > 0;) {
+    for (uint64_t n = c->segment->frames; rc == DR_OK && c->count == 0 && n-- > 0;) {
         rc = rows_cursor_read(r, c, n, err);
-        if (rc == DR_OK) {
-            rc = read_progress(c, &progress, err);
-        }
-        if (c->count > 0) {
-            break;
-        }
+    }
+    if (rc == DR_OK) {
+        rc = read_progress(c, &progress, err);
     }
     c->segment->first_frame = rows_number(json_object_get(progress, "after"), "first");
     json_decref(progress);
@@ -182,6 +181,19 @@ static int compare_segments(const void *a, const void *b)
     return (x->known.id > y->known.id) - (x->known.id < y->known.id);
 }
 
+/* A manifest is input, and each frame that it lists costs memory. Those that the file cannot hold
+ * are only counted, once `*spare` is used up. */
+static void limit_frames(struct dr_rows *r, struct dr_archive_object *known,
+                         const struct dr_archive_object *found, uint64_t *spare)
+{
+    const uint64_t held = found == NULL ? 0 : found->bytes / FRAME_BYTES_MIN;
+    const uint64_t missing = known->frames > held ? known->frames - held : 0;
+    const uint64_t kept = missing < *spare ? missing : *spare;
+    *spare -= kept;
+    known->frames -= missing - kept;
+    r->gaps.damaged_frames += missing - kept;
+}
+
 /* The folder may have more than is known, while the operation runs or after a crash. Segments of
  * format 1 do not name their operation, so the caller's list is the only one for them. */
 static enum dr_code list_segments(struct dr_rows *r, const struct dr_archive_objects *given,
@@ -189,6 +201,7 @@ static enum dr_code list_segments(struct dr_rows *r, const struct dr_archive_obj
 {
     const struct dr_archive_objects *known = given != NULL ? given : &r->manifest.objects;
     struct dr_archive_objects found = {0};
+    uint64_t spare = MISSING_FRAMES_MAX;
     enum dr_code rc = given != NULL && r->place.op_uid[0] == '\0'
                           ? DR_OK
                           : dr_archive_list_segments(&r->place, &found, err);
@@ -199,6 +212,10 @@ static enum dr_code list_segments(struct dr_rows *r, const struct dr_archive_obj
     }
     for (size_t i = 0; i < known->count; i++) {
         r->segment[r->segment_count++].known = known->at[i];
+        if (given == NULL) {
+            limit_frames(r, &r->segment[i].known, dr_archive_objects_find(&found, known->at[i].id),
+                         &spare);
+        }
     }
     for (size_t i = 0; i < found.count; i++) {
         if (dr_archive_objects_find(known, found.at[i].id) == NULL) {

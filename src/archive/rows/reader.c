@@ -322,7 +322,7 @@ static enum dr_code take_sql_item(struct dr_rows *r, const struct rows_form *for
         return note_bad_item(r, err);
     }
     enum dr_code rc =
-        rows_match_row(form, value, &w->scratch.text) ? check_fate(r, fate, &is_given, err) : DR_OK;
+        rows_match_row(form, value, &w->scratch.room) ? check_fate(r, fate, &is_given, err) : DR_OK;
     if (is_given) {
         w->row.value = form->is_direct ? value : arrange(w, form, value);
     }

@@ -96,7 +96,8 @@ DR_MUST enum dr_code rows_form_complete(struct rows_form *form, struct dr_arena 
 struct rows_scratch {
     struct dr_value *value;
     size_t value_room;
-    struct dr_str text, key;
+    struct rows_room room;
+    struct dr_str key;
     bool is_short;
 };
 void rows_scratch_fini(struct rows_scratch *s);
@@ -214,7 +215,7 @@ DR_MUST enum dr_code rows_match_compile(struct rows_table *table, const struct d
                                         struct dr_arena *a, struct dr_err *err);
 void rows_match_release(struct rows_form *form);
 bool rows_match_row(const struct rows_form *form, const struct dr_value *value,
-                    struct dr_str *scratch);
+                    struct rows_room *room);
 
 /* --- sql_keys.c --- */
 

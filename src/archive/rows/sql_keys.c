@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistr.h>
 
-#include "archive/cell.h"
+#include "base/append.h"
 
 enum { KEY_PARTS_MAX = 32, MEANINGS_MAX = 4096, HINTS_MAX = 10000 };
 
@@ -213,51 +213,48 @@ static bool is_plain(const struct dr_value *v)
 static void add_hex(const char *tag, const struct dr_value *v, struct dr_str *out)
 {
     dr_str_addf(out, "{\"%s\":\"", tag);
-    for (size_t i = 0; i < v->len; i++) {
-        dr_str_addf(out, "%02x", ((const unsigned char *)v->data)[i]);
-    }
+    dr_append_hex(out, v->data, v->len);
     dr_str_add(out, "\"}");
 }
 
-/* In SQLite, a column of numbers may hold any text. */
-static bool is_of_its_type(const struct rows_rule *rule, const struct dr_value *v)
+/* Makes *text what people would type for the value. False if only its bytes can name it, as for a
+ * word in SQLite's column of numbers. */
+static bool find_text(const struct rows_rule *rule, struct rows_room *room, struct dr_value *text)
 {
-    struct dr_str scratch = {0};
+    const bool is_converted =
+        text->type == DR_V_BLOB && rule->table->shape.column[rule->column].charset != NULL;
+    const bool takes_any = rule->reading == ROWS_AS_TEXT || rule->reading == ROWS_AS_ANY;
     struct rows_typed typed;
-    if (!rule->is_loose || rule->reading == ROWS_AS_TEXT || rule->reading == ROWS_AS_ANY) {
-        return true;
+    rows_typed_read(rule, rule->reading, text, room, &typed);
+    if (is_converted) {
+        *text =
+            (struct dr_value){.type = DR_V_TEXT, .data = typed.bytes.data, .len = typed.bytes.len};
     }
-    rows_typed_read(rule, rule->reading, v, &scratch, &typed);
-    dr_str_fini(&scratch);
-    return typed.class != ROWS_BYTES;
+    return text->type == DR_V_TEXT && is_plain(text) &&
+           (takes_any || typed.class != ROWS_BYTES || room->text.len > 0);
 }
 
 static void add_part(const struct dr_archived_table *table, uint32_t column,
                      const struct dr_value *v, bool is_alone, struct dr_str *out)
 {
     const struct rows_rule rule = rows_rule_of(table, column);
-    char room[ROWS_DIGITS_BYTES];
-    struct dr_str converted = {0};
+    char digits[ROWS_DIGITS_BYTES];
+    struct rows_room room = {0};
     struct dr_value text = *v;
-    if (v->type == DR_V_BLOB && rule.has_charset) {
-        dr_cell_add_text(table, column, v, &converted);
-        text = (struct dr_value){
-            .type = DR_V_TEXT, .data = dr_str_text(&converted), .len = converted.len};
-    }
     if (v->type == DR_V_INT || v->type == DR_V_REAL) {
-        const struct rows_span digits =
-            v->type == DR_V_INT ? rows_print_integer(v->i, room) : rows_print_real(v->r, room);
+        const struct rows_span number =
+            v->type == DR_V_INT ? rows_print_integer(v->i, digits) : rows_print_real(v->r, digits);
         const char *quote = is_alone || v->type == DR_V_INT ? "" : "\"";
-        dr_str_addf(out, "%s%.*s%s", quote, (int)digits.len, digits.data, quote);
-    } else if (text.type == DR_V_BLOB || !is_plain(&text) || !is_of_its_type(&rule, &text)) {
+        dr_str_addf(out, "%s%.*s%s", quote, (int)number.len, number.data, quote);
+    } else if (!find_text(&rule, &room, &text)) {
         add_hex(v->type == DR_V_BLOB ? "$blob" : "$text", v, out);
     } else if (is_alone) {
         dr_str_addn(out, text.data, text.len);
     } else {
         add_json(json_stringn(text.data, text.len), out);
     }
-    out->is_short = out->is_short || converted.is_short;
-    dr_str_fini(&converted);
+    out->is_short = out->is_short || room.is_short;
+    rows_room_fini(&room);
 }
 
 static void add_parts(const struct dr_archived_table *table, const struct dr_value *value,

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "archive/cell.h"
+#include "base/append.h"
 #include "base/bytes.h"
 
 #define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
@@ -38,7 +38,6 @@ struct rows_rule rows_rule_of(const struct dr_archived_table *table, uint32_t co
         [DR_LOGICAL_UUID] = ROWS_AS_UUID};
     const struct dr_sql_column *c = &table->shape.column[column];
     const char *type = c->type == NULL ? "" : c->type;
-    const char *charset = c->charset == NULL ? "" : c->charset;
     const bool is_sqlite = strcmp(table->engine, "sqlite") == 0;
     struct rows_rule rule = {
         .table = table,
@@ -47,9 +46,6 @@ struct rows_rule rows_rule_of(const struct dr_archived_table *table, uint32_t co
         .is_single = !is_sqlite && (starts_with(type, "float") || starts_with(type, "real")),
         .is_padded = !is_sqlite && (starts_with(type, "character(") || starts_with(type, "char(") ||
                                     starts_with(type, "bpchar")),
-        .has_charset = c->charset != NULL,
-        .is_wide = starts_with(charset, "ucs") || starts_with(charset, "utf16") ||
-                   starts_with(charset, "utf32") || starts_with(charset, "swe7"),
         .is_loose = is_sqlite || c->type == NULL,
         .is_untyped = c->type == NULL};
     if (is_sqlite && rule.reading == ROWS_AS_ANY) {
@@ -58,15 +54,6 @@ struct rows_rule rows_rule_of(const struct dr_archived_table *table, uint32_t co
         rule.reading = ROWS_AS_BITS;
     }
     return rule;
-}
-
-static bool is_ascii(struct rows_span text)
-{
-    unsigned all = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        all |= (unsigned char)text.data[i];
-    }
-    return all < 0x80;
 }
 
 static struct rows_span span_of(const struct dr_str *s)
@@ -129,19 +116,39 @@ static bool read_text(enum rows_reading reading, struct rows_span text, struct d
     return false;
 }
 
-void rows_typed_read(const struct rows_rule *rule, enum rows_reading reading,
-                     const struct dr_value *value, struct dr_str *scratch, struct rows_typed *out)
+void rows_room_fini(struct rows_room *room)
 {
+    dr_str_fini(&room->text);
+    dr_charsets_fini(&room->converters);
+    *room = (struct rows_room){0};
+}
+
+/* Bytes that have no form in UTF-8 stand for themselves. */
+static struct rows_span convert(const char *charset, struct rows_span bytes, struct rows_room *room)
+{
+    if (strcmp(room->charset, charset) != 0) {
+        dr_charsets_fini(&room->converters);
+        room->converters = (struct dr_charsets){0};
+        dr_copy_text(room->charset, sizeof room->charset, charset);
+    }
+    dr_str_clear(&room->text);
+    return dr_charsets_convert(&room->converters, room->charset, bytes.data, bytes.len, &room->text)
+               ? span_of(&room->text)
+               : bytes;
+}
+
+void rows_typed_read(const struct rows_rule *rule, enum rows_reading reading,
+                     const struct dr_value *value, struct rows_room *room, struct rows_typed *out)
+{
+    const char *charset = rule->table->shape.column[rule->column].charset;
     struct rows_span text = {value->len == 0 ? "" : value->data, value->len};
     if (value->type == DR_V_INT) {
         out->class = ROWS_INT;
         out->integer = value->i;
         return;
     }
-    if (rule->has_charset && value->type == DR_V_BLOB && (rule->is_wide || !is_ascii(text))) {
-        dr_str_clear(scratch);
-        dr_cell_add_text(rule->table, rule->column, value, scratch);
-        text = span_of(scratch);
+    if (charset != NULL && value->type == DR_V_BLOB) {
+        text = convert(charset, text, room);
         reading = ROWS_AS_TEXT;
     }
     while (rule->is_padded && text.len > 0 && text.data[text.len - 1] == ' ') {
@@ -149,12 +156,13 @@ void rows_typed_read(const struct rows_rule *rule, enum rows_reading reading,
     }
     if (value->type == DR_V_REAL) {
         *out = (struct rows_typed){.class = ROWS_REAL, .real = value->r};
-    } else if (!read_text(reading, text, scratch, out)) {
+    } else if (!read_text(reading, text, &room->text, out)) {
         *out = (struct rows_typed){.class = ROWS_BYTES, .bytes = text};
     }
     if (out->class == ROWS_REAL && rule->is_single) {
         out->real = (float)out->real;
     }
+    room->is_short = room->is_short || room->text.is_short;
 }
 
 static int compare_spans(struct rows_span a, struct rows_span b)
@@ -254,7 +262,7 @@ void rows_typed_add_key(const struct rows_typed *value, struct dr_str *out)
         bytes = value->bytes;
         break;
     }
-    dr_str_addn(out, bytes.data, bytes.len);
+    dr_append(out, bytes.data, bytes.len);
     dr_put_le(numbers, out->len - from, 4);
-    dr_str_addn(out, numbers, 4);
+    dr_append(out, (const char *)numbers, 4);
 }

@@ -4,6 +4,7 @@
 #define DR_ARCHIVE_ROWS_TYPED_PRIVATE_H
 
 #include "archive/rows.h"
+#include "base/charset.h"
 
 /* How the text or bytes of a column are read. */
 enum rows_reading {
@@ -23,12 +24,11 @@ struct rows_rule {
     const struct dr_archived_table *table;
     uint32_t column;
     enum rows_reading reading;
-    bool is_single;   /* a float of 4 bytes */
-    bool is_padded;   /* spaces at the end do not count */
-    bool has_charset; /* its bytes are text in another character set */
-    bool is_wide;     /* of which ASCII is not a part */
-    bool is_loose;    /* a value may have any type */
-    bool is_untyped;  /* format 1 */
+    bool is_single; /* a float of 4 bytes */
+    bool is_padded; /* spaces at the end do not count */
+
+    bool is_loose;   /* a value may have any type */
+    bool is_untyped; /* format 1 */
 };
 struct rows_rule rows_rule_of(const struct dr_archived_table *table, uint32_t column);
 
@@ -75,7 +75,7 @@ struct rows_typed {
     };
 };
 
-enum { ROWS_MEANINGS_MAX = 6 };
+enum { ROWS_MEANINGS_MAX = 6, ROWS_CHARSET_BYTES = 32 };
 
 /* What a typed value may mean, the likeliest first. */
 struct rows_literal {
@@ -84,9 +84,17 @@ struct rows_literal {
     struct rows_typed meaning[ROWS_MEANINGS_MAX];
 };
 
-/* *out borrows from the value and from `scratch`, which is cleared. Check scratch->is_short. */
+struct rows_room { /* for a value that must be converted; zeroed it is empty */
+    struct dr_str text;
+    struct dr_charsets converters;
+    char charset[ROWS_CHARSET_BYTES]; /* which they are open for */
+    bool is_short;
+};
+void rows_room_fini(struct rows_room *room);
+
+/* *out borrows from the value and from `room`. Check room->is_short. */
 void rows_typed_read(const struct rows_rule *rule, enum rows_reading reading,
-                     const struct dr_value *value, struct dr_str *scratch, struct rows_typed *out);
+                     const struct dr_value *value, struct rows_room *room, struct rows_typed *out);
 /* False if the two cannot be compared. */
 bool rows_typed_compare(const struct rows_typed *a, const struct rows_typed *b, int *order_out);
 /* Appends the value as a part of a canonical key. */
