@@ -153,8 +153,8 @@ static enum dr_code survey_segment(struct dr_rows *r, struct rows_segment *s, st
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc != DR_OK) {
-        return rc;
+    if (rc != DR_OK || strcmp(rows_text(c->context, "family"), "collect") == 0) {
+        return rc; /* a purge with children keeps only keys in that segment */
     }
     const struct dr_archive_summary summary = dr_archive_summary(c->reader);
     s->flags = dr_calloc(summary.frames + 1, 1);
@@ -285,9 +285,9 @@ static enum dr_code survey_items(struct dr_rows *r, struct dr_err *err)
 static enum dr_code finish(struct dr_rows *r, enum dr_code rc, struct dr_rows **out,
                            struct dr_err *err)
 {
-    const char *root = rows_text(json_object_get(r->manifest.facts, "job"), "table");
+    const char *root = rows_text(json_object_get(r->cursor.context, "range"), "collection");
     if (root[0] == '\0') {
-        root = rows_text(json_object_get(r->cursor.context, "range"), "collection");
+        root = rows_text(json_object_get(r->manifest.facts, "job"), "table");
     }
     if (rc == DR_OK) {
         rc = rows_tables_finish(&r->tables, root, err);

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Schemas, rows, filters and keys from anywhere. The lines of an input are a schema, a filter, a key
+ * and then items. An item that is a JSON array is encoded as values; any other is taken as it is. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "archive/rows.h"
+#include "archive/rows/index.h"
+
+enum { LINES_MAX = 12, ITEMS_FROM = 3, VALUES_MAX = 16, INPUT_BYTES_MAX = 8192 };
+
+static struct dr_archive_item make_item(const char *line, struct dr_arena *a)
+{
+    struct dr_archive_item item = {line, line, (uint32_t)strlen(line), (uint32_t)strlen(line), 0, 0};
+    struct dr_value value[VALUES_MAX];
+    struct dr_str bytes = {0};
+    json_t *json = json_loads(line, 0, NULL);
+    uint32_t count = 0;
+    while (count < json_array_size(json) && count < VALUES_MAX &&
+           dr_value_from_json(json_array_get(json, count), a, &value[count], NULL) == DR_OK) {
+        count++;
+    }
+    if (count > 0) {
+        dr_values_encode(value, count, &bytes);
+        item.value = dr_arena_memdup(a, bytes.data, bytes.len);
+        item.value_len = (uint32_t)bytes.len;
+    }
+    dr_str_fini(&bytes);
+    json_decref(json);
+    return item;
+}
+
+static void read_rows(struct dr_rows *r, const struct dr_rows_query *query)
+{
+    const struct dr_archived_row *row = NULL;
+    struct dr_err err = {0};
+    struct dr_str key = {0};
+    if (dr_rows_select(r, query, &err) != DR_OK && (err.msg[0] == '\0' || strchr(err.msg, '\n'))) {
+        abort(); /* a refusal says why, in one line */
+    }
+    while (dr_rows_next(r, &row, &err) == DR_OK && row != NULL) {
+        dr_rows_add_key(row, &key);
+    }
+    (void)dr_rows_missing_key(r);
+    dr_str_fini(&key);
+}
+
+static void check(char *const *line, const struct dr_archive_item *item, uint64_t count)
+{
+    struct dr_indexer *indexer = dr_indexer_create();
+    struct dr_rows *r = NULL;
+    const void *sections = NULL;
+    size_t bytes = 0;
+    json_t *filter = json_loads(line[1], 0, NULL);
+    if (dr_indexer_make(indexer, 0, line[0], item, count, &sections, &bytes, NULL) != DR_OK) {
+        abort(); /* no schema and no item may stop a purge */
+    }
+    if (dr_rows_open_items(line[0], item, count, &r, NULL) == DR_OK) {
+        read_rows(r, &(struct dr_rows_query){0});
+        read_rows(r, &(struct dr_rows_query){.filter = filter});
+        read_rows(r, &(struct dr_rows_query){.key = (const char *const *)&line[2], .key_count = 1});
+    }
+    json_decref(filter);
+    dr_rows_close(r);
+    dr_indexer_destroy(indexer);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    char *line[LINES_MAX];
+    struct dr_archive_item item[LINES_MAX];
+    struct dr_arena *a = dr_arena_create(INPUT_BYTES_MAX);
+    char *text = dr_strndup((const char *)data, size < INPUT_BYTES_MAX ? size : INPUT_BYTES_MAX);
+    size_t count = 0;
+    for (char *rest = text; rest != NULL && *rest != '\0' && count < LINES_MAX; count++) {
+        line[count] = strsep(&rest, "\n");
+        item[count] = make_item(count < ITEMS_FROM ? "" : line[count], a);
+    }
+    if (count > ITEMS_FROM) {
+        check(line, item + ITEMS_FROM, count - ITEMS_FROM);
+    }
+    dr_free(text);
+    dr_arena_destroy(a);
+    return 0;
+}
