@@ -207,6 +207,9 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     struct ops_look *l = arg;
     enum dr_code rc = DR_OK;
     bool is_failed = op->status == DR_O_BLOCKED;
+    if (dr_op_is_incomplete(op) && op->source_op != 0) {
+        return DR_OK; /* a new restore brings the rest, so this one would never recover */
+    }
     if (dr_op_is_incomplete(op) && !op->is_archive_expired) {
         return add_incomplete(l, op, err);
     }

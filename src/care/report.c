@@ -188,8 +188,8 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= set_when(j, "started", op->started_at);
     bad |= set_when(j, "ended", op->ended_at);
     bad |= set_took(j, took_of(op));
-    bad |= set_number(j, "erased", op->items_done);
-    bad |= set_number(j, "put_back", op->items_undone);
+    bad |= set_number(j, "erased", op->source_op != 0 ? 0 : op->items_done);
+    bad |= set_number(j, "put_back", op->source_op != 0 ? op->items_done : op->items_undone);
     bad |= set_number(j, "conflicts", op->items_conflict);
     bad |= set_number(j, "misfits", op->items_misfit);
     bad |= set_number(j, "damaged", op->items_damaged);
@@ -241,11 +241,13 @@ static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str
     dr_str_addf(out, "started:   %s\n", dr_show_when(op->started_at, when, sizeof when));
     dr_str_addf(out, "ended:     %s\n", dr_show_when(op->ended_at, when, sizeof when));
     dr_str_addf(out, "time:      %s\n", dr_report_hms(took_of(op), took, sizeof took));
-    dr_str_addf(out, "items:     %s %s, %s put back, %s conflicts",
-                dr_human_count(op->items_done, a, sizeof a), dr_kinds_words(op->kind)->done,
-                dr_human_count(op->items_undone, b, sizeof b),
-                dr_human_count(op->items_conflict, c, sizeof c));
-    if (op->wish == DR_WISH_ROLLBACK && !op->is_atomic) {
+    dr_str_addf(out, "items:     %s %s", dr_human_count(op->items_done, a, sizeof a),
+                dr_kinds_words(op->kind)->done);
+    if (op->source_op == 0) {
+        dr_str_addf(out, ", %s put back", dr_human_count(op->items_undone, b, sizeof b));
+    }
+    dr_str_addf(out, ", %s conflicts", dr_human_count(op->items_conflict, c, sizeof c));
+    if ((op->wish == DR_WISH_ROLLBACK && !op->is_atomic) || op->source_op != 0) {
         dr_str_addf(out, ", %s misfits, %s damaged", dr_human_count(op->items_misfit, a, sizeof a),
                     dr_human_count(op->items_damaged, b, sizeof b));
     }

@@ -227,6 +227,7 @@ DR_CLI_ACTION(dr_cli_quarantine_retry);
 DR_CLI_ACTION(dr_cli_cleanup);
 DR_CLI_ACTION(dr_cli_archive_list);
 DR_CLI_ACTION(dr_cli_archive_verify);
+DR_CLI_ACTION(dr_cli_archive_restore);
 DR_CLI_ACTION(dr_cli_archive_expire);
 DR_CLI_ACTION(dr_cli_help);
 DR_CLI_ACTION(dr_cli_manual);

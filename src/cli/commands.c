@@ -36,6 +36,19 @@ static const struct dr_option global_options[] = {
 #define OPT_REASON \
     {"reason", "TEXT", "the reason, for status, explain and the audit log", \
      .type = DR_OPT_TEXT}
+#define OPT_ROLLBACK \
+    {"dry-run", NULL, "show what would come back and what would not; write nothing", \
+     .type = DR_OPT_FLAG}, \
+    {"url", "URL", "a new address or password for the same database", .type = DR_OPT_TEXT, \
+     .is_url = true}, \
+    {"same-database", NULL, "accept --url although nothing shows that it is the same database", \
+     .type = DR_OPT_FLAG}, \
+    DR_OPTIONS_FIT, \
+    {"reset-options", NULL, "forget the column and table options of earlier rollbacks", \
+     .type = DR_OPT_FLAG}, \
+    {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64}, \
+    OPT_UNDO_SPEED, \
+    OPT_REASON
 #define OPT_REMOTE \
     {"server", "URL", "the daemon's API (default http://127.0.0.1:8350)", .type = DR_OPT_TEXT}, \
     {"token-file", "FILE", "read the token from this file (default $DROVER_TOKEN)", .type = DR_OPT_TEXT}, \
@@ -179,30 +192,8 @@ static const struct dr_option cleanup_options[] = {
     {"all", NULL, "all five", .type = DR_OPT_FLAG},
     {0},
 };
-static const struct dr_option rollback_options[] = {
-    {"dry-run", NULL, "show what would come back and what would not; write nothing",
-     .type = DR_OPT_FLAG},
-    {"url", "URL", "a new address or password for the same database", .type = DR_OPT_TEXT,
-     .is_url = true},
-    {"same-database", NULL, "accept --url although nothing shows that it is the same database",
-     .type = DR_OPT_FLAG},
-    {"drop-column", "COLUMN", "leave out an archived column that is gone", .type = DR_OPT_TEXT,
-     .is_many = true},
-    {"rename-column", "OLD=NEW", "put an archived column into one of another name",
-     .type = DR_OPT_TEXT, .is_many = true},
-    {"convert-column", "COLUMN", "accept the values as the column's new type stores them",
-     .type = DR_OPT_TEXT, .is_many = true},
-    {"fill-column", "COLUMN=VALUE", "give a new column this value", .type = DR_OPT_TEXT,
-     .is_many = true},
-    {"rename-table", "OLD=NEW", "put the rows of an archived table into one of another name",
-     .type = DR_OPT_TEXT, .is_many = true},
-    {"reset-options", NULL, "forget the column and table options of earlier rollbacks",
-     .type = DR_OPT_FLAG},
-    {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64},
-    OPT_UNDO_SPEED,
-    OPT_REASON,
-    {0},
-};
+static const struct dr_option rollback_options[] = {OPT_ROLLBACK, {0}};
+static const struct dr_option archive_restore_options[] = {DR_OPTIONS_RESTORE, OPT_ROLLBACK, {0}};
 static const struct dr_option health_options[] = {
     {"recover", NULL, "repair what can be repaired automatically", .type = DR_OPT_FLAG},
     {0},
@@ -356,8 +347,10 @@ static const struct dr_command other_commands[] = {
     {"archive verify", "OP", 1, 1, "check every checksum of an archive",
      "Reads every segment. If one is damaged or missing, names it and exits with 7.", no_options,
      .action = dr_cli_archive_verify},
-    {"archive restore", "OP", 1, 1, "the same as rollback", "See drover help rollback.",
-     rollback_options, .action = dr_cli_rollback},
+    {"archive restore", "OP", 1, 1, "the same as rollback, or with a selection as restore",
+     "With --table, --filter, --key or --into, see drover help restore. Otherwise see drover help "
+     "rollback.",
+     archive_restore_options, .action = dr_cli_archive_restore},
     {"archive import", "[PATH]", 0, 1, "make archives known again after a lost data folder",
      "Copies the archives at PATH into the data folder, so that their operations can be rolled "
      "back. "
@@ -408,7 +401,9 @@ static struct dr_command command_of(const struct dr_kind *kind)
     const uint32_t words = form->name_key != NULL ? 1 : 0;
     return (struct dr_command){
         .name = form->command,
-        .args = words > 0 ? "NAME" : "",
+        .args = words == 0                ? ""
+                : form->name_word != NULL ? form->name_word
+                                          : "NAME",
         .words_min = words,
         .words_max = words,
         .summary = form->summary,

@@ -153,6 +153,7 @@ enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
         return DR_OK;
     }
     enum dr_code rc = dr_queue_open(c->data_dir, must_exist, &c->queue, err);
+    c->context.queue = c->queue;
     if (rc == DR_NOT_FOUND && must_exist) {
         const bool has_service = c->state_dir != NULL && access(service_dir, F_OK) == 0;
         return dr_fail(err, DR_NOT_FOUND,

@@ -51,7 +51,7 @@ void dr_cli_close_folder(struct dr_cli *c)
 {
     dr_cli_close_catalog(c);
     dr_queue_close(c->queue);
-    c->queue = NULL;
+    c->queue = c->context.queue = NULL;
     end_turn(c);
 }
 

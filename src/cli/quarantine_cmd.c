@@ -42,9 +42,9 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
         return DR_OK;
     }
     if (dr_op_is_incomplete(op)) {
-        dr_cli_say(q->c,
-                   "the rollback of operation %lld left misfits or damage; see drover report %lld",
-                   (long long)op->id, (long long)op->id);
+        dr_cli_say(q->c, "%soperation %lld left misfits or damage; see drover report %lld",
+                   op->source_op != 0 ? "" : "the rollback of ", (long long)op->id,
+                   (long long)op->id);
     }
     if (op->count[DR_S_FAILED] > 0) {
         rc = dr_each_step(q->c->queue, op->id, DR_S_FAILED, list_step, q, err);

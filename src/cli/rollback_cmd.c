@@ -7,51 +7,25 @@
 
 #include "base/mem.h"
 #include "cli/cli_private.h"
+#include "engine/draft.h"
 #include "engine/operation/paths.h"
 #include "engine/undo/rollback.h"
 
 /* ---- options ---- */
 
-static const struct fit_option {
-    const char *name, *key;
-    const char *pair; /* how its value is written; NULL: a name alone */
-} fit_options[] = {
-    {"drop-column", "drop_column", NULL},          {"convert-column", "convert_column", NULL},
-    {"rename-column", "rename_column", "OLD=NEW"}, {"fill-column", "fill_column", "COLUMN=VALUE"},
-    {"rename-table", "rename_table", "OLD=NEW"},
-};
-
-static enum dr_code add_value(json_t *values, const struct fit_option *o, const char *text,
-                              struct dr_err *err)
-{
-    const size_t name_bytes = o->pair == NULL ? strlen(text) : strcspn(text, "=");
-    const bool may_be_empty = strcmp(o->key, "fill_column") == 0;
-    if (name_bytes == 0 || (o->pair != NULL && (text[name_bytes] == '\0' ||
-                                                (text[name_bytes + 1] == '\0' && !may_be_empty)))) {
-        return dr_fail(err, DR_USAGE, "--%s: expected %s", o->name,
-                       o->pair != NULL ? o->pair : "the name of a column");
-    }
-    int bad = o->pair == NULL ? json_array_append_new(values, json_string(text))
-                              : json_object_setn_new(values, text, name_bytes,
-                                                     json_string(text + name_bytes + 1));
-    return bad == 0 ? DR_OK : dr_fail(err, DR_USAGE, "--%s: is not valid UTF-8", o->name);
-}
-
 static enum dr_code read_fit(const struct dr_args *a, json_t *fit, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof fit_options / sizeof fit_options[0]; i++) {
-        const struct fit_option *o = &fit_options[i];
-        if (!dr_args_has(a, o->name)) {
-            continue;
-        }
-        json_t *values = o->pair == NULL ? json_array() : json_object();
-        rc = json_object_set_new(fit, o->key, values) == 0 ? DR_OK : dr_fail_nomem(err);
-        const char *text = NULL;
-        for (uint32_t n = 0; rc == DR_OK && (text = dr_args_nth(a, o->name, n)) != NULL; n++) {
-            rc = add_value(values, o, text, err);
+    json_t *given = json_object();
+    enum dr_code rc = given == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && i < a->given_count; i++) {
+        if (a->given[i].option->is_many) {
+            rc = dr_draft_give(given, a->given[i].option, a->given[i].text, err);
         }
     }
+    if (rc == DR_OK) {
+        rc = dr_draft_fit(given, fit, err);
+    }
+    json_decref(given);
     return rc;
 }
 
@@ -274,4 +248,31 @@ enum dr_code dr_cli_rollback(struct dr_cli *c, int *exit_out, struct dr_err *err
 enum dr_code dr_cli_stop_now(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     return run(c, true, exit_out, err);
+}
+
+static bool has_any(const struct dr_args *a, const char *const *name, const char **found_out)
+{
+    while (*name != NULL && !dr_args_has(a, *name)) {
+        name++;
+    }
+    *found_out = *name;
+    return *name != NULL;
+}
+
+enum dr_code dr_cli_archive_restore(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    static const char *const of_restore[] = {"table", "filter", "key", "into", NULL};
+    static const char *const of_rollback[] = {"to", "reset-options", "throttled", "reason", NULL};
+    const char *chosen = NULL;
+    const char *other = NULL;
+    uint32_t used = 0;
+    if (!has_any(c->args, of_restore, &chosen)) {
+        return dr_cli_rollback(c, exit_out, err);
+    }
+    if (has_any(c->args, of_rollback, &other)) {
+        return dr_fail(err, DR_USAGE, "--%s is for a rollback, and cannot be used with --%s", other,
+                       chosen);
+    }
+    c->command = dr_command_find((const char *[]){"restore"}, 1, &used);
+    return c->command->action(c, exit_out, err);
 }

@@ -74,7 +74,12 @@ static enum dr_code prepare(struct dr_cli *c, json_t *job, const char *name,
     if (rc == DR_OK && needs_catalog(out->job)) {
         rc = dr_cli_open_catalog(c, c->is_dry_run || c->command->action == dr_cli_plan, err);
     }
+    if (rc == DR_OK && out->request->source_op != 0) {
+        rc = dr_cli_queue(c, true, err);
+    }
     if (rc == DR_OK) {
+        out->request->is_dry_run =
+            c->is_dry_run || (c->command->action == dr_cli_plan && !dr_args_has(c->args, "save"));
         rc = dr_job_plan(&c->config.rules, &c->context, out, &c->place, err);
     }
     if (rc == DR_OK) {
@@ -372,6 +377,7 @@ static enum dr_code try_job(struct dr_cli *c, json_t *job, const char *name, int
         rc = dr_cli_rehearse(c, &p, exit_out, err);
     } else if (rc == DR_OK) {
         rc = show_dry_run(c, &p, begin, err);
+        *exit_out = dr_plan_is_incomplete(p.plan) ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
     }
     dr_prepared_fini(&p);
     return rc;

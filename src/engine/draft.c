@@ -148,3 +148,48 @@ enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *gi
     }
     return rc;
 }
+
+/* ---- DR_OPTIONS_FIT ---- */
+
+static const struct fit_option {
+    const char *name, *key;
+    const char *pair; /* how its value is written; NULL: a name alone */
+} fit_options[] = {
+    {"drop-column", "drop_column", NULL},          {"convert-column", "convert_column", NULL},
+    {"rename-column", "rename_column", "OLD=NEW"}, {"fill-column", "fill_column", "COLUMN=VALUE"},
+    {"rename-table", "rename_table", "OLD=NEW"},
+};
+
+static enum dr_code add_value(json_t *values, const struct fit_option *o, const char *text,
+                              struct dr_err *err)
+{
+    const size_t name_bytes = o->pair == NULL ? strlen(text) : strcspn(text, "=");
+    const bool may_be_empty = strcmp(o->key, "fill_column") == 0;
+    if (name_bytes == 0 || (o->pair != NULL && (text[name_bytes] == '\0' ||
+                                                (text[name_bytes + 1] == '\0' && !may_be_empty)))) {
+        return dr_fail(err, DR_USAGE, "--%s: expected %s", o->name,
+                       o->pair != NULL ? o->pair : "the name of a column");
+    }
+    int bad = o->pair == NULL ? json_array_append_new(values, json_string(text))
+                              : json_object_setn_new(values, text, name_bytes,
+                                                     json_string(text + name_bytes + 1));
+    return bad == 0 ? DR_OK : dr_fail(err, DR_USAGE, "--%s: is not valid UTF-8", o->name);
+}
+
+enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof fit_options / sizeof fit_options[0]; i++) {
+        const struct fit_option *o = &fit_options[i];
+        const json_t *texts = json_object_get(given, o->name);
+        if (texts == NULL) {
+            continue;
+        }
+        json_t *values = o->pair == NULL ? json_array() : json_object();
+        rc = json_object_set_new(fit, o->key, values) == 0 ? DR_OK : dr_fail_nomem(err);
+        for (size_t n = 0; rc == DR_OK && n < json_array_size(texts); n++) {
+            rc = add_value(values, o, json_string_value(json_array_get(texts, n)), err);
+        }
+    }
+    return rc;
+}

@@ -21,5 +21,7 @@ DR_MUST enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, con
 /* Copies the value of every given option that names a key into the job. */
 DR_MUST enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *given,
                                        json_t *job, struct dr_err *err);
+/* Fills the object `fit` (see dr_fit_check) from the given DR_OPTIONS_FIT. */
+DR_MUST enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err);
 
 #endif

@@ -76,10 +76,11 @@ struct dr_form {
     const char *summary; /* one line, no full stop */
     const char *help;
     const struct dr_option *options;
-    const char *name_key; /* the job's key for a NAME after the command; NULL: it takes none */
-    const char *title;    /* announces the start and end of a run under this name; may be NULL */
-    bool reads_config;    /* --config names a file for `finish`, in place of the required options */
-    bool is_detached;     /* with --server, prints the operation's number instead of following it */
+    const char *name_key;  /* the job's key for a NAME after the command; NULL: it takes none */
+    const char *name_word; /* what the help calls it instead of NAME, or NULL */
+    const char *title;     /* announces the start and end of a run under this name; may be NULL */
+    bool reads_config; /* --config names a file for `finish`, in place of the required options */
+    bool is_detached;  /* with --server, prints the operation's number instead of following it */
     /* Does what the table cannot express. It may also change the job's kind. May be NULL. */
     enum dr_code (*finish)(struct dr_draft *draft, struct dr_err *err);
     const struct dr_form_route *route; /* may be NULL */

@@ -54,6 +54,29 @@
      .type = DR_OPT_TEXT}, \
     {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", .type = DR_OPT_TEXT}
 
+/* How archived rows fit today's tables; see dr_draft_fit. */
+#define DR_OPTIONS_FIT \
+    {"drop-column", "COLUMN", "leave out an archived column that is gone", .type = DR_OPT_TEXT, \
+     .is_many = true}, \
+    {"rename-column", "OLD=NEW", "put an archived column into one of another name", \
+     .type = DR_OPT_TEXT, .is_many = true}, \
+    {"convert-column", "COLUMN", "accept the values as the column's new type stores them", \
+     .type = DR_OPT_TEXT, .is_many = true}, \
+    {"fill-column", "COLUMN=VALUE", "give a new column this value", .type = DR_OPT_TEXT, \
+     .is_many = true}, \
+    {"rename-table", "OLD=NEW", "put the rows of an archived table into one of another name", \
+     .type = DR_OPT_TEXT, .is_many = true}
+
+/* What a restore takes, and where it goes. */
+#define DR_OPTIONS_RESTORE \
+    {"table", "NAME", "restore only from this table or collection", DR_OPT_TEXT, .key = "table"}, \
+    {"filter", "JSON", "restore only the rows that match, such as {\"status\": \"closed\"}", \
+     DR_OPT_JSON, .key = "filter"}, \
+    {"key", "KEY", "restore only the row with this key; may be repeated, and - reads a list", \
+     DR_OPT_NAME, .key = "keys", .is_many = true}, \
+    {"into", "TABLE", "restore into this table or collection, which is created if missing", \
+     DR_OPT_TEXT, .key = "into"}
+
 /* What every kind that erases has. */
 #define DR_OPTIONS_ERASE \
     DR_OPTIONS_REPORT, \

@@ -13,16 +13,19 @@
 
 struct dr_catalog_port;
 struct dr_lease;
+struct dr_queue;
 struct dr_step_env;
 struct dr_step_report;
 
 /* What the process lends to surveys and runners. The engine only passes it on. */
 struct dr_context {
     const struct dr_catalog_port *catalog; /* NULL: this process has none */
+    struct dr_queue *queue;                /* NULL while it is not open */
 };
 
 struct dr_runner {
     const char *name;
+    bool obeys_choice; /* its undo can serve a restore (undo/choice.h) */
     /* Borrows `context` (may be NULL) and `store` (NULL for the URL "NAME:") until close. */
     enum dr_code (*open)(const struct dr_context *context, struct dr_store *store, void **impl_out,
                          struct dr_err *err);

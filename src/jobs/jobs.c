@@ -8,7 +8,8 @@
     X(dr_redis_stats_kind)                                                                         \
     X(dr_sql_purge_kind)                                                                           \
     X(dr_sql_family_kind)                                                                          \
-    X(dr_mongodb_drop_kind)
+    X(dr_mongodb_drop_kind)                                                                        \
+    X(dr_archive_restore_kind)
 
 #define DECLARE(kind) extern const struct dr_kind kind;
 #define ADDRESS(kind) &(kind),

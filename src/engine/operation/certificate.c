@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Stores certificates and shows them. No state. */
+/* Stores certificates and shows them. Only the owner of the data folder changes them. */
 #include "engine/operation/certificate.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -13,6 +14,8 @@
 #include "engine/plan/columns.h"
 
 enum { WORD_BYTES = 64, LABEL_WIDTH = 22 };
+
+static pthread_mutex_t changing = PTHREAD_MUTEX_INITIALIZER;
 
 static const char *folder_of(const char *data_dir, char path[PATH_MAX])
 {
@@ -86,6 +89,7 @@ static const char *meaning_of(const char *key)
         {"orphans", "rows that still refer to a deleted row"},
         {"selected_later", "rows that began to match after the start; they stay"},
         {"deleted", "rows in all tables"},
+        {"amended", "rows have been restored from the archive since"},
     };
     for (size_t i = 0; i < sizeof meanings / sizeof meanings[0]; i++) {
         if (strcmp(key, meanings[i][0]) == 0) {
@@ -106,6 +110,18 @@ static void add_table(struct dr_str *out, const json_t *rows)
     dr_str_add(out, "</table>");
 }
 
+static const char *verdict_of(const json_t *facts)
+{
+    if (json_is_true(json_object_get(facts, "amended"))) {
+        return "AMENDED. The rows counted below were deleted, but those listed under Restores have "
+               "been put back or copied since. They are not gone.";
+    }
+    return json_is_true(json_object_get(facts, "verified"))
+               ? "Verified. The rows counted below were deleted, and a check afterwards found no "
+                 "remaining rows or orphans."
+               : "NOT VERIFIED. The check afterwards found remaining rows or orphans.";
+}
+
 void dr_certificate_page(const json_t *facts, struct dr_str *out)
 {
     char word[WORD_BYTES];
@@ -124,11 +140,7 @@ void dr_certificate_page(const json_t *facts, struct dr_str *out)
                     "td,th{border-bottom:1px solid #bbb;text-align:right}\n"
                     "tr>:first-child{text-align:left}\n"
                     "</style>\n<h1>Certificate of deletion</h1>\n");
-    add_element(out, "p",
-                json_is_true(json_object_get(facts, "verified"))
-                    ? "Verified. The rows counted below were deleted, and a check afterwards found "
-                      "no remaining rows or orphans."
-                    : "NOT VERIFIED. The check afterwards found remaining rows or orphans.");
+    add_element(out, "p", verdict_of(facts));
     dr_str_add(out, "\n<dl>\n");
     json_object_foreach((json_t *)facts, key, value)
     {
@@ -180,7 +192,39 @@ enum dr_code dr_certificate_read(const char *data_dir, int64_t op_id, json_t **o
     return dr_json_load(path, out, err);
 }
 
-enum dr_code dr_certificate_withdraw(const char *data_dir, int64_t op_id, struct dr_err *err)
+static bool add_restore(json_t *facts, json_t *entry, bool is_copy)
+{
+    const json_t *operation = json_object_get(entry, "operation");
+    int bad = json_object_set_new(facts, "amended", json_true());
+    bad |= is_copy ? 0 : json_object_set_new(facts, "verified", json_false());
+    if (!json_is_array(json_object_get(facts, "restores"))) {
+        bad |= json_object_set_new(facts, "restores", json_array());
+    }
+    json_t *list = json_object_get(facts, "restores");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (json_equal(json_object_get(json_array_get(list, i), "operation"), operation)) {
+            return (bad | json_array_set(list, i, entry)) == 0;
+        }
+    }
+    return (bad | json_array_append(list, entry)) == 0;
+}
+
+enum dr_code dr_certificate_amend(const char *data_dir, int64_t op_id, json_t *entry, bool is_copy,
+                                  struct dr_err *err)
+{
+    json_t *facts = NULL;
+    (void)pthread_mutex_lock(&changing);
+    enum dr_code rc = dr_certificate_read(data_dir, op_id, &facts, err);
+    if (rc == DR_OK && facts != NULL) {
+        rc = add_restore(facts, entry, is_copy) ? dr_certificate_write(data_dir, op_id, facts, err)
+                                                : dr_fail_nomem(err);
+    }
+    (void)pthread_mutex_unlock(&changing);
+    json_decref(facts);
+    return rc;
+}
+
+static enum dr_code remove_files(const char *data_dir, int64_t op_id, struct dr_err *err)
 {
     static const char *const types[] = {"json", "html"};
     char path[PATH_MAX];
@@ -190,6 +234,14 @@ enum dr_code dr_certificate_withdraw(const char *data_dir, int64_t op_id, struct
         }
     }
     return access(folder_of(data_dir, path), F_OK) == 0 ? dr_dir_sync(path, err) : DR_OK;
+}
+
+enum dr_code dr_certificate_withdraw(const char *data_dir, int64_t op_id, struct dr_err *err)
+{
+    (void)pthread_mutex_lock(&changing);
+    enum dr_code rc = remove_files(data_dir, op_id, err);
+    (void)pthread_mutex_unlock(&changing);
+    return rc;
 }
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)

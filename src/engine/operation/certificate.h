@@ -17,6 +17,11 @@ DR_MUST enum dr_code dr_certificate_read(const char *data_dir, int64_t op_id, js
 /* Removes it, if there is one: a rollback makes it untrue. */
 DR_MUST enum dr_code dr_certificate_withdraw(const char *data_dir, int64_t op_id,
                                              struct dr_err *err);
+/* Records a restore in the list "restores", if there is a certificate. `entry` is a flat object,
+ * and replaces the one with the same "operation". Unless the rows were only copied elsewhere, the
+ * certificate no longer says "verified". Durable. */
+DR_MUST enum dr_code dr_certificate_amend(const char *data_dir, int64_t op_id, json_t *entry,
+                                          bool is_copy, struct dr_err *err);
 /* An HTML page to print. It has no script and loads nothing. */
 void dr_certificate_page(const json_t *facts, struct dr_str *out);
 /* The facts and the path of the page, for a terminal. False if there is no certificate. */

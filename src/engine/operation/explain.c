@@ -248,11 +248,12 @@ static void tell_undo(struct telling *t)
     const struct dr_op *op = t->op;
     char when[TEXT_BYTES];
     if (dr_op_is_incomplete(op)) {
-        dr_str_add(t->out, "The rollback has ended, but ");
+        dr_str_add(t->out, op->source_op != 0 ? "The restore has ended, but "
+                                              : "The rollback has ended, but ");
         dr_show_incomplete(op, t->out);
         dr_str_addc(t->out, '\n');
     }
-    if (op->wish == DR_WISH_ROLLBACK) {
+    if (op->wish == DR_WISH_ROLLBACK || op->source_op != 0) {
         return;
     }
     if (op->is_past_no_return) {

@@ -121,17 +121,19 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
 {
     char shown[URL_BYTES];
     *place_out = DR_AT_STORE;
-    enum dr_code rc =
-        dr_session_open(context, p->request->kind->runner, p->request->store_url, &p->session, err);
+    const struct dr_kind *kind = p->request->kind;
+    enum dr_code rc = kind->locate == NULL ? DR_OK : kind->locate(p->request, context, err);
+    if (rc == DR_OK) {
+        rc = dr_session_open(context, kind->runner, p->request->store_url, &p->session, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
     rc = survey(p, err);
-    if (rc != DR_OK) {
+    if (rc != DR_OK && kind->locate == NULL) {
         dr_wrap(err, "survey of %s", dr_url_redact(p->request->store_url, shown, sizeof shown));
-        return rc;
     }
-    if (p->session.store != NULL) {
+    if (rc == DR_OK && p->session.store != NULL) {
         rc = dr_store_identify(p->session.store, NULL, &p->identity, err);
     }
     if (rc != DR_OK) {
@@ -360,6 +362,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .is_atomic = dr_plan_is_atomic(p->plan),
         .give_up_s = dr_plan_give_up_s(p->plan),
         .no_return_from = is_irreversible ? 0 : dr_plan_no_return(p->plan),
+        .source_op = r->source_op,
         .by = put->by,
         .idempotency_key = put->key,
     };

@@ -68,10 +68,12 @@ const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_
 {
     char a[COUNT_BYTES];
     char b[COUNT_BYTES];
-    int length = snprintf(buf, DR_SHOW_COUNTS_BYTES, "%s put back, %s conflict%s",
-                          dr_human_count(op->items_undone, a, sizeof a),
-                          dr_human_count(op->items_conflict, b, sizeof b),
-                          op->items_conflict == 1 ? "" : "s");
+    const bool is_restore = op->source_op != 0; /* what it has put back is its `done` */
+    int length =
+        snprintf(buf, DR_SHOW_COUNTS_BYTES, "%s%s%s conflict%s",
+                 is_restore ? "" : dr_human_count(op->items_undone, a, sizeof a),
+                 is_restore ? "" : " put back, ", dr_human_count(op->items_conflict, b, sizeof b),
+                 op->items_conflict == 1 ? "" : "s");
     if (op->items_misfit + op->items_damaged > 0) {
         (void)snprintf(buf + length, DR_SHOW_COUNTS_BYTES - (size_t)length,
                        ", %s misfit%s, %s damaged", dr_human_count(op->items_misfit, a, sizeof a),
@@ -84,6 +86,7 @@ const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_
 void dr_show_incomplete(const struct dr_op *op, struct dr_str *out)
 {
     const long long id = (long long)op->id;
+    const long long source = op->source_op != 0 ? (long long)op->source_op : id;
     if (op->is_archive_expired) {
         dr_str_add(out, "not everything was put back, and the archive has expired");
         return;
@@ -94,9 +97,13 @@ void dr_show_incomplete(const struct dr_op *op, struct dr_str *out)
     }
     if (op->items_damaged > 0) {
         dr_str_addf(out, "Copy the files that drover archive verify %lld names from a backup. ",
-                    id);
+                    source);
     }
-    dr_str_addf(out, "Then: drover rollback %lld", id);
+    if (op->source_op != 0) {
+        dr_str_addf(out, "Then run drover restore %lld again", source);
+    } else {
+        dr_str_addf(out, "Then: drover rollback %lld", id);
+    }
 }
 
 void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *total_out)
@@ -105,6 +112,7 @@ void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *t
                    op->status == DR_O_ROLLBACK_BLOCKED;
     *done_out = is_undo ? op->items_undone + dr_show_not_restored(op) : op->items_done;
     *total_out = is_undo ? op->items_done : op->items_estimated;
+    *done_out += op->source_op != 0 ? dr_show_not_restored(op) : 0;
     if (op->is_atomic &&
         is_undo) { /* a rollback drops copies instead of restoring items, so count steps */
         *done_out = op->count[DR_S_UNDONE];
@@ -298,6 +306,10 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
     dr_str_addf(out, "created:   %s\n", dr_show_when(op->created_at, when, sizeof when));
     dr_str_addf(out, "started:   %s\n", dr_show_when(op->started_at, when, sizeof when));
     dr_str_addf(out, "ended:     %s\n", dr_show_when(op->ended_at, when, sizeof when));
+    if (op->source_op != 0) {
+        dr_str_add(out, "undo:      none: it is a restore\n");
+        return;
+    }
     if (op->is_past_no_return) {
         dr_str_add(out, "undo:      none: it is past the point of no return\n");
         return;

@@ -49,6 +49,7 @@ struct dr_plan {
     bool is_upper_bound; /* estimates mean "at most": nothing can be counted beforehand */
     bool is_shared;      /* estimates of steps mean "about": only their sum was counted */
     bool is_atomic; /* a failing step rolls everything back, by commands and without an archive */
+    bool is_incomplete;    /* a dry run has found items that would not come back */
     uint32_t give_up_s;    /* how long a step may fail; 0: for ever */
     const char *selection; /* text that steps refer to, so that the hash must cover it */
     const char *about;     /* lines printed before the collections */

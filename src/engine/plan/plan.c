@@ -157,6 +157,11 @@ bool dr_plan_is_atomic(const struct dr_plan *p)
     return p->is_atomic;
 }
 
+bool dr_plan_is_incomplete(const struct dr_plan *p)
+{
+    return p->is_incomplete;
+}
+
 uint32_t dr_plan_give_up_s(const struct dr_plan *p)
 {
     return p->give_up_s;

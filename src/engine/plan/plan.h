@@ -86,6 +86,8 @@ bool dr_plan_is_irreversible(const struct dr_plan *p);
 int64_t dr_plan_no_return(const struct dr_plan *p); /* first step number without undo; 0: none */
 /* Whether a failed step rolls the whole operation back. */
 bool dr_plan_is_atomic(const struct dr_plan *p);
+/* Whether the dry run of a restore has found misfits or damage. */
+bool dr_plan_is_incomplete(const struct dr_plan *p);
 /* Seconds for which a failing step is retried; 0: for ever. */
 uint32_t dr_plan_give_up_s(const struct dr_plan *p);
 uint32_t dr_plan_part_count(const struct dr_plan *p);

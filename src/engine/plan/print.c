@@ -188,6 +188,10 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
         add_atomic_undo(p, out);
         return;
     }
+    if (p->request->source_op != 0) {
+        dr_str_add(out, "undo: none; nothing is overwritten or deleted\n");
+        return;
+    }
     if (p->request->irreversible) {
         dr_str_addf(out, "IRREVERSIBLE: point of no return is step %" PRId64 "%s\n", p->no_return,
                     p->no_return > 1 && p->no_return_kind == DR_STEP_COMMAND

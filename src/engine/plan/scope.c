@@ -115,7 +115,7 @@ static void add_schedule(struct dr_plan *p)
         add_hold(p, start);
     } else if (r->irreversible) {
         dr_plan_add_scope(p, "archive", "none; what is erased cannot be put back");
-    } else if (r->archive_days > 0) {
+    } else if (r->archive_days > 0 && r->source_op == 0) {
         add_period(p, "archive", "kept", start, (uint64_t)r->archive_days * DR_DAY_MS,
                    " or later (counted from the end of the run)");
     }

@@ -86,7 +86,7 @@ static bool is_store_url(const char *url)
 static void read_store(struct dr_jr *jr, struct dr_request *r)
 {
     const char *url = NULL;
-    if (!dr_jr_string(jr, "store", true, &url)) {
+    if (!dr_jr_string(jr, "store", r->kind->locate == NULL, &url)) {
         return;
     }
     if (!is_store_url(url)) { /* not shown: what was meant to be a URL may hold a password */

@@ -47,15 +47,17 @@ enum dr_code dr_step_open_reader(const struct dr_step_run *run, struct dr_archiv
     return rc;
 }
 
-enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
-                                struct dr_batch *batch, struct dr_err *err)
+enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64_t n,
+                                const struct dr_chosen_frame *chosen, struct dr_batch *batch,
+                                struct dr_err *err)
 {
     const struct dr_archive_item *item = NULL;
     uint64_t count = 0;
     dr_batch_reset(batch);
     enum dr_code rc = dr_archive_read(reader, n, &item, &count, err);
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
-        if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_step_is_part(reader)) {
+        if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_step_is_part(reader) &&
+            (chosen == NULL || dr_choice_has_item(chosen, i))) {
             rc = dr_batch_add(batch, item[i].key, item[i].key_len, item[i].value, item[i].value_len,
                               err);
         }
@@ -65,6 +67,12 @@ enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
         rc = batch->schema == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     return rc;
+}
+
+enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
+                                struct dr_batch *batch, struct dr_err *err)
+{
+    return dr_step_load_items(reader, n, NULL, batch, err);
 }
 
 /* Fills run->items from the environment's batch. An item's outcome is what its mark says. */

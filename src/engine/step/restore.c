@@ -67,9 +67,37 @@ static enum dr_code show_restored_frames(struct dr_step_run *run, struct dr_err 
     return rc;
 }
 
+/* A restore never overwrites, whatever the purge's spec allowed. To an SQL store, a range without a
+ * selection means that all parents come back too. */
+static enum dr_code aim_range(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_choice *choice = run->env->undo->choice;
+    const struct dr_aim *aim = &choice->aim;
+    struct dr_range *range = &run->spec.range;
+    const char *name = range->collection;
+    const size_t schema_bytes = strcspn(name, ".");
+    if (dr_step_is_key_store(run)) {
+        range->spec = NULL;
+        return DR_OK;
+    }
+    range->spec = range->spec == NULL && choice->is_partial ? "{}" : range->spec;
+    range->node = aim->node != NULL ? aim->node : range->node;
+    range->collection = dr_arena_printf(
+        run->arena, "%.*s.%s", (int)(aim->schema != NULL ? strlen(aim->schema) : schema_bytes),
+        aim->schema != NULL ? aim->schema : name,
+        aim->table != NULL ? aim->table : name + schema_bytes + (name[schema_bytes] == '.'));
+    return range->collection == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static bool is_partial(const struct dr_step_run *run)
+{
+    return run->env->undo->choice != NULL && run->env->undo->choice->is_partial;
+}
+
 static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
+    const struct dr_choice *choice = run->env->undo->choice;
     enum dr_code rc = dr_step_parse(run, err);
     if (rc == DR_OK && !run->spec.with_archive) {
         rc = dr_fail(err, DR_REFUSED, "step %" PRId64 " kept no archive", l->step_id);
@@ -77,9 +105,12 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     if (rc == DR_OK) {
         rc = dr_step_open_reader(run, &run->reader, err);
     }
+    if (rc == DR_OK && choice != NULL) {
+        rc = aim_range(run, err);
+    }
     if (rc == DR_OK && dr_archive_frame_count(run->reader) > 0) {
-        rc = check_layout(run, err);
-        if (rc == DR_OK) {
+        rc = choice != NULL && choice->aim.is_copy ? DR_OK : check_layout(run, err);
+        if (rc == DR_OK && !is_partial(run)) {
             rc = resolve_last_frames(run, err);
         }
     }
@@ -209,10 +240,25 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
                                                              : count_rejects(run, n, c, err);
 }
 
+static enum dr_code load_chosen(struct dr_step_run *run, uint64_t n, struct dr_err *err)
+{
+    static const struct dr_chosen_frame none;
+    const struct dr_undo *undo = run->env->undo;
+    if (!is_partial(run) || undo->restore.mode == DR_RESTORE_COMPARE) {
+        return dr_step_load_frame(run->reader, n, run->env->batch, err);
+    }
+    const struct dr_chosen_frame *chosen = dr_choice_frame(undo->choice, run->lease->step_id, n);
+    dr_batch_reset(run->env->batch);
+    return chosen == NULL && !undo->choice->minds_damage
+               ? DR_OK
+               : dr_step_load_items(run->reader, n, chosen != NULL ? chosen : &none,
+                                    run->env->batch, err);
+}
+
 static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_step_report *report, struct dr_err *err)
 {
-    enum dr_code rc = dr_step_load_frame(run->reader, n, run->env->batch, err);
+    enum dr_code rc = load_chosen(run, n, err);
     if (rc == DR_CORRUPT) {
         const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
         c->fate[DR_FATE_DAMAGED] = frame.count > 0 ? frame.count - frame.stayed : 1;
@@ -259,8 +305,11 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
     }
     enum dr_code rc = restore_frame(run, frames - 1 - m->undo_position, &c, report, err);
     struct dr_progress_mark next = *m;
+    if (is_partial(run)) { /* what the step has erased says nothing about the chosen items */
+        next.done = UINT64_MAX;
+    }
     add_counts(&next, &c);
-    if (rc == DR_OK && next.undo_position == frames) {
+    if (rc == DR_OK && next.undo_position == frames && !is_partial(run)) {
         count_lost(run, &next);
     }
     if (rc == DR_OK) {
@@ -270,6 +319,7 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
         dr_undo_discard(undo);
         return rc;
     }
+    next.done = m->done;
     *m = next;
     report->is_done = m->undo_position == frames;
     undo->written += c.written;

@@ -41,10 +41,11 @@ struct dr_step_env {
 };
 
 struct dr_step_report {
-    bool is_done;   /* nothing of the step is left */
-    bool is_full;   /* the budget limited the batch, even if `read` stayed below it */
-    uint64_t items; /* erased or put back by this batch */
-    uint64_t read;  /* items looked at */
+    bool is_done;    /* nothing of the step is left */
+    bool is_full;    /* the budget limited the batch, even if `read` stayed below it */
+    bool is_restore; /* a step that is not an undo has put items back */
+    uint64_t items;  /* erased or put back by this batch */
+    uint64_t read;   /* items looked at */
     uint64_t bytes;
     uint64_t late;               /* verify: matches written behind the walk, left to the next run */
     uint32_t pass;               /* erase: the pass that this batch belongs to */

@@ -123,5 +123,9 @@ DR_MUST enum dr_code dr_step_resolve_frame(struct dr_step_run *run,
  */
 DR_MUST enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
                                         struct dr_batch *batch, struct dr_err *err);
+/* The same with only the chosen items; all if `chosen` is NULL. */
+DR_MUST enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64_t n,
+                                        const struct dr_chosen_frame *chosen,
+                                        struct dr_batch *batch, struct dr_err *err);
 
 #endif

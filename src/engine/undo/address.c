@@ -143,7 +143,7 @@ enum dr_code dr_address_check_login(const struct dr_op *op, struct dr_err *err)
 /* An address may have been given to another cluster since. */
 static bool open_member(const struct dr_context *context, const struct dr_lease *l,
                         const struct dr_store_identity *planned, struct dr_url_part host,
-                        struct dr_session *out)
+                        struct dr_session *out, char url_out[DR_URL_BYTES])
 {
     const char *own = l->store_url;
     const struct dr_url_part hosts = dr_url_split(own, true).hosts;
@@ -156,6 +156,7 @@ static bool open_member(const struct dr_context *context, const struct dr_lease 
                             hosts.at + hosts.len);
     bool is_open = url != NULL && dr_session_open(context, dr_runner_find(own, l->query), url, out,
                                                   &ignored) == DR_OK;
+    dr_copy_text(url_out, DR_URL_BYTES, is_open ? url : "");
     dr_free(url);
     if (is_open && (dr_store_identify(out->store, NULL, &found, &ignored) != DR_OK ||
                     !dr_address_shares_word(planned->database, found.database))) {
@@ -173,9 +174,12 @@ static bool is_answering(struct dr_store *store)
     return dr_store_identify(store, NULL, &found, &ignored) != DR_UNREACHABLE;
 }
 
-enum dr_code dr_address_open(struct dr_queue *q, const struct dr_context *context,
-                             const struct dr_lease *l, struct dr_session *out, struct dr_err *err)
+/* Writes `url_out`, which may be NULL, only if another member answers instead. */
+static enum dr_code open_any(struct dr_queue *q, const struct dr_context *context,
+                             const struct dr_lease *l, struct dr_session *out, char *url_out,
+                             struct dr_err *err)
 {
+    char url[DR_URL_BYTES];
     struct dr_undo_facts facts;
     struct dr_err ignored = {0};
     enum dr_code rc =
@@ -190,12 +194,30 @@ enum dr_code dr_address_open(struct dr_queue *q, const struct dr_context *contex
     }
     for (struct dr_url_part hosts = words_of(facts.store.hosts); hosts.at != NULL;) {
         struct dr_session member = {0};
-        if (open_member(context, l, &facts.store, dr_url_next(&hosts, ' '), &member)) {
+        if (open_member(context, l, &facts.store, dr_url_next(&hosts, ' '), &member, url)) {
+            if (url_out != NULL) {
+                dr_copy_text(url_out, DR_URL_BYTES, url);
+            }
             dr_session_close(out);
             *out = member;
             dr_err_clear(err);
             return DR_OK;
         }
     }
+    return rc;
+}
+
+enum dr_code dr_address_open(struct dr_queue *q, const struct dr_context *context,
+                             const struct dr_lease *l, struct dr_session *out, struct dr_err *err)
+{
+    return open_any(q, context, l, out, NULL, err);
+}
+
+enum dr_code dr_address_find(struct dr_queue *q, struct dr_op *op, struct dr_err *err)
+{
+    const struct dr_lease l = {.op_id = op->id, .store_url = op->store_url};
+    struct dr_session session;
+    enum dr_code rc = open_any(q, NULL, &l, &session, op->store_url, err);
+    dr_session_close(&session);
     return rc;
 }

@@ -20,6 +20,8 @@ DR_MUST enum dr_code dr_address_check(const struct dr_op *op,
 DR_MUST enum dr_code dr_address_open(struct dr_queue *q, const struct dr_context *context,
                                      const struct dr_lease *l, struct dr_session *out,
                                      struct dr_err *err);
+/* Replaces op->store_url by that of another member in the same case. */
+DR_MUST enum dr_code dr_address_find(struct dr_queue *q, struct dr_op *op, struct dr_err *err);
 /* Fails if the store refuses an imported operation's URL, which has lost its password. A store that
  * does not answer passes, since a rollback waits for it. */
 DR_MUST enum dr_code dr_address_check_login(const struct dr_op *op, struct dr_err *err);

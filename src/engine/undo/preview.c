@@ -114,7 +114,10 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
     const struct dr_rollback *r = p->rollback;
     struct dr_step_run *run = NULL;
     struct dr_step_report report = {0};
+    const char *node =
+        r->choice != NULL && r->choice->aim.node != NULL ? r->choice->aim.node : l->node;
     enum dr_code rc = DR_OK;
+    l->has_new_url = l->has_new_url || r->choice != NULL;
     if (p->env.session.store == NULL) {
         rc = dr_address_open(r->queue, r->context, l, &p->env.session, err);
     }
@@ -126,7 +129,7 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
         rc = dr_step_begin(&p->env, l, &run, err);
     }
     while (rc == DR_OK && !report.is_done) {
-        rc = await_health(p, l->node, err);
+        rc = await_health(p, node, err);
         if (rc == DR_OK) {
             rc = dr_step_batch(run, &p->budget, &report, err);
         }
@@ -151,6 +154,7 @@ static enum dr_code try_steps(struct preview *p, struct dr_err *err)
         rc = dr_queue_peek_undo(r->queue, &r->op, after, &lease, err);
         after = lease.step_id;
         if (rc == DR_OK && after != 0 && lease.rollback_query != NULL &&
+            (r->choice == NULL || dr_choice_has_step(r->choice, after)) &&
             !(is_comparing && is_compared(p, &lease))) {
             rc = try_step(p, &lease, err);
         }
@@ -167,7 +171,7 @@ static enum dr_code prepare(struct preview *p, struct dr_err *err)
         p->undo.restore.differences == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_queue_check_rollback(r->queue, r->op.id, err);
+    enum dr_code rc = r->choice != NULL ? DR_OK : dr_queue_check_rollback(r->queue, r->op.id, err);
     if (rc == DR_OK) {
         rc = dr_steer_read_tuning(r->queue, r->op.id, &tuning, err);
     }
@@ -176,6 +180,9 @@ static enum dr_code prepare(struct preview *p, struct dr_err *err)
                                        .bytes_max = tuning.batch_bytes_max,
                                        .ms_max = tuning.batch_target_ms};
         rc = dr_each_step(r->queue, r->op.id, DR_S_COUNT, count_step, p, err);
+    }
+    if (r->choice != NULL) {
+        p->undo.creates_tables = r->choice->creates_tables;
     }
     if (rc == DR_OK) {
         rc = dr_layout_create(&p->env.layout, err);
@@ -228,6 +235,7 @@ enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mo
     struct preview p = {
         .rollback = r, .compared = json_object(), .causes = json_object(), .lines = json_array()};
     p.undo = (struct dr_undo){.restore = {.mode = mode, .fit = r->fit, .differences = json_array()},
+                              .choice = r->choice,
                               .data_dir = dr_queue_data_dir(r->queue),
                               .op_id = r->op.id,
                               .show = take_lines,

@@ -95,7 +95,7 @@ static const char *count_of(const json_t *object, const char *key, char buf[COUN
                           COUNT_BYTES);
 }
 
-void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
+void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
 {
     char a[COUNT_BYTES];
     char b[COUNT_BYTES];
@@ -104,10 +104,6 @@ void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
     const char *separator = "causes:    ";
     const char *cause;
     json_t *count;
-    dr_str_addf(out, "dry run of the rollback of operation %lld; nothing was written\n",
-                (long long)json_integer_value(json_object_get(preview, "operation")));
-    dr_rollback_print_differences(preview, true, out);
-    dr_str_addf(out, "steps:     %s to undo\n", count_of(preview, "steps", a));
     dr_str_addf(out, "restored:  %s, of which %s are missing now\n", count_of(items, "undone", a),
                 count_of(items, "missing", b));
     dr_str_addf(out, "conflicts: %s\n", count_of(items, "conflicts", a));
@@ -122,4 +118,14 @@ void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
         dr_str_addc(out, '\n');
         dr_conflicts_print_rows(json_object_get(preview, "not_restored"), ROWS_SHOWN, out);
     }
+}
+
+void dr_rollback_print_preview(const json_t *preview, struct dr_str *out)
+{
+    char steps[COUNT_BYTES];
+    dr_str_addf(out, "dry run of the rollback of operation %lld; nothing was written\n",
+                (long long)json_integer_value(json_object_get(preview, "operation")));
+    dr_rollback_print_differences(preview, true, out);
+    dr_str_addf(out, "steps:     %s to undo\n", count_of(preview, "steps", steps));
+    dr_rollback_print_counts(preview, out);
 }

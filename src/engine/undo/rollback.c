@@ -109,6 +109,12 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
     *r = (struct dr_rollback){
         .queue = q, .context = context, .op = *op, .to_step = request->to_step};
     *place_out = DR_AT_DATA;
+    if (op->source_op != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " is a restore, which cannot be rolled back; to delete "
+                       "what it has restored, run a new purge",
+                       op->id);
+    }
     enum dr_code rc = dr_queue_undo_facts(q, op->id, &facts, err);
     r->fit = facts.fit;
     if (rc == DR_OK) {

@@ -7,6 +7,7 @@
 #include "engine/operation/place.h"
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
+#include "engine/undo/choice.h"
 
 struct dr_rollback_request {
     const json_t *fit;     /* see dr_fit_check; may be NULL */
@@ -23,6 +24,7 @@ struct dr_rollback {
     int64_t to_step;
     json_t *fit; /* all options that apply, or NULL */
     bool has_new_fit, has_new_url;
+    const struct dr_choice *choice; /* for the preview of a restore; otherwise NULL */
 };
 
 /* Checks the request, and connects to a new URL. Changes nothing. Call dr_rollback_fini afterwards,
@@ -46,6 +48,8 @@ DR_MUST enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_re
                                          struct dr_err *err);
 /* One line for each of "differences", with the option that settles it. */
 void dr_rollback_print_differences(const json_t *preview, bool with_settled, struct dr_str *out);
+/* The four counts of a dry run, and what would not come back. */
+void dr_rollback_print_counts(const json_t *preview, struct dr_str *out);
 void dr_rollback_print_preview(const json_t *preview, struct dr_str *out);
 
 #endif

@@ -12,12 +12,14 @@
 
 #include "base/json.h"
 #include "base/str.h"
+#include "engine/undo/choice.h"
 #include "store/restore.h"
 
 struct dr_lease;
 
 struct dr_undo {
-    struct dr_restore restore; /* unless its mode is to write, no file may be changed either */
+    struct dr_restore restore;      /* unless its mode is to write, no file may be changed either */
+    const struct dr_choice *choice; /* NULL in a rollback */
     uint32_t round;
     bool is_repeat_possible; /* an earlier holder may have listed more than it had saved */
     const char *data_dir;

@@ -343,7 +343,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     uint64_t before = l->is_undo ? undone_before : done_before;
     uint64_t after = l->is_undo ? l->mark.undone : l->mark.done;
     uint64_t items = after > before ? after - before : 0; /* a failover can take some back */
-    dr_pool_count_batch(&w->pool->metrics, l, items, ms);
+    dr_pool_count_batch(&w->pool->metrics, l, report.is_restore, items, ms);
     dr_timeline_add(w->pool->config->timeline, dr_mono_now(),
                     (struct dr_timeline_batch){l->op_id, items, ms, rc == DR_OK && report.is_done});
     if (is_counted && rc == DR_UNKNOWN) {

@@ -217,8 +217,8 @@ struct pool_metrics {
     struct dr_metric *ends[DR_OUT_QUARANTINE + 1];
 };
 void dr_pool_metrics_init(struct pool_metrics *p, struct dr_metrics *m); /* m may be NULL */
-void dr_pool_count_batch(const struct pool_metrics *p, const struct dr_lease *l, uint64_t count,
-                         double ms);
+void dr_pool_count_batch(const struct pool_metrics *p, const struct dr_lease *l, bool is_restore,
+                         uint64_t count, double ms);
 void dr_pool_count_end(const struct pool_metrics *p, enum dr_outcome outcome);
 
 struct pool {

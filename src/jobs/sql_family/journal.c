@@ -94,7 +94,7 @@ static json_t *parse(struct fam_db *db, const char *text, size_t bytes)
 struct fam_entry fam_journal_read(struct fam_run *r, uint64_t n)
 {
     struct fam_db *db = &r->db;
-    struct fam_entry e = {0};
+    struct fam_entry e = {.number = n};
     if (fam_ok(db) && n >= dr_archive_frame_count(r->reader)) { /* appended since it was opened */
         fam_segment_read(r, FAM_ERASE, &r->reader);
     }

@@ -179,8 +179,8 @@ uint64_t fam_reference_hash(const struct fam_reference *ref, const struct dr_sql
 }
 
 /* A changed row depends only on the parents that its reset columns named. */
-static uint64_t parent_hash(struct fam_db *db, const struct fam_section *s,
-                            const struct fam_reference *ref, const struct dr_sql_row *row)
+uint64_t fam_parent_hash(struct fam_db *db, const struct fam_section *s,
+                         const struct fam_reference *ref, const struct dr_sql_row *row)
 {
     bool is_relevant = s->reset == NULL;
     for (uint32_t k = 0; !is_relevant && k < ref->columns.count; k++) {
@@ -252,12 +252,13 @@ static void find_parents_of(struct fam_restorer *x, const struct fam_section *s,
     struct dr_sql_place parent = {0};
     bool is_placed = false;
     for (size_t i = 0; fam_ok(db) && i < s->count; i++) {
-        uint64_t hash = parent_hash(db, s, ref, &s->row[i]);
+        uint64_t hash = fam_parent_hash(db, s, ref, &s->row[i]);
         if (is_known(x, hash)) {
             continue;
         }
         if (!is_placed) {
-            const struct dr_sql_shape shape = shape_of_parent(db, ref->link);
+            struct dr_sql_shape shape = shape_of_parent(db, ref->link);
+            shape.schema = x->schema != NULL ? x->schema : shape.schema;
             fam_exec(db, "SAVEPOINT parents");
             parent = fam_place(x, &shape);
             is_placed = true;
@@ -290,7 +291,7 @@ bool fam_is_orphan(struct fam_restorer *x, const struct fam_section *s, struct d
         return false;
     }
     for (const struct fam_reference *ref = s->parents; ref != NULL; ref = ref->next) {
-        uint64_t hash = parent_hash(x->db, s, ref, row);
+        uint64_t hash = fam_parent_hash(x->db, s, ref, row);
         uint64_t fate = hash == 0 ? 0 : fam_counts_get(&x->lost, hash);
         if (fate == 1 + DR_FATE_CONFLICT) {
             row->reject = (struct dr_reject){.cause = DR_REJECT_PARENT_CONFLICT,
@@ -316,7 +317,7 @@ bool fam_has_assumed_parent(struct fam_restorer *x, const struct fam_section *s,
 {
     for (const struct fam_reference *ref = s->parents; ref != NULL && x->assumed.count > 0;
          ref = ref->next) {
-        uint64_t hash = parent_hash(x->db, s, ref, row);
+        uint64_t hash = fam_parent_hash(x->db, s, ref, row);
         if (hash != 0 && fam_counts_get(&x->assumed, hash) > 0) {
             return true;
         }

@@ -50,12 +50,13 @@ static json_t *foreign_key_json(const struct fam_model *m, size_t i)
     json_t *to = key_names(&m->foreign_keys, i, FK_TO);
     const struct fam_table *parent = fam_table_known(m, schema, fam_cell(&v[FK_PARENT]));
     bool is_caseless = ignores_case(m, parent, to);
-    return json_pack("{s:o, s:o, s:b, s:b, s:b}", "child",
+    return json_pack("{s:o, s:o, s:b, s:b, s:b, s:b}", "child",
                      end_json(fam_cell(&v[FK_CHILD_SCHEMA]), fam_cell(&v[FK_CHILD]),
                               key_names(&m->foreign_keys, i, FK_FROM)),
                      "parent", end_json(schema, fam_cell(&v[FK_PARENT]), to), "enforced",
                      m->db->sql->engine != FAM_SQLITE, "purged", may_be_purged(m, parent),
-                     "ignores_case", is_caseless);
+                     "ignores_case", is_caseless, "resets",
+                     strncmp(fam_cell(&v[FK_RULE]), "SET ", strlen("SET ")) == 0);
 }
 
 /* `names` is one name, a list, or NULL for the key. A missing table gets the commonest key. */
@@ -89,6 +90,23 @@ static json_t *relation_json(struct fam_model *m, const json_t *relation)
         "ignores_case", is_caseless, "when", json_object_get(relation, "when"));
 }
 
+/* A relation's action also replaces that of a foreign key on the same columns. */
+static void set_resets(struct fam_db *db, json_t *links, const json_t *relation)
+{
+    const char *action = fam_string(relation, "on_delete");
+    const json_t *own = json_array_get(links, json_array_size(links) - 1);
+    json_t *resets = json_boolean(action != NULL && strcmp(action, "set null") == 0);
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        json_t *link = json_array_get(links, i);
+        if (link == own ||
+            (!json_is_object(json_object_get(link, "when")) &&
+             json_equal(json_object_get(link, "child"), json_object_get(own, "child")) &&
+             json_equal(json_object_get(link, "parent"), json_object_get(own, "parent")))) {
+            fam_have(db, json_object_set(link, "resets", resets) == 0);
+        }
+    }
+}
+
 json_t *fam_links_json(struct fam_model *m, const json_t *job)
 {
     const json_t *relations = json_object_get(job, "relations");
@@ -103,6 +121,7 @@ json_t *fam_links_json(struct fam_model *m, const json_t *job)
     }
     for (size_t i = 0; i < json_array_size(relations); i++) {
         dr_json_push(&links, relation_json(m, json_array_get(relations, i)));
+        set_resets(m->db, links, json_array_get(relations, i));
     }
     fam_have(m->db, links != NULL);
     return links;

@@ -189,8 +189,8 @@ const struct fam_layout *fam_layout_of(struct fam_model *m, struct fam_table *t,
 
 /* ---- links.c ---- */
 
-/* [{"child": END, "parent": END, "enforced", "purged", "ignores_case", "when"}], where END is
- * {"schema", "table", "columns"}. Release it with json_decref. */
+/* [{"child": END, "parent": END, "enforced", "purged", "ignores_case", "resets", "when"}], where
+ * END is {"schema", "table", "columns"}. Release it with json_decref. */
 json_t *fam_links_json(struct fam_model *m, const json_t *job);
 bool fam_end_is(const json_t *end, const char *schema, const char *table);
 /* Gives today's links the names that were archived, by the rollback's options. */

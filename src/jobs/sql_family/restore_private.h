@@ -22,6 +22,7 @@ struct fam_section {
     struct dr_sql_shape shape;
     struct dr_sql_row *row;
     size_t count;
+    uint64_t first_item; /* in its frame */
     const json_t *reset; /* NULL if deleted; else the SQL that each changed column was set to */
     bool is_joined;      /* deleted together with the section before */
     /* Set by fam_section_link. */
@@ -38,6 +39,7 @@ struct fam_restorer {
     struct fam_db *db;
     struct dr_sql_loader *loader;
     struct dr_restore restore;
+    const char *schema; /* replaces the archived ones, unless it is NULL */
     /* Is told each row that stays out. `marks` is borrowed; it has what the row added to `lost`. */
     void (*list)(void *arg, const struct fam_section *s, const struct dr_reject *reject,
                  json_t *marks);
@@ -86,6 +88,9 @@ void fam_follow_rename(struct fam_restorer *x, const struct dr_sql_shape *shape,
                        const json_t *archived);
 /* 0 if the row refers to nothing. */
 uint64_t fam_reference_hash(const struct fam_reference *ref, const struct dr_sql_row *row);
+/* The same for one of the section's `parents`, if the link applies to the row. */
+uint64_t fam_parent_hash(struct fam_db *db, const struct fam_section *s,
+                         const struct fam_reference *ref, const struct dr_sql_row *row);
 /* A hash of the row's key, or else of SQLite's rowid; 0 if it has neither. */
 uint64_t fam_row_identity(const struct fam_section *s, const struct dr_sql_row *row);
 /* Adds the section's rows to x->present. */
@@ -107,8 +112,6 @@ void fam_lose(struct fam_restorer *x, const struct fam_section *s, const struct 
 void fam_twins_set(struct fam_restorer *x, struct fam_section *s);
 /* Counts the rows without a key. */
 void fam_twins_add(struct fam_restorer *x, const struct fam_section *s, struct fam_counts *counts);
-/* Records in x->twins how many rows like these the table holds. */
-void fam_twins_survey(struct fam_restorer *x, struct fam_section *s);
 
 /* ---- resets.c ---- */
 

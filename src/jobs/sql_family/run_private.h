@@ -40,6 +40,7 @@ struct fam_entry {
     json_t *manifest; /* with the members of the frame's schema; release it with json_decref */
     const struct dr_archive_item *item; /* valid until the journal is read again */
     uint64_t item_count;
+    uint64_t number;
 };
 
 /* A round of the rollback. */
@@ -54,6 +55,18 @@ struct fam_walk {
     json_t *todays_links;                   /* for format 1, */
     struct fam_counts tables_met;           /* and the tables whose renaming they allow for */
     bool lacks_named_locks;
+    bool has_split_family; /* over several frames */
+};
+
+/* The rows of a restore, by their hashes; see choose.c. */
+struct fam_chosen {
+    bool is_ready;
+    struct fam_counts parents;  /* the values by which children refer to chosen rows */
+    struct fam_counts rows;     /* their identities, in tables that also have changed rows */
+    struct fam_counts needed;   /* other rows that they depend on */
+    struct fam_counts frames;   /* 1 + the number of each frame that has chosen rows */
+    struct fam_counts compared; /* tables */
+    uint64_t progress;          /* that the next frame of a pass must not exceed */
 };
 
 /* Why a batch stopped before its families were gone. */
@@ -90,6 +103,7 @@ struct fam_run {
     /* rollback */
     struct fam_walk walk;
     struct fam_restorer restorer;
+    struct fam_chosen chosen;
     /* verify */
     uint64_t present, matching;
 };
@@ -182,6 +196,28 @@ void fam_follow(struct fam_run *r, const struct fam_link *l, const char *conditi
 /* After the census: refuses a job whose rollback could not work, and rehearses it. Returns
  * {"warnings": [TEXT], "rehearsed": ROWS, "obstacle": TEXT}; release it with json_decref. */
 json_t *fam_promise(struct fam_run *r);
+
+/* ---- undo.c ---- */
+
+/* Calls `visit` for the readable frames, newest first, until it returns false. */
+void fam_each_frame(struct fam_run *r, bool (*visit)(struct fam_run *r, const struct fam_entry *e));
+/* All rows of a frame, linked. */
+struct fam_sections fam_frame_sections(struct fam_run *r, const struct fam_entry *e);
+
+/* ---- twins.c ---- */
+
+/* Sets r->restorer.twins before any row is put back, or to what a restore found at that time. */
+void fam_twins_find_left(struct fam_run *r);
+
+/* ---- choose.c ---- */
+
+/* Follows the undo's choice through the journal. Until then, all rows are chosen. */
+void fam_choose(struct fam_run *r);
+void fam_choose_fini(struct fam_chosen *c);
+bool fam_is_frame_chosen(const struct fam_run *r, uint64_t n);
+/* Leaves the chosen rows, under the names of their targets. In a dry run it also takes out those
+ * whose table is yet to be created, and returns their number. */
+uint64_t fam_choose_rows(struct fam_run *r, const struct fam_entry *e, struct fam_sections *all);
 
 /* ---- one batch of each step; they return whether the step is done ---- */
 

@@ -128,6 +128,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
 
 const struct dr_runner dr_sql_family_runner = {
     .name = "family",
+    .obeys_choice = true,
     .open = open_runner,
     .close = close_runner,
     .batch = run_batch,

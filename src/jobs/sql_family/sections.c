@@ -60,6 +60,7 @@ void fam_sections_fill(struct fam_db *db, struct fam_sections *all,
             break;
         }
         count -= s->count;
+        s->first_item = i == 0 ? 0 : s[-1].first_item + s[-1].count;
         s->row = fam_alloc(db, s->count, sizeof *s->row);
         for (size_t k = 0; s->row != NULL && fam_ok(db) && k < s->count; k++, item++) {
             db->rc = dr_sql_row_decode(&s->shape, item->value, item->value_len, db->arena,

@@ -3,8 +3,15 @@
  *
  * The loader writes a row until the table holds it `twins` times plus as often as the frame has it.
  * The twins are the rows that newer frames have put back, and those that a purge left when it ended
- * in the middle of a family. The latter are counted once, before the first row is put back. */
-#include "jobs/sql_family/restore_private.h"
+ * in the middle of a family. The latter are counted once, before the first row is put back.
+ * A rollback keeps them in the journal, and a restore in a file beside it. */
+#include "jobs/sql_family/run_private.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "engine/undo/conflicts.h"
 
 /* Rows that differ only in a column that has been dropped are identical now. */
 static uint64_t *hash_rows(struct fam_restorer *x, const struct fam_section *s)
@@ -43,7 +50,8 @@ void fam_twins_add(struct fam_restorer *x, const struct fam_section *s, struct f
     }
 }
 
-void fam_twins_survey(struct fam_restorer *x, struct fam_section *s)
+/* Records in x->twins how many rows like these the table holds. */
+static void survey_section(struct fam_restorer *x, struct fam_section *s)
 {
     const uint64_t *hash = hash_rows(x, s);
     if (hash == NULL) {
@@ -54,5 +62,68 @@ void fam_twins_survey(struct fam_restorer *x, struct fam_section *s)
         if (s->row[i].copies > 0) {
             fam_counts_set(x->db, &x->twins, hash[i], (uint64_t)s->row[i].copies);
         }
+    }
+}
+
+static bool survey_frame(struct fam_run *r, const struct fam_entry *e)
+{
+    if (fam_flag(json_object_get(e->manifest, "after"), "begun")) {
+        struct fam_sections all = fam_frame_sections(r, e);
+        r->walk.has_split_family = true;
+        fam_begin(&r->db);
+        for (size_t i = 0; i < all.count; i++) {
+            survey_section(&r->restorer, &all.at[i]);
+        }
+        fam_rollback(&r->db);
+    }
+    return true;
+}
+
+static const char *path_of(struct fam_run *r)
+{
+    char folder[PATH_MAX];
+    return fam_text(&r->db, "%stwins.json",
+                    dr_conflicts_folder(r->env->data_dir, r->lease->op_id, folder));
+}
+
+/* The file no longer counts once the purge has gone on. */
+static bool load_left(struct fam_run *r)
+{
+    json_t *saved = NULL;
+    if (fam_ok(&r->db) && access(path_of(r), F_OK) == 0) {
+        r->db.rc = dr_json_load(path_of(r), &saved, &r->db.err);
+    }
+    const bool is_valid = saved != NULL && fam_count(saved, "done") == (uint64_t)r->state.done &&
+                          fam_count(saved, "first") == (uint64_t)r->state.first_frame;
+    if (is_valid) {
+        fam_counts_from_json(&r->db, json_object_get(saved, "twins"), &r->restorer.twins);
+    }
+    json_decref(saved);
+    return is_valid;
+}
+
+static void save_left(struct fam_run *r)
+{
+    json_t *saved =
+        json_pack("{s:I, s:I, s:o}", "done", r->state.done, "first", r->state.first_frame, "twins",
+                  fam_counts_to_json(&r->restorer.twins));
+    char *text = saved == NULL ? NULL : dr_json_text(saved);
+    if (fam_have(&r->db, text != NULL) && fam_ok(&r->db)) {
+        r->db.rc = dr_file_replace(path_of(r), text, strlen(text), &r->db.err);
+    }
+    dr_free(text);
+    json_decref(saved);
+}
+
+void fam_twins_find_left(struct fam_run *r)
+{
+    const struct dr_undo *undo = r->env->undo;
+    if (load_left(r)) {
+        return;
+    }
+    fam_each_frame(r, survey_frame);
+    if (undo->choice != NULL && undo->restore.mode == DR_RESTORE_WRITE &&
+        r->walk.has_split_family) {
+        save_left(r);
     }
 }

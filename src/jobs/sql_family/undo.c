@@ -23,6 +23,11 @@ static bool is_writing(const struct fam_run *r)
     return r->env->undo->restore.mode == DR_RESTORE_WRITE;
 }
 
+static bool is_copying(const struct fam_run *r)
+{
+    return r->env->undo->choice != NULL && r->env->undo->choice->aim.is_copy;
+}
+
 /* ---- the list ---- */
 
 static void list_row(void *arg, const struct fam_section *s, const struct dr_reject *reject,
@@ -74,7 +79,7 @@ static const json_t *links_of(struct fam_run *r, const json_t *manifest)
     return links != NULL ? links : r->walk.todays_links;
 }
 
-static struct fam_sections sections_of(struct fam_run *r, const struct fam_entry *e)
+struct fam_sections fam_frame_sections(struct fam_run *r, const struct fam_entry *e)
 {
     struct fam_sections all = fam_sections_parse(&r->db, e->manifest);
     fam_sections_fill(&r->db, &all, e->item, e->item_count);
@@ -93,14 +98,19 @@ static struct fam_sections sections_of(struct fam_run *r, const struct fam_entry
     return all;
 }
 
+static struct fam_sections sections_of(struct fam_run *r, const struct fam_entry *e)
+{
+    struct fam_sections all = fam_frame_sections(r, e);
+    (void)fam_choose_rows(r, e, &all);
+    return all;
+}
+
 static bool has_flag(const struct fam_entry *e, const char *state, const char *flag)
 {
     return fam_flag(json_object_get(e->manifest, state), flag);
 }
 
-/* Calls `visit` for the readable frames, newest first, until it returns false. */
-static void each_frame(struct fam_run *r,
-                       bool (*visit)(struct fam_run *r, const struct fam_entry *e))
+void fam_each_frame(struct fam_run *r, bool (*visit)(struct fam_run *r, const struct fam_entry *e))
 {
     bool is_wanted = true;
     for (uint64_t n = r->frame_count;
@@ -125,19 +135,6 @@ static bool compare_frame(struct fam_run *r, const struct fam_entry *e)
         }
     }
     return json_object_size(r->state.deleted) + json_object_size(r->state.changed) > 0;
-}
-
-static bool survey_twins(struct fam_run *r, const struct fam_entry *e)
-{
-    if (has_flag(e, "after", "begun")) {
-        struct fam_sections all = sections_of(r, e);
-        fam_begin(&r->db);
-        for (size_t i = 0; i < all.count; i++) {
-            fam_twins_survey(&r->restorer, &all.at[i]);
-        }
-        fam_rollback(&r->db);
-    }
-    return true;
 }
 
 static bool note_resets(struct fam_run *r, const struct fam_entry *e)
@@ -228,7 +225,9 @@ static void reach(struct fam_run *r, const struct fam_entry *e)
     struct fam_restorer *x = &r->restorer;
     json_t *after = json_object_get(e->manifest, "after");
     bool has_rows = json_array_size(json_object_get(e->manifest, "sections")) > 0;
-    fam_counts_from_json(&r->db, json_object_get(e->manifest, "twins"), &x->twins);
+    if (!is_copying(r)) {
+        fam_counts_from_json(&r->db, json_object_get(e->manifest, "twins"), &x->twins);
+    }
     x->is_void = w->state != NULL && fam_state_progress(after) > fam_state_progress(w->state);
     if (x->is_void) {
         return;
@@ -339,7 +338,10 @@ static struct fam_sections restore_checked(struct fam_run *r, const struct fam_e
     const struct fam_walk before = r->walk;
     const size_t listed_bytes = lines->len;
     bool may_defer = db->sql->engine == FAM_POSTGRES;
-    struct fam_sections all = sections_of(r, e);
+    struct fam_sections all = fam_frame_sections(r, e);
+    const uint64_t awaiting = fam_choose_rows(r, e, &all);
+    r->walk.undone += r->restorer.is_void ? 0 : awaiting;
+    r->walk.written += awaiting;
     fam_set(db, may_defer ? "SAVEPOINT frame" : NULL);
     fam_restore(&r->restorer, &all);
     if (!may_defer || !fam_ok(db)) {
@@ -401,7 +403,9 @@ static uint64_t step(struct fam_run *r, bool is_done_already)
         return 0;
     }
     reach(r, &e);
-    if (json_array_size(json_object_get(e.manifest, "sections")) > 0) {
+    if (!fam_is_frame_chosen(r, n)) {
+        e.item_count = 0;
+    } else if (json_array_size(json_object_get(e.manifest, "sections")) > 0) {
         all = is_done_already ? all : put_back(r, n, &e);
         count_twins(r, &e, &all);
     }
@@ -437,7 +441,7 @@ static void begin_first_round(struct fam_run *r, bool is_void)
 {
     const struct dr_lease *l = r->lease;
     if (l->undo_round <= (is_writing(r) ? 0U : 1U)) {
-        each_frame(r, survey_twins);
+        fam_twins_find_left(r);
     }
     if (is_writing(r)) {
         fam_journal_end(r, is_void, &r->restorer.twins);
@@ -470,18 +474,25 @@ void fam_undo_open(struct fam_run *r)
 {
     struct fam_db *db = &r->db;
     struct dr_progress_mark *m = &r->lease->mark;
+    const bool is_restore = r->env->undo->choice != NULL;
+    const bool is_comparing = r->env->undo->restore.mode == DR_RESTORE_COMPARE;
     fam_restorer_init(&r->restorer, db, &r->env->undo->restore);
     r->restorer.list = list_row;
     r->restorer.arg = r;
-    if (fam_ok(db) && is_writing(r)) {
+    if (fam_ok(db) && is_writing(r) && !is_restore) {
         db->rc = dr_certificate_withdraw(r->env->data_dir, r->lease->op_id, &db->err);
     }
     bool has_end = fam_journal_inspect(r);
-    if (r->env->undo->restore.mode == DR_RESTORE_COMPARE) {
+    if (is_comparing && !is_restore) {
         return;
     }
-    if (has_end && !r->state.is_undo && m->undo_position == 0) {
+    if (has_end && !r->state.is_undo && !is_restore && m->undo_position == 0) {
         begin_first_round(r, fam_journal_is_last_void(r));
+    } else if (has_end && !r->state.is_undo && is_restore && !is_copying(r)) {
+        (void)fam_journal_is_last_void(r);
+        if (!is_comparing) {
+            fam_twins_find_left(r);
+        }
     }
     r->walk.done = m->done;
     if (has_end && fam_ok(db)) {
@@ -489,9 +500,14 @@ void fam_undo_open(struct fam_run *r)
         r->walk.done = m->done = (uint64_t)r->state.done;
     }
     if (has_reset_and_deleted_rows(&r->state)) {
-        each_frame(r, note_resets);
+        fam_each_frame(r, note_resets);
     }
-    resume(r);
+    if (is_restore) {
+        fam_choose(r);
+    }
+    if (!is_comparing) {
+        resume(r);
+    }
 }
 
 bool fam_undo_batch(struct fam_run *r, struct dr_step_report *report)
@@ -500,7 +516,9 @@ bool fam_undo_batch(struct fam_run *r, struct dr_step_report *report)
     struct dr_progress_mark *m = &r->lease->mark;
     bool is_last = is_at_end(r);
     if (r->env->undo->restore.mode == DR_RESTORE_COMPARE) {
-        each_frame(r, compare_frame);
+        if (!r->chosen.is_ready) { /* choosing has compared */
+            fam_each_frame(r, compare_frame);
+        }
         return true;
     }
     memset(w->rejected, 0, sizeof w->rejected);
@@ -532,6 +550,7 @@ bool fam_undo_batch(struct fam_run *r, struct dr_step_report *report)
 void fam_undo_close(struct fam_run *r)
 {
     fam_restorer_fini(&r->restorer);
+    fam_choose_fini(&r->chosen);
     json_decref(r->walk.state);
     json_decref(r->walk.todays_links);
     fam_counts_clear(&r->walk.tables_met);

@@ -21,6 +21,11 @@ def prepare(host):
     host.run("touch a.db b.db c.db")
 
 
+def restore_job(host, text):
+    host.write("restore.json", text)
+    assert json.loads(host.run("drover plan restore.json --json"))["preview"]["complete"]
+
+
 def check_kind(host, job):
     page, kind = host.page, job["kind"]
     rows = page.keys(next(title for title in page.sections if kind in code_in(title)))

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the positions of chosen items, as a bitmap for each frame. */
+#include "engine/undo/choice.h"
+
+#include <stdlib.h>
+
+#include "base/array.h"
+
+enum { WORD_BITS = 64 };
+
+void dr_choice_fini(struct dr_choice *c)
+{
+    for (size_t i = 0; i < c->frame_count; i++) {
+        dr_free(c->frame[i].word);
+    }
+    dr_free(c->frame);
+    dr_free(c->step);
+    json_decref(c->counts);
+    *c = (struct dr_choice){0};
+}
+
+static int compare_steps(const void *a, const void *b)
+{
+    const int64_t x = *(const int64_t *)a;
+    const int64_t y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+static int compare_frames(const void *a, const void *b)
+{
+    const struct dr_chosen_frame *x = a;
+    const struct dr_chosen_frame *y = b;
+    const int order = compare_steps(&x->step_id, &y->step_id);
+    return order != 0 ? order : (x->number > y->number) - (x->number < y->number);
+}
+
+bool dr_choice_add_step(struct dr_choice *c, int64_t step_id)
+{
+    if (!DR_ARRAY_GROW(c->step, c->step_count, c->step_room)) {
+        return false;
+    }
+    c->step[c->step_count++] = step_id;
+    return true;
+}
+
+bool dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame, uint64_t item)
+{
+    const struct dr_chosen_frame added = {.step_id = step_id, .number = frame};
+    if (c->frame_count == 0 || compare_frames(&c->frame[c->frame_count - 1], &added) != 0) {
+        if (!DR_ARRAY_GROW(c->frame, c->frame_count, c->frame_room)) {
+            return false;
+        }
+        c->frame[c->frame_count++] = added;
+    }
+    struct dr_chosen_frame *f = &c->frame[c->frame_count - 1];
+    while (f->word_count <= item / WORD_BITS) {
+        if (!DR_ARRAY_GROW(f->word, f->word_count, f->word_room)) {
+            return false;
+        }
+        f->word[f->word_count++] = 0;
+    }
+    f->word[item / WORD_BITS] |= UINT64_C(1) << item % WORD_BITS;
+    return true;
+}
+
+bool dr_choice_has_step(const struct dr_choice *c, int64_t step_id)
+{
+    return c->step_count > 0 &&
+           bsearch(&step_id, c->step, c->step_count, sizeof *c->step, compare_steps) != NULL;
+}
+
+const struct dr_chosen_frame *dr_choice_frame(const struct dr_choice *c, int64_t step_id,
+                                              uint64_t number)
+{
+    const struct dr_chosen_frame wanted = {.step_id = step_id, .number = number};
+    return c->frame_count == 0
+               ? NULL
+               : bsearch(&wanted, c->frame, c->frame_count, sizeof wanted, compare_frames);
+}
+
+bool dr_choice_has_item(const struct dr_chosen_frame *f, uint64_t item)
+{
+    return f != NULL && item / WORD_BITS < f->word_count &&
+           (f->word[item / WORD_BITS] >> item % WORD_BITS & 1) != 0;
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the kind "archive.restore" to the rest of drover. */
+#include "jobs/archive_restore/restore_private.h"
+
+static const struct dr_kind_key selecting[] = {
+    {.name = "operation"}, {.name = "table", .holds_names = true}, {.name = "keys"},
+    {.name = "filter"},    {.name = "into", .holds_names = true},  {0},
+};
+
+const struct dr_kind dr_archive_restore_kind = {
+    .name = "archive.restore",
+    .summary = "Restore chosen items from the archive of another operation",
+    .say = {"restore", "restores", "restored", "items"},
+    .form = &restore_form,
+    .runner = &restore_runner,
+    .selecting = selecting,
+    .has_own_database = true,
+    .keeps_order = true,
+    .details_bytes = sizeof(struct restore_job),
+    .parse = restore_parse,
+    .locate = restore_locate,
+    .survey = restore_survey,
+    .resolve = restore_resolve,
+    .plan = restore_plan,
+    .reveals_rows = restore_reveals_rows,
+};

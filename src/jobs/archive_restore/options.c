@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the command `drover restore`. Pure. */
+#include "jobs/archive_restore/restore_private.h"
+
+#include "base/str.h"
+#include "engine/draft.h"
+#include "engine/option_shared.h"
+
+static const struct dr_option options[] = {
+    DR_OPTIONS_RESTORE,
+    {"url", "URL", "another database, or a new address or password for the same one", DR_OPT_TEXT,
+     .key = "store", .is_url = true},
+    {"same-database", NULL, "it is the operation's database, although nothing shows that",
+     DR_OPT_FLAG, .key = "same_database"},
+    DR_OPTIONS_FIT,
+    {"dry-run", NULL, "show what would come back and what would not; write nothing",
+     .type = DR_OPT_FLAG},
+    {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64,
+     .key = "max_items"},
+    {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
+    DR_OPTIONS_REPORT,
+    DR_OPTIONS_IDEMPOTENCY,
+    DR_OPTIONS_DAEMON,
+    DR_OPTIONS_SPEED,
+    {0},
+};
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    const char *word = restore_string(d->job, "operation");
+    int64_t id = 0;
+    if (!dr_parse_i64(word, &id) || id <= 0) {
+        return dr_fail(err, DR_USAGE,
+                       "expected the number of an operation; drover archive list shows them");
+    }
+    json_t *fit = json_object();
+    enum dr_code rc = fit == NULL || json_object_set_new(d->job, "operation", json_integer(id)) != 0
+                          ? dr_fail_nomem(err)
+                          : dr_draft_fit(d->given, fit, err);
+    if (rc == DR_OK && json_object_size(fit) > 0 && json_object_set(d->job, "options", fit) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(fit);
+    return rc;
+}
+
+const struct dr_form restore_form = {
+    .command = "restore",
+    .summary = "bring chosen rows back from an archive, here or elsewhere",
+    .help = "Restores the rows, documents or keys that operation OP deleted and that --key, "
+            "--filter or --table selects, as a new operation. From a purge with children, a row "
+            "comes back with all that belonged to it. Nothing is overwritten, and every item is "
+            "read back. If some do not fit or are damaged, they are listed and the exit code is 9. "
+            "--into and --url choose another table or database. A restore cannot be rolled back "
+            "(docs/restore.md).",
+    .options = options,
+    .name_key = "operation",
+    .name_word = "OP",
+    .finish = finish,
+};

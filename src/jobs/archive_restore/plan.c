@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Plans a step for each table that must be created, and then one for each node. Pure. */
+#include "jobs/archive_restore/restore_private.h"
+
+#include <inttypes.h>
+
+#include "engine/plan/builder.h"
+#include "engine/undo/rollback.h"
+
+enum { NAMED_MAX = 30 };
+
+static json_t *preview_of(const struct dr_plan *p)
+{
+    const struct restore_job *job = p->request->details;
+    return json_loads(job->preview, JSON_ALLOW_NUL, NULL);
+}
+
+static bool add_preview(const struct dr_plan *p, bool with_steps, json_t *summary)
+{
+    (void)with_steps;
+    return json_object_set_new(summary, "preview", preview_of(p)) == 0;
+}
+
+/* "1 of users, 12 of orders". */
+static const char *rows_text(struct dr_plan *p, const json_t *tables)
+{
+    struct dr_str text = {0};
+    for (size_t i = 0; i < json_array_size(tables) && i < NAMED_MAX; i++) {
+        const json_t *t = json_array_get(tables, i);
+        dr_str_addf(&text, "%s%s of %s", i > 0 ? ", " : "",
+                    dr_plan_count_text(p, restore_count(t, "rows")), restore_string(t, "table"));
+    }
+    dr_str_add(&text, json_array_size(tables) > NAMED_MAX ? ", and more" : "");
+    return dr_plan_take_text(p, &text);
+}
+
+static void add_selection(struct dr_plan *p)
+{
+    const struct restore_job *job = p->request->details;
+    json_t *filter = json_object_get(p->request->json, "filter");
+    struct dr_str keys = {0};
+    dr_plan_add_scope(p, "from", "the archive of operation %" PRId64 " (%s)", p->request->source_op,
+                      restore_string(p->extra, "source"));
+    for (size_t i = 0; i < job->key_count && i < NAMED_MAX; i++) {
+        dr_str_addf(&keys, "%s%s", i > 0 ? "; " : "", job->key[i]);
+    }
+    if (job->key_count > 0) {
+        dr_plan_add_scope(p, "keys", "%s%s", dr_plan_take_text(p, &keys),
+                          job->key_count > NAMED_MAX ? "; and more" : "");
+    }
+    if (filter != NULL) {
+        dr_plan_add_scope(p, "filter", "%s", dr_plan_json_text(p, json_incref(filter)));
+    }
+}
+
+/* A confirmation shows only the scope, so a difference that keeps rows out is a warning too. */
+static void add_findings(struct dr_plan *p)
+{
+    const json_t *warnings = json_object_get(p->extra, "warnings");
+    json_t *preview = preview_of(p);
+    struct dr_str about = {0};
+    p->is_short = p->is_short || preview == NULL;
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
+    }
+    dr_rollback_print_differences(preview, false, &about);
+    if (about.len > 0) {
+        dr_plan_add_scope(p, "warning",
+                          "tables have changed, and their rows stay out until an option says what "
+                          "to do; --dry-run shows how");
+    }
+    dr_str_clear(&about);
+    dr_rollback_print_differences(preview, true, &about);
+    if (p->request->is_dry_run) {
+        dr_rollback_print_counts(preview, &about);
+        p->is_incomplete = !json_is_true(json_object_get(preview, "complete"));
+        p->add_details = add_preview;
+    }
+    p->about = dr_plan_take_text(p, &about);
+    json_decref(preview);
+}
+
+static void add_tables(struct dr_plan *p, json_t *tables, const char *node)
+{
+    const bool is_copy = json_is_true(json_object_get(json_object_get(p->extra, "aim"), "copy"));
+    const struct restore_job *job = p->request->details;
+    if (is_copy) {
+        dr_plan_add_scope(p, "into", "%s",
+                          job->into != NULL ? restore_string(json_array_get(tables, 0), "to")
+                                            : "another database");
+    }
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        json_t *t = json_array_get(tables, i);
+        const char *create = restore_string(t, "create");
+        if (create != NULL) {
+            const struct dr_plan_step step = {
+                .kind = DR_STEP_COMMAND,
+                .node = node,
+                .query = dr_plan_text(p, "%s", create),
+                .is_estimate_known = true,
+                .title = dr_plan_text(p, "create %s", restore_string(t, "to"))};
+            (void)dr_plan_add_step(p, &step);
+            dr_plan_add_scope(p, "creates", "%s", restore_string(t, "to"));
+        }
+        p->is_short |= json_object_set_new(t, "create", json_boolean(create != NULL)) != 0;
+    }
+}
+
+enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
+{
+    static const char *const selecting[] = {"operation", "table",   "keys", "filter",
+                                            "into",      "options", NULL};
+    json_t *tables = json_object_get(p->extra, "tables");
+    json_t *nodes = json_object_get(p->extra, "nodes");
+    const char *rows = rows_text(p, tables);
+    const char *query = dr_plan_json_text(
+        p, json_pack("{s:O, s:O, s:s}", RESTORE_RUNNER, json_object_get(p->extra, "aim"), "erased",
+                     json_object_get(p->extra, "erased"), "rows", rows));
+    const char *node;
+    json_t *items;
+    dr_plan_select_by(p, selecting);
+    add_selection(p);
+    dr_plan_add_scope(p, "items", "%s", rows);
+    add_tables(p, tables, json_object_iter_key(json_object_iter(nodes)));
+    add_findings(p);
+    const uint32_t stage = p->step_count > 0;
+    json_object_foreach(nodes, node, items)
+    {
+        const struct dr_plan_step step = {.kind = DR_STEP_COPY,
+                                          .node = node,
+                                          .query = query,
+                                          .stage = stage,
+                                          .estimated = (uint64_t)json_integer_value(items),
+                                          .is_estimate_known = true,
+                                          .title = "restore and read back"};
+        (void)dr_plan_add_step(p, &step);
+    }
+    p->facts = json_pack("{s:O}", "tables", tables);
+    return p->facts == NULL ? dr_fail_nomem(err) : DR_OK;
+}

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the keys of an "archive.restore" job, and finds its database. Any thread. */
+#include "jobs/archive_restore/restore_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "engine/request/parse.h"
+#include "engine/undo/address.h"
+
+/* A key is written as on the command line, or as the JSON that such a text would hold. */
+static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct dr_err *err)
+{
+    struct restore_job *job = r->details;
+    job->key_count = json_array_size(keys);
+    if (job->key_count == 0) {
+        return dr_fail(err, DR_INPUT, "job.keys: expected at least one key");
+    }
+    job->key = dr_arena_alloc(r->arena, job->key_count * sizeof *job->key);
+    for (size_t i = 0; job->key != NULL && i < job->key_count; i++) {
+        const json_t *key = json_array_get(keys, i);
+        char *text =
+            json_is_string(key) ? dr_strdup(json_string_value(key)) : dr_json_text_in_order(key);
+        job->key[i] = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
+        dr_free(text);
+        if (job->key[i] == NULL) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return job->key == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code check_keys(const struct dr_jr *jr, const struct dr_request *r,
+                               struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    const json_t *fit = json_object_get(jr->object, "options");
+    const json_t *filter = json_object_get(jr->object, "filter");
+    if (r->irreversible) {
+        return dr_fail(err, DR_INPUT, "job.irreversible: does not apply to a restore");
+    }
+    if (filter != NULL && json_object_get(jr->object, "keys") != NULL) {
+        return dr_fail(err, DR_INPUT, "job.filter: cannot be combined with keys; give one of them");
+    }
+    if (filter != NULL && json_object_size(filter) == 0) {
+        return dr_fail(err, DR_INPUT, "job.filter: is empty; leave it out to restore everything");
+    }
+    if (job->into != NULL && json_object_get(fit, "rename_table") != NULL) {
+        return dr_fail(err, DR_INPUT, "job.into: cannot be combined with a renamed table");
+    }
+    enum dr_code rc = dr_fit_check(fit, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "job.options");
+    }
+    return rc;
+}
+
+enum dr_code restore_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct restore_job *job = r->details;
+    const json_t *keys = NULL;
+    const json_t *value = NULL;
+    const char *table = NULL;
+    (void)dr_jr_i64(jr, "operation", true, 1, INT64_MAX, &r->source_op);
+    (void)dr_jr_string(jr, "table", false, &table);
+    if (dr_jr_any(jr, "into", false, &value)) {
+        dr_request_read_name(jr, "into", r->arena, &job->into);
+    }
+    (void)dr_jr_array(jr, "keys", false, DR_ROWS_KEYS_MAX, &keys);
+    (void)dr_jr_object(jr, "filter", false, &value);
+    (void)dr_jr_object(jr, "options", false, &value);
+    (void)dr_jr_bool(jr, "same_database", false, &job->is_same_database);
+    if (jr->rc != DR_OK) {
+        return jr->rc;
+    }
+    job->has_url = r->store_url != NULL;
+    job->table = table == NULL ? NULL : dr_arena_strdup(r->arena, table);
+    r->database = dr_arena_printf(r->arena, "operation-%" PRId64, r->source_op);
+    if (r->database == NULL || (table != NULL && job->table == NULL)) {
+        return dr_fail_nomem(err);
+    }
+    r->collections = (struct dr_names){.count = job->into != NULL, .name = &job->into};
+    enum dr_code rc = check_keys(jr, r, err);
+    return rc == DR_OK && keys != NULL ? read_keys(keys, r, err) : rc;
+}
+
+bool restore_reveals_rows(const struct dr_request *r)
+{
+    const struct restore_job *job = r->details;
+    return job->has_url || job->into != NULL ||
+           json_object_get(json_object_get(r->json, "options"), "rename_table") != NULL;
+}
+
+static enum dr_code check_source(const struct dr_op *op, struct dr_err *err)
+{
+    enum dr_code rc = restore_check_archive(op, err);
+    if (rc == DR_OK && !dr_op_status_is_resting(op->status)) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " is %s; let it end, or pause or stop it first", op->id,
+                       dr_op_status_name(op->status));
+    }
+    return rc;
+}
+
+enum dr_code restore_locate(struct dr_request *r, const struct dr_context *context,
+                            struct dr_err *err)
+{
+    struct restore_job *job = r->details;
+    struct dr_op source;
+    if (context == NULL || context->queue == NULL) {
+        return dr_fail(err, DR_USAGE, "a restore can only be planned with the data folder");
+    }
+    job->context = context;
+    enum dr_code rc = dr_queue_op(context->queue, r->source_op, &source, err);
+    if (rc == DR_OK) {
+        rc = check_source(&source, err);
+    }
+    if (rc != DR_OK || job->has_url) {
+        return rc;
+    }
+    rc = dr_address_find(context->queue, &source, err);
+    if (rc == DR_DENIED || rc == DR_UNREACHABLE) {
+        dr_wrap(err,
+                "the database of operation %" PRId64 " (--url gives a new address or password)",
+                source.id);
+    }
+    r->store_url = dr_arena_strdup(r->arena, source.store_url);
+    return rc == DR_OK && r->store_url == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code restore_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
+{
+    r->target = dr_arena_strdup(r->arena, s->database);
+    return r->target == NULL ? dr_fail_nomem(err) : DR_OK;
+}

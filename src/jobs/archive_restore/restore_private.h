@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "archive.restore": chosen items of another operation's archive, the source. */
+#ifndef DR_JOBS_ARCHIVE_RESTORE_RESTORE_PRIVATE_H
+#define DR_JOBS_ARCHIVE_RESTORE_RESTORE_PRIVATE_H
+
+#include "archive/rows.h"
+#include "engine/option.h"
+#include "engine/queue/queue.h"
+#include "engine/request/request.h"
+#include "engine/runner.h"
+#include "engine/undo/choice.h"
+
+#define RESTORE_RUNNER "archive_restore"
+
+/* The details of a request, which owns everything here. */
+struct restore_job {
+    const char *table, *into; /* each may be NULL */
+    const char **key;
+    size_t key_count;
+    bool has_url;
+    bool is_same_database; /* the operator vouches for it */
+    /* Set while planning. */
+    const struct dr_context *context;
+    const char *preview; /* JSON text; keys in it may have zero bytes, unlike a survey's extra */
+};
+
+/* A step of the source that has items to restore. */
+struct restore_step {
+    const char *node;
+    const char *collection;
+    uint64_t items; /* chosen, as far as is known without its runner */
+};
+
+struct restore_selection { /* zeroed it is empty */
+    struct dr_arena *arena;
+    struct dr_op source;
+    struct dr_rows *rows;
+    const struct dr_archived_table *table; /* that is chosen from; NULL: all */
+    struct dr_choice choice;
+    struct restore_step *step; /* one for each of choice.step */
+    size_t step_room;
+    bool has_children; /* the source's runner decides which other rows come along */
+};
+
+static inline const char *restore_string(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+static inline uint64_t restore_count(const json_t *object, const char *key)
+{
+    return (uint64_t)json_integer_value(json_object_get(object, key));
+}
+
+/* ---- select.c ---- */
+
+DR_MUST enum dr_code restore_check_archive(const struct dr_op *op, struct dr_err *err);
+/* Reads the source. DR_REFUSED if it has no archive. Release *s in any case. */
+DR_MUST enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,
+                                  struct restore_selection *s, struct dr_err *err);
+/* Starts the job's query on s->rows. */
+DR_MUST enum dr_code restore_query(const struct dr_request *r, struct restore_selection *s,
+                                   struct dr_err *err);
+/* Fills the choice, but for its aim. DR_NOT_FOUND if nothing matches, or a key does not. */
+DR_MUST enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
+                                    struct restore_selection *s, struct dr_err *err);
+void restore_selection_fini(struct restore_selection *s);
+/* Whether a step's collection, or a key of choice.counts, names the table. */
+bool restore_is_named(const struct dr_archived_table *t, const char *collection);
+
+/* ---- target.c ---- */
+
+/* The database that the items go to. */
+struct restore_target { /* zeroed it is closed */
+    struct dr_store *store;
+    struct dr_sqldb *db; /* NULL unless it is an SQL database */
+    bool is_other;       /* than the source's */
+    const char *warning; /* static, or NULL */
+};
+/* Finds out where the items go, and sets the choice's aim. Close *t in any case. */
+DR_MUST enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,
+                                 struct restore_selection *s, struct restore_target *t,
+                                 struct dr_err *err);
+/* Sets *name_out to where a table's items go, and *command_out to the command that creates that
+ * table, or to NULL if none is needed. Both are in the selection's arena. */
+DR_MUST enum dr_code restore_place(const struct dr_request *r, struct restore_selection *s,
+                                   const struct restore_target *t,
+                                   const struct dr_archived_table *table, const char **name_out,
+                                   const char **command_out, struct dr_err *err);
+void restore_target_close(struct restore_target *t);
+
+/* ---- the functions of struct dr_kind ---- */
+
+enum dr_code restore_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code restore_locate(struct dr_request *r, const struct dr_context *context,
+                            struct dr_err *err);
+enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
+                            struct dr_survey **out, struct dr_err *err);
+enum dr_code restore_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err);
+enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err);
+bool restore_reveals_rows(const struct dr_request *r);
+
+extern const struct dr_kind dr_archive_restore_kind;
+extern const struct dr_form restore_form;
+extern const struct dr_runner restore_runner;
+
+#endif

@@ -1,0 +1,387 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the step of one node: the undo of the source's erase steps on that node, newest first, on
+ * copies of their leases and with the job's choice. Worker threads. */
+#include "jobs/archive_restore/restore_private.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/fault.h"
+#include "base/hash.h"
+#include "engine/operation/certificate.h"
+#include "engine/step/step.h"
+
+enum { RESTARTS_MAX = 8, SKIPPING_MS_MAX = 200, WHEN_BYTES = 40 };
+
+struct counts {
+    uint64_t restored, conflicts, misfits, damaged;
+};
+
+/* The cursor. Zeroed, it is the start. */
+struct position {
+    uint64_t epoch; /* changes when what is restored may be lost, or the frames may have moved */
+    uint64_t restarts;
+    uint64_t steps_done;
+    uint64_t frames_done; /* of the next step, */
+    struct counts counts; /* and what became of their items */
+};
+
+struct restorer {
+    const struct dr_context *context;
+    /* Kept between leases, because selecting may read the whole archive. */
+    int64_t op_id;
+    struct dr_request *request;
+    char *source_request;
+    struct restore_selection selection;
+    /* The lease. */
+    const struct dr_step_env *env;
+    struct dr_lease *lease;
+    json_t *command;
+    struct position at;
+    /* The source's step. */
+    struct dr_lease source_lease;
+    struct dr_step_env source_env;
+    struct dr_step_run *run;
+};
+
+static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
+                                void **impl_out, struct dr_err *err)
+{
+    if (store == NULL || context == NULL || context->queue == NULL) {
+        return dr_fail(err, DR_INPUT, "a restore needs a database and the data folder");
+    }
+    struct restorer *x = dr_calloc(1, sizeof *x);
+    if (x == NULL) {
+        return dr_fail_nomem(err);
+    }
+    x->context = context;
+    *impl_out = x;
+    return DR_OK;
+}
+
+static void end_source_step(struct restorer *x)
+{
+    dr_step_end(x->run);
+    x->run = NULL;
+    x->source_env.session.store = NULL; /* it is borrowed */
+    dr_session_close(&x->source_env.session);
+    dr_lease_fini(&x->source_lease);
+}
+
+static void end_step(void *impl)
+{
+    struct restorer *x = impl;
+    end_source_step(x);
+    json_decref(x->command);
+    x->command = NULL;
+    x->lease = NULL;
+}
+
+static void forget_selection(struct restorer *x)
+{
+    restore_selection_fini(&x->selection);
+    dr_request_destroy(x->request);
+    dr_free(x->source_request);
+    x->request = NULL;
+    x->source_request = NULL;
+    x->op_id = 0;
+}
+
+static void close_runner(void *impl)
+{
+    end_step(impl);
+    forget_selection(impl);
+    dr_free(impl);
+}
+
+/* ---- beginning and end ---- */
+
+static enum dr_code load_selection(struct restorer *x, struct dr_err *err)
+{
+    struct dr_queue *q = x->context->queue;
+    const char *text = NULL;
+    json_t *job = NULL;
+    forget_selection(x);
+    enum dr_code rc = x->env->request(x->env->arg, &text, err);
+    if (rc == DR_OK) {
+        rc = dr_json_parse_upto("job", text, strlen(text), strlen(text), &job, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_request_parse(job, "job", &x->request, err);
+    }
+    json_decref(job);
+    if (rc == DR_OK) {
+        rc = restore_open(q, x->request, &x->selection, err);
+    }
+    if (rc == DR_OK) {
+        rc = restore_select(q, x->request, &x->selection, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_queue_texts(q, x->request->source_op, &x->source_request, NULL, NULL, err);
+    }
+    json_decref(x->selection.choice.counts);
+    x->selection.choice.counts = NULL;
+    x->op_id = rc == DR_OK ? x->lease->op_id : 0;
+    return rc;
+}
+
+static enum dr_code check_source(struct restorer *x, struct dr_err *err)
+{
+    struct dr_op *source = &x->selection.source;
+    enum dr_code rc = dr_queue_op(x->context->queue, source->id, source, err);
+    if (rc == DR_OK) {
+        rc = restore_check_archive(source, err);
+    }
+    if (rc == DR_OK && source->items_done != restore_count(x->command, "erased")) {
+        rc = dr_fail(err, DR_CONFLICT,
+                     "operation %" PRId64 " has gone on since this restore was planned; stop the "
+                     "restore and run it again",
+                     source->id);
+    }
+    return rc;
+}
+
+/* Called before the first write too, so that no crash leaves a certificate that claims too much. */
+static enum dr_code amend(const struct restorer *x, bool is_done, struct dr_err *err)
+{
+    char when[WHEN_BYTES];
+    char note[DR_REASON_BYTES];
+    const int64_t source = x->selection.source.id;
+    const bool is_copy = x->selection.choice.aim.is_copy;
+    json_t *entry = json_pack(
+        "{s:I, s:s, s:s, s:s, s:o}", "operation", (json_int_t)x->op_id, "at",
+        dr_wall_text(dr_wall_now(), when, sizeof when), "to", is_copy ? "a copy" : "their tables",
+        "selected", restore_string(x->command, "rows"), "restored",
+        is_done ? json_integer((json_int_t)x->lease->mark.done) : json_null());
+    enum dr_code rc = entry == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_certificate_amend(x->env->data_dir, source, entry, is_copy, err);
+    json_decref(entry);
+    (void)snprintf(note, sizeof note, "operation %" PRId64 " %s from this archive: %.400s",
+                   x->op_id, is_copy ? "copies" : "restores", restore_string(x->command, "rows"));
+    dr_fault_mark("restore.amended");
+    return rc == DR_OK && !is_done
+               ? dr_queue_note(x->context->queue, source, DR_NOTE_PLAIN, note, err)
+               : rc;
+}
+
+/* Starts again if the node may have lost what was restored. */
+static enum dr_code check_epoch(struct restorer *x, struct dr_err *err)
+{
+    const struct dr_op *source = &x->selection.source;
+    const uint64_t rolled_back[] = {source->wish == DR_WISH_ROLLBACK, source->items_undone};
+    struct dr_progress_mark *m = &x->lease->mark;
+    struct dr_store_identity now;
+    enum dr_code rc = dr_store_identify(x->env->session.store, x->lease->node, &now, err);
+    const uint64_t epoch = dr_fnv1a(dr_fnv1a(DR_FNV_START, now.history, strlen(now.history)),
+                                    rolled_back, sizeof rolled_back);
+    if (rc != DR_OK || epoch == x->at.epoch) {
+        return rc;
+    }
+    if (x->at.restarts > RESTARTS_MAX) {
+        return dr_fail(err, DR_CONFLICT,
+                       "node %s was restarted or replaced %d times during this restore; stop it, "
+                       "and run it again when the node is stable",
+                       x->lease->node, RESTARTS_MAX + 1);
+    }
+    x->env->undo->is_repeat_possible |= x->at.restarts > 0;
+    x->at = (struct position){.epoch = epoch, .restarts = x->at.restarts + 1};
+    m->done = m->conflicts = m->misfits = m->damaged = 0;
+    return DR_OK;
+}
+
+static enum dr_code begin_step(struct restorer *x, const struct dr_cursor *cursor,
+                               struct dr_err *err)
+{
+    const struct dr_lease *l = x->lease;
+    struct dr_undo *undo = x->env->undo;
+    x->at = (struct position){0};
+    if (cursor->len == sizeof x->at) {
+        memcpy(&x->at, cursor->data, sizeof x->at);
+    }
+    enum dr_code rc = dr_json_parse("step", l->query, strlen(l->query), &x->command, err);
+    if (rc == DR_OK && (x->op_id != l->op_id || l->tries > 0)) {
+        rc = load_selection(x, err);
+    }
+    if (rc == DR_OK) {
+        rc = check_source(x, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const json_t *aim = json_object_get(x->command, RESTORE_RUNNER);
+    x->selection.choice.aim = (struct dr_aim){.is_copy = json_is_true(json_object_get(aim, "copy")),
+                                              .node = restore_string(aim, "node"),
+                                              .schema = restore_string(aim, "schema"),
+                                              .table = restore_string(aim, "table")};
+    undo->choice = &x->selection.choice;
+    undo->restore.fit = json_object_get(x->request->json, "options");
+    undo->is_repeat_possible |= l->token > 1;
+    rc = amend(x, false, err);
+    return rc == DR_OK ? check_epoch(x, err) : rc;
+}
+
+/* ---- the source's steps ---- */
+
+static enum dr_code give_request(void *arg, const char **text_out, struct dr_err *err)
+{
+    (void)err;
+    *text_out = ((const struct restorer *)arg)->source_request;
+    return DR_OK;
+}
+
+static enum dr_code still_mine(void *arg, struct dr_err *err)
+{
+    const struct dr_step_env *env = ((const struct restorer *)arg)->env;
+    return env->still_mine(env->arg, err);
+}
+
+static enum dr_code copy_lease(struct restorer *x, int64_t step_id, struct dr_err *err)
+{
+    struct dr_lease *l = &x->source_lease;
+    enum dr_code rc =
+        dr_queue_peek_undo(x->context->queue, &x->selection.source, step_id - 1, l, err);
+    if (rc == DR_OK && l->step_id != step_id) {
+        rc = dr_fail(err, DR_CONFLICT, "step %" PRId64 " is no longer in the queue", step_id);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_free(l->store_url);
+    l->store_url = dr_strdup(x->lease->store_url);
+    l->has_new_url = true;
+    l->mark.undo_position = x->at.frames_done;
+    l->mark.undone = x->at.counts.restored;
+    l->mark.conflicts = x->at.counts.conflicts;
+    l->mark.misfits = x->at.counts.misfits;
+    l->mark.damaged = x->at.counts.damaged;
+    return l->store_url == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code begin_source_step(struct restorer *x, int64_t step_id, struct dr_err *err)
+{
+    struct dr_step_env *env = &x->source_env;
+    struct dr_session *s = &env->session;
+    enum dr_code rc = copy_lease(x, step_id, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    *env =
+        (struct dr_step_env){.session.store = x->env->session.store,
+                             .layout = x->env->layout,
+                             .batch = x->env->batch,
+                             .data_dir = x->env->data_dir,
+                             .archive = dr_custody_place(x->context->queue, &x->selection.source),
+                             .undo = x->env->undo,
+                             .request = give_request,
+                             .still_mine = still_mine,
+                             .arg = x};
+    env->archive.step_id = env->undo->step_id = step_id;
+    s->runner = dr_runner_find(x->lease->store_url, x->source_lease.query);
+    if (s->runner != NULL) {
+        rc = s->runner->open(x->context, s->store, &s->impl, err);
+    }
+    return rc == DR_OK ? dr_step_begin(env, &x->source_lease, &x->run, err) : rc;
+}
+
+/* Moves on to the next step of this node, and returns its id; 0 after the last. */
+static int64_t find_source_step(struct restorer *x)
+{
+    const struct restore_selection *s = &x->selection;
+    for (; x->at.steps_done < s->choice.step_count; x->at.steps_done++) {
+        const size_t i = s->choice.step_count - 1 - x->at.steps_done;
+        if (s->choice.aim.node != NULL || strcmp(s->step[i].node, x->lease->node) == 0) {
+            return s->choice.step[i];
+        }
+    }
+    return 0;
+}
+
+static uint64_t sum_of(const struct counts *c)
+{
+    return c->restored + c->conflicts + c->misfits + c->damaged;
+}
+
+static void note_progress(struct restorer *x, struct dr_step_report *report)
+{
+    const struct dr_progress_mark *from = &x->source_lease.mark;
+    const struct counts before = x->at.counts;
+    const struct counts now = {from->undone, from->conflicts, from->misfits, from->damaged};
+    struct dr_progress_mark *m = &x->lease->mark;
+    m->done = m->done + now.restored - before.restored;
+    m->conflicts += now.conflicts - before.conflicts;
+    m->misfits += now.misfits - before.misfits;
+    m->damaged += now.damaged - before.damaged;
+    report->read += sum_of(&now) > sum_of(&before) ? sum_of(&now) - sum_of(&before) : 0;
+    x->at.counts = now;
+    x->at.frames_done = from->undo_position;
+}
+
+static enum dr_code advance(struct restorer *x, const struct dr_budget *budget,
+                            struct dr_step_report *report, struct dr_err *err)
+{
+    struct dr_step_report frame = {0};
+    const int64_t step_id = find_source_step(x);
+    enum dr_code rc = DR_OK;
+    if (step_id == 0) {
+        rc = check_epoch(x, err);
+        report->is_done = find_source_step(x) == 0;
+        return rc == DR_OK && report->is_done ? amend(x, true, err) : rc;
+    }
+    if (x->run == NULL) {
+        rc = begin_source_step(x, step_id, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_step_batch(x->run, budget, &frame, err);
+    }
+    if (rc == DR_OK) {
+        note_progress(x, report);
+    }
+    if (rc == DR_OK && frame.is_done) {
+        end_source_step(x);
+        x->at.steps_done++;
+        x->at.frames_done = 0;
+        x->at.counts = (struct counts){0};
+    }
+    return rc;
+}
+
+/* A batch is one frame with chosen items, and the frames without any before it. The mark is saved
+ * with the cursor, so it must not move when the batch fails. */
+static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                              const struct dr_budget *budget, struct dr_cursor *cursor,
+                              struct dr_step_report *report, struct dr_err *err)
+{
+    struct restorer *x = impl;
+    const struct dr_progress_mark saved = lease->mark;
+    enum dr_code rc = DR_OK;
+    if (x->lease == NULL) {
+        x->env = env;
+        x->lease = lease;
+        rc = begin_step(x, cursor, err);
+    }
+    const dr_mono_ms until = dr_mono_now() + SKIPPING_MS_MAX;
+    while (rc == DR_OK && !report->is_done && report->read == 0 && dr_mono_now() < until) {
+        rc = advance(x, budget, report, err);
+    }
+    if (rc != DR_OK) {
+        lease->mark = saved;
+        return rc;
+    }
+    report->is_restore = true;
+    cursor->len = sizeof x->at;
+    memcpy(cursor->data, &x->at, sizeof x->at);
+    if (report->is_done) {
+        forget_selection(x);
+    }
+    return DR_OK;
+}
+
+const struct dr_runner restore_runner = {
+    .name = RESTORE_RUNNER,
+    .open = open_runner,
+    .close = close_runner,
+    .batch = run_batch,
+    .end = end_step,
+};

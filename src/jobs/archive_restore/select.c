@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns a job's selection into positions in the source's archive. The plan and the run both do
+ * this, so only the job is stored. Any thread; blocks. */
+#include "jobs/archive_restore/restore_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "engine/custody/inventory.h"
+
+enum { BLOCK_BYTES = 16 * 1024 };
+
+bool restore_is_named(const struct dr_archived_table *t, const char *collection)
+{
+    const size_t bytes = strlen(t->shape.schema);
+    return strcmp(collection, t->shape.table) == 0 || t->kind == DR_ARCHIVED_KEY ||
+           (strncmp(collection, t->shape.schema, bytes) == 0 && collection[bytes] == '.' &&
+            strcmp(collection + bytes + 1, t->shape.table) == 0);
+}
+
+enum dr_code restore_check_archive(const struct dr_op *op, struct dr_err *err)
+{
+    if (op->source_op != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64
+                       " is a restore; its archive is that of operation %" PRId64,
+                       op->id, op->source_op);
+    }
+    if (op->is_atomic || op->is_irreversible) {
+        return dr_fail(err, DR_REFUSED, "operation %" PRId64 " kept no archive", op->id);
+    }
+    return op->is_archive_expired
+               ? dr_fail(err, DR_REFUSED, "the archive of operation %" PRId64 " has expired",
+                         op->id)
+               : DR_OK;
+}
+
+/* A queue from a backup lacks steps and counts, which only a rollback makes up for. */
+static enum dr_code open_rows(struct dr_queue *q, const struct dr_op *source, struct dr_rows **out,
+                              struct dr_err *err)
+{
+    struct dr_inventory v;
+    enum dr_code rc = dr_inventory_take(q, source, &v, err);
+    if (rc == DR_OK && v.is_queue_behind) {
+        rc = dr_fail(err, DR_CONFLICT,
+                     "operation %" PRId64 " has run further than the queue knows; roll it back, or "
+                     "import its archive into another data folder and restore from there",
+                     source->id);
+    }
+    if (rc == DR_OK) {
+        rc = dr_rows_open(&v.place, &v.expected, out, err);
+    }
+    dr_inventory_fini(&v);
+    return rc;
+}
+
+enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,
+                          struct restore_selection *s, struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    *s = (struct restore_selection){.arena = dr_arena_create(BLOCK_BYTES),
+                                    .choice.counts = json_object()};
+    enum dr_code rc = s->arena == NULL || s->choice.counts == NULL
+                          ? dr_fail_nomem(err)
+                          : dr_queue_op(q, r->source_op, &s->source, err);
+    if (rc == DR_OK) {
+        rc = restore_check_archive(&s->source, err);
+    }
+    if (rc == DR_OK) {
+        rc = open_rows(q, &s->source, &s->rows, err);
+    }
+    return rc == DR_OK && job->table != NULL
+               ? dr_rows_find_table(s->rows, job->table, &s->table, err)
+               : rc;
+}
+
+void restore_selection_fini(struct restore_selection *s)
+{
+    dr_choice_fini(&s->choice);
+    dr_rows_close(s->rows);
+    dr_arena_destroy(s->arena);
+    *s = (struct restore_selection){0};
+}
+
+enum dr_code restore_query(const struct dr_request *r, struct restore_selection *s,
+                           struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    const struct dr_rows_query query = {.table = s->table,
+                                        .filter = json_object_get(r->json, "filter"),
+                                        .key = job->key,
+                                        .key_count = job->key_count};
+    return dr_rows_select(s->rows, &query, err);
+}
+
+/* ---- steps ---- */
+
+static enum dr_code add_step(struct restore_selection *s, const struct dr_lease *l,
+                             struct dr_err *err)
+{
+    const struct dr_runner *runner = dr_runner_find(l->store_url, l->query);
+    if (runner != NULL && !runner->obeys_choice) {
+        return dr_fail(err, DR_UNSUPPORTED, "operation %" PRId64 " can only be rolled back",
+                       l->op_id);
+    }
+    json_t *query = json_loads(l->query, 0, NULL);
+    const char *name = restore_string(json_object_get(query, "range"), "collection");
+    const struct restore_step step = {.node = dr_arena_strdup(s->arena, l->node),
+                                      .collection =
+                                          dr_arena_strdup(s->arena, name == NULL ? "" : name),
+                                      .items = l->mark.done};
+    const size_t at = s->choice.step_count;
+    json_decref(query);
+    if (step.node == NULL || step.collection == NULL ||
+        !DR_ARRAY_GROW_IN(s->arena, s->step, at, s->step_room) ||
+        !dr_choice_add_step(&s->choice, l->step_id)) {
+        return dr_fail_nomem(err);
+    }
+    s->step[at] = step;
+    s->has_children = s->has_children || runner != NULL;
+    return DR_OK;
+}
+
+static enum dr_code list_steps(struct dr_queue *q, struct restore_selection *s, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    int64_t after = 0;
+    do {
+        struct dr_lease lease;
+        rc = dr_queue_peek_undo(q, &s->source, after, &lease, err);
+        after = lease.step_id;
+        if (rc == DR_OK && after != 0 && lease.rollback_query != NULL) {
+            rc = add_step(s, &lease, err);
+        }
+        dr_lease_fini(&lease);
+    } while (rc == DR_OK && after != 0);
+    return rc;
+}
+
+static bool is_step_wanted(const struct restore_selection *s, const struct restore_step *step)
+{
+    const struct dr_choice *c = &s->choice;
+    if (s->has_children) {
+        return true;
+    }
+    if (c->is_partial && (step->items > 0 || !c->minds_damage)) {
+        return step->items > 0;
+    }
+    const bool is_lost = step->collection[0] == '\0'; /* with all that described it */
+    return s->table == NULL || is_lost || dr_rows_table_count(s->rows) == 1 ||
+           restore_is_named(s->table, step->collection);
+}
+
+static enum dr_code keep_wanted_steps(struct restore_selection *s, struct dr_err *err)
+{
+    struct dr_choice *c = &s->choice;
+    size_t kept = 0;
+    for (size_t i = 0; i < c->step_count; i++) {
+        const struct restore_step step = s->step[i];
+        if (!is_step_wanted(s, &step)) {
+            continue;
+        }
+        c->step[kept] = c->step[i];
+        s->step[kept++] = step;
+        const uint64_t items = restore_count(c->counts, step.collection) + step.items;
+        if (!s->has_children &&
+            json_object_set_new(c->counts, step.collection, json_integer((json_int_t)items)) != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    c->step_count = kept;
+    return DR_OK;
+}
+
+/* ---- items ---- */
+
+/* The rows come in the order of the steps. A big Redis key has several, but is one item. */
+static enum dr_code choose_items(struct restore_selection *s, struct dr_err *err)
+{
+    struct dr_choice *c = &s->choice;
+    const struct dr_archived_row *row = NULL;
+    size_t at = 0;
+    for (size_t i = 0; i < c->step_count; i++) {
+        s->step[i].items = 0;
+    }
+    enum dr_code rc = dr_rows_next(s->rows, &row, err);
+    for (; rc == DR_OK && row != NULL; rc = dr_rows_next(s->rows, &row, err)) {
+        const struct dr_archived_position *p = &row->position;
+        while (at < c->step_count && c->step[at] < p->step_id) {
+            at++;
+        }
+        if (at == c->step_count || c->step[at] != p->step_id) {
+            return dr_fail(err, DR_CONFLICT,
+                           "the queue does not know all that operation %" PRId64 " has deleted, "
+                           "so it can only be rolled back",
+                           s->source.id);
+        }
+        s->step[at].items += !dr_choice_has_item(dr_choice_frame(c, p->step_id, p->frame), p->item);
+        s->table = row->table;
+        if (!dr_choice_add_item(c, p->step_id, p->frame, p->item)) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code check_matches(const struct dr_request *r, struct restore_selection *s,
+                                  struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
+    const bool has_damage = gaps.damaged_frames + gaps.damaged_items > 0;
+    const enum dr_code code = has_damage ? DR_CORRUPT : DR_NOT_FOUND;
+    const char *where = has_damage ? "the undamaged part of the archive" : "the archive";
+    const char *missing = job->key_count > 0 ? dr_rows_missing_key(s->rows) : NULL;
+    s->choice.minds_damage = has_damage && job->key_count == 0;
+    if (missing != NULL) {
+        return dr_fail(err, code, "the key %.200s is not in %s of operation %" PRId64, missing,
+                       where, s->source.id);
+    }
+    return s->choice.frame_count > 0
+               ? DR_OK
+               : dr_fail(err, code, "nothing in %s of operation %" PRId64 " matches", where,
+                         s->source.id);
+}
+
+/* Without children, whole steps are the rows of a table, and nothing need be read. */
+enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
+                            struct restore_selection *s, struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    enum dr_code rc = list_steps(q, s, err);
+    s->choice.is_partial = job->key_count > 0 || json_object_get(r->json, "filter") != NULL ||
+                           (s->has_children && s->table != NULL);
+    if (rc == DR_OK && s->choice.is_partial) {
+        rc = restore_query(r, s, err);
+        if (rc == DR_OK) {
+            rc = choose_items(s, err);
+        }
+        if (rc == DR_OK) {
+            rc = check_matches(r, s, err);
+        }
+    }
+    if (s->table == NULL && dr_rows_table_count(s->rows) == 1) {
+        s->table = dr_rows_table_at(s->rows, 0);
+    }
+    return rc == DR_OK ? keep_wanted_steps(s, err) : rc;
+}

@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Counts what a restore would bring, and compares it with its target. Writes nothing. The survey's
+ * `database` is the plan's target, and its `extra` is
+ *
+ *     {"tables": [{"table", "rows", "to", "create"}], "nodes": {NODE: ITEMS}, "aim": {...},
+ *      "source": TEXT, "erased": ITEMS, "warnings": [TEXT]}
+ *
+ * Runs on the planning thread. */
+#include "jobs/archive_restore/restore_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/json_build.h"
+#include "engine/undo/rollback.h"
+
+enum { BLOCK_BYTES = 4096 };
+
+struct surveyor {
+    const struct dr_request *request;
+    struct restore_job *job;
+    struct restore_selection selection;
+    struct restore_target target;
+    json_t *tables;
+    uint64_t items;
+};
+
+static enum dr_code select_items(struct surveyor *v, struct dr_err *err)
+{
+    struct dr_queue *q = v->job->context->queue;
+    enum dr_code rc = restore_open(q, v->request, &v->selection, err);
+    return rc == DR_OK ? restore_select(q, v->request, &v->selection, err) : rc;
+}
+
+static enum dr_code aim(struct surveyor *v, struct dr_err *err)
+{
+    return restore_aim(v->request, v->target.store, &v->selection, &v->target, err);
+}
+
+static enum dr_code preview(struct surveyor *v, enum dr_restore_mode mode, struct dr_err *err)
+{
+    const struct dr_request *r = v->request;
+    struct dr_rollback rollback = {.queue = v->job->context->queue,
+                                   .context = v->job->context,
+                                   .op = v->selection.source,
+                                   .fit = json_object_get(r->json, "options"),
+                                   .choice = &v->selection.choice};
+    enum dr_place place = DR_AT_STORE;
+    json_t *result = NULL;
+    dr_copy_text(rollback.op.store_url, sizeof rollback.op.store_url, r->store_url);
+    enum dr_code rc = dr_rollback_preview(&rollback, mode, &result, &place, err);
+    char *text = rc == DR_OK ? dr_json_text_in_order(result) : NULL;
+    v->job->preview = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
+    dr_free(text);
+    json_decref(result);
+    return rc == DR_OK && v->job->preview == NULL ? dr_fail_nomem(err) : rc;
+}
+
+/* A runner counts its rows meanwhile. Whatever table a copy lacks will be created. */
+static enum dr_code compare(struct surveyor *v, struct dr_err *err)
+{
+    v->selection.choice.creates_tables = v->selection.choice.aim.is_copy;
+    return preview(v, DR_RESTORE_COMPARE, err);
+}
+
+static uint64_t count_rows(const struct restore_selection *s, const struct dr_archived_table *t)
+{
+    const char *name;
+    json_t *count;
+    uint64_t rows = 0;
+    json_object_foreach(s->choice.counts, name, count)
+    {
+        if (t == NULL || dr_rows_table_count(s->rows) == 1 || restore_is_named(t, name)) {
+            rows += (uint64_t)json_integer_value(count);
+        }
+    }
+    return rows;
+}
+
+static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table *t, uint64_t rows,
+                              struct dr_err *err)
+{
+    const char *to = NULL;
+    const char *create = NULL;
+    enum dr_code rc = restore_place(v->request, &v->selection, &v->target, t, &to, &create, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(v->tables); i++) {
+        const json_t *other = json_array_get(v->tables, i);
+        if (strcmp(restore_string(other, "to"), to) == 0) {
+            rc = dr_fail(err, DR_REFUSED,
+                         "%s and %s would both go into %s; restore them one by one with \"into\"",
+                         restore_string(other, "table"), t->shown, to);
+        }
+    }
+    if (rc == DR_OK) {
+        dr_json_push(&v->tables, json_pack("{s:s, s:I, s:s, s:s*}", "table", t->shown, "rows",
+                                           (json_int_t)rows, "to", to, "create", create));
+    }
+    return rc == DR_OK && v->tables == NULL ? dr_fail_nomem(err) : rc;
+}
+
+static enum dr_code list_tables(struct surveyor *v, struct dr_err *err)
+{
+    const struct restore_selection *s = &v->selection;
+    const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
+    enum dr_code rc = DR_OK;
+    v->items = count_rows(s, NULL);
+    if (v->items == 0) {
+        return gaps.damaged_frames > 0
+                   ? dr_fail(err, DR_CORRUPT, "the archive of operation %" PRId64 " is damaged",
+                             s->source.id)
+                   : dr_fail(err, DR_NOT_FOUND,
+                             "the archive of operation %" PRId64 " has nothing to restore",
+                             s->source.id);
+    }
+    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(s->rows); i++) {
+        const struct dr_archived_table *t = dr_rows_table_at(s->rows, i);
+        const uint64_t rows = count_rows(s, t);
+        rc = rows == 0 ? DR_OK : add_table(v, t, rows, err);
+    }
+    return rc;
+}
+
+static enum dr_code check_limit(struct surveyor *v, struct dr_err *err)
+{
+    const uint64_t limit = v->request->tuning.max_items;
+    return limit == 0 || v->items <= limit
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED,
+                         "%" PRIu64 " items would be restored, but \"max_items\" allows %" PRIu64,
+                         v->items, limit);
+}
+
+static enum dr_code dry_run(struct surveyor *v, struct dr_err *err)
+{
+    struct dr_choice *c = &v->selection.choice;
+    json_decref(c->counts);
+    c->counts = NULL;
+    return v->request->is_dry_run ? preview(v, DR_RESTORE_DRY_RUN, err) : DR_OK;
+}
+
+static json_t *nodes_json(const struct surveyor *v)
+{
+    const struct restore_selection *s = &v->selection;
+    json_t *nodes = json_object();
+    for (size_t i = 0; i < s->choice.step_count; i++) {
+        const char *node = s->choice.aim.node != NULL ? s->choice.aim.node : s->step[i].node;
+        const uint64_t items =
+            s->has_children ? v->items : restore_count(nodes, node) + s->step[i].items;
+        dr_json_put(&nodes, node, json_integer((json_int_t)items));
+    }
+    return nodes;
+}
+
+static json_t *warnings_json(const struct surveyor *v)
+{
+    const struct restore_selection *s = &v->selection;
+    const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
+    const bool may_go_on = s->source.status != DR_O_DONE && s->source.wish != DR_WISH_ROLLBACK &&
+                           s->source.origin.op_id == 0;
+    const char *const texts[] = {
+        v->target.warning,
+        gaps.damaged_frames > 0 && (s->choice.minds_damage || s->has_children)
+            ? "a part of the archive is damaged, and may have held more of these items"
+            : NULL,
+        may_go_on && !s->choice.aim.is_copy
+            ? "the purge has not finished, and may delete these items again if it goes on"
+            : NULL,
+    };
+    json_t *list = json_array();
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        if (texts[i] != NULL) {
+            dr_json_push(&list, json_string(texts[i]));
+        }
+    }
+    return list;
+}
+
+static enum dr_code make_survey(const struct surveyor *v, struct dr_survey **out,
+                                struct dr_err *err)
+{
+    const struct restore_selection *s = &v->selection;
+    const struct dr_aim *to = &s->choice.aim;
+    const char *target = v->job->into != NULL ? v->job->into
+                         : s->table != NULL   ? s->table->shown
+                                              : s->source.target;
+    json_t *extra = json_pack("{s:O, s:o, s:{s:b, s:s*, s:s*, s:s*}, s:o, s:I, s:o}", "tables",
+                              v->tables, "nodes", nodes_json(v), "aim", "copy", to->is_copy, "node",
+                              to->node, "schema", to->schema, "table", to->table, "source",
+                              json_sprintf("%s of %s", s->source.kind, s->source.target), "erased",
+                              (json_int_t)s->source.items_done, "warnings", warnings_json(v));
+    char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
+    struct dr_survey *survey = dr_calloc(1, sizeof *survey);
+    if (text != NULL && survey != NULL && (survey->arena = dr_arena_create(BLOCK_BYTES)) != NULL) {
+        survey->database = dr_arena_strdup(survey->arena, target);
+        survey->extra = dr_arena_strdup(survey->arena, text);
+    }
+    dr_free(text);
+    json_decref(extra);
+    if (survey == NULL || survey->database == NULL || survey->extra == NULL) {
+        dr_survey_destroy(survey);
+        return dr_fail_nomem(err);
+    }
+    *out = survey;
+    return DR_OK;
+}
+
+enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
+                            struct dr_survey **out, struct dr_err *err)
+{
+    static enum dr_code (*const stages[])(struct surveyor *, struct dr_err *) = {
+        select_items, aim, compare, list_tables, check_limit, dry_run};
+    struct surveyor v = {
+        .request = r, .job = r->details, .target.store = store, .tables = json_array()};
+    enum dr_code rc = v.tables == NULL ? dr_fail_nomem(err) : DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
+        rc = stages[i](&v, err);
+    }
+    if (rc == DR_OK) {
+        rc = make_survey(&v, out, err);
+    }
+    restore_target_close(&v.target);
+    restore_selection_fini(&v.selection);
+    json_decref(v.tables);
+    return rc;
+}

@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides which database and tables the items go to, and which tables must be created. Only reads.
+ * Runs on the planning thread. */
+#include "jobs/archive_restore/restore_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/url.h"
+#include "engine/undo/address.h"
+#include "store/sql_create.h"
+
+static bool is_engine(const char *url, const char *name)
+{
+    const char *engine = dr_url_engine(url);
+    return engine != NULL && strcmp(engine, name) == 0;
+}
+
+static bool is_sql(const char *url)
+{
+    return is_engine(url, "sqlite") || is_engine(url, "mysql") || is_engine(url, "postgres");
+}
+
+static bool has_same_engine(const char *a, const char *b)
+{
+    return dr_url_engine(a) != NULL && is_engine(b, dr_url_engine(a));
+}
+
+/* ---- the database ---- */
+
+/* MariaDB's id changes with every start, so there the address must do. */
+static enum dr_code judge_stranger(const struct restore_selection *s, const char *planned,
+                                   struct restore_target *t, struct dr_err *err)
+{
+    if (strncmp(planned, "mariadb:", strlen("mariadb:")) == 0 && strchr(planned, ' ') == NULL) {
+        t->warning = "the server has been restarted or replaced since the purge, and only its "
+                     "address shows that this is the same database";
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "the address of operation %" PRId64 " leads to another database now; if it is "
+                   "the copy that replaces the first one, set \"same_database\": true",
+                   s->source.id);
+}
+
+static enum dr_code compare_databases(const struct dr_request *r, const struct restore_selection *s,
+                                      struct restore_target *t, struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    struct dr_undo_facts facts;
+    struct dr_store_identity found;
+    enum dr_code rc = dr_queue_undo_facts(job->context->queue, s->source.id, &facts, err);
+    json_decref(facts.fit);
+    if (rc == DR_OK) {
+        rc = dr_store_identify(t->store, NULL, &found, err);
+    }
+    const char *planned = facts.store.database;
+    if (rc != DR_OK || job->is_same_database || dr_address_shares_word(planned, found.database)) {
+        return rc;
+    }
+    t->is_other = job->has_url && !dr_address_is_same_place(s->source.store_url, r->store_url);
+    return t->is_other || planned[0] == '\0' || found.database[0] == '\0'
+               ? DR_OK
+               : judge_stranger(s, planned, t, err);
+}
+
+static enum dr_code check_engines(const struct dr_request *r, const struct restore_selection *s,
+                                  struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    const char *own = s->source.store_url;
+    if (has_same_engine(own, r->store_url) || !job->has_url) {
+        return DR_OK;
+    }
+    if (!is_sql(own) || !is_sql(r->store_url) || job->is_same_database) {
+        return dr_fail(err, DR_INPUT,
+                       "job.store: must be the same kind of database as that of operation %" PRId64,
+                       s->source.id);
+    }
+    return !dr_rows_gaps(s->rows).lacks_types
+               ? DR_OK
+               : dr_fail(err, DR_UNSUPPORTED,
+                         "an archive of format 1 has no types, so its rows can only go into the "
+                         "same kind of database");
+}
+
+/* ---- SQL ---- */
+
+static enum dr_code aim_at_table(const char *into, struct restore_selection *s,
+                                 const struct dr_sqldb_info *info, struct dr_err *err)
+{
+    struct dr_aim *aim = &s->choice.aim;
+    const char *dot = strchr(into, '.');
+    const bool is_sqlite = info->dialect == DR_SQL_SQLITE;
+    aim->table = into;
+    if (dot == NULL || (is_sqlite && strncmp(into, "main.", strlen("main.")) != 0)) {
+        return DR_OK;
+    }
+    if (dot == into || dot[1] == '\0') {
+        return dr_fail(err, DR_INPUT, "job.into: expected TABLE or SCHEMA.TABLE");
+    }
+    aim->schema = dr_arena_printf(s->arena, "%.*s", (int)(dot - into), into);
+    aim->table = dot + 1;
+    return aim->schema == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static bool has_shards(const struct restore_selection *s)
+{
+    return s->choice.step_count > 0 && strcmp(s->step[0].node, "main") != 0;
+}
+
+/* Between two PostgreSQL databases, tables keep their schemas. */
+static enum dr_code aim_at_sql(const struct dr_request *r, struct restore_selection *s,
+                               struct restore_target *t, struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    const char *url = r->store_url;
+    struct dr_aim *aim = &s->choice.aim;
+    if (!t->is_other && has_shards(s)) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "job.into: cannot add a table to a sharded database; name a plain file "
+                       "with --url");
+    }
+    enum dr_code rc = is_engine(url, "sqlite")
+                          ? dr_sqldb_open_file(url + strlen("sqlite:"), &t->db, err)
+                          : dr_sqldb_open(url, &t->db, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const struct dr_sqldb_info *info = dr_sqldb_info(t->db);
+    const bool keeps_schemas =
+        is_engine(url, "postgres") && has_same_engine(url, s->source.store_url);
+    aim->node = "main";
+    if (t->is_other && !keeps_schemas && info->schema != NULL && info->schema[0] != '\0') {
+        aim->schema = info->schema;
+    }
+    return job->into == NULL ? DR_OK : aim_at_table(job->into, s, info, err);
+}
+
+/* ---- MongoDB ---- */
+
+/* The path of a URL may only be the database of its login, which is why it must differ. */
+static enum dr_code read_database(const struct dr_request *r, struct restore_selection *s,
+                                  struct dr_err *err)
+{
+    char *own = NULL;
+    char *given = NULL;
+    enum dr_code rc = dr_url_decode(dr_url_split(s->source.store_url, true).path, &own, err);
+    if (rc == DR_OK) {
+        rc = dr_url_decode(dr_url_split(r->store_url, true).path, &given, err);
+    }
+    if (rc == DR_OK && given != NULL && given[0] != '\0' && strcmp(given, "admin") != 0 &&
+        (own == NULL || strcmp(own, given) != 0)) {
+        s->choice.aim.schema = dr_arena_strdup(s->arena, given);
+        rc = s->choice.aim.schema == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_free(own);
+    dr_free(given);
+    return rc;
+}
+
+/* A router sends each document to its shard, so any shard will do as the node. */
+static enum dr_code aim_at_documents(const struct dr_request *r, struct restore_selection *s,
+                                     struct restore_target *t, struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    const char *archived = dr_rows_table_at(s->rows, 0)->shape.schema;
+    struct dr_aim *aim = &s->choice.aim;
+    struct dr_survey *survey = NULL;
+    enum dr_code rc = job->has_url && !job->is_same_database ? read_database(r, s, err) : DR_OK;
+    aim->table = job->into;
+    if (rc == DR_OK && t->is_other) {
+        rc = dr_store_survey(t->store, aim->schema != NULL ? aim->schema : archived, NULL, &survey,
+                             err);
+    }
+    if (survey != NULL && survey->node_count > 0) {
+        aim->node = dr_arena_strdup(s->arena, survey->node[0]);
+        rc = aim->node == NULL ? dr_fail_nomem(err) : rc;
+    }
+    t->is_other = t->is_other || (aim->schema != NULL && strcmp(aim->schema, archived) != 0);
+    dr_survey_destroy(survey);
+    return rc;
+}
+
+/* ---- all stores ---- */
+
+static enum dr_code check_into(const struct dr_request *r, const struct restore_selection *s,
+                               struct dr_err *err)
+{
+    if (is_engine(r->store_url, "redis")) {
+        return dr_fail(err, DR_INPUT,
+                       "job.into: Redis has no tables; name another database with --url, such as "
+                       "redis://host/1");
+    }
+    return s->table != NULL ? DR_OK
+                            : dr_fail(err, DR_INPUT,
+                                      "job.into: takes the rows of one table, but the archive has "
+                                      "%" PRIu32 "; choose one with \"table\"",
+                                      dr_rows_table_count(s->rows));
+}
+
+enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,
+                         struct restore_selection *s, struct restore_target *t, struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    *t = (struct restore_target){.store = store};
+    enum dr_code rc = check_engines(r, s, err);
+    if (rc == DR_OK && job->into != NULL) {
+        rc = check_into(r, s, err);
+    }
+    if (rc == DR_OK) {
+        rc = compare_databases(r, s, t, err);
+    }
+    if (rc == DR_OK && is_sql(r->store_url) && (t->is_other || job->into != NULL)) {
+        rc = aim_at_sql(r, s, t, err);
+    } else if (rc == DR_OK && is_engine(r->store_url, "mongodb") &&
+               dr_rows_table_count(s->rows) > 0) {
+        rc = aim_at_documents(r, s, t, err);
+    }
+    s->choice.aim.is_copy = t->is_other || job->into != NULL;
+    return rc;
+}
+
+void restore_target_close(struct restore_target *t)
+{
+    dr_sqldb_close(t->db);
+    *t = (struct restore_target){0};
+}
+
+/* ---- tables ---- */
+
+static const char *engine_of(const struct dr_sqldb *db)
+{
+    const struct dr_sqldb_info *info = dr_sqldb_info(db);
+    return info->dialect == DR_SQL_POSTGRES ? "postgresql"
+           : info->dialect == DR_SQL_SQLITE ? "sqlite"
+           : info->is_mysql                 ? "mysql"
+                                            : "mariadb";
+}
+
+static enum dr_code create_table(const struct restore_selection *s, const struct restore_target *t,
+                                 const struct dr_archived_table *table,
+                                 struct dr_store_command *command, struct dr_str *text,
+                                 struct dr_err *err)
+{
+    const struct dr_sql_create create = {.shape = &table->shape,
+                                         .from_engine = table->engine,
+                                         .to_engine = engine_of(t->db),
+                                         .schema = command->schema,
+                                         .table = command->table,
+                                         .has_key = true,
+                                         .has_user_types = !t->is_other};
+    struct dr_sql_table *found = NULL;
+    enum dr_code rc = dr_sql_table_describe(t->db, command->schema, command->table, &found, err);
+    dr_sql_table_destroy(found);
+    if (rc != DR_NOT_FOUND) {
+        return rc;
+    }
+    if (dr_rows_gaps(s->rows).lacks_names) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "this archive of format 1 does not name its columns; create %s with the "
+                       "columns of %s first",
+                       command->table, table->shown);
+    }
+    dr_err_clear(err);
+    rc = dr_sql_add_create(&create, text, err);
+    command->statement = dr_str_text(text);
+    return rc;
+}
+
+static enum dr_code create_collection(const struct restore_target *t, const char *name,
+                                      struct dr_store_command *command, struct dr_str *text,
+                                      struct dr_err *err)
+{
+    uint64_t epoch = 0;
+    enum dr_code rc = dr_store_epoch(t->store, name, &epoch, err);
+    if (rc != DR_NOT_FOUND) {
+        return rc;
+    }
+    json_t *create = json_pack("{s:s}", "create", command->table);
+    char *document = create == NULL ? NULL : dr_json_text(create);
+    dr_err_clear(err);
+    dr_str_add(text, document == NULL ? "" : document);
+    *command = (struct dr_store_command){
+        .action = DR_DO_DOCUMENT, .schema = command->schema, .document = dr_str_text(text)};
+    rc = document == NULL ? dr_fail_nomem(err) : DR_OK;
+    dr_free(document);
+    json_decref(create);
+    return rc;
+}
+
+/* In a sharded SQLite database, a table's name begins with its database. */
+static const char *short_name(const struct restore_selection *s, const struct dr_archived_table *t)
+{
+    const char *dot = strchr(t->shape.table, '.');
+    for (size_t i = 0; dot != NULL && i < s->choice.step_count; i++) {
+        if (strcmp(s->step[i].collection, t->shape.table) == 0) {
+            return dot + 1;
+        }
+    }
+    return t->shape.table;
+}
+
+enum dr_code restore_place(const struct dr_request *r, struct restore_selection *s,
+                           const struct restore_target *t, const struct dr_archived_table *table,
+                           const char **name_out, const char **command_out, struct dr_err *err)
+{
+    const struct dr_aim *aim = &s->choice.aim;
+    struct dr_store_command command = {
+        .action = DR_DO_CREATE_TABLE,
+        .schema = aim->schema != NULL ? aim->schema : table->shape.schema,
+        .table = aim->table != NULL ? aim->table : short_name(s, table)};
+    const struct dr_fit_place place = {json_object_get(r->json, "options"), command.schema,
+                                       command.table};
+    struct dr_str text = {0};
+    *command_out = NULL;
+    *name_out = table->shown;
+    if (!aim->is_copy || table->kind == DR_ARCHIVED_KEY) {
+        return DR_OK;
+    }
+    *name_out = dr_arena_printf(s->arena, "%s.%s", command.schema, command.table);
+    if (*name_out == NULL || dr_fit_table_name(&place) != NULL) {
+        return *name_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    enum dr_code rc = t->db != NULL ? create_table(s, t, table, &command, &text, err)
+                                    : create_collection(t, *name_out, &command, &text, err);
+    if (rc == DR_OK && (text.len > 0 || text.is_short)) {
+        *command_out = text.is_short ? NULL : dr_store_command_text(&command, s->arena);
+        rc = *command_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_str_fini(&text);
+    return rc;
+}

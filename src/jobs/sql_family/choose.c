@@ -1,0 +1,302 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Narrows the walk of a rollback to the chosen rows of a restore, with all that belonged to them.
+ *
+ *     spread   from the chosen rows to their children, until a pass finds no more
+ *     count    the result, and note which other archived rows it depends on
+ *     look     for those in the database; a row must not hang under a missing or a newer parent
+ *
+ * A row belongs to a parent if a purge of that parent alone would have deleted it. Only hashes of
+ * the chosen rows are kept. Worker threads, or the planning thread. */
+#include "jobs/sql_family/run_private.h"
+
+static const struct dr_choice *choice_of(const struct fam_run *r)
+{
+    return r->env->undo->choice;
+}
+
+static bool has_chosen_parent(struct fam_run *r, const struct fam_section *s,
+                              const struct dr_sql_row *row)
+{
+    for (const struct fam_reference *ref = s->parents; ref != NULL; ref = ref->next) {
+        if (fam_counts_get(&r->chosen.parents, fam_parent_hash(&r->db, s, ref, row)) > 0 &&
+            (s->reset != NULL || !fam_flag(ref->link, "resets"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A reference comes back with the row that it pointed to, or with the row that held it. */
+static bool is_reset_chosen(struct fam_run *r, const struct fam_section *s, struct dr_sql_row *row)
+{
+    const struct dr_choice *c = choice_of(r);
+    const bool has_parent = has_chosen_parent(r, s, row);
+    const bool is_own = fam_counts_get(&r->chosen.rows, fam_row_identity(s, row)) > 0;
+    if (c->aim.is_copy) {
+        return has_parent && is_own;
+    }
+    return !c->is_partial || has_parent || (is_own && !fam_is_orphan(&r->restorer, s, row));
+}
+
+static bool is_chosen(struct fam_run *r, const struct dr_chosen_frame *f,
+                      const struct fam_section *s, size_t i)
+{
+    if (s->reset != NULL) {
+        return is_reset_chosen(r, s, &s->row[i]);
+    }
+    return !choice_of(r)->is_partial || dr_choice_has_item(f, s->first_item + i) ||
+           has_chosen_parent(r, s, &s->row[i]);
+}
+
+static const struct dr_chosen_frame *frame_of(const struct fam_run *r, const struct fam_entry *e)
+{
+    return dr_choice_frame(choice_of(r), r->lease->step_id, e->number);
+}
+
+/* Leaves out the other rows, and sections that are empty then. */
+static void sieve(struct fam_run *r, const struct fam_entry *e, struct fam_sections *all)
+{
+    const struct dr_chosen_frame *f = frame_of(r, e);
+    bool is_joined = false;
+    size_t sections = 0;
+    for (size_t n = 0; n < all->count; n++) {
+        struct fam_section s = all->at[n];
+        size_t rows = 0;
+        for (size_t i = 0; i < s.count; i++) {
+            if (is_chosen(r, f, &s, i)) {
+                s.row[rows++] = s.row[i];
+            }
+        }
+        s.count = rows;
+        s.is_joined = is_joined && s.is_joined;
+        is_joined = rows > 0 || s.is_joined;
+        all->at[sections] = s;
+        sections += rows > 0;
+    }
+    all->count = sections;
+}
+
+static void aim(const struct dr_aim *to, struct fam_section *s)
+{
+    s->shape.schema = to->schema != NULL ? to->schema : s->shape.schema;
+    if (to->table != NULL) {
+        s->shape.table = to->table;
+        s->parents = s->children = NULL;
+    }
+}
+
+/* A dry run has not created the missing tables, which would take every row. */
+static bool awaits_table(struct fam_run *r, const struct fam_section *s)
+{
+    return r->env->undo->creates_tables && fam_place(&r->restorer, &s->shape).table == NULL;
+}
+
+uint64_t fam_choose_rows(struct fam_run *r, const struct fam_entry *e, struct fam_sections *all)
+{
+    uint64_t awaiting = 0;
+    size_t kept = 0;
+    if (!r->chosen.is_ready) {
+        return 0;
+    }
+    sieve(r, e, all);
+    for (size_t n = 0; n < all->count; n++) {
+        struct fam_section *s = &all->at[n];
+        aim(&choice_of(r)->aim, s);
+        if (awaits_table(r, s)) {
+            awaiting += s->reset == NULL ? s->count : 0;
+        } else {
+            all->at[kept++] = *s;
+        }
+    }
+    all->count = kept;
+    return awaiting;
+}
+
+bool fam_is_frame_chosen(const struct fam_run *r, uint64_t n)
+{
+    return !r->chosen.is_ready || fam_counts_get(&r->chosen.frames, n + 1) > 0;
+}
+
+/* ---- spreading ---- */
+
+static void spread_from(struct fam_run *r, const struct fam_section *s,
+                        const struct dr_sql_row *row)
+{
+    for (const struct fam_reference *ref = s->children; ref != NULL; ref = ref->next) {
+        fam_counts_set(&r->db, &r->chosen.parents, fam_reference_hash(ref, row), 1);
+    }
+    if (json_object_get(r->state.changed, s->shown) != NULL) {
+        fam_counts_set(&r->db, &r->chosen.rows, fam_row_identity(s, row), 1);
+    }
+}
+
+/* Rows of one table may form a chain in either order, so the direction alternates. */
+static bool spread_in_frame(struct fam_run *r, const struct fam_entry *e)
+{
+    const struct dr_chosen_frame *f = frame_of(r, e);
+    const struct fam_sections all = fam_frame_sections(r, e);
+    size_t known = SIZE_MAX;
+    for (bool is_down = true; fam_ok(&r->db) && known != r->chosen.parents.count;
+         is_down = !is_down) {
+        known = r->chosen.parents.count;
+        for (size_t n = all.count; n-- > 0;) {
+            const struct fam_section *s = &all.at[n];
+            for (size_t k = 0; s->reset == NULL && k < s->count; k++) {
+                const size_t i = is_down ? k : s->count - 1 - k;
+                if (is_chosen(r, f, s, i)) {
+                    spread_from(r, s, &s->row[i]);
+                }
+            }
+        }
+    }
+    return true;
+}
+
+/* Children are usually in the same or an older frame. Late ones are in a newer frame. */
+static void spread(struct fam_run *r)
+{
+    const struct dr_choice *c = choice_of(r);
+    const bool has_resets = json_object_size(r->state.changed) > 0;
+    size_t known = SIZE_MAX;
+    if (c->aim.table != NULL || !(c->is_partial || (c->aim.is_copy && has_resets))) {
+        return;
+    }
+    while (fam_ok(&r->db) && known != r->chosen.parents.count) {
+        known = r->chosen.parents.count;
+        fam_each_frame(r, spread_in_frame);
+    }
+}
+
+/* ---- counting ---- */
+
+/* Call for each frame, newest first. */
+static bool is_void(struct fam_run *r, const struct fam_entry *e)
+{
+    const bool has_rows = json_array_size(json_object_get(e->manifest, "sections")) > 0;
+    if (fam_state_progress(json_object_get(e->manifest, "after")) > r->chosen.progress) {
+        return true;
+    }
+    r->chosen.progress =
+        fam_state_progress(json_object_get(e->manifest, has_rows ? "before" : "after"));
+    return false;
+}
+
+static void note_needs(struct fam_run *r, const struct fam_section *s, const struct dr_sql_row *row)
+{
+    struct fam_chosen *c = &r->chosen;
+    for (const struct fam_reference *ref = s->parents; ref != NULL; ref = ref->next) {
+        const uint64_t hash = fam_parent_hash(&r->db, s, ref, row);
+        if (fam_counts_get(&c->parents, hash) == 0 && fam_flag(ref->link, "purged")) {
+            fam_counts_set(&r->db, &c->needed, hash, 1);
+        }
+    }
+    if (s->reset != NULL && json_object_get(r->state.deleted, s->shown) != NULL) {
+        fam_counts_set(&r->db, &c->needed, fam_row_identity(s, row), 1);
+    }
+}
+
+static void count_section(struct fam_run *r, struct fam_section *s, bool is_counted)
+{
+    const struct dr_choice *c = choice_of(r);
+    const char *name = fam_text(&r->db, "%s.%s", s->shape.schema, s->shape.table);
+    const uint64_t before = fam_count(c->counts, name);
+    for (size_t i = 0; c->is_partial && !c->aim.is_copy && i < s->count; i++) {
+        note_needs(r, s, &s->row[i]);
+    }
+    if (c->counts != NULL && is_counted && s->reset == NULL) {
+        json_t *count = json_integer((json_int_t)(before + s->count));
+        fam_have(&r->db, json_object_set_new(c->counts, name, count) == 0);
+    }
+    const uint64_t kind = s->reset == NULL ? s->identity.salt : ~s->identity.salt;
+    if (r->restorer.restore.mode == DR_RESTORE_COMPARE &&
+        fam_counts_add(&r->db, &r->chosen.compared, kind)) {
+        aim(&c->aim, s);
+        fam_restore_compare(&r->restorer, &(struct fam_sections){s, 1});
+    }
+}
+
+static bool count_frame(struct fam_run *r, const struct fam_entry *e)
+{
+    const bool is_counted = !is_void(r, e);
+    struct fam_sections all = fam_frame_sections(r, e);
+    sieve(r, e, &all);
+    if (all.count > 0) {
+        fam_counts_set(&r->db, &r->chosen.frames, e->number + 1, 1);
+    }
+    for (size_t n = 0; n < all.count; n++) {
+        count_section(r, &all.at[n], is_counted);
+    }
+    return true;
+}
+
+/* ---- looking ---- */
+
+static bool is_needed(const struct fam_run *r, const struct fam_section *s,
+                      const struct dr_sql_row *row)
+{
+    bool is_so = fam_counts_get(&r->chosen.needed, fam_row_identity(s, row)) > 0;
+    for (const struct fam_reference *ref = s->children; ref != NULL; ref = ref->next) {
+        is_so = is_so || fam_counts_get(&r->chosen.needed, fam_reference_hash(ref, row)) > 0;
+    }
+    return is_so;
+}
+
+static void look_for(struct fam_run *r, struct fam_section *s)
+{
+    fam_begin(&r->db);
+    fam_resets_find_restored(&r->restorer, s);
+    fam_look(&r->restorer, &(struct dr_sql_part){&s->shape, s->row, s->count});
+    fam_rollback(&r->db);
+    for (size_t i = 0; i < s->count; i++) {
+        struct dr_sql_row *row = &s->row[i];
+        if (row->outcome == DR_ROW_PENDING) {
+            row->reject.cause = DR_REJECT_PARENT_MISFIT;
+        }
+        if (row->outcome != DR_ROW_SAME) {
+            fam_lose(&r->restorer, s, row, NULL);
+        }
+    }
+}
+
+static bool look_in_frame(struct fam_run *r, const struct fam_entry *e)
+{
+    const struct dr_chosen_frame *f = frame_of(r, e);
+    const struct fam_sections all =
+        is_void(r, e) ? (struct fam_sections){0} : fam_frame_sections(r, e);
+    for (size_t n = 0; n < all.count; n++) {
+        struct fam_section *s = &all.at[n];
+        size_t rows = 0;
+        for (size_t i = 0; s->reset == NULL && i < s->count; i++) {
+            if (is_needed(r, s, &s->row[i]) && !is_chosen(r, f, s, i)) {
+                s->row[rows++] = s->row[i];
+            }
+        }
+        s->count = rows;
+        if (rows > 0) {
+            look_for(r, s);
+        }
+    }
+    return true;
+}
+
+void fam_choose(struct fam_run *r)
+{
+    r->restorer.schema = choice_of(r)->aim.schema;
+    spread(r);
+    r->chosen.progress = r->walk.state == NULL ? UINT64_MAX : fam_state_progress(r->walk.state);
+    const uint64_t progress = r->chosen.progress;
+    fam_each_frame(r, count_frame);
+    if (r->chosen.needed.count > 0 && r->restorer.restore.mode != DR_RESTORE_COMPARE) {
+        r->chosen.progress = progress;
+        fam_each_frame(r, look_in_frame);
+    }
+    r->chosen.is_ready = true;
+}
+
+void fam_choose_fini(struct fam_chosen *c)
+{
+    struct fam_counts *const sets[] = {&c->parents, &c->rows, &c->needed, &c->frames, &c->compared};
+    for (size_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
+        fam_counts_clear(sets[i]);
+    }
+}
