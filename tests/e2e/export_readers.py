@@ -124,7 +124,7 @@ def check_equal(reader, columns, got, held):
 # ---- the readers ----
 
 def parquet_by_duckdb(path, columns):
-    types = [row[1] for row in duckdb(f"DESCRIBE SELECT * EXCLUDE (id) FROM '{path}'")]
+    types = [row[1] for row in duckdb(f"FROM (DESCRIBE SELECT * EXCLUDE (id) FROM '{path}')")]
     check_equal("types", columns, [types], [["BLOB" if c.parquet == BAD_TEXT else c.parquet for c in columns]])
     forms = ", ".join(duckdb_form(column, column.name) for column in columns)
     return to_rows(columns, duckdb(f"SELECT {forms} FROM '{path}' ORDER BY id"))
@@ -181,16 +181,17 @@ def check_statistics(path, columns):
     """Readers skip row groups by these, so a wrong bound would hide rows. Returns how many chunks have bounds."""
     groups = f"SELECT *, sum(row_group_num_rows) OVER (PARTITION BY column_id ORDER BY row_group_id) AS upto" \
              f" FROM parquet_metadata('{path}')"
-    checks = [f"""SELECT '{name}', stats_min_value IS NOT NULL, stats_null_count = count(*) - count({name}) AND
+    checks = [f"""SELECT '{name}', (stats_min_value IS NOT NULL)::VARCHAR,
+                         (stats_null_count = count(*) - count({name}) AND
                          (stats_min_value IS NULL OR
-                          [min({name}), max({name})] = [stats_min_value::{kind}, stats_max_value::{kind}])
+                          [min({name}), max({name})] = [stats_min_value::{kind}, stats_max_value::{kind}]))::VARCHAR
                   FROM groups JOIN data ON file_row_number < upto AND file_row_number >= upto - row_group_num_rows
                   WHERE path_in_schema = '{name}' GROUP BY upto, stats_null_count, stats_min_value, stats_max_value"""
               for name, kind in columns]
     rows = duckdb(f"CREATE TABLE groups AS {groups}; CREATE TABLE data AS FROM read_parquet('{path}',"
                   f" file_row_number = true); {' UNION ALL '.join(checks)}")
-    assert all(is_right is True for _, _, is_right in rows), [row for row in rows if row[2] is not True]
-    return sum(has_bounds for _, has_bounds, _ in rows)
+    assert all(is_right == "true" for _, _, is_right in rows), [row for row in rows if row[2] != "true"]
+    return sum(has_bounds == "true" for _, has_bounds, _ in rows)
 
 
 def check_parquet(site, columns, held):
@@ -216,7 +217,8 @@ def every_type_is_read_back_equal(site):
     held = purge_all(site, "typed", columns)
     path = check_parquet(site, columns, held)
     one_of_each = {column.parquet: column.name for column in reversed(columns) if column.parquet != "JSON"}
-    assert check_statistics(path, [(name, kind) for kind, name in one_of_each.items()]) >= len(one_of_each) - 2
+    # NaN and long values leave a chunk without bounds.
+    assert check_statistics(path, [(name, kind) for kind, name in one_of_each.items()]) >= len(one_of_each) - 3
     check_jsonl(site, columns, held)
     check_csv(site, columns, held)
 
@@ -236,8 +238,8 @@ def a_selection_has_the_tables_types_even_if_it_is_empty(site):
               "n, CASE n WHEN 1 THEN 'infinity' ELSE DATE '2024-01-01' END, n, NULL, nullif(n % 3, 0) = 1", rows=20)
     site.purge("odd", "id > 0", "--whole-table")
     for least, count in ((1, 19), (99, 0)):
-        path, _ = export(site, "parquet", "--filter", json.dumps({"id": {"$gt": least}}))
-        types = [row[1] for row in duckdb(f"DESCRIBE FROM '{path}'")]
+        path, _ = export(site, "parquet", "--filter", json.dumps({"id": {"gt": least}}))
+        types = [row[1] for row in duckdb(f"FROM (DESCRIBE FROM '{path}')")]
         assert types == ["INTEGER", "DATE", "DECIMAL(6,2)", "VARCHAR", "BOOLEAN"], types
         assert duckdb(f"SELECT count(*) FROM '{path}'") == [[count]]
         file = hyparquet(path)
