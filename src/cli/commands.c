@@ -9,6 +9,7 @@
 
 #include "cli/cli_private.h"
 #include "cli/import_cmd.h"
+#include "cli/look_cmd.h"
 #include "engine/option_shared.h"
 
 enum { WORDS_SHOWN_BYTES = 128, COMMANDS_MAX = 128 };
@@ -60,12 +61,14 @@ static const struct dr_option no_options[] = {{0}};
 static const struct dr_option plan_options[] = {
     {"save", NULL, "store the plan; it runs only after drover run OP", .type = DR_OPT_FLAG},
     {"steps", "N", "show N steps (default 20, 0 for all)", .type = DR_OPT_U64},
+    DR_OPTION_SAMPLE,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_GUARDS,
     {0},
 };
 static const struct dr_option run_options[] = {
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
+    DR_OPTION_SAMPLE,
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_DAEMON,
@@ -206,6 +209,16 @@ static const struct dr_option import_options[] = {
     {"dry-run", NULL, "check the archives and show what would be imported", .type = DR_OPT_FLAG},
     {0},
 };
+static const struct dr_option show_options[] = {
+    DR_OPTIONS_LOOK,
+    {"limit", "N", "at most N rows (default 20, 0 for all)", .type = DR_OPT_U64},
+    {0},
+};
+static const struct dr_option find_options[] = {
+    DR_OPTIONS_LOOK,
+    {"limit", "N", "at most N rows (default 100, up to 10,000)", .type = DR_OPT_U64},
+    {0},
+};
 static const struct dr_option expire_options[] = {
     {"due", NULL, "all expired archives", .type = DR_OPT_FLAG},
     {0},
@@ -344,6 +357,14 @@ static const struct dr_command other_commands[] = {
     {"archive list", "[OP]", 0, 1, "list the archives",
      "Shows each archive's size, frames, items and expiry date.", no_options,
      .action = dr_cli_archive_list},
+    {"archive show", "OP|PATH", 1, 1, "show the tables and rows of an archive",
+     "Lists the tables with their columns and counts, and prints the first rows. PATH is an "
+     "archive's folder, which needs neither a data folder nor the database (docs/archives.md).",
+     show_options, .action = dr_cli_archive_show},
+    {"archive find", "[PATH]", 0, 1, "find the operations that deleted a row",
+     "Searches every archive of the data folder, or under PATH, and shows each match with its "
+     "operation and the time of its deletion, newest first.",
+     find_options, .action = dr_cli_archive_find},
     {"archive verify", "OP", 1, 1, "check every checksum of an archive",
      "Reads every segment. If one is damaged or missing, names it and exits with 7.", no_options,
      .action = dr_cli_archive_verify},

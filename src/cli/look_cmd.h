@@ -33,9 +33,10 @@ void dr_cli_close_rows(struct dr_cli_rows *r);
 /* Takes a list of dr_look_gaps, and prints it on standard error. DR_CORRUPT if it has damage. */
 DR_MUST enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err);
 
-/* rows_print.c: appends rows with cells for a terminal. `tables` describes them. */
+/* rows_print.c; they append for a terminal. `tables` describes the rows, which have cells. */
 void dr_cli_print_rows(const json_t *tables, const json_t *rows, struct dr_str *out);
-/* Appends a table's name, count and columns. */
+void dr_cli_print_row(const json_t *row, struct dr_str *out); /* that has its "columns" */
 void dr_cli_print_table(const json_t *table, struct dr_str *out);
+void dr_cli_add_visible(const json_t *text, struct dr_str *out); /* nothing unless it is a string */
 
 #endif

@@ -7,9 +7,11 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "cli/look_cmd.h"
 #include "cli/remote_private.h"
 #include "cli/reword.h"
 #include "engine/operation/paths.h"
+#include "engine/operation/sample.h"
 
 enum { STEPS_SHOWN_DEFAULT = 20, WARNING_BYTES = 1024 };
 
@@ -102,14 +104,25 @@ static json_t *outcome_json(const struct dr_cli *c, int64_t op_id)
     return json_object();
 }
 
-/* `op_id` 0: nothing is stored. */
+static void print_sample(const json_t *sample, struct dr_str *out)
+{
+    const json_t *rows = json_object_get(sample, "rows");
+    dr_str_addf(out, "\nsample: %zu of the selected items%s\n", json_array_size(rows),
+                json_is_true(json_object_get(sample, "timed_out"))
+                    ? "; the search for more was ended to spare the database"
+                    : "");
+    dr_cli_print_rows(json_object_get(sample, "tables"), rows, out);
+}
+
+/* `op_id` 0: nothing is stored. `sample` may be NULL. */
 static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, int64_t op_id,
-                               uint64_t steps_max, struct dr_err *err)
+                               uint64_t steps_max, json_t *sample, struct dr_err *err)
 {
     if (c->is_json) {
         json_t *j = NULL;
         enum dr_code rc = dr_plan_to_json(p->plan, true, &j, err);
-        if (rc == DR_OK && json_object_update_new(j, outcome_json(c, op_id)) != 0) {
+        if (rc == DR_OK && (json_object_update_new(j, outcome_json(c, op_id)) != 0 ||
+                            (sample != NULL && json_object_set(j, "sample", sample) != 0))) {
             json_decref(j);
             rc = dr_fail_nomem(err);
         }
@@ -122,7 +135,35 @@ static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, in
         dr_str_fini(&out);
         return rc;
     }
+    if (sample != NULL) {
+        print_sample(sample, &out);
+    }
     return dr_cli_put_text(&out, err);
+}
+
+/* *out is NULL without --sample. */
+static enum dr_code take_sample(struct dr_cli *c, const struct dr_prepared *p, json_t **out,
+                                struct dr_err *err)
+{
+    *out = NULL;
+    if (!dr_args_has(c->args, "sample")) {
+        return DR_OK;
+    }
+    c->place = DR_AT_STORE;
+    return dr_sample_take(p, dr_args_u64(c->args, "sample", 0), !c->is_json, out, err);
+}
+
+/* Somebody who asks for a sample does not expect a deletion. */
+static enum dr_code check_sample(const struct dr_cli *c, bool is_plan_only, struct dr_err *err)
+{
+    const uint64_t count = dr_args_u64(c->args, "sample", 1);
+    if (dr_args_has(c->args, "sample") && !is_plan_only) {
+        return dr_fail(err, DR_USAGE, "--sample needs --dry-run");
+    }
+    if (count == 0 || count > DR_SAMPLE_ROWS_MAX) {
+        return dr_fail(err, DR_USAGE, "--sample must be 1 to %d", DR_SAMPLE_ROWS_MAX);
+    }
+    return DR_OK;
 }
 
 const char *dr_cli_idempotency_key(const struct dr_cli *c)
@@ -299,11 +340,18 @@ enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
     int64_t op_id = 0;
     uint64_t steps_max = dr_args_u64(c->args, "steps", STEPS_SHOWN_DEFAULT);
     (void)exit_out;
-    enum dr_code rc = load_job(c, c->word[0], &job, err);
+    enum dr_code rc = check_sample(c, true, err);
+    if (rc == DR_OK) {
+        rc = load_job(c, c->word[0], &job, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
+    json_t *sample = NULL;
     rc = prepare(c, job, c->word[0], &p, err);
+    if (rc == DR_OK) {
+        rc = take_sample(c, &p, &sample, err);
+    }
     if (rc == DR_OK && dr_args_has(c->args, "save") && !dr_job_is_nothing_due(&p)) {
         rc = dr_cli_queue(c, false, err);
         if (rc == DR_OK) {
@@ -311,8 +359,9 @@ enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
         }
     }
     if (rc == DR_OK) {
-        rc = print_plan(c, &p, op_id, steps_max, err);
+        rc = print_plan(c, &p, op_id, steps_max, sample, err);
     }
+    json_decref(sample);
     if (rc == DR_OK && op_id != 0) {
         if (!c->is_json) {
             (void)printf("stored as operation %lld\n", (long long)op_id);
@@ -358,7 +407,12 @@ static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, 
     if (dr_cli_log(c, DR_LOG_WARN, &ignored) == DR_OK) {
         dr_cli_log_begin(c, p->request->kind->name, dr_request_target(p->request), 0);
     }
-    enum dr_code rc = print_plan(c, p, 0, STEPS_SHOWN_DEFAULT, err);
+    json_t *sample = NULL;
+    enum dr_code rc = take_sample(c, p, &sample, err);
+    if (rc == DR_OK) {
+        rc = print_plan(c, p, 0, STEPS_SHOWN_DEFAULT, sample, err);
+    }
+    json_decref(sample);
     if (rc == DR_OK) {
         rc = dr_cli_report_plan(c, p->plan, (uint64_t)(dr_mono_now() - begin), err);
     }
@@ -387,10 +441,13 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
                             struct dr_err *err)
 {
     int64_t op_id = 0;
-    if (dr_args_has(c->args, "server")) {
+    enum dr_code rc = check_sample(c, c->is_dry_run, err);
+    if (rc == DR_OK && dr_args_has(c->args, "server")) {
         return dr_cli_run_there(c, job, name, exit_out, err);
     }
-    enum dr_code rc = dr_cli_check_report(c, err);
+    if (rc == DR_OK) {
+        rc = dr_cli_check_report(c, err);
+    }
     if (rc != DR_OK) {
         json_decref(job);
         return rc;
@@ -419,8 +476,8 @@ static bool is_over(const struct dr_op *op)
 static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    static const char *const job_only[] = {"dry-run",    "irreversible", "max-items",
-                                           "allow-scan", "server",       "idempotency-key"};
+    static const char *const job_only[] = {"dry-run", "irreversible",    "max-items", "allow-scan",
+                                           "server",  "idempotency-key", "sample"};
     for (size_t i = 0; i < sizeof job_only / sizeof job_only[0]; i++) {
         if (dr_args_has(c->args, job_only[i])) {
             return dr_fail(err, DR_USAGE,

@@ -13,8 +13,10 @@ struct dr_context;
 struct dr_form;
 struct dr_jr;
 struct dr_plan;
+struct dr_prepared;
 struct dr_request;
 struct dr_runner;
+struct dr_sample;
 struct dr_store;
 struct dr_survey;
 
@@ -70,6 +72,9 @@ struct dr_kind {
 
     /* Whether the job puts archived items where its sender chooses, who can then read them. */
     bool (*reveals_rows)(const struct dr_request *r);
+    /* Reads some of the selected items, for a kind with a runner (engine/operation/sample.h). */
+    enum dr_code (*sample)(const struct dr_prepared *p, struct dr_sample *sample,
+                           struct dr_err *err);
 };
 
 /* Registers a list that ends with NULL and keeps its pointers. A kind that is already registered is

@@ -22,11 +22,13 @@ struct dr_look {
     const char *filter; /* JSON text */
     const char *const *key;
     size_t key_count;
-    const char *after; /* "next" of an earlier answer */
-    uint64_t limit;    /* of rows; 0 or too many: DR_LOOK_ROWS_MAX */
-    bool wants_cells;  /* rows have "cells" instead of "row" */
+    const char *after;           /* "next" of an earlier answer */
+    uint64_t limit;              /* of rows; 0 or too many: DR_LOOK_ROWS_MAX */
+    bool wants_cells;            /* rows have "cells" instead of "row" */
+    const atomic_bool *ask_stop; /* ends a search with DR_STOPPED */
 };
-enum { DR_LOOK_ROWS_MAX = 10000 };
+enum { DR_LOOK_ROWS_MAX = 10000, DR_LOOK_PAGE_BYTES = 2 * 1024 * 1024 };
+uint64_t dr_look_limit(const struct dr_look *look);
 
 /* Release out->filter with dr_look_query_fini, also after an error. Borrows look->key. */
 DR_MUST enum dr_code dr_look_query(const struct dr_rows *rows, const struct dr_look *look,
@@ -40,6 +42,7 @@ DR_MUST enum dr_code dr_look_tables(struct dr_rows *rows, json_t **out, struct d
 json_t *dr_look_table_json(const struct dr_archived_table *table, uint64_t rows);
 /* One ROW. NULL when memory is short. */
 json_t *dr_look_row_json(const struct dr_archived_row *row, bool wants_cells);
+size_t dr_look_row_bytes(const struct dr_archived_row *row, bool wants_cells); /* roughly */
 /* {"rows": [ROW], "next": TEXT or null}. A page also ends when it has grown big.
  * ROW: {"table", "key": TEXT as `key` takes it, or null, "deleted_at": TIME or null,
  *       "uncertain": BOOL, and "row": as in JSON Lines, or "cells": [shortened TEXT or null]} */
@@ -49,12 +52,14 @@ DR_MUST enum dr_code dr_look_rows(struct dr_rows *rows, const struct dr_look *lo
  * "uncertain", "no_outcomes", "no_types", "no_names" and "no_manifest". NULL when memory is short.
  */
 json_t *dr_look_gaps(const struct dr_rows *rows);
+#define DR_LOOK_DAMAGED "damaged"
 
 /* Searches every archive that has the table, or without one, every table whose key has that type:
- *   {"found": [ROW with the members of dr_look_about], "tables": [as above], "more": BOOL,
+ *   {"found": [ROW with the members of dr_look_about, and with cells also "columns"], "more": BOOL,
  *    "searched": ARCHIVES, "without_archive": OPERATIONS, "gaps": [{"operation", "code",
  *    "message"}]}
- * The newest operation comes first. DR_NOT_FOUND if no archive has the table. */
+ * An archive whose table has other columns gives the gap "not_searched". The newest operation comes
+ * first. DR_NOT_FOUND if no archive has the table. */
 DR_MUST enum dr_code dr_look_find(struct dr_queue *q, const struct dr_look *look, json_t **out,
                                   struct dr_err *err);
 DR_MUST enum dr_code dr_look_find_bare(const struct dr_bare_archives *list,

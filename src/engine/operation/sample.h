@@ -24,8 +24,5 @@ DR_MUST enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_ba
 /* Adds from the reader's current selection. */
 DR_MUST enum dr_code dr_sample_add_rows(struct dr_sample *s, struct dr_rows *rows,
                                         struct dr_err *err);
-/* Adds what a scan of the range finds. */
-DR_MUST enum dr_code dr_sample_add_range(struct dr_sample *s, struct dr_store *store,
-                                         const struct dr_range *range, struct dr_err *err);
 
 #endif

@@ -29,4 +29,5 @@ const struct dr_kind dr_sql_family_kind = {
     .survey = dr_sql_family_survey,
     .resolve = dr_sql_family_resolve,
     .plan = dr_sql_family_plan,
+    .sample = dr_sql_family_sample,
 };

@@ -30,6 +30,8 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
 enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey *s,
                                    struct dr_err *err);
 enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err);
+enum dr_code dr_sql_family_sample(const struct dr_prepared *p, struct dr_sample *sample,
+                                  struct dr_err *err);
 
 extern const struct dr_kind dr_sql_family_kind;
 extern const struct dr_runner dr_sql_family_runner;

@@ -1,0 +1,344 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands archive show and archive find, and opening an archive for them. Main thread. */
+#include "cli/look_cmd.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { ROWS_SHOWN_DEFAULT = 20, HITS_SHOWN_DEFAULT = 100, COUNT_BYTES = 32 };
+
+enum dr_code dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out, struct dr_err *err)
+{
+    *out = (struct dr_cli_rows){.key = dr_calloc(c->args->given_count + 1, sizeof *out->key)};
+    if (out->key == NULL) {
+        return dr_fail_nomem(err);
+    }
+    out->look = (struct dr_look){.table = dr_args_text(c->args, "table", NULL),
+                                 .filter = dr_args_text(c->args, "filter", NULL),
+                                 .key = out->key,
+                                 .wants_cells = !c->is_json};
+    for (uint32_t i = 0; i < c->args->given_count; i++) {
+        if (strcmp(c->args->given[i].option->name, "key") == 0) {
+            out->key[out->look.key_count++] = c->args->given[i].text;
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code open_folder(struct dr_cli *c, const char *path, struct dr_cli_rows *r,
+                                struct dr_err *err)
+{
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = dr_bare_archives_find(path, &r->bare, err);
+    if (rc == DR_OK && r->bare.count > 1) {
+        rc = dr_fail(err, DR_INPUT,
+                     "%s holds %zu archives; name one of their folders, such as op-%lld", path,
+                     r->bare.count, (long long)r->bare.at[r->bare.count - 1].op_id);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    r->about = dr_look_about_bare(&r->bare.at[0]);
+    return dr_rows_open(&r->bare.at[0], NULL, &r->rows, err);
+}
+
+/* Without a queue, the operation's folder may still be there. */
+static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, struct dr_err *err)
+{
+    char path[DR_REPOSITORY_PATH_BYTES];
+    struct dr_err ignored = {0};
+    struct dr_op op;
+    enum dr_code rc = dr_cli_op(c, &op, err);
+    if (rc == DR_OK) {
+        r->about = dr_look_about(c->queue, &op);
+        c->place = DR_AT_NOTHING;
+        return dr_look_open(c->queue, &op, &r->rows, err);
+    }
+    if (rc == DR_NOT_FOUND && c->queue == NULL && dr_cli_id(c, 0, &op.id, &ignored) == DR_OK) {
+        (void)snprintf(path, sizeof path, DR_ARCHIVE_FOLDER, c->data_dir, op.id);
+        if (open_folder(c, path, r, &ignored) == DR_OK) {
+            dr_err_clear(err);
+            return DR_OK;
+        }
+    }
+    return rc;
+}
+
+enum dr_code dr_cli_open_rows(struct dr_cli *c, struct dr_cli_rows *out, struct dr_err *err)
+{
+    const char *word = c->word[0];
+    enum dr_code rc = dr_cli_read_look(c, out, err);
+    if (rc == DR_OK) {
+        rc = word[strspn(word, "0123456789")] == '\0' ? open_operation(c, out, err)
+                                                      : open_folder(c, word, out, err);
+    }
+    return rc == DR_OK && out->about == NULL ? dr_fail_nomem(err) : rc;
+}
+
+void dr_cli_close_rows(struct dr_cli_rows *r)
+{
+    dr_rows_close(r->rows);
+    dr_bare_archives_fini(&r->bare);
+    json_decref(r->about);
+    dr_free(r->key);
+    *r = (struct dr_cli_rows){0};
+}
+
+enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
+{
+    enum dr_code rc = gaps == NULL ? dr_fail_nomem(err) : DR_OK;
+    struct dr_str text = {0};
+    (void)fflush(stdout);
+    for (size_t i = 0; i < json_array_size(gaps); i++) {
+        const json_t *gap = json_array_get(gaps, i);
+        const json_t *op = json_object_get(gap, "operation");
+        const char *code = json_string_value(json_object_get(gap, "code"));
+        dr_str_clear(&text);
+        if (op != NULL) {
+            dr_str_addf(&text, "operation %lld: ", (long long)json_integer_value(op));
+        }
+        dr_cli_add_visible(json_object_get(gap, "message"), &text);
+        if (rc == DR_OK && strcmp(code, DR_LOOK_DAMAGED) == 0) {
+            rc = dr_fail(err, DR_CORRUPT, "%s", dr_str_text(&text));
+        } else {
+            (void)fprintf(stderr, "drover: warning: %s\n", dr_str_text(&text));
+        }
+    }
+    dr_str_fini(&text);
+    json_decref(gaps);
+    return rc;
+}
+
+/* "operation 7 (sql.purge of shop.users, done; NOTE)" */
+static void add_about(const json_t *about, struct dr_str *out)
+{
+    static const char *const before[][2] = {
+        {" (", "kind"}, {" of ", "target"}, {", ", "status"}, {"; ", "note"}};
+    const bool is_known = json_is_string(json_object_get(about, "kind"));
+    dr_str_addf(out, "operation %lld",
+                (long long)json_integer_value(json_object_get(about, "operation")));
+    for (size_t i = 0; is_known && i < sizeof before / sizeof before[0]; i++) {
+        const json_t *text = json_object_get(about, before[i][1]);
+        dr_str_add(out, json_string_length(text) > 0 ? before[i][0] : "");
+        dr_cli_add_visible(text, out);
+    }
+    dr_str_add(out, is_known ? ")" : "");
+}
+
+/* --- archive show ----------------------------------------------------------------------------- */
+
+/* Rows are printed page by page, so that --limit 0 needs no more memory than a page. */
+struct showing {
+    struct dr_cli *c;
+    struct dr_cli_rows *source;
+    json_t *tables;
+    uint64_t left, shown;
+    bool is_begun, has_more;
+};
+
+static void put_members(const json_t *object)
+{
+    (void)json_dumpf(object, stdout, JSON_PRESERVE_ORDER | JSON_EMBED);
+}
+
+static enum dr_code put_head(struct showing *s, struct dr_err *err)
+{
+    struct dr_str out = {0};
+    s->is_begun = true;
+    if (s->c->is_json) {
+        (void)fputs("{", stdout);
+        put_members(s->source->about);
+        (void)fputs(",\n\"tables\": ", stdout);
+        (void)json_dumpf(s->tables, stdout, JSON_PRESERVE_ORDER);
+        (void)fputs(",\n\"rows\": [", stdout);
+        return DR_OK;
+    }
+    add_about(s->source->about, &out);
+    dr_str_add(&out, json_array_size(s->tables) == 0 ? " has archived no rows\n" : "\n\n");
+    for (size_t i = 0; i < json_array_size(s->tables); i++) {
+        dr_cli_print_table(json_array_get(s->tables, i), &out);
+    }
+    return dr_cli_put_text(&out, err);
+}
+
+static enum dr_code put_page(struct showing *s, const json_t *rows, struct dr_err *err)
+{
+    struct dr_str out = {0};
+    enum dr_code rc = s->is_begun ? DR_OK : put_head(s, err);
+    for (size_t i = 0; s->c->is_json && i < json_array_size(rows); i++) {
+        (void)fputs(s->shown + i > 0 ? ",\n" : "\n", stdout);
+        (void)json_dumpf(json_array_get(rows, i), stdout, JSON_PRESERVE_ORDER);
+    }
+    if (rc == DR_OK && !s->c->is_json) {
+        dr_cli_print_rows(s->tables, rows, &out);
+        rc = dr_cli_put_text(&out, err);
+    }
+    s->shown += json_array_size(rows);
+    s->left -= json_array_size(rows);
+    return rc;
+}
+
+static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr_err *err)
+{
+    json_t *page = NULL;
+    enum dr_code rc = DR_OK;
+    do {
+        json_t *last = page;
+        look.limit = s->left;
+        rc = dr_look_rows(s->source->rows, &look, &page, err);
+        json_decref(last);
+        if (rc == DR_OK) {
+            rc = put_page(s, json_object_get(page, "rows"), err);
+        }
+        look.after = json_string_value(json_object_get(page, "next"));
+    } while (rc == DR_OK && look.after != NULL && s->left > 0 && ferror(stdout) == 0);
+    s->has_more = look.after != NULL;
+    json_decref(page);
+    return rc;
+}
+
+/* Table by table, so that parents come first. */
+static enum dr_code show_rows(struct showing *s, struct dr_err *err)
+{
+    struct dr_look look = s->source->look;
+    enum dr_code rc = DR_OK;
+    if (look.table != NULL || look.filter != NULL || look.key_count > 0) {
+        return show_pages(s, look, err);
+    }
+    for (size_t i = 0; rc == DR_OK && !s->has_more && i < json_array_size(s->tables); i++) {
+        look.table = dr_rows_table_at(s->source->rows, (uint32_t)i)->shown;
+        if (s->left > 0) {
+            rc = show_pages(s, look, err);
+        } else {
+            const json_t *table = json_array_get(s->tables, i);
+            s->has_more = json_integer_value(json_object_get(table, "rows")) > 0;
+        }
+    }
+    return rc == DR_OK && !s->is_begun ? put_head(s, err) : rc;
+}
+
+static enum dr_code put_end(const struct showing *s, struct dr_err *err)
+{
+    char count[COUNT_BYTES];
+    json_t *gaps = dr_look_gaps(s->source->rows);
+    if (s->c->is_json) {
+        (void)printf("],\n\"more\": %s, \"gaps\": ", s->has_more ? "true" : "false");
+        (void)json_dumpf(gaps, stdout, JSON_PRESERVE_ORDER);
+        (void)fputs("}\n", stdout);
+    } else if (s->has_more) {
+        (void)fflush(stdout);
+        dr_cli_say(s->c, "these are the first %s rows; --limit 0 shows all",
+                   dr_human_count(s->shown, count, sizeof count));
+    } else if (s->shown == 0 && json_array_size(s->tables) > 0) {
+        (void)fputs("\nno row matches\n", stdout);
+    }
+    return dr_cli_report_gaps(gaps, err);
+}
+
+enum dr_code dr_cli_archive_show(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_cli_rows source;
+    const uint64_t limit = dr_args_u64(c->args, "limit", ROWS_SHOWN_DEFAULT);
+    struct showing s = {.c = c, .source = &source, .left = limit == 0 ? UINT64_MAX : limit};
+    (void)exit_out;
+    enum dr_code rc = dr_cli_open_rows(c, &source, err);
+    if (rc == DR_OK) {
+        rc = dr_look_tables(source.rows, &s.tables, err);
+    }
+    if (rc == DR_OK) {
+        rc = show_rows(&s, err);
+    }
+    if (rc == DR_OK) {
+        rc = put_end(&s, err);
+    }
+    json_decref(s.tables);
+    dr_cli_close_rows(&source);
+    return rc;
+}
+
+/* --- archive find ----------------------------------------------------------------------------- */
+
+static void add_hit(const json_t *hit, struct dr_str *out)
+{
+    const json_t *deleted_at = json_object_get(hit, "deleted_at");
+    const json_t *ended_at = json_object_get(hit, "ended_at");
+    dr_str_add(out, out->len > 0 ? "\n" : "");
+    dr_cli_add_visible(json_object_get(hit, "table"), out);
+    dr_str_add(out, json_is_string(json_object_get(hit, "key")) ? " " : "");
+    dr_cli_add_visible(json_object_get(hit, "key"), out);
+    dr_str_add(out, json_is_true(json_object_get(hit, "uncertain")) ? ": probably deleted "
+                                                                    : ": deleted ");
+    if (json_is_string(deleted_at) || json_is_string(ended_at)) {
+        dr_str_add(out, json_is_string(deleted_at) ? "at " : "before ");
+        dr_cli_add_visible(json_is_string(deleted_at) ? deleted_at : ended_at, out);
+        dr_str_addc(out, ' ');
+    }
+    dr_str_add(out, "by ");
+    add_about(hit, out);
+    dr_str_addc(out, '\n');
+    dr_cli_print_row(hit, out);
+}
+
+static enum dr_code print_hits(const json_t *result, struct dr_err *err)
+{
+    const json_t *found = json_object_get(result, "found");
+    const json_int_t searched = json_integer_value(json_object_get(result, "searched"));
+    const json_int_t others = json_integer_value(json_object_get(result, "without_archive"));
+    struct dr_str out = {0};
+    for (size_t i = 0; i < json_array_size(found); i++) {
+        add_hit(json_array_get(found, i), &out);
+    }
+    if (json_is_true(json_object_get(result, "more"))) {
+        dr_str_add(&out, "\nthere are more; raise --limit, or use drover archive export\n");
+    }
+    if (json_array_size(found) == 0) {
+        dr_str_addf(&out, "not found in %lld archive%s", (long long)searched,
+                    searched == 1 ? "" : "s");
+        if (others > 0) {
+            dr_str_addf(&out, "; operations whose archive has expired or was never kept: %lld",
+                        (long long)others);
+        }
+        dr_str_addc(&out, '\n');
+    }
+    return dr_cli_put_text(&out, err);
+}
+
+static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out,
+                           struct dr_err *err)
+{
+    enum dr_code rc = c->word_count > 0 ? DR_NOT_FOUND : dr_cli_queue(c, true, err);
+    if (rc == DR_OK) {
+        c->place = DR_AT_NOTHING;
+        return dr_look_find(c->queue, &r->look, out, err);
+    }
+    if (rc == DR_NOT_FOUND) {
+        c->place = DR_AT_NOTHING;
+        dr_err_clear(err);
+        rc = dr_bare_archives_find(c->word_count > 0 ? c->word[0] : c->data_dir, &r->bare, err);
+    }
+    return rc == DR_OK ? dr_look_find_bare(&r->bare, &r->look, out, err) : rc;
+}
+
+enum dr_code dr_cli_archive_find(struct dr_cli *c, int *exit_out, struct dr_err *err)
+{
+    struct dr_cli_rows r;
+    json_t *result = NULL;
+    (void)exit_out;
+    enum dr_code rc = dr_cli_read_look(c, &r, err);
+    r.look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
+    if (rc == DR_OK && r.look.key_count == 0 && r.look.filter == NULL) {
+        rc = dr_fail(err, DR_USAGE, "drover archive find needs --key or --filter");
+    }
+    if (rc == DR_OK) {
+        rc = search(c, &r, &result, err);
+    }
+    if (rc == DR_OK) {
+        rc = c->is_json ? dr_cli_put_json(json_incref(result), err) : print_hits(result, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_cli_report_gaps(json_incref(json_object_get(result, "gaps")), err);
+    }
+    json_decref(result);
+    dr_cli_close_rows(&r);
+    return rc;
+}
