@@ -228,6 +228,7 @@ DR_CLI_ACTION(dr_cli_cleanup);
 DR_CLI_ACTION(dr_cli_archive_list);
 DR_CLI_ACTION(dr_cli_archive_show);
 DR_CLI_ACTION(dr_cli_archive_find);
+DR_CLI_ACTION(dr_cli_archive_export);
 DR_CLI_ACTION(dr_cli_archive_verify);
 DR_CLI_ACTION(dr_cli_archive_restore);
 DR_CLI_ACTION(dr_cli_archive_expire);

@@ -219,6 +219,16 @@ static const struct dr_option find_options[] = {
     {"limit", "N", "at most N rows (default 100, up to 10,000)", .type = DR_OPT_U64},
     {0},
 };
+static const struct dr_option export_options[] = {
+    {"format", "jsonl|csv|parquet|sql|bson", "format of the export (default jsonl)",
+     .type = DR_OPT_TEXT},
+    {"output", "FOLDER", "write one file for each table here, not to standard output",
+     .type = DR_OPT_TEXT},
+    {"exact", NULL, "CSV for a database: do not protect text from spreadsheets",
+     .type = DR_OPT_FLAG},
+    DR_OPTIONS_LOOK,
+    {0},
+};
 static const struct dr_option expire_options[] = {
     {"due", NULL, "all expired archives", .type = DR_OPT_FLAG},
     {0},
@@ -365,6 +375,10 @@ static const struct dr_command other_commands[] = {
      "Searches every archive of the data folder, or under PATH, and shows each match with its "
      "operation and the time of its deletion, newest first.",
      find_options, .action = dr_cli_archive_find},
+    {"archive export", "OP|PATH", 1, 1, "export the rows of an archive",
+     "Writes the deleted rows in a format that other programs read (docs/export.md). It never "
+     "replaces a file. If the archive is damaged, it exports the rest and exits with 7.",
+     export_options, .action = dr_cli_archive_export},
     {"archive verify", "OP", 1, 1, "check every checksum of an archive",
      "Reads every segment. If one is damaged or missing, names it and exits with 7.", no_options,
      .action = dr_cli_archive_verify},

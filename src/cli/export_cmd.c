@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "archive/export.h"
+#include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"
 #include "cli/look_cmd.h"
@@ -57,6 +58,16 @@ static void warn(void *arg, const char *message)
     dr_json_push(&job->warnings, dr_show_text_json(message));
 }
 
+static void warn_of_missing_key(struct job *job)
+{
+    const char *key = dr_rows_missing_key(job->archive.rows);
+    char message[DR_ERR_BYTES];
+    if (key != NULL) {
+        (void)snprintf(message, sizeof message, "no exported row has the key %.200s", key);
+        warn(job, message);
+    }
+}
+
 /* Makes an error of the output give the exit code for files, and not that for a database. */
 static enum dr_code at_output(struct job *job, enum dr_code rc)
 {
@@ -88,13 +99,17 @@ static enum dr_code write_export(struct job *job, struct dr_export *x, struct si
     for (;;) {
         const void *data = NULL;
         size_t bytes = 0;
+        enum dr_code rc = dr_export_next(x, &data, &bytes, err);
         if (atomic_load(&job->c->stop->is_asked)) {
             return dr_fail(err, DR_STOPPED, "interrupted; %s was not written", sink->name);
         }
-        enum dr_code rc = dr_export_next(x, &data, &bytes, err);
         sink->rows = dr_export_count(x);
         if (rc == DR_OK && bytes > 0) {
             rc = at_output(job, write_piece(sink, data, bytes, err));
+            dr_fault_mark("export.piece");
+        }
+        if (rc == DR_OK && bytes == 0) {
+            warn_of_missing_key(job);
         }
         if (rc != DR_OK || bytes == 0) {
             return rc;
@@ -271,6 +286,7 @@ static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
     }
     if (rc == DR_OK) {
         dr_cli_become_graceful(job->c); /* to remove a partial file */
+        dr_rows_stop_when(job->archive.rows, &job->c->stop->is_asked);
         rc = for_each_file(job, export_table, err);
     }
     if (rc == DR_OK) {
