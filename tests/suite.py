@@ -61,8 +61,8 @@ IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_clus
 WITH_LONG_FORM = {"test_cluster", "test_export",
                   "test_passwords", "test_peers", "test_redis", "test_redis_production", "test_sql",
                   "test_import", "test_redis_rollback", "test_restore", "test_rollback_model",
-                  "test_sql_family", "test_sql_rollback", "test_sql_servers", "test_table", "test_table_life",
-                  "test_table_manticore", "test_week", "test_export_readers"}
+                  "test_sql_family", "test_sql_move", "test_sql_rollback", "test_sql_servers", "test_table",
+                  "test_table_life", "test_table_manticore", "test_week", "test_export_readers"}
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
 ON_INSTALLED = re.compile("crash|test_(import|table|sql|restore|rollback_model|mongodb|redis|tokenserver|week)")

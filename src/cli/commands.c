@@ -47,6 +47,9 @@ static const struct dr_option global_options[] = {
     DR_OPTIONS_FIT, \
     {"reset-options", NULL, "forget the column and table options of earlier rollbacks", \
      .type = DR_OPT_FLAG}, \
+    {"dest", "URL", "a new address or password for the history table", .type = DR_OPT_TEXT,        \
+     .is_url = true},                                                                              \
+    {"keep-dest", NULL, "leave the history table as it is", .type = DR_OPT_FLAG},                  \
     {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64}, \
     OPT_UNDO_SPEED, \
     OPT_REASON

@@ -35,8 +35,10 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
 {
     const uint64_t to = dr_args_u64(a, "to", 0);
     const char *url = dr_args_text(a, "url", NULL);
+    const char *dest = dr_args_text(a, "dest", NULL);
     *out = (struct dr_rollback_request){.resets_fit = dr_args_has(a, "reset-options"),
                                         .is_same_database = dr_args_has(a, "same-database"),
+                                        .keeps_dest = dr_args_has(a, "keep-dest"),
                                         .to_step = (int64_t)to};
     if (dr_args_has(a, "to") && (to == 0 || to >= INT64_MAX)) {
         return dr_fail(err, DR_USAGE,
@@ -51,9 +53,13 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
     if (url != NULL && json_object_set_new(given, "store", json_string(url)) != 0) {
         return dr_fail(err, DR_USAGE, "--url: is not valid UTF-8");
     }
+    if (dest != NULL && json_object_set_new(given, "dest", json_string(dest)) != 0) {
+        return dr_fail(err, DR_USAGE, "--dest: is not valid UTF-8");
+    }
     dr_cli_hide_urls(a);
     enum dr_code rc = dr_job_resolve_paths(given, err);
     out->url = json_string_value(json_object_get(given, "store"));
+    out->dest_url = json_string_value(json_object_get(given, "dest"));
     out->fit = json_object_get(given, "fit");
     return rc == DR_OK ? read_fit(a, json_object_get(given, "fit"), err) : rc;
 }
@@ -262,7 +268,8 @@ static bool has_any(const struct dr_args *a, const char *const *name, const char
 enum dr_code dr_cli_archive_restore(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     static const char *const of_restore[] = {"table", "filter", "key", "into", NULL};
-    static const char *const of_rollback[] = {"to", "reset-options", "throttled", "reason", NULL};
+    static const char *const of_rollback[] = {"to",   "reset-options", "throttled", "reason",
+                                              "dest", "keep-dest",     NULL};
     const char *chosen = NULL;
     const char *other = NULL;
     uint32_t used = 0;

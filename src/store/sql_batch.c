@@ -76,6 +76,7 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, struct dr_err *err)
     }
     shape.schema = b->shape.schema; /* the range says where the rows go */
     shape.table = b->shape.table;
+    shape.engine = json_string_value(json_object_get(b->schema, "engine"));
     b->shape = shape;
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         rc = dr_sql_row_decode(&b->shape, batch->item[i].value, batch->item[i].value_len, b->arena,
@@ -201,7 +202,8 @@ enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, struct dr_tally *tally
 enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_tally *tally_out,
                                 struct dr_err *err)
 {
-    enum dr_code rc = run_loader(b, (struct dr_sql_load){0}, true, err);
+    const struct dr_sql_load load = {.waits_for_writers = b->range->is_moved};
+    enum dr_code rc = run_loader(b, load, true, err);
     *tally_out = (struct dr_tally){0};
     for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
         const struct dr_sql_row *row = &b->row[i];

@@ -251,10 +251,8 @@ static enum dr_code take_column(void *arg, const struct dr_value *v, DR_UNUSED u
     return f->columns.is_short || f->values.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* Preparing a statement checks its privileges, those of roles included, and runs nothing. A NULL
- * statement is a failed allocation. */
-static enum dr_code may_prepare(struct dr_sqldb *db, const char *statement, bool *may_out,
-                                struct dr_err *err)
+enum dr_code dr_sql_promise_may_prepare(struct dr_sqldb *db, const char *statement, bool *may_out,
+                                        struct dr_err *err)
 {
     struct dr_str sql = {0};
     dr_str_add(&sql, "PREPARE drover_check FROM '");
@@ -295,18 +293,21 @@ static enum dr_code read_mariadb_facts(const struct dr_sql_promise_table *t, con
                             param, 2, take_column, f, err);
     }
     if (rc == DR_OK) {
-        rc = may_prepare(t->db, dr_arena_printf(t->arena, "DELETE FROM %s WHERE FALSE", quoted),
-                         &f->may_delete, err);
+        rc = dr_sql_promise_may_prepare(
+            t->db, dr_arena_printf(t->arena, "DELETE FROM %s WHERE FALSE", quoted), &f->may_delete,
+            err);
     }
     if (rc == DR_OK) {
-        rc = may_prepare(t->db,
-                         dr_arena_printf(t->arena, "INSERT INTO %s (%s) VALUES (%s)", quoted,
-                                         dr_str_text(&f->columns), dr_str_text(&f->values)),
-                         &f->may_insert, err);
+        rc = dr_sql_promise_may_prepare(t->db,
+                                        dr_arena_printf(t->arena, "INSERT INTO %s (%s) VALUES (%s)",
+                                                        quoted, dr_str_text(&f->columns),
+                                                        dr_str_text(&f->values)),
+                                        &f->may_insert, err);
     }
     if (rc == DR_OK && is_recreated) {
-        rc = may_prepare(t->db, dr_arena_printf(t->arena, "CREATE TABLE %s (a int)", quoted),
-                         &f->may_create, err);
+        rc = dr_sql_promise_may_prepare(
+            t->db, dr_arena_printf(t->arena, "CREATE TABLE %s (a int)", quoted), &f->may_create,
+            err);
     }
     return rc;
 }

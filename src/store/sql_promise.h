@@ -35,6 +35,11 @@ DR_MUST enum dr_code dr_sql_promise_large_objects(const struct dr_sql_promise_ta
 DR_MUST enum dr_code dr_sql_promise_check(const struct dr_sql_promise_table *t, bool is_recreated,
                                           const char **obstacle_out, struct dr_err *err);
 
+/* MariaDB and MySQL: preparing a statement checks its privileges, those of roles included, and runs
+ * nothing. A NULL statement is a failed allocation. */
+DR_MUST enum dr_code dr_sql_promise_may_prepare(struct dr_sqldb *db, const char *statement,
+                                                bool *may_out, struct dr_err *err);
+
 /* A transaction for a rehearsal or a look, in which a statement soon gives up with DR_BUSY rather
  * than wait for a lock or run long. End it with dr_sql_promise_end, also after a failure. */
 DR_MUST enum dr_code dr_sql_promise_begin(struct dr_sqldb *db, struct dr_err *err);

@@ -118,6 +118,9 @@ struct dr_sql_shape {
     uint32_t column_count;
     struct dr_sql_column *column;
     struct dr_sql_columns key;
+    /* As in the schema, or NULL. If the loader writes to another kind of database, it converts
+     * character sets, instants and floats, and reads every row back. */
+    const char *engine;
 };
 /* Reads one entry of a schema's "tables" into the arena. DR_CORRUPT if it is malformed. */
 DR_MUST enum dr_code dr_sql_shape_parse(const json_t *entry, struct dr_arena *a,
@@ -186,6 +189,11 @@ struct dr_sql_load {
     /* For a dry run: a row that is refused for a missing parent counts as RESTORED. SQLite's
      * foreign keys are never enforced, because files often hold orphans. */
     bool expects_parents;
+    /* The table is a history table. Its triggers fire, and a key that it does not enforce may be
+     * shared by different rows. */
+    bool is_history;
+    /* For dr_sql_look: waits for open transactions that have deleted the rows. */
+    bool waits_for_writers;
 };
 
 /* Gives every PENDING row an outcome, inside the caller's transaction, and reports differences.
@@ -203,6 +211,12 @@ DR_MUST enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_s
  * that are left, whether their differences are settled or not. PostgreSQL needs a transaction. */
 DR_MUST enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                                  struct dr_err *err);
+
+/* Deletes one equal row for each PENDING row, inside the caller's transaction, and makes it SAME.
+ * Of several it takes the newest, as far as the database can tell. A row that is not there stays
+ * PENDING. It compares like dr_sql_look. */
+DR_MUST enum dr_code dr_sql_unload(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                                   struct dr_err *err);
 
 /* Where the loader would put the rows of a shape. Valid until the loader's next call. */
 struct dr_sql_place {

@@ -124,6 +124,13 @@ struct dr_range {
     uint64_t offset, length; /* DR_BY_KEYS: slice of the key sequence of `spec` */
     uint64_t epoch;          /* the layout the plan was made for */
     bool is_live; /* matches written behind the walk may stay; otherwise it must end up empty */
+    /* Its items go to a history table (store/dest.h). A probe then waits for open transactions that
+     * have deleted them, since their commit may still be on its way. */
+    bool is_moved;
+    /* Optional. An SQL store's erase calls it before a commit that may leave items, with has_stayed
+     * as it will be then. */
+    void (*before_partial_commit)(void *arg);
+    void *arg;
     const struct dr_parts *parts;     /* store/parts.h; NULL: values must fit into a batch */
     const struct dr_restore *restore; /* for dr_store_restore; NULL: write, without options */
 };

@@ -11,6 +11,7 @@ What happens to the n-th request (counted over all connections) in which the pat
     cut_after    the server does it and answers, but the answer is lost: the connection breaks
     hang         the same, but the connection stays open and silent
     delay        the answer comes late
+    late         the client's connection breaks, and the request arrives late
 
 A "request" is what one read from the client brings; the pattern is a regular expression, without
 regard to case.
@@ -24,7 +25,7 @@ import threading
 import time
 
 BYTES = 65536
-DOINGS = ("cut_before", "cut_after", "hang", "delay")
+DOINGS = ("cut_before", "cut_after", "hang", "delay", "late")
 
 
 class Rule:
@@ -116,6 +117,11 @@ class Link:
         while data := self.client.recv(BYTES):
             rule = self.proxy.choose(data)
             if rule is not None and rule.do == "cut_before":
+                return
+            if rule is not None and rule.do == "late":
+                self.client.shutdown(socket.SHUT_RDWR)
+                time.sleep(rule.seconds)
+                self.server.sendall(data)
                 return
             self.struck = rule or self.struck
             self.server.sendall(data)

@@ -55,6 +55,9 @@ enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
     const struct dr_kind *kind = kind_of(job);
     bool has_file = kind != NULL && kind->file_key != NULL;
     enum dr_code rc = resolve(job, "store", sqlite_scheme, err);
+    if (rc == DR_OK) {
+        rc = resolve(job, "dest", sqlite_scheme, err);
+    }
     return rc == DR_OK && has_file ? resolve(job, kind->file_key, "", err) : rc;
 }
 

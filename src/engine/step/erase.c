@@ -26,6 +26,9 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
         rc = dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false,
                              err);
     }
+    if (rc == DR_OK && run->spec.range.is_moved) {
+        rc = dr_move_begin(run, err);
+    }
     if (rc == DR_OK && run->spec.with_archive) {
         rc = dr_step_open_writer(run, err);
     }
@@ -69,18 +72,18 @@ static void await_outcome(void *arg)
     }
 }
 
+static enum dr_code may_erase(const struct dr_step_run *run, struct dr_err *err)
+{
+    enum dr_code rc = run->env->still_mine(run->env->arg, err);
+    return rc == DR_OK ? dr_fault_pass("erase.before", err) : rc;
+}
+
 /* Everything that must be done before the batch is lost to the store. */
 static enum dr_code secure_batch(void *arg, struct dr_err *err)
 {
     struct dr_step_run *run = arg;
-    enum dr_code rc = DR_OK;
-    if (run->spec.with_archive) {
-        rc = dr_step_archive_batch(run, err);
-    }
-    if (rc == DR_OK) {
-        rc = run->env->still_mine(run->env->arg, err);
-    }
-    return rc == DR_OK ? dr_fault_pass("erase.before", err) : rc;
+    enum dr_code rc = run->spec.with_archive ? dr_step_archive_batch(run, err) : DR_OK;
+    return rc == DR_OK ? may_erase(run, err) : rc;
 }
 
 static void note_erased(struct dr_step_run *run, const struct dr_tally *tally,
@@ -108,6 +111,37 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
     if (rc == DR_UNKNOWN && !run->spec.with_archive && run->spec.range.access != DR_BY_KEYS) {
         await_outcome(run);
         run->lease->mark.done += count_absent(run);
+    }
+    if (rc == DR_OK) {
+        note_erased(run, &tally, report);
+    }
+    return rc;
+}
+
+static enum dr_code move_items(struct dr_step_run *run, struct dr_step_report *report,
+                               struct dr_err *err)
+{
+    struct dr_tally tally = {0};
+    enum dr_code rc = dr_move_prepare(run, err);
+    if (rc == DR_OK) {
+        rc = dr_step_archive_batch(run, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_move_put(run, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = may_erase(run, err);
+    if (rc == DR_OK) {
+        rc = dr_move_erase(run, &tally, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_move_take_stayers(run, tally.erased, err);
+    } else if (dr_code_retry(rc) == DR_RETRY_NEVER && rc != DR_LOST && rc != DR_STOPPED) {
+        /* No next try may come to take the batch out of the history table. */
+        struct dr_err ignored = {0};
+        DR_UNUSED enum dr_code settled = dr_step_resolve_open_frames(run, &ignored);
     }
     if (rc == DR_OK) {
         note_erased(run, &tally, report);
@@ -153,8 +187,13 @@ static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *repo
     if (b->is_layered) {
         dr_passes_note_layers(&run->passes);
     }
+    const bool is_idle = run->passes.erased == 0 && run->passes.is_whole;
     enum dr_code rc =
         dr_passes_advance(&run->passes, range, b->is_end, &run->lease->mark, report, err);
+    if (run->move != NULL && (b->is_end || report->is_done)) {
+        rc = dr_move_judge_pass(run, rc, is_idle || report->is_done, err);
+        report->is_done = report->is_done && rc == DR_OK;
+    }
     if (report->is_done && run->spec.with_archive) {
         dr_step_seal(run);
     }
@@ -171,7 +210,8 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     own.with_values = run->spec.with_archive;
     enum dr_code rc = run->has_open_frame ? dr_step_resolve_open_frames(run, err) : DR_OK;
     bool is_taken = false;
-    if (rc == DR_OK && !is_look) {
+    /* A take would hold its locks while the history table is written. */
+    if (rc == DR_OK && !is_look && run->move == NULL) {
         rc = take_items(run, &own, report, &is_taken, err);
     }
     if (is_taken) {
@@ -201,7 +241,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     report->read = b->looked > b->count ? b->looked : b->count;
     report->bytes = b->bytes;
     if (b->count > 0) {
-        rc = erase_items(run, report, err);
+        rc = run->move != NULL ? move_items(run, report, err) : erase_items(run, report, err);
     }
     return rc == DR_OK ? advance(run, report, err) : rc;
 }

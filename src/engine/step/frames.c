@@ -99,10 +99,8 @@ static enum dr_code list_items(struct dr_step_run *run, struct dr_err *err)
     return DR_OK;
 }
 
-/* Notes that `gone` items of frame `n`, which is in the batch, are gone. The store's marks say
- * which, and are believed only if they add up. */
-static void note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_certainty certainty,
-                       uint64_t gone)
+void dr_step_note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_certainty certainty,
+                        uint64_t gone)
 {
     const struct dr_batch *b = run->env->batch;
     uint64_t stayed = 0;
@@ -132,13 +130,16 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
     if (rc == DR_OK && batch->count > 0) {
         rc = dr_store_probe(run->env->session.store, &run->spec.range, batch, &tally, err);
     }
+    if (rc == DR_OK && run->move != NULL) {
+        rc = dr_move_settle(run, reader, n, &tally, err);
+    }
     if (rc != DR_OK) {
         dr_wrap(err, "finding out what frame %" PRIu64 " of step %" PRId64 " has erased", n,
                 run->lease->step_id);
         return rc;
     }
     if (run->writer != NULL && frame.deleted + frame.stayed == 0) {
-        note_frame(run, n, DR_ARCHIVE_PROBABLE, tally.absent);
+        dr_step_note_frame(run, n, DR_ARCHIVE_PROBABLE, tally.absent);
     }
     m->done += tally.absent;
     m->archive_frames = n + 1;
@@ -202,7 +203,7 @@ void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased)
     m->archive_frames = dr_archive_frames(run->writer);
     m->archive_bytes = dr_archive_length(run->writer);
     run->has_open_frame = false;
-    note_frame(run, m->archive_frames - 1, DR_ARCHIVE_CERTAIN, erased);
+    dr_step_note_frame(run, m->archive_frames - 1, DR_ARCHIVE_CERTAIN, erased);
 }
 
 void dr_step_seal(struct dr_step_run *run)

@@ -66,7 +66,8 @@ void dr_passes_init(struct passes *p, const struct dr_progress_mark *mark, bool 
     bool is_resumed = mark->cursor_len > 0;
     *p = (struct passes){.is_live_key_store = is_live_key_store,
                          .number = mark->pass & PASS_NUMBER_MASK,
-                         .has_found = is_resumed};
+                         .has_found = is_resumed,
+                         .is_whole = !is_resumed};
     p->pending.is_everything = (mark->pass & PASS_IS_CLEARED) == 0;
     p->left.is_everything = is_resumed && (mark->pass & PASS_IS_CLEAN) == 0;
 }
@@ -113,6 +114,7 @@ static void start_next_pass(struct passes *p)
     *p = (struct passes){.is_live_key_store = p->is_live_key_store,
                          .number = (p->number + 1) & PASS_NUMBER_MASK,
                          .pending = p->left,
+                         .is_whole = true,
                          .stalled = has_progress ? 0 : p->stalled + 1,
                          .swept = p->swept};
 }

@@ -94,6 +94,15 @@ static bool is_partial(const struct dr_step_run *run)
     return run->env->undo->choice != NULL && run->env->undo->choice->is_partial;
 }
 
+/* A restore of chosen items is an operation of its own, and leaves a history table alone. */
+static bool empties_history(const struct dr_step_run *run)
+{
+    const struct dr_undo *undo = run->env->undo;
+    return run->spec.range.is_moved && undo->choice == NULL &&
+           undo->restore.mode != DR_RESTORE_COMPARE && dr_archive_frame_count(run->reader) > 0 &&
+           !json_is_true(json_object_get(undo->restore.fit, "keep_dest"));
+}
+
 static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
@@ -107,6 +116,9 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     }
     if (rc == DR_OK && choice != NULL) {
         rc = aim_range(run, err);
+    }
+    if (rc == DR_OK && empties_history(run)) {
+        rc = dr_move_begin_undo(run, err);
     }
     if (rc == DR_OK && dr_archive_frame_count(run->reader) > 0) {
         rc = choice != NULL && choice->aim.is_copy ? DR_OK : check_layout(run, err);
@@ -215,7 +227,7 @@ static void count_lost(const struct dr_step_run *run, struct dr_progress_mark *m
  */
 
 static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct counts *c,
-                                  struct dr_err *err)
+                                  struct dr_step_report *report, struct dr_err *err)
 {
     const bool is_writing = run->env->undo->restore.mode == DR_RESTORE_WRITE;
     struct dr_tally tally = {0};
@@ -227,11 +239,12 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
         rc = dr_store_restore(run->env->session.store, &run->spec.range, run->env->batch, &tally,
                               err);
     }
+    if (rc == DR_OK && is_writing) {
+        dr_fault_mark("restore.after");
+        rc = run->move == NULL ? DR_OK : dr_move_take_restored(run, n, report, err);
+    }
     if (rc != DR_OK) {
         return rc;
-    }
-    if (is_writing) {
-        dr_fault_mark("restore.after");
     }
     c->back = tally.restored + tally.same;
     c->written = tally.restored;
@@ -270,7 +283,7 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
         return DR_OK;
     }
     if (rc == DR_OK && run->env->batch->count > 0) {
-        rc = restore_batch(run, n, c, err);
+        rc = restore_batch(run, n, c, report, err);
     }
     report->read = run->env->batch->count;
     report->bytes = run->env->batch->bytes;

@@ -179,6 +179,7 @@ void dr_step_end(struct dr_step_run *run)
     if (run->reader != NULL) {
         dr_archive_read_close(run->reader);
     }
+    dr_move_end(run->move);
     dr_arena_destroy(run->arena);
     dr_passes_fini(&run->passes);
     dr_free(run->seen.slot);

@@ -20,6 +20,7 @@ struct passes {
     struct key_set pending;   /* sorted; may have survived every complete pass */
     struct key_set left;      /* pending keys that may have survived this pass too */
     bool has_found;           /* in this pass */
+    bool is_whole;            /* this holder has seen this pass from its start */
     uint64_t erased, skipped; /* in this pass */
     uint64_t swept;           /* erased since the range was cleared */
 };
@@ -53,6 +54,7 @@ struct dr_step_run {
     struct dr_lease *lease;
     struct dr_arena *arena; /* parsed commands */
     const struct step_way *way;
+    struct move *move; /* NULL unless a history table takes part */
     /* erase */
     struct dr_erase_spec spec;
     struct dr_parts parts;
@@ -101,6 +103,31 @@ DR_MUST enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store
 void dr_step_offer_parts(struct dr_step_run *run);
 bool dr_step_is_part(const struct dr_archive_reader *reader); /* of the frame just read */
 
+/* --- move.c: a range that goes to a history table --- */
+
+/* Each sets run->move. The second also makes sure of the destination. */
+DR_MUST enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err);
+DR_MUST enum dr_code dr_move_begin_undo(struct dr_step_run *run, struct dr_err *err);
+void dr_move_end(struct move *m); /* accepts NULL */
+/* For the environment's batch, in this order. It is archived between the first two. */
+DR_MUST enum dr_code dr_move_prepare(struct dr_step_run *run, struct dr_err *err);
+DR_MUST enum dr_code dr_move_put(struct dr_step_run *run, struct dr_err *err);
+DR_MUST enum dr_code dr_move_erase(struct dr_step_run *run, struct dr_tally *tally,
+                                   struct dr_err *err);
+DR_MUST enum dr_code dr_move_take_stayers(struct dr_step_run *run, uint64_t erased,
+                                          struct dr_err *err);
+/* At the end of a pass that ended with `rc`: DR_REFUSED if items are left that the history table
+ * refuses, and `is_last` or `rc` say that no further pass will help. */
+DR_MUST enum dr_code dr_move_judge_pass(struct dr_step_run *run, enum dr_code rc, bool is_last,
+                                        struct dr_err *err);
+/* After the probe of frame `n`, which is in the batch. Corrects its marks and its tally, and takes
+ * what was not erased out of the history table. */
+DR_MUST enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *reader,
+                                    uint64_t n, struct dr_tally *tally, struct dr_err *err);
+/* After the restore of frame `n`, which is in the batch. */
+DR_MUST enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
+                                           struct dr_step_report *report, struct dr_err *err);
+
 /* --- frames.c: the step's archive segment --- */
 
 /* Sets run->writer, and resolves the frames that the queue has not recorded. */
@@ -108,6 +135,10 @@ DR_MUST enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err 
 DR_MUST enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err *err);
 /* Makes the environment's batch durable as an open frame. */
 DR_MUST enum dr_code dr_step_archive_batch(struct dr_step_run *run, struct dr_err *err);
+/* Notes that `gone` items of frame `n`, which is in the batch, are gone. The store's marks say
+ * which, and are believed only if they add up. */
+void dr_step_note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_certainty certainty,
+                        uint64_t gone);
 /* The store has erased so many items of that batch. Closes the frame, and moves the mark. */
 void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased);
 void dr_step_seal(struct dr_step_run *run);

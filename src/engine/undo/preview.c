@@ -31,6 +31,9 @@ static enum dr_code give_request(void *arg, const char **text_out, struct dr_err
 {
     struct preview *p = arg;
     const struct dr_rollback *r = p->rollback;
+    if (p->request == NULL && r->job != NULL && (p->request = dr_json_text(r->job)) == NULL) {
+        return dr_fail_nomem(err);
+    }
     enum dr_code rc = p->request != NULL
                           ? DR_OK
                           : dr_queue_texts(r->queue, r->op.id, &p->request, NULL, NULL, err);

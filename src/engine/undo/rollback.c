@@ -9,6 +9,7 @@
 #include "engine/custody/custody.h"
 #include "engine/operation/paths.h"
 #include "engine/undo/address.h"
+#include "store/dest.h"
 
 enum { FIT_BYTES_MAX = 256 * 1024 };
 
@@ -45,7 +46,8 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
 {
     const char *key;
     json_t *value;
-    r->has_new_fit = request->resets_fit || json_object_size(request->fit) > 0;
+    r->has_new_fit = request->resets_fit || request->keeps_dest || request->dest_url != NULL ||
+                     json_object_size(request->fit) > 0;
     if (!r->has_new_fit) {
         return DR_OK;
     }
@@ -62,6 +64,11 @@ static enum dr_code merge_fit(struct dr_rollback *r, const struct dr_rollback_re
         return rc;
     }
     int bad = r->fit == NULL;
+    if (request->keeps_dest) {
+        bad |= json_object_set_new(r->fit, "keep_dest", json_true());
+    } else if (request->dest_url != NULL) {
+        (void)json_object_del(r->fit, "keep_dest");
+    }
     json_object_foreach((json_t *)request->fit, key, value)
     {
         bad |= add_option(r->fit, key, value);
@@ -100,6 +107,54 @@ static enum dr_code take_url(struct dr_rollback *r, const struct dr_rollback_req
     return rc;
 }
 
+/* An operation that has moved nothing may never have reached its destination. */
+static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
+{
+    struct dr_dest *dest = NULL;
+    char *text = dr_json_text(r->job);
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(err) : dr_dest_create(text, r->op.uid, &dest, err);
+    if (rc == DR_OK && r->op.items_done > 0) {
+        rc = dr_dest_recognise(dest, err);
+    }
+    dr_dest_destroy(dest);
+    dr_free(text);
+    return rc;
+}
+
+static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_request *request,
+                              enum dr_place *place_out, struct dr_err *err)
+{
+    const char *url = request->dest_url;
+    char *text = NULL;
+    json_t *job = NULL;
+    if (url == NULL && !request->keeps_dest) {
+        return DR_OK;
+    }
+    if (url != NULL && (request->keeps_dest || dr_url_is_relative(url))) {
+        return dr_fail(err, DR_INPUT, "dest: %s",
+                       request->keeps_dest ? "cannot be used with keep_dest"
+                                           : "an SQLite file needs its full path");
+    }
+    enum dr_code rc = dr_queue_texts(r->queue, r->op.id, &text, NULL, NULL, err);
+    if (rc == DR_OK && text != NULL) {
+        rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err);
+    }
+    dr_free(text);
+    if (rc == DR_OK && json_object_get(job, "dest") == NULL) {
+        rc = dr_fail(err, DR_INPUT, "%s: operation %" PRId64 " has no history table",
+                     url != NULL ? "dest" : "keep_dest", r->op.id);
+    }
+    if (rc != DR_OK || url == NULL) {
+        json_decref(job);
+        return rc;
+    }
+    r->job = job;
+    *place_out = DR_AT_STORE;
+    return json_object_set_new(job, "dest", json_string(url)) == 0 ? check_dest(r, err)
+                                                                   : dr_fail_nomem(err);
+}
+
 enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               const struct dr_context *context, const struct dr_op *op,
                               const struct dr_rollback_request *request, enum dr_place *place_out,
@@ -121,13 +176,18 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
         *place_out = DR_AT_NOTHING;
         rc = merge_fit(r, request, err);
     }
+    if (rc == DR_OK) {
+        rc = take_dest(r, request, place_out, err);
+    }
     return rc == DR_OK ? take_url(r, request, &facts.store, place_out, err) : rc;
 }
 
 void dr_rollback_fini(struct dr_rollback *r)
 {
     json_decref(r->fit);
+    json_decref(r->job);
     r->fit = NULL;
+    r->job = NULL;
 }
 
 enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const char *reason,
@@ -144,6 +204,8 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     const struct dr_rollback_wish wish = {.to_step = r->to_step,
                                           .fit_json = fit,
                                           .store_url = r->has_new_url ? r->op.store_url : NULL,
+                                          .dest_url =
+                                              json_string_value(json_object_get(r->job, "dest")),
                                           .by = by,
                                           .reason = reason};
     rc = dr_queue_rollback(r->queue, r->op.id, &wish, err);

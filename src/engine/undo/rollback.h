@@ -14,6 +14,8 @@ struct dr_rollback_request {
     bool resets_fit;       /* otherwise `fit` is added to the options of earlier rounds */
     const char *url;       /* NULL: the operation's own */
     bool is_same_database; /* the operator vouches for `url` */
+    const char *dest_url;  /* of the history table; NULL: the operation's own */
+    bool keeps_dest;       /* leave the history table as it is; kept like `fit` */
     int64_t to_step;       /* see struct dr_rollback_wish; 0: everything */
 };
 
@@ -23,6 +25,7 @@ struct dr_rollback {
     struct dr_op op; /* with the new URL */
     int64_t to_step;
     json_t *fit; /* all options that apply, or NULL */
+    json_t *job; /* with a new URL of the history table, or NULL */
     bool has_new_fit, has_new_url;
     const struct dr_choice *choice; /* for the preview of a restore; otherwise NULL */
 };

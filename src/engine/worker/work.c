@@ -305,6 +305,9 @@ static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
                                        .end_us = dr_mono_us()};
     enum dr_code rc =
         report->late > 0 ? dr_queue_note_late(q, l->op_id, l->step_id, report->late, err) : DR_OK;
+    if (rc == DR_OK && l->is_undo && l->kind == DR_STEP_ERASE && report->note != NULL) {
+        rc = dr_queue_note(q, l->op_id, report->note_code, report->note, err);
+    }
     if (rc == DR_OK && !l->is_undo && (last.is_check || l->kind == DR_STEP_ERASE)) {
         rc = dr_scan_keep_notes(&w->scan, &last, q, l->op_id, err);
         dr_scan_note(&w->scan, &last, &l->mark);
@@ -443,6 +446,9 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
     struct dr_undo undo;
     dr_undo_init(&undo, dr_queue_data_dir(q), l);
     undo.restore.fit = facts.fit;
+    if (l->is_undo) {
+        w->request_op = 0; /* a rollback may have given the job a new URL */
+    }
     if (rc == DR_OK) {
         rc = run_step(w, l, &undo, err);
     }

@@ -117,6 +117,12 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct d
 {
     enum dr_code rc = dr_sql_purge_parse(jr, r, err);
     const struct dr_sql_purge *p = dr_sql_purge_of(r);
+    if (rc == DR_OK && dr_sql_purge_is_move(r)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.dest: moves the rows of one table, without \"with_children\" or "
+                       "\"skip_referenced\"; move the children first",
+                       jr->path);
+    }
     if (rc == DR_OK && (p->mode != DR_SQL_ROWS || p->key_count > 0 || p->allow_no_key)) {
         return dr_fail(err, DR_INPUT,
                        "%s: \"mode\", \"key\" and \"allow_no_key\" apply only to a table by itself",

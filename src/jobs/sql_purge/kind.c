@@ -10,6 +10,9 @@ static const struct dr_kind_key selecting[] = {
     {.name = "where_timezone"},
     {.name = "mode"},
     {.name = "hold_days"},
+    {.name = "dest", .is_in_target = true}, /* the plan says where the rows go */
+    {.name = "dest_database", .holds_names = true, .is_in_target = true},
+    {.name = "dest_table", .holds_names = true, .is_in_target = true},
     {0},
 };
 
@@ -26,6 +29,8 @@ const struct dr_kind dr_sql_purge_kind = {
     .details_bytes = sizeof(struct dr_sql_purge),
     .parse = dr_sql_purge_parse,
     .guard = dr_sql_purge_guard,
+    .survey = dr_sql_purge_survey,
     .resolve = dr_sql_purge_resolve,
     .plan = dr_sql_purge_plan,
+    .reveals_rows = dr_sql_purge_is_move,
 };

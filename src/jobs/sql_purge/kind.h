@@ -4,6 +4,7 @@
 #define DR_JOBS_SQL_PURGE_KIND_H
 
 #include "engine/request/request.h"
+#include "store/dest.h"
 
 enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
 
@@ -18,6 +19,7 @@ struct dr_sql_purge {
     enum dr_sql_mode mode;
     uint32_t hold_days;
     int64_t hold_until; /* ms since 1970; 0: the table is dropped as soon as it is out of use */
+    struct dr_dest_survey move; /* dest.url is NULL unless the rows go to a history table */
 };
 
 static inline struct dr_sql_purge *dr_sql_purge_of(const struct dr_request *r)
@@ -31,6 +33,14 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
 enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err);
 enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,
                                   struct dr_err *err);
+
+/* dest.c: the keys "dest", "dest_database" and "dest_table". */
+enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_guard_dest(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *store,
+                                 struct dr_survey **out, struct dr_err *err);
+bool dr_sql_purge_is_move(const struct dr_request *r);
+
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err);
 
 #endif

@@ -22,6 +22,12 @@ static const struct dr_option options[] = {
      .key = "tuning.batch_items_max"},
     {"replica", "URL", "wait while this replica lags; may be repeated", DR_OPT_TEXT,
      .key = "replicas", .is_many = true, .is_url = true},
+    {"dest", "URL", "move the rows to a history table in this database", DR_OPT_TEXT, .key = "dest",
+     .is_url = true},
+    {"dest-table", "NAME", "the history table (default: as --table); created if missing",
+     DR_OPT_TEXT, .key = "dest_table"},
+    {"dest-database", "NAME", "its database (PostgreSQL: its schema), if not that of --dest",
+     DR_OPT_TEXT, .key = "dest_database"},
     {"mode", "rows|truncate|drop", "the rows of --where (default), or the whole table", DR_OPT_TEXT,
      .key = "mode"},
     {"hold-days", "DAYS", "with --mode drop: keep the renamed table this long", DR_OPT_DAYS,
@@ -85,7 +91,8 @@ const struct dr_form dr_sql_purge_form = {
         "SQLite. Needs --url, --table and --where. Rows are deleted in batches along a key, each "
         "archived first; the server must show that it uses an index. With --mode truncate or drop, "
         "which need --irreversible, the whole table is emptied or dropped (docs/sql-purge.md). "
-        "--with-children follows foreign keys (docs/purge-with-children.md).",
+        "--dest moves the rows to a history table. --with-children follows foreign keys "
+        "(docs/purge-with-children.md).",
     .options = options,
     .finish = finish,
 };

@@ -12,9 +12,10 @@
 #include "base/clock.h"
 #include "engine/plan/walk.h"
 #include "jobs/sql_purge/kind.h"
+#include "obs/log.h"
 #include "store/sqltext.h"
 
-enum { DATE_BYTES = 40 };
+enum { DATE_BYTES = 40, URL_BYTES = 512 };
 
 /* The adapter's findings, borrowed from the survey's `extra`. */
 struct facts {
@@ -282,6 +283,22 @@ static void tell_references(struct dr_plan *p, const struct facts *f, struct dr_
     }
 }
 
+static void plan_move(struct dr_plan *p, struct dr_walk *w)
+{
+    const struct dr_dest_survey *move = &wants(p)->move;
+    char url[URL_BYTES];
+    w->range.is_moved = dr_sql_purge_is_move(p->request);
+    if (!w->range.is_moved) {
+        return;
+    }
+    dr_plan_add_scope(p, "moved to", "%s.%s in %s%s", move->dest.schema, move->dest.table,
+                      dr_url_redact(move->dest.url, url, sizeof url),
+                      move->is_missing ? " (a new table)" : "");
+    if (move->warning != NULL) {
+        dr_plan_warn(p, &w->part, move->warning);
+    }
+}
+
 static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
                               const struct facts *f, struct dr_walk *w, struct dr_err *err)
 {
@@ -290,6 +307,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
         return rc;
     }
     add_rows_scope(p, f);
+    plan_move(p, w);
     if (c->rows_matched == 0 && c->chunk[0].is_rows_known) {
         w->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
         w->part.why = "no steps";

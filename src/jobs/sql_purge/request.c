@@ -300,6 +300,9 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
         rc = read_key(jr, r, err);
     }
     if (rc == DR_OK) {
+        rc = dr_sql_purge_read_dest(jr, r, err);
+    }
+    if (rc == DR_OK) {
         rc = take_replicas(jr, r, err);
     }
     if (rc == DR_OK) {
@@ -311,6 +314,9 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
 enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
+    if (dr_sql_purge_is_move(r)) {
+        return dr_sql_purge_guard_dest(r, err);
+    }
     if (p->mode != DR_SQL_ROWS && !r->irreversible) {
         return dr_fail(err, DR_REFUSED,
                        "%s.%s: %s cannot be undone%s; set \"irreversible\": true if that is "
@@ -321,7 +327,8 @@ enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
     return DR_OK;
 }
 
-/* Stores the survey's key, last key and moment in the request, where the steps read them. */
+/* Stores the survey's key, last key, moment and history table in the request, where the steps read
+ * them. */
 enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,
                                   struct dr_err *err)
 {
@@ -337,5 +344,11 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
         }
     }
     json_decref(extra);
+    const struct dr_dest_table *to = &dr_sql_purge_of(r)->move.dest;
+    if (rc == DR_OK && to->schema != NULL &&
+        (json_object_set_new(r->json, "dest_database", json_string(to->schema)) != 0 ||
+         json_object_set_new(r->json, "dest_table", json_string(to->table)) != 0)) {
+        rc = dr_fail_nomem(err);
+    }
     return rc;
 }

@@ -320,6 +320,16 @@ static enum dr_code erase_span(struct sa_change *c, bool *is_done_out, struct dr
     return rc;
 }
 
+static void tell_stayers(const struct sa_change *c)
+{
+    if (c->range->before_partial_commit != NULL) {
+        for (uint64_t i = 0; i < c->batch->count; i++) {
+            c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SA_SAME;
+        }
+        c->range->before_partial_commit(c->range->arg);
+    }
+}
+
 static enum dr_code erase_picked(struct sa_change *c, const uint64_t *pick, uint64_t count,
                                  bool is_span_tried, struct dr_err *err)
 {
@@ -339,6 +349,9 @@ static enum dr_code erase_picked(struct sa_change *c, const uint64_t *pick, uint
         }
         if (rc == DR_OK) {
             rc = delete_same(c, pick, count, err);
+        }
+        if (rc == DR_OK) {
+            tell_stayers(c);
         }
     }
     if (rc == DR_OK) {

@@ -4,6 +4,12 @@
 
 static const char key_taken[] = "another row has its key";
 
+/* Whether other rows may have the key of an item. */
+static bool shares_keys(const struct sql_run *r, const struct sql_target *t)
+{
+    return r->load->is_history && !t->is_key_enforced;
+}
+
 /* ---- before ---- */
 
 static int find_rowid(const struct sql_target *t)
@@ -78,7 +84,7 @@ void sql_rows_look(struct sql_run *r, struct sql_target *t)
             }
         } else if (item->found > 0 && claim_row(item)) {
             item->state = SQL_SAME;
-        } else if (item->found > 0 || item->differs != NULL) {
+        } else if (item->found > 0 || (item->differs != NULL && !shares_keys(r, t))) {
             sql_rows_reject(item, DR_REJECT_KEY_TAKEN, key_taken);
         }
     }
@@ -98,7 +104,7 @@ void sql_rows_explain_duplicate(struct sql_run *r, struct sql_item *item)
     sql_rows_scan(r, item->target, (struct sql_list){&item, 1});
     if (item->found > 0 && !item->target->may_collide) {
         item->state = SQL_SAME;
-    } else if (r->rows_seen > 0) {
+    } else if (r->rows_seen > 0 && !shares_keys(r, item->target)) {
         sql_rows_reject(item, DR_REJECT_KEY_TAKEN, key_taken);
     }
 }
@@ -222,7 +228,7 @@ size_t sql_rows_verify(struct sql_run *r, struct sql_target *t)
     struct sql_list items = sql_rows_select(r, t, SQL_WRITTEN);
     size_t rejected = 0;
     sql_rows_scan(r, t, items);
-    if (repair_all(r, items)) {
+    if (!shares_keys(r, t) && repair_all(r, items)) {
         sql_rows_scan(r, t, items);
     }
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {

@@ -69,6 +69,10 @@ void sql_rows_add_canonical(const struct sql_run *r, const struct sql_pair *p,
 {
     size_t from = out->len;
     uint64_t end[2] = {0, v->type};
+    struct dr_value real;
+    if (p->is_foreign && sql_rows_read_float(p->to, v, &real)) {
+        v = &real;
+    }
     if (sql_rows_has_bytes(v) && v->len > 0 && is_parsed_json(r, p)) {
         add_trimmed_json(v->data, v->len, out);
     } else if (sql_rows_has_bytes(v)) {

@@ -15,8 +15,7 @@ struct conversion {
     struct sql_list items; /* of the statement at hand */
 };
 
-/* The archived values stay as they are: a reject shows their key. */
-static void set_value(struct sql_run *r, struct sql_item *item, uint32_t pair, struct dr_value v)
+void sql_rows_set_value(struct sql_run *r, struct sql_item *item, uint32_t pair, struct dr_value v)
 {
     struct dr_value *own = (struct dr_value *)item->value;
     if (item->value == item->row->value) {
@@ -33,10 +32,12 @@ static void prepare_value(struct sql_run *r, struct sql_item *item, uint32_t pai
     const struct sql_pair *p = &item->target->pair[pair];
     const struct dr_value *v = &item->value[pair];
     if (v->type == DR_V_NULL && p->fill != NULL) {
-        set_value(r, item, pair,
-                  (struct dr_value){.type = DR_V_TEXT, .data = p->fill, .len = strlen(p->fill)});
+        sql_rows_set_value(
+            r, item, pair,
+            (struct dr_value){.type = DR_V_TEXT, .data = p->fill, .len = strlen(p->fill)});
     } else if (p->ignores_zeros && p->to->logical == DR_LOGICAL_INTEGER && v->type == DR_V_TEXT) {
-        set_value(r, item, pair, sql_rows_trim(v)); /* PostgreSQL refuses 1.00 as an integer */
+        sql_rows_set_value(r, item, pair,
+                           sql_rows_trim(v)); /* PostgreSQL refuses 1.00 as an integer */
     }
 }
 
@@ -58,7 +59,7 @@ static enum dr_code take_converted(void *arg, const struct dr_value *v, DR_UNUSE
         value.data = dr_arena_memdup(r->arena, value.data, value.len);
         (void)sql_rows_have(r, value.data != NULL);
     }
-    set_value(r, item, c->pair, value);
+    sql_rows_set_value(r, item, c->pair, value);
     return r->rc;
 }
 
@@ -193,6 +194,11 @@ static void check_size(struct sql_run *r, struct sql_item *item)
 
 void sql_rows_convert(struct sql_run *r, struct sql_target *t)
 {
+    for (uint32_t i = 0; i < t->pair_count; i++) {
+        if (t->pair[i].is_foreign) {
+            sql_rows_translate(r, t, i);
+        }
+    }
     for (size_t i = 0; i < t->item_count; i++) {
         if (t->item[i].state == SQL_TODO) {
             check_size(r, &t->item[i]);

@@ -73,6 +73,14 @@ const struct sql_dialect *sql_rows_dialect(enum dr_dialect dialect)
     return &dialects[dialect];
 }
 
+bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine)
+{
+    static const char *const own[] = {[DR_SQL_MARIADB] = "mariadb mysql",
+                                      [DR_SQL_POSTGRES] = "postgresql",
+                                      [DR_SQL_SQLITE] = "sqlite"};
+    return engine != NULL && engine[0] != '\0' && !sql_rows_is_listed(engine, own[dialect]);
+}
+
 bool sql_rows_is_listed(const char *word, const char *list)
 {
     size_t length = strlen(word);

@@ -133,7 +133,8 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
     bool is_typed = from->type != NULL;
     struct dr_str read = {0};
     p->charset = from->charset;
-    p->is_retyped = is_typed && (strcmp(from->type, to->type) != 0 ||
+    p->is_foreign = is_typed && sql_rows_is_foreign(f->run->dialect, f->shape->engine);
+    p->is_retyped = is_typed && (p->is_foreign || strcmp(from->type, to->type) != 0 ||
                                  !is_same_text(from->charset, to->charset));
     p->fill = to->is_nullable ? NULL : dr_fit_fill(&f->place, to->name);
     p->is_loose = p->is_retyped || !is_typed || p->fill != NULL;

@@ -13,6 +13,8 @@
 
 enum { RETRIES_MAX = 8 };
 
+enum purpose { TO_WRITE, TO_LOOK, TO_REMOVE };
+
 /* False at the end of the targets, and after a failure. */
 static bool is_target(const struct sql_run *r, const struct sql_target *t)
 {
@@ -35,7 +37,7 @@ static bool decide_triggers(struct sql_run *r)
         has_triggers = has_triggers || (t->table != NULL && t->table->triggers != NULL);
         can_check = can_check && (t->table == NULL || t->table->can_check_itself);
     }
-    bool mutes = has_triggers && can_check && sql_rows_can_mute(r);
+    bool mutes = has_triggers && can_check && !r->load->is_history && sql_rows_can_mute(r);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         const char *firing = t->table == NULL ? NULL
                              : mutes          ? t->table->firm_triggers
@@ -104,7 +106,7 @@ static bool is_certain(const struct sql_run *r, const struct sql_target *t)
     return is_sure && !r->checks_itself;
 }
 
-static void prepare_items(struct sql_run *r, bool must_look)
+static void prepare_items(struct sql_run *r)
 {
     if (r->dialect == DR_SQL_MARIADB) {
         dr_str_add(&r->text, "SELECT @@max_allowed_packet");
@@ -116,10 +118,17 @@ static void prepare_items(struct sql_run *r, bool must_look)
             sql_rows_convert(r, t);
         }
     }
+}
+
+static void look_all(struct sql_run *r, bool must_look)
+{
     if (sql_rows_ok(r)) {
         sql_rows_link(r);
     }
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (t->obstacle == NULL && r->load->waits_for_writers) {
+            sql_rows_await_writers(r, t);
+        }
         if (t->obstacle == NULL &&
             (!find_keyless(t) || must_look || r->has_links || t->known->has_rows_there)) {
             sql_rows_look(r, t);
@@ -251,6 +260,16 @@ static void write_all(struct sql_run *r, bool mutes)
     }
 }
 
+static void remove_all(struct sql_run *r)
+{
+    for (struct sql_target *t = r->target; is_target(r, t); t++) {
+        if (t->obstacle == NULL) {
+            (void)find_keyless(t);
+            sql_rows_remove(r, t);
+        }
+    }
+}
+
 /* ---- results ---- */
 
 /* Format 1 names no key, so today's stands in for it. */
@@ -286,8 +305,9 @@ static void give_results(struct sql_run *r, const struct sql_target *t)
 }
 
 static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
-                             bool is_writing, struct dr_err *err)
+                             enum purpose purpose, struct dr_err *err)
 {
+    const bool is_writing = purpose == TO_WRITE;
     struct sql_run run;
     struct sql_run *r = &run;
     sql_rows_run_init(r, loader, load);
@@ -296,7 +316,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         t->part = &load->part[t - r->target];
-        sql_rows_fit(r, t, has_rows && is_writing);
+        sql_rows_fit(r, t, has_rows && purpose != TO_LOOK);
         if (!is_writing && t->compared.count > 0) {
             t->obstacle = NULL;
             t->has_dropped = false;
@@ -304,7 +324,12 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     }
     bool mutes = decide_triggers(r);
     if (has_rows) {
-        prepare_items(r, mutes || !is_writing);
+        prepare_items(r);
+        if (purpose == TO_REMOVE) {
+            remove_all(r);
+        } else {
+            look_all(r, mutes || !is_writing);
+        }
         if (is_writing && sql_rows_ok(r)) {
             write_all(r, mutes);
         }
@@ -318,11 +343,17 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
 enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                          struct dr_err *err)
 {
-    return run_load(loader, load, true, err);
+    return run_load(loader, load, TO_WRITE, err);
 }
 
 enum dr_code dr_sql_look(struct dr_sql_loader *loader, const struct dr_sql_load *load,
                          struct dr_err *err)
 {
-    return run_load(loader, load, false, err);
+    return run_load(loader, load, TO_LOOK, err);
+}
+
+enum dr_code dr_sql_unload(struct dr_sql_loader *loader, const struct dr_sql_load *load,
+                           struct dr_err *err)
+{
+    return run_load(loader, load, TO_REMOVE, err);
 }

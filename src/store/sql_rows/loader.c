@@ -163,6 +163,23 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
     return sql_rows_ok(r) ? k : NULL;
 }
 
+/* On PostgreSQL a row lock needs the privilege UPDATE, and a table lock only DELETE. A login with
+ * neither has no delete of its own to wait for. */
+void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t)
+{
+    r->scan_end = r->sql->share_lock;
+    if (r->dialect != DR_SQL_POSTGRES) {
+        return;
+    }
+    dr_str_addf(&r->text, "SELECT 1 FROM %s LIMIT 0%s", t->from, r->scan_end);
+    if (send_optional(r) == DR_DENIED) {
+        r->scan_end = NULL;
+        sql_rows_exec(r, "SET LOCAL lock_timeout = '200ms'");
+        dr_str_addf(&r->text, "LOCK TABLE %s IN SHARE MODE", t->from);
+        (void)send_optional(r);
+    }
+}
+
 bool sql_rows_can_mute(struct sql_run *r)
 {
     if (r->dialect != DR_SQL_POSTGRES) {

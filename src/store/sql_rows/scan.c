@@ -21,6 +21,7 @@ struct scan {
     struct sql_index index;
     struct sql_item *only; /* scan_rowid's */
     int32_t violation;     /* of the row at hand */
+    const struct dr_value *locator;
 };
 
 /* ---- what the server's own triggers would have checked ---- */
@@ -76,7 +77,7 @@ static void add_violation(struct sql_run *r, const struct sql_target *t)
 }
 
 /* One value for each pair up to the last that is read, since a table of SQLite may have as many
- * columns as a result. Then the violation, if the loader checks for one. */
+ * columns as a result. Then the violation, if the loader checks for one, or the locator. */
 static void add_select(struct sql_run *r, const struct sql_target *t)
 {
     uint32_t count = t->pair_count;
@@ -89,6 +90,8 @@ static void add_select(struct sql_run *r, const struct sql_target *t)
     }
     if (r->checks_itself) {
         add_violation(r, t);
+    } else if (r->locator != NULL) {
+        dr_str_addf(&r->text, ", %s", r->locator);
     }
     dr_str_addf(&r->text, " FROM %s drover_row WHERE ", t->from);
 }
@@ -103,6 +106,22 @@ static struct sql_item *find_identity(struct scan *s, const struct dr_value *val
         sql_rows_add_canonical(s->run, &s->target->pair[pair], &value[pair], &s->index.bytes);
     }
     return sql_rows_index_find(s->run, &s->index, item);
+}
+
+static void count_copy(struct scan *s, struct sql_item *item)
+{
+    struct sql_run *r = s->run;
+    struct sql_copy *copy = r->locator == NULL ? NULL : sql_rows_alloc(r, 1, sizeof *copy);
+    item->found++;
+    item->violation = s->violation;
+    if (copy != NULL) {
+        *copy = (struct sql_copy){item->copy, *s->locator};
+        item->copy = copy;
+    }
+    if (copy != NULL && sql_rows_has_bytes(s->locator)) {
+        copy->locator.data = dr_arena_memdup(r->arena, s->locator->data, s->locator->len);
+        (void)sql_rows_have(r, copy->locator.data != NULL);
+    }
 }
 
 static void compare_row(struct scan *s, struct sql_item *item, const struct dr_value *value)
@@ -121,8 +140,7 @@ static void compare_row(struct scan *s, struct sql_item *item, const struct dr_v
         }
     }
     if (differs == NULL) {
-        item->found++;
-        item->violation = s->violation;
+        count_copy(s, item);
     }
 }
 
@@ -132,16 +150,22 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     struct scan *s = arg;
     struct sql_item *item = s->only != NULL ? s->only : find_identity(s, value, NULL);
     s->run->rows_seen++;
+    s->locator = &value[count - 1];
     s->violation = s->run->checks_itself ? (int32_t)value[count - 1].i : 0;
     if (item != NULL && item->is_keyless && s->only == NULL) {
-        item->found++;
-        item->violation = s->violation;
+        count_copy(s, item);
         return s->run->rc;
     }
     for (; item != NULL; item = s->only != NULL ? NULL : item->next) {
         compare_row(s, item, value);
     }
     return s->run->rc;
+}
+
+static void send_query(struct scan *s)
+{
+    dr_str_add(&s->run->text, s->run->scan_end == NULL ? "" : s->run->scan_end);
+    (void)sql_rows_send(s->run, take_row, s);
 }
 
 /* ---- conditions ---- */
@@ -219,11 +243,11 @@ static bool try_query(struct scan *s)
 {
     struct sql_run *r = s->run;
     if (r->dialect != DR_SQL_POSTGRES) {
-        (void)sql_rows_send(r, take_row, s);
+        send_query(s);
         return !sql_rows_forgive(r);
     }
     sql_rows_try(r);
-    (void)sql_rows_send(r, take_row, s);
+    send_query(s);
     return sql_rows_end_try(r, true);
 }
 
@@ -243,6 +267,20 @@ static size_t fit_keys(const struct sql_target *t, struct sql_list items, size_t
     return count;
 }
 
+struct sql_list sql_rows_first_keys(struct sql_list items)
+{
+    return (struct sql_list){items.at, fit_keys(items.at[0]->target, items, LIST_KEYS_MAX)};
+}
+
+void sql_rows_add_keys(struct sql_run *r, struct sql_list items)
+{
+    if (items.count == 1) {
+        sql_rows_add_key_match(r, items.at[0]);
+    } else {
+        add_key_list(r, items.at[0]->target, items);
+    }
+}
+
 /* A key that the server cannot even compare is not in the table. */
 static void scan_keys(struct scan *s, struct sql_list items)
 {
@@ -253,17 +291,13 @@ static void scan_keys(struct scan *s, struct sql_list items)
         is_dense(&range, items.count)) {
         add_select(r, t);
         add_range(r, &t->pair[t->key.at[0]], &range);
-        (void)sql_rows_send(r, take_row, s);
+        send_query(s);
         return;
     }
     for (size_t size = LIST_KEYS_MAX; sql_rows_ok(r) && items.count > 0;) {
         struct sql_list some = {items.at, fit_keys(t, items, size)};
         add_select(r, t);
-        if (some.count == 1) {
-            sql_rows_add_key_match(r, some.at[0]);
-        } else {
-            add_key_list(r, t, some);
-        }
+        sql_rows_add_keys(r, some);
         bool is_read_well = try_query(s);
         size = is_read_well ? (size * 2 < LIST_KEYS_MAX ? size * 2 : LIST_KEYS_MAX)
                             : (some.count + 1) / 2;
@@ -345,10 +379,11 @@ static void scan_whole(struct scan *s, struct sql_list items)
     if (!try_query(s)) {
         for (size_t i = 0; i < items.count; i++) {
             items.at[i]->found = 0;
+            items.at[i]->copy = NULL;
         }
         add_select(r, t);
         dr_str_add(&r->text, "1 = 1");
-        (void)sql_rows_send(r, take_row, s);
+        send_query(s);
     }
     for (size_t i = 0; i < items.count; i++) {
         items.at[i]->found = items.at[i]->first->found;
@@ -363,6 +398,7 @@ static void forget_scan(struct sql_item *item)
     item->first = item;
     item->next = NULL;
     item->found = 0;
+    item->copy = NULL;
     item->violation = 0;
     item->differs = NULL;
 }

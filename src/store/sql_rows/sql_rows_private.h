@@ -23,7 +23,8 @@ struct sql_dialect {
 };
 const struct sql_dialect *sql_rows_dialect(enum dr_dialect dialect);
 enum dr_logical_type sql_rows_logical(enum dr_dialect dialect, const char *base_type);
-bool sql_rows_is_listed(const char *word, const char *list); /* words between spaces */
+bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine); /* accepts NULL */
+bool sql_rows_is_listed(const char *word, const char *list);           /* words between spaces */
 
 /* ---- literal.c ---- */
 
@@ -57,6 +58,7 @@ struct sql_pair {
     bool is_loose;      /* values are compared by their text, since the type may have changed */
     bool ignores_zeros; /* and without zeros at the end of a fraction */
     bool converts;
+    bool is_foreign; /* archived by another kind of database */
 };
 
 struct sql_fill {
@@ -98,6 +100,12 @@ enum sql_state {
     SQL_REJECTED,
 };
 
+/* What tells a row of the table from equal ones; see remove.c. */
+struct sql_copy {
+    struct sql_copy *next;
+    struct dr_value locator;
+};
+
 struct sql_item {
     struct dr_sql_row *row;
     struct sql_target *target;
@@ -115,6 +123,7 @@ struct sql_item {
     struct sql_item *first;   /* the first item of the last scan that has its identity */
     struct sql_item *next;    /* and the next one */
     int64_t found;            /* equal rows that the last scan saw */
+    struct sql_copy *copy;    /* those rows, newest first, if the scan had a locator */
     int32_t violation;        /* foreign key N - 1, or unique index -N - 1; 0: none */
     bool *differs;            /* if its key was seen with other values: for each pair */
 };
@@ -147,7 +156,9 @@ struct sql_run {
     bool has_links, has_text_links, has_rings;
     bool is_feed_off;
     bool has_repaired;
-    uint64_t rows_seen; /* by the last scan */
+    uint64_t rows_seen;   /* by the last scan */
+    const char *locator;  /* an expression that scans read as well, or NULL */
+    const char *scan_end; /* what follows their condition, or NULL */
 };
 
 /* ---- run.c ---- */
@@ -213,6 +224,8 @@ void sql_rows_begin_call(struct dr_sql_loader *loader);
 /* Today's description, or NULL. `must_lock` keeps it true until the transaction ends. */
 struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const char *name,
                                 bool must_lock);
+/* Makes the scans of the target wait for transactions that have deleted its rows. */
+void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t);
 bool sql_rows_can_mute(struct sql_run *r);
 void sql_rows_mute(struct sql_run *r, bool is_muted); /* only if it can */
 
@@ -246,8 +259,18 @@ struct sql_item *sql_rows_index_find(struct sql_run *r, struct sql_index *x, str
 
 /* ---- convert.c ---- */
 
+/* The archived values stay as they are: a reject shows their key. */
+void sql_rows_set_value(struct sql_run *r, struct sql_item *item, uint32_t pair, struct dr_value v);
 /* Makes the items' values ready to be written, and rejects those that cannot be. */
 void sql_rows_convert(struct sql_run *r, struct sql_target *t);
+
+/* ---- foreign.c ---- */
+
+/* Gives the values of a pair from another kind of database the form that this one reads. */
+void sql_rows_translate(struct sql_run *r, struct sql_target *t, uint32_t pair);
+/* False unless the column holds floats, and the value is the text of a finite one. */
+bool sql_rows_read_float(const struct dr_sql_column *c, const struct dr_value *v,
+                         struct dr_value *out);
 
 /* ---- scan.c ---- */
 
@@ -256,6 +279,14 @@ void sql_rows_scan(struct sql_run *r, const struct sql_target *t, struct sql_lis
 /* SQLite: sets `found` or `differs` by the row that has the item's rowid. */
 void sql_rows_scan_rowid(struct sql_run *r, struct sql_item *item, uint32_t rowid_pair);
 void sql_rows_add_key_match(struct sql_run *r, const struct sql_item *item);
+/* The first items, at least one, whose keys fit into one statement; and the condition for them. */
+struct sql_list sql_rows_first_keys(struct sql_list items);
+void sql_rows_add_keys(struct sql_run *r, struct sql_list items);
+
+/* ---- remove.c ---- */
+
+/* Deletes an equal row for each of the target's items that has one. */
+void sql_rows_remove(struct sql_run *r, struct sql_target *t);
 
 /* ---- check.c ---- */
 

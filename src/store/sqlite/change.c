@@ -438,6 +438,9 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
     c->node->writes++;
     bool is_unchanged = c->batch->read_mark != 0 && c->batch->read_mark == mark;
     rc = is_unchanged ? erase_unchanged(c, err) : erase_carefully(c, err);
+    if (rc == DR_OK && c->range->before_partial_commit != NULL) {
+        c->range->before_partial_commit(c->range->arg);
+    }
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sqlite.erase.deleted", err);
     }

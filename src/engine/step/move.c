@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What an erase and its undo add when the range is moved to a history table. Runs on the step's
+ * thread.
+ *
+ *   archive -> put + commit -> erase + commit -> take out what stayed
+ *   restore + commit -> take out what is back
+ *
+ * No lock of the store is held while the destination works. A frame is archived only when the one
+ * before it is settled, so a crash leaves at most the last frame with rows on both sides. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "engine/step/step_private.h"
+#include "store/dest.h"
+
+struct move {
+    struct dr_dest *dest;
+    struct dr_batch *frame; /* all items of an archived frame */
+    struct dr_batch part;   /* some items of a batch; owns only the array */
+    uint64_t part_room;
+    bool is_noted;    /* the batch has a note that names items as staying */
+    uint64_t refused; /* in this pass */
+    char example[DR_ERR_BYTES / 2];
+};
+
+enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err)
+{
+    run->move = dr_calloc(1, sizeof *run->move);
+    enum dr_code rc =
+        run->move == NULL ? dr_fail_nomem(err) : dr_batch_create(&run->move->frame, err);
+    if (rc == DR_OK && (!run->spec.with_archive || run->spec.range.spec == NULL)) {
+        rc = dr_fail(err, DR_INPUT, "a step that moves items needs an archive and a job");
+    }
+    return rc == DR_OK
+               ? dr_dest_create(run->spec.range.spec, run->lease->op_uid, &run->move->dest, err)
+               : rc;
+}
+
+void dr_move_end(struct move *m)
+{
+    if (m != NULL) {
+        dr_dest_destroy(m->dest);
+        dr_batch_destroy(m->frame);
+        dr_free(m->part.item);
+        dr_free(m);
+    }
+}
+
+/* Makes m->part an empty batch like `whole`. */
+static enum dr_code begin_part(struct move *m, const struct dr_batch *whole, struct dr_err *err)
+{
+    if (whole->count > m->part_room) {
+        struct dr_item *grown = dr_realloc(m->part.item, (size_t)whole->count * sizeof *grown);
+        if (grown == NULL) {
+            return dr_fail_nomem(err);
+        }
+        m->part.item = grown;
+        m->part_room = whole->count;
+    }
+    m->part = (struct dr_batch){.arena = whole->arena,
+                                .item = m->part.item,
+                                .schema = whole->schema,
+                                .bytes = whole->bytes,
+                                .read_mark = whole->read_mark};
+    return DR_OK;
+}
+
+/* --- a batch --- */
+
+enum dr_code dr_move_prepare(struct dr_step_run *run, struct dr_err *err)
+{
+    return dr_dest_prepare(run->move->dest, run->env->batch->schema, err);
+}
+
+enum dr_code dr_move_put(struct dr_step_run *run, struct dr_err *err)
+{
+    return dr_dest_put(run->move->dest, dr_archive_frames(run->writer) - 1, run->env->batch, err);
+}
+
+/* Marks the items of the batch that were refused, or that the store has marked in the part. */
+static uint64_t mark_stayers(const struct dr_step_run *run)
+{
+    const struct dr_batch *b = run->env->batch;
+    const struct dr_item *sent = run->move->part.item;
+    uint64_t count = 0;
+    for (uint64_t i = 0; i < b->count; i++) {
+        b->item[i].has_stayed = b->item[i].reject != NULL || (sent++)->has_stayed;
+        count += b->item[i].has_stayed;
+    }
+    return count;
+}
+
+/* After a crash, this note tells a row that changed under its batch from a new row that has taken
+ * the key of a deleted one. */
+static void note_stayers(void *arg)
+{
+    struct dr_step_run *run = arg;
+    const uint64_t stayers = mark_stayers(run);
+    if (stayers > 0 || run->move->is_noted) {
+        run->move->is_noted = true;
+        dr_step_note_frame(run, dr_archive_frames(run->writer) - 1, DR_ARCHIVE_PROBABLE,
+                           run->env->batch->count - stayers);
+    }
+}
+
+static void count_refused(struct move *m, const struct dr_reject *reject)
+{
+    if (m->refused++ == 0) {
+        (void)snprintf(m->example, sizeof m->example, "%.200s: %s", reject->key, reject->reason);
+    }
+}
+
+enum dr_code dr_move_erase(struct dr_step_run *run, struct dr_tally *tally, struct dr_err *err)
+{
+    struct move *m = run->move;
+    const struct dr_batch *b = run->env->batch;
+    struct dr_range range = run->spec.range;
+    enum dr_code rc = begin_part(m, b, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    for (uint64_t i = 0; i < b->count; i++) {
+        if (b->item[i].reject != NULL) {
+            count_refused(m, b->item[i].reject);
+        } else {
+            m->part.item[m->part.count] = b->item[i];
+            m->part.item[m->part.count++].has_stayed = false;
+        }
+    }
+    m->is_noted = false;
+    note_stayers(run);
+    range.before_partial_commit = note_stayers;
+    range.arg = run;
+    rc = dr_store_erase(run->env->session.store, &range, &m->part, tally, err);
+    tally->changed += b->count - m->part.count; /* so that they are pending */
+    if (rc == DR_OK && mark_stayers(run) + tally->erased != b->count) {
+        rc = dr_fail(err, DR_UNKNOWN, "the store has not said which items it has erased");
+    }
+    return rc;
+}
+
+enum dr_code dr_move_take_stayers(struct dr_step_run *run, uint64_t erased, struct dr_err *err)
+{
+    const uint64_t n = dr_archive_frames(run->writer) - 1;
+    uint64_t missing = 0;
+    if (erased == run->env->batch->count) {
+        return DR_OK;
+    }
+    dr_step_note_frame(run, n, DR_ARCHIVE_CERTAIN, erased);
+    return dr_dest_take_out(run->move->dest, n, run->env->batch, &missing, err);
+}
+
+enum dr_code dr_move_judge_pass(struct dr_step_run *run, enum dr_code rc, bool is_last,
+                                struct dr_err *err)
+{
+    const uint64_t refused = run->move->refused;
+    run->move->refused = 0;
+    if (refused == 0 || (rc == DR_OK && !is_last)) {
+        return rc;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: rows stay because the history table does not take them unchanged (%" PRIu64
+                   " in the last pass), such as %s; correct that, then retry",
+                   run->spec.range.collection, refused, run->move->example);
+}
+
+/* --- frames --- */
+
+/* Reads all items of frame `n` into m->frame. Those that are known to have stayed are marked. */
+static enum dr_code load_whole(struct move *m, struct dr_archive_reader *reader, uint64_t n,
+                               const struct dr_archive_item **item_out, struct dr_err *err)
+{
+    uint64_t count = 0;
+    dr_batch_reset(m->frame);
+    enum dr_code rc = dr_archive_read(reader, n, item_out, &count, err);
+    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+        const struct dr_archive_item *item = &(*item_out)[i];
+        rc = dr_batch_add(m->frame, item->key, item->key_len, item->value, item->value_len, err);
+        if (rc == DR_OK) {
+            m->frame->item[i].has_stayed = item->outcome == DR_ARCHIVE_STAYED;
+        }
+    }
+    m->frame->schema = dr_archive_schema(reader);
+    return rc;
+}
+
+/* The rows of a transaction go together. If the probe found some of them gone and none unchanged,
+ * it has committed, and the rows that now have their keys are new ones. */
+static enum dr_code find_new_rows(struct dr_step_run *run, const struct dr_archive_item *item,
+                                  struct dr_tally *tally, struct dr_err *err)
+{
+    struct move *m = run->move;
+    const struct dr_batch *b = run->env->batch;
+    struct dr_tally found = {0};
+    uint64_t gone = 0;
+    enum dr_code rc = begin_part(m, b, err);
+    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+        if (item[i].guess != DR_ARCHIVE_STAYED && b->item[i].has_stayed) {
+            m->part.item[m->part.count++] = b->item[i];
+        }
+        gone += item[i].guess != DR_ARCHIVE_STAYED && !b->item[i].has_stayed;
+    }
+    if (rc == DR_OK && gone > 0) {
+        rc = dr_store_probe(run->env->session.store, &run->spec.range, &m->part, &found, err);
+    }
+    for (uint64_t i = 0; rc == DR_OK && gone > 0 && found.same == 0 && i < b->count; i++) {
+        if (item[i].guess != DR_ARCHIVE_STAYED && b->item[i].has_stayed) {
+            b->item[i].has_stayed = false;
+            tally->absent++;
+        }
+    }
+    return rc;
+}
+
+enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *reader, uint64_t n,
+                            struct dr_tally *tally, struct dr_err *err)
+{
+    struct move *m = run->move;
+    const struct dr_batch *b = run->env->batch;
+    const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
+    const struct dr_archive_item *item = NULL;
+    const bool is_certain = frame.deleted + frame.stayed > 0;
+    const bool is_last = n + 1 == dr_archive_frame_count(reader);
+    uint64_t missing = 0;
+    enum dr_code rc = load_whole(m, reader, n, &item, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (!is_certain && is_last && tally->changed > 0) {
+        rc = find_new_rows(run, item, tally, err);
+    }
+    /* An earlier frame is settled, and its rows may be gone through a later one. */
+    for (uint64_t i = 0; !is_certain && i < b->count; i++) {
+        if (!is_last && item[i].guess == DR_ARCHIVE_STAYED && !b->item[i].has_stayed) {
+            b->item[i].has_stayed = true;
+            tally->absent--;
+        }
+        m->frame->item[i].has_stayed = b->item[i].has_stayed;
+    }
+    bool is_writing = run->writer != NULL || run->env->undo->restore.mode == DR_RESTORE_WRITE;
+    return rc == DR_OK && is_last && is_writing && tally->absent < m->frame->count
+               ? dr_dest_take_out(m->dest, n, m->frame, &missing, err)
+               : rc;
+}
+
+/* --- the undo --- */
+
+enum dr_code dr_move_begin_undo(struct dr_step_run *run, struct dr_err *err)
+{
+    enum dr_code rc = dr_move_begin(run, err);
+    if (rc == DR_OK) {
+        rc = dr_dest_recognise(run->move->dest, err);
+    }
+    if (rc != DR_OK && rc != DR_NOMEM && err != NULL) {
+        const struct dr_err cause = *err;
+        rc = dr_fail(err, rc,
+                     "%s; roll back with --dest URL if its address or password has changed, or "
+                     "with --keep-dest to leave it as it is",
+                     cause.msg);
+    }
+    return rc;
+}
+
+enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
+                                   struct dr_step_report *report, struct dr_err *err)
+{
+    struct move *m = run->move;
+    const struct dr_item *restored = run->env->batch->item;
+    const struct dr_archive_item *item = NULL;
+    uint64_t missing = 0;
+    enum dr_code rc = load_whole(m, run->reader, n, &item, err);
+    for (uint64_t i = 0; rc == DR_OK && i < m->frame->count; i++) {
+        if (item[i].outcome != DR_ARCHIVE_STAYED) {
+            const struct dr_reject *reject = (restored++)->reject;
+            m->frame->item[i].has_stayed =
+                reject == NULL || (item[i].guess == DR_ARCHIVE_STAYED &&
+                                   dr_reject_fate(reject->cause) == DR_FATE_CONFLICT);
+        }
+    }
+    if (rc == DR_OK) {
+        rc = dr_dest_take_out(m->dest, n, m->frame, &missing, err);
+    }
+    if (rc == DR_OK && missing > 0) {
+        report->note = "some restored rows were not taken out of the history table, because they "
+                       "have been changed or removed there, or the table is gone";
+    }
+    return rc;
+}

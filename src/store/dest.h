@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The destination of a move: a history table that takes the SQL rows of archived batches.
+ *
+ * The destination itself records which rows of each frame it holds, in the transaction that writes
+ * or removes them. So every call may be repeated after any failure, and only rows that this
+ * operation wrote are ever removed. Calls block. One thread per handle. */
+#ifndef DR_STORE_DEST_H
+#define DR_STORE_DEST_H
+
+#include "store/store.h"
+
+/* ---- planning ---- */
+
+struct dr_dest_table {
+    const char *url, *schema, *table;
+};
+
+struct dr_dest_survey {
+    struct dr_dest_table source;
+    /* A NULL schema is filled in: from "schema.table" if `may_split`, or else from the URL. */
+    struct dr_dest_table dest;
+    bool may_split;
+    bool is_missing;     /* out: the table will be created */
+    const char *warning; /* out: for the plan, or NULL */
+};
+/* DR_REFUSED if the move or its rollback would fail. Only reads. Texts are in the arena. */
+DR_MUST enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a,
+                                    struct dr_err *err);
+
+/* ---- moving ---- */
+
+struct dr_dest;
+/* `job` is JSON with "dest", "dest_database" and "dest_table". Keeps `op_uid`. Connects when it is
+ * first needed. */
+DR_MUST enum dr_code dr_dest_create(const char *job, const char *op_uid, struct dr_dest **out,
+                                    struct dr_err *err);
+void dr_dest_destroy(struct dr_dest *d); /* accepts NULL */
+
+/* Creates what is missing for batches with this schema. Call it before a frame is archived. */
+DR_MUST enum dr_code dr_dest_prepare(struct dr_dest *d, const char *schema, struct dr_err *err);
+/* DR_REFUSED unless this is a destination that the operation has prepared. Only reads. */
+DR_MUST enum dr_code dr_dest_recognise(struct dr_dest *d, struct dr_err *err);
+/* `batch` has all items of the frame. Writes them, and commits. One that is there already is left
+ * as it is. One that the table does not take unchanged gets a `reject`. */
+DR_MUST enum dr_code dr_dest_put(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,
+                                 struct dr_err *err);
+/* Removes what dr_dest_put wrote for the items that have has_stayed, and commits. *missing_out
+ * counts those that were no longer there unchanged. */
+DR_MUST enum dr_code dr_dest_take_out(struct dr_dest *d, uint64_t frame,
+                                      const struct dr_batch *batch, uint64_t *missing_out,
+                                      struct dr_err *err);
+
+#endif

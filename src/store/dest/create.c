@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Connects to a destination, and says how its history table is created. Any thread. */
+#include "store/dest/dest_private.h"
+#include "store/sql_create.h"
+
+const char *dest_file_of(const char *url)
+{
+    static const char scheme[] = "sqlite:";
+    return strncmp(url, scheme, sizeof scheme - 1) == 0 ? url + sizeof scheme - 1 : NULL;
+}
+
+enum dr_code dest_connect(const char *url, struct dr_sqldb **out, struct dr_err *err)
+{
+    const char *file = dest_file_of(url);
+    return file != NULL ? dr_sqldb_open_file(file, out, err) : dr_sqldb_open(url, out, err);
+}
+
+static enum dr_code take_answer(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *err)
+{
+    *(bool *)arg = v->type == DR_V_INT && v->i != 0;
+    return DR_OK;
+}
+
+enum dr_code dest_ask(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
+                      uint32_t param_count, bool *is_so_out, struct dr_err *err)
+{
+    *is_so_out = false;
+    return dr_sqldb_query(db, sql, param, param_count, take_answer, is_so_out, err);
+}
+
+enum dr_code dest_describe(struct dr_sqldb *db, const char *schema, const char *name,
+                           struct dr_sql_table **out, struct dr_err *err)
+{
+    enum dr_code rc = dr_sql_table_describe(db, schema, name, out, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    return rc;
+}
+
+void dest_aim_shape(struct dr_sql_shape *shape, const struct dr_dest_table *to)
+{
+    shape->schema = to->schema;
+    shape->table = to->table;
+    shape->column_count -=
+        shape->column_count > 1 && shape->column[shape->column_count - 1].is_rowid;
+}
+
+enum dr_code dest_read_shape(const json_t *schema, const struct dr_dest_table *to,
+                             struct dr_arena *a, struct dr_sql_shape *out, struct dr_err *err)
+{
+    enum dr_code rc =
+        dr_sql_shape_parse(json_array_get(json_object_get(schema, "tables"), 0), a, out, err);
+    out->engine = json_string_value(json_object_get(schema, "engine"));
+    if (rc == DR_OK) {
+        dest_aim_shape(out, to);
+    }
+    return rc;
+}
+
+/* Whether PostgreSQL knows every type of the shape, which a live table of its kind has given. */
+static enum dr_code knows_types(struct dr_sqldb *db, const struct dr_sql_shape *shape, bool *out,
+                                struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    *out = dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES && shape->engine != NULL &&
+           strcmp(shape->engine, "postgresql") == 0;
+    for (uint32_t i = 0; rc == DR_OK && *out && i < shape->column_count; i++) {
+        const char *name = shape->column[i].type;
+        const struct dr_value type = dest_text(name == NULL ? "text" : name);
+        rc = dest_ask(db, "SELECT to_regtype(?::text) IS NOT NULL", &type, 1, out, err);
+    }
+    return rc;
+}
+
+enum dr_code dest_add_create(struct dr_sqldb *db, const struct dr_sql_shape *shape,
+                             struct dr_str *sql, struct dr_err *err)
+{
+    json_t *own = dr_sql_schema_json(db, json_array());
+    struct dr_sql_create create = {.shape = shape,
+                                   .from_engine = shape->engine,
+                                   .to_engine = json_string_value(json_object_get(own, "engine")),
+                                   .schema = shape->schema,
+                                   .table = shape->table,
+                                   .has_key = true};
+    enum dr_code rc =
+        own == NULL ? dr_fail_nomem(err) : knows_types(db, shape, &create.has_user_types, err);
+    if (rc == DR_OK) {
+        rc = dr_sql_add_create(&create, sql, err);
+    }
+    json_decref(own);
+    return rc;
+}

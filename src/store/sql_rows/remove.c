@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Deletes rows that equal items. Where no unique key names such a row, a "locator" does: its place
+ * in PostgreSQL, its rowid or key in SQLite, and a hash of all its columns in MariaDB, where rows
+ * with the same locator cannot be told apart. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "store/sql_rows/sql_rows_private.h"
+
+static void add_mariadb_locator(const struct dr_sql_table *t, struct dr_str *sql)
+{
+    dr_str_add(sql, "SHA2(CONCAT(''");
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        const struct dr_sql_column *c = &t->column[i];
+        if (c->is_archived) { /* the text of a FLOAT has only six digits */
+            dr_str_addf(sql, ", IFNULL(SHA2(%s%s, 224), '-')", c->quoted,
+                        c->logical == DR_LOGICAL_FLOAT ? " + 0e0" : "");
+        }
+    }
+    dr_str_add(sql, "), 224)");
+}
+
+static void add_sqlite_locator(const struct dr_sql_table *t, struct dr_str *sql)
+{
+    const struct dr_sql_column *last = &t->column[t->column_count - 1];
+    if (last->is_rowid) {
+        dr_str_add(sql, last->quoted);
+    }
+    for (uint32_t k = 0; !last->is_rowid && k < t->key.count; k++) {
+        dr_str_addf(sql, "%squote(%s)", k > 0 ? " || ',' || " : "", t->column[t->key.at[k]].quoted);
+    }
+}
+
+static void choose_locator(struct sql_run *r, const struct dr_sql_table *t)
+{
+    struct dr_str sql = {0};
+    switch (r->dialect) {
+    case DR_SQL_MARIADB:
+        add_mariadb_locator(t, &sql);
+        break;
+    case DR_SQL_POSTGRES:
+        dr_str_add(&sql, "tableoid::text || ctid::text");
+        r->scan_end = " ORDER BY age(xmin) DESC, ctid";
+        break;
+    case DR_SQL_SQLITE:
+        add_sqlite_locator(t, &sql);
+        break;
+    }
+    r->locator = sql_rows_take(r, &sql);
+}
+
+/* With `is_ctid`, only the part of PostgreSQL's locators that the server can look up. */
+static void add_locators(struct sql_run *r, struct sql_list items, bool is_ctid)
+{
+    static const struct dr_sql_column plain = {.type = "", .base_type = ""};
+    for (size_t i = 0; i < items.count; i++) {
+        struct dr_value v = items.at[i]->copy->locator;
+        const char *ctid = is_ctid ? memchr(v.data, '(', v.len) : NULL;
+        if (ctid != NULL) {
+            v.len -= (size_t)(ctid - (const char *)v.data);
+            v.data = ctid;
+        }
+        dr_str_add(&r->text, i == 0 ? " IN (" : ",");
+        sql_rows_add_literal(items.at[i]->target->table, &plain, NULL, &v, &r->text);
+    }
+    dr_str_addc(&r->text, ')');
+}
+
+static void delete_items(struct sql_run *r, const struct sql_target *t, struct sql_list items)
+{
+    bool has_keys = true;
+    for (size_t i = 0; i < items.count; i++) {
+        has_keys = has_keys && !items.at[i]->is_keyless;
+    }
+    dr_str_addf(&r->text, "DELETE FROM %s WHERE ", t->from);
+    if (r->locator == NULL || (r->dialect == DR_SQL_MARIADB && has_keys)) {
+        sql_rows_add_keys(r, items);
+        dr_str_add(&r->text, r->locator == NULL ? "" : " AND ");
+    } else if (r->dialect == DR_SQL_POSTGRES) {
+        dr_str_add(&r->text, "ctid");
+        add_locators(r, items, true);
+        dr_str_add(&r->text, " AND ");
+    }
+    if (r->locator != NULL) {
+        dr_str_add(&r->text, r->locator);
+        add_locators(r, items, false);
+    }
+    if (r->dialect == DR_SQL_MARIADB) {
+        dr_str_addf(&r->text, " LIMIT %zu", items.count);
+    }
+    uint64_t deleted = sql_rows_send(r, NULL, NULL);
+    if (sql_rows_ok(r) && deleted != items.count) {
+        r->rc = dr_fail(&r->err, DR_CONFLICT,
+                        "%s: %" PRIu64 " rows were deleted where %zu were found; they have just "
+                        "changed, or a trigger or policy keeps them",
+                        t->shown, deleted, items.count);
+    }
+}
+
+static void delete_all(struct sql_run *r, const struct sql_target *t, struct sql_list items)
+{
+    while (sql_rows_ok(r) && items.count > 0) {
+        struct sql_list some = sql_rows_first_keys(items);
+        delete_items(r, t, some);
+        items = (struct sql_list){items.at + some.count, items.count - some.count};
+    }
+}
+
+static bool is_same_locator(const struct sql_copy *a, const struct sql_copy *b)
+{
+    return a->locator.len == b->locator.len && sql_rows_has_bytes(&a->locator) &&
+           memcmp(a->locator.data, b->locator.data, a->locator.len) == 0;
+}
+
+static bool has_locator(const struct sql_copy *list, const struct sql_copy *wanted)
+{
+    while (list != NULL && !is_same_locator(list, wanted)) {
+        list = list->next;
+    }
+    return list != NULL;
+}
+
+/* Gives each of the identical items that `first` leads a row of its own, and adds them to `bulk`.
+ * Those whose locator also names rows that must stay are deleted at once, with an exact limit. */
+static void share_copies(struct sql_run *r, struct sql_item *first, struct sql_list *bulk)
+{
+    struct sql_copy *left = first->copy;
+    size_t from = bulk->count;
+    for (struct sql_item *item = first; item != NULL && left != NULL;
+         item = first->is_keyless ? item->next : NULL) {
+        item->copy = left;
+        item->state = SQL_SAME;
+        left = left->next;
+        bulk->at[bulk->count++] = item;
+    }
+    size_t upto = bulk->count;
+    bulk->count = from;
+    while (from < upto) {
+        struct sql_list run = {bulk->at + from, 1};
+        while (from + run.count < upto &&
+               is_same_locator(run.at[0]->copy, run.at[run.count]->copy)) {
+            run.count++;
+        }
+        from += run.count;
+        if (r->dialect == DR_SQL_MARIADB && has_locator(left, run.at[0]->copy)) {
+            delete_all(r, first->target, run);
+        } else {
+            memmove(bulk->at + bulk->count, run.at, run.count * sizeof(struct sql_item *));
+            bulk->count += run.count;
+        }
+    }
+}
+
+void sql_rows_remove(struct sql_run *r, struct sql_target *t)
+{
+    struct sql_list items = sql_rows_select(r, t, SQL_TODO);
+    struct sql_list bulk = {sql_rows_alloc(r, items.count, sizeof(struct sql_item *)), 0};
+    bool is_by_key = t->is_key_enforced;
+    for (size_t i = 0; i < items.count; i++) {
+        is_by_key = is_by_key && !items.at[i]->is_keyless;
+    }
+    if (!is_by_key) {
+        choose_locator(r, t->table);
+    }
+    sql_rows_scan(r, t, items);
+    for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
+        struct sql_item *item = items.at[i];
+        if (is_by_key && item->found > 0) {
+            item->state = SQL_SAME;
+            bulk.at[bulk.count++] = item;
+        } else if (!is_by_key && (item->first == item || !item->is_keyless)) {
+            share_copies(r, item, &bulk);
+        }
+    }
+    delete_all(r, t, bulk);
+    r->locator = NULL;
+    r->scan_end = NULL;
+}
