@@ -53,7 +53,7 @@ def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
     try:
         db.sql(FILL[kind].replace("ROWS", str(rows)))
         run(program, "--data", data, "sql", "purge", "--url", db.url, "--table", "t", "--where", "id > 0",
-            "--allow-scan", "--yes", "--quiet")
+            "--allow-scan", "--whole-table", "--yes", "--quiet")
         db.sql("DROP TABLE t;")  # or the server clears it away meanwhile
         for _ in range(rounds):
             for name, command in commands.items():

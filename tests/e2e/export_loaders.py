@@ -83,10 +83,14 @@ def assert_same(before, after):
     assert not changed, str(changed)[:3000]
 
 
+def purge_all(site, table, **options):
+    site.purge(table, "id >= 0", "--whole-table", **options)
+
+
 def purged(site, table, columns):
     column_types.create(site, table, columns)
     before = contents(site, table, columns)
-    site.purge(table, "id > 0", batch=3)
+    purge_all(site, table, batch=3)
     return before
 
 
@@ -209,7 +213,7 @@ def sql_keeps_every_bit_of_a_float(site):
         db.execute("CREATE TABLE floats (id INTEGER PRIMARY KEY, x REAL)")
         db.executemany("INSERT INTO floats (x) VALUES (?)", zip([*floats, 5e-324, sys.float_info.max]))
     before = contents(site, "floats", columns)
-    site.purge("floats", "id > 0", batch=5000)
+    purge_all(site, "floats", batch=5000)
     load_sql(site)
     assert_same(before, contents(site, "floats", columns))
 
@@ -222,7 +226,7 @@ def sql_keeps_what_only_lax_servers_store(site):
             (2, 'x', 'x', 0, 'long');""")
     shown = "id, a + 0, b + 0, f + 0e0, s"
     before = site.rows("lax", columns=shown)
-    site.purge("lax", "id >= 0")
+    purge_all(site, "lax")
     load_sql(site)
     assert site.rows("lax", columns=shown) == before
     site.sql("DELETE FROM lax; ALTER TABLE lax MODIFY s varchar(1);")
@@ -239,7 +243,7 @@ def text_is_converted_as_the_server_converts_it(site):
                "eucjpms": "あ", "ucs2": "Ж", "utf16": "😀", "utf16le": "😀", "utf32": "😀", "swe7": "Ä"}
     site.sql(f"CREATE TABLE sets (id int PRIMARY KEY, {', '.join(f'{s} text CHARSET {s}' for s in samples)});"
              f"""INSERT INTO sets VALUES (1, {', '.join(f"REPEAT('a{t}', 700)" for t in samples.values())});""")
-    site.purge("sets", "id > 0")
+    purge_all(site, "sets")
     expected = {name: ("a" + text.replace("\\\\", "\\")) * 700 for name, text in samples.items()}
     assert_same(expected, json.loads(export(site)))
 
@@ -252,7 +256,7 @@ def sql_brings_back_text_of_other_encodings(site):
         connect, read = f"\\connect {name}\n", "SELECT textsend(t) FROM texts;"
         before = site.sql(f"{connect} CREATE TABLE texts (id int PRIMARY KEY, t text);"
                           f"INSERT INTO texts VALUES (1, {literal}); SET client_encoding = SQL_ASCII; {read}")
-        site.purge("texts", "id > 0", url=f"{site.url.rpartition('/')[0]}/{name}")
+        purge_all(site, "texts", url=f"{site.url.rpartition('/')[0]}/{name}")
         assert json.loads(export(site))["t"] == shown
         run_script(site, connect.encode() + export(site, "--format", "sql"))
         assert site.sql(f"{connect} SET client_encoding = SQL_ASCII; {read}") == before
@@ -298,12 +302,12 @@ def sql_keeps_names_and_values_as_data(site):
     rows = (f"({i}, {', '.join([as_text(text.encode().hex())] * len(names))})" for i, text in enumerate(texts))
     site.sql(f"CREATE TABLE odd (id int PRIMARY KEY, {', '.join(f'{name} text' for name in quoted)})"
              f"{' CHARSET utf8mb4' * (mark == '`')}; INSERT INTO odd VALUES {', '.join(rows)};")
-    site.purge("odd", "id >= 0")
+    purge_all(site, "odd")
     expected = [{"id": i, **dict.fromkeys(names, text)} for i, text in enumerate(texts)]
     assert [json.loads(line) for line in export(site).splitlines()] == expected
     site.sql("DROP TABLE odd;")
     load_sql(site)
-    site.purge("odd", "id >= 0")
+    purge_all(site, "odd")
     assert [json.loads(line) for line in export(site).splitlines()] == expected
 
 
@@ -312,7 +316,7 @@ def sql_keeps_names_and_values_as_data(site):
 def purge_people(site, rows=600):
     site.sql("DROP TABLE IF EXISTS people;")
     site.fill("people", "id INTEGER PRIMARY KEY, name TEXT", "n, '=' || char(27) || hex(n * 7919)", rows)
-    site.purge("people", "id > 0", batch=rows // 6)
+    purge_all(site, "people", batch=rows // 6)
 
 
 @case("sqlite")

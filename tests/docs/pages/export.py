@@ -5,8 +5,9 @@ import servers
 from host import same
 
 PAYMENTS = """CREATE TABLE payments (id bigint PRIMARY KEY, amount decimal(10,2), note text, paid {0}, receipt {1});
-    INSERT INTO payments VALUES (1, 19.90, '', '2026-01-05 10:00:00', {2}), (2, NULL, NULL, NULL, NULL);"""
-ROWS = "SELECT * FROM payments ORDER BY id;"
+    INSERT INTO payments VALUES (1, 19.90, '', '2026-01-05 10:00:00', {2}), (2, NULL, NULL, NULL, NULL),
+        (3, 5, 'kept', NULL, NULL);"""
+ROWS = "SELECT * FROM payments WHERE id < 3 ORDER BY id;"
 
 
 def prepare(host):
