@@ -18,8 +18,10 @@ enum {
     /* Above this, a client's connection ends with its answer. Idle pools must leave room for other
      * peers, which take a refused connection for a failed replica. */
     DR_API_KEEP_ALIVE_MAX = 200,
-    DR_API_TIMEOUT_S = 30, /* for an idle connection, and for receiving a whole body */
-    DR_API_PLANS_MAX = 8,  /* concurrent surveys; further requests get 503 */
+    DR_API_TIMEOUT_S = 30,  /* for an idle connection, and for receiving a whole body */
+    DR_API_PLANS_MAX = 8,   /* concurrent surveys; further requests get 503 */
+    DR_API_READS_MAX = 8,   /* the same for requests that read archives, apart from exports */
+    DR_API_EXPORTS_MAX = 4, /* and for exports, which last as long as their clients take */
     DR_API_KEY_BYTES_MAX = 200,
     DR_API_POINTS_BYTES_MAX = 32 * 1024 * 1024, /* a body with points */
     DR_API_PEER_BYTES_MAX = 48 * 1024 * 1024,   /* the same from another peer, with its frame */
@@ -43,7 +45,8 @@ uint16_t dr_api_grpc_port(const struct dr_api *api); /* 0: no gRPC */
 /* Waits for the requests in progress. Accepts NULL. */
 void dr_api_stop(struct dr_api *api);
 
-enum dr_api_role { DR_ROLE_NONE, DR_ROLE_READ, DR_ROLE_OPERATE, DR_ROLE_ADMIN };
+/* Up to ADMIN each role includes those before it. ROWS is given in addition to one of them. */
+enum dr_api_role { DR_ROLE_NONE, DR_ROLE_READ, DR_ROLE_OPERATE, DR_ROLE_ADMIN, DR_ROLE_ROWS };
 
 struct dr_api_route_info {
     const char *method;

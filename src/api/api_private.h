@@ -30,9 +30,13 @@ struct dr_tokens;
 /* DR_INPUT names the line, DR_REFUSED says that others may read or change the file. */
 DR_MUST enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_err *err);
 void dr_tokens_destroy(struct dr_tokens *t); /* accepts NULL */
-/* Role and name of a token, DR_ROLE_NONE for none. Takes the same time whatever the token is. */
-enum dr_api_role dr_tokens_find(const struct dr_tokens *t, const char *token, char *name,
-                                size_t name_bytes);
+struct dr_grant {
+    enum dr_api_role role; /* up to DR_ROLE_ADMIN */
+    bool has_rows;         /* DR_ROLE_ROWS */
+};
+/* Roles and name of a token, DR_ROLE_NONE for none. Takes the same time whatever the token is. */
+struct dr_grant dr_tokens_find(const struct dr_tokens *t, const char *token, char *name,
+                               size_t name_bytes);
 /* Compares two tokens in constant time. */
 bool dr_token_is(const char *expected, const char *given);
 const char *dr_role_name(enum dr_api_role role);
@@ -78,9 +82,10 @@ struct dr_api {
     struct MHD_Daemon *daemon;
     uint16_t port;
     dr_wall_ms started_at;
-    atomic_uint plans;         /* surveys in progress */
-    atomic_size_t large_bytes; /* of the large bodies being received or worked on */
-    struct dr_grpc *grpc;      /* NULL: none */
+    atomic_uint plans;          /* surveys in progress */
+    atomic_uint reads, exports; /* of archives, in progress */
+    atomic_size_t large_bytes;  /* of the large bodies being received or worked on */
+    struct dr_grpc *grpc;       /* NULL: none */
     struct dr_timeline *timeline;
     struct dr_step_maps *maps;
     atomic_uint streams; /* open event streams */
@@ -112,6 +117,8 @@ struct dr_call {
     bool is_page_read; /* an open page asks all day, which must not fill the log */
     int64_t op_id;
     enum dr_api_role role;
+    bool has_rows; /* DR_ROLE_ROWS */
+    bool is_http_1_0;
     char who[DR_NAME_BYTES]; /* "api:NAME" */
     struct dr_str body;
     size_t discarded;
@@ -168,6 +175,13 @@ const char *dr_page_refusal(const struct dr_call *c);
 DR_MUST enum dr_code dr_api_job_of_form(const char *kind_name, const char *name,
                                         const json_t *options, json_t **out, struct dr_err *err);
 
+/* ops.c: stores a wish and answers 202 with the operation. `rollback` has the details of a
+ * DR_WISH_ROLLBACK, or is NULL. */
+struct dr_rollback;
+DR_MUST enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
+                                        const struct dr_rollback *rollback, const char *reason,
+                                        struct dr_err *err);
+
 /* reply.c */
 /* HTTP status of a failure. */
 unsigned dr_api_status_of(enum dr_code code, enum dr_place place);
@@ -184,7 +198,7 @@ DR_MUST enum dr_code dr_call_query_i64(const struct dr_call *c, const char *key,
                                        int64_t max, int64_t *out, struct dr_err *err);
 const char *dr_call_query(const struct dr_call *c, const char *key);
 const char *dr_call_header(const struct dr_call *c, const char *key);
-/* DR_DENIED unless the caller has at least `role`. `what` names the action in the message. */
+/* DR_DENIED unless the caller has `role`. `what` names the action in the message. */
 DR_MUST enum dr_code dr_call_need(const struct dr_call *c, enum dr_api_role role, const char *what,
                                   struct dr_err *err);
 

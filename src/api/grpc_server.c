@@ -107,7 +107,7 @@ static enum dr_api_role authenticate(struct slot *s)
         return DR_ROLE_ADMIN;
     }
     if (find_token(s, token, sizeof token)) {
-        role = dr_tokens_find(tokens, token, name, sizeof name);
+        role = dr_tokens_find(tokens, token, name, sizeof name).role;
     }
     explicit_bzero(token, sizeof token);
     (void)snprintf(s->who, sizeof s->who, "grpc:%s", name);

@@ -9,6 +9,7 @@
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/undo/rollback.h"
 
 enum { OPS_DEFAULT = 50, OPS_MAX = 200, STEPS_DEFAULT = 100, STEPS_MAX = 500 };
 
@@ -161,14 +162,17 @@ static enum dr_code read_wish_body(const struct dr_call *c, const char **reason,
     return rc;
 }
 
-static enum dr_code set_wish(struct dr_call *c, enum dr_wish wish, const char *reason,
-                             struct dr_err *err)
+enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
+                                const struct dr_rollback *rollback, const char *reason,
+                                struct dr_err *err)
 {
     char shown[DR_REASON_BYTES];
     c->place = DR_AT_DATA;
     int64_t begin = dr_mono_us();
     (void)dr_secret_hide(reason, strlen(reason), shown, sizeof shown);
-    enum dr_code rc = dr_queue_wish(queue_of(c), c->op_id, wish, c->who, shown, err);
+    enum dr_code rc = rollback != NULL
+                          ? dr_rollback_ask(rollback, c->who, shown, err)
+                          : dr_queue_wish(queue_of(c), c->op_id, wish, c->who, shown, err);
     dr_api_count_commit(c->api, begin);
     if (rc == DR_OK) {
         rc = dr_api_get(c, err);
@@ -183,7 +187,7 @@ static enum dr_code wish_of_body(struct dr_call *c, enum dr_wish wish, struct dr
 {
     const char *reason = "";
     enum dr_code rc = read_wish_body(c, &reason, NULL, err);
-    return rc == DR_OK ? set_wish(c, wish, reason, err) : rc;
+    return rc == DR_OK ? dr_api_answer_wish(c, wish, NULL, reason, err) : rc;
 }
 
 enum dr_code dr_api_pause(struct dr_call *c, struct dr_err *err)
@@ -218,7 +222,7 @@ enum dr_code dr_api_stop_op(struct dr_call *c, struct dr_err *err)
     if (now && reason[0] == '\0') {
         reason = "stop now";
     }
-    return set_wish(c, now ? DR_WISH_ROLLBACK : DR_WISH_STOP, reason, err);
+    return dr_api_answer_wish(c, now ? DR_WISH_ROLLBACK : DR_WISH_STOP, NULL, reason, err);
 }
 
 enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)

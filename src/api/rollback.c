@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "api/api_private.h"
-#include "base/secret.h"
 #include "engine/undo/rollback.h"
 
 struct body {
@@ -46,24 +45,6 @@ static enum dr_code dry_run(struct dr_call *c, const struct dr_rollback *r, stru
     return rc;
 }
 
-static enum dr_code ask(struct dr_call *c, const struct dr_rollback *r, const char *reason,
-                        struct dr_err *err)
-{
-    char shown[DR_REASON_BYTES];
-    c->place = DR_AT_DATA;
-    int64_t begin = dr_mono_us();
-    (void)dr_secret_hide(reason, strlen(reason), shown, sizeof shown);
-    enum dr_code rc = dr_rollback_ask(r, c->who, shown, err);
-    dr_api_count_commit(c->api, begin);
-    if (rc == DR_OK) {
-        rc = dr_api_get(c, err);
-    }
-    if (rc == DR_OK) {
-        c->status = MHD_HTTP_ACCEPTED;
-    }
-    return rc;
-}
-
 /* Whoever chooses where the rows go can read the archive, so that needs an admin. */
 static bool is_redirected(const struct dr_rollback_request *request)
 {
@@ -88,7 +69,8 @@ enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)
         rc = dr_rollback_init(&r, serve->queue, serve->context, &op, &b.request, &c->place, err);
     }
     if (rc == DR_OK) {
-        rc = b.is_dry_run ? dry_run(c, &r, err) : ask(c, &r, b.reason, err);
+        rc = b.is_dry_run ? dry_run(c, &r, err)
+                          : dr_api_answer_wish(c, DR_WISH_ROLLBACK, &r, b.reason, err);
     }
     dr_rollback_fini(&r);
     return rc;

@@ -44,11 +44,27 @@ enum dr_code dr_call_query_i64(const struct dr_call *c, const char *key, int64_t
     return DR_OK;
 }
 
+static bool has_role(const struct dr_call *c, enum dr_api_role role)
+{
+    return role == DR_ROLE_ROWS ? c->has_rows : c->role >= role;
+}
+
 enum dr_code dr_call_need(const struct dr_call *c, enum dr_api_role role, const char *what,
                           struct dr_err *err)
 {
-    if (c->role >= role) {
+    if (has_role(c, role)) {
         return DR_OK;
+    }
+    if (role == DR_ROLE_ROWS && c->api->tokens == NULL) {
+        return dr_fail(err, DR_DENIED,
+                       "%s reveals rows, which a daemon without --tokens refuses; start it with "
+                       "--allow-rows, or set \"allow_rows\" in the configuration",
+                       what);
+    }
+    if (role == DR_ROLE_ROWS) {
+        return dr_fail(err, DR_DENIED,
+                       "%s needs the role rows; write %s+rows for this token in the tokens file",
+                       what, dr_role_name(c->role));
     }
     return dr_fail(err, DR_DENIED, "%s needs the role %s; this token has %s", what,
                    dr_role_name(role), dr_role_name(c->role));
@@ -118,6 +134,7 @@ static bool authenticate(struct dr_call *c)
     char name[DR_NAME_BYTES / 2] = "";
     if (c->api->tokens == NULL) {
         c->role = DR_ROLE_ADMIN; /* only loopback addresses are served like this */
+        c->has_rows = c->api->serve->allows_rows || c->api->serve->config->allows_rows;
         dr_copy_text(c->who, sizeof c->who, "api:loopback");
         return true;
     }
@@ -125,7 +142,9 @@ static bool authenticate(struct dr_call *c)
     if (token == NULL) {
         return false;
     }
-    c->role = dr_tokens_find(c->api->tokens, token, name, sizeof name);
+    const struct dr_grant grant = dr_tokens_find(c->api->tokens, token, name, sizeof name);
+    c->role = grant.role;
+    c->has_rows = grant.has_rows;
     (void)snprintf(c->who, sizeof c->who, "api:%s", name);
     return c->role != DR_ROLE_NONE;
 }
@@ -242,7 +261,7 @@ static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out
         value = allow;
     } else if (c->route == NULL) {
         dr_call_fail(c, MHD_HTTP_NOT_FOUND, "NOT_FOUND", "there is nothing at this path");
-    } else if (c->role < c->route->info.role) {
+    } else if (!has_role(c, c->route->info.role)) {
         struct dr_err err = {0};
         enum dr_code rc = dr_call_need(c, c->route->info.role, "this request", &err);
         dr_call_fail_err(c, rc, &err);
@@ -365,13 +384,13 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 {
     struct dr_call *c = *call;
     enum MHD_Result sent = MHD_YES;
-    (void)version;
     if (c == NULL) {
         c = begin_call(arg, connection, method, path);
         *call = c;
         if (c == NULL) {
             return MHD_NO;
         }
+        c->is_http_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
         (void)admit(c, path, &sent);
         return sent;
     }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the tokens file at start-up, and checks tokens. The file has lines "ROLE:TOKEN" or
  * "ROLE:NAME:TOKEN"; empty lines and lines that start with # are skipped. It may also be JSON:
- * [{"role": "operate", "name": "console", "token": "..."}]. The audit shows the name. */
+ * [{"role": "operate", "name": "console", "token": "..."}]. The audit shows the name.
+ * ROLE may end with "+rows"; "rows" alone means "read+rows". */
 #include <stdio.h>
 #include <string.h>
 
@@ -21,7 +22,7 @@ struct token {
     /* Padded with zeros, so that every comparison looks at equally many bytes. */
     unsigned char text[TOKEN_BYTES];
     char name[NAME_BYTES];
-    enum dr_api_role role;
+    struct dr_grant grant;
 };
 
 struct dr_tokens {
@@ -40,19 +41,26 @@ const char *dr_role_name(enum dr_api_role role)
         return "operate";
     case DR_ROLE_ADMIN:
         return "admin";
+    case DR_ROLE_ROWS:
+        return "rows";
     }
     return "none";
 }
 
-static enum dr_api_role parse_role(const char *text)
+static struct dr_grant parse_role(const char *text)
 {
     static const enum dr_api_role roles[] = {DR_ROLE_READ, DR_ROLE_OPERATE, DR_ROLE_ADMIN};
+    if (strcmp(text, dr_role_name(DR_ROLE_ROWS)) == 0) {
+        return (struct dr_grant){DR_ROLE_READ, true};
+    }
     for (size_t i = 0; i < sizeof roles / sizeof roles[0]; i++) {
-        if (strcmp(text, dr_role_name(roles[i])) == 0) {
-            return roles[i];
+        const char *name = dr_role_name(roles[i]);
+        const char *rest = strncmp(text, name, strlen(name)) == 0 ? text + strlen(name) : NULL;
+        if (rest != NULL && (rest[0] == '\0' || strcmp(rest, "+rows") == 0)) {
+            return (struct dr_grant){roles[i], rest[0] != '\0'};
         }
     }
-    return DR_ROLE_NONE;
+    return (struct dr_grant){DR_ROLE_NONE, false};
 }
 
 /* The characters of a bearer token (RFC 6750). The file format relies on the colon not being
@@ -81,9 +89,10 @@ static enum dr_code add_token(struct dr_tokens *t, const char *where, const char
     if (t->count == TOKENS_MAX) {
         return dr_fail(err, DR_INPUT, "%s: more than %d tokens", where, TOKENS_MAX);
     }
-    one->role = parse_role(role);
-    if (one->role == DR_ROLE_NONE) {
-        return dr_fail(err, DR_INPUT, "%s: the role must be read, operate or admin", where);
+    one->grant = parse_role(role);
+    if (one->grant.role == DR_ROLE_NONE) {
+        return dr_fail(err, DR_INPUT,
+                       "%s: the role must be read, operate or admin, with or without +rows", where);
     }
     if (!is_token_text(text)) {
         return dr_fail(err, DR_INPUT,
@@ -247,25 +256,24 @@ bool dr_token_is(const char *expected, const char *given)
     return is;
 }
 
-enum dr_api_role dr_tokens_find(const struct dr_tokens *t, const char *token, char *name,
-                                size_t name_bytes)
+struct dr_grant dr_tokens_find(const struct dr_tokens *t, const char *token, char *name,
+                               size_t name_bytes)
 {
+    const struct dr_grant none = {DR_ROLE_NONE, false};
     unsigned char padded[TOKEN_BYTES] = {0};
-    enum dr_api_role role = DR_ROLE_NONE;
-    uint32_t at = 0;
+    uint32_t at = TOKENS_MAX;
     size_t length = strnlen(token, TOKEN_BYTES);
     if (length == 0 || length == TOKEN_BYTES) {
-        return DR_ROLE_NONE;
+        return none;
     }
     memcpy(padded, token, length);
     for (uint32_t i = 0; i < t->count; i++) { /* no early exit, to keep the time constant */
-        bool is_same = differ(padded, t->token[i].text) == 0;
-        role = is_same ? t->token[i].role : role;
-        at = is_same ? i : at;
-    }
-    if (role != DR_ROLE_NONE) {
-        dr_copy_text(name, name_bytes, t->token[at].name);
+        at = differ(padded, t->token[i].text) == 0 ? i : at;
     }
     explicit_bzero(padded, sizeof padded);
-    return role;
+    if (at == TOKENS_MAX) {
+        return none;
+    }
+    dr_copy_text(name, name_bytes, t->token[at].name);
+    return t->token[at].grant;
 }

@@ -16,6 +16,7 @@ struct dr_config {
     json_t *json; /* owns what the others borrow */
     struct dr_job_rules rules;
     const json_t *allowed_hosts; /* strings; NULL: none */
+    bool allows_rows;            /* a daemon without tokens serves rows */
     uint32_t threads;            /* 0: the pool's default */
     const char *log_file;        /* NULL: standard error */
     enum dr_log_level log_level;

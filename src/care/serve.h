@@ -26,6 +26,7 @@ struct dr_serve {
     const char *listen;               /* "ADDR:PORT", "[ADDR]:PORT"; port 0 takes a free one */
     const char *tokens_path;          /* NULL: no tokens, which only loopback addresses allow */
     const json_t *allowed_hosts;      /* strings, beside those of the configuration; may be NULL */
+    bool allows_rows;                 /* without tokens; the configuration can say so too */
     const char *api_uri;              /* how peers reach this daemon; NULL: at `listen` */
     const char *tls_cert, *tls_key;   /* PEM texts; NULL: no TLS */
     uint32_t threads;                 /* of the pool; 0: its default */

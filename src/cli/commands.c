@@ -96,6 +96,8 @@ static const struct dr_option serve_options[] = {
      .type = DR_OPT_TEXT},
     {"allow-host", "NAME", "without --tokens, also answer for this host name; may be repeated",
      DR_OPT_TEXT, .is_many = true},
+    {"allow-rows", NULL, "without --tokens, let every local user read archived rows",
+     .type = DR_OPT_FLAG},
     {"threads", "N", "number of concurrent steps", .type = DR_OPT_U64},
     {"raft-listen", "ADDR:PORT", "run as a peer of a cluster, with Raft at this address",
      .type = DR_OPT_TEXT},
@@ -259,7 +261,8 @@ static const struct dr_command start_commands[] = {
     {"serve", "", 0, 0, "run as a daemon with an HTTP API and a web page",
      "Runs all queued operations and serves the HTTP API (docs/http-api.md). SIGTERM or Ctrl-C "
      "ends it after the current batch. Each line of the tokens file is ROLE:TOKEN or "
-     "ROLE:NAME:TOKEN, with the role read, operate or admin; the file must be readable only by its "
+     "ROLE:NAME:TOKEN, with the role read, operate or admin. Only a role with +rows, such as "
+     "read+rows, may read archived rows. The file must be readable only by its "
      "owner. Without tokens the daemon answers only for localhost, loopback addresses, the host of "
      "--api-uri and the names of --allow-host. The daemon also keeps the catalog of collections "
      "(docs/catalog.md), alone or, with "

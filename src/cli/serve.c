@@ -241,6 +241,11 @@ static enum dr_code check_options(const struct dr_cli *c, uint64_t threads, stru
     if (threads > SERVE_THREADS_MAX) {
         return dr_fail(err, DR_USAGE, "--threads must be at most %d", SERVE_THREADS_MAX);
     }
+    if (dr_args_has(c->args, "allow-rows") && dr_args_has(c->args, "tokens")) {
+        return dr_fail(err, DR_USAGE,
+                       "--allow-rows is for a daemon without --tokens; give a token the role rows "
+                       "instead, as in read+rows:NAME:TOKEN");
+    }
     if (dr_args_has(c->args, "no-catalog") && given != NULL) {
         return dr_fail(err, DR_USAGE, "--%s cannot be used with --no-catalog", given);
     }
@@ -364,6 +369,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .listen = dr_args_text(c->args, "listen", DR_SERVE_LISTEN),
         .tokens_path = dr_args_text(c->args, "tokens", NULL),
         .allowed_hosts = given.allowed_hosts,
+        .allows_rows = dr_args_has(c->args, "allow-rows"),
         .api_uri = dr_args_text(c->args, "api-uri", NULL),
         .threads = (uint32_t)threads,
         .context = &c->context,
