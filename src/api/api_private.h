@@ -175,12 +175,20 @@ const char *dr_page_refusal(const struct dr_call *c);
 DR_MUST enum dr_code dr_api_job_of_form(const char *kind_name, const char *name,
                                         const json_t *options, json_t **out, struct dr_err *err);
 
+/* jobs.c: DR_DENIED unless the caller has the roles for submitting the operation's job. */
+DR_MUST enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op,
+                                        struct dr_err *err);
+
 /* ops.c: stores a wish and answers 202 with the operation. `rollback` has the details of a
  * DR_WISH_ROLLBACK, or is NULL. */
 struct dr_rollback;
 DR_MUST enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
                                         const struct dr_rollback *rollback, const char *reason,
                                         struct dr_err *err);
+
+/* archives.c: records that rows are about to be sent; if this fails, they must not be. Replaces
+ * control characters in `line`. `op_id` may be 0. Durable. */
+DR_MUST enum dr_code dr_api_audit(struct dr_call *c, int64_t op_id, char *line, struct dr_err *err);
 
 /* reply.c */
 /* HTTP status of a failure. */
@@ -243,6 +251,11 @@ DR_API_HANDLER(dr_api_op_plan);
 DR_API_HANDLER(dr_api_op_map);
 DR_API_HANDLER(dr_api_op_certificate);
 DR_API_HANDLER(dr_api_op_conflicts);
+DR_API_HANDLER(dr_api_archive);
+DR_API_HANDLER(dr_api_archive_rows);
+DR_API_HANDLER(dr_api_archive_export);
+DR_API_HANDLER(dr_api_archives_find);
+DR_API_HANDLER(dr_api_archives_import);
 DR_API_HANDLER(dr_api_retry);
 DR_API_HANDLER(dr_api_list);
 DR_API_HANDLER(dr_api_get);

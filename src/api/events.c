@@ -44,7 +44,7 @@ static bool can_roll_back_again(struct dr_queue *q, const struct dr_op *op)
 {
     struct dr_err ignored = {0};
     bool can = false;
-    return (op->status == DR_O_ROLLED_BACK || dr_op_is_incomplete(op)) &&
+    return op->source_op == 0 && (op->status == DR_O_ROLLED_BACK || dr_op_is_incomplete(op)) &&
            dr_queue_can_repeat(q, op->id, &can, &ignored) == DR_OK && can;
 }
 

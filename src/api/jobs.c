@@ -5,7 +5,10 @@
 #include <string.h>
 
 #include "api/api_private.h"
+#include "base/json_build.h"
+#include "base/mem.h"
 #include "engine/operation/job.h"
+#include "engine/operation/sample.h"
 #include "engine/operation/show.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */
@@ -56,6 +59,64 @@ static enum dr_code may_be_irreversible(const struct dr_call *c, bool is_configu
     return is_configured ? DR_OK : dr_call_need(c, DR_ROLE_ADMIN, "an irreversible operation", err);
 }
 
+static bool reveals_rows(const struct dr_request *r)
+{
+    return r->kind->reveals_rows != NULL && r->kind->reveals_rows(r);
+}
+
+/* Whoever chooses where rows are written can read them there. */
+static enum dr_code may_choose_destination(const struct dr_call *c, const struct dr_request *r,
+                                           struct dr_err *err)
+{
+    return reveals_rows(r)
+               ? dr_call_need(c, DR_ROLE_ROWS, "writing rows to another store or table", err)
+               : DR_OK;
+}
+
+static enum dr_code parse_job(const struct dr_call *c, json_t *job, struct dr_prepared *p,
+                              struct dr_err *err)
+{
+    enum dr_code rc = dr_job_parse(&c->api->serve->config->rules, job, "job", p, err);
+    return rc == DR_OK ? may_choose_destination(c, p->request, err) : rc;
+}
+
+static enum dr_code audit_destination(struct dr_call *c, const struct dr_request *r,
+                                      struct dr_err *err)
+{
+    char line[DR_REASON_BYTES];
+    (void)snprintf(line, sizeof line,
+                   "asked for %s of %s, which writes rows to another store or table", r->kind->name,
+                   dr_request_target(r));
+    return dr_api_audit(c, 0, line, err);
+}
+
+enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struct dr_err *err)
+{
+    const struct dr_kind *kind = dr_kinds_find(op->kind);
+    struct dr_prepared p = {0};
+    char *text = NULL;
+    c->place = DR_AT_NOTHING;
+    enum dr_code rc = op->is_irreversible ? dr_call_need(c, DR_ROLE_ADMIN,
+                                                         "approving an irreversible operation", err)
+                                          : DR_OK;
+    if (rc != DR_OK || c->has_rows || kind == NULL || kind->reveals_rows == NULL) {
+        return rc;
+    }
+    rc = dr_queue_texts(c->api->serve->queue, op->id, &text, NULL, NULL, err);
+    if (rc == DR_OK && text != NULL) {
+        rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &p.job, err);
+    }
+    if (rc == DR_OK && p.job != NULL) {
+        rc = dr_request_parse(p.job, "stored job", &p.request, err);
+    }
+    if (rc == DR_OK && p.request != NULL) {
+        rc = may_choose_destination(c, p.request, err);
+    }
+    dr_prepared_fini(&p);
+    dr_free(text);
+    return rc;
+}
+
 enum dr_code dr_api_begin_plan(struct dr_api *api, struct dr_err *err)
 {
     if (atomic_fetch_add(&api->plans, 1) >= DR_API_PLANS_MAX) {
@@ -97,6 +158,9 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     if (rc == DR_OK && dr_plan_is_irreversible(p->plan)) {
         rc = may_be_irreversible(c, is_configured, err);
     }
+    if (rc == DR_OK && reveals_rows(p->request)) {
+        rc = audit_destination(c, p->request, err);
+    }
     if (rc == DR_OK) {
         int64_t begin = dr_mono_us();
         rc = dr_job_store(c->api->serve->queue, p, put, &op_id, &is_repeated, &c->place, err);
@@ -122,7 +186,7 @@ static enum dr_code submit(struct dr_call *c, json_t *job, const json_t *asked, 
         rc = answer_op(c, op_id, true, err);
     } else if (rc == DR_OK) {
         c->place = DR_AT_NOTHING;
-        rc = dr_job_parse(&c->api->serve->config->rules, job, "job", &p, err);
+        rc = parse_job(c, job, &p, err);
         if (rc == DR_OK && p.request->irreversible) {
             rc = may_be_irreversible(c, is_configured, err);
         }
@@ -141,9 +205,14 @@ enum dr_code dr_api_submit(struct dr_call *c, struct dr_err *err)
     return submit(c, json_incref(c->json), c->json, false, err);
 }
 
+struct plan_options {
+    bool is_kept, wants_cells;
+    uint64_t sample_rows;
+};
+
 /* *job_out is the caller's, also on failure. */
-static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out, bool *is_kept_out,
-                                   struct dr_err *err)
+static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out,
+                                   struct plan_options *options_out, struct dr_err *err)
 {
     struct dr_jr r;
     const json_t *job = NULL;
@@ -151,7 +220,9 @@ static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out, bo
     const char *kind = NULL;
     const char *name = NULL;
     dr_jr_init(&r, c->json, "body", err);
-    (void)dr_jr_bool(&r, "keep", false, is_kept_out);
+    (void)dr_jr_bool(&r, "keep", false, &options_out->is_kept);
+    (void)dr_jr_u64(&r, "sample", false, 1, DR_SAMPLE_ROWS_MAX, &options_out->sample_rows);
+    (void)dr_jr_bool(&r, "cells", false, &options_out->wants_cells);
     if (dr_jr_object(&r, "job", false, &job)) {
         *job_out = json_incref((json_t *)job);
         return dr_jr_finish(&r);
@@ -163,10 +234,37 @@ static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out, bo
     return rc == DR_OK ? dr_api_job_of_form(kind, name, options, job_out, err) : rc;
 }
 
-static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p, struct dr_err *err)
+static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
+                               const struct plan_options *options, struct dr_err *err)
 {
+    char line[DR_REASON_BYTES];
+    json_t *sample = NULL;
+    enum dr_code rc = dr_api_begin_plan(c->api, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    c->place = DR_AT_STORE;
+    rc = dr_sample_take(p, options->sample_rows, options->wants_cells, &sample, err);
+    dr_api_end_plan(c->api);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    (void)snprintf(line, sizeof line, "read a sample of rows (%zu) for %s of %s",
+                   json_array_size(json_object_get(sample, "rows")), p->request->kind->name,
+                   dr_request_target(p->request));
+    dr_json_put(&c->reply, "sample", sample);
+    return c->reply == NULL ? dr_fail_nomem(err) : dr_api_audit(c, 0, line, err);
+}
+
+static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
+                            const struct plan_options *options, struct dr_err *err)
+{
+    p->request->is_dry_run = true;
     enum dr_code rc = plan_in_turn(c, p, err);
-    return rc == DR_OK ? dr_plan_to_json(p->plan, false, &c->reply, err) : rc;
+    if (rc == DR_OK) {
+        rc = dr_plan_to_json(p->plan, false, &c->reply, err);
+    }
+    return rc == DR_OK && options->sample_rows > 0 ? add_sample(c, p, options, err) : rc;
 }
 
 /* A dry run, or with "keep" a stored plan that runs only when somebody resumes it. */
@@ -174,13 +272,18 @@ enum dr_code dr_api_plan(struct dr_call *c, struct dr_err *err)
 {
     const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = c->who};
     struct dr_prepared p = {0};
-    bool is_kept = false;
-    enum dr_code rc = read_plan_body(c, &p.job, &is_kept, err);
-    if (rc == DR_OK) {
-        rc = dr_job_parse(&c->api->serve->config->rules, p.job, "job", &p, err);
+    struct plan_options options = {0};
+    enum dr_code rc = read_plan_body(c, &p.job, &options, err);
+    if (rc == DR_OK && options.sample_rows > 0) {
+        rc = options.is_kept ? dr_fail(err, DR_INPUT, "body.sample: cannot be used with \"keep\"")
+                             : dr_call_need(c, DR_ROLE_ROWS, "a sample", err);
     }
     if (rc == DR_OK) {
-        rc = is_kept ? plan_and_store(c, &p, &put, false, err) : dry_run(c, &p, err);
+        rc = parse_job(c, p.job, &p, err);
+    }
+    if (rc == DR_OK) {
+        rc = options.is_kept ? plan_and_store(c, &p, &put, false, err)
+                             : dry_run(c, &p, &options, err);
     }
     dr_prepared_fini(&p);
     return rc;

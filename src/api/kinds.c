@@ -40,8 +40,9 @@ static json_t *kind_json(const struct dr_kind *kind)
                               say->done, "items", say->items);
     json_t *command = kind->form != NULL ? command_json(kind->form) : json_null();
     json_t *route = r != NULL ? json_sprintf("%s %s", r->method, r->path) : json_null();
-    return json_pack("{s:s, s:s, s:o, s:o, s:o}", "name", kind->name, "summary", kind->summary,
-                     "words", words, "command", command, "route", route);
+    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:b}", "name", kind->name, "summary", kind->summary,
+                     "words", words, "command", command, "route", route, "has_sample",
+                     kind->runner == NULL || kind->sample != NULL);
 }
 
 enum dr_code dr_api_kinds(struct dr_call *c, struct dr_err *err)

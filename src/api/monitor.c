@@ -257,9 +257,13 @@ static enum dr_code add_op(void *arg, const struct dr_op *op, struct dr_err *err
     if (op->waiting_cause != DR_CAUSE_NONE && !dr_op_status_is_final(op->status)) {
         s->waits[classify_wait(op->waiting_cause)]++;
     }
-    s->estimated += op->items_estimated;
-    s->done += op->items_done;
-    s->undone += op->items_undone;
+    if (op->source_op != 0) { /* a restore puts items back */
+        s->undone += op->items_done;
+    } else {
+        s->estimated += op->items_estimated;
+        s->done += op->items_done;
+        s->undone += op->items_undone;
+    }
     s->conflicts += op->items_conflict;
     s->misfits += op->items_misfit;
     s->damaged += op->items_damaged;

@@ -204,9 +204,8 @@ enum dr_code dr_api_resume(struct dr_call *c, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    if (op.is_irreversible && !dr_op_is_approved(&op)) {
-        c->place = DR_AT_NOTHING;
-        rc = dr_call_need(c, DR_ROLE_ADMIN, "approving an irreversible operation", err);
+    if (!dr_op_is_approved(&op)) {
+        rc = dr_api_may_approve(c, &op, err);
     }
     return rc == DR_OK ? wish_of_body(c, DR_WISH_RUN, err) : rc;
 }

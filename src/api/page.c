@@ -6,9 +6,11 @@
 #include <text/api/page/actions.js.h>
 #include <text/api/page/api.js.h>
 #include <text/api/page/app.js.h>
+#include <text/api/page/archive.js.h>
 #include <text/api/page/catalog.js.h>
 #include <text/api/page/charts.js.h>
 #include <text/api/page/dom.js.h>
+#include <text/api/page/download.js.h>
 #include <text/api/page/format.js.h>
 #include <text/api/page/health.js.h>
 #include <text/api/page/icon.svg.h>
@@ -18,6 +20,7 @@
 #include <text/api/page/operation.js.h>
 #include <text/api/page/outcome.js.h>
 #include <text/api/page/plan.js.h>
+#include <text/api/page/rows.js.h>
 #include <text/api/page/steps.js.h>
 #include <text/api/page/style.css.h>
 
@@ -34,9 +37,11 @@ static const struct {
     {"/page/actions.js", SCRIPT, actions_js},
     {"/page/api.js", SCRIPT, api_js},
     {"/page/app.js", SCRIPT, app_js},
+    {"/page/archive.js", SCRIPT, archive_js},
     {"/page/catalog.js", SCRIPT, catalog_js},
     {"/page/charts.js", SCRIPT, charts_js},
     {"/page/dom.js", SCRIPT, dom_js},
+    {"/page/download.js", SCRIPT, download_js},
     {"/page/format.js", SCRIPT, format_js},
     {"/page/health.js", SCRIPT, health_js},
     {"/page/job.js", SCRIPT, job_js},
@@ -44,6 +49,7 @@ static const struct {
     {"/page/operation.js", SCRIPT, operation_js},
     {"/page/outcome.js", SCRIPT, outcome_js},
     {"/page/plan.js", SCRIPT, plan_js},
+    {"/page/rows.js", SCRIPT, rows_js},
     {"/page/steps.js", SCRIPT, steps_js},
 };
 

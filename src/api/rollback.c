@@ -24,6 +24,8 @@ static enum dr_code read_body(const struct dr_call *c, struct body *b, struct dr
     (void)dr_jr_bool(&r, "dry_run", false, &b->is_dry_run);
     (void)dr_jr_string(&r, "url", false, &b->request.url);
     (void)dr_jr_bool(&r, "same_database", false, &b->request.is_same_database);
+    (void)dr_jr_string(&r, "dest", false, &b->request.dest_url);
+    (void)dr_jr_bool(&r, "keep_dest", false, &b->request.keeps_dest);
     (void)dr_jr_object(&r, "options", false, &b->request.fit);
     (void)dr_jr_bool(&r, "reset_options", false, &b->request.resets_fit);
     enum dr_code rc = dr_jr_finish(&r);
@@ -48,7 +50,8 @@ static enum dr_code dry_run(struct dr_call *c, const struct dr_rollback *r, stru
 /* Whoever chooses where the rows go can read the archive, so that needs an admin. */
 static bool is_redirected(const struct dr_rollback_request *request)
 {
-    return request->url != NULL || json_object_get(request->fit, "rename_table") != NULL;
+    return request->url != NULL || request->dest_url != NULL ||
+           json_object_get(request->fit, "rename_table") != NULL;
 }
 
 enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)

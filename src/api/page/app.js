@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Signs in and shows the view that the address names: #/VIEW/NAME?QUERY.
+// Signs in and shows the view that the address names: #/VIEW/NAME/TAB?QUERY.
 import {session, showConnection, signIn, signOut} from './api.js';
+import {archiveView} from './archive.js';
 import {collectionsView, tablesView} from './catalog.js';
 import {button, errorNote, field, form, h, render} from './dom.js';
 import {title} from './format.js';
@@ -9,9 +10,9 @@ import {jobView} from './job.js';
 import {listView} from './list.js';
 import {operationView} from './operation.js';
 
-// A view takes {name, query, signal} and gives its content. The signal aborts when the view is left.
+// A view takes {name, tab, query, signal} and gives its content. The signal aborts when the view is left.
 const VIEWS = new Map([
-  ['operations', place => (place.name ? operationView(place) : listView(place))],
+  ['operations', place => (place.name ? (place.tab === 'archive' ? archiveView : operationView) : listView)(place)],
   ['tables', tablesView],
   ['collections', collectionsView],
   ['health', healthView],
@@ -27,7 +28,7 @@ async function navigate() {
   visit = new AbortController();
   const {signal} = visit;
   const [path, query] = location.hash.split('?');
-  const [, asked, name = ''] = path.split('/');
+  const [, asked, name = '', tab] = path.split('/');
   const view = VIEWS.has(asked) ? asked : 'operations';
 
   document.querySelectorAll('dialog').forEach(dialog => dialog.close());
@@ -39,7 +40,7 @@ async function navigate() {
   main.replaceChildren(content);
   main.focus({preventScroll: true});
   try {
-    render(content, await VIEWS.get(view)({name: decodeURIComponent(name), query: new URLSearchParams(query), signal}));
+    render(content, await VIEWS.get(view)({name: decodeURIComponent(name), tab, query: new URLSearchParams(query), signal}));
   } catch (error) {
     render(content, errorNote(error));
   }
@@ -48,7 +49,7 @@ async function navigate() {
 async function start() {
   await signIn();
   render(document.querySelector('#session'),
-    h('small', `${session.name.replace('api:', '')} · ${session.role}`),
+    h('small', `${session.name.replace('api:', '')} · ${session.role}${session.rows ? '+rows' : ''}`),
     sessionStorage.token && button('Sign out', signOut));
   addEventListener('hashchange', navigate);
   await navigate();

@@ -49,7 +49,7 @@ export const errorNote = error => h('p.note.bad', {role: 'alert'}, error.message
 export const field = (name, input, help) => h('label.field', h('span', name), input, help && h('small', help));
 export const facts = pairs => h('dl.facts', present(pairs.map(pair => pair?.[1] && [h('dt', pair[0]), h('dd', pair[1])])));
 
-export const table = (heads, rows) => h('table',
+export const table = (heads, rows) => h('table.stacked',
   h('thead', h('tr', heads.map(head => h('th', head)))),
   h('tbody', rows.map(row => h('tr', row.map((cell, i) => h('td', {'data-label': heads[i]}, cell))))));
 
@@ -74,7 +74,7 @@ export function form(content, buttons, submit) {
     element.setAttribute('aria-busy', true);
     render(failure);
     try {
-      await submit();
+      await submit(event);
     } catch (error) {
       render(failure, errorNote(error));
     }
@@ -91,6 +91,13 @@ export function dialog(title, content, verb, submit) {
     h('h2', title), form(content, buttons, () => submit().then(close)));
   document.body.append(element);
   element.showModal();
+  return element;
+}
+
+export function saveBlob(blob, name) {
+  const href = URL.createObjectURL(blob);
+  h('a', {href, download: name}).click();
+  URL.revokeObjectURL(href);
 }
 
 /** Attributes for inputs that a phone's keyboard must not correct. */

@@ -2,9 +2,12 @@
 // The form for a new job, made from GET /kinds. What runs is the stored plan that the person confirms.
 import {approve} from './actions.js';
 import {postText, session} from './api.js';
-import {VERBATIM, card, field, form, h} from './dom.js';
+import {VERBATIM, button, card, dialog, field, form, h} from './dom.js';
 import {capital, title} from './format.js';
 import {planView} from './plan.js';
+import {sampleView} from './rows.js';
+
+const SAMPLE_ROWS = 10;
 
 function inputFor({name, type, repeatable, required, placeholder}) {
   if (type === 'flag') return h('input', {type: 'checkbox', name});
@@ -62,13 +65,20 @@ async function store(body) {
   await approve(op);
 }
 
-function jobForm(editor) {
+async function showSample(body) {
+  const {sample} = await postText('plans', `{"sample": ${SAMPLE_ROWS}, "cells": true, ${body.slice(1)}`);
+  dialog('Some of the selected rows', sampleView(sample));
+}
+
+/** `editor` has the form's `content`, and `body(keep)`, the text for POST /plans. */
+export function jobForm(editor) {
   const preview = h('div', {tabindex: -1});
   const element = form(editor.content, h('button.primary', 'Show the plan'), async () => {
     const body = editor.body(true);
     const plan = await postText('plans', editor.body(false));
     if (body !== editor.body(true)) return; // edited while the plan was made
-    const next = !plan.nothing_due && h('button.primary', 'Continue');
+    const hasSample = session.rows && session.kinds.find(({name}) => name === plan.kind)?.has_sample;
+    const next = !plan.nothing_due && [h('button.primary', 'Continue'), hasSample && button('Show some rows', () => showSample(editor.body(false)))];
     preview.replaceChildren(card('Plan', form(planView(plan), next, () => store(body))));
     preview.focus();
   });

@@ -3,7 +3,7 @@
 import {allButtons} from './actions.js';
 import {get, request, watch} from './api.js';
 import {lineChart} from './charts.js';
-import {button, card, dialog, facts, figure, h, render} from './dom.js';
+import {button, card, dialog, facts, figure, h, render, saveBlob} from './dom.js';
 import {amount, badge, count, duration, percent, progressBar, rough, toneOf, waitingReason, when, wordsOf} from './format.js';
 import {notRestored, notRestoredCard, rollbackCounts, selectionCard} from './outcome.js';
 import {planView} from './plan.js';
@@ -22,13 +22,21 @@ async function explain(op) {
   dialog('What it is doing', explanation.map(line => h('p', line)));
 }
 
+export function operationHeading(op, current, buttons) {
+  const tab = (name, path) => h('a', {href: `#/operations/${op.id}${path}`, 'aria-current': name === current && 'page'}, name);
+  return [
+    h('div.heading',
+      h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind} · ${op.store}`)),
+      buttons && h('div.buttons', buttons)),
+    h('nav.parts', {'aria-label': 'Parts of the operation'}, tab('Overview', ''), tab('Archive', '/archive')),
+  ];
+}
+
 function summary({operation: op}) {
   const reason = waitingReason(op);
   const isUndo = op.wish === 'rollback';
   return [
-    h('div.heading',
-      h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind} · ${op.store}`)),
-      h('div.buttons', allButtons(op), button('Explain', () => explain(op), {'data-key': 'explain'}))),
+    operationHeading(op, 'Overview', [allButtons(op), button('Explain', () => explain(op), {'data-key': 'explain'})]),
     h('section.card',
       h('div.figures',
         figure('Progress', `${percent(op)}%`, amount(op)),
@@ -70,9 +78,7 @@ const history = op => facts([
 
 async function saveCertificate(id) {
   const response = await request(`operations/${id}/certificate?format=html`);
-  const href = URL.createObjectURL(await response.blob());
-  h('a', {href, download: `certificate-${id}.html`}).click();
-  URL.revokeObjectURL(href);
+  saveBlob(await response.blob(), `certificate-${id}.html`);
 }
 
 async function certificateButton({id, status}) {

@@ -15,14 +15,25 @@ const selectionFacts = ({selection, note}) =>
 
 export const selectionCard = op => (op.selection || op.note) && card('Selection', selectionFacts(op));
 
+export const troubleFigures = ({conflicts, misfits, damaged}) => [
+  figure('Conflicts', count(conflicts), 'their key is taken'),
+  figure('Misfits', count(misfits), 'the store does not take them'),
+  figure('Damaged', count(damaged), 'unreadable in the archive'),
+];
+
+export const notRestoredTable = lines => table(['Table', 'Key', 'Fate', 'Reason'], lines.slice(0, LINES_SHOWN).map(line => [
+  line.table,
+  line.key ? valueText(line.key) : `${count(line.items)} items`,
+  badge(line.fate ?? 'conflict'),
+  line.reason,
+]));
+
 export function rollbackCounts(op) {
-  const {undone, conflicts, misfits, damaged} = op.items;
+  const {undone, misfits, damaged} = op.items;
   return op.wish === 'rollback' && !op.atomic && card('Rollback',
     h('div.figures',
       figure('Restored', count(undone), 'read back equal'),
-      figure('Conflicts', count(conflicts), 'their key is taken'),
-      figure('Misfits', count(misfits), 'the store does not take them'),
-      figure('Damaged', count(damaged), 'unreadable in the archive')),
+      troubleFigures(op.items)),
     op.ended_at && misfits + damaged > 0 && h('p.note.bad', op.archive_expired
       ? 'Not everything is back, and the archive has expired.'
       : 'Not everything is back. Remove the cause, then roll back again.'));
@@ -33,13 +44,7 @@ export async function notRestoredCard(op) {
   if (!notRestored(op) || !may('operate')) return null;
   try {
     const {first, path} = await get(`operations/${op.id}/conflicts`);
-    const rows = first.slice(0, LINES_SHOWN).map(line => [
-      line.table,
-      line.key ? valueText(line.key) : `${count(line.items)} items`,
-      badge(line.fate ?? 'conflict'),
-      line.reason,
-    ]);
-    return rows.length > 0 && card('Not put back', table(['Table', 'Key', 'Fate', 'Reason'], rows),
+    return first.length > 0 && card('Not put back', notRestoredTable(first),
       h('p.muted', 'The whole list is in ', h('code', path)));
   } catch (error) {
     return errorNote(error);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the summary of a plan.
-import {facts, h, table} from './dom.js';
+import {facts, figure, h, table} from './dom.js';
 import {capital, count, wordsOf} from './format.js';
+import {notRestoredTable, troubleFigures} from './outcome.js';
 
 export const scopeFacts = plan => facts((plan?.scope ?? []).map(
   ({label, text}) => [capital(label), label === 'warning' ? h('strong.warn', text) : text]));
@@ -16,6 +17,15 @@ export function planSentence(plan) {
   ];
 }
 
+function previewView({items, not_restored: lines}) {
+  return [
+    h('div.figures',
+      figure('To restore', count(items.missing), items.undone > items.missing && `${count(items.undone - items.missing)} more are there already`),
+      troubleFigures(items)),
+    lines.length > 0 && notRestoredTable(lines),
+  ];
+}
+
 export function planView(plan) {
   if (!plan) return h('p.muted', 'This operation was stored without a summary of its plan.');
   const rows = plan.parts.map(part => [
@@ -27,6 +37,7 @@ export function planView(plan) {
   return [
     plan.nothing_due ? h('p', 'Nothing is due.') : planSentence(plan),
     scopeFacts(plan),
+    plan.preview && previewView(plan.preview),
     rows.length > 0 && table(['Part', 'Strategy', 'Steps', 'Estimate'], rows),
   ];
 }

@@ -4,11 +4,9 @@ import assert from 'node:assert/strict';
 import {once} from 'node:events';
 import fs from 'node:fs';
 import http from 'node:http';
-import {PATIENCE_MS, bigTenant, build, run, sql, startBrowser, startDaemon, tokenOf, top, until} from './harness.js';
+import {bigTenant, build, run, sql, startBrowser, startDaemon, tokenOf, top, until} from './harness.js';
+import {MARKUP, openTab, screenshots} from './tab.js';
 
-const screenshots = process.argv[3] === '--screenshots' && process.argv[4];
-const SCREENS = {phone: {width: 375, height: 812}, desk: {width: 1200, height: 900}};
-const MARKUP = '<img src=x onerror=alert(1)>';
 const PEOPLE = {read: 'wall', operate: 'sam', admin: 'kim'};
 const ROWS = 4000;
 const store = `sqlite:${top}/cluster.db`;
@@ -38,40 +36,15 @@ const before = checksums();
 let daemon = await startDaemon(0, '--tokens', `${top}/tokens`);
 
 const browser = await startBrowser();
-const page = await browser.newPage({viewport: SCREENS.desk});
-const problems = [];
-const requested = [];
-page.setDefaultTimeout(PATIENCE_MS);
-page.on('pageerror', error => problems.push(error.stack));
-page.on('console', message => /Content.Security.Policy|Trusted|attribute/i.test(message.text()) && problems.push(message.text()));
-page.on('request', request => requested.push(request.url()));
-
+const {page, problems, requested, see, press, enter, checkLayout, travel} = await openTab(browser);
 const visit = place => page.goto(`${daemon.url}/#/${place}`);
-const see = (text, within = 'body') => page.locator(within).getByText(text).first().waitFor();
-const press = (name, within = 'main') => page.locator(within).getByRole('button', {name, exact: true}).first().click();
 const stateIs = state => see(new RegExp(`^${state}$`), 'h1');
 const statusOf = async id => (await daemon.json(`/operations/${id}`)).status;
-
-async function enter(label, text) {
-  await page.getByLabel(label).fill(text);
-  await page.keyboard.press('Enter');
-}
 
 async function signInAs(role) {
   await press('Sign out', 'header');
   await enter('Token', tokenOf(role));
   await see(`${PEOPLE[role]} · ${role}`);
-}
-
-async function checkLayout(view) {
-  for (const [screen, size] of Object.entries(SCREENS)) {
-    await page.setViewportSize(size);
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth) <= size.width, `${view} fits a ${screen}`);
-    for (const colorScheme of screenshots ? ['dark', 'light'] : []) {
-      await page.emulateMedia({colorScheme});
-      await page.screenshot({path: `${screenshots}/${view}-${screen}-${colorScheme}.png`, fullPage: Boolean(process.env.FULL_PAGE)});
-    }
-  }
 }
 
 /** fetch() would not send these headers as given. */
@@ -355,17 +328,4 @@ const journeys = {
   },
 };
 
-let passed = 0;
-for (const [name, journey] of Object.entries(journeys)) {
-  try {
-    await journey();
-    passed++;
-  } catch (error) {
-    console.log(`FAIL ${name}\n`, error, problems, await page.innerText('body'));
-    break;
-  }
-}
-const failed = Object.keys(journeys).length - passed;
-console.log(`${passed} passed, ${failed} failed`);
-await browser.close();
-process.exit(failed === 0 ? 0 : 1);
+await travel(journeys);

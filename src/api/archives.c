@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Serves an archive's tables and rows, and searches and imports archives. Keys and filters are
+ * users' data, so they come in the body, which no log holds. Runs in the connection's thread. */
+#include <stdio.h>
+#include <string.h>
+
+#include "api/archives_private.h"
+#include "base/json_build.h"
+#include "base/mem.h"
+#include "engine/custody/import.h"
+
+enum { ROWS_DEFAULT = 100, ACTION_BYTES = 64 };
+
+/* --- the selection ---------------------------------------------------------------------------- */
+
+/* A string is the key as people type it; a number, array or object is its JSON. */
+static enum dr_code copy_key(const json_t *key, size_t i, char **out, struct dr_err *err)
+{
+    if (json_is_null(key)) {
+        return dr_fail(err, DR_INPUT, "body.keys[%zu]: must not be null", i);
+    }
+    *out = json_is_string(key) ? dr_strdup(json_string_value(key)) : dr_json_text_in_order(key);
+    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+static enum dr_code copy_keys(const json_t *keys, struct dr_api_selection *s, struct dr_err *err)
+{
+    const size_t count = json_array_size(keys);
+    if (count == 0) {
+        return dr_fail(err, DR_INPUT, "body.keys: is empty; leave it out to select every row");
+    }
+    s->key = dr_calloc(count, sizeof *s->key);
+    if (s->key == NULL) {
+        return dr_fail_nomem(err);
+    }
+    s->look.key = (const char *const *)s->key;
+    s->look.key_count = count;
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = copy_key(json_array_get(keys, i), i, &s->key[i], err);
+    }
+    return rc;
+}
+
+enum dr_code dr_api_selection_read(struct dr_jr *r, struct dr_api_selection *out,
+                                   struct dr_err *err)
+{
+    const json_t *filter = NULL;
+    const json_t *keys = NULL;
+    (void)dr_jr_string(r, "table", false, &out->look.table);
+    (void)dr_jr_object(r, "filter", false, &filter);
+    (void)dr_jr_array(r, "keys", false, DR_ROWS_KEYS_MAX, &keys);
+    enum dr_code rc = dr_jr_finish(r);
+    if (rc == DR_OK && filter != NULL) {
+        out->filter = dr_json_text_in_order(filter);
+        out->look.filter = out->filter;
+        rc = out->filter == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    return rc == DR_OK && keys != NULL ? copy_keys(keys, out, err) : rc;
+}
+
+void dr_api_selection_fini(struct dr_api_selection *s)
+{
+    for (size_t i = 0; i < s->look.key_count; i++) {
+        dr_free(s->key[i]);
+    }
+    dr_free((void *)s->key);
+    dr_free(s->filter);
+}
+
+/* --- the audit -------------------------------------------------------------------------------- */
+
+static const char *selection_words(const struct dr_look *look)
+{
+    if (look->key_count > 0) {
+        return look->filter != NULL ? "by key and filter" : "by key";
+    }
+    return look->filter != NULL ? "by filter" : "without a filter";
+}
+
+enum dr_code dr_api_audit(struct dr_call *c, int64_t op_id, char *line, struct dr_err *err)
+{
+    for (char *at = line; *at != '\0'; at++) { /* a table's name may hold anything */
+        if ((unsigned char)*at < ' ' || *at == '\x7f') {
+            *at = '?';
+        }
+    }
+    const int64_t begin = dr_mono_us();
+    enum dr_code rc = dr_queue_audit(c->api->serve->queue, op_id, c->who, line, err);
+    dr_api_count_commit(c->api, begin);
+    if (rc != DR_OK) {
+        c->place = DR_AT_DATA;
+        dr_wrap(err, "no rows are sent, because the audit log cannot be written");
+    }
+    return rc;
+}
+
+enum dr_code dr_api_audit_rows(struct dr_call *c, int64_t op_id, const char *action,
+                               const struct dr_look *look, struct dr_err *err)
+{
+    char line[DR_REASON_BYTES];
+    (void)snprintf(line, sizeof line, "%s, %s, from %s%s", action, selection_words(look),
+                   look->table != NULL ? "table " : "any table",
+                   look->table != NULL ? look->table : "");
+    return dr_api_audit(c, op_id, line, err);
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+enum dr_code dr_api_open_archive(struct dr_call *c, struct dr_rows **out, struct dr_err *err)
+{
+    struct dr_op op;
+    struct dr_queue *q = c->api->serve->queue;
+    c->place = DR_AT_DATA;
+    enum dr_code rc = dr_queue_op(q, c->op_id, &op, err);
+    if (rc == DR_OK) {
+        rc = dr_look_open(q, &op, out, err);
+    }
+    if (rc == DR_OK) {
+        dr_rows_stop_when(*out, &c->api->is_stopping);
+        c->place = DR_AT_NOTHING; /* a table that is not found now is a mistake in the request */
+    }
+    return rc;
+}
+
+typedef enum dr_code read_fn(struct dr_call *c, const struct dr_look *look, struct dr_err *err);
+
+static enum dr_code read_in_turn(struct dr_call *c, read_fn *run, const struct dr_look *look,
+                                 struct dr_err *err)
+{
+    enum dr_code rc =
+        atomic_fetch_add(&c->api->reads, 1) < DR_API_READS_MAX
+            ? run(c, look, err)
+            : dr_fail(err, DR_BUSY, "%d requests are already reading archives; try again later",
+                      DR_API_READS_MAX);
+    (void)atomic_fetch_sub(&c->api->reads, 1);
+    return rc;
+}
+
+static enum dr_code read_tables(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+{
+    struct dr_rows *rows = NULL;
+    json_t *tables = NULL;
+    (void)look;
+    enum dr_code rc = dr_api_open_archive(c, &rows, err);
+    if (rc == DR_OK) {
+        rc = dr_look_tables(rows, &tables, err);
+    }
+    if (rc == DR_OK) {
+        c->reply = json_pack("{s:I, s:o, s:o}", "operation", (json_int_t)c->op_id, "tables", tables,
+                             "gaps", dr_look_gaps(rows));
+        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    dr_rows_close(rows);
+    return rc;
+}
+
+enum dr_code dr_api_archive(struct dr_call *c, struct dr_err *err)
+{
+    return read_in_turn(c, read_tables, NULL, err);
+}
+
+static enum dr_code read_rows(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+{
+    char action[ACTION_BYTES];
+    struct dr_rows *rows = NULL;
+    enum dr_code rc = dr_api_open_archive(c, &rows, err);
+    if (rc == DR_OK) {
+        rc = dr_look_rows(rows, look, &c->reply, err);
+    }
+    if (rc == DR_OK) {
+        dr_json_put(&c->reply, "gaps", dr_look_gaps(rows));
+        rc = c->reply == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    if (rc == DR_OK) {
+        struct dr_look done = *look;
+        if (done.table == NULL && dr_rows_table_count(rows) == 1) {
+            done.table = dr_rows_table_at(rows, 0)->shown;
+        }
+        (void)snprintf(action, sizeof action, "read archived rows (%zu)",
+                       json_array_size(json_object_get(c->reply, "rows")));
+        rc = dr_api_audit_rows(c, c->op_id, action, &done, err);
+    }
+    dr_rows_close(rows);
+    return rc;
+}
+
+/* One line for the search, and one for each operation whose rows it shows. */
+static enum dr_code audit_search(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+{
+    const json_t *found = json_object_get(c->reply, "found");
+    int64_t last = 0;
+    enum dr_code rc = dr_api_audit_rows(c, 0, "searched all archives", look, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(found); i++) {
+        const int64_t op_id =
+            json_integer_value(json_object_get(json_array_get(found, i), "operation"));
+        if (op_id != last) {
+            rc = dr_api_audit_rows(c, op_id, "found archived rows", look, err);
+        }
+        last = op_id;
+    }
+    return rc;
+}
+
+static enum dr_code search(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+{
+    if (look->key_count == 0 && look->filter == NULL) {
+        return dr_fail(err, DR_INPUT, "body.keys: is missing; a search needs keys or a filter");
+    }
+    enum dr_code rc = dr_look_find(c->api->serve->queue, look, &c->reply, err);
+    return rc == DR_OK ? audit_search(c, look, err) : rc;
+}
+
+static enum dr_code answer_rows(struct dr_call *c, read_fn *run, bool has_pages, struct dr_err *err)
+{
+    struct dr_jr r;
+    struct dr_api_selection s = {.look = {.limit = ROWS_DEFAULT, .ask_stop = &c->api->is_stopping}};
+    dr_jr_init(&r, c->json, "body", err);
+    (void)dr_jr_u64(&r, "limit", false, 1, DR_LOOK_ROWS_MAX, &s.look.limit);
+    (void)dr_jr_bool(&r, "cells", false, &s.look.wants_cells);
+    if (has_pages) {
+        (void)dr_jr_string(&r, "after", false, &s.look.after);
+    }
+    enum dr_code rc = dr_api_selection_read(&r, &s, err);
+    if (rc == DR_OK) {
+        rc = read_in_turn(c, run, &s.look, err);
+    }
+    dr_api_selection_fini(&s);
+    return rc;
+}
+
+enum dr_code dr_api_archive_rows(struct dr_call *c, struct dr_err *err)
+{
+    return answer_rows(c, read_rows, true, err);
+}
+
+enum dr_code dr_api_archives_find(struct dr_call *c, struct dr_err *err)
+{
+    return answer_rows(c, search, false, err);
+}
+
+/* --- import ----------------------------------------------------------------------------------- */
+
+/* A path reaches the archives of every data folder that the daemon's user can read. */
+static enum dr_code check_path(const struct dr_call *c, const char *path, struct dr_err *err)
+{
+    enum dr_code rc = dr_call_need(c, DR_ROLE_ROWS, "an import from a path", err);
+    return rc == DR_OK && path[0] != '/'
+               ? dr_fail(err, DR_INPUT,
+                         "body.path: must be an absolute path on the daemon's machine")
+               : rc;
+}
+
+enum dr_code dr_api_archives_import(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_jr r;
+    struct dr_import request = {.by = c->who};
+    dr_jr_init(&r, c->json, "body", err);
+    (void)dr_jr_string(&r, "path", false, &request.path);
+    (void)dr_jr_bool(&r, "dry_run", false, &request.is_dry_run);
+    enum dr_code rc = dr_jr_finish(&r);
+    if (rc == DR_OK && request.path != NULL) {
+        rc = check_path(c, request.path, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_api_begin_plan(c->api, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_custody_import(c->api->serve->queue, &request, &c->reply, err);
+        dr_api_end_plan(c->api);
+    }
+    return rc;
+}

@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sends an export while it is made. The status has gone out when a late failure happens, so the
+ * connection is then closed without the last chunk, which every HTTP/1.1 client reports as an
+ * error. Runs in the connection's thread. */
+#include <stdio.h>
+#include <string.h>
+
+#include "api/archives_private.h"
+#include "archive/export.h"
+#include "base/mem.h"
+
+enum {
+    BLOCK_BYTES = 64 * 1024,
+    HEAD_BYTES = 256 * 1024, /* made before the answer, so that an early failure has a message */
+    ACTION_BYTES = 64,
+    WARNING_BYTES_MAX = 2000,
+};
+
+struct download {
+    struct dr_api *api;
+    struct MHD_Connection *connection;
+    int64_t op_id;
+    bool allows_damage;
+    struct dr_rows *rows;
+    struct dr_export *export;
+    struct dr_str head, warnings;
+    const char *unsent; /* the rest of `head`, or of the export's last piece */
+    size_t unsent_bytes;
+    bool has_ended;
+};
+
+static void destroy_download(void *arg)
+{
+    struct download *d = arg;
+    dr_export_close(d->export);
+    dr_rows_close(d->rows);
+    dr_str_fini(&d->head);
+    dr_str_fini(&d->warnings);
+    (void)atomic_fetch_sub(&d->api->exports, 1);
+    dr_free(d);
+}
+
+/* Damage withholds the piece too, as it may be the footer that makes a file look complete. */
+static enum dr_code make_piece(struct download *d, struct dr_err *err)
+{
+    const void *data = NULL;
+    enum dr_code rc = dr_export_next(d->export, &data, &d->unsent_bytes, err);
+    const struct dr_rows_gaps gaps = dr_rows_gaps(d->rows);
+    if (rc == DR_OK && !d->allows_damage && gaps.damaged_frames + gaps.damaged_items > 0) {
+        rc = dr_fail(err, DR_CORRUPT,
+                     "the archive of operation %lld is damaged; with \"allow_damage\": true the "
+                     "export has the rows that can still be read",
+                     (long long)d->op_id);
+    }
+    d->unsent = data;
+    d->has_ended = d->unsent_bytes == 0;
+    return rc;
+}
+
+static enum dr_code make_head(struct download *d, struct dr_err *err)
+{
+    while (!d->has_ended && d->head.len < HEAD_BYTES) {
+        enum dr_code rc = make_piece(d, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        if (!d->has_ended) {
+            dr_str_addn(&d->head, d->unsent, d->unsent_bytes);
+        }
+        if (d->head.is_short) {
+            return dr_fail_nomem(err);
+        }
+    }
+    d->unsent = dr_str_text(&d->head);
+    d->unsent_bytes = d->head.len;
+    return DR_OK;
+}
+
+/* The time that a filter needs to find the next rows must not count as the client's silence. */
+static enum dr_code make_piece_untimed(struct download *d, struct dr_err *err)
+{
+    (void)MHD_set_connection_option(d->connection, MHD_CONNECTION_OPTION_TIMEOUT, 0U);
+    enum dr_code rc = make_piece(d, err);
+    (void)MHD_set_connection_option(d->connection, MHD_CONNECTION_OPTION_TIMEOUT,
+                                    (unsigned)DR_API_TIMEOUT_S);
+    return rc;
+}
+
+static ssize_t read_download(void *arg, uint64_t position, char *buf, size_t buf_bytes)
+{
+    struct download *d = arg;
+    (void)position;
+    if (d->unsent_bytes == 0 && !d->has_ended) {
+        struct dr_err err = {0};
+        if (make_piece_untimed(d, &err) != DR_OK) {
+            dr_log_err(d->api->serve->log, DR_LOG_WARN, "an export was cut off", &err);
+            return MHD_CONTENT_READER_END_WITH_ERROR;
+        }
+    }
+    if (d->unsent_bytes == 0) {
+        return MHD_CONTENT_READER_END_OF_STREAM;
+    }
+    const size_t bytes = d->unsent_bytes < buf_bytes ? d->unsent_bytes : buf_bytes;
+    memcpy(buf, d->unsent, bytes);
+    d->unsent += bytes;
+    d->unsent_bytes -= bytes;
+    return (ssize_t)bytes;
+}
+
+/* They go into a header, so they become printable ASCII. */
+static void note_warning(void *arg, const char *message)
+{
+    struct dr_str *text = arg;
+    if (text->len > 0 && text->len < WARNING_BYTES_MAX) {
+        dr_str_add(text, ". ");
+    }
+    for (const char *at = message; *at != '\0' && text->len < WARNING_BYTES_MAX; at++) {
+        dr_str_addn(text, *at >= ' ' && *at <= '~' ? at : "?", 1);
+    }
+}
+
+/* Selects the rows, makes the head, and writes the audit. */
+static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_look look,
+                          struct dr_export_options options, struct dr_err *err)
+{
+    char action[ACTION_BYTES];
+    struct dr_rows_query query = {0};
+    options.warn = note_warning;
+    options.warn_arg = &d->warnings;
+    enum dr_code rc = dr_api_open_archive(c, &d->rows, err);
+    if (rc == DR_OK) {
+        rc = dr_look_query(d->rows, &look, &query, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_export_open(d->rows, &query, &options, &d->export, err);
+    }
+    dr_look_query_fini(&query);
+    if (rc == DR_OK) {
+        rc = make_head(d, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (look.table == NULL && dr_rows_table_count(d->rows) == 1) {
+        look.table = dr_rows_table_at(d->rows, 0)->shown;
+    }
+    (void)snprintf(action, sizeof action, "exported archived rows as %s", options.format);
+    return dr_api_audit_rows(c, c->op_id, action, &look, err);
+}
+
+static void add_disposition(struct MHD_Response *response, const char *name)
+{
+    char *value = dr_asprintf("attachment; filename=\"%s\"", name);
+    (void)MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_DISPOSITION,
+                                  value != NULL ? value : "attachment");
+    dr_free(value);
+}
+
+/* The codes of the gaps that are known before the first byte is sent. */
+static void add_gaps(struct MHD_Response *response, const struct dr_rows *rows)
+{
+    struct dr_str codes;
+    json_t *gaps = dr_look_gaps(rows);
+    dr_str_init(&codes);
+    for (size_t i = 0; i < json_array_size(gaps); i++) {
+        dr_str_addf(&codes, "%s%s", i > 0 ? ", " : "",
+                    json_string_value(json_object_get(json_array_get(gaps, i), "code")));
+    }
+    if (codes.len > 0) {
+        (void)MHD_add_response_header(response, "Drover-Gaps", dr_str_text(&codes));
+    }
+    dr_str_fini(&codes);
+    json_decref(gaps);
+}
+
+static enum dr_code answer(struct dr_call *c, const struct dr_look *look,
+                           const struct dr_export_options *options, bool allows_damage,
+                           struct dr_err *err)
+{
+    struct download *d = dr_calloc(1, sizeof *d);
+    if (d == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *d = (struct download){.api = c->api,
+                           .connection = c->connection,
+                           .op_id = c->op_id,
+                           .allows_damage = allows_damage};
+    dr_str_init(&d->head);
+    dr_str_init(&d->warnings);
+    enum dr_code rc = atomic_fetch_add(&c->api->exports, 1) < DR_API_EXPORTS_MAX
+                          ? begin(c, d, *look, *options, err)
+                          : dr_fail(err, DR_BUSY, "%d exports are already running; try again later",
+                                    DR_API_EXPORTS_MAX);
+    if (rc == DR_OK) {
+        c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_download,
+                                                      d, destroy_download);
+    }
+    if (c->stream == NULL) {
+        destroy_download(d);
+        return rc != DR_OK ? rc : dr_fail_nomem(err);
+    }
+    c->content_type = dr_export_media_type(d->export);
+    c->policy = "default-src 'none'; sandbox";
+    add_disposition(c->stream, dr_export_file_name(d->export));
+    add_gaps(c->stream, d->rows);
+    if (d->warnings.len > 0) {
+        (void)MHD_add_response_header(c->stream, "Drover-Warning", dr_str_text(&d->warnings));
+    }
+    (void)MHD_add_response_header(c->stream, "X-Accel-Buffering", "no"); /* or nginx keeps a copy */
+    return DR_OK;
+}
+
+enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
+{
+    struct dr_jr r;
+    struct dr_api_selection s = {0};
+    struct dr_export_options options = {.format = "jsonl"};
+    bool allows_damage = false;
+    if (c->is_http_1_0) {
+        return dr_fail(err, DR_INPUT,
+                       "an export needs HTTP/1.1, because with 1.0 a file that was cut off looks "
+                       "complete; in nginx, set proxy_http_version 1.1");
+    }
+    dr_jr_init(&r, c->json, "body", err);
+    (void)dr_jr_string(&r, "format", false, &options.format);
+    (void)dr_jr_bool(&r, "exact", false, &options.is_exact);
+    (void)dr_jr_bool(&r, "allow_damage", false, &allows_damage);
+    enum dr_code rc = dr_api_selection_read(&r, &s, err);
+    if (rc == DR_OK) {
+        rc = answer(c, &s.look, &options, allows_damage, err);
+    }
+    dr_api_selection_fini(&s);
+    return rc;
+}

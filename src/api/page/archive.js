@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+// The archive of one operation: its tables, rows in pages, search, download and restore. Keys and
+// filters are users' data, so they stay out of the address and the browser's history.
+import {get, may, postText, session} from './api.js';
+import {VERBATIM, button, card, field, form, h} from './dom.js';
+import {askForDownload} from './download.js';
+import {badge, count, when} from './format.js';
+import {jobForm} from './job.js';
+import {operationHeading} from './operation.js';
+import {gapNotes, rowGrid} from './rows.js';
+
+const PAGE_ROWS = 25;
+let handedOver; // the row that a search of all archives leads to
+
+/** The filter is sent as typed, since JavaScript would round large numbers. */
+function selectionOf(table, keys, filter) {
+  let words = `all rows of ${table}`;
+  if (keys.length > 0) words = `the ${keys.length > 1 ? `${keys.length} rows` : 'row'} of ${table} with the key ${keys.join('; ')}`;
+  if (filter) words += ` where ${filter}`;
+  const text = more => JSON.stringify({table, keys: keys.length > 0 ? keys : undefined, ...more})
+    .replace(/}$/, () => (filter ? `,"filter":${filter}}` : '}'));
+  return {words, text, isNarrowed: keys.length > 0 || filter !== ''};
+}
+
+function checkedFilter(text) {
+  try {
+    if (text) JSON.parse(text);
+    return text;
+  } catch {
+    throw new Error('The filter is not valid JSON. Write it like {"status": "closed", "id": {"lt": 100}}.');
+  }
+}
+
+function restoreCard(id, selection) {
+  const into = h('input', {...VERBATIM, name: 'into'});
+  const store = h('input', {...VERBATIM, name: 'store'});
+  const job = () => selection.text({kind: 'archive.restore', operation: id, into: into.value || undefined, store: store.value || undefined});
+  return jobForm({
+    content: [
+      h('h2', 'Restore'),
+      h('p', `This starts a new operation that restores ${selection.words}. It overwrites nothing.`),
+      h('div.fields',
+        field('Into table', into, 'Created if it is missing. Empty: where the rows were'),
+        field('In database', store, 'A URL, as the daemon reaches it. Empty: the same database')),
+    ],
+    body: keep => `{"keep": ${keep}, "job": ${job()}}`,
+  });
+}
+
+function foundView({found, more, searched, gaps}) {
+  const link = row => h('a', {href: `#/operations/${row.operation}/archive?${new URLSearchParams({table: row.table})}`,
+    onclick() {
+      handedOver = row;
+      if (this.hash === location.hash) dispatchEvent(new Event('hashchange'));
+    }}, `#${row.operation}`);
+  const lead = row => [link(row), row.status && badge(row.status), when(row.deleted_at ?? row.ended_at)];
+  // A table's columns may differ from one operation to the next.
+  const groups = Map.groupBy(found, row => JSON.stringify([row.table, row.columns]));
+  const grid = rows => rowGrid({table: rows[0].table, key: [], columns: rows[0].columns.map(name => ({name}))},
+    rows, ['Operation', 'State', 'Deleted'], lead);
+  return [gapNotes(gaps), [...groups.values()].map(grid),
+    h(found.length > 0 ? 'p.muted' : 'p.empty', {role: 'status'},
+      `${more ? 'The first ' : ''}${count(found.length)} found. Archives searched: ${count(searched)}.`)];
+}
+
+function rowsPanel(id, table, knownGaps) {
+  const start = handedOver?.operation === id ? handedOver.key : null;
+  const key = h('input', {...VERBATIM, type: 'search', name: 'key', value: start, disabled: table.key.length === 0});
+  const filter = h('input', {...VERBATIM, type: 'search', name: 'filter'});
+  const [result, restore] = [h('div'), h('div', {tabindex: -1})];
+  const ticked = new Set();
+  const typed = () => selectionOf(table.table, key.value === '' ? [] : [key.value], checkedFilter(filter.value.trim()));
+  let latest = 0;
+  handedOver = undefined;
+
+  /** Shows what `load` gives, unless a later request has been made meanwhile. */
+  async function show(load) {
+    const turn = ++latest;
+    restore.replaceChildren();
+    const content = await load();
+    if (turn === latest) result.replaceChildren(h('div', content));
+  }
+
+  function tickBox(row) {
+    const onchange = ({target}) => {
+      ticked[target.checked ? 'add' : 'delete'](row.key);
+      restore.replaceChildren();
+      result.querySelector('.ticked').textContent = tickedText();
+    };
+    return [row.key !== null && h('input', {type: 'checkbox', checked: ticked.has(row.key), 'aria-label': `Select row ${row.key}`, onchange})];
+  }
+  const tickedText = () => (ticked.size > 0 ? ` · ${count(ticked.size)} selected` : '');
+
+  // `trail` has the `after` and the number of the first row of each page on the way here.
+  async function loadPage(searched, trail) {
+    const {after, first} = trail.at(-1);
+    const {rows, next, gaps} = await postText(`operations/${id}/archive/rows`, searched.text({limit: PAGE_ROWS, cells: true, after}));
+    const notes = gapNotes(gaps.filter(gap => !knownGaps.some(({code}) => code === gap.code)));
+    const chosen = () => (ticked.size > 0 ? selectionOf(table.table, [...ticked], '') : searched);
+    const isDamaged = [...knownGaps, ...gaps].some(({code}) => code === 'damaged');
+    const turnButton = (label, newTrail, disabled) => button(label, async () => {
+      await show(() => loadPage(searched, newTrail));
+      const usable = [...result.querySelectorAll('.turn:enabled')];
+      (usable.find(({textContent}) => textContent === label) ?? usable[0])?.focus({preventScroll: true});
+    }, {class: 'turn', disabled});
+    function openRestore() {
+      restore.replaceChildren(...restoreCard(id, chosen()));
+      restore.focus();
+    }
+    if (rows.length === 0 && trail.length === 1) {
+      return [notes, h('p.empty', {role: 'status'}, searched.isNarrowed ? 'No row matches.' : 'This table has no archived rows.')];
+    }
+    return [notes, rowGrid(table, rows, ['Select'], tickBox),
+      h('p.muted', {role: 'status'}, rows.length > 0 ? `Rows ${count(first)} to ${count(first + rows.length - 1)}` : 'No more rows',
+        !searched.isNarrowed && ` of ${count(table.rows)}`, h('span.ticked', tickedText())),
+      h('div.buttons',
+        turnButton('Previous', trail.slice(0, -1), trail.length === 1),
+        turnButton('Next', [...trail, {after: next, first: first + rows.length}], !next),
+        button('Download', () => askForDownload(id, table, chosen(), isDamaged)),
+        may('operate') && button('Restore these rows', openRestore, {class: 'primary'}))];
+  }
+
+  function search({submitter}) {
+    ticked.clear();
+    result.replaceChildren(); // rows of an earlier search must not stand under a failed one
+    return show(async () => {
+      const searched = typed();
+      if (submitter?.name !== 'all') return loadPage(searched, [{first: 1}]);
+      if (!searched.isNarrowed) throw new Error('Give a key or a filter to search all archives.');
+      return foundView(await postText('archives/find', searched.text({cells: true})));
+    });
+  }
+
+  const keyHelp = table.key.length > 1 ? `${table.key.join(', ')}, with commas between the values` : table.key[0];
+  const searchForm = form(
+    h('div.fields', field('Key', key, keyHelp ?? 'This table has no key'),
+      field('Filter', filter, 'JSON, such as {"status": "closed", "id": {"lt": 100}}')),
+    [h('button', 'Search'), h('button', {name: 'all'}, 'Search all archives')], search);
+  searchForm.onsubmit(new Event('submit'));
+  return [card(table.table, searchForm, result), restore];
+}
+
+function tablesCard(id, tables, chosen) {
+  const link = ({table, rows}) => h('a.button', {href: `#/operations/${id}/archive?${new URLSearchParams({table})}`,
+    'aria-current': table === chosen.table && 'true'}, h('bdi', table), h('small', `${count(rows)} ${rows === 1 ? 'row' : 'rows'}`));
+  return card('Tables', h('div.chips.tables', tables.map(link)));
+}
+
+const notice = (state, ...text) => h('p.card.empty', {'data-state': state}, text);
+
+const roleNotice = () => (session.name === 'api:loopback'
+  ? notice('no-role', 'This daemon has no tokens, so it does not show rows. Start it with ', h('code', '--allow-rows'), '.')
+  : notice('no-role', 'Reading rows needs a token with the role ', h('code', `${session.role}+rows`), '.'));
+
+async function archiveOf(op, query) {
+  if (op.irreversible) return notice('irreversible', 'This operation is irreversible, so nothing was archived.');
+  if (op.archive_expired) return notice('expired', 'The archive has expired and is gone.');
+  const {tables, gaps, refusal} = await get(`operations/${op.id}/archive`).catch(error => ({refusal: error}));
+  if (refusal) return notice('none', refusal.message);
+  if (tables.length === 0) return [gapNotes(gaps), notice('empty', 'The archive holds no rows.')];
+  const table = tables.find(({table: name}) => name === query.get('table')) ?? tables[0];
+  return [gapNotes(gaps), tablesCard(op.id, tables, table), session.rows ? rowsPanel(op.id, table, gaps) : roleNotice()];
+}
+
+export async function archiveView({name, query}) {
+  const op = await get(`operations/${Number(name)}`);
+  const content = h('div', h('p.empty', 'Reading the archive…'));
+  document.title = `Archive of ${op.target} · drover`;
+  archiveOf(op, query).then(parts => content.replaceChildren(h('div', parts)));
+  return [operationHeading(op, 'Archive'), content];
+}
