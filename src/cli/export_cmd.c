@@ -53,7 +53,7 @@ static void warn(void *arg, const char *message)
     struct job *job = arg;
     struct dr_str line = {0};
     add_printable(message, strlen(message), &line);
-    (void)fprintf(stderr, "warning: %s\n", dr_str_text(&line));
+    (void)fprintf(stderr, "drover: warning: %s\n", dr_str_text(&line));
     dr_str_fini(&line);
     dr_json_push(&job->warnings, dr_show_text_json(message));
 }
@@ -122,13 +122,10 @@ static enum dr_code export_to_output(struct job *job, struct dr_err *err)
     struct sink sink = {
         .fd = STDOUT_FILENO, .name = "standard output", .is_terminal = isatty(STDOUT_FILENO) != 0};
     struct dr_export *x = NULL;
-    bool is_one_of_several = false;
     enum dr_code rc = dr_export_open(job->archive.rows, &job->query, &job->options, &x, err);
-    for (uint32_t i = 0, count = 0; i < dr_rows_table_count(job->archive.rows); i++) {
-        count += dr_export_has_table(&job->query, dr_rows_table_at(job->archive.rows, i));
-        is_one_of_several = count > 1;
-    }
-    if (rc == DR_INPUT && is_one_of_several) {
+    if (rc == DR_INPUT && job->query.table == NULL && job->query.filter == NULL &&
+        job->query.key_count == 0 && dr_rows_table_count(job->archive.rows) > 1 &&
+        !dr_export_holds_several_tables(job->options.format)) {
         dr_wrap(err, "choose --table NAME or --output FOLDER");
     }
     if (rc == DR_OK) {

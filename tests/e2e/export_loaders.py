@@ -14,9 +14,12 @@ import struct
 import subprocess
 import sys
 
-from sql_site import DROVER, NOT_FOUND, REFUSED, open_site, until  # isort: skip
-import column_types
+from sql_site import DROVER, NOT_FOUND, REFUSED, SUPPORT, open_site, until
+import column_types  # sql_site has put its folder on the path
 from sql_cases import ALL, INNODB, case, run_cases
+
+sys.path.insert(0, str(SUPPORT.parent / "released"))
+import snapshot  # noqa: E402
 
 USAGE, INPUT, DAMAGED, FULL, INTERRUPTED = 2, 4, 7, 12, 130
 USUAL = ("sqlite", "mariadb", "postgres")
@@ -295,7 +298,7 @@ def sql_keeps_names_and_values_as_data(site):
     mark = "`" if site.dialect == "mariadb" else '"'
     names = ['a"b', "c`d", "e'f;", "g\\h", "-- i", ":j", "k\n.l\ngo\nm", "=né"]
     texts = ["'); SELECT 1; --", "\\'", "\\", "a\n\\q\n.quit\ngo\n/\ndelimiter x\n\\.\nb", ":x :'x'", "/*", "a\r\nb",
-             "日\\'", "\x1a\x1b", "\n" * 600]
+             "日\\'", "\x1a\x1b", "a\n" * 1500, "\n" * 49999, "\n" * 50000]
     as_text = {"postgres": "convert_from('\\x{}', 'UTF8')", "mariadb": "_utf8mb4 x'{}'",
                "sqlite": "CAST(x'{}' AS TEXT)"}[site.dialect].format
     quoted = [mark + name.replace(mark, mark * 2) + mark for name in names]
@@ -309,6 +312,21 @@ def sql_keeps_names_and_values_as_data(site):
     load_sql(site)
     purge_all(site, "odd")
     assert [json.loads(line) for line in export(site).splitlines()] == expected
+
+
+@case("sqlite")
+def a_script_of_format_1_fills_the_original_table(site):
+    folder = scratch(site, "old")
+    folder.mkdir(parents=True)
+    snapshot.unpack("0.2.0/sqlite-rows-finished", folder, [])
+    data, (database,) = folder / "drover-data", folder.glob("*.db")
+    summary = json.loads(export(site, "--format", "sql", "--output", folder, "--json", data=data))
+    assert {"no_types", "no_names"} <= {gap["code"] for gap in summary["gaps"]}
+    shutil.copy(database, folder / "loaded")
+    subprocess.run(["sqlite3", "-bail", folder / "loaded"], input=(folder / "log.sql").read_bytes(), check=True)
+    subprocess.run([DROVER, "--data", data, "rollback", "1", "--yes"], cwd=folder, capture_output=True, check=True)
+    loaded, rolled_back = (sorted(snapshot.dump_sqlite(path)) for path in (folder / "loaded", database))
+    assert summary["rows"] > 0 and loaded == rolled_back
 
 
 # ---- files and terminals ----

@@ -11,7 +11,7 @@ enum { SPREADSHEET_DIGITS_MAX = 15 };
 struct csv {
     struct dr_cells cells;
     bool is_exact;
-    bool has_null_word; /* LOAD DATA cannot tell an empty field from "" */
+    bool is_for_load_data; /* which cannot tell an empty field from "" */
 };
 
 /* ---- spreadsheets ---- */
@@ -97,17 +97,25 @@ static void add_text(const struct csv *csv, const char *text, size_t bytes,
     dr_append_char(out, '"');
 }
 
+static bool is_year(const struct dr_sql_column *column)
+{
+    return column->type != NULL && strncmp(column->type, "year", 4) == 0;
+}
+
 static void add_field(struct csv *csv, uint32_t column, const struct dr_value *value,
                       struct dr_str *out)
 {
+    const struct dr_sql_column *about = &csv->cells.table->shape.column[column];
     const struct dr_cell cell = dr_cells_get(&csv->cells, column, value);
     if (cell.kind == DR_CELL_TEXT || (cell.kind == DR_CELL_BAD_TEXT && csv->is_exact)) {
-        add_text(csv, cell.data, cell.len, csv->cells.table->shape.column[column].logical, out);
+        add_text(csv, cell.data, cell.len, about->logical, out);
     } else if (cell.kind == DR_CELL_BYTES || cell.kind == DR_CELL_BAD_TEXT) {
         dr_append(out, "\\x", 2);
         dr_append_hex(out, cell.data, cell.len);
-    } else if (cell.kind == DR_CELL_NULL && csv->has_null_word) {
+    } else if (cell.kind == DR_CELL_NULL && csv->is_for_load_data) {
         dr_append(out, "NULL", 4);
+    } else if (cell.len == 1 && cell.data[0] == '0' && csv->is_for_load_data && is_year(about)) {
+        dr_append(out, "0000", 4); /* LOAD DATA reads 0 as 2000 */
     } else {
         dr_append(out, cell.data, cell.len);
     }
@@ -135,7 +143,7 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
     *state_out = csv;
     dr_cells_init(&csv->cells, table);
     csv->is_exact = options->is_exact;
-    csv->has_null_word = options->is_exact && csv->cells.is_mysql;
+    csv->is_for_load_data = options->is_exact && csv->cells.is_mysql;
     if (!options->is_exact) {
         dr_str_add(out, "\xef\xbb\xbf"); /* without this mark Excel does not read UTF-8 */
     }

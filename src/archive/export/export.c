@@ -14,11 +14,7 @@ enum {
 };
 
 static const struct dr_export_format *const formats[] = {
-    &dr_export_jsonl,
-    &dr_export_csv,
-    &dr_export_parquet,
-    &dr_export_sql,
-    &dr_export_bson,
+    &dr_export_jsonl, &dr_export_csv, &dr_export_parquet, &dr_export_sql, &dr_export_bson,
 };
 enum { FORMAT_COUNT = sizeof formats / sizeof formats[0] };
 
@@ -62,6 +58,12 @@ enum dr_code dr_export_check_format(const char *format, bool *is_binary_out, str
         *is_binary_out = found->is_binary;
     }
     return DR_OK;
+}
+
+bool dr_export_holds_several_tables(const char *format)
+{
+    const struct dr_export_format *found = find_format(format);
+    return found != NULL && found->head != NULL;
 }
 
 /* ---- names ---- */

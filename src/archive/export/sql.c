@@ -69,6 +69,7 @@ struct script {
     struct dr_cells cells;
     struct dr_str name, columns; /* quoted */
     struct dr_str values;        /* of the statement that is not written yet */
+    bool has_names;              /* or else the values fill the columns in their order */
     bool is_collecting;
     bool has_enum, is_lax;
 };
@@ -220,6 +221,7 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
     }
     *state_out = s;
     s->dialect = find_dialect(table);
+    s->has_names = !dr_rows_gaps(rows).lacks_names || table->shape.column[0].type != NULL;
     dr_cells_init(&s->cells, table);
     if (schema_of(table, rows) != NULL) {
         dr_sql_quote_name(&s->name, table->shape.schema);
@@ -240,8 +242,11 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
 
 static void add_insert(const struct script *s, struct dr_str *out)
 {
-    dr_str_addf(out, "INSERT INTO %s (%s)%s", dr_str_text(&s->name), dr_str_text(&s->columns),
-                s->dialect->before_values);
+    dr_str_addf(out, "INSERT INTO %s", dr_str_text(&s->name));
+    if (s->has_names) {
+        dr_str_addf(out, " (%s)", dr_str_text(&s->columns));
+    }
+    dr_str_add(out, s->dialect->before_values);
 }
 
 static void write_statement(struct script *s, struct dr_str *out)

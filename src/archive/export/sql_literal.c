@@ -178,15 +178,31 @@ static void escape_sqlite(char c, struct dr_str *out)
     }
 }
 
-/* Each control character makes the expression two levels deeper, and SQLite allows 1,000. */
-static bool can_quote_sqlite(struct dr_cell cell)
+/* Each control character makes an expression two levels deeper, and SQLite allows 1,000 levels. So
+ * a text with many is written in groups. False if that is not enough. */
+static bool add_sqlite_text(struct dr_cell cell, struct dr_str *out)
 {
-    enum { CONTROLS_MAX = 100 };
+    enum { GROUP_CONTROLS = 100, GROUPS_MAX = 500 };
     size_t controls = 0;
     for (size_t at = 0; (at += plain_bytes(cell, at)) < cell.len; at++) {
         controls += (unsigned char)cell.data[at] < ' ';
     }
-    return controls <= CONTROLS_MAX;
+    if (controls >= (size_t)GROUP_CONTROLS * GROUPS_MAX) {
+        return false;
+    }
+    for (; controls > GROUP_CONTROLS; controls -= GROUP_CONTROLS) {
+        struct dr_cell group = {DR_CELL_TEXT, cell.data, 0};
+        for (size_t seen = 0; seen < GROUP_CONTROLS; group.len++) {
+            seen += (unsigned char)cell.data[group.len] < ' ';
+        }
+        dr_append_char(out, '(');
+        add_quoted(group, escape_sqlite, out);
+        dr_append(out, ")||", 3);
+        cell.data += group.len;
+        cell.len -= group.len;
+    }
+    add_quoted(cell, escape_sqlite, out);
+    return true;
 }
 
 /* SQLite reads very large and very small numbers inexactly, but multiplies exactly by 2^62. */
@@ -222,9 +238,7 @@ void export_add_sqlite_literal(struct dr_cells *cells, uint32_t column,
         dr_append(out, cell.data, cell.len);
     } else if (value->type == DR_V_BLOB) {
         add_hex_between("x'", value, "'", out);
-    } else if (cell.kind != DR_CELL_BAD_TEXT && can_quote_sqlite(cell)) {
-        add_quoted(cell, escape_sqlite, out);
-    } else {
+    } else if (cell.kind == DR_CELL_BAD_TEXT || !add_sqlite_text(cell, out)) {
         add_hex_between("CAST(x'", value, "' AS TEXT)", out);
     }
 }
