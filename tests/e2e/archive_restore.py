@@ -230,6 +230,26 @@ def rows_that_a_restart_has_lost_are_restored_again(db):
     assert (counts(answer(db, "status", "2")["items"]), len(db.rows("lost"))) == ((100, 0, 0, 0), 200)
 
 
+@case("sqlite")
+def a_dropped_table_of_a_sharded_tenant_is_created_again(site):
+    db = Site("sqlite", site.folder + "-cluster")
+    subprocess.run([DROVER + "-sample", db.folder, "400"], check=True, stdout=subprocess.DEVNULL)
+
+    def dump():
+        return [sorted(subprocess.check_output(["sqlite3", shard, ".dump"]).splitlines())
+                for shard in sorted(pathlib.Path(db.folder).glob("s?.db"))]
+
+    whole = dump()
+    erased = answer(db, "tenant", "drop", "--store", f"sqlite:{db.folder}/cluster.db", "--database", "acme",
+                    "--drop-when-empty", "--yes")["items"]["done"]
+    orders = restore(db, "--table", "acme.orders", "--filter", '{"id": {"le": 30}}')[0]
+    other = new_file(site, "tenant")
+    assert restore(db, "--url", other.url) == (erased, 0, 0, 0) and len(other.rows("orders", "id <= 30", "id")) == orders > 0
+    assert "--url" in db.drover("restore", "1", "--yes", "--table", "acme.orders", "--into", "back", code=INPUT)
+    assert (restore(db), dump()) == ((erased, 0, 0, 0), whole)
+    assert (roll_back(db), dump()) == ((erased, 0, 0, 0), whole)
+
+
 # ---- families ----
 
 TABLES = ("users", "orders", "items", "notes", "clicks", "posts", "mails")
@@ -338,6 +358,7 @@ def a_row_never_hangs_under_a_missing_or_newer_parent(db):
     order = min(order for order, user in shop.owner.items() if user == 4)
     item = next(order for order, user in shop.owner.items() if user <= 8 and order % 3)
     assert restore(db, "--table", "items", "--key", f"{item},0", code=BLOCKED) == (0, 0, 1, 0)
+    assert "orders" in db.listed[0]["reason"]
     assert db.listed[0]["cause"] == "parent_misfit" and shop.dump() == shop.without(shop.gone)
     assert restore(db, "--key", "1", code=BLOCKED)[1:] == (0, 1, 0)
     assert [(x["table"], x["cause"]) for x in db.listed] == [("mails", "parent_misfit")]
@@ -354,6 +375,7 @@ def a_family_is_copied_whole_or_one_table_of_it(db):
     own = {table: db.rows(table, where) for table, where in (("orders", "owner = 3"), ("clicks", "who = 3"))}
     shop.purge(batch=10)
     assert "--table" in db.drover("restore", "1", "--yes", "--into", "shop_back", code=INPUT)
+    assert "--into" in db.drover("restore", "1", "--yes", "--key", "3", "--into", "users", code=INPUT)
     assert restore(db, "--table", "clicks", "--filter", '{"who": 3}', "--into", "clicks_back") == (30, 0, 0, 0)
     assert restore(db, "--key", "3", "--into", "users_back") == (1, 0, 0, 0)
     other = new_file(db, "family")

@@ -3,6 +3,7 @@
 #include "jobs/archive_restore/restore_private.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "engine/plan/builder.h"
 #include "engine/undo/rollback.h"
@@ -80,29 +81,35 @@ static void add_findings(struct dr_plan *p)
     json_decref(preview);
 }
 
-static void add_tables(struct dr_plan *p, json_t *tables, const char *node)
+static void add_target(struct dr_plan *p, const json_t *tables)
 {
-    const bool is_copy = json_is_true(json_object_get(json_object_get(p->extra, "aim"), "copy"));
     const struct restore_job *job = p->request->details;
-    if (is_copy) {
-        dr_plan_add_scope(p, "into", "%s",
-                          job->into != NULL ? restore_string(json_array_get(tables, 0), "to")
-                                            : "another database");
+    if (job->into != NULL) {
+        dr_plan_add_scope(p, "into", "%s", restore_string(json_array_get(tables, 0), "to"));
+    } else if (json_is_true(json_object_get(json_object_get(p->extra, "aim"), "copy"))) {
+        dr_plan_add_scope(p, "into", "another database");
     }
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        json_t *t = json_array_get(tables, i);
-        const char *create = restore_string(t, "create");
-        if (create != NULL) {
-            const struct dr_plan_step step = {
-                .kind = DR_STEP_COMMAND,
-                .node = node,
-                .query = dr_plan_text(p, "%s", create),
-                .is_estimate_known = true,
-                .title = dr_plan_text(p, "create %s", restore_string(t, "to"))};
-            (void)dr_plan_add_step(p, &step);
-            dr_plan_add_scope(p, "creates", "%s", restore_string(t, "to"));
+}
+
+/* One after the other, because a table may refer to an earlier one. */
+static void add_creations(struct dr_plan *p)
+{
+    const json_t *creations = json_object_get(p->extra, "creations");
+    const char *named = "";
+    for (size_t i = 0; i < json_array_size(creations); i++) {
+        const json_t *c = json_array_get(creations, i);
+        const char *table = restore_string(c, "table");
+        const struct dr_plan_step step = {.kind = DR_STEP_COMMAND,
+                                          .node = restore_string(c, "node"),
+                                          .query = restore_string(c, "command"),
+                                          .wait_for = (int64_t)i,
+                                          .is_estimate_known = true,
+                                          .title = dr_plan_text(p, "create %s", table)};
+        (void)dr_plan_add_step(p, &step);
+        if (strcmp(named, table) != 0) {
+            dr_plan_add_scope(p, "creates", "%s", table);
         }
-        p->is_short |= json_object_set_new(t, "create", json_boolean(create != NULL)) != 0;
+        named = table;
     }
 }
 
@@ -121,7 +128,8 @@ enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
     dr_plan_select_by(p, selecting);
     add_selection(p);
     dr_plan_add_scope(p, "items", "%s", rows);
-    add_tables(p, tables, json_object_iter_key(json_object_iter(nodes)));
+    add_target(p, tables);
+    add_creations(p);
     add_findings(p);
     const uint32_t stage = p->step_count > 0;
     json_object_foreach(nodes, node, items)

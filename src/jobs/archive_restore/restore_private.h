@@ -87,6 +87,11 @@ DR_MUST enum dr_code restore_place(const struct dr_request *r, struct restore_se
                                    const struct restore_target *t,
                                    const struct dr_archived_table *table, const char **name_out,
                                    const char **command_out, struct dr_err *err);
+/* Appends {"table", "node", "command"} for each table that the source has dropped, and that the
+ * differences of a preview report as missing. */
+DR_MUST enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selection *s,
+                                          const json_t *differences, json_t *creations,
+                                          struct dr_err *err);
 void restore_target_close(struct restore_target *t);
 
 /* ---- the functions of struct dr_kind ---- */

@@ -2,8 +2,8 @@
 /* Counts what a restore would bring, and compares it with its target. Writes nothing. The survey's
  * `database` is the plan's target, and its `extra` is
  *
- *     {"tables": [{"table", "rows", "to", "create"}], "nodes": {NODE: ITEMS}, "aim": {...},
- *      "source": TEXT, "erased": ITEMS, "warnings": [TEXT]}
+ *     {"tables": [{"table", "rows", "to"}], "creations": [{"table", "node", "command"}],
+ *      "nodes": {NODE: ITEMS}, "aim": {...}, "source": TEXT, "erased": ITEMS, "warnings": [TEXT]}
  *
  * Runs on the planning thread. */
 #include "jobs/archive_restore/restore_private.h"
@@ -21,7 +21,7 @@ struct surveyor {
     struct restore_job *job;
     struct restore_selection selection;
     struct restore_target target;
-    json_t *tables;
+    json_t *tables, *creations;
     uint64_t items;
 };
 
@@ -49,6 +49,8 @@ static enum dr_code preview(struct surveyor *v, enum dr_restore_mode mode, struc
     json_t *result = NULL;
     dr_copy_text(rollback.op.store_url, sizeof rollback.op.store_url, r->store_url);
     enum dr_code rc = dr_rollback_preview(&rollback, mode, &result, &place, err);
+    (void)json_object_del(result, "steps"); /* these count the whole source */
+    (void)json_object_del(json_object_get(result, "items"), "done");
     char *text = rc == DR_OK ? dr_json_text_in_order(result) : NULL;
     v->job->preview = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
     dr_free(text);
@@ -92,10 +94,16 @@ static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table
         }
     }
     if (rc == DR_OK) {
-        dr_json_push(&v->tables, json_pack("{s:s, s:I, s:s, s:s*}", "table", t->shown, "rows",
-                                           (json_int_t)rows, "to", to, "create", create));
+        dr_json_push(&v->tables, json_pack("{s:s, s:I, s:s}", "table", t->shown, "rows",
+                                           (json_int_t)rows, "to", to));
     }
-    return rc == DR_OK && v->tables == NULL ? dr_fail_nomem(err) : rc;
+    if (rc == DR_OK && create != NULL) {
+        const char *node = v->selection.choice.aim.node;
+        dr_json_push(&v->creations,
+                     json_pack("{s:s, s:s, s:s}", "table", to, "node",
+                               node != NULL ? node : v->selection.step[0].node, "command", create));
+    }
+    return rc == DR_OK && (v->tables == NULL || v->creations == NULL) ? dr_fail_nomem(err) : rc;
 }
 
 static enum dr_code list_tables(struct surveyor *v, struct dr_err *err)
@@ -120,6 +128,23 @@ static enum dr_code list_tables(struct surveyor *v, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code find_dropped(struct surveyor *v, struct dr_err *err)
+{
+    const json_t *fit = json_object_get(v->request->json, "options");
+    if (v->selection.choice.aim.is_copy || json_object_get(fit, "rename_table") != NULL) {
+        return DR_OK;
+    }
+    json_t *found = json_loads(v->job->preview, JSON_ALLOW_NUL, NULL);
+    const json_t *differences = json_object_get(found, "differences");
+    enum dr_code rc = found == NULL ? dr_fail_nomem(err)
+                      : json_array_size(differences) == 0
+                          ? DR_OK
+                          : restore_list_dropped(v->job->context->queue, &v->selection, differences,
+                                                 v->creations, err);
+    json_decref(found);
+    return rc;
+}
+
 static enum dr_code check_limit(struct surveyor *v, struct dr_err *err)
 {
     const uint64_t limit = v->request->tuning.max_items;
@@ -130,12 +155,17 @@ static enum dr_code check_limit(struct surveyor *v, struct dr_err *err)
                          v->items, limit);
 }
 
-static enum dr_code dry_run(struct surveyor *v, struct dr_err *err)
+static enum dr_code foresee(struct surveyor *v, struct dr_err *err)
 {
     struct dr_choice *c = &v->selection.choice;
     json_decref(c->counts);
     c->counts = NULL;
-    return v->request->is_dry_run ? preview(v, DR_RESTORE_DRY_RUN, err) : DR_OK;
+    const bool has_compared = c->creates_tables == (json_array_size(v->creations) > 0);
+    c->creates_tables = json_array_size(v->creations) > 0;
+    if (v->request->is_dry_run) {
+        return preview(v, DR_RESTORE_DRY_RUN, err);
+    }
+    return has_compared ? DR_OK : preview(v, DR_RESTORE_COMPARE, err);
 }
 
 static json_t *nodes_json(const struct surveyor *v)
@@ -183,11 +213,12 @@ static enum dr_code make_survey(const struct surveyor *v, struct dr_survey **out
     const char *target = v->job->into != NULL ? v->job->into
                          : s->table != NULL   ? s->table->shown
                                               : s->source.target;
-    json_t *extra = json_pack("{s:O, s:o, s:{s:b, s:s*, s:s*, s:s*}, s:o, s:I, s:o}", "tables",
-                              v->tables, "nodes", nodes_json(v), "aim", "copy", to->is_copy, "node",
-                              to->node, "schema", to->schema, "table", to->table, "source",
-                              json_sprintf("%s of %s", s->source.kind, s->source.target), "erased",
-                              (json_int_t)s->source.items_done, "warnings", warnings_json(v));
+    json_t *extra =
+        json_pack("{s:O, s:O, s:o, s:{s:b, s:s*, s:s*, s:s*}, s:o, s:I, s:o}", "tables", v->tables,
+                  "creations", v->creations, "nodes", nodes_json(v), "aim", "copy", to->is_copy,
+                  "node", to->node, "schema", to->schema, "table", to->table, "source",
+                  json_sprintf("%s of %s", s->source.kind, s->source.target), "erased",
+                  (json_int_t)s->source.items_done, "warnings", warnings_json(v));
     char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
     if (text != NULL && survey != NULL && (survey->arena = dr_arena_create(BLOCK_BYTES)) != NULL) {
@@ -208,10 +239,13 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
                             struct dr_survey **out, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct surveyor *, struct dr_err *) = {
-        select_items, aim, compare, list_tables, check_limit, dry_run};
-    struct surveyor v = {
-        .request = r, .job = r->details, .target.store = store, .tables = json_array()};
-    enum dr_code rc = v.tables == NULL ? dr_fail_nomem(err) : DR_OK;
+        select_items, aim, compare, list_tables, find_dropped, check_limit, foresee};
+    struct surveyor v = {.request = r,
+                         .job = r->details,
+                         .target.store = store,
+                         .tables = json_array(),
+                         .creations = json_array()};
+    enum dr_code rc = v.tables == NULL || v.creations == NULL ? dr_fail_nomem(err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
         rc = stages[i](&v, err);
     }
@@ -221,5 +255,6 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
     restore_target_close(&v.target);
     restore_selection_fini(&v.selection);
     json_decref(v.tables);
+    json_decref(v.creations);
     return rc;
 }

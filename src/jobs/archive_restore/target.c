@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "engine/queue/archives.h"
 #include "engine/undo/address.h"
 #include "store/sql_create.h"
 
@@ -329,5 +330,56 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
         rc = *command_out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     dr_str_fini(&text);
+    /* The rows would bypass the checks of their parents, and the count of identical ones. */
+    if (rc == DR_OK && *command_out == NULL && s->has_children && !t->is_other &&
+        restore_is_named(table, *name_out)) {
+        rc = dr_fail(err, DR_INPUT, "job.into: is the table that the rows come from; leave it out");
+    }
+    return rc;
+}
+
+/* ---- tables that the source has dropped ---- */
+
+/* The name under which the command's table is reported as missing, or NULL. */
+static const char *find_missing(const struct restore_selection *s, const json_t *differences,
+                                const struct dr_store_command *drop)
+{
+    const char *name = drop->schema == NULL
+                           ? drop->table
+                           : dr_arena_printf(s->arena, "%s.%s", drop->schema, drop->table);
+    for (size_t i = 0; name != NULL && i < json_array_size(differences); i++) {
+        const json_t *d = json_array_get(differences, i);
+        const char *table = restore_string(d, "table");
+        const char *dot = drop->schema == NULL ? strchr(table, '.') : NULL;
+        if (strcmp(restore_string(d, "kind"), dr_difference_name(DR_TABLE_MISSING)) == 0 &&
+            (strcmp(table, name) == 0 || (dot != NULL && strcmp(dot + 1, name) == 0))) {
+            return table;
+        }
+    }
+    return NULL;
+}
+
+enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selection *s,
+                                  const json_t *differences, json_t *creations, struct dr_err *err)
+{
+    json_t *steps = NULL;
+    enum dr_code rc = dr_queue_undo_steps(q, &s->source, false, &steps, err);
+    for (size_t i = json_array_size(steps); rc == DR_OK && i-- > 0;) {
+        const json_t *step = json_array_get(steps, i);
+        struct dr_store_command *drop = NULL;
+        struct dr_err ignored = {0}; /* a runner's command is not the store's */
+        const bool is_drop =
+            dr_store_command_decode(restore_string(step, "command"), DR_LEGACY_NONE, s->arena,
+                                    &drop, &ignored) == DR_OK &&
+            drop->action == DR_DO_DROP_TABLE;
+        const char *table = is_drop ? find_missing(s, differences, drop) : NULL;
+        if (table != NULL &&
+            json_array_append_new(creations, json_pack("{s:s, s:s, s:s}", "table", table, "node",
+                                                       restore_string(step, "node"), "command",
+                                                       restore_string(step, "rollback"))) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+    }
+    json_decref(steps);
     return rc;
 }

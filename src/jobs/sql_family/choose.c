@@ -241,6 +241,15 @@ static bool is_needed(const struct fam_run *r, const struct fam_section *s,
     return is_so;
 }
 
+static void note_deleted(struct fam_run *r, const struct fam_section *s,
+                         const struct dr_sql_row *row)
+{
+    fam_counts_set(&r->db, &r->restorer.lost, fam_row_identity(s, row), FAM_LOST_UNCHOSEN);
+    for (const struct fam_reference *ref = s->children; ref != NULL; ref = ref->next) {
+        fam_counts_set(&r->db, &r->restorer.lost, fam_reference_hash(ref, row), FAM_LOST_UNCHOSEN);
+    }
+}
+
 static void look_for(struct fam_run *r, struct fam_section *s)
 {
     fam_begin(&r->db);
@@ -250,9 +259,8 @@ static void look_for(struct fam_run *r, struct fam_section *s)
     for (size_t i = 0; i < s->count; i++) {
         struct dr_sql_row *row = &s->row[i];
         if (row->outcome == DR_ROW_PENDING) {
-            row->reject.cause = DR_REJECT_PARENT_MISFIT;
-        }
-        if (row->outcome != DR_ROW_SAME) {
+            note_deleted(r, s, row);
+        } else if (row->outcome == DR_ROW_REJECTED) {
             fam_lose(&r->restorer, s, row, NULL);
         }
     }

@@ -298,7 +298,10 @@ bool fam_is_orphan(struct fam_restorer *x, const struct fam_section *s, struct d
                                              .reason = "its parent was not put back"};
             return true;
         }
-        if (fate != 0) {
+        if (fate == FAM_LOST_UNCHOSEN) {
+            reason = fam_text(x->db, "its parent in %s is still deleted; restore that row too",
+                              fam_string(json_object_get(ref->link, "parent"), "table"));
+        } else if (fate != 0) {
             reason = "its parent was not put back";
         } else if (hash != 0 && x->is_root_damaged && fam_flag(ref->link, "purged")) {
             reason = "it belonged to a row in a damaged part of the archive";

@@ -35,6 +35,9 @@ struct fam_sections {
     size_t count;
 };
 
+/* In fam_restorer.lost: a parent that a restore has not chosen, and that is still deleted. */
+enum { FAM_LOST_UNCHOSEN = 2 + DR_FATE_DAMAGED };
+
 struct fam_restorer {
     struct fam_db *db;
     struct dr_sql_loader *loader;
