@@ -15,6 +15,8 @@ COMMANDS = {"end-hold": ("table", "hold", "users", "--for", "0s"),
 # Once a later build has finished these, they have a manifest and can be imported.
 IMPORTED = ("0.2.0/sqlite-rows-killed", "0.2.0/sqlite-family-committed", "0.2.0/sharded-tenant-killed",
             "0.2.0/redis-keys-killed")
+RESTORED = ("0.2.0/sqlite-rows-finished", "0.2.0/sqlite-family-voided", "0.2.0/postgres-family-finished",
+            "0.2.0/mariadb-rows-finished", "0.2.0/redis-keys-finished", "0.2.0/mongodb-drop-finished")
 DATES = ("timestamp", "started", "ended")
 
 
@@ -129,8 +131,18 @@ def check_selection(drover, case, op):
     same("passwords in the selection", re.findall(r"://[^/@\"]*:[^*/@\"]+@", json.dumps(selection)), [])
 
 
+def restore(drover, store, case, expected):
+    """One item by its key, and then all."""
+    row = next(row for row in drover.json("archive", "show", expected["op"], "--limit", 1)["rows"])
+    chosen = ("--table", row["table"], *(("--key", row["key"]) if row["key"] else ()))
+    assert drover.json("restore", expected["op"], *chosen, "--yes")["items"]["done"] > 0
+    same("restored", drover.json("restore", expected["op"], "--yes")["items"]["conflicts"], case.conflicts)
+    same("data after the restore", look(drover, store, case), expected["before"])
+
+
 def check(new_drover, store, name, case):
-    for future in case.futures + (("run import rollback",) if name in IMPORTED else ()):
+    more = ("run import rollback",) * (name in IMPORTED) + ("run restore rollback",) * (name in RESTORED)
+    for future in case.futures + more:
         drover = new_drover()
         unpack(drover, store, name)
         expected = json.loads((drover.folder / "expected.json").read_text())
@@ -149,6 +161,8 @@ def check(new_drover, store, name, case):
             backup = lose(drover.folder / "drover-data")
             for result in "imported", "known":
                 same(result, drover.json("archive", "import", backup)[result], 1)
+        if "restore" in future:
+            restore(drover, store, case, expected)
         if "rollback" in future:
             if (drover.folder / "drover-data/archive").exists():
                 drover.run("archive", "verify", op)
