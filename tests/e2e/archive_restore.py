@@ -54,7 +54,8 @@ def keys_and_filters_bring_back_only_their_rows(db):
     db.fill("picked", "id int PRIMARY KEY, note varchar(20), price decimal(8, 2)", "n, 'private', n * 0.25")
     whole = db.rows("picked")
     db.purge("picked", "id <= 500")
-    assert answer(db, "restore", "1", "--key", "7", "--dry-run")["estimated"] == 1 and len(db.rows("picked")) == 100
+    plan = answer(db, "restore", "1", "--key", "7", "--dry-run", "--sample", "5")
+    assert (plan["estimated"], [x["key"] for x in plan["sample"]["rows"]], len(db.rows("picked"))) == (1, ["7"], 100)
     assert restore(db, "--key", "7", "--key", "420") == (2, 0, 0, 0)
     assert db.rows("picked", "id <= 500", "id") == ["420", "7"]
     db.sql("INSERT INTO picked VALUES (9, 'newer', 0);")
@@ -228,6 +229,20 @@ def rows_that_a_restart_has_lost_are_restored_again(db):
                 subprocess.run([SUPPORT / "sql_server.sh", verb, db.folder], check=True, stdout=subprocess.DEVNULL)
             assert run.wait(300) == 0
     assert (counts(answer(db, "status", "2")["items"]), len(db.rows("lost"))) == ((100, 0, 0, 0), 200)
+
+
+@case("postgres", long=ALL)
+def an_imported_archive_is_a_source(db):
+    shop = Shop(db)
+    shop.purge(batch=10)
+    lost = db.data + "-lost"
+    os.rename(db.data, lost)
+    db.drover("archive", "import", lost)
+    shutil.rmtree(lost)
+    if db.kind != "sqlite":
+        assert "--url" in db.drover("restore", "1", "--yes", "--key", "3", code=STORE)
+    assert restore(db, "--key", "3", "--url", db.url)[1:] == (0, 0, 0)
+    assert shop.dump() == shop.without(shop.gone - {3})
 
 
 @case("sqlite")

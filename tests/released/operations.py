@@ -133,7 +133,7 @@ def check_selection(drover, case, op):
 
 def restore(drover, store, case, expected):
     """One item by its key, and then all."""
-    row = next(row for row in drover.json("archive", "show", expected["op"], "--limit", 1)["rows"])
+    row, = drover.json("archive", "show", expected["op"], "--limit", 1)["rows"]
     chosen = ("--table", row["table"], *(("--key", row["key"]) if row["key"] else ()))
     assert drover.json("restore", expected["op"], *chosen, "--yes")["items"]["done"] > 0
     same("restored", drover.json("restore", expected["op"], "--yes")["items"]["conflicts"], case.conflicts)

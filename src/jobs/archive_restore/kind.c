@@ -22,5 +22,6 @@ const struct dr_kind dr_archive_restore_kind = {
     .survey = restore_survey,
     .resolve = restore_resolve,
     .plan = restore_plan,
+    .sample = restore_sample,
     .reveals_rows = restore_reveals_rows,
 };

@@ -15,6 +15,7 @@ static const struct dr_option options[] = {
     DR_OPTIONS_FIT,
     {"dry-run", NULL, "show what would come back and what would not; write nothing",
      .type = DR_OPT_FLAG},
+    DR_OPTION_SAMPLE,
     {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64,
      .key = "max_items"},
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},

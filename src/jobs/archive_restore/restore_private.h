@@ -58,9 +58,6 @@ DR_MUST enum dr_code restore_check_archive(const struct dr_op *op, struct dr_err
 /* Reads the source. DR_REFUSED if it has no archive. Release *s in any case. */
 DR_MUST enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,
                                   struct restore_selection *s, struct dr_err *err);
-/* Starts the job's query on s->rows. */
-DR_MUST enum dr_code restore_query(const struct dr_request *r, struct restore_selection *s,
-                                   struct dr_err *err);
 /* Fills the choice, but for its aim. DR_NOT_FOUND if nothing matches, or a key does not. */
 DR_MUST enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
                                     struct restore_selection *s, struct dr_err *err);
@@ -103,6 +100,8 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
                             struct dr_survey **out, struct dr_err *err);
 enum dr_code restore_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err);
 enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err);
+enum dr_code restore_sample(const struct dr_prepared *p, struct dr_sample *sample,
+                            struct dr_err *err);
 bool restore_reveals_rows(const struct dr_request *r);
 
 extern const struct dr_kind dr_archive_restore_kind;

@@ -8,6 +8,7 @@
 
 #include "base/array.h"
 #include "engine/custody/inventory.h"
+#include "engine/operation/sample.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
 
@@ -83,8 +84,8 @@ void restore_selection_fini(struct restore_selection *s)
     *s = (struct restore_selection){0};
 }
 
-enum dr_code restore_query(const struct dr_request *r, struct restore_selection *s,
-                           struct dr_err *err)
+static enum dr_code start_query(const struct dr_request *r, struct restore_selection *s,
+                                struct dr_err *err)
 {
     const struct restore_job *job = r->details;
     const struct dr_rows_query query = {.table = s->table,
@@ -92,6 +93,12 @@ enum dr_code restore_query(const struct dr_request *r, struct restore_selection 
                                         .key = job->key,
                                         .key_count = job->key_count};
     return dr_rows_select(s->rows, &query, err);
+}
+
+static bool has_condition(const struct dr_request *r)
+{
+    const struct restore_job *job = r->details;
+    return job->key_count > 0 || json_object_get(r->json, "filter") != NULL;
 }
 
 /* ---- steps ---- */
@@ -229,12 +236,10 @@ static enum dr_code check_matches(const struct dr_request *r, struct restore_sel
 enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
                             struct restore_selection *s, struct dr_err *err)
 {
-    const struct restore_job *job = r->details;
     enum dr_code rc = list_steps(q, s, err);
-    s->choice.is_partial = job->key_count > 0 || json_object_get(r->json, "filter") != NULL ||
-                           (s->has_children && s->table != NULL);
+    s->choice.is_partial = has_condition(r) || (s->has_children && s->table != NULL);
     if (rc == DR_OK && s->choice.is_partial) {
-        rc = restore_query(r, s, err);
+        rc = start_query(r, s, err);
         if (rc == DR_OK) {
             rc = choose_items(s, err);
         }
@@ -246,4 +251,26 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
         s->table = dr_rows_table_at(s->rows, 0);
     }
     return rc == DR_OK ? keep_wanted_steps(s, err) : rc;
+}
+
+/* Shows the chosen rows, without their children. */
+enum dr_code restore_sample(const struct dr_prepared *p, struct dr_sample *sample,
+                            struct dr_err *err)
+{
+    const struct dr_request *r = p->request;
+    const struct restore_job *job = r->details;
+    struct restore_selection s;
+    enum dr_code rc = restore_open(job->context->queue, r, &s, err);
+    const bool is_whole = job->table == NULL && !has_condition(r);
+    const uint32_t count = rc != DR_OK ? 0 : is_whole ? dr_rows_table_count(s.rows) : 1;
+    for (uint32_t i = 0; rc == DR_OK && i < count && dr_sample_begin_table(sample, count) > 0;
+         i++) {
+        s.table = is_whole ? dr_rows_table_at(s.rows, i) : s.table;
+        rc = start_query(r, &s, err);
+        if (rc == DR_OK) {
+            rc = dr_sample_add_rows(sample, s.rows, err);
+        }
+    }
+    restore_selection_fini(&s);
+    return rc;
 }
