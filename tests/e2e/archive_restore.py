@@ -401,6 +401,20 @@ def a_family_is_copied_whole_or_one_table_of_it(db):
     assert (certificate["verified"], len(certificate["restores"]), shop.dump()) == (True, 3, shop.without(shop.gone))
 
 
+@case("postgres", long=SERVERS)
+def a_family_goes_into_another_engine(db):
+    source = new_file(db, "source")
+    source.sql("""CREATE TABLE guests (id INTEGER PRIMARY KEY, name TEXT, share REAL, photo BLOB);
+        CREATE TABLE stays (guest INTEGER REFERENCES guests (id), nights INTEGER);
+        INSERT INTO guests VALUES (1, 'a''b', 0.1, x'00ff'), (2, NULL, NULL, NULL), (3, '', 0, x'');
+        INSERT INTO stays VALUES (1, 2), (1, 2), (2, 5), (3, 1);""")
+    source.purge("guests", "id <= 2", "--with-children")
+    for _ in range(2):
+        assert restore(source, "--key", "1", "--url", db.url) == (3, 0, 0, 0)
+    assert (db.rows("guests", columns="name, share, length(photo)"), db.rows("stays")) == (["a'b\t0.1\t2"], ["1\t2"] * 2)
+    assert (roll_back(source), len(source.rows("stays"))) == ((5, 0, 0, 0), 4)
+
+
 @case("sqlite", "postgres", long=ALL)
 def a_family_survives_kills(db):
     for point in "family.changed@2", "family.committed@2", "family.committed@5":

@@ -15,7 +15,7 @@ COMMANDS = {"end-hold": ("table", "hold", "users", "--for", "0s"),
 # Once a later build has finished these, they have a manifest and can be imported.
 IMPORTED = ("0.2.0/sqlite-rows-killed", "0.2.0/sqlite-family-committed", "0.2.0/sharded-tenant-killed",
             "0.2.0/redis-keys-killed")
-RESTORED = ("0.2.0/sqlite-rows-finished", "0.2.0/sqlite-family-voided", "0.2.0/postgres-family-finished",
+RESTORED = ("0.2.0/sqlite-rows-finished", "0.2.0/sqlite-family-finished", "0.2.0/postgres-family-finished",
             "0.2.0/mariadb-rows-finished", "0.2.0/redis-keys-finished", "0.2.0/mongodb-drop-finished")
 DATES = ("timestamp", "started", "ended")
 

@@ -41,6 +41,7 @@ struct fam_sections fam_sections_parse(struct fam_db *db, const json_t *schema)
             db->rc = dr_sql_shape_parse(json_array_get(tables, fam_count(described, "entry")),
                                         db->arena, &s.shape, &db->err);
         }
+        s.shape.engine = fam_string(schema, "engine");
         if (s.shown == NULL || s.shape.schema == NULL || s.shape.table == NULL) {
             fam_fail(db, DR_CORRUPT, "a frame of the archive does not name its tables");
         }
