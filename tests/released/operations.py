@@ -141,7 +141,7 @@ def restore(drover, store, case, expected):
 
 
 def check(new_drover, store, name, case):
-    more = ("run import rollback",) * (name in IMPORTED) + ("run restore rollback",) * (name in RESTORED)
+    more = ("run import rollback",) * (name in IMPORTED) + ("restore rollback",) * (name in RESTORED)
     for future in case.futures + more:
         drover = new_drover()
         unpack(drover, store, name)
