@@ -87,7 +87,7 @@ static enum dr_code audit_destination(struct dr_call *c, const struct dr_request
     (void)snprintf(line, sizeof line,
                    "asked for %s of %s, which writes rows to another store or table", r->kind->name,
                    dr_request_target(r));
-    return dr_api_audit(c, 0, line, err);
+    return dr_api_audit(c, r->source_op, line, err);
 }
 
 enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struct dr_err *err)
@@ -253,7 +253,7 @@ static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
                    json_array_size(json_object_get(sample, "rows")), p->request->kind->name,
                    dr_request_target(p->request));
     dr_json_put(&c->reply, "sample", sample);
-    return c->reply == NULL ? dr_fail_nomem(err) : dr_api_audit(c, 0, line, err);
+    return c->reply == NULL ? dr_fail_nomem(err) : dr_api_audit(c, p->request->source_op, line, err);
 }
 
 static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,

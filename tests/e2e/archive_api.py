@@ -133,6 +133,7 @@ def test_only_the_role_rows_reads_rows(folder):
                    "putting a row back where it was needs no more than operate")
     lines = audit(folder)
     check.that(any(line[:2] == (1, "api:rows") and "users" in line[2] for line in lines), "the audit names who and what")
+    check.that(any(line[:2] == (1, "api:operate-rows") for line in lines), "a restore elsewhere is in the audit of its source")
     check.that(SECRET not in str(lines) + (folder.path / "serve.log").read_text(), "no value is in the audit or the log")
 
 
@@ -278,6 +279,20 @@ def test_format_1_says_what_is_missing(folder):
         with client.begin_export({"table": archive["tables"][0]["table"]}) as response:
             check.that("no_types" in response.headers["Drover-Gaps"], "the header")
             check.same(response.read().count(b"\n"), archive["tables"][0]["rows"], "the rows")
+
+
+def test_commands_with_a_server_never_read_the_local_folder(folder):
+    purge_users(folder)
+    elsewhere = Folder(folder.program, folder.path / "elsewhere")
+    purge(elsewhere, "visits", "id < 5")
+    with serving(folder) as client:
+        server = ["--server", f"http://127.0.0.1:{client.port}", "--yes"]
+        for words in (["show", "1"], ["export", "1"], ["find", "--key", "1"], ["import"]):
+            done = elsewhere.run("archive", *words, *server)
+            check.same((done.returncode, done.stdout), (2, ""), f"archive {words}")
+        done = elsewhere.run("restore", "1", "--key", "2", *server, env={"DROVER_TOKEN": "operate=0123456789abcdef"})
+        check.same((done.returncode, sql(folder, "SELECT * FROM users WHERE id > 0")), (0, USERS[1:2]), "restored at the daemon")
+    check.same(sql(elsewhere, "SELECT min(id) FROM visits"), [(5,)], "and not here")
 
 
 def test_a_sample_shows_selected_rows_and_changes_nothing(folder):

@@ -4,9 +4,10 @@
 import {get, may, postText, session} from './api.js';
 import {VERBATIM, button, card, field, form, h} from './dom.js';
 import {askForDownload} from './download.js';
-import {badge, count, when} from './format.js';
+import {badge, count, counted, when} from './format.js';
 import {jobForm} from './job.js';
 import {operationHeading} from './operation.js';
+import {isRestore} from './outcome.js';
 import {gapNotes, rowGrid} from './rows.js';
 
 const PAGE_ROWS = 25;
@@ -15,11 +16,12 @@ let handedOver; // the row that a search of all archives leads to
 /** The filter is sent as typed, since JavaScript would round large numbers. */
 function selectionOf(table, keys, filter) {
   let words = `all rows of ${table}`;
-  if (keys.length > 0) words = `the ${keys.length > 1 ? `${keys.length} rows` : 'row'} of ${table} with the key ${keys.join('; ')}`;
+  if (keys.length === 1) words = `the row of ${table} with the key ${keys[0]}`;
+  if (keys.length > 1) words = `the ${count(keys.length)} selected rows of ${table}`;
   if (filter) words += ` where ${filter}`;
   const text = more => JSON.stringify({table, keys: keys.length > 0 ? keys : undefined, ...more})
     .replace(/}$/, () => (filter ? `,"filter":${filter}}` : '}'));
-  return {words, text, isNarrowed: keys.length > 0 || filter !== ''};
+  return {keys, words, text, isNarrowed: keys.length > 0 || filter !== ''};
 }
 
 function checkedFilter(text) {
@@ -78,7 +80,7 @@ function rowsPanel(id, table, knownGaps) {
     const turn = ++latest;
     restore.replaceChildren();
     const content = await load();
-    if (turn === latest) result.replaceChildren(h('div', content));
+    if (turn === latest) result.replaceChildren(h('div.result', content));
   }
 
   function tickBox(row) {
@@ -96,7 +98,9 @@ function rowsPanel(id, table, knownGaps) {
     const {after, first} = trail.at(-1);
     const {rows, next, gaps} = await postText(`operations/${id}/archive/rows`, searched.text({limit: PAGE_ROWS, cells: true, after}));
     const notes = gapNotes(gaps.filter(gap => !knownGaps.some(({code}) => code === gap.code)));
-    const chosen = () => (ticked.size > 0 ? selectionOf(table.table, [...ticked], '') : searched);
+    // A restore takes keys or a filter. A row that was found by both is chosen by its key.
+    const byKeys = keys => keys.length > 0 && selectionOf(table.table, keys, '');
+    const chosen = () => byKeys([...ticked]) || byKeys(searched.keys) || searched;
     const isDamaged = [...knownGaps, ...gaps].some(({code}) => code === 'damaged');
     const turnButton = (label, newTrail, disabled) => button(label, async () => {
       await show(() => loadPage(searched, newTrail));
@@ -110,14 +114,17 @@ function rowsPanel(id, table, knownGaps) {
     if (rows.length === 0 && trail.length === 1) {
       return [notes, h('p.empty', {role: 'status'}, searched.isNarrowed ? 'No row matches.' : 'This table has no archived rows.')];
     }
-    return [notes, rowGrid(table, rows, ['Select'], tickBox),
-      h('p.muted', {role: 'status'}, rows.length > 0 ? `Rows ${count(first)} to ${count(first + rows.length - 1)}` : 'No more rows',
-        !searched.isNarrowed && ` of ${count(table.rows)}`, h('span.ticked', tickedText())),
-      h('div.buttons',
+    return [notes,
+      h('div.heading',
+        h('span.muted', {role: 'status'}, rows.length > 0 ? `Rows ${count(first)} to ${count(first + rows.length - 1)}` : 'No more rows',
+          !searched.isNarrowed && ` of ${count(table.rows)}`, h('span.ticked', tickedText())),
+        h('div.buttons',
+          button('Download', () => askForDownload(id, table, chosen(), isDamaged)),
+          may('operate') && button('Restore these rows', openRestore, {class: 'primary'}))),
+      rowGrid(table, rows, [''], tickBox),
+      (next || trail.length > 1) && h('div.buttons',
         turnButton('Previous', trail.slice(0, -1), trail.length === 1),
-        turnButton('Next', [...trail, {after: next, first: first + rows.length}], !next),
-        button('Download', () => askForDownload(id, table, chosen(), isDamaged)),
-        may('operate') && button('Restore these rows', openRestore, {class: 'primary'}))];
+        turnButton('Next', [...trail, {after: next, first: first + rows.length}], !next))];
   }
 
   function search({submitter}) {
@@ -131,10 +138,10 @@ function rowsPanel(id, table, knownGaps) {
     });
   }
 
-  const keyHelp = table.key.length > 1 ? `${table.key.join(', ')}, with commas between the values` : table.key[0];
+  const keyHelp = table.key.length > 1 ? `${table.key.join(', ')}, with commas between the values` : table.key[0] && `A value of ${table.key[0]}`;
   const searchForm = form(
     h('div.fields', field('Key', key, keyHelp ?? 'This table has no key'),
-      field('Filter', filter, 'JSON, such as {"status": "closed", "id": {"lt": 100}}')),
+      field('Filter', filter, 'JSON, such as {"id": {"lt": 100}}')),
     [h('button', 'Search'), h('button', {name: 'all'}, 'Search all archives')], search);
   searchForm.onsubmit(new Event('submit'));
   return [card(table.table, searchForm, result), restore];
@@ -142,7 +149,7 @@ function rowsPanel(id, table, knownGaps) {
 
 function tablesCard(id, tables, chosen) {
   const link = ({table, rows}) => h('a.button', {href: `#/operations/${id}/archive?${new URLSearchParams({table})}`,
-    'aria-current': table === chosen.table && 'true'}, h('bdi', table), h('small', `${count(rows)} ${rows === 1 ? 'row' : 'rows'}`));
+    'aria-current': table === chosen.table && 'true'}, h('bdi', table), h('small', counted(rows, 'row')));
   return card('Tables', h('div.chips.tables', tables.map(link)));
 }
 
@@ -153,6 +160,10 @@ const roleNotice = () => (session.name === 'api:loopback'
   : notice('no-role', 'Reading rows needs a token with the role ', h('code', `${session.role}+rows`), '.'));
 
 async function archiveOf(op, query) {
+  if (isRestore(op)) {
+    const source = op.selection.operation;
+    return notice('restore', 'A restore has no archive of its own. It reads ', h('a', {href: `#/operations/${source}/archive`}, `that of operation ${source}`), '.');
+  }
   if (op.irreversible) return notice('irreversible', 'This operation is irreversible, so nothing was archived.');
   if (op.archive_expired) return notice('expired', 'The archive has expired and is gone.');
   const {tables, gaps, refusal} = await get(`operations/${op.id}/archive`).catch(error => ({refusal: error}));

@@ -4,6 +4,7 @@ import {session} from './api.js';
 import {h} from './dom.js';
 
 export const count = new Intl.NumberFormat('en', {maximumFractionDigits: 0}).format;
+export const counted = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
 export const rough = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3}).format;
 const clock = new Intl.DateTimeFormat('en-GB', {dateStyle: 'medium', timeStyle: 'short'});
 export const when = time => time && clock.format(new Date(time));

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// What an operation selected, and what became of its items in a rollback.
+// What an operation selected, and what became of its items in a rollback or a restore.
 import {get, may} from './api.js';
 import {card, errorNote, facts, figure, h, table} from './dom.js';
 import {badge, count, title} from './format.js';
 
 const LINES_SHOWN = 20;
 
+export const isRestore = ({kind}) => kind === 'archive.restore';
 export const notRestored = ({items}) => items.conflicts + items.misfits + items.damaged;
 
 const valueText = value => h('code', typeof value === 'string' ? value : JSON.stringify(value));
@@ -29,14 +30,14 @@ export const notRestoredTable = lines => table(['Table', 'Key', 'Fate', 'Reason'
 ]));
 
 export function rollbackCounts(op) {
-  const {undone, misfits, damaged} = op.items;
-  return op.wish === 'rollback' && !op.atomic && card('Rollback',
+  const {done, undone, misfits, damaged} = op.items;
+  return (isRestore(op) || (op.wish === 'rollback' && !op.atomic)) && card(isRestore(op) ? 'Restore' : 'Rollback',
     h('div.figures',
-      figure('Restored', count(undone), 'read back equal'),
+      figure('Restored', count(isRestore(op) ? done : undone), 'read back equal'),
       troubleFigures(op.items)),
     op.ended_at && misfits + damaged > 0 && h('p.note.bad', op.archive_expired
       ? 'Not everything is back, and the archive has expired.'
-      : 'Not everything is back. Remove the cause, then roll back again.'));
+      : `Not everything is back. Remove the cause, then ${isRestore(op) ? 'restore' : 'roll back'} again.`));
 }
 
 // The list holds keys, which a reader may not see.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the summary of a plan.
 import {facts, figure, h, table} from './dom.js';
-import {capital, count, wordsOf} from './format.js';
-import {notRestoredTable, troubleFigures} from './outcome.js';
+import {capital, count, counted, wordsOf} from './format.js';
+import {isRestore, notRestoredTable, troubleFigures} from './outcome.js';
 
 export const scopeFacts = plan => facts((plan?.scope ?? []).map(
   ({label, text}) => [capital(label), label === 'warning' ? h('strong.warn', text) : text]));
@@ -11,9 +11,10 @@ export function planSentence(plan) {
   const {does, items} = wordsOf(plan);
   const what = plan.estimated ? `${does} about ${count(plan.estimated)} ${items} of` : `is ${plan.kind} of`;
   return [
-    h('p', `This ${what} `, h('strong', plan.target), ` in ${count(plan.steps)} steps.`),
+    h('p', `This ${what} `, h('strong', plan.target), ` in ${counted(plan.steps, 'step')}.`),
     plan.irreversible && h('p.note.bad', 'Nothing is archived. This cannot be rolled back.'),
-    !plan.irreversible && plan.no_return > 0 && h('p.note.warn', `Step ${plan.no_return} of the plan cannot be undone.`),
+    !plan.irreversible && plan.no_return > 0 && h('p.note.warn',
+      isRestore(plan) ? 'A restore cannot be rolled back.' : `Step ${plan.no_return} of the plan cannot be undone.`),
   ];
 }
 

@@ -26,7 +26,7 @@ export function rowGrid(table, rows, leadHeads = [], lead = () => []) {
     row.cells.map(text => h('td', cell(text))));
   return h('div.rows', {tabindex: 0, role: 'region', 'aria-label': `Rows of ${table.table}`},
     h('table',
-      h('thead', h('tr', leadHeads.map(name => h('th', {scope: 'col'}, name)), h('td'), table.columns.map(head))),
+      h('thead', h('tr', leadHeads.map(name => h(name ? 'th' : 'td', name)), h('td'), table.columns.map(head))),
       h('tbody', rows.map(line))));
 }
 

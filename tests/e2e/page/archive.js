@@ -28,6 +28,8 @@ purge('orders', 'id = 400', '--irreversible');
 purge('orders', 'id = 401');
 drover('archive', 'expire', '4');
 purge('events', "day < 'day 4'", '--batch-max', '200');
+fs.writeFileSync(`${top}/job.json`, JSON.stringify({kind: 'sql.purge', store, table: 'orders', where: 'id = 399'}));
+drover('plan', `${top}/job.json`, '--save');
 const ROLES = ['admin', 'rows', 'operate+rows'];
 fs.writeFileSync(`${top}/tokens`, ROLES.map(role => `${role}:${role.replace('+', '-')}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
 let daemon = await startDaemon(0, '--no-catalog', '--tokens', `${top}/tokens`);
@@ -162,18 +164,34 @@ await travel({
     assert.equal(sql('app.db', 'SELECT group_concat(id) FROM users WHERE id <= 60'), '9,42');
     assert.equal(sql('app.db', 'SELECT group_concat(id) FROM orders WHERE user_id <= 60'), '18,19,84,85');
     await checkLayout('restore');
+    await page.getByRole('link', {name: 'Archive'}).click();
+    await page.locator('[data-state=restore] a').click();
+    await columnIs(3, range(1, 25));
   },
 
   async 'a row with a key of two columns goes into another table'() {
     await visit('operations/5/archive');
     await see('day, n');
-    await search('day 12,3');
+    await search('day 12,3', '{"n": 3}');
     await columnIs(4, [3]);
-    await page.getByLabel('Select row').check();
     await press('Restore these rows');
     await enter('Into table', 'events_back');
     await confirmRestore();
     assert.equal(sql('app.db', 'SELECT day, n FROM events_back'), 'day 12|3');
+  },
+
+  async 'a row whose key is taken is listed before and after its restore'() {
+    sql('app.db', "INSERT INTO users(id, name) VALUES (11, 'Somebody else')");
+    await visit('operations/1/archive');
+    await see('A value of id');
+    await search('11');
+    await columnIs(3, [11]);
+    await press('Restore these rows');
+    await press('Show the plan');
+    await see(/^Conflict$/, 'table.stacked');
+    await confirmRestore();
+    await see(/^Conflict$/, 'table.stacked');
+    assert.equal(sql('app.db', 'SELECT name FROM users WHERE id = 11'), 'Somebody else');
   },
 
   async 'a plan shows some of its rows'() {
@@ -187,8 +205,8 @@ await travel({
     await checkLayout('sample');
   },
 
-  async 'an archive that is gone or damaged says so, and half a file is not saved'() {
-    for (const [id, state] of [[3, 'irreversible'], [4, 'expired']]) {
+  async 'an archive that is gone, empty or damaged says so, and half a file is not saved'() {
+    for (const [id, state] of [[3, 'irreversible'], [4, 'expired'], [6, 'empty']]) {
       await visit(`operations/${id}/archive`);
       await stateShown(state);
     }
