@@ -65,7 +65,8 @@ WITH_LONG_FORM = {"test_cluster", "test_export",
                   "test_table_life", "test_table_manticore", "test_week", "test_export_readers"}
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
-ON_INSTALLED = re.compile("crash|test_(import|table|sql|restore|rollback_model|mongodb|redis|tokenserver|week)")
+ON_INSTALLED = re.compile("crash|test_(archive$|import|table|sql|released|restore|rollback|mongodb|passwords|redis|"
+                          "tokenserver|week)")
 INSTALLED = "build/test/as-installed"
 
 

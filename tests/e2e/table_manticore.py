@@ -33,6 +33,8 @@ LONG = {f"{name} rf {rf}" for name, rfs in {
     "a node killed in a rollback": (1,), "give up a dead node": (3,)}.items() for rf in rfs} | {"long join"}
 LONG |= {"make rf 1", "make rf 2", "rehearse rf 3", "drop and undo rf 1",
          "drover killed rf 1", "the new node killed rf 1", "remove a node rf 2", *table_manticore_care.LONG}
+# Other cases take the same path: "stop --now" is a rollback, and a pause does not depend on the store.
+LONG |= {"stop --now rf 2", "pause and resume rf 2"}
 # These need the hooks or the statement log of the stand-in.
 STANDIN_ONLY = ("a creation that fails", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
                 "source lost", "node still catching up", *table_manticore_transfer.STANDIN_ONLY)

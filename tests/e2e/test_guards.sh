@@ -29,6 +29,9 @@ expect 0 "a plan of the drop" 'shard-range' -- "$drover" plan "$top/drop"
 expect_json 0 "the dry run of run" '.estimated == 2000 and (.step_list | length) > 0' -- "$drover" run "$top/drop" --dry-run
 truth "a dry run makes no data folder" [ ! -e "$DROVER_DATA" ]
 same "a dry run touches nothing" "$(sums '%')" "$before"
+cd "$top" || exit 1
+expect 0 "a job without a data folder's name" -- env -u DROVER_DATA "$drover" plan "$top/drop" --save
+truth "a build that is not installed uses ./drover-data" [ -e drover-data/queue.db ]
 sqlite3 "$top/cluster/s1.db" 'CREATE TABLE log(x); CREATE TRIGGER t AFTER DELETE ON "acme.orders" BEGIN INSERT INTO log VALUES(old.id); END'
 expect 3 "a table with triggers" 'trigger' -- "$drover" run "$top/drop" --yes
 finish

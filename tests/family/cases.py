@@ -38,9 +38,16 @@ def interrupt(site, *options):
     site.purge(*options, code=KILLED, DROVER_FAULT="family.changed=kill")
 
 
-@case("sqlite", "mariadb", "mysql", "pgbouncer-session", long=ALL + POOLS)
+# Without --long, SQLite takes every schema and the servers share them.
+SCHEMAS_OF = {"mariadb": ("zabbix", "woocommerce", "cycle"), "mysql": ("magento", "cycle"),
+              "pgbouncer-session": ("airflow", "odoo", "cycle")}
+
+
+@case("sqlite", *SCHEMAS_OF, long=ALL + POOLS)
 def test_schemas_end_as_after_plain_sql_and_come_back(site):
     for name, batch in dict(zabbix=50, woocommerce=9, magento=500, airflow=7, odoo=12, cycle=3).items():
+        if not IS_LONG and name not in SCHEMAS_OF.get(site.kind, [name]):
+            continue
         site.reset()
         schema = Schema(name).load(site)
         if IS_LONG:
@@ -84,7 +91,7 @@ def test_drawn_schemas_end_as_worked_out_and_come_back(site):
             raise AssertionError(f"SEED={seed}") from error
 
 
-@case("sqlite", *INNODB, *POOLS, long=ALL)
+@case("sqlite", "mariadb", "pgbouncer-transaction", long=ALL + POOLS)
 def test_kills_at_fault_points_change_nothing(site):
     schema = Schema("cycle").load(site)
     options = [*schema.options, "--batch-max", "40"]
@@ -121,7 +128,7 @@ def test_a_row_written_again_after_a_crash_costs_no_others(site):
     roll_back(site, before)
 
 
-@case(*SERVERS)
+@case("mariadb", "postgres", long=SERVERS)
 def test_a_lost_commit_is_counted_once(site):
     schema = Schema("cycle").load(site)
     proxy = TcpProxy(site.server.port)
@@ -213,7 +220,7 @@ def test_a_new_user_does_not_inherit_in_a_rollback(site):
     assert '{"id":3}' in site.drover("report", "1")
 
 
-@case(*SERVERS)
+@case("mariadb", "postgres", long=SERVERS)
 def test_a_ring_with_a_conflict_does_not_cost_the_others(site):
     site.sql("CREATE TABLE teams (id int PRIMARY KEY); INSERT INTO teams VALUES (1), (2);"
              "CREATE TABLE users (id int PRIMARY KEY, has_left int, mail int UNIQUE, team int REFERENCES teams (id), "
@@ -226,7 +233,7 @@ def test_a_ring_with_a_conflict_does_not_cost_the_others(site):
     same((site.numbers("SELECT id FROM users"), site.counts()), ([3, 4, 7], (2, 2, 2, 0)))
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def test_a_tenant_goes_and_others_stay(site):
     site.sql("CREATE TABLE projects (id int PRIMARY KEY, account int); CREATE TABLE audit (account int);"
              "CREATE TABLE tasks (id int PRIMARY KEY, account int, p int REFERENCES projects (id));"
@@ -259,7 +266,7 @@ def test_a_live_application_loses_nothing(site):
     same(site.numbers("SELECT id FROM items WHERE note = 'new'"), application.orders)
 
 
-@case(*SERVERS)
+@case("mariadb", "postgres", long=SERVERS)
 def test_a_locked_family_does_not_hold_up_the_others(site):
     create_shop(site, 200)
     other = site.connect()

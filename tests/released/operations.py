@@ -159,6 +159,7 @@ def check(new_drover, store, name, case):
             same_or_more("finished", progress(drover, op), expected["finished"])
         if "import" in future:
             backup = lose(drover.folder / "drover-data")
+            drover.make_data_folder()
             for result in "imported", "known":
                 same(result, drover.json("archive", "import", backup)[result], 1)
         if "restore" in future:

@@ -70,7 +70,12 @@ class Drover:
         self.folder = pathlib.Path(tempfile.mkdtemp(dir=top))
         self.folder = self.folder.rename(str(self.folder.resolve()).ljust(FOLDER_BYTES, "_"))
         self.env = {k: v for k, v in os.environ.items() if not k.startswith(("DROVER_", "SYNC_", "PYTHON_LOG"))}
-        self.env["MONGOC_DISABLE_SHM"] = "1"
+        self.env |= {"MONGOC_DISABLE_SHM": "1", "XDG_STATE_HOME": str(self.folder)}
+        self.make_data_folder()
+
+    def make_data_folder(self):
+        """An installed program uses ./drover-data only if that exists."""
+        (self.folder / "drover-data").mkdir(mode=0o700)
 
     def run(self, *words, code=0, mentions="", **env):
         """Checks the exit code, and that the output has the name or value `mentions`. Returns standard output."""
