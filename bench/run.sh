@@ -31,6 +31,8 @@ bench/bench_sql.sh build/bench "$dir/sql" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_
 python3 bench/bench_sql_rollback.py build/bench/drover "$dir/sql" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_export.py build/bench/drover "$dir/sql" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_sql_move.py build/bench/drover "$dir/sql" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
+echo "== finding an archived row"
+python3 bench/bench_archive_find.py build/bench/drover "$dir" "${BENCH_ARCHIVED_ROWS:-10000000}" 3
 echo "== moving a shard"
 bench/bench_shard_move.sh build/bench "$dir/shard" "${BENCH_SHARD_ROWS:-1000000}" "${BENCH_SHARD_ROUNDS:-3}"
 echo "== sharded tables"

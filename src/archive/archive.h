@@ -93,6 +93,7 @@ struct dr_archive_frame {
     uint64_t count;         /* items; 0 if that was lost with the frame */
     uint64_t deleted;       /* items that are certain to be deleted, */
     uint64_t stayed;        /* and to have stayed; known of a damaged frame too */
+    bool has_returned;      /* a probable note follows the certain one: its items were seen again */
     bool is_damaged;        /* as far as is known: reading may find more */
 };
 struct dr_archive_summary {

@@ -97,6 +97,7 @@ static enum dr_code take_note(struct walk *w, uint64_t at, const struct archive_
     if (e->frame.count == 0) {
         e->frame.count = record->count;
     }
+    e->frame.has_returned = e->is_note_certain && record->type == ARCHIVE_GUESSES;
     if (record->type == ARCHIVE_OUTCOMES) {
         e->is_note_certain = true;
         count_outcomes(&e->frame, archive_record_payload(record, whole), record->payload_bytes);

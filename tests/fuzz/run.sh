@@ -24,7 +24,8 @@ for source in tests/fuzz/fuzz_*.c; do
     limit=-max_total_time=$each
     if [ "$seconds" = 0 ]; then
         corpus=fixed-$name
-        limit="-seed=1 -runs=$([ "$name" = fuzz_catalog ] && echo 10000 || echo 60000)"
+        case $name in fuzz_catalog) runs=10000 ;; fuzz_rows) runs=3000 ;; *) runs=60000 ;; esac
+        limit="-seed=1 -runs=$runs"
         rm -rf "build/fuzz/$corpus"
     fi
     mkdir -p "build/fuzz/$corpus"

@@ -241,6 +241,19 @@ static void a_delete_that_may_have_landed_late_is_flagged(void **state)
     assert_string_equal(all(), "1? 2");
 }
 
+static void rows_that_were_put_back_and_deleted_again_come_once(void **state)
+{
+    (void)state;
+    put(KEYLESS, "[[7,1],[7],[8]]", "D");
+    put(KEYLESS, "[[7]]", "D");
+    dr_archive_note_all(writer, 0, DR_ARCHIVE_PROBABLE, DR_ARCHIVE_STAYED);
+    dr_archive_note_all(writer, 1, DR_ARCHIVE_PROBABLE, DR_ARCHIVE_STAYED);
+    put(KEYLESS, "[[7],[7],[7]]", "D");
+    open_rows();
+    assert_string_equal(all(), "8 7 7 7");
+    assert_int_equal(count("t"), 4);
+}
+
 static void a_reader_keeps_the_frames_that_it_found(void **state)
 {
     (void)state;
@@ -661,6 +674,7 @@ int main(void)
         ON_ROWS(a_row_that_was_archived_again_comes_once),
         ON_ROWS(twins_in_doubt_are_counted_by_what_the_table_had_next),
         ON_ROWS(a_delete_that_may_have_landed_late_is_flagged),
+        ON_ROWS(rows_that_were_put_back_and_deleted_again_come_once),
         ON_ROWS(a_reader_keeps_the_frames_that_it_found),
         ON_ROWS(a_position_continues_a_selection),
         ON_ROWS(a_purge_with_children_gives_its_last_run_by_table),

@@ -77,6 +77,7 @@ static enum dr_code begin_frame(const struct dr_rows *r, struct rows_cursor *c, 
     c->count = 0;
     c->run_count = 0;
     c->archived_at = 0;
+    c->has_returned = has_frame(c, n) && dr_archive_frame_at(c->reader, n).has_returned;
     return r->is_stop_asked != NULL && atomic_load(r->is_stop_asked)
                ? dr_fail(err, DR_STOPPED, "reading the archive was stopped")
                : DR_OK;

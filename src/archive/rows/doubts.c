@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides about items whose outcome nobody saw. One that a later frame has again was not deleted
  * by its own frame. Of identical rows without a key, a frame has deleted as many as the table had
- * fewer at the next frame with that row.
+ * fewer at the next frame with that row. Items that were put back, and deleted again, count the
+ * last time.
  *
  * One pass over the later frames settles all doubts in a window of frames. Runs on the reader's
  * thread. */
@@ -25,6 +26,9 @@ struct rows_doubt {
 enum rows_fate rows_fate_of(const struct dr_rows *r, const struct rows_cursor *c,
                             const struct dr_archive_item *item)
 {
+    if (item->outcome == DR_ARCHIVE_DELETED && c->has_returned) {
+        return c->contents.is_family ? ROWS_STAYED : ROWS_IN_DOUBT;
+    }
     if (item->outcome == DR_ARCHIVE_DELETED || r->given_schema != NULL) {
         return ROWS_DELETED;
     }
@@ -239,7 +243,8 @@ static void mark_items(struct dr_rows *r, bool *is_hidden_out, bool is_first_rou
             is_hidden_out[k] = false;
             if (doubt != NULL && doubt->frame == frame) {
                 doubt->given = is_first_round ? 0 : doubt->given + 1;
-                is_hidden_out[k] = doubt->given > count_deleted(doubt);
+                is_hidden_out[k] =
+                    c->has_returned ? doubt->next_frame != 0 : doubt->given > count_deleted(doubt);
             }
         }
     }

@@ -85,7 +85,7 @@ static bool is_countable(const struct rows_cursor *c, const struct dr_archive_fr
     for (size_t i = 0; i < c->run_count; i++) {
         rows += c->run[i].form == NULL ? 0 : c->run[i].count;
     }
-    return frame->deleted + frame->stayed == frame->count &&
+    return frame->deleted + frame->stayed == frame->count && !frame->has_returned &&
            (c->run_count == 1 || frame->deleted == rows);
 }
 

@@ -256,6 +256,7 @@ struct rows_cursor { /* zeroed it is closed */
     uint64_t count;
     const char *schema;
     dr_wall_ms archived_at;
+    bool has_returned;
     /* With known forms and true counts. */
     struct rows_run *run;
     size_t run_count, run_room;

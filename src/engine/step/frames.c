@@ -140,6 +140,9 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
     }
     if (run->writer != NULL && frame.deleted + frame.stayed == 0) {
         dr_step_note_frame(run, n, DR_ARCHIVE_PROBABLE, tally.absent);
+    } else if (run->writer != NULL && 2 * tally.absent < batch->count) {
+        /* Most items are back, so readers must expect them again. The outcomes stay as they are. */
+        dr_archive_note_all(run->writer, n, DR_ARCHIVE_PROBABLE, DR_ARCHIVE_STAYED);
     }
     m->done += tally.absent;
     m->archive_frames = n + 1;

@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An archive gives the rows that are missing from the database, each once: after kills, rollbacks, and in format 1."""
+import base64
+import collections
+import itertools
+import json
+import pathlib
+import subprocess
+import sys
+import zlib
+
+from sql_site import DROVER, KILLED, SUPPORT, open_site
+from sql_cases import ALL, IS_LONG, case, run_cases
+
+PUT = ("archive.put.half", "archive.put.synced")
+PLAIN = (*PUT, "erase.before", "erase.after", *(("erase.archived", "worker.saved") if IS_LONG else ()))
+FAMILY = (*PUT, "family.changed", "family.committed")
+RECORDED = SUPPORT.parent / "released" / "0.2.0" / "folders"
+numbers = itertools.count()
+
+
+def show(archive, *options, data="none"):
+    command = [DROVER, "--data", data, "--json", "archive", "show", str(archive), "--limit", "0", *options]
+    run = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert run.stdout.startswith("{"), run.stderr
+    return json.loads(run.stdout)
+
+
+def tally(rows):
+    return collections.Counter((row["table"], str(row["row"]["id"])) for row in rows)
+
+
+def contents(db, tables):
+    return collections.Counter((table, line) for table in tables for line in db.rows(table, columns="id"))
+
+
+def assert_exact(db, tables, before):
+    shown, missing = show(1, data=db.data), before - contents(db, tables)
+    assert missing and tally(shown["rows"]) == missing, (tally(shown["rows"]) - missing, missing - tally(shown["rows"]))
+    assert sum(table["rows"] for table in shown["tables"]) == missing.total()
+    assert shown["gaps"] == [], shown["gaps"]
+
+
+def assert_only_uncertain_rows_may_be_there(db, tables, before):
+    rows, missing = show(1, data=db.data)["rows"], before - contents(db, tables)
+    assert tally(row for row in rows if not row["uncertain"]) <= missing <= tally(rows)
+
+
+def make_keyed(db):
+    name = f"keyed{next(numbers)}"
+    db.fill(name, "id int PRIMARY KEY, due int", "n, n % 4", rows=40)
+    return [name], ()
+
+
+def make_twins(db):
+    name = f"twins{next(numbers)}"
+    db.fill(name, "id int, due int", "n % 4, n % 4", rows=40)
+    return [name], ("--allow-no-key",)
+
+
+def make_family(db):
+    users, visits = f"users{next(numbers)}", f"visits{next(numbers)}"
+    db.fill(users, "id int PRIMARY KEY, due int", "n, n % 4", rows=40)
+    db.fill(visits, f"id int, FOREIGN KEY (id) REFERENCES {users} (id)", "n % 20 + 1", rows=60)
+    return [users, visits], ("--with-children",)
+
+
+def kill_twice(db, make, points):
+    for point in points:
+        tables, options = make(db)
+        before = contents(db, tables)
+        db.purge(tables[0], "due > 0", *options, "--batch-min", "1", batch=4, fault=f"{point}@3=kill", code=KILLED)
+        assert_only_uncertain_rows_may_be_there(db, tables, before)
+        db.drover("run", "1", "--yes", fault=f"{point}@2=kill", code=KILLED)
+        assert_only_uncertain_rows_may_be_there(db, tables, before)
+        db.drover("run", "1", "--yes")
+        assert_exact(db, tables, before)
+
+
+@case("sqlite", "postgres", long=ALL)
+def killed_purges_give_each_row_once(db):
+    kill_twice(db, make_keyed, PLAIN)
+
+
+@case("sqlite", long=ALL)
+def killed_purges_give_each_twin_once(db):
+    kill_twice(db, make_twins, PLAIN)
+
+
+@case("sqlite", long=ALL)
+def killed_purges_with_children_give_each_row_once(db):
+    kill_twice(db, make_family, FAMILY)
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_purge_that_was_undone_and_run_again_gives_each_row_once(db):
+    for make in make_keyed, make_twins, make_family:
+        tables, options = make(db)
+        before = contents(db, tables)
+        db.purge(tables[0], "due > 0", *options, "--batch-min", "1", batch=7)
+        db.drover("rollback", "1", "--yes", "--to", "0", code=6)
+        assert contents(db, tables) == before
+        db.drover("resume", "1")
+        db.drover("run", "1", "--yes")
+        assert_exact(db, tables, before)
+        deleted = tally(show(1, data=db.data)["rows"])
+        db.drover("rollback", "1", "--yes")
+        assert contents(db, tables) == before
+        assert tally(show(1, data=db.data)["rows"]) == deleted
+
+
+def unpack(db, name):
+    """Only the segments of a folder that 0.2.0 has left."""
+    folder = pathlib.Path(db.folder).parent / name
+    for section in (RECORDED / f"{name}.txt").read_text().split("\n== ")[1:]:
+        title, _, body = section.partition("\n")
+        if title.startswith("binary") and title.endswith(".dra"):
+            folder.mkdir(exist_ok=True)
+            (folder / title.rpartition("/")[2]).write_bytes(zlib.decompress(base64.b64decode(body)))
+    return folder
+
+
+def codes(shown):
+    return {gap["code"] for gap in shown["gaps"]} - {"no_manifest"}
+
+
+@case("sqlite")
+def format_1_gives_what_it_has(db):
+    for engine in "postgres", "mariadb":
+        folder = unpack(db, f"{engine}-rows-finished")
+        assert len(show(folder)["rows"]) == 8 and codes(show(folder)) == {"no_outcomes", "no_types"}
+        assert [row["row"]["note"] for row in show(folder, "--key", "0")["rows"]] == ["it's 0"]
+        assert len(show(folder, "--filter", '{"id": {"lt": 1}, "seen": {"ge": "2020-01-31"}}')["rows"]) == 1
+    nameless = show(unpack(db, "sqlite-rows-finished"), "--filter", '{"column_1": 0}')
+    assert [row["row"]["column_3"] for row in nameless["rows"]] == ["it's 0"] and "no_names" in codes(nameless)
+    for name, users in ("finished", 4), ("committed", 2), ("voided", 2):
+        tables = show(unpack(db, f"postgres-family-{name}"))["tables"]
+        assert (tables[0]["table"], tables[0]["root"], tables[0]["rows"]) == ("users", True, users), (name, tables)
+
+
+if __name__ == "__main__":
+    sys.exit(run_cases(open_site))
