@@ -7,6 +7,7 @@
 
 static inline void dr_put_le(uint8_t *at, uint64_t value, unsigned bytes)
 {
+#pragma GCC unroll 8 /* so that it becomes one instruction */
     for (unsigned i = 0; i < bytes; i++) {
         at[i] = (uint8_t)(value >> (8 * i));
     }
@@ -15,6 +16,7 @@ static inline void dr_put_le(uint8_t *at, uint64_t value, unsigned bytes)
 static inline uint64_t dr_get_le(const uint8_t *at, unsigned bytes)
 {
     uint64_t value = 0;
+#pragma GCC unroll 8 /* so that it becomes one instruction */
     for (unsigned i = 0; i < bytes; i++) {
         value |= (uint64_t)at[i] << (8 * i);
     }

@@ -344,6 +344,17 @@ static void a_changed_table_has_every_column(void **state)
     assert_string_equal(with_key("2"), "2");
 }
 
+static void rows_from_before_a_key_was_added_are_found_by_it(void **state)
+{
+    (void)state;
+    put(KEYLESS, "[[1]]", "D");
+    put(KEYED, "[[2]]", "D");
+    open_rows();
+    assert_string_equal(with_key("1"), "1");
+    assert_string_equal(where("{'id':1}"), "1");
+    assert_int_equal(table("t")->shape.key.count, 0);
+}
+
 static void one_name_in_two_schemas_is_two_tables(void **state)
 {
     const struct dr_archived_table *found = NULL;
@@ -679,6 +690,7 @@ int main(void)
         ON_ROWS(a_position_continues_a_selection),
         ON_ROWS(a_purge_with_children_gives_its_last_run_by_table),
         ON_ROWS(a_changed_table_has_every_column),
+        ON_ROWS(rows_from_before_a_key_was_added_are_found_by_it),
         ON_ROWS(one_name_in_two_schemas_is_two_tables),
         ON_ROWS(values_are_compared_as_their_column_types),
         ON_ROWS(the_key_of_a_row_finds_that_row),

@@ -289,18 +289,22 @@ bool rows_item_key(const struct rows_form *form, const struct dr_archive_item *i
     }
     const uint32_t parts = rows_form_key_parts(form);
     const bool is_old = form->old_key_parts > 0;
-    if (parts == 0 || (is_old ? rows_scratch_decode(s, item->key, item->key_len, parts) != parts
-                              : rows_item_decode(form, item, s, NULL) == NULL)) {
+    const struct dr_value *value =
+        parts == 0 || is_old ? NULL : rows_item_decode(form, item, s, NULL);
+    if (is_old && rows_scratch_decode(s, item->key, item->key_len, parts) == parts) {
+        value = s->value;
+    }
+    if (value == NULL) {
         return false;
     }
     for (uint32_t i = 0; i < parts; i++) {
         const uint32_t column = is_old ? i : form->archived.shape.key.at[i];
         const struct rows_rule *rule = &form->rule[is_old ? 0 : column];
         struct rows_typed typed;
-        if (s->value[column].type == DR_V_NULL) {
+        if (value[column].type == DR_V_NULL) {
             return false;
         }
-        rows_typed_read(rule, rule->reading, &s->value[column], &s->room, &typed);
+        rows_typed_read(rule, rule->reading, &value[column], &s->room, &typed);
         rows_typed_add_key(&typed, &s->key);
     }
     return true;

@@ -103,7 +103,9 @@ static enum dr_code compile_filter(const struct rows_table *table, const json_t 
     }
     for (size_t k = 0; rc == DR_OK && k < table->form_count; k++) {
         struct rows_form *form = table->form[k];
-        rc = form->match->needs_key ? DR_OK : rows_sql_keys_hint(form, form->match, err);
+        rc = form->match->needs_key || form->has_lent_key
+                 ? DR_OK
+                 : rows_sql_keys_hint(form, form->match, err);
     }
     return rc == DR_REFUSED ? DR_INPUT : rc;
 }
@@ -183,7 +185,8 @@ static bool has_same_keys(const struct rows_form *a, const struct rows_form *b)
     }
     const struct dr_sql_shape *x = &a->archived.shape;
     const struct dr_sql_shape *y = &b->archived.shape;
-    bool is_same = x->key.count == y->key.count && a->old_key_parts == b->old_key_parts;
+    bool is_same = x->key.count == y->key.count && a->old_key_parts == b->old_key_parts &&
+                   a->has_lent_key == b->has_lent_key;
     for (uint32_t i = 0; is_same && i < x->key.count; i++) {
         const struct dr_sql_column *one = &x->column[x->key.at[i]];
         const struct dr_sql_column *other = &y->column[y->key.at[i]];
@@ -228,7 +231,7 @@ static enum dr_code compile_keys(const struct rows_table *table, const struct dr
     for (size_t k = 0; k < table->form_count; k++) {
         struct rows_match *m = table->form[k]->match;
         m->needs_key = true;
-        m->has_hints = true;
+        m->has_hints = !table->form[k]->has_lent_key;
         if (k > 0 && has_same_keys(table->form[k - 1], table->form[k])) {
             m->keys = table->form[k - 1]->match->keys;
         }

@@ -110,6 +110,36 @@ static void merge_key(struct rows_table *table)
     }
 }
 
+/* Rows from before the table had its key, or of format 1, are found by that key too. */
+static enum dr_code lend_key(const struct rows_form *keyed, struct rows_form *form,
+                             struct dr_arena *a, struct dr_err *err)
+{
+    const struct dr_sql_shape *from = &keyed->archived.shape;
+    struct dr_sql_shape *shape = &form->archived.shape;
+    if (shape->key.count > 0 || from->key.count == 0) {
+        return DR_OK;
+    }
+    uint32_t *at = dr_arena_alloc(a, from->key.count * sizeof *at);
+    if (at == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t i = 0; i < from->key.count; i++) {
+        at[i] = find_column(shape, from->column[from->key.at[i]].name, 0);
+        if (at[i] == ROWS_ABSENT) {
+            return DR_OK;
+        }
+    }
+    for (uint32_t i = 0; i < from->key.count; i++) {
+        if (form->rule[at[i]].is_untyped) {
+            form->rule[at[i]] = keyed->rule[from->key.at[i]];
+        }
+    }
+    shape->key = (struct dr_sql_columns){from->key.count, at};
+    form->old_key_parts = 0;
+    form->has_lent_key = true;
+    return DR_OK;
+}
+
 static void place_columns(const struct dr_sql_shape *shape, struct rows_form *form)
 {
     const struct dr_sql_shape *from = &form->archived.shape;
@@ -152,8 +182,9 @@ enum dr_code rows_table_merge(struct rows_table *table, struct dr_arena *a, stru
     for (size_t i = 0; i < table->form_count; i++) {
         struct rows_form *form = table->form[i];
         form->place = dr_arena_alloc(a, (shape->column_count + 1) * sizeof *form->place);
-        if (form->place == NULL) {
-            return dr_fail_nomem(err);
+        enum dr_code rc = form->place == NULL ? dr_fail_nomem(err) : lend_key(last, form, a, err);
+        if (rc != DR_OK) {
+            return rc;
         }
         place_columns(shape, form);
     }

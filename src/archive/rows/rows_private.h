@@ -56,6 +56,7 @@ struct rows_form {
     const char *collection; /* of its segments, if a decoder describes it */
     struct rows_table *table;
     struct rows_place *place; /* for each column of the table */
+    bool has_lent_key;        /* a later form's, which its frames' indexes lack */
     bool is_direct;           /* its values are those of the table */
     struct rows_match *match; /* NULL outside the selection */
 };
