@@ -9,7 +9,7 @@ import subprocess
 import sys
 import zlib
 
-from sql_site import DROVER, KILLED, SUPPORT, open_site
+from sql_site import DROVER, KILLED, SUPPORT, Site, open_site
 from sql_cases import ALL, IS_LONG, case, run_cases
 
 PUT = ("archive.put.half", "archive.put.synced")
@@ -92,21 +92,32 @@ def killed_purges_with_children_give_each_row_once(db):
     kill_twice(db, make_family, FAMILY)
 
 
+def undo_and_run_again(db, tables, before):
+    db.drover("rollback", "1", "--yes", "--to", "1")
+    assert contents(db, tables).total() > before.total() / 2
+    db.drover("run", "1", "--yes")
+    assert_exact(db, tables, before)
+    deleted = tally(show(1, data=db.data)["rows"])
+    db.drover("rollback", "1", "--yes")
+    assert contents(db, tables) == before
+    assert tally(show(1, data=db.data)["rows"]) == deleted
+
+
 @case("sqlite", "postgres", long=ALL)
-def a_purge_that_was_undone_and_run_again_gives_each_row_once(db):
-    for make in make_keyed, make_twins, make_family:
-        tables, options = make(db)
-        before = contents(db, tables)
-        db.purge(tables[0], "due > 0", *options, "--batch-min", "1", batch=7)
-        db.drover("rollback", "1", "--yes", "--to", "0", code=6)
-        assert contents(db, tables) == before
-        db.drover("resume", "1")
-        db.drover("run", "1", "--yes")
-        assert_exact(db, tables, before)
-        deleted = tally(show(1, data=db.data)["rows"])
-        db.drover("rollback", "1", "--yes")
-        assert contents(db, tables) == before
-        assert tally(show(1, data=db.data)["rows"]) == deleted
+def a_purge_with_children_that_ran_twice_gives_each_row_once(db):
+    tables, options = make_family(db)
+    before = contents(db, tables)
+    db.purge(tables[0], "due > 0", *options, "--batch-min", "1", batch=7)
+    undo_and_run_again(db, tables, before)
+
+
+@case("sqlite")
+def a_drop_that_ran_twice_gives_each_row_once(db):
+    db = Site("sqlite", db.folder + "-tenant")
+    tables = [make(db)[0][0] for make in (make_keyed, make_keyed, make_twins)]
+    before = contents(db, tables)
+    db.drover("tenant", "drop", "--store", db.url, "--database", "main", "--batch-min", "1", "--batch-max", "7", "--yes")
+    undo_and_run_again(db, tables, before)
 
 
 def unpack(db, name):
