@@ -217,6 +217,17 @@ static void a_row_that_was_archived_again_comes_once(void **state)
     assert_int_equal(count("t"), 4);
 }
 
+static void a_probe_that_saw_a_later_frames_work_counts_nothing_twice(void **state)
+{
+    (void)state;
+    put(KEYED, "[[1],[2],[3]]", "d");
+    put(KEYED, "[[2]]", "D");
+    put(KEYED, "[[3],[4]]", "D");
+    open_rows();
+    assert_string_equal(all(), "1 2 3 4");
+    assert_int_equal(count("t"), 4);
+}
+
 static void twins_in_doubt_are_counted_by_what_the_table_had_next(void **state)
 {
     (void)state;
@@ -683,6 +694,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         ON_ROWS(rows_that_stayed_are_left_out),
         ON_ROWS(a_row_that_was_archived_again_comes_once),
+        ON_ROWS(a_probe_that_saw_a_later_frames_work_counts_nothing_twice),
         ON_ROWS(twins_in_doubt_are_counted_by_what_the_table_had_next),
         ON_ROWS(a_delete_that_may_have_landed_late_is_flagged),
         ON_ROWS(rows_that_were_put_back_and_deleted_again_come_once),

@@ -21,6 +21,7 @@ struct rows_doubt {
     uint32_t earlier;           /* the same identity in an earlier frame: its index plus 1, or 0 */
     uint32_t given;
     uint32_t count, twins, next_count, next_twins;
+    bool is_open; /* it may come again in any later frame */
 };
 
 enum rows_fate rows_fate_of(const struct dr_rows *r, const struct rows_cursor *c,
@@ -35,8 +36,8 @@ enum rows_fate rows_fate_of(const struct dr_rows *r, const struct rows_cursor *c
     if (item->outcome == DR_ARCHIVE_STAYED) {
         return ROWS_STAYED;
     }
-    if (item->guess == DR_ARCHIVE_DELETED) {
-        return ROWS_DELETED;
+    if (item->guess == DR_ARCHIVE_DELETED) { /* a second probe may have seen a later frame's work */
+        return c->contents.is_family ? ROWS_DELETED : ROWS_IN_DOUBT;
     }
     if (c->contents.is_family) { /* its journal has settled all frames but the last */
         return item->guess == DR_ARCHIVE_STAYED ? ROWS_STAYED : ROWS_UNCERTAIN;
@@ -124,15 +125,18 @@ static void note_return(struct rows_doubts *d, uint64_t identity, uint64_t frame
 {
     struct rows_doubt *doubt = frame == 0 ? NULL : find_doubt(d, identity, frame - 1);
     if (doubt != NULL && (doubt->next_frame == 0 || doubt->next_frame == frame)) {
-        d->open_count -= doubt->next_frame == 0;
+        d->open_count -= doubt->is_open;
+        d->last_change = frame;
+        doubt->is_open = false;
         doubt->next_frame = frame;
         doubt->next_count++;
         doubt->next_twins = twins > doubt->next_twins ? twins : doubt->next_twins;
     }
 }
 
+/* Returns false when memory is short. */
 static bool note_doubt(struct rows_doubts *d, uint64_t identity, uint64_t frame, uint32_t twins,
-                       bool is_in_doubt)
+                       const struct dr_archive_item *item, bool is_in_doubt)
 {
     if (!make_room(d)) {
         return false;
@@ -142,15 +146,18 @@ static bool note_doubt(struct rows_doubts *d, uint64_t identity, uint64_t frame,
         d->at[d->count++] =
             (struct rows_doubt){.identity = identity, .frame = frame, .earlier = *slot};
         *slot = (uint32_t)d->count;
-        d->open_count++;
     }
     struct rows_doubt *doubt = &d->at[*slot - 1];
+    const bool opens = is_in_doubt && item->guess != DR_ARCHIVE_DELETED && !doubt->is_open;
+    doubt->is_open = doubt->is_open || opens;
+    d->open_count += opens;
+    d->last_change = frame;
     doubt->count += is_in_doubt;
     doubt->twins = twins > doubt->twins ? twins : doubt->twins;
     return true;
 }
 
-/* Identical rows that were seen to be deleted explain nothing, so they are left out of `count`. */
+/* An identical row that is not in doubt may be the one that carries the number of twins. */
 static enum dr_code take_frame(struct dr_rows *r, const struct rows_cursor *c, bool is_in_window,
                                struct dr_err *err)
 {
@@ -169,14 +176,15 @@ static enum dr_code take_frame(struct dr_rows *r, const struct rows_cursor *c, b
             note_return(d, identity, frame, twins);
             if (is_in_window &&
                 (is_in_doubt || (twins > 0 && item[k].outcome == DR_ARCHIVE_UNKNOWN))) {
-                is_short = !note_doubt(d, identity, frame, twins, is_in_doubt);
+                is_short = !note_doubt(d, identity, frame, twins, &item[k], is_in_doubt);
             }
         }
     }
     return is_short || rows_scratch_is_short(&d->scratch) ? dr_fail_nomem(err) : DR_OK;
 }
 
-/* The window ends when it is full, or when all its doubts are settled. */
+/* The pass ends when all doubts are settled. An item that a probe saw gone can only have come again
+ * right after its frame, so the first frame without any such item settles it. */
 static enum dr_code pass_segment(struct dr_rows *r, struct rows_segment *s, uint64_t n,
                                  bool *is_over_out, struct dr_err *err)
 {
@@ -192,7 +200,7 @@ static enum dr_code pass_segment(struct dr_rows *r, struct rows_segment *s, uint
             rc = take_frame(r, &r->side, is_in_window, err);
         }
         d->upto = is_in_window ? s->frames_before + n + 1 : d->upto;
-        *is_over_out = d->open_count == 0;
+        *is_over_out = d->open_count == 0 && d->last_change != s->frames_before + n;
     }
     return rc;
 }

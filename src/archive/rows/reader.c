@@ -267,8 +267,8 @@ static enum dr_code check_fate(struct dr_rows *r, enum rows_fate fate, bool *is_
                                struct dr_err *err)
 {
     struct rows_walk *w = r->walk;
-    w->row.is_uncertain =
-        fate != ROWS_DELETED && w->row.item->outcome == DR_ARCHIVE_UNKNOWN && w->row.schema != NULL;
+    w->row.is_uncertain = fate != ROWS_DELETED && w->row.item->outcome == DR_ARCHIVE_UNKNOWN &&
+                          w->row.item->guess != DR_ARCHIVE_DELETED && w->row.schema != NULL;
     *is_given_out = fate != ROWS_IN_DOUBT;
     if (*is_given_out) {
         return DR_OK;

@@ -271,6 +271,7 @@ struct rows_doubts {                /* zeroed it is empty */
     const struct rows_table *table; /* only the segments of this one; NULL: all */
     struct rows_doubt *at;
     size_t count, room, open_count;
+    uint64_t last_change; /* the last frame that added or settled one */
     uint32_t *slot;
     size_t slot_count;
     struct rows_scratch scratch;
