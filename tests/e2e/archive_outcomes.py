@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An archive gives the rows that are missing from the database, each once: after kills, rollbacks, and in format 1."""
+"""An archive gives the rows that are missing from the database, each once, after kills and rollbacks. Filters and keys
+find them, also in format 1."""
 import base64
 import collections
 import itertools
@@ -10,7 +11,7 @@ import sys
 import zlib
 
 from sql_site import DROVER, KILLED, SUPPORT, Site, open_site
-from sql_cases import ALL, IS_LONG, case, run_cases
+from sql_cases import ALL, IS_LONG, SERVERS, case, run_cases
 
 PUT = ("archive.put.half", "archive.put.synced")
 PLAIN = (*PUT, "erase.before", "erase.after", *(("erase.archived", "worker.saved") if IS_LONG else ()))
@@ -61,7 +62,9 @@ def make_twins(db):
 def make_family(db):
     users, visits = f"users{next(numbers)}", f"visits{next(numbers)}"
     db.fill(users, "id int PRIMARY KEY, due int", "n, n % 4", rows=40)
-    db.fill(visits, f"id int, FOREIGN KEY (id) REFERENCES {users} (id)", "n % 20 + 1", rows=60)
+    key = "PRIMARY KEY" if db.kind == "mysql" else ""  # the others allow children without a key
+    db.fill(visits, f"id int, n int {key}, FOREIGN KEY (id) REFERENCES {users} (id)",
+            f"n % 20 + 1, {'n' if key else 0}", rows=60)
     return [users, visits], ("--with-children",)
 
 
@@ -118,6 +121,34 @@ def a_drop_that_ran_twice_gives_each_row_once(db):
     before = contents(db, tables)
     db.drover("tenant", "drop", "--store", db.url, "--database", "main", "--batch-min", "1", "--batch-max", "7", "--yes")
     undo_and_run_again(db, tables, before)
+
+
+# A type, a lower and a higher value in SQL, and the higher one as a person might type it.
+KEY_TYPES = {
+    "postgres": [("numeric(30,4)", "-1", "12345678901234567890.5", "12345678901234567890.50"),
+                 ("real", "0.05", "0.1", 0.1), ("boolean", "false", "true", True), ("char(5)", "'a'", "'b'", "b"),
+                 ("timestamptz", "'0001-01-01 BC'", "'2024-03-01 10:00:00.25Z'", "2024-03-01T15:30:00.250+05:30"),
+                 ("time", "'09:00'", "'24:00'", "24:00"), ("bytea", "''", r"'\x00ff'", "0x00FF"),
+                 ("uuid", f"'{'0' * 32}'", f"'{'ab' * 16}'", "AB" * 16), ("inet", "'::1'", "'::2'", "::2")],
+    "mariadb": [("bigint unsigned", "9", "18446744073709551615", "18446744073709551615"),
+                ("decimal(8,3) zerofill", "0.25", "10.5", 10.5), ("float", "0.05", "0.1", 0.1),
+                ("timestamp(3)", "FROM_UNIXTIME(1)", "FROM_UNIXTIME(1709287200.25)", "2024-03-01T11:00:00.25+01"),
+                ("varchar(9) CHARACTER SET latin1", "'a'", "_latin1 x'e9'", "\u00e9"), ("bit(9)", "1", "257", 257),
+                ("varchar(9) CHARACTER SET utf16", "'a'", "'b'", "b"), ("time(2)", "'-1:00'", "'100:00'", "100:00")]}
+
+
+@case("postgres", long=SERVERS)
+def filters_and_keys_know_the_servers_types(db):
+    for declared, low, high, typed in KEY_TYPES[db.dialect]:
+        name = f"typed{next(numbers)}"
+        db.sql(f"CREATE TABLE {name} (id int, v {declared} NOT NULL PRIMARY KEY);"
+               f" INSERT INTO {name} VALUES (1, {low}), (2, {high});")
+        db.purge(name, "id > 0", "--whole-table")
+        for expected, *options in ((2, "--filter", json.dumps({"v": typed})),
+                                   (1, "--filter", json.dumps({"v": {"lt": typed}})),
+                                   *((row["row"]["id"], "--key", row["key"]) for row in show(1, data=db.data)["rows"])):
+            found = show(1, *options, data=db.data)
+            assert [row["row"]["id"] for row in found.get("rows", [])] == [expected], (declared, options, found)
 
 
 def unpack(db, name):
