@@ -80,6 +80,9 @@ def a_wrong_request_stores_and_writes_nothing(db):
                                  (REFUSED, "sqlite_stat1", "--into", "sqlite_stat1"),
                                  (REFUSED, "--max-items", "--max-items", "9")):
         assert name in db.drover("restore", "1", "--yes", *options, code=code), options
+    many = "".join(f"{n:0100}\n" for n in range(45000))
+    assert subprocess.run([DROVER, "--data", db.data, "restore", "1", "--yes", "--key", "-"], input=many, text=True,
+                          stderr=subprocess.DEVNULL, check=False).returncode == INPUT
     db.drover("restore", "2", "--yes", code=NOT_FOUND)
     db.drover("restore", "one", "--yes", code=USAGE)
     db.drover("restore", "1", "--key", "3", code=REFUSED)

@@ -8,6 +8,8 @@
 #include "engine/request/parse.h"
 #include "engine/undo/address.h"
 
+enum { KEYS_BYTES_MAX = DR_JSON_BYTES_MAX - 64 * 1024 }; /* workers must read the stored job */
+
 /* A key is written as on the command line, or as the JSON that such a text would hold. */
 static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct dr_err *err)
 {
@@ -15,6 +17,10 @@ static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct d
     job->key_count = json_array_size(keys);
     if (job->key_count == 0) {
         return dr_fail(err, DR_INPUT, "job.keys: expected at least one key");
+    }
+    if (json_dumpb(keys, NULL, 0, JSON_COMPACT) > KEYS_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT, "job.keys: may have %d KiB together; restore them in portions",
+                       KEYS_BYTES_MAX / 1024);
     }
     job->key = dr_arena_alloc(r->arena, job->key_count * sizeof *job->key);
     for (size_t i = 0; job->key != NULL && i < job->key_count; i++) {

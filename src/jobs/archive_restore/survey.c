@@ -147,7 +147,7 @@ static enum dr_code find_dropped(struct surveyor *v, struct dr_err *err)
 
 static enum dr_code check_limit(struct surveyor *v, struct dr_err *err)
 {
-    const uint64_t limit = v->request->tuning.max_items;
+    const uint64_t limit = v->request->max_items;
     return limit == 0 || v->items <= limit
                ? DR_OK
                : dr_fail(err, DR_REFUSED,

@@ -31,6 +31,7 @@ def check_kind(host, job):
     page, kind = host.page, job["kind"]
     rows = page.keys(next(title for title in page.sections if kind in code_in(title)))
     elsewhere = {*page.keys("Keys of every job"), *page.keys("Keys that drover adds"), *REFUSED.get(kind, ())}
+    elsewhere -= {"operation"} & set(rows)  # drover adds it to a table's job, but a restore is given one
     same(set(rows), host.known_keys("plan", job | UNKNOWN) - elsewhere)
     for key, row in rows.items():
         assert len(row) == 4 and all(row), f"{kind}: {key} needs a type, a default and a meaning"
