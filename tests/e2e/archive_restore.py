@@ -185,7 +185,8 @@ def a_killed_restore_goes_on_and_keeps_its_archive(db):
     db.fill("killed", "a int, b int", "n % 50, 0", 200)
     db.fill("keyed", "id int PRIMARY KEY, v int", "n, n", 200)
     inner = "store.sqlite" if db.kind == "sqlite" else "store.sql"
-    points = ("restore.amended", f"{inner}.restore.inserted@2", "restore.after@2", "worker.saved@2", "restore.amended@2")
+    points = ("restore.amended", f"{inner}.restore.inserted@2", "restore.after@2", "worker.saved@2",
+              "restore.amended@2")
     for point in points if IS_LONG or db.kind == "sqlite" else points[1:3]:
         db.purge("keyed", "id <= 100", batch=20)
         db.sql("INSERT INTO keyed VALUES (90, 0), (70, 0), (30, 0);")
@@ -262,7 +263,8 @@ def a_dropped_table_of_a_sharded_tenant_is_created_again(site):
                     "--drop-when-empty", "--yes")["items"]["done"]
     orders = restore(db, "--table", "acme.orders", "--filter", '{"id": {"le": 30}}')[0]
     other = new_file(site, "tenant")
-    assert restore(db, "--url", other.url) == (erased, 0, 0, 0) and len(other.rows("orders", "id <= 30", "id")) == orders > 0
+    assert restore(db, "--url", other.url) == (erased, 0, 0, 0)
+    assert len(other.rows("orders", "id <= 30", "id")) == orders > 0
     assert "--url" in db.drover("restore", "1", "--yes", "--table", "acme.orders", "--into", "back", code=INPUT)
     assert (restore(db), dump()) == ((erased, 0, 0, 0), whole)
     assert (roll_back(db), dump()) == ((erased, 0, 0, 0), whole)
@@ -287,18 +289,20 @@ class Shop:
             f"DROP TABLE IF EXISTS {table}{' CASCADE' * (db.dialect == 'postgres')};" for table in TABLES))
         link = "FOREIGN KEY ({}) REFERENCES {} (id) {}".format
         ring = link("latest", "orders", "")
+        hidden_key = "id int AUTO_INCREMENT INVISIBLE PRIMARY KEY," * (db.kind == "mysql")  # its purge needs one
         db.sql(f"""CREATE TABLE users (id int PRIMARY KEY, name varchar(9), boss int, latest int,
                        {link("boss", "users", "ON DELETE SET NULL")}{f", {ring}" * (db.kind == "sqlite")});
             CREATE TABLE orders (id int PRIMARY KEY, owner int, {link("owner", "users", "")});
             CREATE TABLE items (o int, n int, PRIMARY KEY (o, n), {link("o", "orders", "ON DELETE CASCADE")});
             CREATE TABLE notes (id int PRIMARY KEY, kind varchar(9), about int);
-            CREATE TABLE clicks (who int, what int, {link("who", "users", "")});
+            CREATE TABLE clicks (who int, what int, {hidden_key} {link("who", "users", "")});
             CREATE TABLE posts (id int PRIMARY KEY, editor int, {link("editor", "users", "ON DELETE SET NULL")});
             CREATE TABLE mails (a int, b int, PRIMARY KEY (a, b), {link("a", "users", "")}, {link("b", "users", "")});
             {f"ALTER TABLE users ADD {ring};" * (db.kind != "sqlite")}""")
         rows = {"users": [(user, "old", None, None) for user in self.users], "orders": list(self.owner.items()),
                 "items": [(order, n) for order in self.owner for n in range(order % 3)],
-                "notes": [(2 * order + i, kind, order) for order in self.owner for i, kind in enumerate(("order", "x"))],
+                "notes": [(2 * order + i, kind, order) for order in self.owner
+                          for i, kind in enumerate(("order", "x"))],
                 "clicks": [(user, n % 2) for user in self.users for n in range(5 + heavy * (user == 3))],
                 "posts": [(n, rng.choice(self.users)) for n in range(30)], "mails": [(1, 1), *mails]}
         db.sql("".join(f"INSERT INTO {table} VALUES {', '.join(map(str, values)).replace('None', 'NULL')};"
@@ -390,7 +394,7 @@ def a_row_never_hangs_under_a_missing_or_newer_parent(db):
 @case("sqlite", "mariadb", long=ALL)
 def a_family_is_copied_whole_or_one_table_of_it(db):
     shop = Shop(db, heavy=25)
-    own = {table: db.rows(table, where) for table, where in (("orders", "owner = 3"), ("clicks", "who = 3"))}
+    orders, clicks = db.rows("orders", "owner = 3"), db.rows("clicks", "who = 3")
     shop.purge(batch=10)
     assert "--table" in db.drover("restore", "1", "--yes", "--into", "shop_back", code=INPUT)
     assert "--into" in db.drover("restore", "1", "--yes", "--key", "3", "--into", "users", code=INPUT)
@@ -398,7 +402,8 @@ def a_family_is_copied_whole_or_one_table_of_it(db):
     assert restore(db, "--key", "3", "--into", "users_back") == (1, 0, 0, 0)
     other = new_file(db, "family")
     assert restore(db, "--key", "3", "--url", other.url)[1:] == (0, 0, 0)
-    assert {table: other.rows(table) for table in own} == own and db.rows("clicks_back") == own["clicks"]
+    assert other.rows("orders") == orders
+    assert other.rows("clicks", columns="who, what") == db.rows("clicks_back", columns="who, what") == clicks
     assert other.rows("users", columns="id") == db.rows("users_back", columns="id") == ["3"]
     certificate = answer(db, "report", "1")["certificate"]
     assert (certificate["verified"], len(certificate["restores"]), shop.dump()) == (True, 3, shop.without(shop.gone))
@@ -414,7 +419,8 @@ def a_family_goes_into_another_engine(db):
     source.purge("guests", "id <= 2", "--with-children")
     for _ in range(2):
         assert restore(source, "--key", "1", "--url", db.url) == (3, 0, 0, 0)
-    assert (db.rows("guests", columns="name, share, length(photo)"), db.rows("stays")) == (["a'b\t0.1\t2"], ["1\t2"] * 2)
+    assert db.rows("guests", columns="name, share, length(photo)") == ["a'b\t0.1\t2"]
+    assert db.rows("stays") == ["1\t2"] * 2
     assert (roll_back(source), len(source.rows("stays"))) == ((5, 0, 0, 0), 4)
 
 

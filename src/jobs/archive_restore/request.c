@@ -19,7 +19,8 @@ static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct d
         return dr_fail(err, DR_INPUT, "job.keys: expected at least one key");
     }
     if (json_dumpb(keys, NULL, 0, JSON_COMPACT) > KEYS_BYTES_MAX) {
-        return dr_fail(err, DR_INPUT, "job.keys: may have %d KiB together; restore them in portions",
+        return dr_fail(err, DR_INPUT,
+                       "job.keys: may have %d KiB together; restore them in portions",
                        KEYS_BYTES_MAX / 1024);
     }
     job->key = dr_arena_alloc(r->arena, job->key_count * sizeof *job->key);

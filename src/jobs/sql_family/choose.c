@@ -199,12 +199,12 @@ static void count_section(struct fam_run *r, struct fam_section *s, bool is_coun
 {
     const struct dr_choice *c = choice_of(r);
     const char *name = fam_text(&r->db, "%s.%s", s->shape.schema, s->shape.table);
-    const uint64_t before = fam_count(c->counts, name);
+    const uint64_t total = fam_count(c->counts, name) + s->count;
     for (size_t i = 0; c->is_partial && !c->aim.is_copy && i < s->count; i++) {
         note_needs(r, s, &s->row[i]);
     }
     if (c->counts != NULL && is_counted && s->reset == NULL) {
-        json_t *count = json_integer((json_int_t)(before + s->count));
+        json_t *count = json_integer((json_int_t)total);
         fam_have(&r->db, json_object_set_new(c->counts, name, count) == 0);
     }
     const uint64_t kind = s->reset == NULL ? s->identity.salt : ~s->identity.salt;
@@ -269,8 +269,10 @@ static void look_for(struct fam_run *r, struct fam_section *s)
 static bool look_in_frame(struct fam_run *r, const struct fam_entry *e)
 {
     const struct dr_chosen_frame *f = frame_of(r, e);
-    const struct fam_sections all =
-        is_void(r, e) ? (struct fam_sections){0} : fam_frame_sections(r, e);
+    if (is_void(r, e)) {
+        return true;
+    }
+    const struct fam_sections all = fam_frame_sections(r, e);
     for (size_t n = 0; n < all.count; n++) {
         struct fam_section *s = &all.at[n];
         size_t rows = 0;
