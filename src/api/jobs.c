@@ -80,14 +80,20 @@ static enum dr_code parse_job(const struct dr_call *c, json_t *job, struct dr_pr
     return rc == DR_OK ? may_choose_destination(c, p->request, err) : rc;
 }
 
+/* Comes before planning, since a dry run already tries rows at the destination. */
 static enum dr_code audit_destination(struct dr_call *c, const struct dr_request *r,
                                       struct dr_err *err)
 {
     char line[DR_REASON_BYTES];
-    (void)snprintf(line, sizeof line,
-                   "asked for %s of %s, which writes rows to another store or table", r->kind->name,
-                   dr_request_target(r));
-    return dr_api_audit(c, r->source_op, line, err);
+    struct dr_op source;
+    struct dr_err ignored = {0}; /* planning reports a missing source */
+    const char *table = json_string_value(json_object_get(r->json, "table"));
+    const bool has_source = r->source_op != 0 && dr_queue_op(c->api->serve->queue, r->source_op,
+                                                             &source, &ignored) == DR_OK;
+    (void)snprintf(line, sizeof line, "%s %s to another store or table, from %s%s",
+                   r->is_dry_run ? "tried" : "asked for", r->kind->name,
+                   table != NULL ? "table " : "any table", table != NULL ? table : "");
+    return dr_api_audit(c, has_source ? r->source_op : 0, line, err);
 }
 
 enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struct dr_err *err)
@@ -134,7 +140,10 @@ void dr_api_end_plan(struct dr_api *api)
 
 static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struct dr_err *err)
 {
-    enum dr_code rc = dr_api_begin_plan(c->api, err);
+    enum dr_code rc = reveals_rows(p->request) ? audit_destination(c, p->request, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = dr_api_begin_plan(c->api, err);
+    }
     if (rc == DR_OK) {
         rc = dr_job_plan(&c->api->serve->config->rules, c->api->serve->context, p, &c->place, err);
         dr_api_end_plan(c->api);
@@ -157,9 +166,6 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     }
     if (rc == DR_OK && dr_plan_is_irreversible(p->plan)) {
         rc = may_be_irreversible(c, is_configured, err);
-    }
-    if (rc == DR_OK && reveals_rows(p->request)) {
-        rc = audit_destination(c, p->request, err);
     }
     if (rc == DR_OK) {
         int64_t begin = dr_mono_us();
@@ -253,7 +259,8 @@ static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
                    json_array_size(json_object_get(sample, "rows")), p->request->kind->name,
                    dr_request_target(p->request));
     dr_json_put(&c->reply, "sample", sample);
-    return c->reply == NULL ? dr_fail_nomem(err) : dr_api_audit(c, p->request->source_op, line, err);
+    return c->reply == NULL ? dr_fail_nomem(err)
+                            : dr_api_audit(c, p->request->source_op, line, err);
 }
 
 static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,

@@ -106,6 +106,7 @@ def revealing_requests(folder):
     return [("read", ROWS, {"keys": [1]}), ("read", EXPORT, {"filter": {"mail": SECRET}}),
             ("read", "/archives/find", {"table": "users", "keys": [1]}),
             ("operate", "/plans", {"job": job, "sample": 2}),
+            ("operate", "/plans", {"job": {**restore, "into": "copy"}}),
             ("operate", "/plans", {"job": {**restore, "into": "copy"}, "keep": True}),
             ("operate", "/plans", {"job": {**job, "dest": f"sqlite:{folder.path}/n1.db"}, "keep": True}),
             ("operate", "/operations", {**restore, "store": f"sqlite:{folder.path}/n1.db", "into": "users"})]

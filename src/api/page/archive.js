@@ -140,7 +140,7 @@ function rowsPanel(id, table, knownGaps) {
 
   const keyHelp = table.key.length > 1 ? `${table.key.join(', ')}, with commas between the values` : table.key[0] && `A value of ${table.key[0]}`;
   const searchForm = form(
-    h('div.fields', field('Key', key, keyHelp ?? 'This table has no key'),
+    h('div.fields', field('Key', key, keyHelp ?? 'The archive has no key for this table'),
       field('Filter', filter, 'JSON, such as {"id": {"lt": 100}}')),
     [h('button', 'Search'), h('button', {name: 'all'}, 'Search all archives')], search);
   searchForm.onsubmit(new Event('submit'));

@@ -10,7 +10,7 @@ function cell(text) {
 
 function showRow({table, columns}, row) {
   dialog(`A row of ${table}`, [
-    h('dl.row', columns.map(({name, type}, i) => [h('dt', name, ' ', h('small', type)), h('dd', cell(row.cells[i]))])),
+    h('dl.row', {tabindex: -1, autofocus: true}, columns.map(({name, type}, i) => [h('dt', name, ' ', h('small', type)), h('dd', cell(row.cells[i]))])),
     h('p.muted', row.deleted_at && `Deleted ${when(row.deleted_at)}. `, 'Very long values are shortened here, but not in a download.'),
   ]);
 }
@@ -18,7 +18,7 @@ function showRow({table, columns}, row) {
 /** `lead` gives a row's further cells, which stand under `leadHeads` before its values. */
 export function rowGrid(table, rows, leadHeads = [], lead = () => []) {
   const head = ({name, type, logical}) =>
-    h('th', {scope: 'col'}, h('bdi', name), h('small', type || logical, table.key.includes(name) && ' · key'));
+    h('th', {scope: 'col'}, h('bdi', name), h('small', type || (logical !== 'other' && logical), table.key.includes(name) && ' · key'));
   const line = (row, i) => h('tr',
     lead(row).map(content => h('td', content)),
     h('td', button('View', () => showRow(table, row), {'aria-label': `View row ${row.key ?? i + 1}`}),

@@ -12,6 +12,7 @@ prepare = samples.app_db
 def check(host):
     wait_for("the rollback", lambda: host.statuses() == ["rolled back"])
     same(samples.sessions_left(host), 2000)
+    same(host.run("wc -l <sessions.csv").strip(), "101")
     paths = json.loads((ROOT / "docs/openapi.json").read_text(encoding="utf-8"))["paths"]
     routes = {(f"{method.upper()} {path.replace('/collections/{collection}', '/C')}", route["x-role"])
               for path in paths for method, route in paths[path].items()
