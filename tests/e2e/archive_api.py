@@ -23,7 +23,8 @@ import snapshot  # noqa: E402
 check = Checks()
 ROLES = ["read", "operate", "admin", "rows", "operate+rows", "admin+rows"]
 SECRET = "secret@example.test"
-USERS = [(1, SECRET, None), (2, "", "=1+1"), (9007199254740993, "é\n\"", "big")] + [(n, f"u{n}", "x") for n in range(3, 31)]
+USERS = [(1, SECRET, None), (2, "", "=1+1"), (9007199254740993, "é\n\"", "big")]
+USERS += [(n, f"u{n}", "x") for n in range(3, 31)]
 BIG_ROWS = 3000
 ROWS, EXPORT = "/operations/1/archive/rows", "/operations/1/archive/export"
 
@@ -75,7 +76,8 @@ class Client:
     def begin_export(self, body, path=EXPORT, **headers):
         """The response, of which nothing has been read but the headers."""
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)
-        connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json", **self.headers, **headers})
+        connection.request("POST", path, json.dumps(body),
+                           {"Content-Type": "application/json", **self.headers, **headers})
         response = connection.getresponse()
         if connection.sock:
             connection.sock.close()  # the response keeps it open until it is closed itself
@@ -126,16 +128,21 @@ def test_only_the_role_rows_reads_rows(folder):
         check.same([(s["role"], s["rows"]) for s in (client.as_role(role).json("/session") for role in ROLES)],
                    [(role, rows) for rows in (False, True) for role in ROLES[:3]], "sessions")
         for planned in (2, 3):
-            check.same(client.as_role("admin").refusal(f"/operations/{planned}/resume", {}), (403, "DENIED"), "approving")
+            check.same(client.as_role("admin").refusal(f"/operations/{planned}/resume", {}), (403, "DENIED"),
+                       "approving")
         check.same(client.finish(client.json("/operations/2/resume", {}))["status"], "done", "approved with the role")
         check.same(sql(folder, "SELECT * FROM copy"), USERS[:1], "the row is in the other table")
-        done = client.finish(client.as_role("operate").json("/operations", {"kind": "archive.restore", "operation": 1, "keys": [2]}))
+        in_place = {"kind": "archive.restore", "operation": 1, "keys": [2]}
+        done = client.finish(client.as_role("operate").json("/operations", in_place))
         check.same((done["status"], sql(folder, "SELECT * FROM users WHERE id > 0")), ("done", USERS[1:2]),
                    "putting a row back where it was needs no more than operate")
     lines = audit(folder)
-    check.that(any(line[:2] == (1, "api:rows") and "users" in line[2] for line in lines), "the audit names who and what")
-    check.that(any(line[:2] == (1, "api:operate-rows") for line in lines), "a restore elsewhere is in the audit of its source")
-    check.that(SECRET not in str(lines) + (folder.path / "serve.log").read_text(), "no value is in the audit or the log")
+    check.that(any(line[:2] == (1, "api:rows") and "users" in line[2] for line in lines),
+               "the audit names who and what")
+    check.that(any(line[:2] == (1, "api:operate-rows") for line in lines),
+               "a restore elsewhere is in the audit of its source")
+    check.that(SECRET not in str(lines) + (folder.path / "serve.log").read_text(),
+               "no value is in the audit or the log")
 
 
 def test_a_daemon_without_tokens_must_be_told_to_serve_rows(folder):
@@ -161,7 +168,8 @@ def test_a_daemon_without_tokens_must_be_told_to_serve_rows(folder):
 def test_no_row_is_sent_when_the_audit_cannot_be_written(folder):
     purge_users(folder)
     with serving(folder) as client:
-        sql(folder, "CREATE TRIGGER full BEFORE INSERT ON audit BEGIN SELECT raise(ABORT, 'no room'); END", file="data/queue.db")
+        sql(folder, "CREATE TRIGGER full BEFORE INSERT ON audit BEGIN SELECT raise(ABORT, 'no room'); END",
+            file="data/queue.db")
         for _, path, body in revealing_requests(folder):
             status, answer = client.ask(path, body)
             check.that(status >= 400 and list(answer) == ["error"], f"{path} {body}: {status} {answer}")
@@ -178,30 +186,38 @@ def test_rows_come_in_pages_and_by_key_or_filter(folder):
     folder.json("archive", "expire", "4")
     with serving(folder) as client:
         archive = client.as_role("read").json("/operations/1/archive")
-        check.same([(t["table"], t["rows"], t["key"], [c["name"] for c in t["columns"]]) for t in archive["tables"]] + archive["gaps"],
-                   [("users", len(USERS), ["id"], ["id", "mail", "note"])], "tables")
+        tables = [(t["table"], t["rows"], t["key"], [c["name"] for c in t["columns"]]) for t in archive["tables"]]
+        check.same((tables, archive["gaps"]), ([("users", len(USERS), ["id"], ["id", "mail", "note"])], []), "tables")
         pages = [client.json(ROWS, {"limit": 7, "cells": True})]
         while pages[-1]["next"]:
             pages.append(client.json(ROWS, {"limit": 7, "cells": True, "after": pages[-1]["next"]}))
-        check.same([row["cells"] for page in pages for row in page["rows"]], [[str(u[0]), *u[1:]] for u in sorted(USERS)], "pages")
+        check.same([row["cells"] for page in pages for row in page["rows"]],
+                   [[str(u[0]), *u[1:]] for u in sorted(USERS)], "pages")
         check.same(len(pages), 5, "their number")
-        for body, ids in (({"keys": [2, "5", 77]}, [2, 5]), ({"keys": [USERS[2][0]]}, [USERS[2][0]]), ({"keys": [-1]}, []),
-                          ({"filter": {"note": None}}, [1]), ({"table": "users", "filter": {"id": {"lt": 4}}, "keys": [3, 4]}, [3])):
+        for body, ids in (({"keys": [2, "5", 77]}, [2, 5]), ({"keys": [USERS[2][0]]}, [USERS[2][0]]),
+                          ({"keys": [-1]}, []),
+                          ({"filter": {"note": None}}, [1]),
+                          ({"table": "users", "filter": {"id": {"lt": 4}}, "keys": [3, 4]}, [3])):
             check.same([row["key"] for row in client.json(ROWS, body)["rows"]], [str(n) for n in ids], str(body))
-        for body, name in (({"table": "nope"}, "nope"), ({"filter": {"nope": 1}}, "nope"), ({"filter": {"id": "abc"}}, "abc"),
-                           ({"keys": []}, "keys"), ({"keys": [None]}, "keys"), ({"key": 1}, "key"), ({"filter": "x"}, "filter")):
+        for body, name in (({"table": "nope"}, "nope"), ({"filter": {"nope": 1}}, "nope"),
+                           ({"filter": {"id": "abc"}}, "abc"),
+                           ({"keys": []}, "keys"), ({"keys": [None]}, "keys"), ({"key": 1}, "key"),
+                           ({"filter": "x"}, "filter")):
             for path in (ROWS, EXPORT):
                 status, answer = client.ask(path, body)
                 check.that(status == 400 and name in answer["error"]["message"], f"{path} {body}: {status} {answer}")
-        for path, body in ((ROWS, {"limit": 0}), (ROWS, {"after": "x"}), (EXPORT, {"format": "xls"}), ("/archives/find", {"table": "users"})):
+        for path, body in ((ROWS, {"limit": 0}), (ROWS, {"after": "x"}), (EXPORT, {"format": "xls"}),
+                           ("/archives/find", {"table": "users"})):
             check.same(client.ask(path, body)[0], 400, str(body))
         for operation, refusal in ((3, (409, "REFUSED")), (4, (409, "REFUSED")), (9, (404, "NOT_FOUND"))):
             for path, body in (("", None), ("/rows", {}), ("/export", {})):
-                check.same(client.refusal(f"/operations/{operation}/archive{path}", body), refusal, f"operation {operation}{path}")
+                check.same(client.refusal(f"/operations/{operation}/archive{path}", body), refusal,
+                           f"operation {operation}{path}")
         before = len(audit(folder))
         found = client.json("/archives/find", {"table": "users", "keys": [1]})["found"]
         check.same([(row["operation"], row["row"]["mail"]) for row in found], [(2, "again"), (1, SECRET)], "found")
-        check.same([line[0] for line in audit(folder)[before:]], [0, 2, 1], "the audit has the search, and each operation")
+        check.same([line[0] for line in audit(folder)[before:]], [0, 2, 1],
+                   "the audit has the search, and each operation")
 
 
 def test_an_export_is_that_of_the_command_line(folder):
@@ -210,15 +226,18 @@ def test_an_export_is_that_of_the_command_line(folder):
     sql(folder, 'INSERT INTO "a""; b/é X: y" SELECT id FROM visits')
     purge(folder, 'a"; b/é X: y', "id < 3")
     with serving(folder) as client:
-        for name, words, more in [(name, [], {}) for name in ("jsonl", "csv", "parquet", "sql")] + [("csv", ["--exact"], {"exact": True})]:
+        plain = [(name, [], {}) for name in ("jsonl", "csv", "parquet", "sql")]
+        for name, words, more in plain + [("csv", ["--exact"], {"exact": True})]:
             out = folder.path / f"{name}{len(words)}"
             done = folder.run("archive", "export", "1", "--format", name, "--output", str(out), *words)
             assert done.returncode == 0, done.stderr
             with client.begin_export({"format": name, **more}) as response:
                 check.same(response.read(), (out / f"users.{name}").read_bytes(), f"{name} {words}")
-                check.same((response.headers.get_filename(), response.headers["Cache-Control"]), (f"users.{name}", "no-store"), "headers")
+                check.same((response.headers.get_filename(), response.headers["Cache-Control"]),
+                           (f"users.{name}", "no-store"), "headers")
         with client.begin_export({"format": "csv", "keys": [77]}) as response:
-            check.same(list(csv.reader(io.StringIO(response.read().decode("utf-8-sig")))), [["id", "mail", "note"]], "no match")
+            check.same(list(csv.reader(io.StringIO(response.read().decode("utf-8-sig")))), [["id", "mail", "note"]],
+                       "no match")
         with client.begin_export({}, "/operations/2/archive/export") as response:
             disposition = response.headers["Content-Disposition"]
             check.that(re.fullmatch(r'attachment; filename="[\w.%~-]+"', disposition, re.A), disposition)
@@ -263,10 +282,12 @@ def test_damage_never_looks_like_a_complete_file(folder):
         for name, headers in (("jsonl", {}), ("csv", {"Connection": "close"}), ("parquet", {})):
             with client.begin_export({"format": name}, **headers) as response:
                 check.that(response.status == 500 or is_cut(response), f"{name} fails")
-        check.same(client.refusal(EXPORT, {"filter": {"body": "none"}}), (500, "CORRUPT"), "a small export has a message")
+        check.same(client.refusal(EXPORT, {"filter": {"body": "none"}}), (500, "CORRUPT"),
+                   "a small export has a message")
         with client.begin_export({"allow_damage": True}) as response:
             check.that(BIG_ROWS - 200 <= response.read().count(b"\n") < BIG_ROWS, "only the damaged frame is left out")
-        check.same([gap["code"] for gap in client.json(ROWS, {"filter": {"body": "none"}})["gaps"]], ["damaged"], "gaps")
+        check.same([gap["code"] for gap in client.json(ROWS, {"filter": {"body": "none"}})["gaps"]], ["damaged"],
+                   "gaps")
 
 
 def test_format_1_says_what_is_missing(folder):
@@ -292,18 +313,21 @@ def test_commands_with_a_server_never_read_the_local_folder(folder):
             done = elsewhere.run("archive", *words, *server)
             check.same((done.returncode, done.stdout), (2, ""), f"archive {words}")
         done = elsewhere.run("restore", "1", "--key", "2", *server, env={"DROVER_TOKEN": "operate=0123456789abcdef"})
-        check.same((done.returncode, sql(folder, "SELECT * FROM users WHERE id > 0")), (0, USERS[1:2]), "restored at the daemon")
+        check.same((done.returncode, sql(folder, "SELECT * FROM users WHERE id > 0")), (0, USERS[1:2]),
+                   "restored at the daemon")
     check.same(sql(elsewhere, "SELECT min(id) FROM visits"), [(5,)], "and not here")
 
 
 def test_a_sample_shows_selected_rows_and_changes_nothing(folder):
-    job = {"kind": "sql.purge", "store": f"sqlite:{folder.path}/app.db", "table": "visits", "where": "id between 41 and 50"}
+    job = {"kind": "sql.purge", "store": f"sqlite:{folder.path}/app.db", "table": "visits",
+           "where": "id between 41 and 50"}
     with serving(folder) as client:
         plan = client.json("/plans", {"job": job, "sample": 3})
         check.same([row["row"] for row in plan["sample"]["rows"]], [{"id": n} for n in (41, 42, 43)], "the sample")
         for more in ({"sample": 0}, {"sample": 1001}, {"sample": 1, "keep": True}):
             check.same(client.ask("/plans", {"job": job, **more})[0], 400, str(more))
-        check.same((client.json("/operations")["operations"], sql(folder, "SELECT count(*) FROM visits")), ([], [(100,)]), "no change")
+        check.same((client.json("/operations")["operations"], sql(folder, "SELECT count(*) FROM visits")),
+                   ([], [(100,)]), "no change")
 
 
 def test_archives_are_imported_from_the_repository_or_a_path(folder):
@@ -323,7 +347,8 @@ def test_archives_are_imported_from_the_repository_or_a_path(folder):
         check.same(client.json("/operations")["operations"], [], "a dry run stores nothing")
         for who, body, count in ((admin, {}, len(USERS)), (client, {"path": path}, 4)):
             operation = who.json("/archives/import", body)["archives"][0]["operation"]
-            check.same(len(client.json(f"/operations/{operation}/archive/rows", {})["rows"]), count, f"imported with {body}")
+            check.same(len(client.json(f"/operations/{operation}/archive/rows", {})["rows"]), count,
+                       f"imported with {body}")
 
 
 def main():
