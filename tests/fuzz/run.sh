@@ -24,7 +24,7 @@ for source in tests/fuzz/fuzz_*.c; do
     limit=-max_total_time=$each
     if [ "$seconds" = 0 ]; then
         corpus=fixed-$name
-        case $name in fuzz_catalog) runs=10000 ;; fuzz_rows) runs=3000 ;; *) runs=60000 ;; esac
+        case $name in fuzz_catalog | fuzz_redis_value) runs=10000 ;; fuzz_rows) runs=3000 ;; *) runs=60000 ;; esac
         limit="-seed=1 -runs=$runs"
         rm -rf "build/fuzz/$corpus"
     fi

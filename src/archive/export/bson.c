@@ -9,6 +9,7 @@
 #include "archive/export/format_private.h"
 #include "base/hash.h"
 #include "base/json_build.h"
+#include "base/json_scan.h"
 #include "store/command.h"
 
 /* mongorestore takes a name of exactly this length with "%24" in it as cut short, and reads the
@@ -184,7 +185,8 @@ static enum dr_code put_all_dropped(const struct dr_rows *rows, const struct dr_
     for (size_t i = 0; rc != DR_NOMEM && i < json_array_size(commands); i++) {
         const char *undo =
             json_string_value(json_object_get(json_array_get(commands, i), "rollback"));
-        const enum dr_code one = undo == NULL ? DR_OK : put_dropped(rows, query, undo, files, err);
+        const bool is_for_store = undo != NULL && !dr_json_scan_has_key(undo, "do");
+        const enum dr_code one = is_for_store ? put_dropped(rows, query, undo, files, err) : DR_OK;
         rc = one == DR_OK ? rc : one;
     }
     return rc;

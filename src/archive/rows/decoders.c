@@ -6,7 +6,7 @@ const struct rows_decoder *const rows_decoders[] = {&rows_mongodb_decoder, &rows
                                                     NULL};
 
 enum dr_code rows_make_shape(const char *schema, const char *table,
-                             const struct dr_sql_column *column, uint32_t column_count,
+                             const struct rows_fixed_column *column, uint32_t column_count,
                              struct dr_arena *a, struct dr_sql_shape *out, struct dr_err *err)
 {
     const uint32_t key = 0;
@@ -14,10 +14,15 @@ enum dr_code rows_make_shape(const char *schema, const char *table,
         .schema = dr_arena_strdup(a, schema),
         .table = dr_arena_strdup(a, table),
         .column_count = column_count,
-        .column = dr_arena_memdup(a, column, column_count * sizeof *column),
+        .column = dr_arena_alloc(a, column_count * sizeof *out->column),
         .key = {.count = 1, .at = dr_arena_memdup(a, &key, sizeof key)},
     };
-    return out->schema == NULL || out->table == NULL || out->column == NULL || out->key.at == NULL
-               ? dr_fail_nomem(err)
-               : DR_OK;
+    if (out->schema == NULL || out->table == NULL || out->column == NULL || out->key.at == NULL) {
+        return dr_fail_nomem(err);
+    }
+    for (uint32_t i = 0; i < column_count; i++) {
+        out->column[i] = (struct dr_sql_column){
+            .name = column[i].name, .type = column[i].type, .logical = column[i].logical};
+    }
+    return DR_OK;
 }

@@ -7,7 +7,7 @@
 
 enum { ID, DOCUMENT, COLUMNS };
 
-static const struct dr_sql_column columns[COLUMNS] = {
+static const struct rows_fixed_column columns[COLUMNS] = {
     [ID] = {.name = "_id", .type = "json", .logical = DR_LOGICAL_JSON},
     [DOCUMENT] = {.name = "document", .type = "json", .logical = DR_LOGICAL_JSON},
 };

@@ -7,7 +7,7 @@
 enum { KEY, TYPE, VALUE, EXPIRES_AT, PART, COLUMNS };
 enum { ARENA_BYTES = 1024, INSTANT_BYTES = 48 };
 
-static const struct dr_sql_column columns[COLUMNS] = {
+static const struct rows_fixed_column columns[COLUMNS] = {
     [KEY] = {.name = "key", .type = "text", .logical = DR_LOGICAL_TEXT},
     [TYPE] = {.name = "type", .type = "text", .logical = DR_LOGICAL_TEXT},
     [VALUE] = {.name = "value", .type = "json", .logical = DR_LOGICAL_JSON},

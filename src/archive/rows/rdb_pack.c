@@ -37,7 +37,7 @@ uint64_t rdb_take_be(struct rdb_input *in, unsigned bytes)
 
 static int64_t extend_sign(uint64_t number, unsigned bits)
 {
-    const uint64_t sign = UINT64_C(1) << (bits - 1);
+    const uint64_t sign = bits == 0 ? 0 : UINT64_C(1) << (bits - 1);
     return (int64_t)((number ^ sign) - sign);
 }
 
@@ -64,6 +64,7 @@ uint64_t rdb_take_number(struct rdb_input *in)
 /* LZF is a sequence of literal runs, and of copies from the last 8 KiB of the output. */
 static bool decompress(struct dr_span packed, uint64_t bytes, struct dr_str *out)
 {
+    char match[LZF_MATCH_BYTES_MAX] = {0};
     struct rdb_input in = {(const uint8_t *)packed.at, (const uint8_t *)packed.at + packed.bytes,
                            bytes > RDB_UNPACKED_BYTES_MAX};
     while (in.at < in.end && !in.is_broken && !out->is_short && out->len < bytes) {
@@ -73,7 +74,6 @@ static bool decompress(struct dr_span packed, uint64_t bytes, struct dr_str *out
             dr_str_addn(out, literals.at, literals.bytes);
             continue;
         }
-        char match[LZF_MATCH_BYTES_MAX];
         const size_t length =
             2 + (control >> 5) + (control >> 5 == LZF_LONG_MATCH ? rdb_take_be(&in, 1) : 0);
         const size_t distance = 1 + ((control & 0x1f) << 8 | rdb_take_be(&in, 1));

@@ -3,10 +3,11 @@
  *
  * libbson copies the text once for each level of nesting, and cuts deep documents short without an
  * error. So documents, arrays and the common types are written here, and it writes the rest. */
-#include <inttypes.h>
 #include <math.h>
+#include <openssl/evp.h>
 #include <string.h>
 
+#include "base/digits.h"
 #include "base/json_write.h"
 #include "store/mongodb/document_private.h"
 
@@ -57,13 +58,36 @@ static enum outcome write_by_library(const bson_iter_t *it, struct dr_str *out)
     return is_written ? WRITTEN : NOT_EXPRESSIBLE;
 }
 
+static void write_integer(const char *before, int64_t number, const char *after, struct dr_str *out)
+{
+    char digits[DR_DIGITS_BYTES];
+    dr_str_add(out, before);
+    dr_str_addn(out, digits, dr_digits_of_integer(number, digits));
+    dr_str_add(out, after);
+}
+
 static void write_double(double number, struct dr_str *out)
 {
+    char digits[DR_DIGITS_BYTES];
     dr_str_add(out, "{\"$numberDouble\":\"");
-    const size_t from = out->len;
-    dr_json_write_real(out, number);
-    const bool is_whole = strpbrk(dr_str_text(out) + from, ".e") == NULL;
-    dr_str_add(out, is_whole ? ".0\"}" : "\"}");
+    dr_str_addn(out, digits, dr_digits_of_real(number, DR_DIGITS_DOUBLE, digits));
+    dr_str_add(out, "\"}");
+}
+
+static void write_binary(const bson_iter_t *it, struct dr_str *out)
+{
+    enum { CHUNK_GROUPS = 1024 };
+    unsigned char text[4 * CHUNK_GROUPS + 1];
+    bson_subtype_t subtype = BSON_SUBTYPE_BINARY;
+    const uint8_t *data = NULL;
+    uint32_t bytes = 0;
+    bson_iter_binary(it, &subtype, &bytes, &data);
+    dr_str_add(out, "{\"$binary\":{\"base64\":\"");
+    for (uint32_t at = 0; at < bytes; at += 3 * CHUNK_GROUPS) {
+        const uint32_t chunk = bytes - at < 3 * CHUNK_GROUPS ? bytes - at : 3 * CHUNK_GROUPS;
+        dr_str_addn(out, text, (size_t)EVP_EncodeBlock(text, data + at, (int)chunk));
+    }
+    dr_str_addf(out, "\",\"subType\":\"%02x\"}}", (unsigned)subtype);
 }
 
 static enum outcome write_members(bson_iter_t *it, bool is_array, unsigned depth,
@@ -111,13 +135,16 @@ static enum outcome write_value(const bson_iter_t *it, unsigned depth, struct dr
         text = bson_iter_utf8(it, &bytes);
         return write_text(text, bytes, out);
     case BSON_TYPE_INT32:
-        dr_str_addf(out, "{\"$numberInt\":\"%" PRId32 "\"}", bson_iter_int32(it));
+        write_integer("{\"$numberInt\":\"", bson_iter_int32(it), "\"}", out);
         return WRITTEN;
     case BSON_TYPE_INT64:
-        dr_str_addf(out, "{\"$numberLong\":\"%" PRId64 "\"}", bson_iter_int64(it));
+        write_integer("{\"$numberLong\":\"", bson_iter_int64(it), "\"}", out);
         return WRITTEN;
     case BSON_TYPE_DATE_TIME:
-        dr_str_addf(out, "{\"$date\":{\"$numberLong\":\"%" PRId64 "\"}}", bson_iter_date_time(it));
+        write_integer("{\"$date\":{\"$numberLong\":\"", bson_iter_date_time(it), "\"}}", out);
+        return WRITTEN;
+    case BSON_TYPE_BINARY:
+        write_binary(it, out);
         return WRITTEN;
     case BSON_TYPE_OID:
         dr_str_add(out, "{\"$oid\":\"");

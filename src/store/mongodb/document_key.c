@@ -133,7 +133,9 @@ enum dr_code mg_append_meanings(bson_t *to, const json_t *value, struct dr_err *
     } else if (json_is_real(value)) {
         struct dr_str text = {0};
         dr_json_write_real(&text, json_real_value(value));
-        rc = rc == DR_OK && !append_decimal(to, dr_str_text(&text)) ? dr_fail_nomem(err) : rc;
+        if (!append_decimal(to, dr_str_text(&text))) {
+            rc = dr_fail_nomem(err);
+        }
         dr_str_fini(&text);
     }
     return rc;
