@@ -10,7 +10,7 @@ import subprocess
 import sys
 from typing import Optional
 
-from bench_sql import OPTIONS, run
+from bench_sql import OPTIONS
 from bench_sql_rollback import Cost, measure
 from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
 
@@ -52,8 +52,8 @@ def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
     costs: dict[str, list[Cost]] = {name: [] for name in commands}
     try:
         db.sql(FILL[kind].replace("ROWS", str(rows)))
-        run(program, "--data", data, "sql", "purge", "--url", db.url, "--table", "t", "--where", "id > 0",
-            "--allow-scan", "--whole-table", "--yes", "--quiet")
+        write([program, "--data", data, "sql", "purge", "--url", db.url, "--table", "t", "--where", "id > 0",
+               "--allow-scan", "--whole-table", "--yes", "--quiet"], os.devnull, None)
         db.sql("DROP TABLE t;")  # or the server clears it away meanwhile
         for _ in range(rounds):
             for name, command in commands.items():

@@ -74,7 +74,7 @@ static enum dr_code at_output(struct job *job, enum dr_code rc)
     if (rc != DR_OK) {
         job->c->place = DR_AT_DATA;
     }
-    return rc;
+    return rc == DR_NOT_FOUND ? DR_IO : rc;
 }
 
 static enum dr_code write_piece(struct sink *sink, const char *data, size_t bytes,

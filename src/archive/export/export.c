@@ -33,7 +33,7 @@ struct dr_export {
 static const struct dr_export_format *find_format(const char *name)
 {
     for (size_t i = 0; name != NULL && i < FORMAT_COUNT; i++) {
-        if (strcasecmp(name, formats[i]->name) == 0) {
+        if (strcmp(name, formats[i]->name) == 0) {
             return formats[i];
         }
     }

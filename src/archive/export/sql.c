@@ -249,20 +249,24 @@ static void add_insert(const struct script *s, struct dr_str *out)
     dr_str_add(out, s->dialect->before_values);
 }
 
-static void write_statement(struct script *s, struct dr_str *out)
+static void begin_statement(const struct script *s, struct dr_str *out)
 {
-    if (s->values.len == 0) {
-        return;
-    }
     if (s->is_collecting) {
         dr_str_add(out, "INSERT INTO pg_temp.drover_rows");
     } else {
         add_insert(s, out);
     }
     dr_str_add(out, " VALUES\n");
-    dr_str_addn(out, s->values.data, s->values.len);
-    dr_str_add(out, ";\n");
-    dr_str_clear(&s->values);
+}
+
+static void write_statement(struct script *s, struct dr_str *out)
+{
+    if (s->values.len > 0) {
+        begin_statement(s, out);
+        dr_str_addn(out, s->values.data, s->values.len);
+        dr_str_add(out, ";\n");
+        dr_str_clear(&s->values);
+    }
 }
 
 static void choose_mode(struct script *s, const struct dr_archived_row *row, struct dr_str *out)
@@ -278,11 +282,35 @@ static void choose_mode(struct script *s, const struct dr_archived_row *row, str
     }
 }
 
+static bool is_large(const struct dr_archived_row *row)
+{
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < row->table->shape.column_count; i++) {
+        const struct dr_value *value = &row->value[i];
+        bytes += value->type == DR_V_TEXT || value->type == DR_V_BLOB ? value->len : 0;
+    }
+    return bytes >= STATEMENT_BYTES;
+}
+
+static void add_values(struct script *s, const struct dr_archived_row *row, struct dr_str *out)
+{
+    char before = '(';
+    for (uint32_t i = 0; i < row->table->shape.column_count; i++) {
+        if (!row->table->shape.column[i].is_generated) {
+            dr_append_char(out, before);
+            s->dialect->add_literal(&s->cells, i, &row->value[i], out);
+            before = ',';
+        }
+    }
+    dr_append_char(out, ')');
+}
+
 static enum dr_code add(void *state, const struct dr_archived_row *row, struct dr_str *out,
                         struct dr_err *err)
 {
     struct script *s = state;
-    if (s->values.len >= STATEMENT_BYTES) {
+    const bool stands_alone = is_large(row); /* which saves a copy of it */
+    if (stands_alone || s->values.len >= STATEMENT_BYTES) {
         if (s->dialect->collects_rows && !s->is_collecting) {
             dr_str_addf(out, "CREATE TEMPORARY TABLE drover_rows AS SELECT %s FROM %s LIMIT 0;\n",
                         dr_str_text(&s->columns), dr_str_text(&s->name));
@@ -293,16 +321,14 @@ static enum dr_code add(void *state, const struct dr_archived_row *row, struct d
     if (s->has_enum) {
         choose_mode(s, row, out);
     }
-    dr_append(&s->values, ",\n", s->values.len > 0 ? 2 : 0);
-    char before = '(';
-    for (uint32_t i = 0; i < row->table->shape.column_count; i++) {
-        if (!row->table->shape.column[i].is_generated) {
-            dr_append_char(&s->values, before);
-            s->dialect->add_literal(&s->cells, i, &row->value[i], &s->values);
-            before = ',';
-        }
+    if (stands_alone) {
+        begin_statement(s, out);
+        add_values(s, row, out);
+        dr_str_add(out, ";\n");
+    } else {
+        dr_append(&s->values, ",\n", s->values.len > 0 ? 2 : 0);
+        add_values(s, row, &s->values);
     }
-    dr_append_char(&s->values, ')');
     return s->values.is_short || s->cells.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
