@@ -225,7 +225,8 @@ static const struct dr_option find_options[] = {
     {0},
 };
 static const struct dr_option export_options[] = {
-    {"format", "FORMAT", "jsonl (the default), csv, parquet, sql or bson", .type = DR_OPT_TEXT},
+    {"format", "jsonl|csv|parquet|sql|bson", "format of the export (default jsonl)",
+     .type = DR_OPT_TEXT},
     {"output", "FOLDER", "write one file for each table here, not to standard output",
      .type = DR_OPT_TEXT},
     {"exact", NULL, "CSV for a database: do not protect text from spreadsheets",

@@ -171,8 +171,9 @@ static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink
         rc = at_output(job, dr_fail_errno(err, errno, "create", sink->name));
         goto out;
     }
-    rc = x != NULL ? write_export(job, x, sink, err)
-                   : at_output(job, write_piece(sink, sink->text, strlen(sink->text), err));
+    rc = sink->text == NULL
+             ? write_export(job, x, sink, err)
+             : at_output(job, write_piece(sink, sink->text, strlen(sink->text), err));
     if (rc == DR_OK) {
         rc = at_output(job, dr_file_sync(sink->fd, sink->name, err));
     }
