@@ -56,9 +56,10 @@ static struct dr_value as_bound(const struct sa_column *c, const struct dr_value
 void sa_add_value(struct sa_query *q, const struct sa_column *c, const struct dr_value *v)
 {
     struct dr_value bound = as_bound(c, v);
-    /* An unsigned number over INT64_MAX travels as text; compared as such it would be a double. */
+    /* An unsigned number over INT64_MAX travels as text; compared as such it would be a double.
+     * MySQL cuts a parameter off at INT64_MAX if it is cast to UNSIGNED. */
     bool is_big = !q->is_pg && c->class == SA_INT && v->type == DR_V_TEXT;
-    dr_str_add(&q->text, is_big ? "CAST(? AS UNSIGNED)" : c->param);
+    dr_str_add(&q->text, is_big ? "CAST(? AS DECIMAL(20,0))" : c->param);
     sa_bind(q, &bound);
 }
 
