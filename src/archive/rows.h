@@ -63,6 +63,8 @@ DR_MUST enum dr_code dr_rows_open(const struct dr_archive_place *place,
 DR_MUST enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item *item,
                                         uint64_t count, struct dr_rows **out, struct dr_err *err);
 void dr_rows_close(struct dr_rows *r); /* accepts NULL */
+/* Gives the engine of this store to the tables whose archive of format 1 does not name one. */
+void dr_rows_name_store(struct dr_rows *r, const char *url);
 /* Later calls end with DR_STOPPED at the next frame once *is_asked is true. Borrows it. */
 void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked);
 /* NULL for items that are in no archive. */

@@ -7,7 +7,7 @@
 
 enum { VALUES_MAX = 40000, COLLECTED_KEY_BYTES_MAX = 8 };
 
-static const char *engine_of(const char *url)
+const char *rows_engine_of(const char *url)
 {
     static const char *const engines[][2] = {{"sqlite", "sqlite"},
                                              {"postgres", "postgresql"},
@@ -167,12 +167,12 @@ static enum dr_code add_collection(struct rows_contents *c, const json_t *contex
             return add_decoded(c, *decoder, context, err);
         }
     }
-    if (url[0] != '\0' && engine_of(url)[0] == '\0') {
+    if (url[0] != '\0' && rows_engine_of(url)[0] == '\0') {
         return dr_fail(err, DR_UNSUPPORTED, "items of a %.*s store cannot be read as rows",
                        (int)strcspn(url, ":"), url);
     }
     enum dr_code rc =
-        add_plain(c, rows_text(context, "collection"), engine_of(url), first, &scratch, err);
+        add_plain(c, rows_text(context, "collection"), rows_engine_of(url), first, &scratch, err);
     rows_scratch_fini(&scratch);
     return rc;
 }
@@ -195,7 +195,7 @@ enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *context,
         if (rc != DR_OK) {
             return rc == DR_NOMEM ? rc : refuse_malformed(err);
         }
-        rc = add_family(c, progress, engine_of(url), err);
+        rc = add_family(c, progress, rows_engine_of(url), err);
     }
     if (rc == DR_OK && c->run_count == 0) {
         c->run[c->run_count++] = (struct rows_run){0};

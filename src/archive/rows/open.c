@@ -355,6 +355,14 @@ void dr_rows_close(struct dr_rows *r)
     dr_free(r);
 }
 
+void dr_rows_name_store(struct dr_rows *r, const char *url)
+{
+    for (size_t i = 0; i < r->tables.count; i++) {
+        struct dr_archived_table *table = &r->tables.at[i]->shown;
+        table->engine = table->engine[0] != '\0' ? table->engine : rows_engine_of(url);
+    }
+}
+
 void dr_rows_stop_when(struct dr_rows *r, const atomic_bool *is_asked)
 {
     r->is_stop_asked = is_asked;

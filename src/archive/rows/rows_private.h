@@ -118,6 +118,8 @@ bool rows_item_key(const struct rows_form *form, const struct dr_archive_item *i
 
 /* --- format_1.c --- */
 
+/* The SQL engine of a URL as a schema names it, or "". */
+const char *rows_engine_of(const char *url);
 /* Like rows_contents_parse, from the items. `url` is the store's, or "". */
 DR_MUST enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *context,
                                          const char *url, const struct dr_archive_item *first,

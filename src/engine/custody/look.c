@@ -32,6 +32,9 @@ enum dr_code dr_look_open(struct dr_queue *q, const struct dr_op *op, struct dr_
     if (rc == DR_OK) {
         rc = dr_rows_open(&v.place, &v.expected, out, err);
     }
+    if (rc == DR_OK) {
+        dr_rows_name_store(*out, op->store_url);
+    }
     dr_inventory_fini(&v);
     return rc;
 }
