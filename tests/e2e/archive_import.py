@@ -36,9 +36,9 @@ def contents(db):
     return db.rows("users"), db.rows("orders")
 
 
-def purge(db, where, how=PLAIN, url=None, **expected):
+def purge(db, where, how=PLAIN, url=None, options=(), **expected):
     db.drover("sql", "purge", "--url", url or db.url, "--table", "users" if how else "orders", "--where", where,
-              "--allow-scan", "--yes", "--batch-min", "50", "--batch-max", "50", *how, **expected)
+              "--allow-scan", "--yes", "--batch-min", "50", "--batch-max", "50", *how, *options, **expected)
 
 
 def bring(db, *words, **expected):
@@ -73,10 +73,15 @@ def days_left(archive):
     return round((expiry - datetime.datetime.now(datetime.UTC)) / datetime.timedelta(days=1))
 
 
+def exported(db, op):
+    text = db.drover("archive", "export", str(op), "--table", "orders", "--format", "jsonl", "--quiet")
+    return [json.loads(line)["id"] for line in text.splitlines() if line.startswith("{")]
+
+
 def views(db, op):
     status, report = answer(db, "status", op), answer(db, "report", op)
     return ([status[name] for name in ("kind", "target", "status", "items", "created_at", "ended_at")],
-            report["totals"]["done"], report.get("certificate"), answer(db, "archive", "verify", op))
+            report["totals"]["done"], report.get("certificate"), answer(db, "archive", "verify", op), exported(db, op))
 
 
 # ---- kinds ----
@@ -122,6 +127,24 @@ def the_password_must_be_given_again(db):
     assert (roll_back(db, 3), contents(db)) == ((100, 0), whole)
 
 
+@case("sqlite", "postgres", long=["mariadb", "mysql"])
+def moved_rows_leave_the_history_table_again(db):
+    urls = () if db.kind == "sqlite" else ("--url", db.url, "--dest", db.url)
+    for fault in "", "erase.before@3=kill":
+        whole = begin(db)
+        db.sql("DROP TABLE IF EXISTS old_orders;")
+        purge(db, "id <= 300", options=("--dest", db.url, "--dest-table", "old_orders"), fault=fault,
+              code=KILLED if fault else 0)
+        backup = lose(db.data)
+        purge(db, "id > 550")
+        archive, = bring(db, backup)
+        assert (archive["operation"], warnings(archive).count("no_password")) == (2, len(urls) // 2)
+        assert db.rows("old_orders") != []
+        roll_back(db, 2, *urls)
+        roll_back(db, 1)
+        assert (contents(db), db.rows("old_orders")) == (whole, [])
+
+
 def run_job(db, job, **expected):
     Path(db.folder + ".json").write_text(json.dumps(job))
     db.drover("run", db.folder + ".json", "--yes", **expected)
@@ -164,6 +187,15 @@ def what_looks_like_a_password_does_not_break_the_rollback(db):
         roll_back(db, 1)
         assert sorted(subprocess.check_output(["sqlite3", path, ".dump"]).splitlines()) == sorted(whole.splitlines())
 
+    def hide(manifest):
+        for step in manifest["commands"]:
+            step["rollback"] = step["rollback"].replace("=none", "=***")
+    run_job(db, {"store": f"sqlite:{path}", **job})
+    folder = lose(db.data, lists_steps=False) / "archive/op-2"
+    edit_manifest(folder, hide)
+    assert warnings(bring(db, folder)[0]) == ["hidden_command"]
+    assert answer(db, "rollback", 2, "--yes", code=BLOCKED)["items"]["misfits"] == 3
+
 
 # ---- numbers ----
 
@@ -178,6 +210,8 @@ def taken_numbers_are_replaced_and_the_files_stay_as_they_are(db):
     assert fields(bring(db, backup), "was_operation", "operation") == [(1, 3), (2, 2)]
     assert answer(db, "report", 3)["certificate"]["operation"] == 3
     assert sorted(files(f"{db.data}/archive/op-3").values()) == sorted(files(backup / "archive/op-1").values())
+    assert (sorted(exported(db, 3)), exported(db, 2)) == (list(range(1, 101)), list(range(501, 601)))
+    assert [row["operation"] for row in answer(db, "archive", "find", "--table", "users", "--key", 7)["found"]] == [3]
     purge(db, "id > 300")
     db.drover("health")
 
@@ -324,6 +358,7 @@ def damage_costs_only_what_it_hits(db):
         flip(segment[5], 30)
         archives = bring(db, backup, code=DAMAGED)
         assert [archive["error"]["code"] for archive in archives[:2]] == ["CORRUPT"] * 2
+        assert [len(exported(db, segment[op].parent)) for op in (1, 2)] == [100, 100]
         assert [warnings(archive) for archive in archives[2:]] == [["damaged"]] * 3 + [[]]
         assert [roll_back(db, op, code=BLOCKED) for op in (3, 4)] == [(50, 50), (0, 100)]
         if lists_steps:
