@@ -31,6 +31,14 @@ EVERY_TYPE = [
     MAXKEY, {}, [], {"z": 1, "a": [[], {"": None}], "a.b": 2, 'a "b"': 3}]
 
 
+def find_programs(name):
+    found = subprocess.run([SUPPORT / "conda.sh", "bin", name], capture_output=True, text=True, check=False)
+    return Path(found.stdout.strip()) if found.returncode == 0 else None
+
+
+TOOLS, DUCKDB = find_programs("mongo-tools"), find_programs("duckdb")
+
+
 def export(drover, *words, source="1", exit_code=0):
     done = subprocess.run(drover.command("archive", "export", source, *words), capture_output=True, check=False)
     assert done.returncode == exit_code, f"{words}: exit {done.returncode}: {done.stderr}"
@@ -209,11 +217,6 @@ def one_id_on_two_shards_and_a_kill(shop):
     same(len(lines(shop.drover, "--key", "7")), 2)
 
 
-def find_tool(name):
-    found = subprocess.run([SUPPORT / "conda.sh", "bin", "mongo-tools"], capture_output=True, text=True, check=False)
-    return Path(found.stdout.strip(), name) if found.returncode == 0 else shutil.which(name)
-
-
 def the_tools_read_an_export(shop):
     names = ["c", "a/b.c %2F é", "empty", "n" * 230 + "é" * 3, "Twin", "twin"]
     shop.run(create="c", collation={"locale": "en", "strength": 2}, validator={"_id": {"$type": "number"}})
@@ -229,12 +232,22 @@ def the_tools_read_an_export(shop):
     same(shop.names(), [])
     dump = shop.drover.folder / "dump"
     same(shop.drover.json("archive", "export", "1", "--format", "bson", "--output", dump)["warnings"], [])
-    subprocess.run([find_tool("mongorestore"), "--quiet", "--uri", shop.uri, "--dir", dump], check=True)
+    subprocess.run([TOOLS / "mongorestore", "--quiet", "--uri", shop.uri, "--dir", dump], check=True)
     for name in names:
         same((shop.documents(name), shop.definition(name)), before[name])
-    subprocess.run([find_tool("mongoimport"), "--quiet", "--uri", shop.uri, "-d", TENANT, "-c", "imported"],
+    subprocess.run([TOOLS / "mongoimport", "--quiet", "--uri", shop.uri, "-d", TENANT, "-c", "imported"],
                    input=export(shop.drover, "--format", "jsonl", "--table", "c"), check=True)
     same([ejson(decode(raw)) for raw in shop.documents("imported")], [ejson(decode(raw)) for raw in before["c"][0]])
+
+
+def duckdb_reads_parquet(shop):
+    shop.insert({"_id": i, "v": value} for i, value in enumerate(EVERY_TYPE))
+    whole = shop.documents()
+    shop.erase()
+    export(shop.drover, "--format", "parquet", "--output", shop.drover.folder / "out")
+    query = f"SELECT document::VARCHAR AS text FROM '{shop.drover.folder}/out/c.parquet'"
+    rows = json.loads(subprocess.check_output([DUCKDB / "duckdb", "-no-init", "-json", "-c", query]))
+    same(as_bytes(json.loads(row["text"]) for row in rows), whole)
 
 
 def chosen_documents_are_restored(shop):
@@ -282,6 +295,11 @@ def format_1(cluster, drover):
         same(split_dump(export(drover, "--format", "bson", "--table", table["table"], source=folder)), found)
         key = str(decode(found[0])["_id"])
         same(as_bytes(lines(drover, "--table", table["table"], "--key", key, source=folder)), found[:1])
+    if (drover.program.parent.parent / "lib/drover").is_dir():  # the installed program, now without its modules
+        (drover.folder / "lib/drover").mkdir(parents=True)
+        (drover.folder / "bin").mkdir()
+        drover.program = shutil.copy(drover.program, drover.folder / "bin")
+        assert "drover-mongodb" in export(drover, source=folder, exit_code=INPUT)
 
 
 CASES = {
@@ -291,11 +309,16 @@ CASES = {
     "filters take values as people type them": on_cluster(values_as_people_type_them),
     "keys of every type are found": on_cluster(keys_of_every_type),
     "after a kill each document comes once": on_cluster(one_id_on_two_shards_and_a_kill),
-    "mongorestore and mongoimport read an export": on_cluster(the_tools_read_an_export),
     "chosen documents are restored": on_cluster(chosen_documents_are_restored),
     "a restore creates a dropped collection again": on_cluster(restored_into_a_dropped_collection),
     "format 1 is exported": format_1,
 }
 
 if __name__ == "__main__":
+    for title, case, programs in (("mongorestore and mongoimport read an export", the_tools_read_an_export, TOOLS),
+                                  ("DuckDB reads the documents in Parquet", duckdb_reads_parquet, DUCKDB)):
+        if programs:
+            CASES[title] = on_cluster(case)
+        else:
+            print(f"SKIP {title}: not installed; run tests/support/conda.sh install")
     sys.exit(main(CASES, lambda cluster: None))

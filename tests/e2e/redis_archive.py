@@ -11,13 +11,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-from redis_rollback import FAR_MS, KILLED, REDIS, TYPES, VALKEY, case, cases, fill, key, main, noise
+from redis_rollback import FAR_MS, KILLED, REDIS, SUPPORT, TYPES, VALKEY, case, cases, fill, key, main, noise
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "released"))
+sys.path.insert(0, str(SUPPORT.parent / "released"))
 import snapshot  # noqa: E402
 from redis_site import pairs  # noqa: E402
 
-cases.clear()
+cases.clear()  # those of the rollback
 INPUT, DAMAGED = 4, 7
 FRAME_OF_ONE_ITEM = rb"\xf7DF\xfe\x02\x01.{18}\x01\0\0\0"
 BINARY_KEY = key("@").encode().replace(b"@", b"\xff\n")
@@ -142,6 +142,22 @@ def plain_strings_are_exported(site):
     before = held_by(server)
     site.purge(server.url)
     assert_equal_keys(contents_of(exported(site)), before)
+
+
+@case()
+def duckdb_reads_parquet(site):
+    found = subprocess.run([SUPPORT / "conda.sh", "bin", "duckdb"], capture_output=True, text=True, check=False)
+    assert found.returncode == 0, found.stdout
+    server = site.server()
+    fill_every_encoding(server)
+    before = held_by(server)
+    site.purge(server.url, layout=TYPES)
+    export(site, "--format", "parquet", "--output", f"{site.folder}/out")
+    query = ("SELECT hex(key) AS key, type, value::VARCHAR AS value, epoch_ms(expires_at) AS expiry"
+             f" FROM '{site.folder}/out/stats.parquet'")
+    rows = json.loads(subprocess.check_output([f"{found.stdout.strip()}/duckdb", "-no-init", "-json", "-c", query]))
+    assert_equal_keys({bytes.fromhex(row["key"]): (row["type"].encode(), JOIN[row["type"]]([json.loads(row["value"])]),
+                                                   row["expiry"] or -1) for row in rows}, before)
 
 
 @case(VALKEY)
