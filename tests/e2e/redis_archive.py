@@ -153,7 +153,7 @@ def duckdb_reads_parquet(site):
     before = held_by(server)
     site.purge(server.url, layout=TYPES)
     export(site, "--format", "parquet", "--output", f"{site.folder}/out")
-    query = ("SELECT hex(key) AS key, type, value::VARCHAR AS value, epoch_ms(expires_at) AS expiry"
+    query = ("SELECT type, value::VARCHAR AS value, hex(key) AS key, epoch_ms(expires_at) AS expiry"
              f" FROM '{site.folder}/out/stats.parquet'")
     rows = json.loads(subprocess.check_output([f"{found.stdout.strip()}/duckdb", "-no-init", "-json", "-c", query]))
     assert_equal_keys({bytes.fromhex(row["key"]): (row["type"].encode(), JOIN[row["type"]]([json.loads(row["value"])]),

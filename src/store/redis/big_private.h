@@ -39,7 +39,7 @@ struct rd_big_type {
     const char *trial[RD_BIG_COMMANDS_MAX][RD_TRIAL_WORDS_MAX];
 };
 
-/* ---- pieces.c: the encoding ---- */
+/* ---- pieces.c ---- */
 const struct rd_big_type *rd_big_type_of(const char *name, size_t bytes); /* NULL: unknown */
 /* A generous estimate of the memory that the key takes on a server. */
 uint64_t rd_big_memory(const struct rd_value *v);
