@@ -92,6 +92,7 @@ drover() {
 }
 by_keys() { drover run "$dir/job.json"; }
 by_scan() { drover redis purge-stats --url "redis://127.0.0.1:$port" --service 1006 --strategy scan "$@"; }
+by_match() { drover redis purge --url "redis://127.0.0.1:$port" --match 'stats/{service:1006}*' "$@"; }
 each_purge() { # each_purge FUNCTION
     job yes
     "$1" keys by_keys
@@ -100,8 +101,10 @@ each_purge() { # each_purge FUNCTION
     "$1" keys-archive-expiring by_keys
     "$1" scan by_scan --irreversible
     "$1" scan-archive by_scan
+    "$1" match by_match --irreversible
+    "$1" match-archive by_match
 }
-names="pipe bare bare-checked keys keys-archive keys-archive-expiring scan scan-archive"
+names="pipe bare bare-checked keys keys-archive keys-archive-expiring scan scan-archive match match-archive"
 for name in $names; do rm -f "$dir/$name" "$dir/$name.cpu"; done
 for _ in $(seq "$rounds"); do
     run pipe pipe

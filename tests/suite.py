@@ -60,7 +60,8 @@ SLOW = re.compile("clean root|crash|fuzz|e2e test_(table|sql|tokenserver|mongodb
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
 WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_export",
                   "test_passwords", "test_peers", "test_redis", "test_redis_production", "test_sql",
-                  "test_import", "test_redis_archive", "test_redis_rollback", "test_restore", "test_rollback_model",
+                  "test_import", "test_redis_archive", "test_redis_purge", "test_redis_rollback",
+                  "test_restore", "test_rollback_model",
                   "test_sql_family", "test_sql_move", "test_sql_rollback", "test_sql_servers", "test_table",
                   "test_table_life", "test_table_manticore", "test_week", "test_export_readers"}
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}

@@ -22,7 +22,7 @@
 
 enum { POINTS_MAX = 32, NAME_BYTES = 64, SEEN_MAX = 512, SPEC_BYTES = 256 };
 
-enum fault_action { FAULT_KILL, FAULT_ERROR, FAULT_FULL, FAULT_DELAY };
+enum fault_action { FAULT_KILL, FAULT_STOP, FAULT_ERROR, FAULT_FULL, FAULT_DELAY };
 
 struct fault_point {
     char name[NAME_BYTES];
@@ -49,7 +49,7 @@ static void refuse_spec(const char *part)
 {
     (void)fprintf(stderr,
                   "DROVER_FAULT: cannot read \"%s\"; expected "
-                  "name[@n]=kill|error|full|delay:MS\n",
+                  "name[@n]=kill|stop|error|full|delay:MS\n",
                   part);
     abort();
 }
@@ -58,6 +58,8 @@ static bool read_action(const char *text, struct fault_point *point)
 {
     if (strcmp(text, "kill") == 0) {
         point->action = FAULT_KILL;
+    } else if (strcmp(text, "stop") == 0) {
+        point->action = FAULT_STOP;
     } else if (strcmp(text, "error") == 0) {
         point->action = FAULT_ERROR;
     } else if (strcmp(text, "full") == 0) {
@@ -201,6 +203,9 @@ enum dr_code dr_fault_pass(const char *name, struct dr_err *err)
     case FAULT_KILL:
         die_at_once();
         break;
+    case FAULT_STOP:
+        (void)raise(SIGSTOP);
+        break;
     case FAULT_ERROR:
         return dr_fail(err, DR_IO, "fault point %s: made to fail by DROVER_FAULT", name);
     case FAULT_FULL:
@@ -223,6 +228,8 @@ void dr_fault_mark(const char *name)
     }
     if (point->action == FAULT_KILL) {
         die_at_once();
+    } else if (point->action == FAULT_STOP) {
+        (void)raise(SIGSTOP);
     } else if (point->action == FAULT_DELAY) {
         (void)dr_wait_ms(point->delay_ms, NULL, NULL);
     }

@@ -2,7 +2,7 @@
 /* Named fault points: places where a test may kill the process, delay it or make a call fail.
  *
  * Built in only with the CMake option DROVER_FAULTS; without it the macros vanish. Armed by the
- * environment: DROVER_FAULT="name[@n]=kill|error|full|delay:MS[,name...]": the n-th passing
+ * environment: DROVER_FAULT="name[@n]=kill|stop|error|full|delay:MS[,name...]": the n-th passing
  * (default 1) of that point acts. DROVER_FAULT_LOG=FILE appends each point's name at its first
  * passing (the crash test learns the list that way). DROVER_IO_FAIL=n makes the n-th file operation
  * (base/file.h) fail with an I/O error. */
@@ -16,7 +16,7 @@
 #ifdef DROVER_FAULTS
 /* Pass the point `name`: DR_OK mostly, DR_IO or DR_FULL with a message when armed so. */
 enum dr_code dr_fault_pass(const char *name, struct dr_err *err);
-/* Pass a point where an error makes no sense: only kill and delay act. */
+/* Pass a point where an error makes no sense: only kill, stop and delay act. */
 void dr_fault_mark(const char *name);
 /* Arm from a string instead of the environment (unit tests); NULL disarms. */
 void dr_fault_arm(const char *spec);

@@ -125,7 +125,7 @@ const char *dr_url_engine(const char *text)
         {"sqlite:", "sqlite"},     {"mysql:", "mysql"},         {"mariadb:", "mysql"},
         {"postgres:", "postgres"}, {"postgresql:", "postgres"}, {"manticore:", "manticore"},
         {"redis:", "redis"},       {"mongodb:", "mongodb"},     {"mongodb+srv:", "mongodb"},
-        {"rediss:", "redis"},
+        {"rediss:", "redis"},      {"valkey:", "redis"},        {"valkeys:", "redis"},
     };
     for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
         if (strncasecmp(text, engines[i].scheme, strlen(engines[i].scheme)) == 0) {

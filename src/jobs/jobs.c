@@ -5,6 +5,8 @@
 #define KINDS(X)                                                                                   \
     X(dr_tenant_drop_kind)                                                                         \
     X(dr_purge_kind)                                                                               \
+    X(dr_redis_purge_kind)                                                                         \
+    X(dr_redis_expire_kind)                                                                        \
     X(dr_redis_stats_kind)                                                                         \
     X(dr_sql_purge_kind)                                                                           \
     X(dr_sql_family_kind)                                                                          \

@@ -27,6 +27,8 @@ static const struct {
 #ifdef DROVER_STORE_REDIS
     {"redis", dr_store_redis_ops},
     {"rediss", dr_store_redis_ops},
+    {"valkey", dr_store_redis_ops},
+    {"valkeys", dr_store_redis_ops},
 #endif
 #ifdef DROVER_STORE_MONGODB
     {"mongodb", dr_store_mongodb_ops},

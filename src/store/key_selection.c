@@ -10,13 +10,15 @@ enum { SELECTORS_MAX = 8, SLOTS = 16384, POLYNOMIAL = 0x1021 };
 static struct {
     const char *kind;
     dr_key_selector *select;
+    bool is_default;
 } selectors[SELECTORS_MAX];
 static size_t selector_count;
 
-void dr_key_selector_register(const char *kind, dr_key_selector *selector)
+void dr_key_selector_register(const char *kind, dr_key_selector *selector, bool is_default)
 {
     assert(selector_count < SELECTORS_MAX);
     selectors[selector_count].kind = kind;
+    selectors[selector_count].is_default = is_default;
     selectors[selector_count++].select = selector;
 }
 
@@ -25,7 +27,7 @@ enum dr_code dr_key_selection_open(const json_t *job, struct dr_key_selection *o
 {
     const char *kind = json_string_value(json_object_get(job, "kind"));
     for (size_t i = 0; i < selector_count; i++) {
-        if (kind == NULL ? selector_count == 1 : strcmp(kind, selectors[i].kind) == 0) {
+        if (kind == NULL ? selectors[i].is_default : strcmp(kind, selectors[i].kind) == 0) {
             return selectors[i].select(job, out, err);
         }
     }

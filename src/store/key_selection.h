@@ -12,6 +12,7 @@ struct dr_key_selection {
     const char *pattern;       /* a glob that every selected key matches */
     const char *first_pattern; /* "TEXT*" for some of them; access rights are tried below it */
     bool takes_any_type;       /* generated keys are erased unchecked unless the job names types */
+    bool is_general;           /* not statistics: keys of all types unless the job names some */
     /* Whether a key that a scan found is selected. */
     bool (*has)(const void *state, const char *key, size_t bytes);
     /* Whether an unselected key may belong to the selection, and should be reported. */
@@ -27,8 +28,8 @@ typedef enum dr_code dr_key_selector(const json_t *job, struct dr_key_selection 
                                      struct dr_err *err);
 
 /* Keeps both pointers. Call it before any thread starts. */
-void dr_key_selector_register(const char *kind, dr_key_selector *selector);
-/* Asks the selector of the job's "kind", which may be left out if there is only one selector. */
+void dr_key_selector_register(const char *kind, dr_key_selector *selector, bool is_default);
+/* Asks the selector of the job's "kind", or without one the default. */
 DR_MUST enum dr_code dr_key_selection_open(const json_t *job, struct dr_key_selection *out,
                                            struct dr_err *err);
 

@@ -143,6 +143,7 @@ struct dr_budget {
     bool with_values; /* false: keys only, nothing will be archived */
     bool is_check;    /* verifies an erased range; the store may end early if it has other proof */
     bool is_in_doubt; /* with is_check: erasing has left something, so all must be read */
+    bool is_sample;   /* with values, but nothing will be erased */
     bool may_exceed;  /* no max_items is set: a take may also erase items written into its span */
     uint64_t looked_max; /* about as many candidates at most; 0: no limit */
 };

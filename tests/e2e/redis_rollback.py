@@ -6,28 +6,17 @@ import random
 import signal
 import subprocess
 import sys
-import tempfile
-import traceback
 from pathlib import Path
 
 SUPPORT = Path(__file__).resolve().parent.parent / "support"
 sys.path.insert(0, str(SUPPORT))
 from lost_folder import lose  # noqa: E402
-from redis_site import Site, pairs, wait_until  # noqa: E402
+from redis_cases import REDIS, VALKEY, case, main  # noqa: E402
+from redis_site import pairs, wait_until  # noqa: E402
 
-REDIS, VALKEY = "redis", "valkey"
 TYPES = {"types": ["string", "list", "set", "hash", "zset", "stream"]}
 FAR_MS = 4000000000123
 BLOCKED, KILLED = 9, -signal.SIGKILL
-cases = []
-
-
-def case(*kinds):
-    """Runs on these kinds of server, and with --long on both."""
-    def register(function):
-        cases.extend((kind, function) for kind in ((REDIS, VALKEY) if "--long" in sys.argv else kinds))
-        return function
-    return register
 
 
 def key(name, service=7):
@@ -499,34 +488,6 @@ def a_failover_of_a_cluster_that_loses_restored_keys_is_noticed(site):
         wait_until(lambda: heir.port in [slots[2][1] for slots in other("CLUSTER", "SLOTS")])
     roll_back_across(site, primary, fail_over)
     assert heir("DBSIZE") == 300
-
-
-def main():
-    drover = os.path.abspath(f"{sys.argv[1]}/drover")
-    names = [word for word in sys.argv[2:] if word != "--long"] or [""]
-    valkey = subprocess.run([SUPPORT / "conda.sh", "bin", "valkey"], stdout=subprocess.PIPE, text=True, check=False)
-    programs = {REDIS: "redis-server", VALKEY: f"{valkey.stdout.strip()}/valkey-server"}
-    passed = failed = skipped = 0
-    for kind, function in cases:
-        title = f"{kind} {function.__name__}"
-        if not any(name in title for name in names):
-            continue
-        if kind == VALKEY and valkey.returncode != 0:
-            print(f"SKIP {title}: {valkey.stdout.strip()}")
-            skipped += 1
-            continue
-        with tempfile.TemporaryDirectory() as folder:
-            site = Site(drover, programs[kind], folder)
-            try:
-                function(site)
-                passed += 1
-            except Exception:
-                failed += 1
-                print(f"FAIL {title}\n{traceback.format_exc()}", flush=True)
-            finally:
-                site.close()
-    print(f"{passed} passed, {failed} failed, {skipped} skipped")
-    return int(failed > 0 or passed + skipped == 0)
 
 
 if __name__ == "__main__":

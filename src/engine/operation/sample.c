@@ -125,6 +125,7 @@ static enum dr_code add_range(struct dr_sample *s, struct dr_store *store, struc
         const struct dr_budget budget = {.items_max = s->wanted,
                                          .bytes_max = SCAN_BYTES,
                                          .ms_max = SCAN_MS,
+                                         .is_sample = true,
                                          .with_values = true};
         rc = dr_store_scan(store, &range, &budget, &cursor, batch, err);
         if (rc == DR_OK) {

@@ -354,5 +354,5 @@ static enum dr_code select_keys(const json_t *job, struct dr_key_selection *out,
 /* Every program that has the kind links this file, and so has the selector. */
 __attribute__((constructor)) static void register_selector(void)
 {
-    dr_key_selector_register("redis.purge-stats", select_keys);
+    dr_key_selector_register("redis.purge-stats", select_keys, true);
 }

@@ -5,10 +5,10 @@
 #include "base/date.h"
 #include "base/str.h"
 #include "engine/option_shared.h"
+#include "jobs/redis_purge/servers.h"
 
 static const struct dr_option options[] = {
-    {"url", "URL", "redis[s]://host:port[/db][?options]; may be repeated for several servers",
-     DR_OPT_TEXT, .key = "store", .is_many = true, .is_required = true, .is_url = true},
+    DR_OPTION_REDIS_URL,
     {"service", "ID", "whose statistics; repeat it, or - for standard input", DR_OPT_NAME,
      .key = "services", .is_many = true},
     {"application", "A", "only of this application; repeat it, or - for standard input",
@@ -37,34 +37,6 @@ static const struct dr_option options[] = {
     {0},
 };
 
-/* One store of several servers: redis://[user:password@]host:port,host:port[/db]. */
-static enum dr_code join_urls(const json_t *urls, struct dr_str *out, struct dr_err *err)
-{
-    const char *first = json_string_value(json_array_get(urls, 0));
-    const char *hosts = first == NULL ? NULL : strstr(first, "://");
-    const char *text;
-    if (hosts == NULL) {
-        return dr_fail(err, DR_USAGE, "--url: a URL like redis://host:6379 is needed");
-    }
-    const char *at = strchr(hosts + 3, '@');
-    size_t head = (size_t)((at != NULL ? at + 1 : hosts + 3) - first);
-    size_t body = strcspn(first + head, "/?");
-    dr_str_addn(out, first, head + body);
-    for (uint32_t n = 1; (text = json_string_value(json_array_get(urls, n))) != NULL; n++) {
-        size_t own = strlen(text) > head ? strcspn(text + head, "/?") : 0;
-        if (own == 0 || strncmp(text, first, head) != 0 ||
-            strcmp(text + head + own, first + head + body) != 0) {
-            return dr_fail(
-                err, DR_USAGE,
-                "--url: several servers must agree in user, password, database and options");
-        }
-        dr_str_addc(out, ',');
-        dr_str_addn(out, text + head, own);
-    }
-    dr_str_add(out, first + head + body);
-    return out->is_short ? dr_fail_nomem(err) : DR_OK;
-}
-
 /* Unix seconds become a number; dates, 20190101 too, are left to the job's parser. */
 static int convert_time(json_t *job, const char *key)
 {
@@ -76,15 +48,10 @@ static int convert_time(json_t *job, const char *key)
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    struct dr_str url;
-    dr_str_init(&url);
-    enum dr_code rc = join_urls(json_object_get(d->given, "url"), &url, err);
-    if (rc == DR_OK && (json_object_set_new(d->job, "store", json_string(dr_str_text(&url))) != 0 ||
-                        convert_time(d->job, "from") != 0 || convert_time(d->job, "to") != 0)) {
-        rc = dr_fail_nomem(err);
+    if (convert_time(d->job, "from") != 0 || convert_time(d->job, "to") != 0) {
+        return dr_fail_nomem(err);
     }
-    dr_str_fini(&url);
-    return rc;
+    return dr_redis_join_urls(d, err);
 }
 
 static const char *const body_keys[] = {"applications", "metrics",     "users",        "from",

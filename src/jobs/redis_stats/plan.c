@@ -7,6 +7,7 @@
  *   scan      each node is read whole. In a cluster too: slots move while it runs.
  *
  * Both select the same keys: a description that leaves values open can only be scanned. Pure. */
+#include "jobs/redis_purge/servers.h"
 #include "jobs/redis_stats/plan_private.h"
 
 #include <inttypes.h>
@@ -19,7 +20,6 @@ enum { ASKED_WITHOUT_SCAN_MAX = 10 * 1000 * 1000 };
 
 /* What the survey says in the adapter's own words. */
 struct facts {
-    const json_t *extra;
     bool is_cluster;
     bool has_scan;
     uint64_t generated; /* keys of the sequence */
@@ -27,38 +27,6 @@ struct facts {
 };
 
 /* --- a cluster's slots ----------------------------------------------------------------------- */
-
-static bool owns_slot(const json_t *ranges, uint32_t slot)
-{
-    for (size_t i = 0; i < json_array_size(ranges); i++) {
-        const json_t *range = json_array_get(ranges, i);
-        const json_t *from = json_array_get(range, 0);
-        const json_t *upto = json_array_get(range, 1);
-        if (json_is_integer(from) && json_is_integer(upto) && slot >= json_integer_value(from) &&
-            slot <= json_integer_value(upto)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The chunk whose node owns a slot. */
-static enum dr_code find_owner(const struct dr_collection *c, const struct facts *f, uint32_t slot,
-                               uint32_t *out, struct dr_err *err)
-{
-    const json_t *slots = json_object_get(f->extra, "slots");
-    for (uint32_t i = 0; i < c->chunk_count; i++) {
-        if (owns_slot(json_object_get(slots, c->chunk[i].node), slot)) {
-            *out = i;
-            return DR_OK;
-        }
-    }
-    return dr_fail(err, DR_STALE,
-                   "%s: no primary owns slot %" PRIu32
-                   " now; repair the cluster, or wait until its "
-                   "failover has ended",
-                   c->name, slot);
-}
 
 /* Do all keys of a service share a hash tag? Then the text that they begin with holds it whole. */
 static bool has_tag(const struct dr_keyseq *seq)
@@ -70,8 +38,7 @@ static bool has_tag(const struct dr_keyseq *seq)
 }
 
 static enum dr_code find_owners(struct dr_plan *p, const struct dr_collection *c,
-                                const struct facts *f, const struct dr_keyseq *seq,
-                                struct dr_stats *s, struct dr_err *err)
+                                const struct dr_keyseq *seq, struct dr_stats *s, struct dr_err *err)
 {
     const uint32_t count = s->want->service_count;
     uint32_t by_slot[SLOTS];
@@ -91,7 +58,7 @@ static enum dr_code find_owners(struct dr_plan *p, const struct dr_collection *c
         }
         uint32_t slot = dr_redis_slot(key, bytes);
         enum dr_code rc =
-            by_slot[slot] != UINT32_MAX ? DR_OK : find_owner(c, f, slot, &by_slot[slot], err);
+            by_slot[slot] != UINT32_MAX ? DR_OK : dr_redis_find_owner(p, slot, &by_slot[slot], err);
         if (rc != DR_OK) {
             return rc;
         }
@@ -216,7 +183,7 @@ static enum dr_code cut_slices(struct dr_plan *p, const struct dr_collection *c,
     s->part.strategy = DR_BY_KEY_LIST;
     s->count = s->slices * services * s->servers;
     s->part.estimated = f->asked;
-    return f->is_cluster ? find_owners(p, c, f, seq, s, err) : DR_OK;
+    return f->is_cluster ? find_owners(p, c, seq, s, err) : DR_OK;
 }
 
 /* No more can go than is there, where that is known of all nodes. */
@@ -234,17 +201,6 @@ static void bound_estimate(const struct dr_collection *c, struct dr_stats *s)
     s->part.is_estimate_known = is_total_known && s->part.estimated == 0;
 }
 
-static void warn_of_servers_down(struct dr_plan *p, struct dr_plan_part *part)
-{
-    const json_t *down = json_object_get(p->extra, "down");
-    for (size_t i = 0; i < json_array_size(down); i++) {
-        const char *node = json_string_value(json_array_get(down, i));
-        dr_plan_warn(p, part,
-                     dr_plan_text(p, "%s does not answer: its steps wait, the others go on",
-                                  node == NULL ? "a server" : node));
-    }
-}
-
 /* Where the marked set can be: in a cluster on its slot's owner, else on any of the servers. */
 static enum dr_code plan_unmarking(struct dr_plan *p, const struct dr_collection *c,
                                    const struct facts *f, const struct dr_keyseq *seq,
@@ -259,15 +215,15 @@ static enum dr_code plan_unmarking(struct dr_plan *p, const struct dr_collection
     }
     s->marked_set = dr_plan_text(p, "%s", set);
     s->marked_nodes = f->is_cluster ? 1 : (uint32_t)c->chunk_count;
-    return f->is_cluster ? find_owner(c, f, dr_redis_slot(set, strlen(set)), &s->marked_first, err)
-                         : DR_OK;
+    return f->is_cluster
+               ? dr_redis_find_owner(p, dr_redis_slot(set, strlen(set)), &s->marked_first, err)
+               : DR_OK;
 }
 
 static struct facts read_facts(const struct dr_plan *p, const struct dr_collection *c,
                                const struct dr_keyseq *seq)
 {
-    struct facts f = {.extra = p->extra,
-                      .is_cluster = json_is_true(json_object_get(p->extra, "cluster")),
+    struct facts f = {.is_cluster = json_is_true(json_object_get(p->extra, "cluster")),
                       .has_scan = !json_is_false(json_object_get(p->extra, "scan")),
                       .generated = dr_keyseq_count(seq)};
     uint64_t servers = f.is_cluster ? 1 : c->chunk_count;
@@ -300,13 +256,8 @@ static enum dr_code plan_keys(struct dr_plan *p, const struct dr_collection *c,
         return rc;
     }
     s->is_live = s->marked_nodes == 0; /* a mark may only go when no key is left */
-    if (json_is_false(json_object_get(p->extra, "info"))) {
-        dr_plan_warn(p, &s->part,
-                     "INFO is not available: forks and lagging replicas go unnoticed, and an "
-                     "interrupted scan starts over");
-    }
     bound_estimate(c, s);
-    warn_of_servers_down(p, &s->part);
+    dr_redis_warn_of_servers(p, &s->part);
     dr_stats_add_steps(p, s);
     return DR_OK;
 }

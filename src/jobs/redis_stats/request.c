@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "base/url.h"
 #include "engine/request/parse.h"
+#include "jobs/redis_purge/servers.h"
 #include "jobs/redis_stats/keyseq.h"
 #include "jobs/redis_stats/kind.h"
 #include "jobs/redis_stats/wrapper.h"
@@ -20,7 +21,6 @@ enum {
     PARTITION_KEYS_MAX = 1000000,
     FILE_BYTES_MAX = 4095,
     TARGET_NAMES_MAX = 3,
-    DATABASE_MAX = 65535,
     DAY_S = 86400,
     DATE_NUMBER_MIN = 19000000, /* numbers in this range are meant as YYYYMMDD */
     DATE_NUMBER_MAX = 20999999,
@@ -71,32 +71,6 @@ static enum dr_code guard_time(const struct dr_request *r, const char *key, stru
 }
 
 /* --- the other keys -------------------------------------------------------------------------- */
-
-/* "db<N>" of redis://.../N. The URL's other parts are for the adapter to judge. */
-static enum dr_code read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
-{
-    uint64_t number = 0;
-    const struct dr_url url = dr_url_split(r->store_url, false);
-    if ((!dr_url_part_is(url.scheme, "redis") && !dr_url_part_is(url.scheme, "rediss")) ||
-        url.hosts.at == NULL) {
-        return dr_fail(err, DR_INPUT,
-                       "%s.store: this kind needs a redis:// URL (rediss:// for TLS)", jr->path);
-    }
-    struct dr_url_part path = {url.hosts.at, strcspn(url.hosts.at, "?")};
-    char digits[24] = "";
-    (void)dr_url_next(&path, '/');
-    if (path.len > 0 && path.len < sizeof digits) {
-        memcpy(digits, path.at, path.len);
-    }
-    if (path.len > 0 && (!dr_parse_u64(digits, &number) || number > DATABASE_MAX)) {
-        return dr_fail(err, DR_INPUT,
-                       "%s.store: after the hosts only \"/\" and the number of a "
-                       "database may follow",
-                       jr->path);
-    }
-    r->database = dr_arena_printf(r->arena, "db%u", (unsigned)number);
-    return r->database == NULL ? dr_fail_nomem(err) : DR_OK;
-}
 
 static enum dr_code read_strategy(struct dr_jr *jr, struct dr_redis_stats *p, struct dr_err *err)
 {
@@ -249,7 +223,7 @@ enum dr_code dr_redis_stats_parse(struct dr_jr *jr, struct dr_request *r, struct
     note_keys(jr, r->details);
     enum dr_code rc = jr->rc;
     if (rc == DR_OK) {
-        rc = read_database(jr, r, err);
+        rc = dr_redis_read_database(jr, r, err);
     }
     if (rc == DR_OK) {
         rc = read_strategy(jr, r->details, err);
@@ -419,15 +393,42 @@ static enum dr_code resolve_marked(struct dr_request *r, const json_t *extra, st
                                 : take_usable(r, name, count, err);
 }
 
+/* 3scale writes a blank in a key as "+". Only a new job gets here, so a stored one keeps its keys.
+ */
+static enum dr_code add_encoded_names(json_t *names, struct dr_err *err)
+{
+    const size_t count = json_array_size(names);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        if (name == NULL || strchr(name, ' ') == NULL) {
+            continue;
+        }
+        char *encoded = dr_strdup(name);
+        for (char *at = encoded; at != NULL && *at != '\0'; at++) {
+            *at = *at == ' ' ? '+' : *at;
+        }
+        const int failed = json_array_append_new(names, json_string(encoded));
+        dr_free(encoded);
+        if (failed != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_redis_stats_resolve(struct dr_request *r, const struct dr_survey *s,
                                     struct dr_err *err)
 {
+    static const char *const named[] = {"applications", "metrics", "users"};
     const char *text = s->extra == NULL ? "{}" : s->extra;
     json_t *extra = NULL;
     enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
     json_t *servers = json_object_get(extra, "planned_on"); /* see store/redis/proof.c */
     if (servers != NULL && json_object_set(r->json, "planned_on", servers) != 0) {
         rc = dr_fail_nomem(err);
+    }
+    for (size_t i = 0; rc == DR_OK && i < sizeof named / sizeof named[0]; i++) {
+        rc = add_encoded_names(json_object_get(r->json, named[i]), err);
     }
     if (rc == DR_OK && dr_redis_stats_of(r)->marked) {
         rc = resolve_marked(r, extra, err);

@@ -16,6 +16,7 @@ void rd_node_drop(struct rd_node *n)
         n->c = NULL;
     }
     n->watch_mark = 0;
+    n->has_asked_no_touch = false;
     n->traffic = (struct rd_traffic){.shared_until = n->traffic.shared_until};
 }
 

@@ -453,6 +453,19 @@ static enum dr_code erase_watched(struct er_run *run, struct er_group g, struct 
     return rc;
 }
 
+/* The comparison that follows covers all conditions but the idle time. */
+static enum dr_code erase_big_key(struct er_run *run, const struct er_group *one,
+                                  struct dr_err *err)
+{
+    bool fits = true;
+    enum dr_code rc = run->checks_conditions ? rd_check_conditions(run->s, run->range->node,
+                                                                   rd_idle_at_erase(run->s, true),
+                                                                   one->item, 1, &fits, err)
+                                             : DR_OK;
+    run->tally->changed += !fits;
+    return rc == DR_OK && fits ? erase_one(run, one, err) : rc;
+}
+
 /* Erases the items that are in pieces, one by one, and leaves the others in run->all. */
 static enum dr_code erase_big_keys(struct er_run *run, struct dr_err *err)
 {
@@ -462,7 +475,7 @@ static enum dr_code erase_big_keys(struct er_run *run, struct dr_err *err)
     for (size_t i = 0; rc == DR_OK && i < all->count; i++) {
         if (rd_item_is_big(&all->item[i])) {
             const struct er_group one = part_of(all, i, 1);
-            rc = erase_one(run, &one, err);
+            rc = erase_big_key(run, &one, err);
         } else {
             all->item[kept] = all->item[i];
             all->more[kept++] = all->more[i];
@@ -492,7 +505,50 @@ static enum dr_code erase_values(struct er_run *run, struct dr_err *err)
     return rc;
 }
 
+/* A job on any keys has strings and dumps in one batch, and watches nothing while it reads. */
+static enum dr_code erase_mixed(struct er_run *run, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0, some = 0; rc == DR_OK && i < run->all.count; i += some) {
+        const bool is_plain = rd_item_is_plain(&run->all.item[i]);
+        for (some = 1;
+             i + some < run->all.count && rd_item_is_plain(&run->all.item[i + some]) == is_plain;) {
+            some++;
+        }
+        struct er_group left = part_of(&run->all, i, some);
+        if (run->checks_conditions || !run->s->lacks_eval) {
+            rc = er_erase_by_script(run, &left, err);
+        }
+        run->tally->changed += run->checks_conditions ? left.count : 0; /* their slot is moving */
+        for (size_t k = 0, n = 0; rc == DR_OK && !run->checks_conditions && k < left.count;
+             k += n) {
+            n = rd_run_length(run->s, left.item, k, left.count, RD_KEYS_PER_COMMAND);
+            rc = erase_compared(run, part_of(&left, k, n), err);
+        }
+    }
+    return rc;
+}
+
 /* ---- the whole ---- */
+
+static enum dr_code erase_all(struct er_run *run, struct dr_err *err)
+{
+    const struct rd_spec *p = run->spec;
+    const bool has_values = run->batch->item[0].value != NULL;
+    run->checks_conditions =
+        rd_has_conditions(p) || (p->keys.is_general && p->are_types_given && !has_values);
+    if (p->expiry_from_ms > 0) {
+        return er_expire(run, err);
+    }
+    if (!has_values && !p->zero_values && !run->checks_conditions) {
+        return er_unlink(run, err);
+    }
+    enum dr_code rc = erase_big_keys(run, err);
+    if (rc != DR_OK || run->all.count == 0) {
+        return rc;
+    }
+    return p->keys.is_general ? erase_mixed(run, err) : erase_values(run, err);
+}
 
 enum dr_code rd_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                       struct dr_tally *tally, struct dr_err *err)
@@ -509,13 +565,8 @@ enum dr_code rd_erase(void *impl, const struct dr_range *range, const struct dr_
         run.keys_per_command = run.spec->log_path != NULL ? 1 : RD_KEYS_PER_COMMAND;
         rc = er_prepare(&run, err);
     }
-    if (rc == DR_OK && (batch->item[0].value != NULL || run.spec->zero_values)) {
-        rc = erase_big_keys(&run, err);
-        if (rc == DR_OK && run.all.count > 0) {
-            rc = erase_values(&run, err);
-        }
-    } else if (rc == DR_OK) {
-        rc = er_unlink(&run, err);
+    if (rc == DR_OK) {
+        rc = erase_all(&run, err);
     }
     if (rc == DR_OK) {
         rc = rd_sentinel_confirm(s, err);

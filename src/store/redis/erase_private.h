@@ -28,6 +28,7 @@ struct er_run {
     const struct dr_batch *batch;
     struct dr_tally *tally;
     size_t keys_per_command; /* 1 while each erased key is logged */
+    bool checks_conditions;  /* only the script can erase then */
     int log_fd;
     bool has_log;
     struct dr_str log_text;
@@ -43,6 +44,8 @@ static inline const char *er_command(const struct rd_store *s)
 DR_MUST enum dr_code er_prepare(struct er_run *run, struct dr_err *err);
 /* Erases the unchanged items of `g`. Those that the server refused to handle stay in `g`. */
 DR_MUST enum dr_code er_erase_by_script(struct er_run *run, struct er_group *g, struct dr_err *err);
+/* Sets the planned expiry on the keys of run->all that still meet the conditions. */
+DR_MUST enum dr_code er_expire(struct er_run *run, struct dr_err *err);
 /* WATCHes a big key and compares it. Sets `to` to where the transaction must go. */
 DR_MUST enum dr_code er_look_at_big(struct er_run *run, struct rd_target *to,
                                     const struct dr_item *item, enum rd_verdict *out,

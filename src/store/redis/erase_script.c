@@ -7,33 +7,38 @@
 
 #include "store/redis/erase_private.h"
 
-/* ARGV: 1 the command that deletes; 2 MGET or DUMP; 3 the command that tells an expiry ("": ignore
- * expiries); 4 the time that its answer counts from; 5 the tolerance; 6 the number of the database
- * if probably none of its keys expires; 7 in MessagePack, the values and a map of the expiries.
- * The reply is the number of keys if all are unchanged, or else a letter for each: erased, absent
- * or changed. */
-static const char script[] =
-    "local call, K, A = redis.call, KEYS, ARGV\n"
-    "local was, ends = cmsgpack.unpack(A[7])\n"
-    "local now, ttl, all = A[2] == 'MGET' and call('MGET', unpack(K)), A[3], true\n"
-    "if A[6] ~= '' and not next(ends) and tostring(redis.pcall('INFO', 'keyspace'))\n"
-    " :find('db' .. A[6] .. ':keys=%d+,expires=0,') then ttl = '' end\n"
-    "for i = 1, #K do\n"
-    " local same\n"
-    " if now then same = now[i] == was[i] else same = call('DUMP', K[i]) == was[i] end\n"
-    " if same and ttl ~= '' then\n"
-    "  local t, e = call(ttl, K[i]), ends[i]\n"
-    "  if e then same = t >= 0 and math.abs(t + A[4] - e) <= A[5] + 0 else same = t < 0 end\n"
-    " end\n"
-    " if not same then all, was[i] = false, call('EXISTS', K[i]) end\n"
-    "end\n"
-    "if all then return call(A[1], unpack(K)) end\n"
-    "for i = 1, #K do\n"
-    " was[i] = was[i] == 1 and 'c' or was[i] ~= 0 and call(A[1], K[i]) == 1 and 'e' or 'a'\n"
-    "end\n"
-    "return table.concat(was)";
+/* ARGV: 1 the command that deletes; 2 MGET, DUMP or "" (any value); 3 the command that tells an
+ * expiry ("": ignore expiries); 4 the time that its answer counts from; 5 the tolerance; 6 the
+ * number of the database if probably none of its keys expires; 7 in MessagePack, the values and a
+ * map of the expiries. The reply is the number of keys if all are unchanged, or else a letter for
+ * each: erased, absent or changed. */
+#define BODY                                                                                       \
+    "local was, ends = cmsgpack.unpack(A[7])\n"                                                    \
+    "local now, ttl, all = A[2] == 'MGET' and call('MGET', unpack(K)), A[3], true\n"               \
+    "if A[6] ~= '' and not next(ends) and tostring(redis.pcall('INFO', 'keyspace'))\n"             \
+    " :find('db' .. A[6] .. ':keys=%d+,expires=0,') then ttl = '' end\n"                           \
+    "for i = 1, #K do\n"                                                                           \
+    " local same\n"                                                                                \
+    " if unfit and unfit[i] then same = false elseif now then same = now[i] == was[i]\n"           \
+    " else same = A[2] == '' or call('DUMP', K[i]) == was[i] end\n"                                \
+    " if same and ttl ~= '' then\n"                                                                \
+    "  local t, e = call(ttl, K[i]), ends[i]\n"                                                    \
+    "  if e then same = t >= 0 and math.abs(t + A[4] - e) <= A[5] + 0 else same = t < 0 end\n"     \
+    " end\n"                                                                                       \
+    " if not same then all, was[i] = false, call('EXISTS', K[i]) end\n"                            \
+    "end\n"                                                                                        \
+    "if all then return call(A[1], unpack(K)) end\n"                                               \
+    "for i = 1, #K do\n"                                                                           \
+    " was[i] = was[i] == 1 and 'c' or was[i] ~= 0 and call(A[1], K[i]) == 1 and 'e' or 'a'\n"      \
+    "end\n"                                                                                        \
+    "return table.concat(was)"
+static const char script[] = "local call, K, A, unfit = redis.call, KEYS, ARGV\n" BODY;
+/* With the job's conditions as ARGV 8. They come first, since comparing may reset idle times. */
+static const char conditional_script[] =
+    RD_LUA_FITS("8") "local unfit = {}\n"
+                     "for i = 1, #K do unfit[i] = not fits(K[i]) end\n" BODY;
 
-enum { FIXED_WORDS = 10, EXCHANGE_KEYS = 4096 };
+enum { FIXED_WORDS = 11, EXCHANGE_KEYS = 4096, INFO_WORTH_KEYS = 8 };
 enum {
     PACK_UINT32 = 0xce,
     PACK_UINT64 = 0xcf,
@@ -106,6 +111,14 @@ static enum dr_code add_values(struct rd_store *s, struct rd_call *c, const stru
     return DR_OK;
 }
 
+static const char *comparing_command(const struct er_run *run, const struct dr_item *item)
+{
+    if (item->value == NULL) {
+        return run->checks_conditions ? "" : "MGET";
+    }
+    return rd_item_is_plain(item) ? "MGET" : "DUMP";
+}
+
 static enum dr_code make_call(const struct er_run *run, struct rd_call *c,
                               const struct dr_item *item, size_t count, struct dr_err *err)
 {
@@ -122,17 +135,23 @@ static enum dr_code make_call(const struct er_run *run, struct rd_call *c,
         return rc;
     }
     bool is_made = c->argv != NULL && c->bytes != NULL && add_text(c, "EVAL") &&
-                   add_text(c, script) && add_number(s, c, (int64_t)count);
+                   add_text(c, run->checks_conditions ? conditional_script : script) &&
+                   add_number(s, c, (int64_t)count);
     for (size_t i = 0; is_made && i < count; i++) {
         add_bytes(c, item[i].key, item[i].key_len);
     }
-    is_made = is_made && add_text(c, er_command(s)) &&
-              add_text(c, item->value == NULL || rd_item_is_plain(item) ? "MGET" : "DUMP") &&
-              add_text(c, item->value == NULL ? "" : expiry) &&
-              add_number(s, c, is_relative ? dr_wall_now() : 0) &&
-              add_number(s, c, is_relative ? RD_EXPIRY_SLACK_MS : 0) &&
-              add_number(s, c, c->to->has_no_expiries ? (int64_t)s->db : -1);
-    return is_made ? add_values(s, c, item, err) : dr_fail_nomem(err);
+    is_made =
+        is_made && add_text(c, er_command(s)) && add_text(c, comparing_command(run, item)) &&
+        add_text(c, item->value == NULL ? "" : expiry) &&
+        add_number(s, c, is_relative ? dr_wall_now() : 0) &&
+        add_number(s, c, is_relative ? RD_EXPIRY_SLACK_MS : 0) &&
+        add_number(s, c, c->to->has_no_expiries && count >= INFO_WORTH_KEYS ? (int64_t)s->db : -1);
+    rc = is_made ? add_values(s, c, item, err) : dr_fail_nomem(err);
+    if (rc == DR_OK && run->checks_conditions &&
+        !add_text(c, rd_conditions_text(s, item->value != NULL))) {
+        rc = dr_fail_nomem(err);
+    }
+    return rc;
 }
 
 /* Counts the reply for the items from `first` on, or moves them to the front, where `left` counts
@@ -148,7 +167,8 @@ static enum dr_code count_reply(struct er_run *run, const struct rd_call *c, siz
     const bool is_done = r->type == REDIS_REPLY_STRING && r->len == c->keys;
     /* Any refusal comes before the script's first write. Transactions cope with a moving slot, and
      * report other errors without the wrapping that old servers put around those of a script. */
-    if (!is_done && (run->s->has_proxy || r->type != REDIS_REPLY_ERROR)) {
+    if (!is_done && (run->s->has_proxy || r->type != REDIS_REPLY_ERROR ||
+                     (run->checks_conditions && !rd_is_error(r, "TRYAGAIN")))) {
         return rd_fail_reply(c->to, r, "EVAL", err);
     }
     run->s->lacks_eval = run->s->lacks_eval || rd_is_unavailable(r);

@@ -121,7 +121,7 @@ static enum dr_code follow(struct rd_store *s, struct rd_call *call, bool is_wri
     bool is_out = !call->is_pinned;
     enum dr_code rc = DR_OK;
     for (int hop = 0; rc == DR_OK && is_out && hop < RD_HOPS_MAX; hop++) {
-        struct rd_target to = {0};
+        struct rd_target to = {.node = call->to};
         rc = rd_redirect(s, call->reply, &to, &is_out, err);
         if (rc == DR_OK && is_out) {
             rc = send_again(call, &to, is_write, err);

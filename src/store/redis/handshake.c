@@ -8,7 +8,7 @@
 #include "base/backoff.h"
 #include "store/redis/redis_private.h"
 
-enum { INFO_TRIES = 2, LONG_VALUE_BYTES = 512 };
+enum { INFO_TRIES = 2, LONG_VALUE_BYTES = 512, FAILOVER_MS_MAX = 120 * 1000 };
 
 static enum dr_code log_in(struct rd_node *n, const char *user, const char *password,
                            struct dr_err *err)
@@ -186,6 +186,34 @@ enum dr_code rd_node_connect(struct rd_store *s, struct rd_node *n, struct dr_er
     return DR_OK;
 }
 
+/* From 7.2 on, a connection can read values without resetting their idle time. */
+static enum dr_code ask_no_touch(struct rd_store *s, struct rd_node *n, struct dr_err *err)
+{
+    redisReply *reply = NULL;
+    enum dr_code rc = !n->is_proxy && strverscmp(n->version, "7.2") >= 0
+                          ? rd_ask(n, &reply, err, 3, (const char *[]){"CLIENT", "NO-TOUCH", "ON"})
+                          : DR_OK;
+    n->has_asked_no_touch = rc == DR_OK;
+    s->reading_touches = s->reading_touches || reply == NULL || reply->type != REDIS_REPLY_STATUS;
+    freeReplyObject(reply);
+    return rc;
+}
+
+/* The one address of a managed server leads to a replica for some seconds during a failover. */
+static enum dr_code fail_replica(const struct rd_store *s, struct rd_node *n, struct dr_err *err)
+{
+    const dr_mono_ms now = dr_mono_now();
+    n->replica_since = n->replica_since == 0 ? now : n->replica_since;
+    if (!s->is_planning && !s->is_cluster && now - n->replica_since < FAILOVER_MS_MAX) {
+        return dr_fail(err, DR_BUSY, "redis %s: is a replica now; waiting for a failover to end",
+                       n->name);
+    }
+    return dr_fail(
+        err, DR_REFUSED,
+        "redis %s: is a replica; what is erased there comes back; name its primary in the URL",
+        n->name);
+}
+
 enum dr_code rd_node_use(struct rd_store *s, struct rd_node *n, struct dr_err *err)
 {
     enum dr_code rc = rd_node_connect(s, n, err);
@@ -193,14 +221,12 @@ enum dr_code rd_node_use(struct rd_store *s, struct rd_node *n, struct dr_err *e
         return rc;
     }
     if (n->is_loading || n->is_replica) { /* look again the next time */
-        bool is_loading = n->is_loading;
         rd_node_drop(n);
-        return is_loading
-                   ? dr_fail(err, DR_BUSY, "redis %s: is loading its data set", n->name)
-                   : dr_fail(err, DR_REFUSED,
-                             "redis %s: is a replica; what is erased there comes back; name its "
-                             "primary in the URL",
-                             n->name);
+        return n->is_loading ? dr_fail(err, DR_BUSY, "redis %s: is loading its data set", n->name)
+                             : fail_replica(s, n, err);
     }
-    return DR_OK;
+    n->replica_since = 0;
+    return s->spec != NULL && s->spec->keys.is_general && !n->has_asked_no_touch
+               ? ask_no_touch(s, n, err)
+               : DR_OK;
 }

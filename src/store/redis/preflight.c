@@ -84,7 +84,19 @@ static enum dr_code list_missing(struct rd_store *s, struct rd_node *n, const js
     enum dr_code rc =
         is_allowed(n, (const char *[]){"EVAL", "return 1", "0", NULL}, &has_eval, err);
     const bool needs_multi = has_dumps || (!has_eval && (has_undo || p->zero_values));
+    const bool has_strings =
+        has_undo && (!has_dumps || (p->keys.is_general && !p->are_types_given));
+    const bool needs_eval =
+        rd_has_conditions(p) || (p->keys.is_general && p->are_types_given && !has_undo);
     struct trial trials[] = {
+        {needs_eval, "eval", {"EVAL", "return 1", "0"}},
+        {p->no_ttl, "pttl", {"PTTL", key}},
+        {p->idle_s > 0, "object|idletime", {"OBJECT", "IDLETIME", key}},
+        {p->larger_than > 0, "memory|usage", {"MEMORY", "USAGE", key}},
+        {p->expiry_from_ms > 0, "pexpiretime (Redis 7.0 or later)", {"PEXPIRETIME", key}},
+        {p->expiry_from_ms > 0, "pexpireat", {"PEXPIREAT", key, "1"}},
+        {p->expiry_from_ms > 0 && has_undo, "persist (for the undo)", {"PERSIST", key}},
+        {p->expiry_from_ms > 0 && has_undo, "time (for the undo)", {"TIME"}},
         {is_named, "unlink", {"UNLINK", key}},
         {is_named, "mget", {"MGET", key}},
         {is_named, "exists", {"EXISTS", key}},
@@ -94,8 +106,8 @@ static enum dr_code list_missing(struct rd_store *s, struct rd_node *n, const js
          "getrange",
          {"GETRANGE", key, "0", "1"}},
         {is_named && has_undo, expiry, {expiry, key}},
-        {is_named && has_undo && !has_dumps, "get", {"GET", key}},
-        {has_undo && !has_dumps, "set (for the undo)", {"SET", key, "0", "XX"}},
+        {is_named && has_strings, "get", {"GET", key}},
+        {has_strings, "set (for the undo)", {"SET", key, "0", "XX"}},
         {has_dumps, "dump", {"DUMP", key}},
         {has_dumps, "restore (for the undo)", {"RESTORE", key, "-1", ""}},
         {needs_multi, has_dumps ? "@transaction" : "eval", {"WATCH", key}},

@@ -61,7 +61,9 @@ static enum dr_code shrink_in_place(struct er_run *run, struct dr_err *err)
 static enum dr_code handle_big(struct er_run *run, struct dr_err *err)
 {
     const bool is_archived = run->all.item[0].value != NULL;
-    enum dr_code rc = is_archived ? DR_OK : shrink_in_place(run, err);
+    /* Looking for big keys would cost a job on any keys more than UNLINK does. */
+    const bool shrinks = !is_archived && !run->spec->keys.is_general;
+    enum dr_code rc = shrinks ? shrink_in_place(run, err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && is_archived && i < run->all.count; i++) {
         rc = mark_archived(run, i, err);
     }

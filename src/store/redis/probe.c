@@ -68,7 +68,12 @@ enum dr_code rd_probe(void *impl, const struct dr_range *range, const struct dr_
     struct rd_store *s = impl;
     const bool has_values = batch->item[0].value != NULL;
     const size_t most = has_values ? LOOK_KEYS : RD_PIPE_CALLS;
-    enum dr_code rc = rd_prepare(s, range->node, err);
+    struct rd_spec *p = NULL;
+    enum dr_code rc = range->spec == NULL ? DR_OK : rd_spec_use(s, range->spec, &p, err);
+    const bool sets_expiry = p != NULL && p->expiry_from_ms > 0;
+    if (rc == DR_OK) {
+        rc = rd_prepare(s, range->node, err);
+    }
     for (uint64_t i = 0; rc == DR_OK && i < batch->count;) {
         struct dr_item *item = &batch->item[i];
         size_t some = 0;
@@ -76,9 +81,13 @@ enum dr_code rd_probe(void *impl, const struct dr_range *range, const struct dr_
             some++;
         }
         dr_arena_reset(s->scratch);
-        rc = some == 0    ? probe_big(s, range->node, item, tally, err)
-             : has_values ? probe_values(s, range->node, item, some, tally, err)
-                          : probe_names(s, range->node, item, some, tally, err);
+        if (sets_expiry) {
+            rc = rd_probe_expiries(s, range->node, item, some == 0 ? 1 : some, tally, err);
+        } else {
+            rc = some == 0    ? probe_big(s, range->node, item, tally, err)
+                 : has_values ? probe_values(s, range->node, item, some, tally, err)
+                              : probe_names(s, range->node, item, some, tally, err);
+        }
         i += some == 0 ? 1 : some;
     }
     return rc;

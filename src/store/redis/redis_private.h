@@ -34,6 +34,16 @@ enum {
 #define RD_WATCH_STRAY UINT64_MAX /* something is WATCHed, but no whole read */
 #define RD_THE_KEY "<key>"        /* stands for the key in a list of words */
 #define RD_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* Starts a script: defines fits(key) by the argument number `n`, a text of rd_conditions_text. */
+#define RD_LUA_FITS(n)                                                                             \
+    "local call, K, A = redis.call, KEYS, ARGV\n"                                                  \
+    "local no_ttl, idle, size, types = A[" n "]:match('(%d) (%d+) (%d+) (.*)')\n"                  \
+    "local function fits(k)\n"                                                                     \
+    " return (types == '' or types:find(',' .. call('TYPE', k).ok .. ',', 1, true))\n"             \
+    "  and (no_ttl == '0' or call('PTTL', k) == -1)\n"                                             \
+    "  and (idle == '0' or (call('OBJECT', 'IDLETIME', k) or -1) >= idle + 0)\n"                   \
+    "  and (size == '0' or (call('MEMORY', 'USAGE', k, 'SAMPLES', 64) or 0) > size + 0)\n"         \
+    "end\n"
 #define RD_MARKED_SET "set_with_services_marked_for_deletion"
 
 /* The options of the URL: texts, then numbers. */
@@ -52,6 +62,7 @@ enum rd_option {
     RD_MAX_LAG_BYTES,
     RD_WAIT_FOR_FORK,
     RD_HOLD_US,
+    RD_DB,
     RD_OPTION_COUNT,
 };
 
@@ -96,10 +107,12 @@ struct rd_node {
     struct rd_room room;
     bool has_hung_up; /* the server closed the last connection */
     bool lacks_info;
-    bool has_long_values;   /* its keys take much memory on average */
-    bool has_no_expiries;   /* no key of the database expires, */
-    uint64_t expiries_mark; /* as of this read */
-    uint64_t watch_mark;    /* the read whose keys are WATCHed on this very connection; 0: none */
+    bool has_long_values;     /* its keys take much memory on average */
+    bool has_no_expiries;     /* no key of the database expires, */
+    uint64_t expiries_mark;   /* as of this read */
+    uint64_t watch_mark;      /* the read whose keys are WATCHed on this very connection; 0: none */
+    bool has_asked_no_touch;  /* on this connection */
+    dr_mono_ms replica_since; /* when it was first found to be one; 0: it is a primary */
     bool is_replica;
     bool is_cluster;
     bool is_loading;
@@ -118,6 +131,10 @@ struct rd_spec {
     char planned_servers[RD_HASH_BYTES]; /* rd_servers_hash of the plan, or "" */
     bool are_types_given; /* then types are looked at even where only names would do */
     char *log_path;       /* NULL: erased keys are not logged */
+    bool no_ttl;
+    uint64_t idle_s, larger_than; /* 0: no such condition */
+    int64_t expiry_from_ms;       /* above 0: keys get an expiry instead of being erased */
+    uint64_t expiry_spread_ms;
     uint32_t type_count;
     char *type[RD_TYPES_MAX];
 };
@@ -133,6 +150,9 @@ struct rd_store {
     struct rd_node *sentinel[RD_SENTINELS_MAX];
     struct rd_pace pace[RD_PACES_MAX];
     bool has_proxy;
+    bool is_planning;     /* a replica is then a mistake in the URL, and not a failover */
+    bool reading_touches; /* on some server it resets the idle time */
+    dr_mono_ms read_ended_at;
     bool has_slot_cursors;
     bool lacks_eval;
     bool lacks_msetnx;
@@ -272,7 +292,7 @@ DR_MUST enum dr_code rd_route(struct rd_store *s, const char *node, uint32_t slo
                               struct rd_node **out, struct dr_err *err);
 /* Connects, so that slots and the server's abilities are known before commands are built. */
 DR_MUST enum dr_code rd_prepare(struct rd_store *s, const char *node, struct dr_err *err);
-/* Where a MOVED or ASK reply points. *is_out false: it is another reply. */
+/* Where a MOVED or ASK reply of to->node points. *is_out false: it is another reply. */
 DR_MUST enum dr_code rd_redirect(struct rd_store *s, const redisReply *r, struct rd_target *to,
                                  bool *is_out, struct dr_err *err);
 /* Primaries in order of name; a stand-alone store's nodes. Indexes into s->node. */
@@ -312,6 +332,30 @@ void rd_spec_destroy(struct rd_spec *p);
 bool rd_spec_has_type(const struct rd_spec *p, const char *type);
 bool rd_spec_has_collections(const struct rd_spec *p);
 
+/* ---- conditions.c ---- */
+bool rd_has_conditions(const struct rd_spec *p); /* other than the type */
+DR_MUST enum dr_code rd_check_conditions(struct rd_store *s, const char *node, uint64_t idle_s,
+                                         const struct dr_item *item, size_t count, bool *fits_out,
+                                         struct dr_err *err);
+/* `was_read`: the batch has values. The text is in the scratch arena; NULL when memory is short. */
+uint64_t rd_idle_at_erase(const struct rd_store *s, bool was_read);
+const char *rd_conditions_text(struct rd_store *s, bool was_read);
+int64_t rd_planned_expiry(const struct rd_spec *p, const struct dr_item *key);
+
+/* ---- expire.c ---- */
+/* A key that has its planned expiry counts as absent. */
+DR_MUST enum dr_code rd_probe_expiries(struct rd_store *s, const char *node, struct dr_item *item,
+                                       size_t count, struct dr_tally *tally, struct dr_err *err);
+/* Counts the items, except those that have expired, for which it sets is_left_out[i]. */
+DR_MUST enum dr_code rd_undo_expiries(struct rd_store *s, const struct dr_range *range,
+                                      const struct dr_batch *batch, struct dr_tally *tally,
+                                      bool *is_left_out, struct dr_err *err);
+
+/* ---- census.c ---- */
+/* For a job with "census": {"keys": most to read, "names": BOOL}. */
+DR_MUST enum dr_code rd_census(struct rd_store *s, const char *spec, const json_t *job,
+                               const struct dr_collection *all, json_t **out, struct dr_err *err);
+
 /* ---- value.c: what of a key is archived ---- */
 /* Equal for equal contents; see big_private.h. */
 struct rd_digest {
@@ -339,7 +383,7 @@ enum rd_verdict { RD_UNCHANGED, RD_ABSENT, RD_CHANGED, RD_ELSEWHERE };
 bool rd_item_is_plain(const struct dr_item *item);
 bool rd_item_is_big(const struct dr_item *item);
 /* The schema of every batch with values. */
-const char *rd_schema(void);
+const char *rd_schema(const struct rd_spec *p);
 DR_MUST enum dr_code rd_value_encode(const struct rd_value *v, struct dr_str *out,
                                      struct dr_err *err);
 DR_MUST enum dr_code rd_value_decode(const struct dr_item *item, struct rd_value *out,

@@ -300,11 +300,14 @@ static enum dr_code restore_items(struct rd_restoring *run, const struct dr_item
                                   size_t count, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
+    size_t wanted = 0;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = prepare_entry(run, &item[i], &run->entry[i], err);
+        if (run->is_wanted == NULL || run->is_wanted[&item[i] - run->batch->item]) {
+            rc = prepare_entry(run, &item[i], &run->entry[wanted++], err);
+        }
     }
     while (rc == DR_OK) {
-        gather_group(run->entry, count, &run->group);
+        gather_group(run->entry, wanted, &run->group);
         if (run->group.count == 0) {
             break;
         }
@@ -336,6 +339,18 @@ static enum dr_code restore_batch(struct rd_restoring *run, struct dr_err *err)
     return rc == DR_OK ? rd_sentinel_confirm(run->s, err) : rc;
 }
 
+/* Only keys that have expired since are written again. */
+static enum dr_code undo_expiries(struct rd_restoring *run, const struct dr_range *range,
+                                  struct dr_err *err)
+{
+    run->is_wanted = dr_calloc(run->batch->count + 1, sizeof *run->is_wanted);
+    enum dr_code rc =
+        run->is_wanted == NULL ? dr_fail_nomem(err) : rd_prepare(run->s, run->node, err);
+    return rc == DR_OK
+               ? rd_undo_expiries(run->s, range, run->batch, run->tally, run->is_wanted, err)
+               : rc;
+}
+
 enum dr_code rd_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                         struct dr_tally *tally, struct dr_err *err)
 {
@@ -358,7 +373,14 @@ enum dr_code rd_restore(void *impl, const struct dr_range *range, const struct d
     run->tally = tally;
     run->overwrite = p != NULL && p->overwrite;
     run->is_dry_run = mode == DR_RESTORE_DRY_RUN;
-    rc = restore_batch(run, err);
+    run->is_wanted = NULL;
+    if (p != NULL && p->expiry_from_ms > 0) {
+        rc = undo_expiries(run, range, err);
+    }
+    if (rc == DR_OK) {
+        rc = restore_batch(run, err);
+    }
+    dr_free(run->is_wanted);
     dr_free(run);
     return rc;
 }

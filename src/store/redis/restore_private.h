@@ -42,6 +42,7 @@ struct rd_restoring {
     struct rd_store *s;
     const char *node;
     const struct dr_parts *parts;
+    bool *is_wanted; /* for each item; NULL: all */
     const struct dr_batch *batch;
     struct dr_tally *tally;
     bool overwrite;

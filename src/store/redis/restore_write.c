@@ -118,7 +118,7 @@ static enum dr_code note_reply(struct rd_restoring *run, const struct rd_call *c
                                struct rd_entry *const *entry, size_t count, struct dr_err *err)
 {
     const redisReply *r = c->reply;
-    struct rd_target to = {0};
+    struct rd_target to = {.node = c->to};
     bool is_redirected = false;
     enum dr_code rc = rd_redirect(run->s, r, &to, &is_redirected, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {

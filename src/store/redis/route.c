@@ -136,10 +136,6 @@ enum dr_code rd_learn(struct rd_store *s, struct dr_err *err)
             return rc; /* a wrong password must not look like an outage */
         }
     }
-    if (s->is_kind_known && s->is_cluster && s->db > 0) {
-        return dr_fail(err, DR_INPUT, "a redis cluster has only database 0, the URL names %" PRIu32,
-                       s->db);
-    }
     if (s->is_kind_known) {
         return s->is_cluster && !s->is_table_fresh ? rd_refresh(s, err) : DR_OK;
     }
@@ -249,7 +245,13 @@ enum dr_code rd_redirect(struct rd_store *s, const redisReply *r, struct rd_targ
         s->is_table_fresh = false;
         return dr_fail(err, DR_BUSY, "redis: a slot is moving to a node without a host name");
     }
-    (void)snprintf(name, sizeof name, "%s%s", address[0] == ':' ? s->node[0]->host : "", address);
+    /* The host is empty if it is that of the node that answered. IPv6 comes without brackets. */
+    const char *port = strrchr(address, ':') != NULL ? strrchr(address, ':') : "";
+    const char *host = port != address ? address : to->node->host;
+    const size_t bytes = strlen(host) - (host == address ? strlen(port) : 0);
+    const bool needs_brackets = host[0] != '[' && memchr(host, ':', bytes) != NULL;
+    (void)snprintf(name, sizeof name, needs_brackets ? "[%.*s]%s" : "%.*s%s", (int)bytes, host,
+                   port);
     s->redirects++;
     to->is_asking = !is_moved;
     s->is_table_fresh = s->is_table_fresh && !is_moved;

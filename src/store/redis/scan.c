@@ -152,6 +152,49 @@ static enum dr_code keep_zeroes(struct rd_store *s, const char *node, struct pic
     return rc;
 }
 
+static enum dr_code keep_fitting(struct rd_store *s, const char *node, struct picked *all,
+                                 struct dr_err *err)
+{
+    const size_t count = all->count;
+    bool *fits = dr_arena_alloc(s->scratch, (count + 1) * sizeof *fits);
+    enum dr_code rc =
+        fits == NULL ? dr_fail_nomem(err)
+                     : rd_check_conditions(s, node, s->spec->idle_s, all->item, count, fits, err);
+    all->count = 0;
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        if (fits[i]) {
+            pick(all, &all->item[i], all->type[i], all->index[i]);
+        }
+    }
+    return rc;
+}
+
+/* Reading the keys as strings, and only the rest by their types, spares most keys two commands. */
+static bool reads_strings_first(const struct rd_spec *p)
+{
+    return p->keys.is_general && !p->are_types_given && p->larger_than == 0;
+}
+
+/* For a job on any keys. Nothing here resets an idle time. */
+static enum dr_code pick_general(struct rd_store *s, const struct dr_range *range,
+                                 const struct dr_budget *budget, const struct dr_item *item,
+                                 size_t count, struct picked *out, struct dr_err *err)
+{
+    const struct rd_spec *p = s->spec;
+    const bool needs_types =
+        budget->with_values ? rd_spec_has_collections(p) && !reads_strings_first(p)
+                            : range->access == DR_BY_KEYS ||
+                                  (p->are_types_given && (p->type_count > 1 || s->lacks_scan_type));
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; i < count; i++) {
+        pick(out, &item[i], p->type[0], i);
+    }
+    if (needs_types || budget->is_sample) {
+        rc = keep_types(s, range->node, p, out, err);
+    }
+    return rc == DR_OK && rd_has_conditions(p) ? keep_fitting(s, range->node, out, err) : rc;
+}
+
 static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *range,
                                   const struct rd_spec *p, const struct dr_budget *budget,
                                   const struct dr_item *item, size_t count, struct picked *out,
@@ -162,8 +205,8 @@ static enum dr_code pick_selected(struct rd_store *s, const struct dr_range *ran
         is_scan ? p->type_count > 1 || s->lacks_scan_type
                 : budget->with_values || budget->is_check || p->are_types_given || p->zero_values;
     enum dr_code rc = make_picked(s, count, out, err);
-    if (rc != DR_OK) {
-        return rc;
+    if (rc != DR_OK || p->keys.is_general) {
+        return rc == DR_OK ? pick_general(s, range, budget, item, count, out, err) : rc;
     }
     /* Reading the values of strings shows which keys exist and are strings; so may erasing. */
     const bool is_seen_later = budget->with_values
@@ -195,9 +238,9 @@ static bool is_no_longer_zero(const struct rd_spec *p, const struct rd_value *v)
            (v->payload_bytes != 1 || *(const char *)v->payload != '0');
 }
 
-static size_t look_size(const struct rd_store *s, uint64_t bytes_each)
+static size_t look_size(const struct rd_store *s, bool are_strings, uint64_t bytes_each)
 {
-    if (bytes_each < 256 && !rd_spec_has_collections(s->spec)) {
+    if (bytes_each < 256 && are_strings) {
         /* Relative expiries are only as exact as the exchange is short. */
         return s->lacks_pexpiretime ? RD_PIPE_CALLS : LOOK_COUNTERS;
     }
@@ -213,12 +256,16 @@ struct fetching {
     struct dr_batch *batch;
     uint64_t *size; /* of each key; 0: small, or not asked for */
     size_t done;
+    bool are_strings;
+    bool needs_one;        /* takes a key even if the batch is full */
+    struct picked *others; /* gets the keys that are not strings; may be NULL */
     struct dr_str text;
 };
 
 static bool is_batch_full(const struct fetching *f)
 {
-    return f->batch->count > 0 && f->batch->bytes >= f->budget->bytes_max;
+    return f->batch->count > 0 && (f->done > 0 || !f->needs_one) &&
+           f->batch->bytes >= f->budget->bytes_max;
 }
 
 /* Asking for each length would slow down a purge of counters by a quarter. So it stops once very
@@ -229,26 +276,24 @@ static bool needs_sizes(const struct rd_store *s)
     for (uint32_t i = 0; i < s->node_count; i++) {
         has_long_values = has_long_values || s->node[i]->has_long_values;
     }
-    return rd_spec_has_collections(s->spec) ||
-           (!s->has_proxy && !s->spec->zero_values &&
-            (has_long_values || s->short_strings < SHORT_STRINGS_TRUSTED));
+    return !s->has_proxy && !s->spec->zero_values &&
+           (has_long_values || s->short_strings < SHORT_STRINGS_TRUSTED);
 }
 
 static enum dr_code read_sizes(struct fetching *f, struct dr_err *err)
 {
     struct rd_store *s = f->s;
     const struct picked *p = f->picked;
-    const bool is_needed = p->count > 0 && needs_sizes(s);
+    const bool is_needed = p->count > 0 && (!f->are_strings || needs_sizes(s));
     f->size = dr_arena_alloc(s->scratch, p->count * sizeof *f->size);
     if (f->size == NULL) {
         return dr_fail_nomem(err);
     }
     memset(f->size, 0, p->count * sizeof *f->size);
     s->short_strings += p->count;
-    return is_needed
-               ? rd_sizes(s, f->range->node, p->item,
-                          rd_spec_has_collections(s->spec) ? p->type : NULL, p->count, f->size, err)
-               : DR_OK;
+    return is_needed ? rd_sizes(s, f->range->node, p->item, f->are_strings ? NULL : p->type,
+                                p->count, f->size, err)
+                     : DR_OK;
 }
 
 static enum dr_code add_pieces(struct fetching *f, bool *needs_whole_out, struct dr_err *err)
@@ -265,6 +310,9 @@ static enum dr_code add_value(struct fetching *f, struct rd_value *v, struct dr_
     const struct rd_limits wanted = {.argument_bytes = v->payload_bytes};
     bool needs_whole = true;
     enum dr_code rc = DR_OK;
+    if (v->payload == NULL && f->others != NULL) {
+        pick(f->others, key, NULL, f->picked->index[f->done]);
+    }
     if (v->payload == NULL || is_no_longer_zero(f->s->spec, v)) {
         return DR_OK;
     }
@@ -295,13 +343,13 @@ static enum dr_code add_whole(struct fetching *f, size_t count, struct dr_err *e
     struct dr_batch *batch = f->batch;
     struct rd_look look = {0};
     const struct dr_item *item = &f->picked->item[f->done];
-    const bool are_strings = !rd_spec_has_collections(s->spec);
-    const bool watch = !are_strings && batch->read_mark != 0 && s->watched == batch->count &&
+    const bool is_bulk = f->are_strings || s->spec->keys.is_general;
+    const bool watch = !is_bulk && batch->read_mark != 0 && s->watched == batch->count &&
                        batch->count + count <= RD_WATCHED_MAX;
     const uint64_t redirects = s->redirects;
-    enum dr_code rc = are_strings
-                          ? rd_look_in_bulk(s, f->range->node, item, count, true, &look, err)
-                          : rd_look(s, f->range->node, item, count, watch, &look, err);
+    enum dr_code rc =
+        is_bulk ? rd_look_in_bulk(s, f->range->node, item, count, f->are_strings, &look, err)
+                : rd_look(s, f->range->node, item, count, watch, &look, err);
     for (size_t c = 0; watch && rc == DR_OK && c < look.call_count; c++) {
         look.call[c].to->watch_mark = s->mark;
     }
@@ -331,7 +379,8 @@ static enum dr_code add_big(struct fetching *f, struct dr_err *err)
 static enum dr_code add_values(struct fetching *f, struct dr_err *err)
 {
     const struct dr_batch *batch = f->batch;
-    size_t most = batch->count == 0 ? LOOK_FIRST : look_size(f->s, batch->bytes / batch->count);
+    size_t most = batch->count == 0 ? LOOK_FIRST
+                                    : look_size(f->s, f->are_strings, batch->bytes / batch->count);
     enum dr_code rc = read_sizes(f, err);
     while (rc == DR_OK && f->done < f->picked->count && !is_batch_full(f)) {
         const uint64_t bytes = batch->bytes;
@@ -342,13 +391,70 @@ static enum dr_code add_values(struct fetching *f, struct dr_err *err)
         }
         if (count > 0) {
             rc = add_whole(f, count, err);
-            most = look_size(f->s, (batch->bytes - bytes) / count);
-        } else if (batch->count > 0 && bytes + f->size[f->done] > f->budget->bytes_max) {
+            most = look_size(f->s, f->are_strings, (batch->bytes - bytes) / count);
+        } else if (batch->count > 0 && (f->done > 0 || !f->needs_one) &&
+                   bytes + f->size[f->done] > f->budget->bytes_max) {
             break; /* it begins the next batch */
         } else {
             rc = add_big(f, err);
         }
     }
+    return rc;
+}
+
+/* Lowers *taken to the first candidate that the batch had no room for. */
+static enum dr_code fetch(struct fetching f, size_t *taken, struct dr_err *err)
+{
+    enum dr_code rc = add_values(&f, err);
+    dr_str_fini(&f.text);
+    if (f.done < f.picked->count) {
+        *taken = f.picked->index[f.done];
+    }
+    return rc;
+}
+
+/* Strings after a key that finds no room are offered again, and are gone by then. */
+static enum dr_code fetch_strings_first(struct fetching f, size_t *taken, struct dr_err *err)
+{
+    struct picked others;
+    struct fetching rest = f;
+    enum dr_code rc = make_picked(f.s, f.picked->count + 1, &others, err);
+    f.are_strings = true;
+    f.others = &others;
+    if (rc == DR_OK) {
+        rc = fetch(f, taken, err);
+    }
+    if (rc == DR_OK) {
+        rc = keep_types(f.s, f.range->node, f.s->spec, &others, err);
+    }
+    rest.picked = &others;
+    rest.needs_one = true;
+    return rc == DR_OK && others.count > 0 ? fetch(rest, taken, err) : rc;
+}
+
+/* Items whose value is a part that nobody has, where reading it would end the key's idle time. */
+static enum dr_code add_unread(struct rd_store *s, const char *node, const struct picked *picked,
+                               struct dr_batch *batch, struct dr_err *err)
+{
+    struct dr_str text = {0};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < picked->count; i++) {
+        const struct dr_item *key = &picked->item[i];
+        struct rd_value v = {.is_big = true,
+                             .big = {.part_count = 1},
+                             .payload = "",
+                             .payload_bytes = 1,
+                             .type = picked->type[i],
+                             .type_bytes = strlen(picked->type[i])};
+        rc = rd_read_expiry(s, node, key, &v.expires_ms, err);
+        if (rc == DR_OK) {
+            rc = rd_value_encode(&v, &text, err);
+        }
+        if (rc == DR_OK) {
+            rc = dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
+        }
+    }
+    dr_str_fini(&text);
     return rc;
 }
 
@@ -371,15 +477,17 @@ enum dr_code rd_take(struct rd_store *s, const struct dr_range *range, const str
         }
         return rc;
     }
-    struct fetching f = {
-        .s = s, .range = range, .picked = &picked, .budget = budget, .batch = batch};
-    dr_str_init(&f.text);
-    rc = add_values(&f, err);
-    dr_str_fini(&f.text);
-    if (f.done < picked.count) {
-        *taken_out = picked.index[f.done];
+    if (budget->is_sample && p->idle_s > 0 && s->reading_touches) {
+        return add_unread(s, range->node, &picked, batch, err);
     }
-    return rc;
+    const struct fetching f = {.s = s,
+                               .range = range,
+                               .picked = &picked,
+                               .budget = budget,
+                               .batch = batch,
+                               .are_strings = !rd_spec_has_collections(p)};
+    return reads_strings_first(p) && !budget->is_sample ? fetch_strings_first(f, taken_out, err)
+                                                        : fetch(f, taken_out, err);
 }
 
 /* ---- by generated keys ---- */
@@ -489,7 +597,7 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
     if (rc == DR_OK && budget->with_values) {
         rc = unwatch_all(s, err);
         batch->read_mark = s->mark;
-        batch->schema = rd_schema();
+        batch->schema = rd_schema(p);
     }
     if (rc != DR_OK) {
         return rc;
@@ -505,6 +613,7 @@ enum dr_code rd_scan(void *impl, const struct dr_range *range, const struct dr_b
     }
     rc = range->access == DR_BY_KEYS ? rd_scan_keys(s, range, p, &own, from, batch, err)
                                      : rd_scan_all(s, range, p, &own, from, batch, err);
+    s->read_ended_at = dr_mono_now();
     if (!budget->is_check) {
         batch->is_proven = rd_expects_proof(range, p);
     } else if (is_spot_check && batch->count == 0) {

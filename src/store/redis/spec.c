@@ -76,6 +76,39 @@ static void read_planned(const json_t *job, const char *key, char out[RD_HASH_BY
     dr_copy_text(out, RD_HASH_BYTES, hash == NULL ? "" : hash);
 }
 
+/* "other" stands for the types of modules. */
+static enum dr_code add_all_types(struct rd_spec *p, struct dr_err *err)
+{
+    static const char *const all[] = {"string", "list", "set", "zset", "hash", "stream", "other"};
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < sizeof all / sizeof all[0]; i++) {
+        rc = add_type(p, all[i], err);
+    }
+    return rc;
+}
+
+static uint64_t read_number(const json_t *object, const char *key)
+{
+    const json_int_t number = json_integer_value(json_object_get(object, key));
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+static enum dr_code read_conditions(struct rd_spec *p, const json_t *job, struct dr_err *err)
+{
+    const json_t *expiry = json_object_get(job, "planned_expiry");
+    p->no_ttl = json_is_true(json_object_get(job, "no_ttl"));
+    p->idle_s = read_number(job, "idle");
+    p->larger_than = read_number(job, "larger_than");
+    p->expiry_from_ms = (int64_t)read_number(expiry, "from_ms");
+    p->expiry_spread_ms = read_number(expiry, "spread_ms");
+    if (json_object_get(job, "expire") != NULL &&
+        (p->expiry_from_ms == 0 || p->expiry_spread_ms == 0)) {
+        return dr_fail(err, DR_CORRUPT,
+                       "redis: the job sets an expiry, but its plan names no time");
+    }
+    return DR_OK;
+}
+
 static enum dr_code read_spec(struct rd_spec *p, const json_t *job, struct dr_err *err)
 {
     const char *log_path = json_string_value(json_object_get(job, "log_deleted"));
@@ -93,8 +126,12 @@ static enum dr_code read_spec(struct rd_spec *p, const json_t *job, struct dr_er
     if (types == NULL) {
         types = json_object_get(json_object_get(job, "layout"), "types");
     }
-    enum dr_code rc = read_types(p, types, err);
-    return rc == DR_OK ? dr_key_selection_open(job, &p->keys, err) : rc;
+    enum dr_code rc = dr_key_selection_open(job, &p->keys, err);
+    if (rc == DR_OK) {
+        rc =
+            types == NULL && p->keys.is_general ? add_all_types(p, err) : read_types(p, types, err);
+    }
+    return rc == DR_OK && p->keys.is_general ? read_conditions(p, job, err) : rc;
 }
 
 enum dr_code rd_spec_use(struct rd_store *s, const char *text, struct rd_spec **out,

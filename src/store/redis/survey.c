@@ -21,6 +21,7 @@ struct facts {
     json_t *marked; /* an object used as a set */
     json_t *down;
     json_t *slots;
+    json_t *census; /* or NULL */
     bool wants_marked;
     bool has_scan;
     char *marked_set;
@@ -230,10 +231,11 @@ static enum dr_code add_extra(struct rd_store *s, struct facts *f, struct dr_sur
     if (survey->collection[0].rows_total > ALWAYS_REREAD_KEYS) {
         rd_servers_hash(s, servers);
     }
-    json_t *extra = json_pack("{s:b, s:O, s:b, s:O, s:O, s:O, s:b, s:{s:s, s:s}}", "cluster",
-                              s->is_cluster, "marked", names, "scan", f->has_scan, "down", f->down,
-                              "slots", f->slots, "unreadable", f->unreadable, "info",
-                              !f->lacks_info, "planned_on", "slots", slots, "servers", servers);
+    json_t *extra =
+        json_pack("{s:b, s:O, s:b, s:O, s:O, s:O, s:b, s:{s:s, s:s}, s:O*}", "cluster",
+                  s->is_cluster, "marked", names, "scan", f->has_scan, "down", f->down, "slots",
+                  f->slots, "unreadable", f->unreadable, "info", !f->lacks_info, "planned_on",
+                  "slots", slots, "servers", servers, "census", f->census);
     char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
     dr_free(text);
@@ -257,7 +259,8 @@ static enum dr_code survey_nodes(struct rd_store *s, struct facts *f, struct dr_
         return dr_fail_nomem(err);
     }
     *c = (struct dr_collection){.sharding = DR_UNSHARDED, .epoch = 1, .chunk = chunk};
-    c->name = dr_arena_printf(a, "db%" PRIu32 ".stats", s->db);
+    c->name =
+        dr_arena_printf(a, "db%" PRIu32 ".%s", s->db, s->spec->keys.is_general ? "keys" : "stats");
     enum dr_code rc = c->name == NULL ? dr_fail_nomem(err) : DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         const char *name = dr_arena_strdup(a, s->node[index[i]]->name);
@@ -280,14 +283,28 @@ static enum dr_code survey_nodes(struct rd_store *s, struct facts *f, struct dr_
     return rc;
 }
 
+/* Without SCAN only a list can be counted; the plan refuses the rest. */
+static enum dr_code take_census(struct rd_store *s, struct facts *f, const struct dr_survey *survey,
+                                struct dr_err *err)
+{
+    return f->has_scan || json_object_get(f->job, "keys") != NULL
+               ? rd_census(s, f->spec, f->job, survey->collection, &f->census, err)
+               : DR_OK;
+}
+
 enum dr_code rd_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                             struct dr_err *err)
 {
     struct rd_store *s = impl;
     struct facts f = {0};
+    struct rd_spec *p = NULL;
     dr_arena_reset(s->scratch);
     s->is_table_fresh = false;
     enum dr_code rc = read_wishes(spec, &f, err);
+    s->is_planning = true;
+    if (rc == DR_OK) {
+        rc = rd_spec_use(s, spec, &p, err);
+    }
     if (rc == DR_OK) {
         rc = rd_learn(s, err);
     }
@@ -301,9 +318,14 @@ enum dr_code rd_survey_spec(void *impl, const char *spec, struct dr_survey *surv
         json_array_size(f.down) == 0) {
         rc = rd_check_service(s, spec, f.job, err);
     }
+    if (rc == DR_OK && json_object_get(f.job, "census") != NULL) {
+        rc = take_census(s, &f, survey, err);
+    }
     if (rc == DR_OK) {
         rc = add_extra(s, &f, survey, err);
     }
+    s->is_planning = false;
+    json_decref(f.census);
     json_decref(f.job);
     json_decref(f.unreadable);
     json_decref(f.marked);

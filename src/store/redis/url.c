@@ -111,6 +111,7 @@ static const struct {
     [RD_MAX_LAG_BYTES] = {"max_lag_bytes", UINT64_C(16) << 20},
     [RD_WAIT_FOR_FORK] = {"wait_for_fork", 1},
     [RD_HOLD_US] = {"hold_us", 75},
+    [RD_DB] = {"db", 0},
 };
 
 static enum dr_code parse_option(struct rd_store *s, struct dr_url_part value, struct dr_err *err)
@@ -124,7 +125,7 @@ static enum dr_code parse_option(struct rd_store *s, struct dr_url_part value, s
         return dr_fail(
             err, DR_INPUT,
             "redis URL: an option is unknown or empty; there are cacert, cert, key, sni, "
-            "socket, sentinel, sentinel_user, sentinel_password, password_env, "
+            "socket, db, sentinel, sentinel_user, sentinel_password, password_env, "
             "sentinel_password_env, max_ping_ms, max_lag_bytes, wait_for_fork and hold_us");
     }
     enum dr_code rc = dr_url_decode(value, &s->option[i], err);
@@ -187,8 +188,9 @@ static enum dr_code parse_servers(struct rd_store *s, const char *url, struct dr
 static enum dr_code parse_address(struct rd_store *s, const char *url, struct dr_err *err)
 {
     const struct dr_url parts = dr_url_split(url, false);
-    const bool is_tls = dr_url_part_is(parts.scheme, "rediss");
-    uint64_t db = 0;
+    const bool is_tls =
+        dr_url_part_is(parts.scheme, "rediss") || dr_url_part_is(parts.scheme, "valkeys");
+    uint64_t db = s->number[RD_DB];
     if (parts.hosts.at == NULL) {
         return fail_url(err, url, "not a redis:// URL");
     }
@@ -199,8 +201,11 @@ static enum dr_code parse_address(struct rd_store *s, const char *url, struct dr
     if (parts.user.at != NULL && parts.password.at == NULL && s->option[RD_PASSWORD_ENV] == NULL) {
         return fail_url(err, url, "a password needs a colon before it, also without a user");
     }
-    if (parts.path.len > 0 && (!dr_parse_u64(parts.path.at, &db) || db > RD_DB_MAX)) {
+    if ((parts.path.len > 0 && !dr_parse_u64(parts.path.at, &db)) || db > RD_DB_MAX) {
         return fail_url(err, url, "the database is not a number");
+    }
+    if (s->option[RD_DB] != NULL && db != s->number[RD_DB]) {
+        return fail_url(err, url, "the path and the option db name different databases");
     }
     s->db = (uint32_t)db;
     enum dr_code rc = dr_url_decode(parts.password, &s->password, err);

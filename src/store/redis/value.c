@@ -16,14 +16,17 @@ enum { DUMP_FORM = 1, PLAIN_FORM = 2, BIG_FORM = 3 };
 enum { DUMP_PARTS = 4, PLAIN_PARTS = 3, BIG_PARTS = 10 };
 enum { CALLS_PER_KEY = 3, FOOTER_BYTES = 10 };
 
-const char *rd_schema(void)
+#define SCHEMA(table)                                                                              \
+    "{\"engine\":\"redis\",\"encoding\":\"redis-key\",\"tables\":[{\"schema\":\"\","               \
+    "\"table\":\"" table "\",\"key\":[\"key\"],\"columns\":["                                      \
+    "{\"name\":\"key\",\"type\":\"key\",\"logical\":\"binary\"},"                                  \
+    "{\"name\":\"type\",\"type\":\"type\",\"logical\":\"text\"},"                                  \
+    "{\"name\":\"value\",\"type\":\"value\",\"logical\":\"other\"},"                               \
+    "{\"name\":\"expiry\",\"type\":\"unix-ms\",\"logical\":\"timestamptz\"}]}]}"
+
+const char *rd_schema(const struct rd_spec *p)
 {
-    return "{\"engine\":\"redis\",\"encoding\":\"redis-key\",\"tables\":[{\"schema\":\"\","
-           "\"table\":\"stats\",\"key\":[\"key\"],\"columns\":["
-           "{\"name\":\"key\",\"type\":\"key\",\"logical\":\"binary\"},"
-           "{\"name\":\"type\",\"type\":\"type\",\"logical\":\"text\"},"
-           "{\"name\":\"value\",\"type\":\"value\",\"logical\":\"other\"},"
-           "{\"name\":\"expiry\",\"type\":\"unix-ms\",\"logical\":\"timestamptz\"}]}]}";
+    return p->keys.is_general ? SCHEMA("keys") : SCHEMA("stats");
 }
 
 enum dr_code rd_value_encode(const struct rd_value *v, struct dr_str *out, struct dr_err *err)

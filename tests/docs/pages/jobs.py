@@ -19,6 +19,7 @@ REFUSED = {"sql.purge-family": {"mode", "key", "allow_no_key", "hold_days", "hol
 def prepare(host):
     samples.app_db(host)
     host.db, host.redis, host.mongodb = samples.shop(host), samples.stats(host), samples.acme(host)
+    host.redis("MSET session:1 a cart:1 b")
     host.run("touch a.db b.db c.db")
 
 
@@ -32,6 +33,8 @@ def check_kind(host, job):
     rows = page.keys(next(title for title in page.sections if kind in code_in(title)))
     elsewhere = {*page.keys("Keys of every job"), *page.keys("Keys that drover adds"), *REFUSED.get(kind, ())}
     elsewhere -= {"operation"} & set(rows)  # drover adds it to a table's job, but a restore is given one
+    if kind == "redis.expire":
+        elsewhere |= set(page.keys("`redis.purge`"))
     same(set(rows), host.known_keys("plan", job | UNKNOWN) - elsewhere)
     for key, row in rows.items():
         assert len(row) == 4 and all(row), f"{kind}: {key} needs a type, a default and a meaning"
@@ -74,7 +77,7 @@ def check(host):
     same(samples.sessions_left(host), 1900)
     same([host.db.number(f"SELECT count(*) FROM {table}")
           for table in ("acme.visits", "sessions", "users", "events", "crm.notes")], [0, 50, 99, 99, 1])
-    same(host.redis("DBSIZE"), ["2"])
+    same(host.redis("DBSIZE"), ["3"])
     if host.mongodb:
         same(host.mongodb("left", "acme"), "100")
     host.daemon()

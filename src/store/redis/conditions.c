@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A job's conditions on expiry, idle time and size. None of the commands here counts as a use of
+ * the key. RD_LUA_FITS checks the same inside the scripts that erase. */
+#include "store/redis/redis_private.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/hash.h"
+
+/* Idle times are in whole seconds, on a clock that the server updates now and then. */
+enum { IDLE_SLACK_S = 2 };
+
+bool rd_has_conditions(const struct rd_spec *p)
+{
+    return p->no_ttl || p->idle_s > 0 || p->larger_than > 0 || p->expiry_from_ms > 0;
+}
+
+int64_t rd_planned_expiry(const struct rd_spec *p, const struct dr_item *key)
+{
+    const uint64_t hash = dr_fnv1a(DR_FNV_START, key->key, key->key_len);
+    const uint64_t mixed = (hash ^ hash >> 32) * UINT64_C(0x9e3779b97f4a7c15);
+    return p->expiry_from_ms + (int64_t)((mixed >> 16) % p->expiry_spread_ms);
+}
+
+/* Where reading a value has reset the idle time, the key must have been idle since that read. */
+uint64_t rd_idle_at_erase(const struct rd_store *s, bool was_read)
+{
+    const uint64_t since_s = (uint64_t)(dr_mono_now() - s->read_ended_at) / 1000;
+    const uint64_t wanted_s = since_s > IDLE_SLACK_S ? since_s - IDLE_SLACK_S : 0;
+    return was_read && s->reading_touches && wanted_s < s->spec->idle_s ? wanted_s
+                                                                        : s->spec->idle_s;
+}
+
+const char *rd_conditions_text(struct rd_store *s, bool was_read)
+{
+    const struct rd_spec *p = s->spec;
+    const char *types = "";
+    for (uint32_t i = 0; p->are_types_given && types != NULL && i < p->type_count; i++) {
+        types = dr_arena_printf(s->scratch, "%s,%s,", types, p->type[i]);
+    }
+    return types == NULL ? NULL
+                         : dr_arena_printf(s->scratch, "%d %" PRIu64 " %" PRIu64 " %s", p->no_ttl,
+                                           rd_idle_at_erase(s, was_read), p->larger_than, types);
+}
+
+/* A number of each key, which must be `from` to `upto`, both included, or else `other`. */
+struct test {
+    bool is_wanted;
+    const char *const *words;
+    int64_t from, upto, other;
+};
+
+static enum dr_code run_test(struct rd_store *s, const char *node, const struct test *t,
+                             const struct dr_item *item, size_t count, bool *fits,
+                             struct dr_err *err)
+{
+    struct rd_call *call = NULL;
+    enum dr_code rc = rd_ask_each(s, node, t->words, item, count, &call, err);
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        const redisReply *r = call[i].reply;
+        if (r->type != REDIS_REPLY_INTEGER && r->type != REDIS_REPLY_NIL) {
+            rc = rd_fail_reply(call[i].to, r, t->words[0], err);
+        }
+        fits[i] = fits[i] && r->type == REDIS_REPLY_INTEGER &&
+                  ((r->integer >= t->from && r->integer <= t->upto) || r->integer == t->other);
+    }
+    rd_calls_free(call, count);
+    return rc;
+}
+
+enum dr_code rd_check_conditions(struct rd_store *s, const char *node, uint64_t idle_s,
+                                 const struct dr_item *item, size_t count, bool *fits_out,
+                                 struct dr_err *err)
+{
+    const struct rd_spec *p = s->spec;
+    const int64_t last_ms = p->expiry_from_ms + (int64_t)p->expiry_spread_ms;
+    const struct test tests[] = {
+        {p->no_ttl, RD_WORDS("PTTL", RD_THE_KEY), -1, -1, -1},
+        {p->expiry_from_ms > 0 && !p->no_ttl, RD_WORDS("PEXPIRETIME", RD_THE_KEY), last_ms + 1,
+         INT64_MAX, -1},
+        {p->larger_than > 0, RD_WORDS("MEMORY", "USAGE", RD_THE_KEY, "SAMPLES", "64"),
+         (int64_t)p->larger_than + 1, INT64_MAX, INT64_MIN},
+        {idle_s > 0, RD_WORDS("OBJECT", "IDLETIME", RD_THE_KEY), (int64_t)idle_s, INT64_MAX,
+         INT64_MIN},
+    };
+    enum dr_code rc = DR_OK;
+    memset(fits_out, true, count * sizeof *fits_out);
+    for (size_t i = 0; rc == DR_OK && count > 0 && i < sizeof tests / sizeof tests[0]; i++) {
+        rc = tests[i].is_wanted ? run_test(s, node, &tests[i], item, count, fits_out, err) : DR_OK;
+    }
+    return rc;
+}

@@ -1,0 +1,290 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`drover redis purge` on Redis and Valkey; see support/redis_cases.py."""
+import json
+import random
+import signal
+import sys
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "support"))
+from redis_cases import REDIS, VALKEY, case, main  # noqa: E402
+from redis_site import wait_until  # noqa: E402
+
+USAGE, REFUSED, INPUT, STORE, KILLED = 2, 3, 4, 5, -signal.SIGKILL
+DAY_S, FAR_MS = 86400, 4000000000123
+BOTH = REDIS, VALKEY
+
+
+def purge(site, url, *words, code=0, fault=""):
+    answer = site.run("redis", "purge", "--url", url, "--yes", *words, code=code, DROVER_FAULT=fault)
+    site.operation = answer and answer.get("id")
+    return answer and answer["items"]["done"]
+
+
+def dry_run(site, url, *words):
+    return site.run("redis", "purge", "--url", url, "--dry-run", *words)
+
+
+def of_every_type(prefix, count):
+    for i in range(count):
+        key = prefix + str(i).encode()
+        yield [("SET", key, i), ("SET", key, b"\0\xff", "PXAT", FAR_MS), ("HSET", key, "f", i), ("SADD", key, i, "x"),
+               ("RPUSH", key, i), ("ZADD", key, i, "m"), ("XADD", key, "1-1", "f", i)][i % 7]
+
+
+def names(server):
+    return set(server.client.keys())
+
+
+def age(server, keys, seconds):
+    dumps = server.many(("DUMP", key) for key in keys)
+    server.many(("RESTORE", key, 0, dump, "REPLACE", "IDLETIME", seconds) for key, dump in zip(keys, dumps))
+
+
+def send(nodes, commands):
+    """To whichever primary of a cluster takes each command."""
+    commands = list(commands)
+    for node in nodes:
+        replies = node.client.many(commands)
+        commands = [command for command, reply in zip(commands, replies) if isinstance(reply, RuntimeError)]
+    assert not commands
+
+
+@case(*BOTH)
+def keys_of_every_type_go_and_come_back(site):
+    server = site.server()
+    for prefix in b"session:", b"session:keep:", b"cart:\xff\0 ", b"other:":
+        server.many(of_every_type(prefix, 700))
+    server("SET", "session:big", random.Random(1).randbytes(600000))
+    server("SADD", "session:members", *range(100000, 130000), "x")
+    before = server.contents()
+    chosen = "--match", "session:*", "--match", r'"cart:\xff\x00*"', "--except", "*:keep:*"
+    plan = dry_run(site, server.url, *chosen)["layout"]
+    assert (plan["keys"], plan["exact"]) == (1402, True) and plan["memory_bytes"] > 1000000
+    assert {entry["key"] for entry in plan["largest"][:2]} == {"session:big", "session:members"}
+    assert plan["prefixes"] == [{"prefix": "session:", "keys": 702}, {"prefix": "cart:", "keys": 700}]
+    assert purge(site, server.url, *chosen, "--batch-bytes", "64KB") == 1402
+    assert names(server) == {key for key in before if key.startswith((b"other:", b"session:keep:"))}
+    assert len(site.run("archive", "show", site.operation, "--limit", 0)["rows"]) == 1402
+    operation = site.operation
+    assert purge(site, server.url, *chosen) == 0 and site.operation is None
+    site.operation = operation
+    assert site.rollback() == (1402, 0, 0) and server.contents() == before
+    assert purge(site, server.url.replace("redis:", "valkey:") + "?db=0", *chosen, "--irreversible") == 1402
+
+
+@case(REDIS)
+def patterns_mean_what_they_mean_to_the_server(site):
+    server, dice = site.server(), random.Random(5)
+    server.many(("SET", "k" + "".join(dice.choices("ab-]^\\*[", k=dice.randrange(5))), 1) for _ in range(2000))
+    for _ in range(40):
+        pattern = "k" + "".join(dice.choices([*"ab-]^\\*[?", "[a-b]", "[^a]"], k=dice.randrange(1, 6)))
+        left = dry_run(site, server.url, "--all-keys", "--except", pattern)["layout"]["keys"]
+        assert server("DBSIZE") - left == len(server("KEYS", pattern)), pattern
+
+
+@case(REDIS)
+def what_could_mean_everything_is_refused(site):
+    server = site.server()
+    server.many(of_every_type(b"k", 7))
+    empty = Path(site.folder, "empty")
+    empty.write_text("\n")
+    for words, code in ((["--match", "*"], REFUSED), (["--match", "?*", "--no-ttl"], REFUSED), (["--no-ttl"], REFUSED),
+                        (["--match", ""], INPUT), (["--match", "k*", "--except", ""], INPUT),
+                        (["--keys-from", empty], INPUT), (["--match", '"k*'], INPUT),
+                        (["--match", "k*", "--type", "strings"], INPUT), (["--match", "k*", "--idle", "200d"], INPUT),
+                        (["--match", "k*", "--idle", "0"], INPUT), (["--match", "k*", "--expire", "0"], INPUT),
+                        (["--match", "k*", "--spread", "1h"], USAGE), (["--match", "k*", "--max-items", 6], REFUSED)):
+        purge(site, server.url, *words, code=code)
+    server("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
+    purge(site, server.url, "--match", "k*", "--idle", "1d", code=INPUT)
+    server("ACL", "SETUSER", "limited", "on", ">pw", "~*", "+@all", "-eval")
+    limited = server.url.replace("//", "//limited:pw@")
+    purge(site, limited, "--match", "k*", "--no-ttl", code=STORE)
+    assert "+eval" in site.messages and server("DBSIZE") == 7
+    assert purge(site, limited, "--all-keys") == 7 and site.rollback() == (7, 0, 0)
+
+
+@case(*BOTH)
+def conditions_choose_and_looking_leaves_idle_times(site):
+    server = site.server()
+    for mode in [], ["--irreversible"]:
+        server("FLUSHALL")
+        server.many(of_every_type(b"k:", 70))
+        server("SET", "k:large", "x" * 50000)
+        old, recent = ([b"k:%d" % i for i in range(start, start + 7)] for start in (0, 7))
+        age(server, old, 40 * DAY_S)
+        age(server, recent, 20 * DAY_S)
+        sample = dry_run(site, server.url, "--match", "k:*", "--idle", "30d", "--sample", 9)["sample"]
+        assert {row["key"].encode() for row in sample["rows"]} == set(old)
+        for words, count in ((["--larger-than", "40KB"], 1), (["--idle", "30d"], 7)):
+            assert purge(site, server.url, "--match", "k:*", *words, *mode) == count
+        assert min(server.many(("OBJECT", "IDLETIME", key) for key in recent)) >= 20 * DAY_S
+        assert purge(site, server.url, "--match", "k:*", "--type", "hash", "--type", "set", *mode) == 18
+        assert purge(site, server.url, "--match", "k:*", "--type", "list", *mode) == 9
+        assert purge(site, server.url, "--match", "k:*", "--no-ttl", *mode) == 28
+        assert names(server) == {b"k:%d" % i for i in range(15, 70, 7)}
+
+
+@case(*BOTH)
+def conditions_are_checked_again_at_the_deletion(site):
+    server = site.server()
+    changes = ((["--no-ttl"], ("EXPIRE", "k:0", 9999)), (["--idle", "30d"], ("GET", "k:0")),
+               (["--larger-than", "2KB"], ("SET", "k:0", "short")),
+               (["--type", "string"], ("SUNIONSTORE", "k:0", "members")))
+    for words, change in changes:
+        for mode in [], ["--irreversible"], ["--expire", "1h"]:
+            server.many([("FLUSHALL",), ("SADD", "members", 1), *(("SET", f"k:{i}", "x" * 3000) for i in range(3))])
+            age(server, ["k:0", "k:1", "k:2"], 40 * DAY_S)
+            run = site.start("redis", "purge", "--url", server.url, "--yes", "--match", "k:*", *words, *mode,
+                             DROVER_FAULT="erase.before=stop")
+            wait_until(lambda: Path(f"/proc/{run.pid}/stat").read_text().split(") ")[1].startswith("T"))
+            if "--idle" in words and server("OBJECT", "IDLETIME", "k:1") < DAY_S:  # reading has reset it
+                wait_until(lambda: server("OBJECT", "IDLETIME", "k:1") > 4)
+            server(*change)
+            run.send_signal(signal.SIGCONT)
+            assert site.finish(run)["items"]["done"] == 2, (words, mode)
+            assert server("TTL", "k:0") == -1 or server("TTL", "k:0") > 9000, (words, mode)
+
+
+@case(*BOTH)
+def an_expiry_is_spread_and_taken_back(site):
+    server = site.server()
+    server.many(of_every_type(b"k:", 700))
+    server.many([("SET", "k:soon", 1, "EX", 500), ("SET", "k:big", "x" * 600000)])
+    before = server.contents()
+    purge(site, server.url, "--match", "k:*", "--expire", "7d", "--batch-max", 100, code=KILLED,
+          fault="store.redis.erase.acked@3=kill")
+    site.operation = 1
+    assert site.run("run", 1)["items"]["done"] == 701
+    left = server.many(("TTL", key) for key in before if key != b"k:soon")
+    assert 7 * DAY_S - 200 < min(left) and max(left) < 7.7 * DAY_S + 2 and len(set(left)) > 600
+    assert purge(site, server.url, "--match", "k:*", "--expire", "7d") == 0, "the next night has nothing to do"
+    site.operation = 1
+    server.many([("EXPIRE", "k:0", 99), ("DEL", "k:7"), ("HSET", "k:2", "f", "newer")])
+    assert site.rollback("--dry-run") == site.rollback() == site.rollback() == (699, 2, 0)
+    after = server.contents()
+    assert after.pop(b"k:2") == (b"hash", {b"f": b"newer"}, -1) and after.pop(b"k:0")[2] > 0
+    assert after == {key: value for key, value in before.items() if key not in (b"k:0", b"k:2", b"k:7")}
+    before = server.contents()
+    assert purge(site, server.url, "--match", "k:*", "--expire", "1s", "--spread", "1s") == 701
+    wait_until(lambda: not server("KEYS", "*"))
+    assert site.rollback() == (701, 0, 0) and server.contents() == before
+
+
+@case(REDIS)
+def a_list_of_keys_is_taken_as_people_save_it(site):
+    server = site.server()
+    listed = [b"k:%d" % i for i in range(12000)] + [b"with blank", b"\xff\xfe", b" \0\n\"", b"star*"]
+    server.many(("SET", key, 1) for key in [*listed, b"starry", b"k:12000"])
+    before = server.contents()
+    path = Path(site.folder, "keys.txt")
+    path.write_bytes(b"\xef\xbb\xbf" + b"\r\n".join([*listed[:-2], rb'" \x00\n\""', b"", b"star*", b"k:1", b"absent"]))
+    assert dry_run(site, server.url, "--keys-from", path)["layout"]["keys"] == 12004
+    assert purge(site, server.url, "--keys-from", path, "--except", "k:7") == 12003
+    assert names(server) == {b"starry", b"k:12000", b"k:7"}
+    assert site.rollback() == (12003, 0, 0) and server.contents() == before
+
+
+@case(REDIS)
+def a_count_of_many_keys_is_a_stated_estimate(site):
+    server = site.server("enable-debug-command yes")
+    server.many([("DEBUG", "POPULATE", 40000, "a"), ("DEBUG", "POPULATE", 60000, "b")])
+    assert dry_run(site, server.url, "--match", "a:*")["layout"]["keys"] == 40000
+    job = Path(site.folder, "job.json")
+    job.write_text(json.dumps({"kind": "redis.purge", "store": server.url, "match": ["a:*"], "irreversible": True}))
+    plan = site.run("plan", job, "--save")["layout"]
+    assert site.run("run", 1, "--yes")["items"]["done"] == 40000
+    assert not plan["exact"] and 30000 < plan["keys"] < 50000 and plan["largest"] == []
+
+
+@case(*BOTH)
+def a_cluster_is_purged_by_pattern_and_by_list(site):
+    nodes = site.cluster()[:2]
+    send(nodes, [*of_every_type(b"session:", 700), *of_every_type(b"cart:", 70)])
+    before = [node.contents() for node in nodes]
+    assert dry_run(site, nodes[1].url, "--match", "session:*")["layout"]["keys"] == 700
+    assert purge(site, nodes[1].url, "--match", "session:*", "--no-ttl") == 600
+    assert site.rollback() == (600, 0, 0) and [node.contents() for node in nodes] == before
+    assert purge(site, nodes[0].url, "--match", "session:*", "--expire", "1h") == 700
+    assert site.rollback() == (700, 0, 0) and [node.contents() for node in nodes] == before
+    path = Path(site.folder, "keys.txt")
+    path.write_text("".join(f"cart:{i}\n" for i in range(70)))
+    assert purge(site, nodes[0].url, "--keys-from", path) == 70
+    assert sum(node("DBSIZE") for node in nodes) == 700
+
+
+@case(VALKEY)
+def a_cluster_may_have_numbered_databases(site):
+    if "valkey" not in site.program:
+        return purge(site, site.cluster()[0].url + "/1", "--match", "k*", code=INPUT)
+    node = site.server("cluster-enabled yes", "cluster-databases 4")
+    node("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    wait_until(lambda: node("SET", "k0", 1))
+    node.many([("SELECT", 1), *of_every_type(b"k", 14)])
+    assert purge(site, node.url + "/1", "--match", "k*") == 14 and node("DBSIZE") == 0
+    assert site.rollback() == (14, 0, 0) and node.many([("DBSIZE",), ("SELECT", 0), ("DBSIZE",)])[::2] == [14, 1]
+
+
+@case(REDIS)
+def a_slot_that_moves_is_followed_over_ipv6(site):
+    nodes = [site.server("cluster-enabled yes", "bind ::1 127.0.0.1") for _ in range(2)]
+    ids = [node("CLUSTER", "MYID") for node in nodes]
+    nodes[0]("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    nodes[0]("CLUSTER", "MEET", "::1", nodes[1].port)
+    wait_until(lambda: all(b"cluster_state:ok" in node("CLUSTER", "INFO") for node in nodes))
+    wait_until(lambda: ids[1] in nodes[0]("CLUSTER", "NODES"))
+    nodes[0].many(of_every_type(b"{k}", 14))
+    slot, path = nodes[0]("CLUSTER", "KEYSLOT", "k"), Path(site.folder, "keys.txt")
+    path.write_text("".join(f"{{k}}{i}\n" for i in range(14)))
+    nodes[1]("CLUSTER", "SETSLOT", slot, "IMPORTING", ids[0])
+    nodes[0]("CLUSTER", "SETSLOT", slot, "MIGRATING", ids[1])
+    nodes[0]("MIGRATE", "::1", nodes[1].port, "", 0, 5000, "KEYS", *names(nodes[0]))
+    assert purge(site, f"redis://[::1]:{nodes[0].port}", "--keys-from", path) == 14 and nodes[1]("DBSIZE") == 0
+
+
+@case(REDIS)
+def blanks_in_the_names_of_statistics_are_encoded(site):
+    server = site.server()
+    key = "stats/{service:7}/cinstance:%s/metric:1/day:20200101"
+    server.many(("SET", key % name, 1) for name in ("mobile+app", "mobile app", "mobile"))
+    site.purge(server.url, applications=["mobile app"])
+    assert names(server) == {(key % "mobile").encode()}
+
+
+@case(REDIS)
+def seven_nights_equal_the_servers_own_deletion(site):
+    """An application writes to two servers. On one of them the night's keys go by KEYS and DEL."""
+    primary, twin, dice = site.server(), site.server(), random.Random(7)
+    replica = site.server(f"replicaof 127.0.0.1 {primary.port}")
+    words = "redis", "purge", "--url", primary.url, "--match", "session:*", "--no-ttl", "--batch-max", 50, "--yes"
+
+    def write(commands):
+        for server in primary, twin:
+            server.many(commands)
+
+    for night in range(1, 8):
+        write(list(of_every_type(b"session:%d:" % night, 700)))
+        wait_until(lambda: replica.has_caught_up_with(primary))
+        due = [key for key in twin("KEYS", "session:*") if twin("TTL", key) == -1]
+        twin("DEL", *due)
+        if night == 3:
+            site.run(*words, code=KILLED, DROVER_FAULT="store.redis.erase.sent@4=kill")
+        run = site.start("run", night) if night == 3 else site.start(*words, "--rate", 600 if night == 5 else 0)
+        if night == 5:  # the address leads to a replica for a while
+            wait_until(lambda: primary("DBSIZE") < twin("DBSIZE") + 500)
+            primary("FAILOVER")
+            wait_until(lambda: replica.info()["role"] == "master" and primary.has_caught_up_with(replica))
+            time.sleep(1)
+            replica("FAILOVER")
+            wait_until(lambda: primary.info()["role"] == "master")
+        while run.poll() is None:
+            write([("SET", f"session:live:{dice.randrange(50)}", night, "PXAT", FAR_MS), ("INCR", "visits")])
+            time.sleep(0.005)
+        assert site.finish(run)["items"]["done"] == len(due)
+        assert primary.contents() == twin.contents(), night
+
+
+if __name__ == "__main__":
+    sys.exit(main())
