@@ -48,7 +48,8 @@ def contest(program: str, top: str, rows: int, rounds: int) -> None:
     print(f"{f'one of {rows} rows':26} {'seconds':>8} {'of grep':>8} {'peak MiB':>9}")
     bare = 0.0
     for name, command in contestants.items():
-        seconds, peak_mib = map(statistics.median, zip(*(measure(command, who) for _ in range(rounds))))
+        costs = [measure(command, who) for _ in range(rounds)]
+        seconds, peak_mib = statistics.median(cost[0] for cost in costs), max(cost[1] for cost in costs)
         bare = bare or seconds
         print(f"{name:26} {seconds:8.3f} {seconds / bare:8.2f} {peak_mib:9.0f}", flush=True)
 

@@ -119,7 +119,8 @@ def a_drop_that_ran_twice_gives_each_row_once(db):
     db = Site("sqlite", db.folder + "-tenant")
     tables = [make(db)[0][0] for make in (make_keyed, make_keyed, make_twins)]
     before = contents(db, tables)
-    db.drover("tenant", "drop", "--store", db.url, "--database", "main", "--batch-min", "1", "--batch-max", "7", "--yes")
+    db.drover("tenant", "drop", "--store", db.url, "--database", "main", "--batch-min", "1", "--batch-max", "7",
+              "--yes")
     undo_and_run_again(db, tables, before)
 
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Schemas, rows, filters and keys from anywhere. The lines of an input are a schema, a filter, a key
- * and then items. An item that is a JSON array is encoded as values; any other is taken as it is. */
+/* Schemas, rows, filters and keys from anywhere. The lines of an input are a schema, a filter, a
+ * key and then items. An item that is a JSON array is encoded as values; others stay as they are.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +12,8 @@ enum { LINES_MAX = 12, ITEMS_FROM = 3, VALUES_MAX = 16, INPUT_BYTES_MAX = 8192 }
 
 static struct dr_archive_item make_item(const char *line, struct dr_arena *a)
 {
-    struct dr_archive_item item = {line, line, (uint32_t)strlen(line), (uint32_t)strlen(line), 0, 0};
+    struct dr_archive_item item = {line, line, (uint32_t)strlen(line), (uint32_t)strlen(line),
+                                   0,    0};
     struct dr_value value[VALUES_MAX];
     struct dr_str bytes = {0};
     json_t *json = json_loads(line, 0, NULL);

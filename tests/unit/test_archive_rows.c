@@ -408,7 +408,7 @@ static const struct typed_case typed_cases[] = {
     {TYPED("mariadb", "float", "float"), "[[1,0.10000000149011612],[2,3.0]]", {{"0.1", "1"}, {"3", "2"}}},
     {TYPED("postgresql", "boolean", "boolean"), "[[1,0],[2,1]]",
      {{"true", "2"}, {"'f'", "1"}, {"{'ne':false}", "2"}, {"2", "refused"}}},
-    {TYPED("postgresql", "timestamp with time zone", "timestamptz"),
+    {TYPED("postgresql", "timestamp with time zone", "timestamptz"), /* wording: a type's name */
      "[[1,'2024-03-01 10:00:00+00'],[2,'2024-03-01 10:00:00.5+00'],[3,'0044-03-15 00:00:00+00 BC'],[4,'infinity'],"
      "[5,'12024-01-01 00:00:00+00']]",
      {{"'2024-03-01T11:00+01:00'", "1"}, {"'2024-03-01 04:30:00.500 -0530'", "2"}, {"{'lt':'2024-03-01'}", "3"},

@@ -140,9 +140,11 @@ static enum dr_code take_runs(struct dr_rows *r, struct rows_cursor *c, struct d
         run.count = run.count == 0 ? c->count : run.count;
         if (run.form != NULL) {
             run.form = rows_tables_form(&r->tables, run.form->hash, c->collection);
-            rc = run.form == NULL ? DR_CORRUPT : DR_OK;
+            if (run.form == NULL) {
+                return DR_CORRUPT;
+            }
         }
-        rc = rc == DR_OK ? add_run(c, run, err) : rc;
+        rc = add_run(c, run, err);
     }
     return rc;
 }

@@ -239,7 +239,8 @@ uint32_t rows_scratch_decode(struct rows_scratch *s, const void *data, size_t by
         s->value_room = s->value == NULL ? 0 : count;
         s->is_short = s->is_short || s->value == NULL;
     }
-    if (dr_values_decode(data, bytes, s->value, (uint32_t)s->value_room, &count, NULL) != DR_OK) {
+    if (s->value == NULL ||
+        dr_values_decode(data, bytes, s->value, (uint32_t)s->value_room, &count, NULL) != DR_OK) {
         return 0;
     }
     for (uint32_t i = 0; i < count; i++) {

@@ -290,13 +290,13 @@ static enum dr_code check_fate(struct dr_rows *r, enum rows_fate fate, bool *is_
 static const struct dr_value *arrange(struct rows_walk *w, const struct rows_form *form,
                                       const struct dr_value *value)
 {
+    const struct dr_value null = {.type = DR_V_NULL};
     const uint32_t count = form->table->shown.shape.column_count;
     dr_str_clear(&w->texts);
     for (uint32_t i = 0; i < count; i++) {
         const struct rows_place *place = &form->place[i];
         struct dr_value *v = &w->value[i];
-        *v = place->column == ROWS_ABSENT ? (struct dr_value){.type = DR_V_NULL}
-                                          : value[place->column];
+        *v = place->column == ROWS_ABSENT ? null : value[place->column];
         if (place->becomes_text && v->type != DR_V_NULL) {
             const size_t from = w->texts.len;
             dr_cell_add_text(&form->archived, place->column, v, &w->texts);

@@ -60,7 +60,7 @@ static enum dr_code add_combinations(const struct choices *c, size_t count, stru
     for (size_t n = 0; !is_short && n < count; n++) {
         size_t rest = n;
         dr_str_clear(&key);
-        for (uint32_t i = 0; i < c->parts; i++) {
+        for (uint32_t i = 0; i < c->parts && c->of[i].count > 0; i++) {
             const struct rows_key *part = &c->of[i].at[rest % c->of[i].count];
             rest /= c->of[i].count;
             dr_str_addn(&key, c->of[i].bytes.data + part->from, part->bytes);
