@@ -257,14 +257,19 @@ void dr_cell_add_row_json(const struct dr_archived_row *row, struct dr_str *out)
     dr_cells_fini(&c);
 }
 
+enum { TREE_BYTES_MAX = 2 * 1024 * 1024 }; /* a tree can take 40 times the memory of its text */
+
 static json_t *value_tree(struct dr_cells *c, uint32_t column, const struct dr_value *value)
 {
     struct dr_str text = {0};
     json_error_t error = {0};
     dr_cells_add_json(c, column, value, &text);
     bool is_short = text.is_short || c->is_short;
-    json_t *tree =
-        is_short ? NULL : json_loadb(text.data, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
+    const bool is_huge =
+        text.len > TREE_BYTES_MAX && c->table->shape.column[column].logical == DR_LOGICAL_JSON;
+    json_t *tree = is_short || is_huge
+                       ? NULL
+                       : json_loadb(text.data, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
     if (tree == NULL && !is_short && json_error_code(&error) != json_error_out_of_memory) {
         tree = c->table->shape.column[column].logical == DR_LOGICAL_JSON
                    ? json_pack("{s:s%}", "$json", text.data, text.len)

@@ -53,7 +53,8 @@ void dr_cell_add_text(const struct dr_archived_table *table, uint32_t column,
 /* Appends the row as a line of an export in JSON Lines has it, without the line break. */
 void dr_cell_add_row_json(const struct dr_archived_row *row, struct dr_str *out);
 /* The same as a tree. What jansson cannot hold exactly differs: an integer above 2^63 - 1 is a
- * string, and JSON with such a number is {"$json": "its text"}. NULL when memory is short. */
+ * string, and JSON with such a number or of more than 2 MiB is {"$json": "its text"}. NULL when
+ * memory is short. */
 json_t *dr_cell_row_json(const struct dr_archived_row *row);
 
 #endif

@@ -109,7 +109,7 @@ enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
     return rc;
 }
 
-/* "operation 7 (sql.purge of shop.users, done; NOTE)" */
+/* "operation 7 (KIND of TARGET, STATUS; NOTE)" */
 static void add_about(const json_t *about, struct dr_str *out)
 {
     static const char *const before[][2] = {

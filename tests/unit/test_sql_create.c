@@ -56,7 +56,7 @@ static void test_the_same_engine_keeps_declared_types(void **state)
         SAME(PG, "timestamp(3) with time zone", TIMESTAMPTZ),
         SAME(PG, "numeric(5,-2)", DECIMAL),
         SAME(PG, "character varying(20)[]", OTHER),
-        SAME(PG, "interval day to second(3)", OTHER),
+        SAME(PG, "interval day to second(3)", OTHER), /* wording: the name of a type */
         SAME(PG, "\"char\"", OTHER),
         CASE(PG, PG, "shop.\"Mood\"", OTHER, " shop.\"Mood\"", .has_user_types = true),
         CASE(PG, PG, "shop.\"Mood\"", OTHER, " text"),

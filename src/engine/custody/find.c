@@ -68,6 +68,9 @@ static enum dr_code search_table(struct search *s, struct visit *v,
         if (rc != DR_OK || row == NULL) {
             break;
         }
+        if (row->position.part > 0) { /* a big key is one match */
+            continue;
+        }
         s->has_more = json_array_size(s->found) >= s->limit || s->bytes >= DR_LOOK_PAGE_BYTES;
         if (!s->has_more) {
             add_hit(s, v, row);
@@ -196,7 +199,9 @@ static enum dr_code check_searched(const struct search *s, struct dr_err *err)
 static enum dr_code end_search(struct search *s, enum dr_code rc, json_t **out, struct dr_err *err)
 {
     *out = NULL;
-    rc = rc == DR_OK ? check_searched(s, err) : rc;
+    if (rc == DR_OK) {
+        rc = check_searched(s, err);
+    }
     if (rc == DR_OK) {
         *out = json_pack("{s:O, s:b, s:I, s:I, s:O}", "found", s->found, "more", s->has_more,
                          "searched", (json_int_t)s->searched, "without_archive",
