@@ -157,8 +157,8 @@ static enum dr_code add_value(struct parquet *f, uint32_t i, const struct dr_val
         return dr_fail_nomem(err);
     }
     if (!fits) {
-        return dr_fail(err, DR_STALE, "the archive of %s changed while it was read; export again",
-                       f->cells.table->shown);
+        return dr_fail(err, DR_CORRUPT, "%s: a value of column %s is not of its type; use jsonl",
+                       f->cells.table->shown, c->name);
     }
     parquet_column_add(c, &converted, &f->packer, pages);
     return DR_OK;

@@ -18,7 +18,7 @@ void parquet_column_fini(struct parquet_column *c)
 
 /* ---- statistics ---- */
 
-static int compare_to_bound(const struct parquet_value *v, const struct parquet_bound *bound)
+static inline int compare_to_bound(const struct parquet_value *v, const struct parquet_bound *bound)
 {
     if (v->rank != bound->rank) {
         return v->rank < bound->rank ? -1 : 1;

@@ -22,6 +22,7 @@ struct choice {
     unsigned failed;  /* a bit for each candidate */
     unsigned classes; /* a bit for each dr_value_type that was seen */
     bool is_binary;   /* STRING is not wanted, or has failed too */
+    bool trusts_text; /* every text that the engine gives for this type fits */
     bool is_loose;    /* its values may be of any class */
     bool is_untyped;  /* and nothing is declared: without any value it is STRING */
 };
@@ -120,6 +121,9 @@ static void offer_strictly(struct choice *c, const struct dr_sql_column *column,
                            bool is_postgres)
 {
     static const char *const spatial[] = {"geom", "point", "linestring", "polygon", "multi", NULL};
+    const unsigned regular = 1U << DR_LOGICAL_FLOAT | 1U << DR_LOGICAL_UUID |
+                             1U << DR_LOGICAL_JSON | 1U << DR_LOGICAL_TEXT | 1U << DR_LOGICAL_OTHER;
+    c->trusts_text = is_postgres && (regular >> column->logical & 1) != 0;
     switch (column->logical) {
     case DR_LOGICAL_INTEGER:
         offer_integer(c, type);
@@ -206,7 +210,8 @@ static enum dr_code survey(struct dr_cells *cells, struct dr_rows *rows, struct 
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
         for (uint32_t i = 0; i < cells->table->shape.column_count; i++) {
-            if (row->value[i].type != DR_V_NULL) {
+            enum dr_value_type type = row->value[i].type;
+            if (type != DR_V_NULL && !(type == DR_V_TEXT && choice[i].trusts_text)) {
                 weigh(&choice[i], cells, i, &row->value[i]);
             }
         }

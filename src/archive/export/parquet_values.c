@@ -59,13 +59,27 @@ static bool set_real(double r, enum parquet_kind kind, struct parquet_value *out
     return set_bits(narrow_bits, sizeof(float), rank, out);
 }
 
+/* The first eight bytes decide most comparisons. */
+static uint64_t rank_bytes(const void *data, size_t bytes)
+{
+    uint64_t first = 0;
+    if (bytes >= sizeof first) {
+        memcpy(&first, data, sizeof first);
+        return be64toh(first);
+    }
+    for (size_t i = 0; i < bytes; i++) {
+        first |= (uint64_t)((const uint8_t *)data)[i] << (56 - 8 * i);
+    }
+    return first;
+}
+
 /* ---- reading text ---- */
 
 struct cursor {
     const char *at, *end;
 };
 
-static bool skip(struct cursor *c, char wanted)
+static inline bool skip(struct cursor *c, char wanted)
 {
     if (c->at == c->end || *c->at != wanted) {
         return false;
@@ -74,7 +88,7 @@ static bool skip(struct cursor *c, char wanted)
     return true;
 }
 
-static bool is_at_digit(const struct cursor *c)
+static inline bool is_at_digit(const struct cursor *c)
 {
     return c->at < c->end && *c->at >= '0' && *c->at <= '9';
 }
@@ -86,15 +100,25 @@ static bool is_rest(const struct cursor *c, const char *text)
 }
 
 /* Returns how many digits it took. */
-static int take_digits(struct cursor *c, int count_max, int64_t *out)
+static inline int take_digits(struct cursor *c, int count_max, int64_t *out)
 {
     int count = 0;
     int64_t n = 0;
-    for (; count < count_max && is_at_digit(c); count++) {
-        n = n * 10 + (*c->at++ - '0');
+    struct cursor local = *c; /* stays in registers */
+    for (; count < count_max && is_at_digit(&local); count++) {
+        n = n * 10 + (*local.at++ - '0');
     }
+    *c = local;
     *out = n;
     return count;
+}
+
+/* Two digits, or else -1. */
+static inline int64_t two_digits(const char *at)
+{
+    unsigned tens = (unsigned)(at[0] - '0');
+    unsigned ones = (unsigned)(at[1] - '0');
+    return tens <= 9 && ones <= 9 ? (int64_t)(tens * 10 + ones) : -1;
 }
 
 /* ---- numbers ---- */
@@ -114,7 +138,31 @@ static bool convert_unsigned(const struct dr_value *v, struct cursor c, struct p
     return set_bits(n, sizeof n, n, out);
 }
 
-static bool convert_real(const struct parquet_type *type, const struct dr_value *v,
+/* Most floats have few digits and no exponent, and strtod is slow. One division of exact operands
+ * is off by less than the margin, so the result is right if both ends of that round alike. */
+static bool parse_plain_real(struct cursor c, enum parquet_kind kind, double *out)
+{
+    static const long double powers[] = {1e0L,  1e1L,  1e2L,  1e3L,  1e4L,  1e5L,  1e6L,
+                                         1e7L,  1e8L,  1e9L,  1e10L, 1e11L, 1e12L, 1e13L,
+                                         1e14L, 1e15L, 1e16L, 1e17L, 1e18L};
+    bool is_negative = skip(&c, '-');
+    int64_t whole = 0;
+    int64_t fraction = 0;
+    int digits = take_digits(&c, PARQUET_INT64_DIGITS, &whole);
+    int room = PARQUET_INT64_DIGITS - (whole == 0 ? 0 : digits);
+    int scale = skip(&c, '.') ? take_digits(&c, room, &fraction) : 0;
+    if (digits == 0 || c.at != c.end || LDBL_MANT_DIG < 64) {
+        return false;
+    }
+    long double r = ((long double)whole * powers[scale] + (long double)fraction) / powers[scale];
+    long double margin = r * LDBL_EPSILON;
+    double below = kind == PARQUET_FLOAT ? (float)(r - margin) : (double)(r - margin);
+    double above = kind == PARQUET_FLOAT ? (float)(r + margin) : (double)(r + margin);
+    *out = is_negative ? -below : below;
+    return below == above;
+}
+
+static bool convert_real(const struct parquet_type *type, const struct dr_value *v, struct cursor c,
                          struct parquet_value *out)
 {
     if (v->type == DR_V_REAL) {
@@ -128,10 +176,14 @@ static bool convert_real(const struct parquet_type *type, const struct dr_value 
     if (v->type != DR_V_TEXT || !type->parses_text || v->len == 0 || v->len >= sizeof text) {
         return false;
     }
+    double r = 0;
+    if (parse_plain_real(c, type->kind, &r)) {
+        return set_real(r, type->kind, out);
+    }
     memcpy(text, v->data, v->len);
     text[v->len] = '\0';
     char *end = NULL;
-    double r = type->kind == PARQUET_FLOAT ? strtof(text, &end) : strtod(text, &end);
+    r = type->kind == PARQUET_FLOAT ? strtof(text, &end) : strtod(text, &end);
     return end == text + v->len && set_real(r, type->kind, out);
 }
 
@@ -140,8 +192,12 @@ struct wide {
     uint64_t high, low;
 };
 
-static void append_digit(struct wide *n, int digit)
+static inline void append_digit(struct wide *n, int digit)
 {
+    if (n->high == 0 && n->low < UINT64_MAX / 10) {
+        n->low = n->low * 10 + (uint64_t)digit;
+        return;
+    }
     uint64_t lower = (n->low & UINT32_MAX) * 10 + (uint64_t)digit;
     uint64_t upper = (n->low >> 32) * 10 + (lower >> 32);
     n->high = n->high * 10 + (upper >> 32);
@@ -248,30 +304,33 @@ static bool take_date(struct cursor *c, int64_t *days_out)
     bool is_bc = c->end - c->at > 3 && memcmp(c->end - 3, " BC", 3) == 0;
     c->end -= is_bc ? 3 : 0;
     int64_t year = 0;
-    int64_t month = 0;
-    int64_t day = 0;
-    return take_digits(c, YEAR_DIGITS_MAX, &year) >= 4 && year > 0 && skip(c, '-') &&
-           take_digits(c, 2, &month) == 2 && skip(c, '-') && take_digits(c, 2, &day) == 2 &&
-           count_days(is_bc ? 1 - year : year, month, day, days_out);
+    if (take_digits(c, YEAR_DIGITS_MAX, &year) < 4 || year == 0 || c->end - c->at < 6) {
+        return false;
+    }
+    const char *at = c->at; /* -MM-DD */
+    c->at += 6;
+    return at[0] == '-' && at[3] == '-' &&
+           count_days(is_bc ? 1 - year : year, two_digits(at + 1), two_digits(at + 4), days_out);
 }
 
 static bool take_time(struct cursor *c, int64_t *micros_out)
 {
-    int64_t hour = 0;
-    int64_t minute = 0;
-    int64_t second = 0;
-    int64_t fraction = 0;
-    if (take_digits(c, 2, &hour) != 2 || !skip(c, ':') || take_digits(c, 2, &minute) != 2 ||
-        !skip(c, ':') || take_digits(c, 2, &second) != 2) {
+    const char *at = c->at; /* HH:MM:SS */
+    if (c->end - at < 8 || at[2] != ':' || at[5] != ':') {
         return false;
     }
+    int64_t hour = two_digits(at);
+    int64_t minute = two_digits(at + 3);
+    int64_t second = two_digits(at + 6);
+    int64_t fraction = 0;
+    c->at += 8;
     if (skip(c, '.')) {
         for (int i = take_digits(c, MICRO_DIGITS, &fraction); i < MICRO_DIGITS; i++) {
             fraction *= 10;
         }
     }
     *micros_out = ((hour * 60 + minute) * 60 + second) * 1000000 + fraction;
-    return hour < 24 && minute < 60 && second < 60;
+    return (hour | minute | second) >= 0 && hour < 24 && minute < 60 && second < 60;
 }
 
 /* An instant is archived in UTC: by PostgreSQL with "+00", by MariaDB without a zone. */
@@ -286,32 +345,32 @@ static bool parse_timestamp(struct cursor c, bool is_instant, struct parquet_val
 
 /* ---- the other types ---- */
 
-static int hex_digit(char c)
+/* Above 15 for what is not a digit. A table, since the processor cannot predict random digits. */
+static unsigned hex_digit(char c)
 {
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+    static const uint8_t successors[256] = {['0'] = 1, 2,  3,          4,  5,  6,  7,  8,
+                                            9,         10, ['a'] = 11, 12, 13, 14, 15, 16};
+    return successors[(uint8_t)c] - 1U;
 }
 
 static bool parse_uuid(struct cursor c, struct parquet_value *out)
 {
-    if (c.end - c.at != UUID_TEXT_BYTES) {
+    static const uint8_t places[PARQUET_FIXED_BYTES] = {0,  2,  4,  6,  9,  11, 14, 16,
+                                                        19, 21, 24, 26, 28, 30, 32, 34};
+    if (c.end - c.at != UUID_TEXT_BYTES || c.at[8] != '-' || c.at[13] != '-' || c.at[18] != '-' ||
+        c.at[23] != '-') {
         return false;
     }
+    unsigned seen = 0;
     for (int i = 0; i < PARQUET_FIXED_BYTES; i++) {
-        if ((i == 4 || i == 6 || i == 8 || i == 10) && !skip(&c, '-')) {
-            return false;
-        }
-        int high = hex_digit(*c.at++);
-        int low = hex_digit(*c.at++);
-        if (high < 0 || low < 0) {
-            return false;
-        }
+        unsigned high = hex_digit(c.at[places[i]]);
+        unsigned low = hex_digit(c.at[places[i] + 1]);
+        seen |= high | low;
         out->fixed[i] = (uint8_t)(high << 4 | low);
     }
     out->bytes = PARQUET_FIXED_BYTES;
-    return true;
+    out->rank = rank_bytes(out->fixed, PARQUET_FIXED_BYTES);
+    return seen <= 15;
 }
 
 static bool convert_fixed(const struct parquet_type *type, const struct dr_value *v,
@@ -334,7 +393,7 @@ static bool convert_fixed(const struct parquet_type *type, const struct dr_value
         return convert_unsigned(v, c, out);
     case PARQUET_FLOAT:
     case PARQUET_DOUBLE:
-        return convert_real(type, v, out);
+        return convert_real(type, v, c, out);
     case PARQUET_DECIMAL:
         return is_int || v->type == DR_V_REAL ? convert_sqlite_decimal(type, v, out)
                                               : parse_decimal(type, c, out);
@@ -358,7 +417,6 @@ static bool convert_fixed(const struct parquet_type *type, const struct dr_value
 bool parquet_convert(const struct parquet_type *type, struct dr_cells *cells, uint32_t column,
                      const struct dr_value *v, struct parquet_value *out)
 {
-    out->rank = 0;
     out->is_nan = false;
     if (type->kind < PARQUET_JSON) {
         return convert_fixed(type, v, out);
@@ -366,10 +424,12 @@ bool parquet_convert(const struct parquet_type *type, struct dr_cells *cells, ui
     if (type->kind == PARQUET_BINARY && (v->type == DR_V_TEXT || v->type == DR_V_BLOB)) {
         out->data = v->len > 0 ? v->data : "";
         out->bytes = v->len;
+        out->rank = rank_bytes(out->data, out->bytes);
         return true;
     }
     struct dr_cell cell = dr_cells_get(cells, column, v);
     out->data = cell.data;
     out->bytes = cell.len;
+    out->rank = rank_bytes(out->data, out->bytes);
     return cell.kind != DR_CELL_BYTES && cell.kind != DR_CELL_BAD_TEXT;
 }
