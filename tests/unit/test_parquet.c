@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Parquet's conversions, on values that no database writes, and when memory is short. Other readers
+ * judge whole files in e2e/export_readers.py. */
+#include <math.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "archive/export/parquet_private.h"
+#include "base/bytes.h"
+
+/* The copy ends where the text does, so that ASan sees a read beyond it. */
+static bool convert(enum parquet_kind kind, const char *text, size_t length, uint64_t *bits_out)
+{
+    const struct parquet_type type = {kind, .precision = 4, .scale = 2, .parses_text = true};
+    void *copy = dr_memdup(text, length);
+    const struct dr_value value = {DR_V_TEXT, .data = copy, .len = length};
+    struct parquet_value converted;
+    bool fits = parquet_convert(&type, NULL, 0, &value, &converted);
+    *bits_out = fits ? dr_get_le(converted.data, converted.bytes == 4 ? 4 : 8) : 0;
+    dr_free(copy);
+    return fits;
+}
+
+static void assert_rounded_like_libc(const char *text)
+{
+    const double wide = strtod(text, NULL);
+    const float narrow = strtof(text, NULL);
+    uint64_t bits = 0;
+    assert_true(convert(PARQUET_DOUBLE, text, strlen(text), &bits));
+    assert_int_equal(bits, dr_get_le((const uint8_t *)&wide, sizeof wide));
+    assert_true(convert(PARQUET_FLOAT, text, strlen(text), &bits));
+    assert_int_equal(bits, dr_get_le((const uint8_t *)&narrow, sizeof narrow));
+}
+
+static void floats_are_rounded_like_libc(void **state DR_UNUSED)
+{
+    static const char *const ties[] = {"9007199254740993",    "4503599627370496.5", "16777217",
+                                       "16777217.0000000001", "8388608.5",          "-0"};
+    for (size_t i = 0; i < sizeof ties / sizeof ties[0]; i++) {
+        assert_rounded_like_libc(ties[i]);
+    }
+    unsigned short seed[3] = {1, 2, 3};
+    for (int i = 0; i < 100000; i++) {
+        char text[40];
+        double number = ldexp(erand48(seed) - 0.5, i % 71 - 10);
+        (void)snprintf(text, sizeof text, "%.*g", 19 - i % 13, number);
+        assert_rounded_like_libc(text);
+    }
+}
+
+static void a_value_that_would_change_does_not_fit(void **state DR_UNUSED)
+{
+    static const struct {
+        enum parquet_kind kind;
+        const char *text;
+    } cases[] = {
+        {PARQUET_INT64, "1"},
+        {PARQUET_UINT64, "18446744073709551616"},
+        {PARQUET_UINT64, "-1"},
+        {PARQUET_DOUBLE, "1.5x"},
+        {PARQUET_DECIMAL, "100"},
+        {PARQUET_DECIMAL, "0.001"},
+        {PARQUET_DECIMAL, "1e1"},
+        {PARQUET_DECIMAL, "-"},
+        {PARQUET_DATE, "1900-02-29"},
+        {PARQUET_DATE, "2024-13-01"},
+        {PARQUET_DATE, "2024-1x-01"},
+        {PARQUET_DATE, "0000-01-01"},
+        {PARQUET_DATE, "9999999-01-01"},
+        {PARQUET_TIME, "23:59:60"},
+        {PARQUET_TIME, "1x:00:00"},
+        {PARQUET_TIME, "00:00:00.0000001"},
+        {PARQUET_TIMESTAMP, "2024-01-01 00:00:00+00"},
+        {PARQUET_TIMESTAMP, "9999999-01-01 00:00:00 BC"},
+        {PARQUET_INSTANT, "2024-01-01 00:00:00+01"},
+        {PARQUET_UUID, "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a1g"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        uint64_t bits = 0;
+        for (size_t length = 0; length < strlen(cases[i].text); length++) {
+            (void)convert(cases[i].kind, cases[i].text, length, &bits);
+        }
+        if (convert(cases[i].kind, cases[i].text, strlen(cases[i].text), &bits)) {
+            fail_msg("%s fits", cases[i].text);
+        }
+    }
+}
+
+/* Exports one row of PostgreSQL. Counts the warnings. The allocation `fail_at` fails, unless 0. */
+struct outcome {
+    enum dr_code rc;
+    int warnings;
+    size_t bytes;
+    char file[1024];
+};
+
+static void count_warning(void *arg, const char *message DR_UNUSED)
+{
+    ((struct outcome *)arg)->warnings++;
+}
+
+static struct outcome export_row(const char *date, const char *id, uint64_t fail_at)
+{
+    static const char schema[] =
+        "{\"engine\":\"postgresql\",\"encoding\":\"sql-row\",\"tables\":[{\"schema\":\"s\","
+        "\"table\":\"t\",\"key\":[],\"columns\":[{\"name\":\"d\",\"type\":\"date\",\"logical\":"
+        "\"date\"},{\"name\":\"u\",\"type\":\"uuid\",\"logical\":\"uuid\"}]}]}";
+    const struct dr_value values[] = {{DR_V_TEXT, .data = date, .len = strlen(date)},
+                                      {DR_V_TEXT, .data = id, .len = strlen(id)}};
+    struct outcome o = {0};
+    struct dr_str row = {0};
+    struct dr_rows *rows = NULL;
+    struct dr_export *x = NULL;
+    dr_values_encode(values, 2, &row);
+    const struct dr_archive_item item = {
+        .key = "", .value = row.data, .value_len = (uint32_t)row.len};
+    assert_int_equal(dr_rows_open_items(schema, &item, 1, &rows, NULL), DR_OK);
+
+    const struct dr_export_options options = {"parquet", .warn = count_warning, .warn_arg = &o};
+    const void *data = NULL;
+    (void)dr_mem_fail_at(fail_at);
+    o.rc = dr_export_open(rows, &(struct dr_rows_query){0}, &options, &x, NULL);
+    o.rc = o.rc == DR_OK ? dr_export_next(x, &data, &o.bytes, NULL) : o.rc;
+    (void)dr_mem_fail_at(0);
+    assert_true(o.bytes <= sizeof o.file);
+    memcpy(o.file, o.bytes > 0 ? data : "", o.bytes);
+    dr_export_close(x);
+    dr_rows_close(rows);
+    dr_str_fini(&row);
+    return o;
+}
+
+static const char uuid[] = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11";
+
+static void a_column_that_changes_its_type_is_reported(void **state DR_UNUSED)
+{
+    assert_int_equal(export_row("2024-01-01", uuid, 0).warnings, 0);
+    assert_int_equal(export_row("infinity", uuid, 0).warnings, 1);
+    assert_int_equal(export_row("2024-01-01", "not a uuid", 0).rc, DR_CORRUPT);
+}
+
+static void a_shortage_of_memory_never_gives_a_wrong_file(void **state DR_UNUSED)
+{
+    const struct outcome whole = export_row("infinity", uuid, 0);
+    int failures = 0;
+    for (uint64_t n = 1; n < 100; n++) {
+        const struct outcome o = export_row("infinity", uuid, n);
+        if (o.rc == DR_NOMEM) {
+            failures++;
+            continue;
+        }
+        assert_int_equal(o.rc, DR_OK);
+        assert_int_equal(o.bytes, whole.bytes);
+        assert_memory_equal(o.file, whole.file, whole.bytes);
+    }
+    assert_in_range(failures, 10, 90);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(floats_are_rounded_like_libc),
+        cmocka_unit_test(a_value_that_would_change_does_not_fit),
+        cmocka_unit_test(a_column_that_changes_its_type_is_reported),
+        cmocka_unit_test(a_shortage_of_memory_never_gives_a_wrong_file),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
