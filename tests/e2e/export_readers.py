@@ -15,7 +15,11 @@ import column_types
 from column_types import BAD_TEXT
 from sql_cases import ALL, case, run_cases
 
-READ_JS = pathlib.Path(__file__).resolve().parent / "parquet" / "read.js"
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parent / "released"))
+import snapshot  # noqa: E402
+
+READ_JS = HERE / "parquet" / "read.js"
 INSTANT = "TIMESTAMP WITH TIME ZONE"
 TIMES = ("DATE", "TIME", "TIMESTAMP", INSTANT)
 BYTES = ("VARCHAR", "JSON", "BLOB", BAD_TEXT)
@@ -245,6 +249,33 @@ def a_selection_has_the_tables_types_even_if_it_is_empty(site):
         file = hyparquet(path)
         assert [element["name"] for element in file["columns"]] == names
         assert [row[4] for row in file["rows"]] == [(None, "true", "false")[n % 3] for n in range(2, 2 + count)]
+
+
+@case("postgres")
+def json_with_half_a_surrogate_pair_is_a_string(site):
+    columns = [column_types.Column(f"c{i}", "json", kind, (f"'\"{text}\"'",)) for i, (kind, text) in enumerate((
+        ("JSON", r"\ud83d\uDE00 \\ud800 \ud7ff"), ("VARCHAR", r"\uD83D"), ("VARCHAR", r"\ud83d and more"),
+        ("VARCHAR", r"\ude00")))]
+    check_parquet(site, columns, purge_all(site, "halves", columns))
+
+
+@case("sqlite")
+def format_1_documents_and_keys_are_tables_too(site):
+    for name, ports, types, first in (
+            ("sqlite-purge-finished", [], "BIGINT BIGINT VARCHAR BLOB DOUBLE", "0"),
+            ("mongodb-filter-paused", [1], "JSON JSON", '{"$numberInt":"0"}'),
+            ("redis-keys-killed", [1], f"VARCHAR VARCHAR JSON {INSTANT} INTEGER",
+             "stats/{service:7}/metric:m/eternity")):
+        folder = pathlib.Path(f"{site.folder}-{name}")
+        folder.mkdir()
+        snapshot.unpack(f"0.1.0/{name}", folder, ports)
+        archive = next(folder.glob("*/archive/op-1"))
+        for form in ("parquet", "jsonl"):
+            site.drover("archive", "export", str(archive), "--format", form, "--output", str(folder / form))
+        (path,), (lines,) = (folder / "parquet").iterdir(), (folder / "jsonl").iterdir()
+        assert " ".join(row[1] for row in duckdb(f"FROM (DESCRIBE FROM '{path}')")) == types
+        assert duckdb(f"SELECT #1::VARCHAR FROM '{path}' LIMIT 1") == [[first]]
+        assert len(hyparquet(path)["rows"]) == len(lines.read_text().splitlines())
 
 
 @case("sqlite")

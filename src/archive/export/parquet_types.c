@@ -121,9 +121,6 @@ static void offer_strictly(struct choice *c, const struct dr_sql_column *column,
                            bool is_postgres)
 {
     static const char *const spatial[] = {"geom", "point", "linestring", "polygon", "multi", NULL};
-    const unsigned regular = 1U << DR_LOGICAL_FLOAT | 1U << DR_LOGICAL_UUID |
-                             1U << DR_LOGICAL_JSON | 1U << DR_LOGICAL_TEXT | 1U << DR_LOGICAL_OTHER;
-    c->trusts_text = is_postgres && (regular >> column->logical & 1) != 0;
     switch (column->logical) {
     case DR_LOGICAL_INTEGER:
         offer_integer(c, type);
@@ -166,6 +163,13 @@ static void offer_strictly(struct choice *c, const struct dr_sql_column *column,
     }
 }
 
+/* Whether every value of such a column of PostgreSQL fits its first candidate. */
+static bool always_fits(enum dr_logical_type logical, const char *type)
+{
+    return logical == DR_LOGICAL_FLOAT || logical == DR_LOGICAL_UUID ||
+           logical == DR_LOGICAL_TEXT || logical == DR_LOGICAL_OTHER || strcmp(type, "jsonb") == 0;
+}
+
 static void list_candidates(const struct dr_archived_table *table,
                             const struct dr_sql_column *column, struct choice *c)
 {
@@ -174,7 +178,9 @@ static void list_candidates(const struct dr_archived_table *table,
         (column->type == NULL && column->logical == DR_LOGICAL_OTHER)) {
         offer_loosely(c, column, type);
     } else {
-        offer_strictly(c, column, type, strcmp(table->engine, "postgresql") == 0);
+        bool is_postgres = strcmp(table->engine, "postgresql") == 0;
+        offer_strictly(c, column, type, is_postgres);
+        c->trusts_text = is_postgres && always_fits(column->logical, type);
     }
 }
 

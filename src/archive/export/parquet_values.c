@@ -373,6 +373,29 @@ static bool parse_uuid(struct cursor c, struct parquet_value *out)
     return seen <= 15;
 }
 
+/* 1 if the text begins with the escape of a high surrogate, 2 for a low one, and else 0. */
+static int surrogate_half(const char *at, const char *end)
+{
+    if (end - at < 4 || at[0] != '\\' || at[1] != 'u' || (at[2] | 0x20) != 'd') {
+        return 0;
+    }
+    unsigned digit = hex_digit((char)(at[3] | 0x20));
+    return digit < 8 ? 0 : digit < 12 ? 1 : 2;
+}
+
+/* PostgreSQL's json allows "\ud800" alone. DuckDB refuses a whole file that calls this JSON. */
+static bool has_lone_surrogate(const char *at, const char *end)
+{
+    while (end - at > 1 && (at = memchr(at, '\\', (size_t)(end - at - 1))) != NULL) {
+        int half = surrogate_half(at, end);
+        if (half == 2 || (half == 1 && (end - at < 12 || surrogate_half(at + 6, end) != 2))) {
+            return true;
+        }
+        at += half == 1 ? 12 : 2;
+    }
+    return false;
+}
+
 static bool convert_fixed(const struct parquet_type *type, const struct dr_value *v,
                           struct parquet_value *out)
 {
@@ -431,5 +454,6 @@ bool parquet_convert(const struct parquet_type *type, struct dr_cells *cells, ui
     out->data = cell.data;
     out->bytes = cell.len;
     out->rank = rank_bytes(out->data, out->bytes);
-    return cell.kind != DR_CELL_BYTES && cell.kind != DR_CELL_BAD_TEXT;
+    return cell.kind != DR_CELL_BYTES && cell.kind != DR_CELL_BAD_TEXT &&
+           !(type->kind == PARQUET_JSON && has_lone_surrogate(cell.data, cell.data + cell.len));
 }
