@@ -35,7 +35,8 @@ struct dr_archived_table {
 /* Where a row lies. All zero: before the first. */
 struct dr_archived_position {
     int64_t step_id;
-    uint64_t frame, item, part;
+    uint64_t frame, item;
+    uint64_t part; /* above 1 for the further rows of one item */
 };
 
 /* Borrowed until the reader's next call. */

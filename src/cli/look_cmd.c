@@ -141,6 +141,17 @@ static void put_members(const json_t *object)
     (void)json_dumpf(object, stdout, JSON_PRESERVE_ORDER | JSON_EMBED);
 }
 
+/* Takes the text of "row" out of the object. */
+static void put_row(json_t *row)
+{
+    json_t *text = json_incref(json_object_get(row, "row"));
+    (void)json_object_del(row, "row");
+    (void)fputs("{", stdout);
+    put_members(row);
+    (void)printf(", \"row\": %s}", json_string_value(text));
+    json_decref(text);
+}
+
 static enum dr_code put_head(struct showing *s, struct dr_err *err)
 {
     struct dr_str out = {0};
@@ -167,7 +178,7 @@ static enum dr_code put_page(struct showing *s, const json_t *rows, struct dr_er
     enum dr_code rc = s->is_begun ? DR_OK : put_head(s, err);
     for (size_t i = 0; s->c->is_json && i < json_array_size(rows); i++) {
         (void)fputs(s->shown + i > 0 ? ",\n" : "\n", stdout);
-        (void)json_dumpf(json_array_get(rows, i), stdout, JSON_PRESERVE_ORDER);
+        put_row(json_array_get(rows, i));
     }
     if (rc == DR_OK && !s->c->is_json) {
         dr_cli_print_rows(s->tables, rows, &out);
@@ -185,6 +196,7 @@ static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr
     do {
         json_t *last = page;
         look.limit = s->left;
+        look.wants_text = true;
         rc = dr_look_rows(s->source->rows, &look, &page, err);
         json_decref(last);
         if (rc == DR_OK) {

@@ -68,7 +68,7 @@ static enum dr_code search_table(struct search *s, struct visit *v,
         if (rc != DR_OK || row == NULL) {
             break;
         }
-        if (row->position.part > 0) { /* a big key is one match */
+        if (row->position.part > 1) { /* a big key is one match */
             continue;
         }
         s->has_more = json_array_size(s->found) >= s->limit || s->bytes >= DR_LOOK_PAGE_BYTES;

@@ -204,16 +204,30 @@ static json_t *key_json(const struct dr_archived_row *row, struct dr_str *text)
     return text->is_short ? NULL : json_stringn(dr_str_text(text), text->len);
 }
 
-json_t *dr_look_row_json(const struct dr_archived_row *row, bool wants_cells)
+static json_t *row_text_json(const struct dr_archived_row *row, struct dr_str *text)
+{
+    dr_str_clear(text);
+    dr_cell_add_row_json(row, text);
+    return text->is_short ? NULL : json_stringn(text->data, text->len);
+}
+
+static json_t *row_json(const struct dr_archived_row *row, bool wants_cells, bool wants_text)
 {
     struct dr_str text = {0};
     json_t *j = json_pack("{s:o, s:o, s:o, s:b}", "table", dr_show_text_json(row->table->shown),
                           "key", key_json(row, &text), "deleted_at", when_json(row->archived_at),
                           "uncertain", row->is_uncertain);
     dr_json_put(&j, wants_cells ? "cells" : "row",
-                wants_cells ? cells_json(row, &text) : dr_cell_row_json(row));
+                wants_cells  ? cells_json(row, &text)
+                : wants_text ? row_text_json(row, &text)
+                             : dr_cell_row_json(row));
     dr_str_fini(&text);
     return j;
+}
+
+json_t *dr_look_row_json(const struct dr_archived_row *row, bool wants_cells)
+{
+    return row_json(row, wants_cells, false);
 }
 
 size_t dr_look_row_bytes(const struct dr_archived_row *row, bool wants_cells)
@@ -244,7 +258,7 @@ static enum dr_code read_page(struct dr_rows *rows, const struct dr_look *look, 
     enum dr_code rc = dr_rows_next(rows, &row, err);
     for (uint64_t n = 0; rc == DR_OK && row != NULL && n < limit && bytes < DR_LOOK_PAGE_BYTES;
          n++) {
-        dr_json_push(list, dr_look_row_json(row, look->wants_cells));
+        dr_json_push(list, row_json(row, look->wants_cells, look->wants_text));
         bytes += dr_look_row_bytes(row, look->wants_cells);
         last = row->position;
         rc = dr_rows_next(rows, &row, err);

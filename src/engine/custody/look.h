@@ -25,6 +25,7 @@ struct dr_look {
     const char *after;           /* "next" of an earlier answer */
     uint64_t limit;              /* of rows; 0 or too many: DR_LOOK_ROWS_MAX */
     bool wants_cells;            /* rows have "cells" instead of "row" */
+    bool wants_text;             /* in a page, "row" is a string of JSON, which keeps every digit */
     const atomic_bool *ask_stop; /* ends a search with DR_STOPPED */
 };
 enum { DR_LOOK_ROWS_MAX = 10000, DR_LOOK_PAGE_BYTES = 2 * 1024 * 1024 };

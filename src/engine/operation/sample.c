@@ -65,7 +65,7 @@ enum dr_code dr_sample_add_rows(struct dr_sample *s, struct dr_rows *rows, struc
         if (rc != DR_OK || row == NULL) {
             break;
         }
-        rc = row->position.part == 0 ? add_row(s, row, err) : DR_OK;
+        rc = row->position.part <= 1 ? add_row(s, row, err) : DR_OK;
     }
     return rc;
 }
