@@ -62,7 +62,8 @@ def all_rows_come_once_over_many_pages(db):
 
 @case("sqlite")
 def a_terminal_gets_no_control_characters(db):
-    db.fill("noisy", 'id int PRIMARY KEY, "a\x1b[2J" text', "n, char(27, 91, 155, 0, 10, 8238) || CAST(x'ff' AS text)", 3)
+    db.fill("noisy", 'id int PRIMARY KEY, "a\x1b[2J" text',
+            "n, char(27, 91, 155, 0, 10, 8238) || CAST(x'ff' AS text)", 3)
     said = db.purge("noisy", "id < 3", "--dry-run", "--sample", "2")
     db.purge("noisy", "id < 3")
     said += db.drover("archive", "show", "1") + db.drover("archive", "find", "--key", "1")

@@ -11,10 +11,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-from redis_rollback import FAR_MS, KILLED, REDIS, SUPPORT, TYPES, VALKEY, case, cases, fill, key, main, noise
+from redis_rollback import FAR_MS, KILLED, REDIS, SUPPORT, TYPES, VALKEY, case, fill, key, main, noise
 
 sys.path.insert(0, str(SUPPORT.parent / "released"))
 import snapshot  # noqa: E402
+from redis_cases import cases  # noqa: E402
 from redis_site import pairs  # noqa: E402
 
 cases.clear()  # those of the rollback
