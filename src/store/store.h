@@ -130,6 +130,9 @@ struct dr_range {
     /* Optional. An SQL store's erase calls it before a commit that may leave items, with has_stayed
      * as it will be then. */
     void (*before_partial_commit)(void *arg);
+    /* Optional. An SQL store then erases the whole batch in one quick transaction, which it commits
+     * if this returns true. Otherwise, or if it has no such way, all items count as changed. */
+    bool (*may_commit)(void *arg);
     void *arg;
     const struct dr_parts *parts;     /* store/parts.h; NULL: values must fit into a batch */
     const struct dr_restore *restore; /* for dr_store_restore; NULL: write, without options */

@@ -111,7 +111,7 @@ def proxied(db):
         yield proxy, db.url.replace(f":{db.port}/", f":{proxy.port}/")
 
 
-@case(*ALL)
+@case(*THREE, long=ALL)
 def rows_move_to_a_new_table_and_back(db):
     m = Move(db)
     assert m.history in m.run("--dry-run")
@@ -128,7 +128,7 @@ def rows_move_to_a_new_table_and_back(db):
     assert len(m.moved()) == 1
 
 
-@case(*THREE, long=ALL)
+@case("sqlite", "mariadb", long=ALL)
 def each_row_is_there_once_after_a_kill(db):
     points = ("dest.put.committed", after_delete(db))
     more = ("erase.archived", "dest.put.written", "erase.after", "worker.saved") if IS_LONG else ()
@@ -138,7 +138,7 @@ def each_row_is_there_once_after_a_kill(db):
         db.drover("run", "1", "--yes", fault="dest.put.committed=kill", code=KILLED)
         db.drover("run", "1", "--yes")
         m.check_moved()
-        back = "restore.after" if point in points[:1] else "dest.take.committed" if point in points else "dest.take.written"
+        back = dict(zip(points, ("restore.after", "dest.take.committed"))).get(point, "dest.take.written")
         m.roll_back(fault=f"{back}@2=kill", code=KILLED)
         m.roll_back()
         m.check_back()
@@ -156,7 +156,7 @@ def a_killed_move_can_be_rolled_back_at_once(db):
         m.check_back()
 
 
-@case(*THREE, long=ALL)
+@case("sqlite", "postgres", long=ALL)
 def a_row_that_changes_under_its_batch_moves_in_its_last_version(db):
     for fault in ("", f"{after_delete(db)}@2=kill", "dest.take.written=kill"):
         m = Move(db, "no_unique")
@@ -171,7 +171,7 @@ def a_row_that_changes_under_its_batch_moves_in_its_last_version(db):
         m.check_back()
 
 
-@case(*THREE, long=ALL)
+@case("sqlite", "mariadb", long=ALL)
 def rows_that_change_after_a_kill_are_told_from_new_rows_with_their_keys(db):
     m = Move(db)
     m.run(fault="dest.put.committed=kill", code=KILLED)
@@ -212,7 +212,7 @@ def a_row_that_would_be_altered_stays(db):
     assert db.rows(m.table, "id <= 40", "id") == ["25", "5"] and len(m.moved()) == 38
 
 
-@case(*THREE, long=ALL)
+@case("sqlite", long=ALL)
 def conflicts_stay_in_the_history_table_until_they_are_back(db):
     m = Move(db)
     m.run()
@@ -249,10 +249,11 @@ def a_silent_destination_holds_no_lock_of_the_source(db):
         m = Move(db)
         rule = Rule("hang", COMMIT, nth=3)
         proxy.set(rule)
-        job = (*db.job(m.table, "id <= 40"), "--dest", url, "--dest-table", m.history, "--batch-max", "10")
+        job = (*db.job(m.table, "id <= 40"), "--dest", url + "?read_timeout=600", "--dest-table", m.history,
+               "--batch-max", "10")
         with running(DROVER, "--data", db.data, *job) as process:
             until(lambda: rule.done)
-            assert len(db.sql(f"SELECT id FROM {m.table} FOR UPDATE NOWAIT;").split()) == 50
+            until(lambda: len(db.sql(f"SELECT id FROM {m.table} FOR UPDATE SKIP LOCKED;").split()) == 50)
             assert db.password_url not in pathlib.Path(f"/proc/{process.pid}/cmdline").read_text()
         m.finish()
 
@@ -330,7 +331,7 @@ def the_plan_refuses_what_would_fail(db):
     Move(db, "twins", history="id int, v varchar(20), UNIQUE (id)").run(code=REFUSED)
 
 
-@case(*INNODB)
+@case("mariadb", long=INNODB)
 def the_plan_refuses_a_history_table_without_transactions_or_on_a_read_only_server(db):
     m = Move(db, history="id int, v varchar(20)")
     db.sql(f"ALTER TABLE {m.history} ENGINE=MyISAM;")
@@ -362,7 +363,8 @@ TYPES = {
         ("float8", "1234567890123456", None), ("real", "0.1", "0.1"), ("boolean", "true", "1"),
         ("text", "'é😀'", "é😀"), ("char(4)", "'a'", "a   "), ("bytea", "'\\x00ff'", None), ("int[]", "'{1}'", "{1}"),
         ("timestamptz", "'2020-01-02 03:04:05.12+02'", None), ("time", "'24:00'", None), ("date", "'2020-01-02'", None),
-        ("jsonb", "'{\"a\": 1.50}'", '{"a": 1.50}'), ("uuid", "gen_random_uuid()", None), ("interval", "'1 day'", "1 day"),
+        ("jsonb", "'{\"a\": 1.50}'", '{"a": 1.50}'), ("uuid", "gen_random_uuid()", None),
+        ("interval", "'1 day'", "1 day"),
     ],
     "mariadb": [
         ("bigint unsigned", "18446744073709551615", "18446744073709551615"), ("decimal(30,2)", "1.50", "1.50"),

@@ -72,18 +72,18 @@ static void await_outcome(void *arg)
     }
 }
 
-static enum dr_code may_erase(const struct dr_step_run *run, struct dr_err *err)
-{
-    enum dr_code rc = run->env->still_mine(run->env->arg, err);
-    return rc == DR_OK ? dr_fault_pass("erase.before", err) : rc;
-}
-
 /* Everything that must be done before the batch is lost to the store. */
 static enum dr_code secure_batch(void *arg, struct dr_err *err)
 {
     struct dr_step_run *run = arg;
-    enum dr_code rc = run->spec.with_archive ? dr_step_archive_batch(run, err) : DR_OK;
-    return rc == DR_OK ? may_erase(run, err) : rc;
+    enum dr_code rc = DR_OK;
+    if (run->spec.with_archive) {
+        rc = dr_step_archive_batch(run, err);
+    }
+    if (rc == DR_OK) {
+        rc = run->env->still_mine(run->env->arg, err);
+    }
+    return rc == DR_OK ? dr_fault_pass("erase.before", err) : rc;
 }
 
 static void note_erased(struct dr_step_run *run, const struct dr_tally *tally,
@@ -122,27 +122,7 @@ static enum dr_code move_items(struct dr_step_run *run, struct dr_step_report *r
                                struct dr_err *err)
 {
     struct dr_tally tally = {0};
-    enum dr_code rc = dr_move_prepare(run, err);
-    if (rc == DR_OK) {
-        rc = dr_step_archive_batch(run, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_move_put(run, err);
-    }
-    if (rc != DR_OK) {
-        return rc;
-    }
-    rc = may_erase(run, err);
-    if (rc == DR_OK) {
-        rc = dr_move_erase(run, &tally, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_move_take_stayers(run, tally.erased, err);
-    } else if (dr_code_retry(rc) == DR_RETRY_NEVER && rc != DR_LOST && rc != DR_STOPPED) {
-        /* No next try may come to take the batch out of the history table. */
-        struct dr_err ignored = {0};
-        DR_UNUSED enum dr_code settled = dr_step_resolve_open_frames(run, &ignored);
-    }
+    enum dr_code rc = dr_move_batch(run, &tally, err);
     if (rc == DR_OK) {
         note_erased(run, &tally, report);
     }

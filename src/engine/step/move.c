@@ -5,21 +5,29 @@
  *   archive -> put + commit -> erase + commit -> take out what stayed
  *   restore + commit -> take out what is back
  *
- * No lock of the store is held while the destination works. A frame is archived only when the one
+ * The store may delete while a second thread puts, but it commits afterwards, and waits for that
+ * only briefly. A frame is archived only when the one
  * before it is settled, so a crash leaves at most the last frame with rows on both sides. */
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "base/bell.h"
+#include "base/fault.h"
 #include "engine/step/step_private.h"
 #include "store/dest.h"
+
+enum { LOCKED_WAIT_MS_MAX = 250, BACK_OFF_BATCHES_MAX = 63 };
 
 struct move {
     struct dr_dest *dest;
     struct dr_batch *frame; /* all items of an archived frame */
     struct dr_batch part;   /* some items of a batch; owns only the array */
     uint64_t part_room;
-    bool is_noted;    /* the batch has a note that names items as staying */
-    uint64_t refused; /* in this pass */
+    uint32_t back_off, tries_skipped; /* in batches; see copy_and_try */
+    bool is_noted;                    /* the batch has a note that names items as staying */
+    uint64_t refused;                 /* in this pass */
     char example[DR_ERR_BYTES / 2];
 };
 
@@ -67,14 +75,63 @@ static enum dr_code begin_part(struct move *m, const struct dr_batch *whole, str
 
 /* --- a batch --- */
 
-enum dr_code dr_move_prepare(struct dr_step_run *run, struct dr_err *err)
+/* The writing of a batch to the history table, which may have a thread of its own. */
+struct copying {
+    struct dr_step_run *run;
+    uint64_t frame;
+    struct dr_bell ended; /* closed when `rc` and the batch's rejects are set */
+    enum dr_code rc;
+    struct dr_err err;
+};
+
+static void *copy_batch(void *arg)
 {
-    return dr_dest_prepare(run->move->dest, run->env->batch->schema, err);
+    struct copying *c = arg;
+    c->rc = dr_dest_put(c->run->move->dest, c->frame, c->run->env->batch, &c->err);
+    dr_bell_close(&c->ended);
+    return NULL;
 }
 
-enum dr_code dr_move_put(struct dr_step_run *run, struct dr_err *err)
+/* The store holds the batch's locks during this call. */
+static bool is_copied(void *arg)
 {
-    return dr_dest_put(run->move->dest, dr_archive_frames(run->writer) - 1, run->env->batch, err);
+    struct copying *c = arg;
+    const struct dr_step_env *env = c->run->env;
+    struct dr_err ignored = {0};
+    bool is_whole = !dr_bell_wait(&c->ended, LOCKED_WAIT_MS_MAX) && c->rc == DR_OK;
+    for (uint64_t i = 0; is_whole && i < env->batch->count; i++) {
+        is_whole = env->batch->item[i].reject == NULL;
+    }
+    if (is_whole) {
+        dr_fault_mark("erase.before");
+    }
+    return is_whole && env->still_mine(env->arg, &ignored) == DR_OK;
+}
+
+/* Copies the batch. Meanwhile, unless that has failed lately, it lets the store delete the whole
+ * batch, and commit after the copy. Returns the store's result. */
+static enum dr_code copy_and_try(struct copying *c, struct dr_tally *tally, struct dr_err *err)
+{
+    struct move *m = c->run->move;
+    const struct dr_batch *b = c->run->env->batch;
+    struct dr_range range = c->run->spec.range;
+    pthread_t thread;
+    memcpy(m->part.item, b->item, (size_t)b->count * sizeof *b->item);
+    m->part.count = b->count;
+    if (m->tries_skipped > 0 || pthread_create(&thread, NULL, copy_batch, c) != 0) {
+        m->tries_skipped -= m->tries_skipped > 0;
+        (void)copy_batch(c);
+        return DR_OK;
+    }
+    range.may_commit = is_copied;
+    range.arg = c;
+    enum dr_code rc = dr_store_erase(c->run->env->session.store, &range, &m->part, tally, err);
+    (void)pthread_join(thread, NULL);
+    m->back_off = tally->erased > 0                    ? 0
+                  : m->back_off < BACK_OFF_BATCHES_MAX ? 2 * m->back_off + 1
+                                                       : m->back_off;
+    m->tries_skipped = m->back_off;
+    return rc;
 }
 
 /* Marks the items of the batch that were refused, or that the store has marked in the part. */
@@ -110,15 +167,21 @@ static void count_refused(struct move *m, const struct dr_reject *reject)
     }
 }
 
-enum dr_code dr_move_erase(struct dr_step_run *run, struct dr_tally *tally, struct dr_err *err)
+/* Erases the items that the history table has. */
+static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally,
+                                 struct dr_err *err)
 {
     struct move *m = run->move;
     const struct dr_batch *b = run->env->batch;
     struct dr_range range = run->spec.range;
-    enum dr_code rc = begin_part(m, b, err);
+    enum dr_code rc = run->env->still_mine(run->env->arg, err);
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("erase.before", err);
+    }
     if (rc != DR_OK) {
         return rc;
     }
+    m->part.count = 0;
     for (uint64_t i = 0; i < b->count; i++) {
         if (b->item[i].reject != NULL) {
             count_refused(m, b->item[i].reject);
@@ -139,7 +202,7 @@ enum dr_code dr_move_erase(struct dr_step_run *run, struct dr_tally *tally, stru
     return rc;
 }
 
-enum dr_code dr_move_take_stayers(struct dr_step_run *run, uint64_t erased, struct dr_err *err)
+static enum dr_code take_stayers(struct dr_step_run *run, uint64_t erased, struct dr_err *err)
 {
     const uint64_t n = dr_archive_frames(run->writer) - 1;
     uint64_t missing = 0;
@@ -148,6 +211,39 @@ enum dr_code dr_move_take_stayers(struct dr_step_run *run, uint64_t erased, stru
     }
     dr_step_note_frame(run, n, DR_ARCHIVE_CERTAIN, erased);
     return dr_dest_take_out(run->move->dest, n, run->env->batch, &missing, err);
+}
+
+enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally, struct dr_err *err)
+{
+    struct copying c = {.run = run, .frame = dr_archive_frames(run->writer)};
+    enum dr_code rc = dr_dest_prepare(run->move->dest, run->env->batch->schema, err);
+    if (rc == DR_OK) {
+        rc = begin_part(run->move, run->env->batch, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_step_archive_batch(run, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    dr_bell_init(&c.ended);
+    rc = copy_and_try(&c, tally, err);
+    dr_bell_fini(&c.ended);
+    if (c.rc != DR_OK) {
+        return dr_fail(err, c.rc, "%s", c.err.msg);
+    }
+    if (rc == DR_OK && tally->erased == 0) {
+        rc = erase_copied(run, tally, err);
+    }
+    if (rc == DR_OK) {
+        return take_stayers(run, tally->erased, err);
+    }
+    if (dr_code_retry(rc) == DR_RETRY_NEVER && rc != DR_LOST && rc != DR_STOPPED) {
+        /* No next try may come to take the batch out of the history table. */
+        struct dr_err ignored = {0};
+        DR_UNUSED enum dr_code settled = dr_step_resolve_open_frames(run, &ignored);
+    }
+    return rc;
 }
 
 enum dr_code dr_move_judge_pass(struct dr_step_run *run, enum dr_code rc, bool is_last,

@@ -109,13 +109,9 @@ bool dr_step_is_part(const struct dr_archive_reader *reader); /* of the frame ju
 DR_MUST enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err);
 DR_MUST enum dr_code dr_move_begin_undo(struct dr_step_run *run, struct dr_err *err);
 void dr_move_end(struct move *m); /* accepts NULL */
-/* For the environment's batch, in this order. It is archived between the first two. */
-DR_MUST enum dr_code dr_move_prepare(struct dr_step_run *run, struct dr_err *err);
-DR_MUST enum dr_code dr_move_put(struct dr_step_run *run, struct dr_err *err);
-DR_MUST enum dr_code dr_move_erase(struct dr_step_run *run, struct dr_tally *tally,
+/* Archives, copies and erases the environment's batch. The caller closes its frame. */
+DR_MUST enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally,
                                    struct dr_err *err);
-DR_MUST enum dr_code dr_move_take_stayers(struct dr_step_run *run, uint64_t erased,
-                                          struct dr_err *err);
 /* At the end of a pass that ended with `rc`: DR_REFUSED if items are left that the history table
  * refuses, and `is_last` or `rc` say that no further pass will help. */
 DR_MUST enum dr_code dr_move_judge_pass(struct dr_step_run *run, enum dr_code rc, bool is_last,

@@ -447,6 +447,26 @@ static enum dr_code erase_keys(struct sa_change *c, struct dr_err *err)
     return rc;
 }
 
+/* See dr_range.may_commit. */
+static enum dr_code erase_whole(struct sa_change *c, struct dr_err *err)
+{
+    bool is_done = false;
+    c->tally->changed = c->batch->count;
+    if (c->table->key_count == 0 || !is_span(c) || !sa_can_delete_first(c->store, c->table)) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sqldb_begin(c->store->db, err);
+    if (rc == DR_OK) {
+        rc = take_span(c, &is_done, err);
+    }
+    if (rc != DR_OK || !is_done || !c->range->may_commit(c->range->arg)) {
+        dr_sqldb_rollback(c->store->db);
+        return explain_failure(c, rc, err);
+    }
+    *c->tally = (struct dr_tally){.erased = c->batch->count};
+    return sa_end_change(c, DR_OK, "store.sql.erase.committed", err);
+}
+
 /* On PostgreSQL the short lock timeout is enough, and locking first would need the UPDATE
  * privilege. */
 static enum dr_code delete_keys(struct sa_change *c, struct dr_err *err)
@@ -503,7 +523,9 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
     }
     if (rc == DR_OK) {
         sa_remember_table(impl, r->collection);
-        rc = c.table->key_count == 0 ? sa_keyless_erase(&c, err) : erase_keys(&c, err);
+        rc = r->may_commit != NULL     ? erase_whole(&c, err)
+             : c.table->key_count == 0 ? sa_keyless_erase(&c, err)
+                                       : erase_keys(&c, err);
     }
     if (rc != DR_OK) {
         *tally = (struct dr_tally){0};

@@ -472,7 +472,8 @@ enum dr_code sq_erase(void *impl, const struct dr_range *r, const struct dr_batc
     struct change c;
     *tally = (struct dr_tally){0};
     enum dr_code rc = init_change(&c, impl, r, batch, tally, err);
-    if (rc != DR_OK || batch->count == 0) {
+    tally->changed = rc == DR_OK && r->may_commit != NULL ? batch->count : 0;
+    if (rc != DR_OK || tally->changed == batch->count) {
         goto out;
     }
     rc = sq_begin_write(c.node, err);
