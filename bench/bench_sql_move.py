@@ -5,10 +5,13 @@ import os
 import resource
 import shutil
 import statistics
+import subprocess
 import sys
 import time
+from collections.abc import Callable
 
-from bench_sql import AGAIN, BATCH, COLUMNS, FILL, OPTIONS, WHERE, Database, drover, run
+from bench_sql import AGAIN, BATCH, COLUMNS, FILL, OPTIONS, WHERE, drover
+from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
 
 PT = "pt-archiver --dest --bulk-insert"
 
@@ -17,8 +20,9 @@ def pt_archiver(db: Database, top: str) -> None:
     config = os.path.join(top, "client.cnf")
     with open(config, "w", encoding="utf-8") as f:
         f.write(f'[client]\nhost=127.0.0.1\nport={db.port}\nuser=drover\npassword="{db.password}"\n')
-    run("pt-archiver", "--source", f"F={config},D=drover,t=t,i=PRIMARY,L=1", "--dest", "t=history", "--where", WHERE,
-        "--bulk-insert", "--bulk-delete", "--limit", BATCH, "--commit-each", "--no-version-check", "--no-check-charset")
+    subprocess.run(["pt-archiver", "--source", f"F={config},D=drover,t=t,i=PRIMARY,L=1", "--dest", "t=history",
+                    "--where", WHERE, "--bulk-insert", "--bulk-delete", "--limit", str(BATCH), "--commit-each",
+                    "--no-version-check", "--no-check-charset"], check=True, stdin=subprocess.DEVNULL)
 
 
 def processor_seconds(db: Database) -> float:
@@ -31,7 +35,8 @@ def processor_seconds(db: Database) -> float:
 
 def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
     db = Database(kind, os.path.join(top, kind), OPTIONS[kind])
-    contestants = {"drover --dest": lambda: drover(program, db, top, "--dest", db.url, "--dest-table", "history")}
+    contestants: dict[str, Callable[[], None]] = {
+        "drover --dest": lambda: drover(program, db, top, "--dest", db.url, "--dest-table", "history")}
     if kind == "mariadb":
         contestants[PT] = lambda: pt_archiver(db, top)
     found: dict[str, list[tuple[float, float]]] = {name: [] for name in contestants}

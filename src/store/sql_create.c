@@ -295,18 +295,18 @@ static void choose_mariadb_type(const struct creation *x, const struct dr_sql_co
 {
     struct simple_type t = read_simple(c->type);
     bool is_own = is_mariadb_family(x->from) && c->type != NULL;
+    bool is_sized =
+        x->from == POSTGRES && c->type != NULL && c->type[t.length] == '\0' && t.size > 0;
     if (is_own && is_member_list(c->type)) {
         choose(out, c->type);
     } else if (is_own && is_mariadb_type(x, &t)) { /* without a comment such as COMPRESSED */
         out->type = c->type;
         out->length = t.length;
-    } else if (x->from == POSTGRES && has_words(&t, "numeric") && c->type[t.length] == '\0' &&
-               t.size > 0 && t.size <= DECIMAL_DIGITS_MAX && t.scale >= 0 && t.scale <= t.size &&
-               t.scale <= DECIMAL_SCALE_MAX) {
+    } else if (is_sized && has_words(&t, "numeric") && t.size <= DECIMAL_DIGITS_MAX &&
+               t.scale >= 0 && t.scale <= t.size && t.scale <= DECIMAL_SCALE_MAX) {
         (void)snprintf(out->own, sizeof out->own, "decimal(%ld,%ld)", t.size, t.scale);
         choose(out, out->own);
-    } else if (x->from == POSTGRES && has_words(&t, "character varying|character") &&
-               c->type[t.length] == '\0' && t.size > 0) {
+    } else if (is_sized && has_words(&t, "character varying|character")) {
         (void)snprintf(out->own, sizeof out->own, "varchar(%ld)", t.size);
         choose(out, out->own);
     } else {

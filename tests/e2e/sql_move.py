@@ -5,8 +5,10 @@ import itertools
 import json
 import os
 import pathlib
+import random
 import shutil
 import sys
+import threading
 
 from sql_site import BLOCKED, DROVER, KILLED, REFUSED, Site, open_site, running, until
 from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases
@@ -223,6 +225,33 @@ def conflicts_stay_in_the_history_table_until_they_are_back(db):
     db.sql(f"DELETE FROM {m.table} WHERE id = 5;")
     m.roll_back()
     assert m.rows() == m.whole and db.rows(m.history, columns="id") == ["6"]
+
+
+@case(long=SERVERS)
+def kills_while_the_application_writes_leave_the_deleted_versions(db):
+    table, dice, is_over = next(names), random.Random(1), threading.Event()
+    db.fill(table, "id int PRIMARY KEY, v int", "n, 0", 900)
+    db.sql(f"CREATE TABLE {table}_old (id int, v int);")
+
+    def write(dice):
+        while not is_over.is_set():
+            db.sql("".join(f"UPDATE {table} SET v = v + 1 WHERE id = {dice.randrange(900)};" for _ in range(300)))
+    writer = threading.Thread(target=write, args=(random.Random(2),))
+    writer.start()
+    try:
+        db.purge(table, "id <= 800", "--dest", db.url, "--dest-table", f"{table}_old", batch=20,
+                 fault="dest.put.committed=kill", code=KILLED)
+        for _ in range(12):
+            point = dice.choice(("dest.put.written", "dest.put.committed", "store.sql.erase.committed", "erase.after"))
+            db.drover("run", "1", "--yes", fault=f"{point}@{dice.randint(1, 2)}=kill", code=KILLED)
+        db.drover("run", "1", "--yes")
+    finally:
+        is_over.set()
+        writer.join()
+    moved = db.rows(f"{table}_old")
+    assert len(moved) == db.items()["done"] == 800
+    db.drover("rollback", "1", "--yes")
+    assert db.rows(table, "id <= 800") == moved and db.rows(f"{table}_old") == []
 
 
 @case("mariadb", "postgres")

@@ -369,8 +369,9 @@ enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
         if (item[i].outcome != DR_ARCHIVE_STAYED) {
             const struct dr_reject *reject = (restored++)->reject;
             m->frame->item[i].has_stayed =
-                reject == NULL || (item[i].guess == DR_ARCHIVE_STAYED &&
-                                   dr_reject_fate(reject->cause) == DR_FATE_CONFLICT);
+                reject == NULL ||
+                (item[i].outcome == DR_ARCHIVE_UNKNOWN && item[i].guess == DR_ARCHIVE_STAYED &&
+                 dr_reject_fate(reject->cause) == DR_FATE_CONFLICT);
         }
     }
     if (rc == DR_OK) {
