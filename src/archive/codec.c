@@ -9,6 +9,8 @@
 
 enum { CHECKED_HEADER_BYTES = ARCHIVE_RECORD_HEADER_BYTES - ARCHIVE_CHECKSUM_BYTES };
 
+enum { PREFETCH_BYTES = 2048 }; /* the walk from one item's header to the next misses the cache */
+
 static const uint8_t file_magic[8] = {'D', 'R', 'A', 'R', 'C', 'H', '1', '\n'};
 /* 0xF7 and 0xFE never occur in UTF-8, so the file header's text cannot contain this. */
 static const uint8_t record_magic[4] = {0xF7, 'D', 'F', 0xFE};
@@ -169,6 +171,7 @@ uint64_t archive_items_decode(const uint8_t *data, uint64_t bytes, struct dr_arc
         if (bytes - at < ARCHIVE_ITEM_HEADER_BYTES) {
             return 0;
         }
+        __builtin_prefetch(data + (bytes - at > PREFETCH_BYTES ? at + PREFETCH_BYTES : at));
         uint32_t key_len = (uint32_t)dr_get_le(data + at, 4);
         uint32_t value_len = (uint32_t)dr_get_le(data + at + 4, 4);
         bool is_null = value_len == null_value_len;

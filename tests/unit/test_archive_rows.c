@@ -355,6 +355,21 @@ static void a_changed_table_has_every_column(void **state)
     assert_string_equal(with_key("2"), "2");
 }
 
+static void a_narrowed_column_keeps_room_for_its_old_values(void **state)
+{
+    (void)state;
+    put(TYPED("mysql", "double", "float"), "[[1,0.1]]", "D");
+    put(TYPED("mysql", "float", "float"), "[[2,0.5]]", "D");
+    open_rows();
+    assert_string_equal(table("t")->shape.column[1].type, "double");
+    start_over();
+    put(TYPED("mysql", "bigint unsigned", "integer"), "[[1,'18446744073709551615']]", "D");
+    put(TYPED("mysql", "int", "integer"), "[[2,-1]]", "D");
+    open_rows();
+    assert_string_equal(list_rows(&(struct dr_rows_query){0}, 2),
+                        requote("1,'18446744073709551615' 2,'-1'"));
+}
+
 static void rows_from_before_a_key_was_added_are_found_by_it(void **state)
 {
     (void)state;
@@ -517,6 +532,8 @@ static void a_wrong_query_gets_one_line(void **state)
     assert_names(err.msg, "break");
     assert_string_equal(where("{'id':'abc'}"), "refused");
     assert_names(err.msg, "abc");
+    assert_string_equal(where("{'id':{'$gt':1}}"), "refused");
+    assert_names(err.msg, "$gt");
     assert_string_equal(where("{}"), "refused");
     assert_string_equal(where("{'ID':1}"), "1");
     assert_string_equal(list_rows(&(struct dr_rows_query){.key_count = DR_ROWS_KEYS_MAX + 1}, 1),
@@ -702,6 +719,7 @@ int main(void)
         ON_ROWS(a_position_continues_a_selection),
         ON_ROWS(a_purge_with_children_gives_its_last_run_by_table),
         ON_ROWS(a_changed_table_has_every_column),
+        ON_ROWS(a_narrowed_column_keeps_room_for_its_old_values),
         ON_ROWS(rows_from_before_a_key_was_added_are_found_by_it),
         ON_ROWS(one_name_in_two_schemas_is_two_tables),
         ON_ROWS(values_are_compared_as_their_column_types),

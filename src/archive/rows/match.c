@@ -88,11 +88,35 @@ static enum dr_code compile_term(const struct rows_table *table, const json_t *j
     return rc;
 }
 
+/* MongoDB's "$gt" would be taken for a malformed value. */
+static enum dr_code refuse_dollars(const json_t *filter, struct dr_err *err)
+{
+    static const char *const names[] = {"$eq", "$ne", "$lt", "$lte", "$gt", "$gte", "$in"};
+    const char *field;
+    json_t *value;
+    json_object_foreach((json_t *)filter, field, value)
+    {
+        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+            if (json_object_get(value, names[i]) != NULL) {
+                return dr_fail(
+                    err, DR_INPUT,
+                    "filter.%.200s: unknown comparison \"%s\"; use one of eq ne lt le gt "
+                    "ge in is_null",
+                    field, names[i]);
+            }
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code compile_filter(const struct rows_table *table, const json_t *json,
                                    struct dr_arena *a, struct dr_err *err)
 {
     const struct dr_filter *filter = NULL;
-    enum dr_code rc = dr_filter_parse(json, a, &filter, err);
+    enum dr_code rc = refuse_dollars(json, err);
+    if (rc == DR_OK) {
+        rc = dr_filter_parse(json, a, &filter, err);
+    }
     for (size_t k = 0; rc == DR_OK && k < table->form_count; k++) {
         struct rows_match *m = table->form[k]->match;
         m->term = dr_arena_alloc(a, filter->term_count * sizeof *m->term);

@@ -41,7 +41,29 @@ static void adopt_names(struct dr_sql_shape *old, const struct dr_sql_shape *nam
     }
 }
 
-/* The later type wins, unless it may not hold the earlier values. */
+static bool is_unsigned(const char *type)
+{
+    return strstr(type, "unsigned") != NULL;
+}
+
+/* A type for the values of two types with one logical type, or NULL if only text holds both. */
+static const char *widen(const char *earlier, const struct dr_sql_column *c, bool is_mysql)
+{
+    if (c->logical == DR_LOGICAL_INTEGER && is_unsigned(earlier) != is_unsigned(c->type)) {
+        return strstr(is_unsigned(earlier) ? earlier : c->type, "bigint") != NULL ? NULL : "bigint";
+    }
+    if (c->logical == DR_LOGICAL_INTEGER) {
+        return is_mysql && is_unsigned(earlier) ? "bigint unsigned" : "bigint";
+    }
+    if (c->logical == DR_LOGICAL_DECIMAL) {
+        return is_mysql ? "decimal(65,30)" : "numeric";
+    }
+    if (c->logical == DR_LOGICAL_FLOAT) {
+        return is_mysql ? "double" : "double precision";
+    }
+    return c->logical == DR_LOGICAL_TEXT ? (is_mysql ? "longtext" : "text") : c->type;
+}
+
 static void merge_column(struct dr_sql_column *merged, const struct dr_sql_column *c,
                          const char *engine)
 {
@@ -54,12 +76,13 @@ static void merge_column(struct dr_sql_column *merged, const struct dr_sql_colum
         return;
     }
     if (merged->logical != c->logical || !is_same_text(merged->charset, c->charset)) {
+        merged->type = NULL;
+    } else if (strcmp(merged->type, c->type) != 0) {
+        merged->type = widen(merged->type, c, is_mysql);
+    }
+    if (merged->type == NULL) {
         *merged = (struct dr_sql_column){
             .name = c->name, .type = is_mysql ? "longtext" : "text", .logical = DR_LOGICAL_TEXT};
-    } else if (strcmp(merged->type, c->type) != 0) {
-        merged->type = c->logical == DR_LOGICAL_DECIMAL ? (is_mysql ? "decimal(65,30)" : "numeric")
-                       : c->logical == DR_LOGICAL_TEXT  ? (is_mysql ? "longtext" : "text")
-                                                        : c->type;
     }
     merged->is_generated = merged->is_generated && c->is_generated;
 }
