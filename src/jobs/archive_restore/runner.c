@@ -170,12 +170,12 @@ static enum dr_code amend(const struct restorer *x, bool is_done, struct dr_err 
 static enum dr_code check_epoch(struct restorer *x, struct dr_err *err)
 {
     const struct dr_op *source = &x->selection.source;
-    const uint64_t rolled_back[] = {source->wish == DR_WISH_ROLLBACK, source->items_undone};
+    const uint64_t rolled_back = 2 * source->items_undone + (source->wish == DR_WISH_ROLLBACK);
     struct dr_progress_mark *m = &x->lease->mark;
     struct dr_store_identity now;
     enum dr_code rc = dr_store_identify(x->env->session.store, x->lease->node, &now, err);
     const uint64_t epoch = dr_fnv1a(dr_fnv1a(DR_FNV_START, now.history, strlen(now.history)),
-                                    rolled_back, sizeof rolled_back);
+                                    &rolled_back, sizeof rolled_back);
     if (rc != DR_OK || epoch == x->at.epoch) {
         return rc;
     }
