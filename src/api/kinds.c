@@ -10,6 +10,7 @@ static const char *const type_names[] = {
     [DR_OPT_I64] = "integer",      [DR_OPT_REAL] = "number",
     [DR_OPT_DURATION] = "seconds", [DR_OPT_SIGNED_DURATION] = "seconds",
     [DR_OPT_DAYS] = "days",        [DR_OPT_MS] = "milliseconds",
+    [DR_OPT_QUERY] = "json",
 };
 
 static json_t *command_json(const struct dr_form *form)

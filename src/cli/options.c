@@ -164,6 +164,7 @@ static const char *wanted_instead(const struct dr_option *o, const char *text)
     case DR_OPT_TEXT:
     case DR_OPT_NAME:
     case DR_OPT_JSON:
+    case DR_OPT_QUERY:
     case DR_OPT_ALIAS:
         break;
     case DR_OPT_U64:

@@ -48,6 +48,14 @@ static json_t *real_of(const char *text)
     return end != text && *end == '\0' && isfinite(value) ? json_real(value) : json_string(text);
 }
 
+static json_t *query_of(const char *text)
+{
+    struct dr_err ignored;
+    json_t *value = NULL;
+    return dr_json_parse("", text, strlen(text), &value, &ignored) == DR_OK ? value
+                                                                            : json_string(text);
+}
+
 /* The value of an option as JSON by its type. A wrong number stays a text, which the job's parser
  * refuses by name. */
 static json_t *value_of(const struct dr_option *o, const char *text)
@@ -57,6 +65,8 @@ static json_t *value_of(const struct dr_option *o, const char *text)
     switch (o->type) {
     case DR_OPT_FLAG:
         return json_true();
+    case DR_OPT_QUERY:
+        return query_of(text);
     case DR_OPT_TEXT:
     case DR_OPT_NAME:
     case DR_OPT_JSON:

@@ -16,8 +16,9 @@ enum dr_option_type {
     DR_OPT_TEXT,
     DR_OPT_NAME, /* one of a list; "-" reads the list from standard input */
     DR_OPT_JSON,
-    DR_OPT_U64,  /* "5000", "10k" */
-    DR_OPT_SIZE, /* bytes: "4MB" */
+    DR_OPT_QUERY, /* JSON; other text goes into the job as a string, for dr_request_read_query */
+    DR_OPT_U64,   /* "5000", "10k" */
+    DR_OPT_SIZE,  /* bytes: "4MB" */
     DR_OPT_I64,
     DR_OPT_REAL,            /* 0 or more */
     DR_OPT_DURATION,        /* "30d", "2h", plain seconds */

@@ -12,7 +12,7 @@ static const char *const remedies[] = {
     [DR_FIELD_LITERAL] = "write a value of that type in quotes",
     [DR_FIELD_BLOB] = "write {\"$blob\": \"HEX\"}",
     [DR_FIELD_BOOL] = "write true or false",
-    [DR_FIELD_TAGGED] = "write extended JSON, such as {\"$date\": ...}, with drover mongodb drop",
+    [DR_FIELD_TAGGED] = "write a value of that type, as in ISODate(\"...\") or UUID(\"...\")",
 };
 
 enum dr_field_class dr_filter_value_class(const struct dr_value *v)

@@ -22,5 +22,9 @@ DR_MUST enum dr_code dr_request_check_name(const char *where, const char *name, 
 /* Makes `*name`, which must live as long as the request, its only collection and its target. */
 DR_MUST enum dr_code dr_request_set_collection(struct dr_request *r, const char **name,
                                                struct dr_err *err);
+/* "filter" as a MongoDB query: an object, or a string as mongosh takes it. r->json becomes a copy
+ * of the job that holds the query as Extended JSON. *query_out borrows it; NULL without the key. */
+DR_MUST enum dr_code dr_request_read_query(struct dr_jr *jr, struct dr_request *r,
+                                           const json_t **query_out, struct dr_err *err);
 
 #endif

@@ -9,6 +9,7 @@
 
 #include "base/secret.h"
 #include "base/str.h"
+#include "store/mongosh.h"
 
 enum {
     ARENA_BLOCK_BYTES = 4096,
@@ -272,6 +273,31 @@ enum dr_code dr_request_warn(struct dr_request *r, struct dr_err *err, const cha
 const char *dr_request_target(const struct dr_request *r)
 {
     return r->target != NULL ? r->target : r->database;
+}
+
+enum dr_code dr_request_read_query(struct dr_jr *jr, struct dr_request *r, const json_t **query_out,
+                                   struct dr_err *err)
+{
+    char where[PATH_BYTES];
+    const json_t *given = NULL;
+    json_t *query = NULL;
+    *query_out = NULL;
+    if (!dr_jr_any(jr, "filter", false, &given)) {
+        return jr->rc;
+    }
+    (void)snprintf(where, sizeof where, "%.460s.filter", jr->path);
+    enum dr_code rc = dr_mongosh_read(where, given, dr_wall_now(), &query, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (r->json == NULL) {
+        r->json = json_deep_copy(jr->object);
+    }
+    if (json_object_set_new(r->json, "filter", query) != 0) {
+        return dr_fail_nomem(err);
+    }
+    *query_out = query;
+    return DR_OK;
 }
 
 enum dr_code dr_request_set_collection(struct dr_request *r, const char **name, struct dr_err *err)

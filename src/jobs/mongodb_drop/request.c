@@ -75,8 +75,9 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, struct d
 {
     struct dr_mongodb_drop *d = r->details;
     const json_t *filter = NULL;
-    if (!dr_jr_object(jr, "filter", false, &filter)) {
-        return jr->rc;
+    enum dr_code rc = dr_request_read_query(jr, r, &filter, err);
+    if (filter == NULL) {
+        return rc;
     }
     d->has_filter = true;
     if (r->collections.count != 1) {
@@ -168,15 +169,10 @@ static enum dr_code guard_status(const struct dr_request *r, struct dr_err *err)
 
 /* Status documents tell how far a whole shard is, and later runs skip what they call completed: a
  * job that erases only some documents must not write them. */
-static enum dr_code forget_status(const struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+static void forget_status(struct dr_request *r)
 {
-    r->json = json_deep_copy(jr->object);
-    if (r->json == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)json_object_del(r->json, "status_store");
     (void)json_object_del(r->json, "status_database");
-    return DR_OK;
 }
 
 /* --- the kind -------------------------------------------------------------------------------- */
@@ -215,7 +211,10 @@ enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struc
     if (rc == DR_OK) {
         rc = read_status(jr, err);
     }
-    return rc == DR_OK && d->has_filter ? forget_status(jr, r, err) : rc;
+    if (rc == DR_OK && d->has_filter) {
+        forget_status(r);
+    }
+    return rc;
 }
 
 enum dr_code dr_mongodb_drop_guard(const struct dr_request *r, struct dr_err *err)

@@ -15,6 +15,7 @@ static inline struct dr_purge *dr_purge_of(const struct dr_request *r)
     return r->details;
 }
 
+bool dr_purge_is_on_mongodb(const char *url); /* accepts NULL */
 enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err);
 enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the command `drover purge`. */
 #include "engine/option_shared.h"
+#include "jobs/purge/kind.h"
+#include "store/mongosh.h"
 
 static const struct dr_option options[] = {
     DR_OPTION_STORE,
@@ -8,7 +10,7 @@ static const struct dr_option options[] = {
      .is_required = true},
     {"collection", "NAME", "the collection to purge", DR_OPT_TEXT, .key = "collection",
      .is_required = true},
-    {"filter", "JSON", "which rows, {\"expires_at\": {\"lt\": 1700000000}}", DR_OPT_JSON,
+    {"filter", "JSON", "which rows, {\"expires_at\": {\"lt\": 1700000000}}", DR_OPT_QUERY,
      .key = "filter", .is_required = true},
     {"temp-index", NULL, "create a temporary index for this run", DR_OPT_FLAG, .key = "temp_index"},
     {"whole-collection", NULL, "allow a filter that matches every row", DR_OPT_FLAG,
@@ -17,10 +19,40 @@ static const struct dr_option options[] = {
     {0},
 };
 
+/* Whether the filter is a query that only MongoDB can answer. */
+static bool needs_mongodb(const json_t *filter)
+{
+    struct dr_err ignored = {0}; /* the job's parser reports mistakes */
+    json_t *query = NULL;
+    json_t *neutral = NULL;
+    bool is_needed = dr_mongosh_read("filter", filter, dr_wall_now(), &query, &ignored) == DR_OK &&
+                     dr_mongosh_to_neutral(query, &neutral, &ignored) == DR_UNSUPPORTED;
+    json_decref(neutral);
+    json_decref(query);
+    return is_needed;
+}
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    if (!dr_purge_is_on_mongodb(json_string_value(json_object_get(d->job, "store"))) ||
+        !needs_mongodb(json_object_get(d->job, "filter"))) {
+        return DR_OK;
+    }
+    json_t *keys = json_pack("{s:s, s:[O]}", "kind", "mongodb.drop", "collections",
+                             json_object_get(d->job, "collection"));
+    if (json_object_update_new(d->job, keys) != 0) {
+        return dr_fail_nomem(err);
+    }
+    (void)json_object_del(d->job, "collection");
+    return DR_OK;
+}
+
 const struct dr_form dr_purge_form = {
     .command = "purge",
     .summary = "erase rows that a filter selects (short form of run)",
     .help = "Builds a purge job from its options and runs it. Needs --store, --database, "
-            "--collection and --filter.",
+            "--collection and --filter. On MongoDB, --filter also takes a query as in mongosh; one "
+            "that needs more than comparisons runs as a mongodb.drop job.",
     .options = options,
+    .finish = finish,
 };

@@ -1,7 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kind "purge": the rows of one collection that a filter selects. No state. */
+#include <string.h>
+
 #include "engine/request/parse.h"
 #include "jobs/purge/kind.h"
+#include "store/mongosh.h"
+
+bool dr_purge_is_on_mongodb(const char *url)
+{
+    return url != NULL &&
+           (strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL);
+}
+
+/* Gives the job's filter in the neutral form. */
+static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, const json_t *given,
+                                json_t **out, struct dr_err *err)
+{
+    const json_t *query = NULL;
+    if (dr_purge_is_on_mongodb(r->store_url)) {
+        enum dr_code rc = dr_request_read_query(jr, r, &query, err);
+        if (rc == DR_OK && dr_mongosh_to_neutral(query, out, err) != DR_OK) {
+            rc = dr_fail(err, err->code == DR_NOMEM ? DR_NOMEM : DR_INPUT, "%s: %s", jr->path,
+                         err->msg);
+        }
+        return rc;
+    }
+    if (json_is_string(given)) {
+        /* Text that is not JSON is reported with its place. */
+        json_t *parsed = NULL;
+        enum dr_code rc = dr_json_parse("--filter", json_string_value(given),
+                                        json_string_length(given), &parsed, err);
+        json_decref(parsed);
+        if (rc != DR_OK) {
+            return rc;
+        }
+    }
+    *out = json_incref((json_t *)given);
+    return DR_OK;
+}
 
 enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
@@ -12,7 +48,13 @@ enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_er
     if (!dr_jr_any(jr, "filter", true, &filter)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_filter_parse(filter, r->arena, &r->filter, err);
+    json_t *neutral = NULL;
+    enum dr_code rc = read_filter(jr, r, filter, &neutral, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    rc = dr_filter_parse(neutral, r->arena, &r->filter, err);
+    json_decref(neutral);
     if (rc != DR_OK && rc != DR_NOMEM) {
         dr_wrap(err, "%s", jr->path); /* its message names the place */
     }

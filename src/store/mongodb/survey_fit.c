@@ -5,8 +5,11 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/instant.h"
 #include "store/filter_fit.h"
 #include "store/mongodb/survey_private.h"
+
+enum { SAMPLE_MS = 1000 };
 
 static struct dr_field_type type_of(bson_type_t type)
 {
@@ -23,6 +26,7 @@ static struct dr_field_type type_of(bson_type_t type)
         {BSON_TYPE_DATE_TIME, {DR_FIELD_TAGGED, "date"}},
         {BSON_TYPE_TIMESTAMP, {DR_FIELD_TAGGED, "timestamp"}},
         {BSON_TYPE_OID, {DR_FIELD_TAGGED, "objectId"}},
+        {BSON_TYPE_BINARY, {DR_FIELD_TAGGED, "binData"}},
     };
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
         if (types[i].bson == type) {
@@ -36,46 +40,119 @@ static struct dr_field_type type_of(bson_type_t type)
 struct field {
     const char *name;
     struct dr_field_type type;
+    bool is_searched; /* perhaps too briefly to find a sample */
     bool is_sampled, is_confirmed;
 };
 
-/* Takes the query. */
-static enum dr_code find_one(struct mg_store *s, bson_t *query, bson_t **out, struct dr_err *err)
+/* Takes the query. With `is_brief`, a search that takes too long finds nothing. */
+static enum dr_code find_one(struct mg_store *s, bson_t *query, bool is_brief, bson_t **out,
+                             struct dr_err *err)
 {
-    enum dr_code rc = mg_find_one(s, s->coll.database, s->coll.name, query, NULL, out, err);
+    bson_t *limit = is_brief ? BCON_NEW("maxTimeMS", BCON_INT32(SAMPLE_MS)) : NULL;
+    enum dr_code rc = mg_find_one(s, s->coll.database, s->coll.name, query, limit, out, err);
+    bson_destroy(limit);
     bson_destroy(query);
+    if (is_brief && rc == DR_BUSY) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
     return rc;
 }
 
-static enum dr_code learn_type(struct mg_store *s, struct field *f, const struct dr_value *v,
-                               struct dr_err *err)
+static bool disagrees(const struct field *f, struct dr_field_type own)
+{
+    return f->type.class != DR_FIELD_ANY && strcmp(f->type.name, own.name) != 0;
+}
+
+/* Learns as much about the field as a value of the type `own` needs. */
+static enum dr_code learn_type(struct mg_store *s, struct field *f, struct dr_field_type own,
+                               bool is_brief, struct dr_err *err)
 {
     bson_t *doc = NULL;
     bson_iter_t it;
     enum dr_code rc = DR_OK;
     if (!f->is_sampled) {
-        f->is_sampled = true;
-        rc = find_one(s, BCON_NEW(f->name, "{", "$ne", BCON_NULL, "}"), &doc, err);
+        rc = find_one(s, BCON_NEW(f->name, "{", "$ne", BCON_NULL, "}"), is_brief, &doc, err);
         if (doc != NULL && mg_find_path(doc, f->name, &it)) {
             f->type = type_of(bson_iter_type(&it));
         }
+        f->is_sampled = doc != NULL || !is_brief;
+        f->is_searched = true;
         bson_destroy(doc);
         doc = NULL;
     }
-    if (rc != DR_OK || f->is_confirmed || f->type.class == DR_FIELD_ANY ||
-        f->type.class == dr_filter_value_class(v)) {
+    if (rc != DR_OK || f->is_confirmed || !disagrees(f, own)) {
         return rc;
     }
     f->is_confirmed = true;
+    /* $type also matches the elements of an array, which can be of any type. */
     rc = find_one(s,
-                  BCON_NEW(f->name, "{", "$ne", BCON_NULL, "$not", "{", "$type",
-                           BCON_UTF8(f->type.name), "}", "}"),
-                  &doc, err);
+                  BCON_NEW("$or", "[", "{", f->name, "{", "$ne", BCON_NULL, "$not", "{", "$type",
+                           BCON_UTF8(f->type.name), "}", "}", "}", "{", f->name, "{", "$type",
+                           BCON_UTF8(own.name), "}", "}", "]"),
+                  false, &doc, err);
     if (doc != NULL) {
         f->type.class = DR_FIELD_ANY;
     }
     bson_destroy(doc);
     return rc;
+}
+
+/* For a string or number, which dr_filter_fit_value may convert. */
+static enum dr_code learn_for_plain(struct mg_store *s, struct field *f, const struct dr_value *v,
+                                    struct dr_err *err)
+{
+    return learn_type(s, f, type_of(v->type == DR_V_TEXT ? BSON_TYPE_UTF8 : BSON_TYPE_INT64), false,
+                      err);
+}
+
+/* Refuses a value that states its type, if the field has another. Such a value is not converted. */
+static enum dr_code check_typed(struct mg_store *s, struct field *f, bson_type_t type,
+                                struct dr_err *err)
+{
+    struct dr_field_type own = type == BSON_TYPE_DOCUMENT
+                                   ? (struct dr_field_type){DR_FIELD_TAGGED, "object"}
+                                   : type_of(type == BSON_TYPE_REGEX ? BSON_TYPE_UTF8 : type);
+    if (own.class == DR_FIELD_ANY || (f->is_searched && !f->is_sampled)) {
+        return DR_OK;
+    }
+    enum dr_code rc = learn_type(s, f, own, true, err);
+    if (rc != DR_OK || !disagrees(f, own)) {
+        return rc;
+    }
+    const bool is_age_of_id = type == BSON_TYPE_DATE_TIME && strcmp(f->type.name, "objectId") == 0;
+    return dr_fail(err, DR_INPUT,
+                   "field \"%.128s\" is of type %s and cannot be compared with a value of type %s; "
+                   "write %s",
+                   f->name, f->type.name, type == BSON_TYPE_REGEX ? "regex" : own.name,
+                   is_age_of_id                 ? "ObjectId.createFromTime(SECONDS)"
+                   : type == BSON_TYPE_DOCUMENT ? "operators with a $, such as $lt"
+                                                : "a value of the field's type");
+}
+
+static enum dr_code learn_for_neutral(struct mg_store *s, struct field *f, const struct dr_value *v,
+                                      struct dr_err *err)
+{
+    if (v->type != DR_V_TAGGED && v->type != DR_V_BLOB) {
+        return learn_for_plain(s, f, v, err);
+    }
+    bson_t doc = BSON_INITIALIZER;
+    bson_iter_t it;
+    enum dr_code rc = mg_value_append(&doc, "v", v) && bson_iter_init_find(&it, &doc, "v")
+                          ? check_typed(s, f, bson_iter_type(&it), err)
+                          : DR_OK;
+    bson_destroy(&doc);
+    return rc;
+}
+
+static bool has_only_binaries(const struct dr_term *t)
+{
+    for (uint32_t i = 0; i < t->value_count; i++) {
+        if (t->value[i].type != DR_V_BLOB && t->value[i].type != DR_V_TAGGED) {
+            return false;
+        }
+    }
+    return true;
 }
 
 enum dr_code mg_fit_neutral(struct mg_store *s, const struct dr_filter *f, struct dr_arena *a,
@@ -86,12 +163,18 @@ enum dr_code mg_fit_neutral(struct mg_store *s, const struct dr_filter *f, struc
     for (uint32_t i = 0; i < f->term_count; i++) {
         struct field field = {.name = f->term[i].field};
         for (uint32_t k = 0; rc == DR_OK && k < f->term[i].value_count; k++) {
-            rc = learn_type(s, &field, &f->term[i].value[k], err);
+            rc = learn_for_neutral(s, &field, &f->term[i].value[k], err);
         }
         type[i] = field.type;
+        if (type[i].class == DR_FIELD_TAGGED && strcmp(type[i].name, "binData") == 0) {
+            type[i].class = has_only_binaries(&f->term[i]) ? DR_FIELD_BLOB : DR_FIELD_TAGGED;
+        }
     }
     if (rc == DR_OK) {
         rc = dr_filter_fit(f, type, a, c, err);
+    } else {
+        c->filter = f;
+        rc = dr_filter_keep_error(rc, a, c, err);
     }
     return rc == DR_OK ? mg_query_from_filter(c->filter, query_out, err) : rc;
 }
@@ -142,7 +225,7 @@ static enum dr_code fit_operand(struct rewrite *w, struct place at, const json_t
     struct dr_value v;
     enum dr_code rc = dr_value_from_json(j, w->arena, &v, err);
     if (rc == DR_OK) {
-        rc = learn_type(w->store, at.field, &v, err);
+        rc = learn_for_plain(w->store, at.field, &v, err);
     }
     if (rc == DR_OK) {
         rc = dr_filter_fit_value(at.field->name, at.op, &at.field->type, w->arena, &v, err);
@@ -153,6 +236,34 @@ static enum dr_code fit_operand(struct rewrite *w, struct place at, const json_t
     *out = at.field->type.class == DR_FIELD_BOOL ? json_boolean(json_integer_value(j) != 0)
                                                  : dr_value_to_json(&v);
     return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* Is it a value that is neither a string nor a number, and not an object of operators? */
+static bool is_typed(const json_t *j)
+{
+    static const char *const keys[] = {
+        "$date",      "$oid",        "$uuid",         "$binary",        "$timestamp",
+        "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal", "$regularExpression"};
+    const char *first = json_object_iter_key(json_object_iter((json_t *)j));
+    for (size_t i = 0; first != NULL && i < sizeof keys / sizeof keys[0]; i++) {
+        if (strcmp(first, keys[i]) == 0) {
+            return true;
+        }
+    }
+    return json_is_boolean(j) || (first != NULL && first[0] != '$');
+}
+
+static enum dr_code check_operand(struct rewrite *w, struct field *f, const json_t *j,
+                                  struct dr_err *err)
+{
+    bson_t doc = BSON_INITIALIZER;
+    bson_iter_t it;
+    enum dr_code rc = mg_append_json(&doc, "v", j, err);
+    if (rc == DR_OK && bson_iter_init_find(&it, &doc, "v")) {
+        rc = check_typed(w->store, f, bson_iter_type(&it), err);
+    }
+    bson_destroy(&doc);
+    return rc;
 }
 
 /* The place of the member `field->name` of an object that stands at `at`. */
@@ -186,7 +297,15 @@ static enum dr_code rewrite(struct rewrite *w, struct place at, json_t *j, json_
                             struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
+    const char *date = json_string_value(json_object_get(j, "$date"));
+    dr_wall_ms unused = 0;
     *out = NULL;
+    if (date != NULL && !dr_parse_instant(date, &unused)) { /* libbson moves on to the next month */
+        return dr_fail(err, DR_INPUT, "the date \"%.64s\" does not exist", date);
+    }
+    if (at.field != NULL && is_typed(j)) {
+        rc = check_operand(w, at.field, j, err);
+    }
     if (at.field != NULL && (json_is_string(j) || json_is_number(j))) {
         return fit_operand(w, at, j, out, err);
     }
@@ -195,6 +314,9 @@ static enum dr_code rewrite(struct rewrite *w, struct place at, json_t *j, json_
         rc = w->now == NULL ? read_clock(w, err) : DR_OK;
         *out = json_incref(w->now);
         return rc;
+    }
+    if (rc == DR_OK && at.kind == IN_FIELD && json_object_get(j, "$regex") != NULL) {
+        rc = check_typed(w->store, at.field, BSON_TYPE_REGEX, err);
     }
     json_t *changed = NULL;
     bool is_list = at.field == NULL || at.op == DR_F_IN;
