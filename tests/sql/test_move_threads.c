@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A move writes its history table in a second thread while it deletes. This runs under TSan. */
+#include "engine/operation/job.h"
+#include "sql/sql_help.h"
+#include "worker/pool_help.h"
+
+static struct sql_server server;
+static struct dr_sqldb *db;
+
+static int64_t move_rows(struct bed *b)
+{
+    const struct dr_job_rules rules = {0};
+    const struct dr_job_put put = {.wish = DR_WISH_RUN, .by = "tester@here"};
+    struct dr_prepared p;
+    enum dr_place place;
+    int64_t op = 0;
+    json_t *job =
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:{s:i}}", "kind", "sql.purge", "store",
+                  server.url, "table", "t", "where", "id <= 400", "dest", server.url, "dest_table",
+                  "history", "allow_scan", 1, "tuning", "batch_items_max", 50);
+    MUST(b, dr_job_prepare(&rules, NULL, job, "job", &p, &place, &b->err));
+    MUST(b, dr_job_store(b->q, &p, &put, &op, NULL, &place, &b->err));
+    dr_prepared_fini(&p);
+    run_op(b, op);
+    return op;
+}
+
+/* One batch outlasts the wait for its copy, and another has a row that is refused. */
+static void test_quick_slow_and_refused_copies_lose_nothing(DR_UNUSED void **state)
+{
+    struct bed b;
+    make_bed(&b, "", 1, 1, 1);
+    sql_do(db, "CREATE TABLE t (id int PRIMARY KEY)");
+    sql_do(db, "INSERT INTO t SELECT generate_series(1, 500)");
+    sql_do(db, "CREATE TABLE history (id int PRIMARY KEY CHECK (id <> 310), "
+               "CHECK (CASE WHEN id = 110 THEN pg_sleep(0.5) IS NOT NULL ELSE true END))");
+
+    int64_t op = move_rows(&b);
+
+    assert_int_equal(op_now(&b, op).items_done, 399);
+    assert_int_equal(sql_number(db, "SELECT count(*) FROM history"), 399);
+    assert_int_equal(sql_number(db, "SELECT sum(id) FROM t WHERE id <= 400"), 310);
+    wish(&b, op, DR_WISH_ROLLBACK);
+    run_op(&b, op);
+    expect_status(&b, op, DR_O_ROLLED_BACK);
+    assert_int_equal(sql_number(db, "SELECT count(*) FROM history"), 0);
+    assert_int_equal(sql_number(db, "SELECT count(*) FROM t"), 500);
+    free_bed(&b);
+}
+
+static int start_server(DR_UNUSED void **state)
+{
+    sql_start(&server, "postgres");
+    db = sql_open(server.url);
+    return 0;
+}
+
+static int stop_server(DR_UNUSED void **state)
+{
+    dr_sqldb_close(db);
+    sql_stop(&server);
+    return 0;
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_quick_slow_and_refused_copies_lose_nothing)};
+    return cmocka_run_group_tests(tests, start_server, stop_server);
+}
