@@ -26,16 +26,14 @@ filter() { # filter STRATEGY COLL JSON LEFT [OPTION...]
 }
 filter shard-range ranged '{"k": {"$gte": 100, "$lt": 350}}' 353
 filter shard-range ranged '{"k": "zz"}' 602
-filter broadcast ranged '{"k": null}' 602 --allow-scan
+filter indexed ranged '{"k": null}' 602
 filter shard-hashed hashed '{"k": {"$in": [7, 8, 300]}}' 600
 filter indexed plain '{"g": {"$lt": 5}}' 301
 filter scan plain '{"r": {"$exists": false}}' 300 --allow-scan
-filter broadcast ranged '{"_id": {"$in": [3, 400, -2]}}' 600 --allow-scan
+filter indexed ranged '{"_id": {"$in": [3, 400, -2]}}' 600
 filter indexed plain '{"g": 7, "r": {"$exists": true}}' 318
 conf scan '"collections": ["plain"], "filter": {"r": {"$exists": false}}'
 expect_error 3 "a scan needs consent" REFUSED 'allow_scan' -- drop scan
-conf broadcast '"collections": ["ranged"], "filter": {"_id": 3}'
-expect_error 3 "a broadcast needs consent" REFUSED 'broadcast' 'allow_scan' -- drop broadcast
 conf every '"collections": ["plain"], "filter": {"_id": {"$exists": true}}'
 expect_error 3 "a filter that matches everything needs consent" REFUSED 'whole.collection' -- drop every --allow-scan
 # values of another type than their field's, and the clock

@@ -220,10 +220,10 @@ static void a_filter_on_the_shard_key_picks_the_chunks_that_can_match(void **sta
     expect_use("r", "{'k': {'$gte': 'a'}}", "shard-range", "k", 1);
     expect_use("r", "{'k': {'$lt': 'a'}}", "shard-range", "k", 1);
     /* null finds missing fields, patterns find more than they say: nothing is pruned by these */
-    expect_use("r", "{'k': null}", "broadcast", "", 3);
-    expect_use("r", "{'k': {'$in': [5, null]}}", "broadcast", "", 3);
-    expect_use("r", "{'k': {'$gte': {'$minKey': 1}}}", "scan", "", 3);
-    expect_use("r", "{'k': {'$ne': 5}}", "scan", "", 3);
+    expect_use("r", "{'k': null}", "indexed", "", 3);
+    expect_use("r", "{'k': {'$in': [5, null]}}", "indexed", "", 3);
+    expect_use("r", "{'k': {'$gte': {'$minKey': 1}}}", "indexed", "", 3);
+    expect_use("r", "{'k': {'$ne': 5}}", "indexed", "", 3);
     expect_use("r", "{'$or': [{'k': 5}, {'s': 1}]}", "scan", "", 3);
 }
 
@@ -279,22 +279,22 @@ static void an_index_serves_where_the_server_would_use_it(void **state)
     assert_string_equal(filter_text("t.u", "index"), "_id_");
     expect_use("u", "{'p': 3}", "scan", "p_hashed", 1);
     assert_false(has_index("t.u"));
-    expect_use("u", "{'m': 3}", "scan", "m_1", 1);
-    assert_false(has_index("t.u"));
+    expect_use("u", "{'m': 3}", "indexed", "m_1", 1);
+    assert_true(has_index("t.u"));
     expect_use("u", "{'q': 3}", "scan", "", 1);
     assert_false(has_index("t.u"));
     assert_null(filter_text("t.u", "index"));
 }
 
-static void a_sharded_collection_is_asked_everywhere_only_for_few_matches(void **state)
+static void an_index_serves_outside_the_shard_key(void **state)
 {
     (void)state;
     start();
     make_spread();
     tell("t", "{'createIndexes': 'r', 'indexes': [{'key': {'rare': 1}, 'name': 'rare_1'}]}");
-    expect_use("r", "{'rare': 7}", "broadcast", "rare_1", 3);
+    expect_use("r", "{'rare': 7}", "indexed", "rare_1", 3);
     assert_string_equal(filter_text("t.r", "index"), "rare_1");
-    expect_use("r", "{'rare': {'$gte': 9}}", "scan", "rare_1", 3);
+    expect_use("r", "{'rare': {'$gte': 9}}", "indexed", "rare_1", 3);
     assert_true(has_index("t.r"));
     expect_use("r", "{'s': 3}", "scan", "", 3);
     assert_false(has_index("t.r"));
@@ -309,7 +309,7 @@ static void a_collation_keeps_texts_from_pruning(void **state)
               "{'locale': 'simple'}}]}");
     tell("admin", "{'shardCollection': 't.l', 'key': {'k': 1}, 'collation': {'locale': 'simple'}}");
     tell("admin", "{'split': 't.l', 'middle': {'k': 'a'}}");
-    expect_use("l", "{'k': 'B'}", "scan", "", 2);
+    expect_use("l", "{'k': 'B'}", "indexed", "", 2);
     expect_use("l", "{'k': 5}", "shard-range", "k", 1);
 
     tell("t", "{'insert': 'l', 'documents': [{'k': 'b'}, {'k': 'B'}, {'k': 'c'}]}");
@@ -651,7 +651,7 @@ int main(int argc, char **argv)
         T(a_compound_key_prunes_by_its_first_field),
         T(a_hashed_key_prunes_by_the_hash_of_equalities_only),
         T(an_index_serves_where_the_server_would_use_it),
-        T(a_sharded_collection_is_asked_everywhere_only_for_few_matches),
+        T(an_index_serves_outside_the_shard_key),
         T(a_collation_keeps_texts_from_pruning),
         T(the_server_has_the_figures_that_brakes_read),
         T(what_hurts_nobody_is_not_a_brake),

@@ -104,8 +104,6 @@ static void reading_everything_needs_consent(void **state)
     w = make_filtered(FILTERED "}", SURVEYED("scan", ""));
     make_plain(w);
     refuse(w, DR_REFUSED, "on 1 shard.");
-    w = make_filtered(FILTERED "}", SURVEYED("broadcast", ",\"index\":\"status_1\""));
-    refuse(w, DR_REFUSED, "\"allow_scan\": true");
     w = make_filtered(FILTERED ",\"allow_scan\":true}", SURVEYED("scan", ""));
     plan_ok(w);
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_FULL_SCAN);
@@ -119,16 +117,15 @@ static void reading_everything_needs_consent(void **state)
     free_world(w);
 }
 
-static void a_broadcast_is_one_walk_through_the_router(void **state)
+static void a_sharded_index_is_one_walk_through_the_router(void **state)
 {
     (void)state;
-    struct world *w = make_filtered(FILTERED ",\"allow_scan\":true}",
-                                    SURVEYED("broadcast", ",\"index\":\"status_1\""));
+    struct world *w = make_filtered(FILTERED "}", SURVEYED("indexed", ",\"index\":\"status_1\""));
     plan_ok(w);
     expect_steps(w, false,
                  "1 1 w0 30 erase acme.orders by index status_1 on a\n"
                  "2 1 w1 0 verify acme.orders by index status_1 on a\n");
-    assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_BROADCAST);
+    assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_INDEXED);
     free_world(w);
 }
 
@@ -152,8 +149,8 @@ static void a_survey_without_evidence_is_not_guessed_at(void **state)
     refuse(make_filtered(FILTERED ",\"allow_scan\":true}", NO_EXTRA), DR_CORRUPT, "acme.orders");
     refuse(make_filtered(FILTERED ",\"allow_scan\":true}", SURVEYED("magic", "")), DR_CORRUPT,
            "magic");
-    refuse(make_filtered(FILTERED ",\"allow_scan\":true}", SURVEYED("broadcast", "")), DR_CORRUPT,
-           "broadcast"); /* by which index? */
+    refuse(make_filtered(FILTERED ",\"allow_scan\":true}", SURVEYED("indexed", "")), DR_CORRUPT,
+           "indexed"); /* by which index? */
 }
 
 /* Completed shards were completed by another filter, or by none. */
@@ -175,7 +172,7 @@ static void a_temporary_index_is_made_before_and_removed_behind(void **state)
                                            "}]},\"temp_index\":true,\"stop_balancer\":true}",
                                     SURVEYED("scan", ""));
     plan_ok(w);
-    assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_BROADCAST);
+    assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_INDEXED);
     assert_names(dr_plan_part_at(w->plan, 0)->why, "temporary*(a.b)");
     struct dr_plan_iter *it = NULL;
     struct dr_plan_step s;
@@ -211,7 +208,7 @@ static void a_temporary_index_is_not_made_where_it_helps_nobody(void **state)
     assert_int_equal(dr_plan_step_count(w->plan), 6);
     free_world(w);
     w = make_filtered(FILTERED ",\"temp_index\":true,\"allow_scan\":true}",
-                      SURVEYED("broadcast", ",\"index\":\"status_1\",\"has_index\":true"));
+                      SURVEYED("indexed", ",\"index\":\"status_1\",\"has_index\":true"));
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 2);
     free_world(w);
@@ -243,7 +240,7 @@ int main(void)
         cmocka_unit_test(a_filter_on_a_hashed_key_goes_by_hash),
         cmocka_unit_test(steps_refer_to_the_filter_and_the_hash_covers_it),
         cmocka_unit_test(reading_everything_needs_consent),
-        cmocka_unit_test(a_broadcast_is_one_walk_through_the_router),
+        cmocka_unit_test(a_sharded_index_is_one_walk_through_the_router),
         cmocka_unit_test(a_filter_that_matches_all_needs_consent),
         cmocka_unit_test(a_survey_without_evidence_is_not_guessed_at),
         cmocka_unit_test(status_documents_do_not_narrow_a_filter),

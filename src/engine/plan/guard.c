@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "engine/plan/walk.h"
+
 const char *dr_plan_short_name(const struct dr_plan *p, const struct dr_collection *c)
 {
     size_t length = strlen(p->request->database);
@@ -45,13 +47,32 @@ enum dr_code dr_plan_guard_names(const struct dr_plan *p, struct dr_err *err)
     return DR_OK;
 }
 
+/* The least that a sample leaves likely, or NULL if the matches were counted. */
+static const json_t *at_least(const struct dr_plan *p, const struct dr_collection *c)
+{
+    const json_t *facts = json_object_get(json_object_get(p->extra, "collections"), c->name);
+    return json_object_get(json_object_get(facts, "filter"), "at_least");
+}
+
+bool dr_plan_is_estimate(const struct dr_plan *p, const struct dr_collection *c)
+{
+    return at_least(p, c) != NULL;
+}
+
 enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                   const char *item, struct dr_err *err)
 {
     if (c->filter_error != NULL) {
         return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
     }
-    if (c->rows_total > 0 && c->rows_matched >= c->rows_total && !p->request->whole_collection) {
+    bool is_all = c->rows_total > 0 && c->rows_matched >= c->rows_total;
+    if (is_all && dr_plan_is_estimate(p, c) && !p->request->whole_collection) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: the filter matches every %s that was sampled, and perhaps all %" PRIu64
+                       "; set \"whole_collection\": true if that is intended",
+                       c->name, item, c->rows_total);
+    }
+    if (is_all && !p->request->whole_collection) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every %s (%" PRIu64
                        "); set \"whole_collection\": true if that is intended",
@@ -90,6 +111,20 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
     return DR_OK;
 }
 
+/* By how much the plan's total may be too high because of samples. */
+static uint64_t count_doubtful(const struct dr_plan *p)
+{
+    uint64_t doubtful = 0;
+    for (uint32_t i = 0; i < p->part_count; i++) {
+        const struct dr_plan_part *part = p->part[i];
+        const json_t *least = part->surveyed == NULL ? NULL : at_least(p, part->surveyed);
+        if (least != NULL && part->estimated > (uint64_t)json_integer_value(least)) {
+            doubtful += part->estimated - (uint64_t)json_integer_value(least);
+        }
+    }
+    return doubtful;
+}
+
 enum dr_code dr_plan_guard_items(const struct dr_plan *p, struct dr_err *err)
 {
     uint64_t limit = p->request->max_items;
@@ -97,11 +132,14 @@ enum dr_code dr_plan_guard_items(const struct dr_plan *p, struct dr_err *err)
     if (limit == 0 || (tuned != 0 && tuned < limit)) {
         limit = tuned;
     }
-    if (limit == 0 || p->estimated <= limit || p->is_upper_bound) { /* then it counts when run */
+    uint64_t doubtful = count_doubtful(p);
+    /* What cannot be told now is counted when it runs. */
+    if (limit == 0 || p->estimated - doubtful <= limit || p->is_upper_bound) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
-                   "%s: %" PRIu64 " %s would be erased, max_items allows %" PRIu64
+                   "%s: %s%" PRIu64 " %s would be erased, max_items allows %" PRIu64
                    "; narrow the job or raise \"max_items\"",
-                   p->target, p->estimated, p->request->kind->say.items, limit);
+                   p->target, doubtful > 0 ? "about " : "", p->estimated,
+                   p->request->kind->say.items, limit);
 }

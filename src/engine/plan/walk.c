@@ -112,7 +112,9 @@ void dr_walk_choose(struct dr_plan *p, struct dr_walk *w, enum dr_strategy strat
         part->is_estimate_known = part->is_estimate_known && dr_walk_chunk(w, k)->is_rows_known;
     }
     part->estimated = sum > matched ? sum : matched;
-    if (!part->is_estimate_known) {
+    if (dr_plan_is_estimate(p, part->surveyed)) {
+        p->is_shared = true;
+    } else if (!part->is_estimate_known) {
         dr_plan_warn(p, part, "some rows could not be counted: there may be more of them");
     }
 }

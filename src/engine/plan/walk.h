@@ -70,4 +70,7 @@ void dr_walk_print_query(const struct dr_plan_step *step, const struct dr_range 
 /* "a, b" */
 const char *dr_walk_fields_text(struct dr_plan *p, uint32_t count, const char *const *field);
 
+/* Whether the survey took the number of matches from a sample, and says so in its `extra`. */
+bool dr_plan_is_estimate(const struct dr_plan *p, const struct dr_collection *c);
+
 #endif

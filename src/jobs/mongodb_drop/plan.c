@@ -137,17 +137,19 @@ static void walk_once(struct dr_plan *p, struct dr_walk *w, const char *index, c
     if (all == NULL) {
         return;
     }
+    bool is_counted = !dr_plan_is_estimate(p, c);
     *all = (struct dr_chunk){.node = is_sharded ? p->survey->node[0] : c->chunk[0].node,
                              .rows = c->rows_matched,
-                             .is_rows_known = true};
+                             .is_rows_known = is_counted};
+    p->is_shared = p->is_shared || !is_counted;
     w->chunk = all;
     w->count = 1;
     w->range.index = index;
-    if (index == NULL) {
-        dr_walk_choose(p, w, DR_BY_FULL_SCAN, DR_BY_SCAN, why);
-    } else {
-        dr_walk_choose(p, w, is_sharded ? DR_BY_BROADCAST : DR_BY_INDEXED, DR_BY_INDEX, why);
-    }
+    w->range.access = index == NULL ? DR_BY_SCAN : DR_BY_INDEX;
+    w->part.strategy = index == NULL ? DR_BY_FULL_SCAN : DR_BY_INDEXED;
+    w->part.why = why;
+    w->part.estimated = c->rows_matched;
+    w->part.is_estimate_known = is_counted;
 }
 
 /* One step per chunk. Only the sum of the matches was counted. */
@@ -158,15 +160,16 @@ static void walk_chunks(struct dr_plan *p, struct dr_walk *w, enum dr_strategy s
     w->part.strategy = strategy;
     w->part.why = why;
     w->range.access = is_hashed ? DR_BY_SHARD_HASHED : DR_BY_SHARD_RANGE;
-    share_rows(p, w, true);
+    share_rows(p, w, !dr_plan_is_estimate(p, w->part.surveyed));
     if (w->count == 0) {
         dr_walk_skip(p, w, "no chunk can hold a match: there is nothing to do");
     }
 }
 
 static enum dr_code need_consent(const struct dr_plan *p, const struct dr_collection *c,
-                                 enum dr_strategy strategy, const char *why, struct dr_err *err)
+                                 const char *why, struct dr_err *err)
 {
+    const enum dr_strategy strategy = DR_BY_FULL_SCAN;
     char rows[40];
     if (p->request->allow_scan) {
         return DR_OK;
@@ -202,6 +205,23 @@ static const char *first_field(const json_t *filter)
     return NULL;
 }
 
+/* The server refuses a second index with the key of one that cannot serve, such as a hidden one.
+ * A further field, which no document has, makes the key differ. */
+static json_t *temp_index(const struct dr_collection *c, const char *field, const char *name)
+{
+    json_t *key = json_pack("{s:i}", field, 1);
+    for (uint32_t i = 0; i < c->index_count; i++) {
+        const struct dr_index *x = &c->index[i];
+        if (x->field_count == 1 && strcmp(x->field[0], field) == 0 && strcmp(x->name, name) != 0) {
+            (void)json_object_set_new(key, "drover_tmp", json_integer(1));
+        }
+    }
+    /* Walks of a sharded collection compare text exactly, whatever its default collation. */
+    return c->sharding == DR_UNSHARDED ? json_pack("{s:o, s:s}", "key", key, "name", name)
+                                       : json_pack("{s:o, s:s, s:{s:s}}", "key", key, "name", name,
+                                                   "collation", "locale", "simple");
+}
+
 static enum dr_code plan_temp_index(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
 {
     const struct dr_collection *c = w->part.surveyed;
@@ -220,9 +240,8 @@ static enum dr_code plan_temp_index(struct dr_plan *p, struct dr_walk *w, struct
     }
     uint64_t hash = XXH64(field, strlen(field), XXH64(collection, strlen(collection), 0));
     const char *name = dr_plan_text(p, "drover_tmp_%016" PRIx64, hash);
-    json_t *create =
-        json_pack("{s:s, s:[{s:{s:i}, s:s}], s:{s:s}}", "createIndexes", collection, "indexes",
-                  "key", field, 1, "name", name, "writeConcern", "w", "majority");
+    json_t *create = json_pack("{s:s, s:[o], s:{s:s}}", "createIndexes", collection, "indexes",
+                               temp_index(c, field, name), "writeConcern", "w", "majority");
     json_t *drop = json_pack("{s:s, s:s, s:{s:s}}", "dropIndexes", collection, "index", name,
                              "writeConcern", "w", "majority");
     w->temporary[w->temporary_count++] = (struct dr_temporary){
@@ -256,9 +275,8 @@ static enum dr_code plan_surveyed(struct dr_plan *p, struct dr_walk *w, const ch
         walk_chunks(p, w, DR_BY_CHUNK_RANGE, why);
     } else if (strcmp(use, "shard-hashed") == 0 && c->sharding == DR_SHARDED_HASHED) {
         walk_chunks(p, w, DR_BY_CHUNK_HASHED, why);
-    } else if (strcmp(use, is_sharded ? "broadcast" : "indexed") == 0 && index != NULL) {
+    } else if (strcmp(use, "indexed") == 0 && index != NULL) {
         walk_once(p, w, index, why);
-        return is_sharded ? need_consent(p, c, DR_BY_BROADCAST, why, err) : DR_OK;
     } else if (is_scan && is_sharded) {
         walk_chunks(p, w, DR_BY_FULL_SCAN, why);
     } else if (is_scan) {
@@ -266,7 +284,7 @@ static enum dr_code plan_surveyed(struct dr_plan *p, struct dr_walk *w, const ch
     } else {
         return fail_facts(c, use, err);
     }
-    return is_scan ? need_consent(p, c, DR_BY_FULL_SCAN, why, err) : DR_OK;
+    return is_scan ? need_consent(p, c, why, err) : DR_OK;
 }
 
 static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)

@@ -63,6 +63,7 @@ struct mg_filter {
  * read equal keys twice. It is optional: without it the walk resumes from its dr_cursor. */
 struct mg_live {
     struct mg_reader *reader;
+    struct mg_sieve *sieve;
     char *range_text; /* identifies the walk */
     uint64_t epoch;
     struct dr_cursor after;      /* the only position at which the reader is valid */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "store/mongodb/explain_private.h"
 #include "store/mongodb/survey_private.h"
 
 enum { COLLECTIONS_MAX = 20000 };
@@ -27,6 +28,7 @@ struct work {
     const json_t *only; /* names, NULL: all */
     bool wants_sizes;
     bool may_drop;
+    bool may_scan;
     bool is_undoable;         /* the job is known to promise a rollback */
     uint64_t storage_bytes;   /* of the collection at hand, with its indexes */
     json_t *completed;        /* {collection: {SHARD: time}} */
@@ -134,9 +136,11 @@ static enum dr_code fill_index(const bson_t *index, struct dr_arena *a, struct d
     return DR_OK;
 }
 
-static enum dr_code fill_indexes(const bson_t *indexes, struct dr_arena *a,
-                                 struct dr_collection *to, struct dr_err *err)
+/* To a neutral filter, an index that holds all of its matches is as good as a complete one. */
+static enum dr_code fill_indexes(struct work *w, const bson_t *indexes, struct dr_collection *to,
+                                 struct dr_err *err)
 {
+    struct dr_arena *a = w->survey->arena;
     bson_iter_t it;
     bson_t index;
     enum dr_code rc = DR_OK;
@@ -147,7 +151,13 @@ static enum dr_code fill_indexes(const bson_t *indexes, struct dr_arena *a,
     }
     (void)bson_iter_init(&it, indexes);
     while (rc == DR_OK && mg_next_document(&it, &index)) {
-        rc = fill_index(&index, a, &list[to->index_count++], err);
+        struct dr_index *x = &list[to->index_count++];
+        bool serves = false;
+        rc = fill_index(&index, a, x, err);
+        if (rc == DR_OK && x->is_partial && w->neutral != NULL) {
+            rc = mg_index_narrows(w->s, w->query, &index, &serves, err);
+            x->is_partial = !serves;
+        }
     }
     to->index = list;
     return rc;
@@ -213,6 +223,17 @@ static void add_warning(struct dr_str *warning, const char *text)
     }
 }
 
+static void warn_of_estimate(const struct mg_use *use, struct dr_str *warning)
+{
+    char hits[32], sampled[32];
+    if (use->sampled > 0) {
+        add_warning(warning, "the number is an estimate, since counting would take long: ");
+        dr_str_addf(warning, "%s of %s random documents match",
+                    dr_human_count(use->hits, hits, sizeof hits),
+                    dr_human_count(use->sampled, sampled, sizeof sampled));
+    }
+}
+
 static enum dr_code fill_unsharded(struct work *w, const struct mg_use *use,
                                    struct dr_collection *to, struct dr_err *err)
 {
@@ -231,7 +252,7 @@ static enum dr_code fill_unsharded(struct work *w, const struct mg_use *use,
     *chunk = (struct dr_chunk){.node = dr_arena_strdup(a, primary),
                                .rows = use != NULL ? use->matched : to->rows_total,
                                .bytes = use != NULL ? 0 : to->bytes_total,
-                               .is_rows_known = true};
+                               .is_rows_known = use == NULL || use->sampled == 0};
     to->chunk = chunk;
     to->chunk_count = 1;
     return chunk->node == NULL ? dr_fail_nomem(err) : DR_OK;
@@ -284,7 +305,7 @@ static enum dr_code fill_sharded(struct work *w, const struct mg_use *use, bool 
     if (to->chunk_count == 1 && !to->chunk[0].is_rows_known) {
         struct dr_chunk one = to->chunk[0];
         one.rows = use != NULL ? use->matched : to->rows_total;
-        one.is_rows_known = use != NULL || to->rows_total > 0;
+        one.is_rows_known = use != NULL ? use->sampled == 0 : to->rows_total > 0;
         to->chunk = dr_arena_memdup(w->survey->arena, &one, sizeof one);
         rc = to->chunk == NULL ? dr_fail_nomem(err) : DR_OK;
     }
@@ -314,6 +335,9 @@ static enum dr_code add_extra(struct work *w, const char *name, const char *not_
         is_ok =
             filter != NULL && (use->index[0] == '\0' ||
                                json_object_set_new(filter, "index", json_string(use->index)) == 0);
+        is_ok = is_ok && (use->sampled == 0 ||
+                          json_object_set_new(filter, "at_least",
+                                              json_integer((json_int_t)use->at_least)) == 0);
         is_ok = json_object_set_new(entry, "filter", filter) == 0 && is_ok;
     }
     is_ok = json_object_set_new(w->collections, c->ns, entry) == 0 && is_ok;
@@ -350,8 +374,14 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
         rc = fit_query(w, to, err);
     }
     if (rc == DR_OK && w->query != NULL) {
-        to->is_counted = true;
-        rc = mg_use_choose(w->s, w->query, indexes, has_collation, to->rows_total, use, err);
+        const struct mg_count_wish wish = {.query = w->query,
+                                           .indexes = indexes,
+                                           .has_collation = has_collation,
+                                           .may_scan = w->may_scan,
+                                           .total = to->rows_total};
+        rc = mg_use_choose(w->s, &wish, use, err);
+        to->is_counted = use->sampled == 0;
+        warn_of_estimate(use, warning);
     }
     if (use->depends_on_collation) {
         to->filter_error = "drover compares text exactly in a sharded collection, but the filter "
@@ -426,10 +456,10 @@ static enum dr_code fill_contents(struct work *w, const bson_t *listed, bson_t *
 {
     enum dr_code rc = mg_read_indexes(w->s, indexes, err);
     if (rc == DR_OK) {
-        rc = fill_indexes(indexes, w->survey->arena, to, err);
+        rc = fill_rows(w, listed, indexes, use, to, warning, err);
     }
     if (rc == DR_OK) {
-        rc = fill_rows(w, listed, indexes, use, to, warning, err);
+        rc = fill_indexes(w, indexes, to, err);
     }
     if (rc != DR_OK) {
         return rc;
@@ -698,6 +728,8 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
         w.only = json_object_get(job, "collections");
         w.wants_sizes = !json_is_false(json_object_get(job, "chunk_sizes"));
         w.may_drop = json_is_true(json_object_get(job, "drop_when_empty"));
+        w.may_scan = json_is_true(json_object_get(job, "allow_scan")) ||
+                     json_is_true(json_object_get(job, "temp_index"));
         w.is_undoable = !json_is_true(json_object_get(job, "irreversible"));
         w.completed = completed;
         rc = database == NULL           ? dr_fail(err, DR_INPUT, "job: no database is named")

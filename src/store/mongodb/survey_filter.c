@@ -8,12 +8,12 @@
 #include <string.h>
 
 #include "store/mongodb/erase_private.h"
+#include "store/mongodb/explain_private.h"
 #include "store/mongodb/number_private.h"
 #include "store/mongodb/survey_private.h"
 
 enum {
-    FEW_PART = 10, /* few: at most a tenth of the documents */
-    EXPLAIN_DEPTH = 32,
+    AND_DEPTH = 32,
     CANONICAL_DATE = 45,
     CANONICAL_TIMESTAMP = 47,
 };
@@ -29,8 +29,6 @@ const char *mg_use_name(const struct mg_use *u)
         return "indexed";
     case MG_USE_SCAN:
         return "scan";
-    case MG_USE_BROADCAST:
-        return "broadcast";
     }
     return "scan";
 }
@@ -130,8 +128,8 @@ static bool each_comparison(const bson_iter_t *query, const char *field, bool ha
             } else if (is_plain(&it, has_collation)) {
                 goes_on = take(arg, "$eq", &it);
             }
-        } else if (strcmp(name, "$and") == 0 && depth < EXPLAIN_DEPTH &&
-                   BSON_ITER_HOLDS_ARRAY(&it) && bson_iter_recurse(&it, &child)) {
+        } else if (strcmp(name, "$and") == 0 && depth < AND_DEPTH && BSON_ITER_HOLDS_ARRAY(&it) &&
+                   bson_iter_recurse(&it, &child)) {
             while (goes_on && bson_iter_next(&child)) {
                 if (BSON_ITER_HOLDS_DOCUMENT(&child) && bson_iter_recurse(&child, &part)) {
                     goes_on = each_comparison(&part, field, has_collation, depth + 1, take, arg);
@@ -269,144 +267,11 @@ static bool note_comparison(void *arg, const char *op, const bson_iter_t *value)
     return true;
 }
 
-/* ---- indexes ---- */
+/* ---- the strategy ---- */
 
-/* Every entry a plain direction: no text, geo, hashed or wildcard part. */
-static bool has_plain_key(const bson_t *index)
-{
-    bson_t key;
-    bson_iter_t it;
-    bool is_plain_key = mg_document(index, "key", &key) && bson_iter_init(&it, &key);
-    while (is_plain_key && bson_iter_next(&it)) {
-        is_plain_key = BSON_ITER_HOLDS_NUMBER(&it) && strstr(bson_iter_key(&it), "$**") == NULL;
-    }
-    return is_plain_key;
-}
-
-/* An index that holds every document once. */
-static bool is_usable(const bson_t *index)
-{
-    return strcmp(mg_text(index, "name"), "_id_") == 0 ||
-           (has_plain_key(index) && !mg_is_true(index, "sparse") && !mg_is_true(index, "hidden") &&
-            !bson_has_field(index, "partialFilterExpression") &&
-            !bson_has_field(index, "collation"));
-}
-
-static bool find_index(const bson_t *indexes, const char *name, bson_t *out)
-{
-    bson_iter_t it;
-    (void)bson_iter_init(&it, indexes);
-    while (bson_iter_next(&it)) {
-        uint32_t bytes = 0;
-        const uint8_t *data = NULL;
-        if (!BSON_ITER_HOLDS_DOCUMENT(&it)) {
-            continue;
-        }
-        bson_iter_document(&it, &bytes, &data);
-        if (bson_init_static(out, data, bytes) && strcmp(mg_text(out, "name"), name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* What the winning plans of all shards have in common. */
-struct plan_facts {
-    char index[MG_NAME_BYTES];
-    unsigned indexes; /* different names seen */
-    bool has_scan;
-    bool is_multikey;
-};
-
-static void note_stage(struct plan_facts *f, const bson_t *stage)
-{
-    const char *kind = mg_text(stage, "stage");
-    const char *name = strcmp(kind, "IDHACK") == 0 || strcmp(kind, "CLUSTERED_IXSCAN") == 0
-                           ? "_id_"
-                           : mg_text(stage, "indexName");
-    if (strcmp(kind, "COLLSCAN") == 0) {
-        f->has_scan = true;
-    } else if (name[0] != '\0' && strcmp(f->index, name) != 0) {
-        f->indexes++;
-        dr_copy_text(f->index, sizeof f->index, name);
-    }
-    f->is_multikey = f->is_multikey || mg_is_true(stage, "isMultiKey");
-}
-
-/* Stages lie at different depths in different versions, on routers below each shard. */
-static void read_stages(const bson_iter_t *at, unsigned depth, struct plan_facts *f)
-{
-    bson_iter_t it;
-    if (depth > EXPLAIN_DEPTH || !(BSON_ITER_HOLDS_DOCUMENT(at) || BSON_ITER_HOLDS_ARRAY(at)) ||
-        strcmp(bson_iter_key(at), "rejectedPlans") == 0 || !bson_iter_recurse(at, &it)) {
-        return;
-    }
-    uint32_t bytes = 0;
-    const uint8_t *data = NULL;
-    bson_t doc;
-    if (BSON_ITER_HOLDS_DOCUMENT(at)) {
-        bson_iter_document(at, &bytes, &data);
-        if (bson_init_static(&doc, data, bytes) && bson_has_field(&doc, "stage")) {
-            note_stage(f, &doc);
-        }
-    }
-    while (bson_iter_next(&it)) {
-        read_stages(&it, depth + 1, f);
-    }
-}
-
-static enum dr_code explain(struct mg_store *s, const bson_t *query, struct plan_facts *f,
-                            struct dr_err *err)
-{
-    bson_t reply;
-    bson_t planner;
-    bson_iter_t it;
-    *f = (struct plan_facts){0};
-    bson_t *command = BCON_NEW("explain", "{", "find", BCON_UTF8(s->coll.name), "filter",
-                               BCON_DOCUMENT(query), "}", "verbosity", BCON_UTF8("queryPlanner"));
-    enum dr_code rc = mg_run(s, s->coll.database, command, false, false, &reply,
-                             "ask how the filter would be answered (explain)", err);
-    if (rc == DR_OK && mg_document(&reply, "queryPlanner", &planner) &&
-        bson_iter_init_find(&it, &planner, "winningPlan")) {
-        read_stages(&it, 0, f);
-    }
-    bson_destroy(command);
-    bson_destroy(&reply);
-    return rc;
-}
-
-/* The index that answers the filter and may be walked; *why says what stands against it. */
-static bool choose_index(const struct plan_facts *f, const bson_t *indexes, char *why,
-                         size_t why_bytes)
-{
-    bson_t index;
-    if (f->indexes == 0) {
-        (void)snprintf(why, why_bytes, "explain shows no index for the filter");
-    } else if (f->has_scan || f->indexes > 1) {
-        (void)snprintf(why, why_bytes, "explain shows no single index for the filter");
-    } else if (f->is_multikey) {
-        (void)snprintf(why, why_bytes, "index %.64s holds array values", f->index);
-    } else if (!find_index(indexes, f->index, &index)) {
-        (void)snprintf(why, why_bytes, "index %.64s is being built or dropped", f->index);
-    } else if (!is_usable(&index)) {
-        (void)snprintf(why, why_bytes,
-                       "index %.64s is partial, sparse, hidden, of its own collation, or not of "
-                       "plain directions",
-                       f->index);
-    } else {
-        (void)snprintf(why, why_bytes, "explain shows index %.64s", f->index);
-        return true;
-    }
-    return false;
-}
-
-static void decide(struct mg_store *s, const struct found *f, const char *evidence, uint64_t total,
+static void decide(const struct mg_coll *c, const struct found *f, const char *evidence,
                    struct mg_use *out)
 {
-    const struct mg_coll *c = &s->coll;
-    bool is_few = out->matched <= total / FEW_PART;
-    char buffer[32];
-    char buffer2[32];
     if (c->kind == MG_SHARDED && !c->is_hashed_part[0] && f->has_any) {
         out->use = MG_USE_RANGE;
         (void)snprintf(out->why, sizeof out->why,
@@ -415,74 +280,30 @@ static void decide(struct mg_store *s, const struct found *f, const char *eviden
         out->use = MG_USE_HASHED;
         (void)snprintf(out->why, sizeof out->why,
                        "the filter names values of %.100s, the hashed shard key", c->key[0]);
-    } else if (c->kind != MG_SHARDED && out->has_index) {
-        out->use = MG_USE_INDEXED;
-        (void)snprintf(out->why, sizeof out->why, "not sharded, and %s", evidence);
-    } else if (c->kind != MG_SHARDED) {
-        out->use = MG_USE_SCAN;
-        (void)snprintf(out->why, sizeof out->why, "not sharded, and %s", evidence);
-    } else if (out->has_index && is_few) {
-        out->use = MG_USE_BROADCAST;
-        (void)snprintf(out->why, sizeof out->why,
-                       "the filter does not narrow the shard key; %s, and only %s of %s documents "
-                       "match",
-                       evidence, dr_human_count(out->matched, buffer, sizeof buffer),
-                       dr_human_count(total, buffer2, sizeof buffer2));
     } else {
-        out->use = MG_USE_SCAN;
-        (void)snprintf(out->why, sizeof out->why, "the filter does not narrow the shard key; %s%s",
-                       evidence,
-                       out->has_index ? ", but a large part of the documents matches" : "");
+        out->use = out->has_index ? MG_USE_INDEXED : MG_USE_SCAN;
+        (void)snprintf(out->why, sizeof out->why, "%s, and %s",
+                       c->kind == MG_SHARDED ? "the filter does not narrow the shard key"
+                                             : "not sharded",
+                       evidence);
     }
 }
 
-/* Through the router, by an aggregation: the count command counts orphans as well. */
-static enum dr_code count_matches(struct mg_store *s, const bson_t *query, bool is_as_walked,
-                                  uint64_t *out, struct dr_err *err)
-{
-    bson_t reply;
-    double n = 0;
-    bson_t *command = BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", "{", "$match",
-                               BCON_DOCUMENT(query), "}", "{", "$group", "{", "_id", BCON_NULL, "n",
-                               "{", "$sum", BCON_INT64(1), "}", "}", "}", "]", "cursor", "{", "}");
-    if (is_as_walked) {
-        mg_append_collation(&s->coll, command);
-    }
-    enum dr_code rc = mg_run(s, s->coll.database, command, false, false, &reply,
-                             "count what the filter matches", err);
-    *out = rc == DR_OK && mg_number(&reply, "cursor.firstBatch.0.n", &n) ? (uint64_t)n : 0;
-    bson_destroy(command);
-    bson_destroy(&reply);
-    return rc;
-}
-
-enum dr_code mg_use_choose(struct mg_store *s, const bson_t *query, const bson_t *indexes,
-                           bool has_collation, uint64_t total, struct mg_use *out,
+enum dr_code mg_use_choose(struct mg_store *s, const struct mg_count_wish *wish, struct mg_use *out,
                            struct dr_err *err)
 {
     struct found f = {0};
-    struct plan_facts facts;
-    char evidence[160];
+    struct mg_choice choice;
     *out = (struct mg_use){0};
-    enum dr_code rc = count_matches(s, query, false, &out->matched, err);
-    if (rc == DR_OK && has_collation && s->coll.kind == MG_SHARDED) {
-        uint64_t walked = 0;
-        rc = count_matches(s, query, true, &walked, err);
-        out->depends_on_collation = walked != out->matched;
-    }
-    if (rc == DR_OK) {
-        rc = explain(s, query, &facts, err);
-    }
+    enum dr_code rc = mg_index_choose(s, wish->query, wish->indexes, &choice, err);
     if (rc != DR_OK) {
         return rc;
     }
     if (s->coll.kind == MG_SHARDED) {
-        look_at(query, s->coll.key[0], has_collation, note_comparison, &f);
+        look_at(wish->query, s->coll.key[0], wish->has_collation, note_comparison, &f);
     }
-    out->has_index = choose_index(&facts, indexes, evidence, sizeof evidence);
-    decide(s, &f, evidence, total, out);
-    if (out->use == MG_USE_INDEXED || out->use == MG_USE_BROADCAST) {
-        dr_copy_text(out->index, sizeof out->index, facts.index);
-    }
-    return DR_OK;
+    out->has_index = choice.index != NULL;
+    dr_copy_text(out->index, sizeof out->index, out->has_index ? choice.index : "");
+    decide(&s->coll, &f, choice.why, out);
+    return mg_count_matches(s, wish, out, err);
 }

@@ -9,8 +9,6 @@
 #include "store/filter_fit.h"
 #include "store/mongodb/survey_private.h"
 
-enum { SAMPLE_MS = 1000 };
-
 static struct dr_field_type type_of(bson_type_t type)
 {
     static const struct {
@@ -48,14 +46,8 @@ struct field {
 static enum dr_code find_one(struct mg_store *s, bson_t *query, bool is_brief, bson_t **out,
                              struct dr_err *err)
 {
-    bson_t *limit = is_brief ? BCON_NEW("maxTimeMS", BCON_INT32(SAMPLE_MS)) : NULL;
-    enum dr_code rc = mg_find_one(s, s->coll.database, s->coll.name, query, limit, out, err);
-    bson_destroy(limit);
+    enum dr_code rc = mg_find_match(s, query, !is_brief, out, err);
     bson_destroy(query);
-    if (is_brief && rc == DR_BUSY) {
-        dr_err_clear(err);
-        return DR_OK;
-    }
     return rc;
 }
 

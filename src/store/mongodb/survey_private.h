@@ -68,22 +68,38 @@ void mg_shard_health(struct mg_store *s, struct mg_shard *shard, struct dr_healt
 
 /* ---- survey_filter.c ---- */
 struct mg_use {
-    enum { MG_USE_RANGE, MG_USE_HASHED, MG_USE_INDEXED, MG_USE_SCAN, MG_USE_BROADCAST } use;
+    enum { MG_USE_RANGE, MG_USE_HASHED, MG_USE_INDEXED, MG_USE_SCAN } use;
     char why[256];
     char index[MG_NAME_BYTES]; /* "": none */
     bool has_index;
     bool depends_on_collation; /* a walk, which compares bytes, would select other documents */
     uint64_t matched;
+    uint64_t sampled, hits; /* what `matched` is estimated from; 0 and 0 if it was counted */
+    uint64_t at_least;      /* the low end of that estimate */
+};
+struct mg_count_wish {
+    const bson_t *query;
+    const bson_t *indexes; /* as listIndexes gives them, in one document */
+    bool has_collation;
+    bool may_scan; /* the job is known to accept that all documents are read */
+    uint64_t total;
 };
 const char *mg_use_name(const struct mg_use *u);
-/* How the documents that match are best found in s->coll. `indexes`: the definitions as
- * listIndexes gives them, in one document. */
-DR_MUST enum dr_code mg_use_choose(struct mg_store *s, const bson_t *query, const bson_t *indexes,
-                                   bool has_collation, uint64_t total, struct mg_use *out,
-                                   struct dr_err *err);
+/* How the documents that match are best found in s->coll, and how many they are. */
+DR_MUST enum dr_code mg_use_choose(struct mg_store *s, const struct mg_count_wish *wish,
+                                   struct mg_use *out, struct dr_err *err);
 /* Can the chunk hold documents that match? True whenever that is not sure. */
 bool mg_chunk_can_match(const struct mg_coll *c, const bson_t *query, bool has_collation,
                         const bson_t *chunk);
+
+/* ---- survey_count.c ---- */
+/* Adds the numbers to a strategy that is chosen. */
+DR_MUST enum dr_code mg_count_matches(struct mg_store *s, const struct mg_count_wish *wish,
+                                      struct mg_use *out, struct dr_err *err);
+/* Copies a document of s->coll that matches, or gives NULL. Unless `is_thorough`, the search ends
+ * after half a second. */
+DR_MUST enum dr_code mg_find_match(struct mg_store *s, const bson_t *query, bool is_thorough,
+                                   bson_t **out, struct dr_err *err);
 
 /* ---- survey_fit.c ---- */
 /* Fit a filter to s->coll. They set c->filter or c->filter_text, perhaps c->filter_error, and give

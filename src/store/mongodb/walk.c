@@ -32,6 +32,8 @@ static void walk_destroy(struct mg_walk *w)
 {
     if (w != NULL) {
         close_cursor(w);
+        mg_sieve_destroy(w->sieve);
+        mg_clear_doc(&w->indexes);
         mg_clear_doc(&w->pattern);
         mg_position_fini(&w->at);
         dr_free(w);
@@ -41,6 +43,8 @@ static void walk_destroy(struct mg_walk *w)
 void mg_live_close(struct mg_store *s)
 {
     mg_reader_destroy(s->live.reader);
+    mg_sieve_destroy(s->live.sieve);
+    s->live.sieve = NULL;
     mg_clear_doc(&s->live.leg_from);
     mg_clear_doc(&s->live.leg_upto);
     dr_free(s->live.range_text);
@@ -52,6 +56,10 @@ void mg_live_close(struct mg_store *s)
 static enum dr_code end_leg(struct mg_walk *w, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
+    if (w->sieve != NULL) {
+        close_cursor(w);
+        return mg_sieve_end_window(w, err);
+    }
     bson_t *missed = mg_walk_missed_key(w);
     w->is_end = missed == NULL && ((!w->has_legs && !w->is_window) || w->leg_upto == NULL);
     w->looked += w->is_window ? MG_WINDOW_ITEMS : 0;
@@ -74,7 +82,8 @@ static enum dr_code next_doc(struct mg_walk *w, const bson_t **out, struct dr_er
     *out = NULL;
     while (rc == DR_OK && !w->is_end) {
         if (w->reader == NULL) {
-            if (w->looked >= MG_WINDOW_ITEMS && w->until > 0 && dr_mono_now() >= w->until) {
+            if (w->looked >= MG_WINDOW_ITEMS && w->until > 0 && dr_mono_now() >= w->until &&
+                !w->must_find) {
                 break;
             }
             rc = mg_walk_open(w, err);
@@ -84,7 +93,7 @@ static enum dr_code next_doc(struct mg_walk *w, const bson_t **out, struct dr_er
         }
         *out = mg_reader_next(w->reader);
         if (*out != NULL) {
-            w->looked++;
+            w->looked += w->sieve == NULL ? 1 : 0;
             return DR_OK;
         }
         rc = mg_reader_status(w->reader, w->s, err);
@@ -161,6 +170,11 @@ static void make_item_key(const struct mg_coll *c, const bson_t *doc, bson_t *ou
 static enum dr_code advance(struct mg_walk *w, const bson_t *key, bool is_single, uint64_t id_hash,
                             struct dr_err *err)
 {
+    w->must_find = false;
+    if (w->sieve != NULL) {
+        mg_sieve_advance(w, id_hash);
+        return DR_OK;
+    }
     if (w->has_positions && is_single && w->at.kind != MG_AT_COUNT) {
         return mg_position_move(&w->at, key, id_hash, err);
     }
@@ -183,7 +197,7 @@ static enum dr_code give_doc(struct mg_walk *w, const bson_t *doc, struct dr_bat
     enum dr_code rc = DR_OK;
     uint64_t id_hash = mg_id_hash(doc);
     *is_given_out = *is_full_out = false;
-    if (w->pattern != NULL) {
+    if (w->pattern != NULL && !mg_walk_is_sieved(w)) {
         bson_destroy(&index_key);
         is_single = mg_index_key(w->pattern, doc, false, &index_key);
         rc = check_place(w, doc, &index_key, err);
@@ -230,12 +244,14 @@ static char *range_text(const struct mg_walk *w)
 static void keep_live(struct mg_walk *w, const struct dr_cursor *after)
 {
     struct mg_live *live = &w->s->live;
-    char *text = w->reader == NULL || w->is_end ? NULL : range_text(w);
+    char *text = (w->reader == NULL && w->sieve == NULL) || w->is_end ? NULL : range_text(w);
     if (text == NULL) {
         return;
     }
     live->range_text = text;
     live->reader = w->reader;
+    live->sieve = w->sieve;
+    w->sieve = NULL;
     live->epoch = w->s->coll.epoch;
     live->after = *after;
     live->leg_from = w->leg_from;
@@ -247,7 +263,7 @@ static void keep_live(struct mg_walk *w, const struct dr_cursor *after)
 
 bool mg_live_is_at(const struct mg_store *s, const struct dr_cursor *position)
 {
-    return s->live.reader != NULL && position != NULL && s->live.after.len == position->len &&
+    return s->live.range_text != NULL && position != NULL && s->live.after.len == position->len &&
            memcmp(s->live.after.data, position->data, position->len) == 0;
 }
 
@@ -260,6 +276,8 @@ static void take_live(struct mg_walk *w, const struct dr_cursor *from)
     dr_free(text);
     if (is_ours) {
         w->reader = live->reader;
+        w->sieve = live->sieve;
+        live->sieve = NULL;
         w->leg_from = live->leg_from;
         w->leg_upto = live->leg_upto;
         w->is_window = live->is_window;
@@ -343,7 +361,7 @@ static enum dr_code fill_batch(struct mg_walk *w, const struct dr_budget *budget
         rc = give_doc(w, doc, batch, budget->bytes_max, &is_given, &is_full, err);
         if (rc == DR_OK && is_full) {
             mg_reader_unread(w->reader);
-            w->looked--;
+            w->looked -= w->sieve == NULL ? 1 : 0;
         }
         if (batch->count > 0 && (uint64_t)(dr_mono_now() - begun) >= budget->ms_max) {
             break;
@@ -368,7 +386,7 @@ static enum dr_code scan_once(struct mg_store *s, const struct dr_range *range,
         w->reply_items = budget->items_max < 2 ? 2 : (uint32_t)budget->items_max;
     }
     rc = mg_position_decode(from, &w->at, err);
-    if (rc == DR_OK) {
+    if (rc == DR_OK && !mg_walk_is_sieved(w)) {
         rc = check_position(w, err);
     }
     if (rc == DR_OK) {
@@ -376,7 +394,8 @@ static enum dr_code scan_once(struct mg_store *s, const struct dr_range *range,
     }
     if (rc == DR_OK) {
         take_live(w, from);
-        *was_live_out = w->reader != NULL;
+        *was_live_out = w->reader != NULL || w->sieve != NULL;
+        w->must_find = mg_walk_is_sieved(w) && !*was_live_out && w->at.kind != MG_AT_START;
         if (w->reader != NULL) {
             mg_reader_resize(w->reader, w->reply_items);
         }
@@ -439,18 +458,57 @@ static enum dr_code count_by_server(struct mg_walk *w, uint64_t *rows_out, struc
     return rc;
 }
 
-static enum dr_code count_by_walk(struct mg_walk *w, uint64_t *rows_out, struct dr_err *err)
+static enum dr_code count_by_walk(struct mg_walk *w, struct mg_tally *t, struct dr_err *err)
 {
     const bson_t *doc = NULL;
     bool is_given = false, is_full = false;
-    enum dr_code rc = next_doc(w, &doc, err);
-    while (rc == DR_OK && doc != NULL) {
+    enum dr_code rc = DR_OK;
+    w->until = t->until;
+    w->reply_items = t->items_max < COUNT_ITEMS_MAX ? (uint32_t)t->items_max : COUNT_ITEMS_MAX;
+    while (rc == DR_OK && t->count < t->items_max) {
+        rc = next_doc(w, &doc, err);
+        if (rc != DR_OK || doc == NULL) {
+            break;
+        }
+        if (t->first != NULL && *t->first == NULL) {
+            *t->first = bson_copy(doc);
+        }
         rc = give_doc(w, doc, NULL, 0, &is_given, &is_full, err);
-        *rows_out += is_given ? 1 : 0;
-        if (rc == DR_OK) {
-            rc = next_doc(w, &doc, err);
+        t->count += is_given ? 1 : 0;
+        if (t->until > 0 && t->count % COUNT_ITEMS_MAX == 0 && dr_mono_now() >= t->until) {
+            break;
         }
     }
+    t->is_complete = w->is_end;
+    return rc;
+}
+
+enum dr_code mg_walk_tally(struct mg_store *s, const bson_t *query, const char *index,
+                           struct mg_tally *t, struct dr_err *err)
+{
+    const struct mg_coll *c = &s->coll;
+    struct dr_range range = {.collection = c->ns, .access = DR_BY_INDEX, .index = index};
+    if (index == NULL) {
+        range.access = c->kind != MG_SHARDED              ? DR_BY_SCAN
+                       : c->sharding == DR_SHARDED_HASHED ? DR_BY_SHARD_HASHED
+                                                          : DR_BY_SHARD_RANGE;
+        for (; range.key_count < c->key_count; range.key_count++) {
+            range.key[range.key_count] = c->key[range.key_count];
+        }
+    }
+    struct mg_walk *w = dr_calloc(1, sizeof *w);
+    if (w == NULL) {
+        return dr_fail_nomem(err);
+    }
+    w->s = s;
+    w->range = &range;
+    w->query = query;
+    w->with_values = t->first != NULL;
+    enum dr_code rc = mg_walk_choose(w, err);
+    if (rc == DR_OK) {
+        rc = count_by_walk(w, t, err);
+    }
+    walk_destroy(w);
     return rc;
 }
 
@@ -460,10 +518,12 @@ enum dr_code mg_count(void *impl, const struct dr_range *range, uint64_t *rows_o
     struct mg_walk *w = NULL;
     *rows_out = 0;
     enum dr_code rc = walk_create(impl, range, false, &w, err);
-    if (rc == DR_OK) {
-        w->reply_items = COUNT_ITEMS_MAX;
-        rc = w->pattern != NULL ? count_by_walk(w, rows_out, err)
-                                : count_by_server(w, rows_out, err);
+    if (rc == DR_OK && w->pattern == NULL) {
+        rc = count_by_server(w, rows_out, err);
+    } else if (rc == DR_OK) {
+        struct mg_tally t = {.items_max = UINT64_MAX};
+        rc = count_by_walk(w, &t, err);
+        *rows_out = t.count;
     }
     walk_destroy(w);
     return rc;

@@ -2,6 +2,8 @@
 /* Where a walk reads: the index, the bounds of the next leg or window, and the find on it. */
 #include <string.h>
 
+#include "store/mongodb/explain_private.h"
+#include "store/mongodb/survey_private.h"
 #include "store/mongodb/walk_private.h"
 
 enum { PATHS_MAX = 2 * DR_KEY_PARTS_MAX + 33 };
@@ -16,88 +18,40 @@ void mg_clear_doc(bson_t **doc)
 
 /* ---- which index ---- */
 
-static bool is_true_or_there(const bson_t *index, const char *option)
+bool mg_walk_is_sieved(const struct mg_walk *w)
 {
-    bson_iter_t it;
-    return bson_iter_init_find(&it, index, option) &&
-           (!BSON_ITER_HOLDS_BOOL(&it) || bson_iter_bool(&it));
+    return w->range->access == DR_BY_INDEX && w->query != NULL;
 }
 
-/* Refuses indexes that omit documents or are not ordered by value. */
-static enum dr_code check_index(const struct mg_walk *w, const bson_t *index, struct dr_err *err)
-{
-    static const char *const partial[] = {"partialFilterExpression", "sparse", "weights",
-                                          "wildcardProjection", "hidden"};
-    bson_iter_t it, part;
-    for (size_t i = 0; i < sizeof partial / sizeof partial[0]; i++) {
-        if (is_true_or_there(index, partial[i])) {
-            return dr_fail(
-                err, DR_CONFLICT,
-                "%s: the index %s is not a complete index (%s), so a walk over it would miss "
-                "documents; plan again",
-                w->range->collection, w->range->index, partial[i]);
-        }
-    }
-    if (!bson_iter_init_find(&it, index, "key") || !bson_iter_recurse(&it, &part)) {
-        return dr_fail(err, DR_CORRUPT, "%s: the index %s has no key", w->range->collection,
-                       w->range->index);
-    }
-    while (bson_iter_next(&part)) {
-        if (!BSON_ITER_HOLDS_NUMBER(&part) || strstr(bson_iter_key(&part), "$**") != NULL) {
-            return dr_fail(err, DR_CONFLICT,
-                           "%s: the index %s is of a kind that has no order of values (field %s); "
-                           "plan again",
-                           w->range->collection, w->range->index, bson_iter_key(&part));
-        }
-    }
-    return DR_OK;
-}
-
-static enum dr_code take_index(struct mg_walk *w, const bson_t *index, struct dr_err *err)
-{
-    bson_iter_t it;
-    const uint8_t *data = NULL;
-    uint32_t length = 0;
-    bson_t key;
-    enum dr_code rc = check_index(w, index, err);
-    if (rc == DR_OK && bson_iter_init_find(&it, index, "key")) {
-        bson_iter_document(&it, &length, &data);
-        if (bson_init_static(&key, data, length)) {
-            w->pattern = bson_copy(&key);
-        }
-        /* An index with a collation holds sort keys, which positions cannot express. */
-        w->has_positions = !bson_iter_init_find(&it, index, "collation");
-    }
-    return rc;
-}
-
-/* The index by its name, from listIndexes; _id_ is always there. */
+/* Whether an index with holes covers the filter is checked when a cursor is opened. */
 static enum dr_code find_index(struct mg_walk *w, struct dr_err *err)
 {
-    const struct mg_coll *c = &w->s->coll;
-    mongoc_collection_t *collection =
-        mongoc_client_get_collection(w->s->client, c->database, c->name);
-    mongoc_cursor_t *indexes = mongoc_collection_find_indexes_with_opts(collection, NULL);
-    const bson_t *index = NULL, *reply = NULL;
-    bson_error_t e;
-    bson_iter_t it;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && w->pattern == NULL && mongoc_cursor_next(indexes, &index)) {
-        if (bson_iter_init_find(&it, index, "name") && BSON_ITER_HOLDS_UTF8(&it) &&
-            strcmp(bson_iter_utf8(&it, NULL), w->range->index) == 0) {
-            rc = take_index(w, index, err);
-        }
+    const struct dr_range *r = w->range;
+    bson_t index;
+    w->indexes = bson_new();
+    enum dr_code rc = mg_read_indexes(w->s, w->indexes, err);
+    if (rc != DR_OK) {
+        return rc;
     }
-    if (rc == DR_OK && mongoc_cursor_error_document(indexes, &e, &reply)) {
-        rc = mg_fail(w->s, &e, reply, false, "listIndexes", err);
+    if (!mg_index_by_name(w->indexes, r->index, &index)) {
+        return dr_fail(err, DR_NOT_FOUND, "%s has no index %s any more; plan again", r->collection,
+                       r->index);
     }
-    if (rc == DR_OK && w->pattern == NULL) {
-        rc = dr_fail(err, DR_NOT_FOUND, "%s has no index %s any more; plan again",
-                     w->range->collection, w->range->index);
+    if (!mg_index_is_ordered(&index)) {
+        return dr_fail(err, DR_CONFLICT,
+                       "%s: the index %s is hidden, or has no order of values; plan again",
+                       r->collection, r->index);
     }
-    mongoc_cursor_destroy(indexes);
-    mongoc_collection_destroy(collection);
-    return rc;
+    if (mg_index_has_holes(&index) && w->query == NULL) {
+        return dr_fail(err, DR_CONFLICT,
+                       "%s: the index %s is sparse or partial, so a walk over it would miss "
+                       "documents; plan again",
+                       r->collection, r->index);
+    }
+    w->pattern = mg_copy_part(&index, "key");
+    /* An index with a collation holds sort keys, which positions cannot express. */
+    w->has_positions = !bson_has_field(&index, "collation");
+    return DR_OK;
 }
 
 static bool is_ascending(const bson_t *pattern)
@@ -131,8 +85,6 @@ enum dr_code mg_walk_choose(struct mg_walk *w, struct dr_err *err)
         w->range->access == DR_BY_SHARD_RANGE || w->range->access == DR_BY_SHARD_HASHED;
     if (w->range->access == DR_BY_INDEX) {
         enum dr_code rc = find_index(w, err);
-        /* The server takes its bounds from the filter; a min of our own would undo them, and what
-         * was erased does not come again anyway. */
         w->has_positions =
             rc == DR_OK && w->has_positions && w->query == NULL && is_ascending(w->pattern);
         return rc;
@@ -391,21 +343,31 @@ static void append_bound(const struct mg_walk *w, const char *name, const bson_t
     bson_destroy(bound);
 }
 
-/* Opens the leg's cursor. With `skip` it returns only the key at that offset. */
-static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
+mongoc_cursor_t *mg_walk_find(const struct mg_walk *w, const bson_t *query, bool with_values,
+                              bson_t *opts)
 {
-    static const bson_t everything = BSON_INITIALIZER;
     const struct mg_coll *c = &w->s->coll;
-    bool is_all = w->query == NULL || skip > 0;
-    bson_t opts = BSON_INITIALIZER;
-    bson_t concern;
     mongoc_collection_t *collection =
         mongoc_client_get_collection(w->s->walker, c->database, c->name);
     /* Secondaries, and the read concern "available", would show orphans. */
     mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
-    (void)bson_append_document_begin(&opts, "readConcern", -1, &concern);
-    (void)bson_append_utf8(&concern, "level", -1, "local", -1);
-    (void)bson_append_document_end(&opts, &concern);
+    BCON_APPEND(opts, "readConcern", "{", "level", "local", "}");
+    if (!with_values) {
+        append_projection(w, opts);
+    }
+    mg_append_collation(c, opts);
+    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(collection, query, opts, primary);
+    mongoc_read_prefs_destroy(primary);
+    mongoc_collection_destroy(collection);
+    return cursor;
+}
+
+/* Opens the leg's cursor. With `skip` it returns only the key at that offset. */
+static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
+{
+    static const bson_t everything = BSON_INITIALIZER;
+    bool is_all = w->query == NULL || skip > 0;
+    bson_t opts = BSON_INITIALIZER;
     if (skip > 0) {
         (void)bson_append_int64(&opts, "skip", -1, skip);
         (void)bson_append_int64(&opts, "limit", -1, 1);
@@ -428,19 +390,13 @@ static mongoc_cursor_t *find_here(const struct mg_walk *w, int64_t skip)
     if (w->leg_upto != NULL) {
         append_bound(w, "max", w->leg_upto, &opts);
     }
-    if (!w->with_values || skip > 0) {
-        append_projection(w, &opts);
-    }
-    mg_append_collation(c, &opts);
     const bson_t *query = is_all ? &everything : w->query;
     bson_t *top = is_top_leg(w)
                       ? BCON_NEW("$and", "[", BCON_DOCUMENT(w->leg_from), BCON_DOCUMENT(query), "]")
                       : NULL;
     mongoc_cursor_t *cursor =
-        mongoc_collection_find_with_opts(collection, top != NULL ? top : query, &opts, primary);
+        mg_walk_find(w, top != NULL ? top : query, w->with_values && skip == 0, &opts);
     bson_destroy(top);
-    mongoc_read_prefs_destroy(primary);
-    mongoc_collection_destroy(collection);
     bson_destroy(&opts);
     return cursor;
 }
@@ -471,6 +427,9 @@ static enum dr_code cut_window(struct mg_walk *w, struct dr_err *err)
 
 enum dr_code mg_walk_open(struct mg_walk *w, struct dr_err *err)
 {
+    if (mg_walk_is_sieved(w)) {
+        return mg_sieve_open(w, err);
+    }
     enum dr_code rc = set_leg(w, err);
     if (rc == DR_OK && !w->is_end && w->query != NULL && w->has_positions && !is_top_leg(w)) {
         rc = cut_window(w, err);

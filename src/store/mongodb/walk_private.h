@@ -24,12 +24,38 @@ struct mg_walk {
     bool is_window;              /* leg_upto is where the window ends, the chunk or range goes on */
     dr_mono_ms until;            /* between two windows: time to give back what there is */
     struct mg_reader *reader;
+    bson_t *indexes;        /* DR_BY_INDEX: all of the collection's */
+    struct mg_sieve *sieve; /* the candidates of a filtered index walk, or NULL */
+    bool must_find; /* the position cannot resume a search, so an empty batch is no progress */
     bool is_end;
     uint64_t looked;
     struct mg_position at;
 };
 
+/* ---- walk.c ---- */
+struct mg_tally {
+    uint64_t items_max;
+    dr_mono_ms until; /* no further window is begun after this; 0: no limit */
+    bson_t **first;   /* if not NULL, receives a copy of the first match */
+    uint64_t count;
+    bool is_complete;
+};
+/* Counts matches in s->coll along `index`, or along its key if that is NULL. */
+DR_MUST enum dr_code mg_walk_tally(struct mg_store *s, const bson_t *query, const char *index,
+                                   struct mg_tally *t, struct dr_err *err);
+
+/* ---- walk_sieve.c: an index and a filter ---- */
+void mg_sieve_destroy(struct mg_sieve *v);
+/* Opens w->reader on the next window, or on all matches; is_end when nothing is left. */
+DR_MUST enum dr_code mg_sieve_open(struct mg_walk *w, struct dr_err *err);
+void mg_sieve_advance(struct mg_walk *w, uint64_t id_hash);
+DR_MUST enum dr_code mg_sieve_end_window(struct mg_walk *w, struct dr_err *err);
+
 /* ---- walk_leg.c ---- */
+bool mg_walk_is_sieved(const struct mg_walk *w);
+/* Adds the read concern, the collation and, without values, a projection to `opts`. */
+mongoc_cursor_t *mg_walk_find(const struct mg_walk *w, const bson_t *query, bool with_values,
+                              bson_t *opts);
 void mg_clear_doc(bson_t **doc);
 /* A document within a document, copied; NULL: there is none of this name. */
 bson_t *mg_copy_part(const bson_t *doc, const char *name);
