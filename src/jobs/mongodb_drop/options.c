@@ -12,6 +12,7 @@ static const struct dr_option options[] = {
      .type = DR_OPT_FLAG},
     {"uri", "URI", "the cluster's router: mongodb://host:27017", DR_OPT_TEXT, .key = "store",
      .is_required = true, .is_url = true},
+    {"url", "URL", "the same as --uri", .type = DR_OPT_ALIAS, .is_url = true},
     {"database", "NAME", "the tenant's database", DR_OPT_TEXT, .key = "database",
      .is_required = true},
     {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,

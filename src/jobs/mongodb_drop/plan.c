@@ -226,7 +226,7 @@ static enum dr_code plan_temp_index(struct dr_plan *p, struct dr_walk *w, struct
 {
     const struct dr_collection *c = w->part.surveyed;
     const char *collection = dr_plan_short_name(p, c);
-    const char *field = first_field(json_object_get(p->request->json, "filter"));
+    const char *field = first_field(dr_mongodb_filter_of(p->request, collection));
     const uint32_t bits = DR_CAN_INDEX | DR_CAN_COMMAND; /* DR_CAN_TEMP_INDEX is about SQL */
     if (field == NULL) {
         return dr_fail(err, DR_REFUSED,
@@ -426,6 +426,9 @@ static void describe(struct dr_plan *p)
 {
     p->print_details = dr_chunk_table_print;
     p->add_details = dr_chunk_table_add;
+    if (wants(p)->is_purge) {
+        return;
+    }
     if (wants(p)->has_filter) {
         p->selection =
             dr_plan_json_text(p, json_incref(json_object_get(p->request->json, "filter")));

@@ -177,15 +177,12 @@ static void forget_status(struct dr_request *r)
 
 /* --- the kind -------------------------------------------------------------------------------- */
 
-enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+enum dr_code dr_mongodb_drop_parse_shared(struct dr_jr *jr, struct dr_request *r,
+                                          struct dr_err *err)
 {
     struct dr_mongodb_drop *d = r->details;
-    bool has_sizes = true;
     (void)dr_jr_bool(jr, "temp_index", false, &d->temp_index);
-    (void)dr_jr_bool(jr, "drop_when_empty", false, &d->drop_when_empty);
     (void)dr_jr_bool(jr, "stop_balancer", false, &d->stop_balancer);
-    (void)dr_jr_bool(jr, "again", false, &d->again);
-    (void)dr_jr_bool(jr, "chunk_sizes", false, &has_sizes); /* read by the adapter */
     if (jr->rc != DR_OK) {
         return jr->rc;
     }
@@ -203,6 +200,17 @@ enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struc
     if (rc == DR_OK && r->collections.count == 1) {
         rc = dr_request_set_collection(r, r->collections.name, err);
     }
+    return rc;
+}
+
+enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_mongodb_drop *d = r->details;
+    bool has_sizes = true;
+    (void)dr_jr_bool(jr, "drop_when_empty", false, &d->drop_when_empty);
+    (void)dr_jr_bool(jr, "again", false, &d->again);
+    (void)dr_jr_bool(jr, "chunk_sizes", false, &has_sizes); /* read by the adapter */
+    enum dr_code rc = dr_mongodb_drop_parse_shared(jr, r, err);
     if (rc == DR_OK && d->temp_index && !d->has_filter) {
         rc = dr_fail(err, DR_INPUT,
                      "%s.temp_index: an index helps a filter, and there is none; leave it out",

@@ -10,8 +10,8 @@
 #include <math.h>
 #include <string.h>
 
-#include "store/mongodb/mongodb_private.h"
 #include "store/mongodb/number_private.h"
+#include "store/mongodb/select_private.h"
 
 enum { OID_BYTES = 12, LONG_BYTES = 8, DECIMAL_BYTES = 16, BINARY_HEAD = 5 };
 
@@ -415,11 +415,17 @@ enum dr_code mg_query_from_filter(const struct dr_filter *f, bson_t **out, struc
 }
 
 /* "filter" of a request's text; *out NULL when it has none. */
-static enum dr_code query_from_spec(const char *spec, bson_t **out, struct dr_err *err)
+static enum dr_code query_from_spec(struct mg_store *s, const struct dr_range *r, bson_t **out,
+                                    struct dr_err *err)
 {
     json_t *job = NULL;
     *out = NULL;
-    enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
+    enum dr_code rc = dr_json_parse("job", r->spec, strlen(r->spec), &job, err);
+    if (rc == DR_OK && mg_is_purge(job)) {
+        rc = mg_selected_query(s, job, r->collection, out, err);
+        json_decref(job);
+        return rc;
+    }
     const json_t *filter = rc == DR_OK ? json_object_get(job, "filter") : NULL;
     if (filter == NULL || json_is_null(filter)) {
         json_decref(job);
@@ -437,7 +443,7 @@ static enum dr_code query_from_spec(const char *spec, bson_t **out, struct dr_er
 static char *filter_text(const struct dr_range *r)
 {
     if (r->filter == NULL) {
-        return dr_asprintf("spec %s", r->spec);
+        return dr_asprintf("spec %s %s", r->collection == NULL ? "" : r->collection, r->spec);
     }
     json_t *j = dr_filter_to_json(r->filter);
     char *json = j == NULL ? NULL : dr_json_text(j);
@@ -466,7 +472,7 @@ enum dr_code mg_filter_use(struct mg_store *s, const struct dr_range *r, const b
     }
     bson_t *query = NULL;
     enum dr_code rc = r->filter != NULL ? mg_query_from_filter(r->filter, &query, err)
-                                        : query_from_spec(r->spec, &query, err);
+                                        : query_from_spec(s, r, &query, err);
     if (rc != DR_OK) {
         dr_free(text);
         return rc;

@@ -9,7 +9,7 @@
 
 #include "base/array.h"
 #include "store/mongodb/explain_private.h"
-#include "store/mongodb/survey_private.h"
+#include "store/mongodb/select_private.h"
 
 enum { COLLECTIONS_MAX = 20000 };
 
@@ -26,6 +26,7 @@ struct work {
     const json_t *native;
     bson_t *fitted;     /* owns `query` once it is fitted to a collection */
     const json_t *only; /* names, NULL: all */
+    json_t *selection;  /* of a purge, from mg_select: it replaces `only` and `native` */
     bool wants_sizes;
     bool may_drop;
     bool may_scan;
@@ -45,6 +46,9 @@ static bool is_wanted(const struct work *w, const char *name)
 {
     size_t i = 0;
     const json_t *one = NULL;
+    if (w->selection != NULL) {
+        return json_object_get(json_object_get(w->selection, "queries"), name) != NULL;
+    }
     if (w->only == NULL || json_array_size(w->only) == 0) {
         return true;
     }
@@ -348,8 +352,10 @@ static enum dr_code fit_query(struct work *w, struct dr_collection *to, struct d
 {
     struct dr_arena *a = w->survey->arena;
     bson_t *query = NULL;
-    enum dr_code rc = w->neutral != NULL ? mg_fit_neutral(w->s, w->neutral, a, to, &query, err)
-                                         : mg_fit_native(w->s, w->native, a, to, &query, err);
+    enum dr_code rc = w->selection != NULL
+                          ? mg_selection_use(w->s, w->selection, a, to, &query, err)
+                      : w->neutral != NULL ? mg_fit_neutral(w->s, w->neutral, a, to, &query, err)
+                                           : mg_fit_native(w->s, w->native, a, to, &query, err);
     if (rc == DR_OK) {
         bson_destroy(w->fitted);
         w->query = w->fitted = query;
@@ -370,7 +376,7 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
         add_warning(warning, own.msg);
         rc = DR_OK;
     }
-    if (w->query != NULL) {
+    if (w->query != NULL || w->selection != NULL) {
         rc = fit_query(w, to, err);
     }
     if (rc == DR_OK && w->query != NULL) {
@@ -639,7 +645,8 @@ static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err
     json_t *extra = json_pack("{s:s, s:i, s:b, s:O, s:O}", "version", w->s->version, "wire",
                               w->s->wire, "is_router", (int)w->s->is_router, "balancer", balancer,
                               "collections", w->collections);
-    bool is_ok = extra != NULL;
+    bool is_ok =
+        extra != NULL && (w->selection == NULL || mg_selection_describe(w->selection, extra));
     for (uint32_t i = 0; is_ok && i < w->s->shard_count; i++) {
         const struct mg_shard *shard = &w->s->shard[i];
         json_t *all = json_object_get(extra, "unreadable");
@@ -734,6 +741,7 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
         w.completed = completed;
         rc = database == NULL           ? dr_fail(err, DR_INPUT, "job: no database is named")
              : survey->database == NULL ? dr_fail_nomem(err)
+             : mg_is_purge(job)         ? mg_select(impl, job, survey->arena, &w.selection, err)
                                         : mg_filter_use(impl, &whole, &w.query, err);
     }
     if (rc == DR_OK) {
@@ -744,5 +752,6 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     }
     json_decref(job);
     json_decref(completed);
+    json_decref(w.selection);
     return rc;
 }

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "mongodb.purge": documents by age, by tenant or by filter. The adapter turns the job
+ * into one query per collection; details, steps and strategies are those of "mongodb.drop". */
+#ifndef DR_JOBS_MONGODB_PURGE_KIND_H
+#define DR_JOBS_MONGODB_PURGE_KIND_H
+
+#include "jobs/mongodb_drop/kind.h"
+
+enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *err);
+enum dr_code dr_mongodb_purge_resolve(struct dr_request *r, const struct dr_survey *s,
+                                      struct dr_err *err);
+enum dr_code dr_mongodb_purge_plan(struct dr_plan *p, struct dr_err *err);
+
+#endif

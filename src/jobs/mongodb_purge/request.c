@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Parses and guards a "mongodb.purge" job, and stores the queries that the survey has settled. */
+#include <string.h>
+
+#include "engine/request/parse.h"
+#include "jobs/mongodb_purge/kind.h"
+
+enum { AGE_DAYS_MAX = 50 * 365, TENANT_BYTES_MAX = 1000 };
+
+static bool has(const struct dr_request *r, const char *key)
+{
+    return json_object_get(r->json, key) != NULL;
+}
+
+static enum dr_code check_field(const struct dr_jr *jr, const char *key, const char *name,
+                                struct dr_err *err)
+{
+    size_t bytes = name == NULL ? 0 : strlen(name);
+    if (name == NULL ||
+        (bytes > 0 && bytes <= DR_REQUEST_NAME_BYTES_MAX && name[0] != '$' && name[0] != '.' &&
+         name[bytes - 1] != '.' && strstr(name, "..") == NULL && strstr(name, ".$") == NULL)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_INPUT,
+                   "%s.%s: expected the name of a field, such as createdAt or meta.at, of at most "
+                   "%d bytes",
+                   jr->path, key, DR_REQUEST_NAME_BYTES_MAX);
+}
+
+static bool is_field_type(const char *name)
+{
+    return strcmp(name, "date") == 0 || strcmp(name, "seconds") == 0 ||
+           strcmp(name, "milliseconds") == 0 || strcmp(name, "objectid") == 0;
+}
+
+static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const char *field = NULL, *type = NULL;
+    uint64_t seconds = 0;
+    bool has_age = dr_jr_span(jr, "older_than", false, DR_SECOND_MS, 1,
+                              (uint64_t)AGE_DAYS_MAX * DR_DAY_MS / DR_SECOND_MS, &seconds);
+    (void)dr_jr_string(jr, "field", false, &field);
+    (void)dr_jr_string(jr, "field_type", false, &type);
+    if (jr->rc != DR_OK) {
+        return jr->rc;
+    }
+    if (has_age != (field != NULL) || (type != NULL && !has_age)) {
+        return dr_fail(err, DR_INPUT, "%s: \"older_than\" and \"field\" are needed together",
+                       jr->path);
+    }
+    if (type != NULL && !is_field_type(type)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.field_type: expected date, seconds, milliseconds or objectid", jr->path);
+    }
+    const char *text = json_string_value(json_object_get(jr->object, "older_than"));
+    if (text != NULL && text[strspn(text, "0123456789")] == '\0') {
+        return dr_fail(err, DR_INPUT, "%s.older_than: add a unit, such as %.20sd for days",
+                       jr->path, text);
+    }
+    if (has_age &&
+        json_object_set_new(r->json, "older_than", json_integer((json_int_t)seconds)) != 0) {
+        return dr_fail_nomem(err);
+    }
+    return check_field(jr, "field", field, err);
+}
+
+static enum dr_code read_tenant(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    const char *field = NULL;
+    const json_t *value = NULL;
+    (void)dr_jr_string(jr, "tenant_field", false, &field);
+    (void)dr_jr_any(jr, "tenant", field != NULL, &value);
+    if (jr->rc != DR_OK || value == NULL) {
+        return jr->rc;
+    }
+    if (field == NULL) {
+        return dr_fail(err, DR_INPUT, "%s: \"tenant\" needs \"tenant_field\"", jr->path);
+    }
+    if (json_is_integer(value)) {
+        json_t *text = json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value));
+        if (json_object_set_new(r->json, "tenant", text) != 0) {
+            return dr_fail_nomem(err);
+        }
+    } else if (json_string_length(value) == 0 || json_string_length(value) > TENANT_BYTES_MAX) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.tenant: expected a whole number, or 1 to %d bytes of text", jr->path,
+                       TENANT_BYTES_MAX);
+    }
+    r->whole_collection = true; /* a collection may well hold only this customer's documents */
+    return check_field(jr, "tenant_field", field, err);
+}
+
+enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    struct dr_mongodb_drop *d = r->details;
+    const json_t *ignored = NULL;
+    (void)dr_jr_object(jr, "selections", false, &ignored); /* every survey replaces it */
+    enum dr_code rc = dr_mongodb_drop_parse_shared(jr, r, err);
+    if (rc == DR_OK && r->json == NULL) {
+        r->json = json_deep_copy(jr->object);
+        rc = r->json == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    d->has_filter = d->is_purge = d->takes_time_series = true;
+    if (rc == DR_OK) {
+        rc = read_age(jr, r, err);
+    }
+    if (rc == DR_OK) {
+        rc = read_tenant(jr, r, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (!has(r, "older_than") && !has(r, "tenant_field") && !has(r, "filter")) {
+        return dr_fail(err, DR_INPUT,
+                       "%s: say what to erase with \"older_than\", \"tenant_field\" or \"filter\"",
+                       jr->path);
+    }
+    if (json_equal(json_object_get(r->json, "field"), json_object_get(r->json, "tenant_field"))) {
+        return dr_fail(err, DR_INPUT, "%s: \"field\" and \"tenant_field\" must differ", jr->path);
+    }
+    return r->collections.count > 0 || has(r, "tenant_field")
+               ? DR_OK
+               : dr_fail(err, DR_INPUT, "%s: \"older_than\" needs \"collections\"", jr->path);
+}
+
+enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *err)
+{
+    /* Each of these would be taken for text, match nothing, and look like success. */
+    static const char *const wrappers[] = {"\"",    "'",           "{",         "ObjectId(",
+                                           "UUID(", "NumberLong(", "NumberInt("};
+    const char *tenant = json_string_value(json_object_get(r->json, "tenant"));
+    for (size_t i = 0; tenant != NULL && i < sizeof wrappers / sizeof wrappers[0]; i++) {
+        if (strncmp(tenant, wrappers[i], strlen(wrappers[i])) == 0) {
+            return dr_fail(err, DR_INPUT,
+                           "write the tenant's value without %s: it matches the string, number, "
+                           "ObjectId or UUID that is written this way",
+                           wrappers[i]);
+        }
+    }
+    return has(r, "filter") ? dr_mongodb_drop_guard(r, err) : DR_OK;
+}
+
+/* The surveyed collections become the named ones, so that protected names are checked. */
+enum dr_code dr_mongodb_purge_resolve(struct dr_request *r, const struct dr_survey *s,
+                                      struct dr_err *err)
+{
+    const char **names = dr_arena_alloc(r->arena, (s->collection_count + 1) * sizeof *names);
+    json_t *all = json_object();
+    if (json_object_set_new(r->json, "selections", all) != 0 || names == NULL) {
+        return dr_fail_nomem(err);
+    }
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < s->collection_count; i++) {
+        const struct dr_collection *c = &s->collection[i];
+        json_t *query = NULL;
+        names[i] = dr_arena_strdup(r->arena, c->name + strlen(r->database) + 1);
+        if (names[i] == NULL) {
+            return dr_fail_nomem(err);
+        }
+        if (c->filter_text == NULL) { /* the plan refuses it, and says why */
+            continue;
+        }
+        bytes += strlen(c->filter_text);
+        if (bytes > (size_t)DR_JSON_BYTES_MAX / 4 * 3) {
+            return dr_fail(err, DR_REFUSED, "%s: the selection exceeds 3 MiB; select fewer files",
+                           c->name);
+        }
+        enum dr_code rc =
+            dr_json_parse("filter", c->filter_text, strlen(c->filter_text), &query, err);
+        if (rc != DR_OK) {
+            return rc;
+        }
+        if (json_object_set_new(all, names[i], query) != 0) {
+            return dr_fail_nomem(err);
+        }
+    }
+    r->collections = (struct dr_names){.count = s->collection_count, .name = names};
+    return DR_OK;
+}

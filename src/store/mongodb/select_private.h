@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a "mongodb.purge" job selects: one query for each collection, settled by the survey. */
+#ifndef DR_STORE_MONGODB_SELECT_PRIVATE_H
+#define DR_STORE_MONGODB_SELECT_PRIVATE_H
+
+#include "store/mongodb/survey_private.h"
+
+/* What a sampled value can mean. Numbers are seconds or milliseconds if they lie in this century.
+ */
+enum mg_shape {
+    MG_IS_DATE,
+    MG_IS_SECONDS,
+    MG_IS_MILLISECONDS,
+    MG_IS_OBJECT_ID,
+    MG_IS_NUMBER,    /* any other positive number */
+    MG_IS_ZERO,      /* or negative */
+    MG_IS_RANDOM_ID, /* an ObjectId whose time is not plausible */
+    MG_IS_TEXT,
+    MG_IS_UUID,
+    MG_IS_ARRAY,
+    MG_IS_OTHER,
+    MG_SHAPES
+};
+
+struct mg_sample {
+    uint32_t count[MG_SHAPES];
+    uint32_t total;  /* values that are not null */
+    bool is_empty;   /* the collection has no documents */
+    bool is_partial; /* no value was found, but not every document was read */
+};
+
+/* The choice for one collection, which is s->coll. */
+struct mg_choice {
+    struct mg_store *s;
+    const json_t *job;
+    int64_t now_s;
+    bool is_named;    /* the job names the collection */
+    json_t *query;    /* grows by each condition */
+    json_t *facts;    /* for the plan: "age", "notes" */
+    bool is_left_out; /* it lacks the tenant's field */
+    bool is_misfit;   /* the tenant's value cannot have the type of its field */
+};
+
+/* ---- select.c ---- */
+/* Gives {"queries": {NAME: query}, "facts": {NAME: {...}}, "cutoff": seconds}. Reads only. */
+DR_MUST enum dr_code mg_select(struct mg_store *s, const json_t *job, struct dr_arena *a,
+                               json_t **out, struct dr_err *err);
+/* Takes s->coll's query from the result of mg_select, in the way of mg_fit_native. */
+DR_MUST enum dr_code mg_selection_use(const struct mg_store *s, const json_t *selection,
+                                      struct dr_arena *a, struct dr_collection *c,
+                                      bson_t **query_out, struct dr_err *err);
+/* Adds "selection" to the survey's `extra`. False when memory is short. */
+bool mg_selection_describe(const json_t *selection, json_t *extra);
+bool mg_is_purge(const json_t *job);
+/* The query that a stored purge has for the collection `ns`. DR_CORRUPT if it has none. */
+DR_MUST enum dr_code mg_selected_query(struct mg_store *s, const json_t *job, const char *ns,
+                                       bson_t **out, struct dr_err *err);
+/* Adds {field: condition}, and excludes arrays along the field's path. Takes `condition`. */
+DR_MUST enum dr_code mg_choice_compare(struct mg_choice *c, const char *field, json_t *condition,
+                                       struct dr_err *err);
+/* Adds a query that must hold too. Takes `query`. */
+DR_MUST enum dr_code mg_choice_require(struct mg_choice *c, json_t *query, struct dr_err *err);
+/* Adds a sentence for the last lines of the run. Takes `text`. */
+DR_MUST enum dr_code mg_choice_note(struct mg_choice *c, json_t *text, struct dr_err *err);
+
+/* ---- select_sample.c ---- */
+DR_MUST enum dr_code mg_sample_field(struct mg_store *s, const char *field, int64_t now_s,
+                                     struct mg_sample *out, struct dr_err *err);
+/* "900 dates, 3 strings" */
+void mg_sample_print(const struct mg_sample *sample, char *to, size_t to_bytes);
+
+/* ---- select_age.c, select_tenant.c ---- */
+DR_MUST enum dr_code mg_choose_age(struct mg_choice *c, int64_t cutoff_s, struct dr_err *err);
+DR_MUST enum dr_code mg_choose_tenant(struct mg_choice *c, struct dr_err *err);
+
+/* ---- gridfs.c ---- */
+/* If `name` ends with `suffix`, writes it with `other` in that place. */
+bool mg_gridfs_sibling(const char *name, const char *suffix, const char *other,
+                       char to[MG_NS_BYTES]);
+/* Restricts the choice to the files that match now, and gives the query for their chunks, or NULL
+ * if there are no such files. */
+DR_MUST enum dr_code mg_gridfs_choose(struct mg_choice *c, json_t **chunks_out, struct dr_err *err);
+/* Narrows the query for chunks to those whose file is gone from `files_ns`. */
+DR_MUST enum dr_code mg_gridfs_spare(struct mg_store *s, const char *files_ns, bson_t *query,
+                                     struct dr_err *err);
+
+#endif

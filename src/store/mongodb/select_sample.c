@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds out from a sample what a field holds. Reads only, on the handle's thread. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "store/mongodb/select_private.h"
+
+enum {
+    SAMPLE_DOCUMENTS = 1000,
+    SEARCH_DOCUMENTS = 20000, /* read to find a field that neither the sample nor an index has */
+    CLOCK_SLACK_S = 366 * 86400,
+};
+static const double year_2000_s = 946684800.0, year_2100_s = 4102444800.0;
+
+static enum mg_shape shape_of_number(double n)
+{
+    if (n >= year_2000_s && n < year_2100_s) {
+        return MG_IS_SECONDS;
+    }
+    if (n >= year_2000_s * 1000 && n < year_2100_s * 1000) {
+        return MG_IS_MILLISECONDS;
+    }
+    return n > 0 ? MG_IS_NUMBER : MG_IS_ZERO;
+}
+
+static enum mg_shape shape_of(const bson_iter_t *v, int64_t now_s)
+{
+    bson_decimal128_t decimal;
+    char text[BSON_DECIMAL128_STRING];
+    if (BSON_ITER_HOLDS_NUMBER(v)) {
+        return shape_of_number(bson_iter_as_double(v));
+    }
+    if (BSON_ITER_HOLDS_DECIMAL128(v) && bson_iter_decimal128(v, &decimal)) {
+        bson_decimal128_to_string(&decimal, text);
+        return shape_of_number(strtod(text, NULL));
+    }
+    if (BSON_ITER_HOLDS_OID(v)) {
+        int64_t made_s = (int64_t)bson_oid_get_time_t(bson_iter_oid(v));
+        return (double)made_s >= year_2000_s && made_s <= now_s + CLOCK_SLACK_S ? MG_IS_OBJECT_ID
+                                                                                : MG_IS_RANDOM_ID;
+    }
+    if (BSON_ITER_HOLDS_BINARY(v)) {
+        bson_iter_t copy = *v;
+        bool is_uuid = bson_iter_value(&copy)->value.v_binary.subtype == BSON_SUBTYPE_UUID;
+        return is_uuid ? MG_IS_UUID : MG_IS_OTHER;
+    }
+    return BSON_ITER_HOLDS_DATE_TIME(v) ? MG_IS_DATE
+           : BSON_ITER_HOLDS_UTF8(v)    ? MG_IS_TEXT
+           : BSON_ITER_HOLDS_ARRAY(v)   ? MG_IS_ARRAY
+                                        : MG_IS_OTHER;
+}
+
+/* Counts the field's values in the documents that the stage `first` gives, which it takes. Long
+ * values stay on the server. */
+static enum dr_code count_values(struct mg_store *s, bson_t *first, const char *field,
+                                 int64_t now_s, struct mg_sample *out, struct dr_err *err)
+{
+    char path[MG_NS_BYTES];
+    bson_t reply, doc;
+    bson_iter_t it, v;
+    (void)snprintf(path, sizeof path, "$%s", field);
+    bson_t *value = BCON_NEW(
+        "$switch", "{", "branches", "[", "{", "case", "{", "$isArray", BCON_UTF8(path), "}", "then",
+        "[", "]", "}", "{", "case", "{", "$eq", "[", "{", "$type", BCON_UTF8(path), "}", "string",
+        "]", "}", "then", "", "}", "{", "case", "{", "$eq", "[", "{", "$type", BCON_UTF8(path), "}",
+        "object", "]", "}", "then", BCON_BOOL(true), "}", "]", "default", BCON_UTF8(path), "}");
+    bson_t *command =
+        BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", BCON_DOCUMENT(first), "{",
+                 "$match", "{", field, "{", "$ne", BCON_NULL, "}", "}", "}", "{", "$limit",
+                 BCON_INT32(SAMPLE_DOCUMENTS), "}", "{", "$project", "{", "_id", BCON_INT32(0), "v",
+                 BCON_DOCUMENT(value), "}", "}", "]", "allowDiskUse", BCON_BOOL(true), "cursor",
+                 "{", "batchSize", BCON_INT32(SAMPLE_DOCUMENTS + 1), "}");
+    enum dr_code rc =
+        mg_run(s, s->coll.database, command, false, false, &reply, "sample a field", err);
+    bool has_list = rc == DR_OK && mg_list(&reply, "cursor.firstBatch", &it);
+    while (has_list && mg_next_document(&it, &doc)) {
+        if (bson_iter_init_find(&v, &doc, "v")) {
+            out->count[shape_of(&v, now_s)]++;
+            out->total++;
+        }
+    }
+    bson_destroy(&reply);
+    bson_destroy(command);
+    bson_destroy(value);
+    bson_destroy(first);
+    return rc;
+}
+
+static enum dr_code has_more_than(struct mg_store *s, int32_t count, bool *has_out,
+                                  struct dr_err *err)
+{
+    bson_t all = BSON_INITIALIZER;
+    bson_t *found = NULL;
+    bson_t *opts =
+        BCON_NEW("skip", BCON_INT64(count), "projection", "{", "_id", BCON_INT32(1), "}");
+    enum dr_code rc = mg_find_one(s, s->coll.database, s->coll.name, &all, opts, &found, err);
+    *has_out = found != NULL;
+    bson_destroy(found);
+    bson_destroy(opts);
+    return rc;
+}
+
+static enum dr_code is_indexed(struct mg_store *s, const char *field, bool *is_out,
+                               struct dr_err *err)
+{
+    bson_t indexes = BSON_INITIALIZER, index;
+    bson_iter_t it, key;
+    enum dr_code rc = mg_read_indexes(s, &indexes, err);
+    *is_out = false;
+    (void)bson_iter_init(&it, &indexes);
+    while (rc == DR_OK && !*is_out && mg_next_document(&it, &index)) {
+        *is_out = mg_list(&index, "key", &key) && bson_iter_next(&key) &&
+                  strcmp(bson_iter_key(&key), field) == 0;
+    }
+    bson_destroy(&indexes);
+    return rc;
+}
+
+enum dr_code mg_sample_field(struct mg_store *s, const char *field, int64_t now_s,
+                             struct mg_sample *out, struct dr_err *err)
+{
+    bool has_index = false;
+    *out = (struct mg_sample){0};
+    enum dr_code rc =
+        count_values(s, BCON_NEW("$sample", "{", "size", BCON_INT32(SAMPLE_DOCUMENTS), "}"), field,
+                     now_s, out, err);
+    if (rc != DR_OK || out->total > 0) {
+        return rc;
+    }
+    rc = mg_is_empty(s, &out->is_empty, err);
+    if (rc != DR_OK || out->is_empty) {
+        return rc;
+    }
+    rc = is_indexed(s, field, &has_index, err);
+    if (rc == DR_OK) {
+        rc = count_values(s,
+                          has_index ? BCON_NEW("$match", "{", "}")
+                                    : BCON_NEW("$limit", BCON_INT32(SEARCH_DOCUMENTS)),
+                          field, now_s, out, err);
+    }
+    return rc == DR_OK && out->total == 0 && !has_index
+               ? has_more_than(s, SEARCH_DOCUMENTS, &out->is_partial, err)
+               : rc;
+}
+
+void mg_sample_print(const struct mg_sample *sample, char *to, size_t to_bytes)
+{
+    static const char *const names[MG_SHAPES] = {
+        [MG_IS_DATE] = "dates",
+        [MG_IS_SECONDS] = "numbers like epoch seconds",
+        [MG_IS_MILLISECONDS] = "numbers like epoch milliseconds",
+        [MG_IS_OBJECT_ID] = "ObjectIds",
+        [MG_IS_NUMBER] = "plain numbers",
+        [MG_IS_ZERO] = "numbers up to 0",
+        [MG_IS_RANDOM_ID] = "ObjectIds without a plausible time",
+        [MG_IS_TEXT] = "strings",
+        [MG_IS_UUID] = "UUIDs",
+        [MG_IS_ARRAY] = "arrays",
+        [MG_IS_OTHER] = "other types",
+    };
+    to[0] = '\0';
+    for (size_t i = 0; i < MG_SHAPES; i++) {
+        size_t used = strlen(to);
+        if (sample->count[i] > 0) {
+            (void)snprintf(to + used, to_bytes - used, "%s%s: %u", used > 0 ? ", " : "", names[i],
+                           sample->count[i]);
+        }
+    }
+}

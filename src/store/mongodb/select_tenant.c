@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns "tenant_field" and "tenant" into a query. A command line has only text, and collections may
+ * disagree about the type, so the query lists every value that is written as this text. Reads only,
+ * on the handle's thread. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_build.h"
+#include "store/mongodb/select_private.h"
+
+/* "042" and "+42" are only text. */
+static bool read_integer(const char *text, json_int_t *out)
+{
+    char again[32];
+    *out = strtoll(text, NULL, 10);
+    (void)snprintf(again, sizeof again, "%" JSON_INTEGER_FORMAT, *out);
+    return strcmp(again, text) == 0;
+}
+
+static bool is_hex(const char *text, const char *pattern)
+{
+    bool is_ok = strlen(text) == strlen(pattern);
+    for (size_t i = 0; is_ok && pattern[i] != '\0'; i++) {
+        is_ok =
+            pattern[i] == '-' ? text[i] == '-' : strchr("0123456789abcdefABCDEF", text[i]) != NULL;
+    }
+    return is_ok;
+}
+
+/* Also counts the sampled values that have the type of one in the list. */
+static json_t *list_values(const char *text, const struct mg_sample *sample, uint32_t *fitting_out)
+{
+    const uint32_t *n = sample->count;
+    json_int_t number = 0;
+    json_t *list = json_pack("[s]", text);
+    *fitting_out = n[MG_IS_TEXT];
+    if (read_integer(text, &number)) {
+        dr_json_push(&list, json_integer(number));
+        *fitting_out += n[MG_IS_NUMBER] + n[MG_IS_ZERO] + n[MG_IS_SECONDS] + n[MG_IS_MILLISECONDS];
+    } else if (is_hex(text, "xxxxxxxxxxxxxxxxxxxxxxxx")) {
+        dr_json_push(&list, json_pack("{s:s}", "$oid", text));
+        *fitting_out += n[MG_IS_OBJECT_ID] + n[MG_IS_RANDOM_ID];
+    } else if (is_hex(text, "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx")) {
+        dr_json_push(&list, json_pack("{s:s}", "$uuid", text));
+        *fitting_out += n[MG_IS_UUID];
+    }
+    return list;
+}
+
+static enum dr_code leave_out(struct mg_choice *c, const char *field,
+                              const struct mg_sample *sample, struct dr_err *err)
+{
+    c->is_left_out = true;
+    return !sample->is_partial
+               ? DR_OK
+               : mg_choice_note(c,
+                                json_sprintf("left out, because no sampled document has %s; name "
+                                             "the collection to search all of it",
+                                             field),
+                                err);
+}
+
+enum dr_code mg_choose_tenant(struct mg_choice *c, struct dr_err *err)
+{
+    char seen[256];
+    struct mg_sample sample;
+    uint32_t fitting = 0;
+    const char *field = json_string_value(json_object_get(c->job, "tenant_field"));
+    const char *text = json_string_value(json_object_get(c->job, "tenant"));
+    enum dr_code rc = mg_sample_field(c->s, field, c->now_s, &sample, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (sample.total == 0 && !c->is_named) {
+        return leave_out(c, field, &sample, err);
+    }
+    if (sample.total == 0 && !sample.is_empty && !sample.is_partial) {
+        return dr_fail(err, DR_REFUSED, "%s: no document has a value in %s; check the name",
+                       c->s->coll.ns, field);
+    }
+    rc = mg_choice_compare(c, field,
+                           json_pack("{s:o}", "$in", list_values(text, &sample, &fitting)), err);
+    c->is_misfit = sample.total > 0 && fitting == 0;
+    mg_sample_print(&sample, seen, sizeof seen);
+    return rc != DR_OK || fitting == sample.total
+               ? rc
+               : mg_choice_note(
+                     c,
+                     json_sprintf("documents stay if %s has a type that cannot be %s (in "
+                                  "a sample, %s)",
+                                  field, text, seen),
+                     err);
+}

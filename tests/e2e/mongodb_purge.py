@@ -1,0 +1,285 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`drover mongodb purge` on a replica set: of one member, or with --long of three."""
+import json
+import os
+import random
+import re
+import signal
+import struct
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import uuid
+from pathlib import Path
+
+from mongodb_cases import WAIT_S, Drover, passes, same, wait_for
+
+from mongo_bson import Bin, Date, Long, Oid, ejson
+from mongo_set import ReplicaSet, find_mongod
+
+USAGE, REFUSED, INPUT, KILLED = 2, 3, 4, -signal.SIGKILL
+DB, DAY_S, NOW_S = "app", 86400, int(time.time())
+IS_LONG = "--long" in sys.argv
+MAJORITY = {"w": "majority"}
+FAULT = "erase.after@2=kill"
+
+
+def seconds(days):
+    return NOW_S - int(days * DAY_S)
+
+
+def date(days):
+    return Date(seconds(days) * 1000)
+
+
+def object_id(days):
+    return Oid(struct.pack(">I", seconds(days)) + random.randbytes(8))
+
+
+def by_age(collection, field="at", age="30d"):
+    return "--collection", collection, "--older-than", age, "--field", field
+
+
+class Site:
+    """An empty database, and drover with an empty data folder."""
+
+    def __init__(self, servers, drover):
+        self.servers, self.drover, self.client = servers, drover, servers.primary()
+        self.answer = None
+        self.run(dropDatabase=1)
+
+    def run(self, **command):
+        return self.client.run(DB, command)
+
+    def fill(self, collection, documents, *indexed):
+        self.client.insert(DB, collection, list(documents))
+        for field in indexed:
+            self.run(createIndexes=collection, indexes=[{"key": {field: 1}, "name": field}])
+
+    def values(self, collection, field="_id"):
+        return sorted(document[field] for document in self.client.find(DB, collection))
+
+    def contents(self, *collections):
+        """Without the order of fields, which a time series does not keep."""
+        return [sorted(json.dumps(ejson(document), sort_keys=True) for document in self.client.find(DB, name))
+                for name in collections]
+
+    def words(self, *words, command="purge"):
+        return "mongodb", command, "--url", self.servers.url, "--database", DB, "--yes", *words
+
+    def purge(self, *words, command="purge"):
+        self.answer = self.drover.json(*self.words(*words, command=command))
+        return self.answer["items"]["done"]
+
+    def refusal(self, code, *words, command="purge"):
+        return self.drover.run(*self.words(*words, command=command), exit_code=code).stderr
+
+    def roll_back(self, operation=None):
+        return self.drover.json("rollback", str(operation or self.answer["id"]), "--yes")
+
+    def killed(self, point, *words):
+        done = subprocess.run(self.drover.command(*self.words(*words)), env={**os.environ, "DROVER_FAULT": point},
+                              capture_output=True, timeout=WAIT_S, check=False)
+        same(done.returncode, KILLED)
+
+
+def every_kind_of_time_is_read_and_the_rest_stays(site):
+    for name, make in (("dates", date), ("seconds", seconds), ("halves", lambda days: seconds(days) + 0.5),
+                       ("milliseconds", lambda days: Long(seconds(days) * 1000)), ("ids", object_id)):
+        odd = [None, 0, -1, 7, Date(0), Date(-62135596800000), "2001-01-01", True, [make(99)], [make(99), make(1)], {}]
+        site.fill(name, [{"_id": i, "m": {"at": make(i + 0.5)}} for i in range(60)], "m.at")
+        site.fill(name, [{"_id": -1 - i, "m": {"at": value}} for i, value in enumerate(odd) if type(value) is not list])
+        site.fill(name, [{"_id": -20}, {"_id": -21, "m": {"at": odd[8]}}, {"_id": -22, "m": {"at": odd[9]}},
+                         {"_id": -23, "m": [{"at": make(99)}]}])
+        before, ids = site.contents(name), site.values(name)
+        same((name, site.purge(*by_age(name, "m.at"), "--allow-scan")), (name, 30))
+        same(site.values(name), [i for i in ids if i < 30])
+        site.roll_back()
+        same(site.contents(name), before)
+    site.fill("plain", [{"_id": object_id(i + 0.5), "n": i} for i in range(60)])
+    same(site.purge(*by_age("plain", "_id"), "--filter", '{"n": {"$ne": 40}}'), 29)
+    same(site.values("plain", "n"), [*range(30), 40])
+
+
+def an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing(site):
+    site.fill("mixed", [{"_id": i, "at": seconds(i + 0.5) * (1000 if i % 2 else 1)} for i in range(60)], "at")
+    for name, values in (("micro", [seconds(i) * 10**6 for i in range(60)]), ("days", range(20240101, 20240130)),
+                         ("minutes", range(202401010000, 202401010059)), ("text", ["2001-01-01"])):
+        site.fill(name, [{"at": value} for value in values], "at")
+        assert "--field-type" in site.refusal(REFUSED, *by_age(name))
+    site.fill("counted", [{"_id": seconds(i), "at": seconds(i)} for i in range(60)], "at")
+    for words in (by_age("mixed"), by_age("mixed", "typo"), by_age("counted", "_id"),
+                  (*by_age("counted"), "--field-type", "milliseconds"), (*by_age("counted"), "--field-type", "date"),
+                  by_age("counted", age="1s") + ("--filter", "{}")):
+        site.refusal(REFUSED, *words)
+    for words in ((), by_age("mixed", age="30"), by_age("mixed", age="0d"), by_age("mixed", "$at"),
+                  by_age("mixed")[:4], by_age("mixed")[2:], (*by_age("mixed"), "--field-type", "years")):
+        site.refusal(INPUT, *words)
+    same(site.purge(*by_age("mixed"), "--field-type", "milliseconds"), 15)
+    same(site.values("mixed"), [i for i in range(60) if i < 30 or i % 2 == 0])
+    same(site.purge(*by_age("mixed"), "--field-type", "seconds"), 15)
+    same(site.values("mixed"), list(range(30)))
+
+
+def a_resumed_purge_keeps_its_cutoff(site):
+    site.fill("log", [{"_id": i, "at": date(50 if i else -1)} for i in range(40)], "at")
+    site.killed(FAULT, *by_age("log", age="1s"), "--batch-min", "10", "--batch-max", "10")
+    written = time.time()
+    site.fill("log", [{"_id": 99, "at": Date(int(written * 1000))}])
+    wait_for("the new document to be old", lambda: time.time() > written + 2)
+    site.drover.run("run", "1", "--yes")
+    same(site.values("log"), [0, 99])
+
+
+def one_tenant_goes_from_every_collection(site):
+    oid, key = object_id(5), uuid.UUID(int=random.getrandbits(128))
+    site.fill("numbers", [{"_id": i, "account": v} for i, v in enumerate([42, Long(42), 42.0, 43, None, [42, 43]])])
+    site.fill("texts", [{"_id": i, "account": v} for i, v in enumerate(["42", "042", "420", str(key)])], "account")
+    site.fill("only", [{"_id": 0, "account": 42}], "account")
+    site.fill("rare", [{"_id": i, **({"account": 42} if i == 4000 else {})} for i in range(5000)])
+    site.fill("ids", [{"_id": i, "account": v} for i, v in enumerate([oid, object_id(5), Bin(4, key.bytes)])])
+    site.fill("shared", [{"_id": 42}])
+    site.run(create="view", viewOn="numbers", pipeline=[])
+    names = "numbers", "texts", "only", "rare", "ids", "shared"
+    before = site.contents(*names)
+    site.refusal(REFUSED, "--tenant-field", "acount=42", "--allow-scan")
+    site.refusal(REFUSED, "--tenant-field", "account=42", "--allow-scan", "--collection", "ids")
+    site.refusal(INPUT, "--tenant-field", 'account="42"', "--allow-scan")
+    site.refusal(USAGE, "--tenant-field", "account=")
+    same(site.purge("--tenant-field", "account=42", "--temp-index"), 6)
+    same([site.values(name) for name in ("numbers", "texts", "only", "shared")], [[3, 4, 5], [1, 2, 3], [], [42]])
+    assert "app.ids" in site.drover.run("report", "1").stdout
+    same(site.purge("--tenant-field", f"account={oid.parts[0].hex()}", "--allow-scan"), 1)
+    same(site.purge("--tenant-field", f"account={key}", "--allow-scan"), 2)
+    for operation in 3, 2, 1:
+        site.roll_back(operation)
+    same(site.contents(*names), before)
+
+
+def fill_files(site):
+    site.fill("fs.files", [{"_id": i, "uploadDate": date(i * 4 + 1), "length": 3} for i in range(20)], "uploadDate")
+    site.fill("fs.chunks", [{"files_id": i, "n": n, "data": Bin(0, b"x")} for i in range(20) for n in range(3)])
+    site.run(createIndexes="fs.chunks", indexes=[{"key": {"files_id": 1, "n": 1}, "name": "own", "unique": True}])
+
+
+def files_go_and_come_back_with_their_chunks(site):
+    fill_files(site)
+    before = site.contents("fs.files", "fs.chunks")
+    site.refusal(REFUSED, *by_age("fs.chunks", "_id"))
+    same(site.purge(*by_age("fs.files", "uploadDate", "300d")), 0)
+    same(site.purge(*by_age("fs.files", "uploadDate")), 12 * 4)
+    same((site.values("fs.files"), site.values("fs.chunks", "files_id")), ([*range(8)], sorted([*range(8)] * 3)))
+    site.roll_back()
+    same(site.contents("fs.files", "fs.chunks"), before)
+
+
+def a_file_that_changes_after_the_plan_keeps_its_chunks(site):
+    fill_files(site)
+    site.killed(FAULT, *by_age("fs.files", "uploadDate"), "--batch-min", "2", "--batch-max", "2")
+    renewed = site.values("fs.files")[10]
+    site.run(update="fs.files", updates=[{"q": {"_id": renewed}, "u": {"$set": {"uploadDate": date(0)}}},
+                                         {"q": {"_id": 0}, "u": {"$set": {"uploadDate": date(99)}}}])
+    site.drover.run("run", "1", "--yes")
+    left = [*range(8), renewed]
+    same((site.values("fs.files"), site.values("fs.chunks", "files_id")), (left, sorted(left * 3)))
+
+
+class Application(threading.Thread):
+    """Writes new events and renews old ones, to `events` and its twin alike. Every write is safe to repeat."""
+
+    def __init__(self, servers, night):
+        super().__init__(daemon=True)
+        self.servers, self.night, self.stop, self.writes = servers, night, threading.Event(), 0
+
+    def run(self):
+        client = self.servers.primary()
+        while not self.stop.wait(0.01):
+            change = {"q": {"_id": f"{self.night} {self.writes % 50}"}, "upsert": True,
+                      "u": {"$set": {"at": date(0), "n": self.writes}}}
+            for name in "events", "twin":
+                client = self.write(client, {"update": name, "updates": [change], "writeConcern": MAJORITY})
+            self.writes += 1
+
+    def write(self, client, command):
+        while True:
+            try:
+                if "writeConcernError" not in client.run(DB, command):
+                    return client
+            except (OSError, EOFError, RuntimeError):
+                pass
+            client = self.servers.primary()
+
+
+def purge_through_failover(site, words, count):
+    """With three members the primary is killed; a single one is restarted."""
+    before = site.run(count="events")["n"]
+    site.drover.start(*site.words(*words, "--rate", str(count // 3)))
+    wait_for("the first batch", lambda: site.run(count="events")["n"] < before - count // 10)
+    assert site.drover.background.poll() is None, site.drover.ending()
+    site.servers.kill(site.client.port)
+    if IS_LONG:
+        site.servers.primary()
+    site.servers.start(site.client.port)
+    site.drover.finish()
+    site.servers.wait_for_all()
+    site.client = site.servers.primary()
+
+
+def seven_nights_equal_delete_many(site):
+    """The clock cannot be moved, so the age shrinks by a day each night."""
+    count = 20000 if IS_LONG else 600
+    documents = [{"_id": i, "at": date(28.1 + i % 10 + random.random() * 0.8), "text": "x" * random.randrange(200)}
+                 for i in range(count * 10)]
+    documents += [{"_id": "none"}, {"_id": "null", "at": None}, {"_id": "text", "at": "2001-01-01"}]
+    for name in "events", "twin":
+        site.fill(name, documents, "at")
+    before = site.contents("events")[0]
+    for night in range(1, 8):
+        application = Application(site.servers, night)
+        application.start()
+        words = *by_age("events", age=f"{38 - night}d"), "--batch-min", "10", "--batch-max", str(count // 10)
+        try:
+            wait_for("the application", lambda: application.writes > 0)
+            if night == 3:
+                site.killed(FAULT, *words)
+                site.drover.run("run", "3", "--yes")
+            elif night == 5:
+                purge_through_failover(site, words, count)
+            else:
+                same(site.purge(*words), count)
+        finally:
+            application.stop.set()
+            application.join()
+        deleted = site.run(delete="twin", deletes=[{"q": {"at": {"$lt": date(38 - night)}}, "limit": 0}])["n"]
+        same((night, deleted), (night, count))
+        events, twin = site.contents("events", "twin")
+        same((night, set(events) ^ set(twin)), (night, set()))
+    for night in range(7, 0, -1):
+        site.roll_back(night)
+    same(set(site.contents("events")[0]) ^ {*before, *events}, set())
+
+
+CASES = [every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
+         a_resumed_purge_keeps_its_cutoff, one_tenant_goes_from_every_collection,
+         files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
+         seven_nights_equal_delete_many]
+
+
+def main():
+    build, *pattern = [word for word in sys.argv[1:] if word != "--long"]
+    chosen = [case for case in CASES if re.search("".join(pattern), case.__name__)]
+    if not find_mongod():
+        print(f"SKIP mongodb_purge: MongoDB is not installed\n0 passed, 0 failed, {len(chosen)} skipped")
+        return 0
+    random.seed(1)
+    with tempfile.TemporaryDirectory(prefix="drover-mongodb.") as top, ReplicaSet(top, 3 if IS_LONG else 1) as servers:
+        results = [passes(case.__name__, lambda _, drover, case=case: case(Site(servers, drover)), None,
+                          Drover(Path(build, "drover").resolve(), Path(top, case.__name__))) for case in chosen]
+    print(f"{sum(results)} passed, {results.count(False)} failed, 0 skipped")
+    return int(not results or not all(results))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
