@@ -61,7 +61,7 @@ static json_t *ids_to_json(const bson_t *ids)
     return in;
 }
 
-enum dr_code mg_gridfs_choose(struct mg_choice *c, json_t **chunks_out, struct dr_err *err)
+enum dr_code mg_gridfs_choose(struct mg_scope *c, json_t **chunks_out, struct dr_err *err)
 {
     bson_t *query = NULL;
     bson_t ids = BSON_INITIALIZER;
@@ -80,12 +80,12 @@ enum dr_code mg_gridfs_choose(struct mg_choice *c, json_t **chunks_out, struct d
     }
     if (rc == DR_OK && bson_empty(&ids)) {
         /* Matches nothing, and unlike an empty list the server answers it with an index. */
-        rc = mg_choice_require(c, json_pack("{s:{s:i}}", "_id", "$minKey", 1), err);
+        rc = mg_scope_require(c, json_pack("{s:{s:i}}", "_id", "$minKey", 1), err);
     } else if (rc == DR_OK) {
         in = ids_to_json(&ids);
         *chunks_out = json_pack("{s:O}", "files_id", in);
         rc = *chunks_out == NULL ? dr_fail_nomem(err)
-                                 : mg_choice_require(c, json_pack("{s:O}", "_id", in), err);
+                                 : mg_scope_require(c, json_pack("{s:O}", "_id", in), err);
     }
     json_decref(in);
     bson_destroy(&ids);

@@ -36,19 +36,19 @@ static enum dr_code append_to(json_t *object, const char *key, json_t *value, st
                                                                            : dr_fail_nomem(err);
 }
 
-enum dr_code mg_choice_require(struct mg_choice *c, json_t *query, struct dr_err *err)
+enum dr_code mg_scope_require(struct mg_scope *c, json_t *query, struct dr_err *err)
 {
     return append_to(c->query, "$and", query, err);
 }
 
-enum dr_code mg_choice_note(struct mg_choice *c, json_t *text, struct dr_err *err)
+enum dr_code mg_scope_note(struct mg_scope *c, json_t *text, struct dr_err *err)
 {
     return append_to(c->facts, "notes", text, err);
 }
 
 /* An array matches if one element does, which says nothing about the document as a whole. */
-enum dr_code mg_choice_compare(struct mg_choice *c, const char *field, json_t *condition,
-                               struct dr_err *err)
+enum dr_code mg_scope_compare(struct mg_scope *c, const char *field, json_t *condition,
+                              struct dr_err *err)
 {
     json_t *no_array = json_pack("{s:{s:s}}", "$not", "$type", "array");
     bool is_ok = no_array != NULL && condition != NULL &&
@@ -57,14 +57,14 @@ enum dr_code mg_choice_compare(struct mg_choice *c, const char *field, json_t *c
     enum dr_code rc = is_ok ? DR_OK : dr_fail_nomem(err);
     for (const char *dot = strchr(field, '.'); rc == DR_OK && dot != NULL;
          dot = strchr(dot + 1, '.')) {
-        rc = mg_choice_require(c, json_pack("{s%:O}", field, (size_t)(dot - field), no_array), err);
+        rc = mg_scope_require(c, json_pack("{s%:O}", field, (size_t)(dot - field), no_array), err);
     }
     json_decref(condition);
     json_decref(no_array);
     return rc;
 }
 
-static enum dr_code add_filter(struct selector *w, struct mg_choice *c, const json_t *filter,
+static enum dr_code add_filter(struct selector *w, struct mg_scope *c, const json_t *filter,
                                struct dr_err *err)
 {
     struct dr_collection fitted = {.name = w->s->coll.ns};
@@ -78,7 +78,7 @@ static enum dr_code add_filter(struct selector *w, struct mg_choice *c, const js
     if (rc == DR_OK) {
         rc = dr_json_parse("filter", fitted.filter_text, strlen(fitted.filter_text), &query, err);
     }
-    return rc == DR_OK ? mg_choice_require(c, query, err) : rc;
+    return rc == DR_OK ? mg_scope_require(c, query, err) : rc;
 }
 
 /* ---- the collections ---- */
@@ -92,12 +92,12 @@ static bool is_there(const struct selector *w, const char *name)
     return *one != NULL;
 }
 
-static enum dr_code add_conditions(struct selector *w, struct mg_choice *c, struct dr_err *err)
+static enum dr_code add_conditions(struct selector *w, struct mg_scope *c, struct dr_err *err)
 {
     const json_t *filter = json_object_get(w->job, "filter");
     enum dr_code rc = DR_OK;
     if (json_object_get(w->job, "tenant_field") != NULL) {
-        rc = mg_choose_tenant(c, err);
+        rc = mg_scope_tenant(c, err);
     }
     if (rc != DR_OK || c->is_left_out) {
         return rc;
@@ -108,7 +108,7 @@ static enum dr_code add_conditions(struct selector *w, struct mg_choice *c, stru
         w->fitting++;
     }
     if (json_object_get(w->job, "older_than") != NULL) {
-        rc = mg_choose_age(c, w->cutoff_s, err);
+        rc = mg_scope_age(c, w->cutoff_s, err);
     }
     return rc == DR_OK && filter != NULL ? add_filter(w, c, filter, err) : rc;
 }
@@ -116,12 +116,12 @@ static enum dr_code add_conditions(struct selector *w, struct mg_choice *c, stru
 static enum dr_code choose(struct selector *w, const char *name, bool is_named, struct dr_err *err)
 {
     char chunks[MG_NS_BYTES];
-    struct mg_choice c = {.s = w->s,
-                          .job = w->job,
-                          .now_s = w->now_s,
-                          .is_named = is_named,
-                          .query = json_object(),
-                          .facts = json_object()};
+    struct mg_scope c = {.s = w->s,
+                         .job = w->job,
+                         .now_s = w->now_s,
+                         .is_named = is_named,
+                         .query = json_object(),
+                         .facts = json_object()};
     enum dr_code rc = c.query == NULL || json_object_set(w->facts, name, c.facts) != 0
                           ? dr_fail_nomem(err)
                           : add_conditions(w, &c, err);

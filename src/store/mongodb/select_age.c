@@ -82,7 +82,7 @@ static json_t *time_json(enum mg_shape shape, int64_t seconds)
     return json_pack("{s:s}", "$date", text);
 }
 
-static enum dr_code settle(const struct mg_choice *c, const char *field,
+static enum dr_code settle(const struct mg_scope *c, const char *field,
                            const struct mg_sample *sample, enum mg_shape *out, struct dr_err *err)
 {
     char seen[256];
@@ -115,7 +115,7 @@ static enum dr_code settle(const struct mg_choice *c, const char *field,
                          ns, field, seen);
 }
 
-enum dr_code mg_choose_age(struct mg_choice *c, int64_t cutoff_s, struct dr_err *err)
+enum dr_code mg_scope_age(struct mg_scope *c, int64_t cutoff_s, struct dr_err *err)
 {
     char seen[256];
     struct mg_sample sample;
@@ -131,10 +131,10 @@ enum dr_code mg_choose_age(struct mg_choice *c, int64_t cutoff_s, struct dr_err 
     bool is_given = json_object_get(c->job, "field_type") != NULL;
     int64_t first_s =
         shape == MG_IS_MILLISECONDS || (shape == MG_IS_SECONDS && !is_given) ? YEAR_1973_S : 1;
-    rc = mg_choice_compare(c, field,
-                           json_pack("{s:o, s:o}", "$gte", time_json(shape, first_s), "$lt",
-                                     time_json(shape, cutoff_s)),
-                           err);
+    rc = mg_scope_compare(c, field,
+                          json_pack("{s:o, s:o}", "$gte", time_json(shape, first_s), "$lt",
+                                    time_json(shape, cutoff_s)),
+                          err);
     if (rc == DR_OK &&
         json_object_set_new(c->facts, "age", json_string(readings[shape].words)) != 0) {
         rc = dr_fail_nomem(err);
@@ -148,7 +148,7 @@ enum dr_code mg_choose_age(struct mg_choice *c, int64_t cutoff_s, struct dr_err 
     mg_sample_print(&sample, seen, sizeof seen);
     return rc != DR_OK || seen[0] == '\0'
                ? rc
-               : mg_choice_note(
+               : mg_scope_note(
                      c,
                      json_sprintf("documents stay if %s is not %s (in a sample of %u, %s)", field,
                                   readings[shape].words, sample.total, seen),

@@ -29,8 +29,8 @@ struct mg_sample {
     bool is_partial; /* no value was found, but not every document was read */
 };
 
-/* The choice for one collection, which is s->coll. */
-struct mg_choice {
+/* What is selected in one collection, which is s->coll. */
+struct mg_scope {
     struct mg_store *s;
     const json_t *job;
     int64_t now_s;
@@ -56,12 +56,12 @@ bool mg_is_purge(const json_t *job);
 DR_MUST enum dr_code mg_selected_query(struct mg_store *s, const json_t *job, const char *ns,
                                        bson_t **out, struct dr_err *err);
 /* Adds {field: condition}, and excludes arrays along the field's path. Takes `condition`. */
-DR_MUST enum dr_code mg_choice_compare(struct mg_choice *c, const char *field, json_t *condition,
-                                       struct dr_err *err);
+DR_MUST enum dr_code mg_scope_compare(struct mg_scope *c, const char *field, json_t *condition,
+                                      struct dr_err *err);
 /* Adds a query that must hold too. Takes `query`. */
-DR_MUST enum dr_code mg_choice_require(struct mg_choice *c, json_t *query, struct dr_err *err);
+DR_MUST enum dr_code mg_scope_require(struct mg_scope *c, json_t *query, struct dr_err *err);
 /* Adds a sentence for the last lines of the run. Takes `text`. */
-DR_MUST enum dr_code mg_choice_note(struct mg_choice *c, json_t *text, struct dr_err *err);
+DR_MUST enum dr_code mg_scope_note(struct mg_scope *c, json_t *text, struct dr_err *err);
 
 /* ---- select_sample.c ---- */
 DR_MUST enum dr_code mg_sample_field(struct mg_store *s, const char *field, int64_t now_s,
@@ -70,16 +70,16 @@ DR_MUST enum dr_code mg_sample_field(struct mg_store *s, const char *field, int6
 void mg_sample_print(const struct mg_sample *sample, char *to, size_t to_bytes);
 
 /* ---- select_age.c, select_tenant.c ---- */
-DR_MUST enum dr_code mg_choose_age(struct mg_choice *c, int64_t cutoff_s, struct dr_err *err);
-DR_MUST enum dr_code mg_choose_tenant(struct mg_choice *c, struct dr_err *err);
+DR_MUST enum dr_code mg_scope_age(struct mg_scope *c, int64_t cutoff_s, struct dr_err *err);
+DR_MUST enum dr_code mg_scope_tenant(struct mg_scope *c, struct dr_err *err);
 
 /* ---- gridfs.c ---- */
 /* If `name` ends with `suffix`, writes it with `other` in that place. */
 bool mg_gridfs_sibling(const char *name, const char *suffix, const char *other,
                        char to[MG_NS_BYTES]);
-/* Restricts the choice to the files that match now, and gives the query for their chunks, or NULL
+/* Restricts the scope to the files that match now, and gives the query for their chunks, or NULL
  * if there are no such files. */
-DR_MUST enum dr_code mg_gridfs_choose(struct mg_choice *c, json_t **chunks_out, struct dr_err *err);
+DR_MUST enum dr_code mg_gridfs_choose(struct mg_scope *c, json_t **chunks_out, struct dr_err *err);
 /* Narrows the query for chunks to those whose file is gone from `files_ns`. */
 DR_MUST enum dr_code mg_gridfs_spare(struct mg_store *s, const char *files_ns, bson_t *query,
                                      struct dr_err *err);

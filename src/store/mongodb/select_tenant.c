@@ -49,20 +49,20 @@ static json_t *list_values(const char *text, const struct mg_sample *sample, uin
     return list;
 }
 
-static enum dr_code leave_out(struct mg_choice *c, const char *field,
-                              const struct mg_sample *sample, struct dr_err *err)
+static enum dr_code leave_out(struct mg_scope *c, const char *field, const struct mg_sample *sample,
+                              struct dr_err *err)
 {
     c->is_left_out = true;
     return !sample->is_partial
                ? DR_OK
-               : mg_choice_note(c,
-                                json_sprintf("left out, because no sampled document has %s; name "
-                                             "the collection to search all of it",
-                                             field),
-                                err);
+               : mg_scope_note(c,
+                               json_sprintf("left out, because no sampled document has %s; name "
+                                            "the collection to search all of it",
+                                            field),
+                               err);
 }
 
-enum dr_code mg_choose_tenant(struct mg_choice *c, struct dr_err *err)
+enum dr_code mg_scope_tenant(struct mg_scope *c, struct dr_err *err)
 {
     char seen[256];
     struct mg_sample sample;
@@ -80,16 +80,15 @@ enum dr_code mg_choose_tenant(struct mg_choice *c, struct dr_err *err)
         return dr_fail(err, DR_REFUSED, "%s: no document has a value in %s; check the name",
                        c->s->coll.ns, field);
     }
-    rc = mg_choice_compare(c, field,
-                           json_pack("{s:o}", "$in", list_values(text, &sample, &fitting)), err);
+    rc = mg_scope_compare(c, field, json_pack("{s:o}", "$in", list_values(text, &sample, &fitting)),
+                          err);
     c->is_misfit = sample.total > 0 && fitting == 0;
     mg_sample_print(&sample, seen, sizeof seen);
     return rc != DR_OK || fitting == sample.total
                ? rc
-               : mg_choice_note(
-                     c,
-                     json_sprintf("documents stay if %s has a type that cannot be %s (in "
-                                  "a sample, %s)",
-                                  field, text, seen),
-                     err);
+               : mg_scope_note(c,
+                               json_sprintf("documents stay if %s has a type that cannot be %s (in "
+                                            "a sample, %s)",
+                                            field, text, seen),
+                               err);
 }
