@@ -257,7 +257,7 @@ if(DROVER_FUZZ)
     # The fuzzers need no optional part and none of the upper floors, so those are not compiled.
     set(FUZZED ${DROVER_SOURCES})
     list(FILTER FUZZED EXCLUDE REGEX
-        "^src/(api|cli|care|tokenserver|engine/worker|store/[a-z]+)/")
+        "^src/(api|cli|care|tokenserver|engine/worker|store/(sql|sqlite))/")
     list(FILTER FUZZED EXCLUDE REGEX "^src/(${RAFT_SOURCES})")
     add_library(fuzzed STATIC EXCLUDE_FROM_ALL ${FUZZED} src/raft/transport_hello.c)
     add_dependencies(fuzzed generated_sources)

@@ -21,6 +21,7 @@ struct dr_dest_survey {
     struct dr_dest_table dest;
     bool may_split;
     bool is_missing;     /* out: the table will be created */
+    bool takes_doubles;  /* out: no unique key keeps a row from being written twice */
     const char *warning; /* out: for the plan, or NULL */
 };
 /* DR_REFUSED if the move or its rollback would fail. Only reads. Texts are in the arena. */

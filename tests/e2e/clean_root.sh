@@ -32,7 +32,7 @@ inside() {
 check() { inside "$1" && passed=$((passed + 1)); }
 first_use() { # first_use USER DATA_FOLDER
     check "runuser -u $1 -- sh -c 'cd \$(mktemp -d) && sh -ex /srv/first-use.sh' >/srv/log; cat /srv/log
-        test \"\$(grep -xE '[0-9]+' /srv/log | xargs)\" = '19000 20000'; test -f $2/queue.db"
+        test \"\$(grep -xE '[0-9]+' /srv/log | xargs)\" = '19000 19001 20000'; test -f $2/queue.db"
 }
 
 mount -t tmpfs -o mode=755 tmpfs "$root"

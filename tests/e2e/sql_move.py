@@ -436,5 +436,17 @@ def every_type_moves_to_every_engine(db):
             move_every_type(source, dest)
 
 
+@case("sqlite", long=ALL)
+def the_same_command_after_a_kill_doubles_nothing(db):
+    for layout, code in ("key", 0), ("no_unique", REFUSED), ("twins", REFUSED):
+        move = Move(db, layout)
+        move.run(fault="erase.before@2=kill", code=KILLED)
+        db.drover("sql", "purge", "--url", db.url, "--table", move.table, "--where", "id <= 40", "--allow-scan",
+                  "--allow-no-key", "--dest", db.url, "--dest-table", move.history, "--yes", code=code)
+        assert code != 0 or move.moved() == move.due
+        db.drover("run", "1", "--yes")
+        assert move.moved() == move.due and sorted(move.rows() + move.due) == move.whole
+
+
 if __name__ == "__main__":
     sys.exit(run_cases(open_site))

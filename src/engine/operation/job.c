@@ -12,6 +12,7 @@
 #include "engine/operation/promise.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
+#include "engine/operation/steer.h"
 #include "obs/log.h"
 
 enum { URL_BYTES = 512, HASH_BYTES = 17 };
@@ -324,6 +325,19 @@ enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *aske
     return rc == DR_OK ? check_same(q, *op_id_out, key, hash, err) : rc;
 }
 
+static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    const struct dr_request *r = arg;
+    if (op->ended_at != 0 || op->status == DR_O_PLANNED || strcmp(op->kind, r->kind->name) != 0 ||
+        strcmp(op->target, dr_request_target(r)) != 0 || strcmp(op->store_url, r->store_url) != 0) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "operation %lld on %s has not ended, and %s; finish it with drover run %lld, or "
+                   "roll it back",
+                   (long long)op->id, op->target, r->why_alone, (long long)op->id);
+}
+
 enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                           const struct dr_job_put *put, int64_t *op_id_out, bool *is_repeated_out,
                           enum dr_place *place_out, struct dr_err *err)
@@ -336,6 +350,9 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
     *place_out = DR_AT_NOTHING;
     enum dr_code rc =
         hash_asked(put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err);
+    if (rc == DR_OK && r->why_alone != NULL) {
+        rc = dr_each_op(q, refuse_unfinished, p->request, err);
+    }
     if (rc == DR_OK) {
         rc = make_texts(p, asked, &t, err);
     }

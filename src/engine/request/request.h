@@ -40,6 +40,8 @@ struct dr_request {
     bool has_hold;                  /* what goes out of use is kept for `hold_s`, then dropped */
     uint32_t hold_s;
     int64_t source_op; /* the operation whose archive it restores from; it has no undo itself */
+    /* Set by `resolve`: why an unfinished operation on the same target must end first, or NULL. */
+    const char *why_alone;
 
     bool allow_scan;
     bool irreversible;

@@ -334,6 +334,9 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
 {
     static const char *const taken[] = {"key", "last_key", "moment"};
     json_t *extra = NULL;
+    if (dr_sql_purge_of(r)->move.takes_doubles) {
+        r->why_alone = "without a unique key the history table could get a batch twice";
+    }
     const char *text = s->extra == NULL ? "{}" : s->extra;
     enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
     for (size_t i = 0; rc == DR_OK && i < sizeof taken / sizeof taken[0]; i++) {

@@ -282,8 +282,8 @@ static bool is_moved(const struct survey *x, const struct dr_sql_column *c)
     return false;
 }
 
-/* After a crash, identical rows are told apart only by counting, so all must share one fate. */
-static enum dr_code check_keyless(const struct survey *x, struct dr_err *err)
+/* A unique index on columns that all come from the purged table, or NULL. */
+static const struct dr_sql_unique *find_moved_unique(const struct survey *x)
 {
     for (uint32_t i = 0; i < x->table->unique_count; i++) {
         const struct dr_sql_unique *u = &x->table->unique[i];
@@ -292,11 +292,21 @@ static enum dr_code check_keyless(const struct survey *x, struct dr_err *err)
             is_whole = is_whole && is_moved(x, &x->table->column[u->columns.at[k]]);
         }
         if (is_whole) {
-            return dr_fail(err, DR_REFUSED,
-                           "the purged table has no key, so its rows may be identical, and the "
-                           "unique index %s would refuse them; drop that index",
-                           u->name);
+            return u;
         }
+    }
+    return NULL;
+}
+
+/* After a crash, identical rows are told apart only by counting, so all must share one fate. */
+static enum dr_code check_keyless(const struct survey *x, struct dr_err *err)
+{
+    const struct dr_sql_unique *u = find_moved_unique(x);
+    if (u != NULL) {
+        return dr_fail(err, DR_REFUSED,
+                       "the purged table has no key, so its rows may be identical, and the "
+                       "unique index %s would refuse them; drop that index",
+                       u->name);
     }
     return DR_OK;
 }
@@ -532,6 +542,7 @@ enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a, struct
                 dr_url_redact(s->dest.url, shown, sizeof shown));
     }
     s->is_missing = x.table == NULL;
+    s->takes_doubles = x.shape.key.count == 0 || (x.table != NULL && find_moved_unique(&x) == NULL);
     s->warning = x.warning.len == 0 ? NULL : dr_arena_strdup(a, dr_str_text(&x.warning));
     if (rc == DR_OK && (x.warning.is_short || (x.warning.len > 0 && s->warning == NULL))) {
         rc = dr_fail_nomem(err);
