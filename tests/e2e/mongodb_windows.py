@@ -154,6 +154,16 @@ def sharded(cluster, drover):
     deletes_the_matches(cluster, drover, "spread", query)
 
 
+def hashed(cluster, drover):
+    cluster.router.admin(shardCollection=f"{TENANT}.hashed", key={"maybe": "hashed"})
+    cluster.router.insert(TENANT, "hashed", [document(n) for n in range(SMALL)])
+    cluster.router.run(TENANT, {"createIndexes": "hashed", "indexes": [{"key": {"free": 1}, "name": "free"}]})
+    whole = cluster.digest("hashed")
+    deletes_the_matches(cluster, drover, "hashed", {"free": {"$lt": 200}})
+    drover.roll_back()
+    same(cluster.digest("hashed"), whole)
+
+
 SPARSE = {"key": {"maybe": 1}, "sparse": True}
 PARTIAL = {"key": {"free": 1}, "partialFilterExpression": {"on": True}}
 CLUSTERED = {"key": {"_id": 1}, "unique": True, "name": "mine"}
@@ -183,6 +193,7 @@ CASES = {
     "a purge job takes a partial index that covers": purge_job_with_holes,
     "an index that no longer covers stops the walk": index_lost_its_cover,
     "an index outside the shard key": sharded,
+    "an index outside a hashed key that some documents lack": hashed,
 }
 
 if __name__ == "__main__":

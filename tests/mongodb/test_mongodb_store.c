@@ -547,7 +547,8 @@ static void rare_matches_are_looked_for_in_windows(void **state)
     finish(w);
 }
 
-/* A broadcast: an index walk of a sharded collection; documents on several shards go one by one. */
+/* A broadcast: an index walk of a sharded collection; each statement names one shard's documents.
+ */
 static void a_broadcast_walk_erases_on_every_shard(void **state)
 {
     (void)state;
@@ -564,6 +565,7 @@ static void a_broadcast_walk_erases_on_every_shard(void **state)
     start_counting();
     assert_int_equal(erase_all(w, &r, 150, true), 1000);
     assert_int_equal(counter("broadcast"), 0);
+    assert_in_range(counter("statements"), 10, 30);
     assert_int_equal(owned("shop.ranged"), 3);
     finish(w);
 }

@@ -2,11 +2,12 @@
 /* Erases the documents of a batch, and no others.
  *
  * A multi-delete that the router sends to several shards carries no shard version, so it can miss
- * documents or hit them twice while chunks move. It is therefore used only where the range lies on
- * one shard, and it names the whole shard key so that the router targets that shard. Elsewhere each
- * document gets its own statement with limit 1.
+ * documents or hit them twice while chunks move. It therefore lists only documents of one
+ * shard, and names the whole shard key so that the router targets that shard. A document whose
+ * shard is not known gets its own statement with limit 1.
  *
  * If the reply counts fewer documents than were named, each one is looked up by its key. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "store/mongodb/erase_private.h"
@@ -28,7 +29,8 @@ struct eraser {
     const struct dr_batch *batch;
     const bson_t *query; /* NULL: everything */
     bool with_values;
-    bool is_single; /* one statement for each item */
+    bool is_spread;  /* the range lies on several shards */
+    uint32_t *owner; /* then see mg_find_owners; or NULL */
     bool is_retry;
     uint64_t erased;
 };
@@ -101,7 +103,7 @@ static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
     if (rc == DR_OK && s->coll.kind == MG_SHARDED && s->shard_count > 1) {
         rc = mg_shards_of_range(s, r, &shards, err);
     }
-    e->is_single = shards != 1;
+    e->is_spread = shards != 1;
     return rc == DR_OK ? mg_key_hint_use(s, err) : rc;
 }
 
@@ -113,6 +115,11 @@ static enum dr_code prepare(struct eraser *e, struct dr_err *err)
     }
     for (uint64_t i = 0; rc == DR_OK && i < e->batch->count; i++) {
         rc = check_item(e, &e->batch->item[i], err);
+    }
+    /* The lists of a compound key also name combinations that other shards own. */
+    if (rc == DR_OK && e->is_spread && e->range->access == DR_BY_INDEX &&
+        e->s->coll.key_count == 1) {
+        rc = mg_find_owners(e->s, e->range, e->batch, &e->owner, err);
     }
     return rc;
 }
@@ -333,6 +340,24 @@ static uint32_t statement_count(const struct eraser *e, const uint32_t *pick, ui
     return n;
 }
 
+/* How many of the first items are known to lie on one shard, up to a statement's limit. */
+static uint32_t count_neighbors(const struct eraser *e, const uint32_t *pick, uint32_t count)
+{
+    uint32_t n = e->is_spread ? 0 : count;
+    while (e->owner != NULL && n < count && n < MG_STATEMENT_ITEMS && e->owner[pick[n]] != 0 &&
+           e->owner[pick[n]] == e->owner[pick[0]]) {
+        n++;
+    }
+    return n;
+}
+
+static int compare_owners(const void *a, const void *b, void *arg)
+{
+    const uint32_t *owner = arg;
+    uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+    return owner[x] != owner[y] ? (owner[x] > owner[y]) - (owner[x] < owner[y]) : (x > y) - (x < y);
+}
+
 /* Makes a delete for as many of the items as fit in one command. */
 static bson_t *make_command(const struct eraser *e, const uint32_t *pick, uint32_t count,
                             uint32_t *named_out)
@@ -344,7 +369,7 @@ static bson_t *make_command(const struct eraser *e, const uint32_t *pick, uint32
     (void)bson_append_utf8(command, "delete", -1, e->s->coll.name, -1);
     (void)bson_append_array_begin(command, "deletes", -1, &statements);
     while (at < count && n < STATEMENTS_MAX && n * filter_bytes < FILTER_BYTES_MAX) {
-        uint32_t many = e->is_single ? 0 : statement_count(e, pick + at, count - at);
+        uint32_t many = statement_count(e, pick + at, count_neighbors(e, pick + at, count - at));
         uint32_t taken = many == 0 ? 1 : many;
         append_statement(e, pick + at, taken, many == 0, n++, &statements);
         at += taken;
@@ -448,6 +473,9 @@ static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
     }
     for (int round = 0; rc == DR_OK && left > 0 && round < ROUNDS_MAX; round++) {
         e->is_retry = round > 0;
+        if (e->owner != NULL) {
+            qsort_r(pick, left, sizeof *pick, compare_owners, e->owner);
+        }
         for (uint32_t at = 0, named = 0; rc == DR_OK && at < left; at += named) {
             rc = send_delete(e, pick + at, left - at, &named, err);
         }
@@ -480,6 +508,7 @@ enum dr_code mg_erase(void *impl, const struct dr_range *range, const struct dr_
     }
     enum dr_code rc = prepare(&e, err);
     if (rc != DR_OK) {
+        dr_free(e.owner);
         return rc;
     }
     mg_reader_prefetch(e.s->live.reader, batch->count);
@@ -488,6 +517,7 @@ enum dr_code mg_erase(void *impl, const struct dr_range *range, const struct dr_
         rc = erase_slice(&e, from, upto, &sum, err);
     }
     mg_reader_wait(e.s->live.reader);
+    dr_free(e.owner);
     if (rc != DR_OK) {
         return mg_fail_partly(rc, e.erased, err);
     }

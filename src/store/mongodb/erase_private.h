@@ -51,6 +51,13 @@ bool mg_is_hashed(const bson_iter_t *pattern_part);
 DR_MUST enum dr_code mg_key_in_range(const struct mg_coll *c, const struct dr_range *r,
                                      const bson_t *index_key, bool *is_in_out, struct dr_err *err);
 
+/* ---- erase_owners.c ---- */
+/* For each item, whose key must be valid: 1 + its shard's place in s->shard, or 0 if that was not
+ * found out. Free *out with dr_free in any case. */
+DR_MUST enum dr_code mg_find_owners(struct mg_store *s, const struct dr_range *r,
+                                    const struct dr_batch *batch, uint32_t **out,
+                                    struct dr_err *err);
+
 /* ---- probe.c ---- */
 /* Is the node a shard of this cluster? DR_NOT_FOUND otherwise. */
 DR_MUST enum dr_code mg_node_use(struct mg_store *s, const char *node, struct dr_err *err);

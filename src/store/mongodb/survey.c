@@ -28,6 +28,7 @@ struct work {
     const json_t *only; /* names, NULL: all */
     json_t *selection;  /* of a purge, from mg_select: it replaces `only` and `native` */
     bool wants_sizes;
+    bool insists_on_sizes;
     bool may_drop;
     bool may_scan;
     bool is_undoable;         /* the job is known to promise a rollback */
@@ -287,7 +288,8 @@ static enum dr_code fill_sharded(struct work *w, const struct mg_use *use, bool 
         .query = w->query,
         .is_pruned = use != NULL && (use->use == MG_USE_RANGE || use->use == MG_USE_HASHED),
         .has_collation = has_collation,
-        .wants_sizes = use == NULL && w->wants_sizes};
+        .wants_sizes = use == NULL && w->wants_sizes,
+        .is_patient = w->insists_on_sizes};
     to->sharding = c->sharding;
     to->key_count = c->key_count;
     for (uint32_t i = 0; i < c->key_count; i++) {
@@ -734,6 +736,7 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
         w.native = json_object_get(job, "filter");
         w.only = json_object_get(job, "collections");
         w.wants_sizes = !json_is_false(json_object_get(job, "chunk_sizes"));
+        w.insists_on_sizes = json_is_true(json_object_get(job, "chunk_sizes"));
         w.may_drop = json_is_true(json_object_get(job, "drop_when_empty"));
         w.may_scan = json_is_true(json_object_get(job, "allow_scan")) ||
                      json_is_true(json_object_get(job, "temp_index"));

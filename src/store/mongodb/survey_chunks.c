@@ -8,7 +8,12 @@
 #include "base/array.h"
 #include "store/mongodb/survey_private.h"
 
-enum { CHUNKS_MAX = 10 * 1000 * 1000, REASON_BYTES = 256 };
+enum {
+    CHUNKS_MAX = 10 * 1000 * 1000,
+    REASON_BYTES = 256,
+    KEYS_MAX = 250000,      /* that one dataSize reads */
+    ALL_KEYS_MAX = 2000000, /* after these, no further chunk is measured */
+};
 
 struct table {
     struct mg_store *s;
@@ -19,6 +24,7 @@ struct table {
     size_t room;
     bool are_sizes_denied; /* asking again for each chunk would not help */
     uint64_t unknown;
+    uint64_t keys;             /* read so far */
     char reason[REASON_BYTES]; /* of the first size that is unknown */
     uint64_t jumbo;
     const char *node; /* the previous chunk's shard, to share the string */
@@ -74,6 +80,11 @@ static enum dr_code take_chunk(void *arg, const bson_t *doc, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code fail_large(struct dr_err *err)
+{
+    return dr_fail(err, DR_BUSY, "measuring them would take long; \"chunk_sizes\": true does it");
+}
+
 /* Documents are counted on the chunk's shard, bytes from their average size: a full read of every
  * document would load the shards. */
 static enum dr_code ask_size(struct table *t, struct dr_chunk *chunk, struct dr_err *err)
@@ -84,6 +95,9 @@ static enum dr_code ask_size(struct table *t, struct dr_chunk *chunk, struct dr_
     bson_t reply;
     double rows = 0;
     double bytes = 0;
+    if (!t->wish->is_patient && t->keys >= ALL_KEYS_MAX) {
+        return fail_large(err);
+    }
     BSON_APPEND_UTF8(&command, "dataSize", c->ns);
     BSON_APPEND_DOCUMENT(&command, "keyPattern", c->pattern);
     BSON_APPEND_DOCUMENT_BEGIN(&command, "min", &bound);
@@ -93,12 +107,19 @@ static enum dr_code ask_size(struct table *t, struct dr_chunk *chunk, struct dr_
     is_ok = mg_bound_to(&chunk->upto, c, &bound) && is_ok;
     bson_append_document_end(&command, &bound);
     BSON_APPEND_BOOL(&command, "estimate", true);
+    if (!t->wish->is_patient) {
+        BSON_APPEND_INT64(&command, "maxObjects", KEYS_MAX);
+    }
     if (!is_ok) {
         bson_destroy(&command);
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk's bound cannot be read", c->ns);
     }
     enum dr_code rc = mg_run(t->s, c->database, &command, false, false, &reply, "dataSize", err);
-    if (rc == DR_OK && mg_number(&reply, "numObjects", &rows) && rows >= 0) {
+    bool has_rows = rc == DR_OK && mg_number(&reply, "numObjects", &rows) && rows >= 0;
+    t->keys += has_rows ? (uint64_t)rows : 0;
+    if (has_rows && !t->wish->is_patient && rows >= KEYS_MAX) {
+        rc = fail_large(err);
+    } else if (has_rows) {
         chunk->rows = (uint64_t)rows;
         chunk->is_rows_known = true;
         chunk->bytes = mg_number(&reply, "size", &bytes) && bytes > 0 ? (uint64_t)bytes : 0;

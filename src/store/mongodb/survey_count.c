@@ -81,7 +81,7 @@ enum dr_code mg_find_match(struct mg_store *s, const bson_t *query, bool is_thor
 static enum dr_code find_survivor(struct mg_store *s, const struct mg_count_wish *wish,
                                   bool *is_found_out, struct dr_err *err)
 {
-    struct mg_tally t = {.until = dr_mono_now() + COUNT_MS};
+    struct mg_tally t = {.until = dr_mono_now() + SEARCH_MS};
     bson_t *others = BCON_NEW("$nor", "[", BCON_DOCUMENT(wish->query), "]");
     bson_t *newest = BCON_NEW("0", "{", "$sort", "{", "_id", BCON_INT32(-1), "}", "}", "1", "{",
                               "$limit", BCON_INT32(NEWEST_ITEMS), "}");

@@ -129,6 +129,7 @@ struct mg_chunk_wish {
     bool is_pruned;
     bool has_collation;
     bool wants_sizes; /* ask for each chunk's documents and bytes */
+    bool is_patient;  /* however long that takes */
 };
 /* Fills chunk[] for s->coll, which is sharded. Unknown sizes are reported in `warning`. */
 DR_MUST enum dr_code mg_survey_chunks(struct mg_store *s, const struct mg_chunk_wish *wish,
