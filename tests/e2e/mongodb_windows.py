@@ -79,8 +79,16 @@ def killed_in_a_window(cluster, drover):
 
 
 def refused_scan(cluster, drover):
-    words = drop(cluster, "large", {"free": 5}, "--yes")
-    assert sum(reads(cluster, lambda: drover.run(*words, exit_code=3))) < LARGE * 0.6
+    for field in ("free", "misspelled"):
+        refused = partial(drover.run, *drop(cluster, "large", {field: 5}, "--yes"), exit_code=3)
+        assert sum(reads(cluster, refused)) < LARGE * 0.6
+
+
+def rare_field_under_a_negation(cluster, drover):
+    cluster.router.run(TENANT, {"update": "large", "updates": [{"q": {"_id": 15500}, "u": {"$set": {"hold": 17}}}]})
+    query = {"_id": {"$in": [15500, 15600]}, "hold": {"$ne": "17"}}
+    drover.run(*drop(cluster, "large", query, "--yes"))
+    same(ids(cluster, "large", {"_id": query["_id"]}), {15500})
 
 
 def purge(cluster, drover, name, terms, **keys):
@@ -177,6 +185,7 @@ CASES = {
     "rare matches in arrays": partial(in_windows, query={"tags": {"$gte": 100}, "rare": 3}),
     "rare matches in branches": partial(in_windows, query={"$or": [{"at": {"$lt": 15000}, "rare": 4},
                                                                    {"at": {"$gt": 9000}, "rare": 5}]}),
+    "a rare field is converted under a negation": rare_field_under_a_negation,
     "a killed walk goes on": killed_in_a_window,
     "a sparse index": case({"maybe": {"$lt": 100}, "on": True}, SPARSE),
     "a sparse index and $exists": case({"maybe": {"$exists": True}}, SPARSE),

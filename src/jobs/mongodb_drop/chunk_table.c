@@ -15,6 +15,7 @@ struct sum {
     const char *shard; /* NULL: all */
     uint64_t chunks, bytes, rows;
     bool are_rows_known;
+    bool has_estimate;
 };
 
 struct sums {
@@ -31,6 +32,7 @@ static int compare_sums(const void *a, const void *b)
 static void add_chunk(struct sum *s, const struct dr_chunk *chunk)
 {
     s->chunks++;
+    s->has_estimate = s->has_estimate || (!chunk->is_rows_known && chunk->rows > 0);
     s->bytes += chunk->bytes;
     s->rows += chunk->rows;
     s->are_rows_known = s->are_rows_known && chunk->is_rows_known;
@@ -123,7 +125,10 @@ static void add_sum(struct dr_str *out, const struct sum *s, size_t width)
     dr_str_addf(out, "  %s chunk%s, %s MB, %s%s documents\n",
                 dr_human_count(s->chunks, chunks, sizeof chunks), s->chunks == 1 ? "" : "s",
                 show_size(s->bytes, s->rows, s->are_rows_known, size, sizeof size),
-                s->are_rows_known ? "" : ">= ", dr_human_count(s->rows, rows, sizeof rows));
+                s->are_rows_known ? ""
+                : s->has_estimate ? "about "
+                                  : ">= ",
+                dr_human_count(s->rows, rows, sizeof rows));
 }
 
 static void add_sums(struct dr_str *out, const struct sums *s)

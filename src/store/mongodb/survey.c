@@ -233,7 +233,7 @@ static void warn_of_estimate(const struct mg_use *use, struct dr_str *warning)
     char hits[32], sampled[32];
     if (use->sampled > 0) {
         add_warning(warning, "the number is an estimate, since counting would take long: ");
-        dr_str_addf(warning, "%s of %s random documents match",
+        dr_str_addf(warning, "%s of %s sampled documents match",
                     dr_human_count(use->hits, hits, sizeof hits),
                     dr_human_count(use->sampled, sampled, sizeof sampled));
     }

@@ -15,33 +15,43 @@ enum {
     SAMPLE_PART = 25, /* $sample reads everything if it is asked for a twentieth or more */
     SAMPLE_TRIES = 3, /* it fails if it draws duplicates too often */
     NEWEST_ITEMS = 1000,
+    GLANCE_ITEMS = MG_WINDOW_ITEMS / SAMPLE_PART,
     /* Few hits may be far too few. With this margin, the default drift limit holds the true number
      * in 999 of 1,000 plans. */
     FEW_HITS = 50,
     MARGIN_HITS = 5,
 };
 
-/* Counts the matches among what `stages` yield, which it takes. Through the router and by an
- * aggregation, because the count command counts orphans too. */
-static enum dr_code count_among(struct mg_store *s, bson_t *stages, const bson_t *query,
-                                bool is_as_walked, uint64_t *out, struct dr_err *err)
+/* Runs `stages`, the filter and the stage `last`. Takes both. */
+static enum dr_code aggregate(struct mg_store *s, bson_t *stages, const bson_t *query, bson_t *last,
+                              bool is_as_walked, bson_t *reply, struct dr_err *err)
 {
     static const char *const place[] = {"0", "1", "2", "3"};
-    bson_t reply;
-    double n = 0;
     uint32_t at = bson_count_keys(stages);
-    BCON_APPEND(stages, place[at], "{", "$match", BCON_DOCUMENT(query), "}", place[at + 1], "{",
-                "$count", "n", "}");
+    BCON_APPEND(stages, place[at], "{", "$match", BCON_DOCUMENT(query), "}", place[at + 1],
+                BCON_DOCUMENT(last));
     bson_t *command = BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", BCON_ARRAY(stages),
                                "cursor", "{", "}");
     if (is_as_walked) {
         mg_append_collation(&s->coll, command);
     }
-    enum dr_code rc = mg_run(s, s->coll.database, command, false, false, &reply,
-                             "count what the filter matches", err);
-    *out = rc == DR_OK && mg_number(&reply, "cursor.firstBatch.0.n", &n) ? (uint64_t)n : 0;
+    enum dr_code rc = mg_run(s, s->coll.database, command, false, false, reply,
+                             "see what the filter matches", err);
     bson_destroy(command);
     bson_destroy(stages);
+    bson_destroy(last);
+    return rc;
+}
+
+/* By an aggregation, because the count command counts orphans too. */
+static enum dr_code count_among(struct mg_store *s, bson_t *stages, const bson_t *query,
+                                bool is_as_walked, uint64_t *out, struct dr_err *err)
+{
+    bson_t reply;
+    double n = 0;
+    enum dr_code rc =
+        aggregate(s, stages, query, BCON_NEW("$count", "n"), is_as_walked, &reply, err);
+    *out = rc == DR_OK && mg_number(&reply, "cursor.firstBatch.0.n", &n) ? (uint64_t)n : 0;
     bson_destroy(&reply);
     return rc;
 }
@@ -52,13 +62,42 @@ static bool can_scan(const struct mg_store *s, const bson_t *indexes)
     return s->coll.kind != MG_SHARDED || mg_find_key_index(&s->coll, indexes, &key) != NULL;
 }
 
+static bson_t *oldest_stages(uint64_t size)
+{
+    return BCON_NEW("0", "{", "$limit", BCON_INT64((int64_t)size), "}");
+}
+
+static bson_t *newest_stages(void)
+{
+    return BCON_NEW("0", "{", "$sort", "{", "_id", BCON_INT32(-1), "}", "}", "1", "{", "$limit",
+                    BCON_INT32(NEWEST_ITEMS), "}");
+}
+
+static bson_t *sample_stages(uint64_t size)
+{
+    return BCON_NEW("0", "{", "$sample", "{", "size", BCON_INT64((int64_t)size), "}", "}");
+}
+
+/* Copies the first match among what `stages` yield, which it takes. */
+static enum dr_code find_among(struct mg_store *s, bson_t *stages, const bson_t *query,
+                               bson_t **out, struct dr_err *err)
+{
+    bson_t reply, doc;
+    enum dr_code rc =
+        aggregate(s, stages, query, BCON_NEW("$limit", BCON_INT32(1)), false, &reply, err);
+    *out = rc == DR_OK && mg_document(&reply, "cursor.firstBatch.0", &doc) ? bson_copy(&doc) : NULL;
+    bson_destroy(&reply);
+    return rc;
+}
+
+/* Walks to the first match. Without an index it does so only if it `may_scan`. */
 static enum dr_code search(struct mg_store *s, const bson_t *query, const bson_t *indexes,
-                           struct mg_tally *t, struct dr_err *err)
+                           bool may_scan, struct mg_tally *t, struct dr_err *err)
 {
     struct mg_choice choice;
     enum dr_code rc = mg_index_choose(s, query, indexes, &choice, err);
     t->items_max = 1;
-    return rc == DR_OK && (choice.index != NULL || can_scan(s, indexes))
+    return rc == DR_OK && (choice.index != NULL || (may_scan && can_scan(s, indexes)))
                ? mg_walk_tally(s, query, choice.index, t, err)
                : rc;
 }
@@ -66,14 +105,24 @@ static enum dr_code search(struct mg_store *s, const bson_t *query, const bson_t
 enum dr_code mg_find_match(struct mg_store *s, const bson_t *query, bool is_thorough, bson_t **out,
                            struct dr_err *err)
 {
+    enum dr_code rc = find_among(s, oldest_stages(MG_WINDOW_ITEMS), query, out, err);
+    if (rc != DR_OK || *out != NULL || s->coll.kind == MG_TIMESERIES) {
+        return rc;
+    }
     bson_t indexes = BSON_INITIALIZER;
     struct mg_tally t = {.until = is_thorough ? 0 : dr_mono_now() + SEARCH_MS, .first = out};
-    *out = NULL;
-    enum dr_code rc = mg_read_indexes(s, &indexes, err);
+    rc = mg_read_indexes(s, &indexes, err);
     if (rc == DR_OK) {
-        rc = search(s, query, &indexes, &t, err);
+        rc = search(s, query, &indexes, is_thorough, &t, err);
     }
     bson_destroy(&indexes);
+    if (rc == DR_OK && *out == NULL && !t.is_complete) {
+        rc = find_among(s, newest_stages(), query, out, err);
+    }
+    if (rc == DR_OK && *out == NULL && !t.is_complete) {
+        struct dr_err ignored = {0}; /* see SAMPLE_TRIES */
+        (void)find_among(s, sample_stages(GLANCE_ITEMS), query, out, &ignored);
+    }
     return rc;
 }
 
@@ -83,11 +132,9 @@ static enum dr_code find_survivor(struct mg_store *s, const struct mg_count_wish
 {
     struct mg_tally t = {.until = dr_mono_now() + SEARCH_MS};
     bson_t *others = BCON_NEW("$nor", "[", BCON_DOCUMENT(wish->query), "]");
-    bson_t *newest = BCON_NEW("0", "{", "$sort", "{", "_id", BCON_INT32(-1), "}", "}", "1", "{",
-                              "$limit", BCON_INT32(NEWEST_ITEMS), "}");
-    enum dr_code rc = count_among(s, newest, others, false, &t.count, err);
+    enum dr_code rc = count_among(s, newest_stages(), others, false, &t.count, err);
     if (rc == DR_OK && t.count == 0) {
-        rc = search(s, others, wish->indexes, &t, err);
+        rc = search(s, others, wish->indexes, true, &t, err);
     }
     *is_found_out = t.count > 0;
     bson_destroy(others);
@@ -103,9 +150,10 @@ static enum dr_code estimate(struct mg_store *s, const struct mg_count_wish *wis
     enum dr_code rc = DR_OK;
     out->sampled = part < SAMPLE_ITEMS ? part : SAMPLE_ITEMS;
     for (int i = 0; i == 0 || (rc != DR_OK && i < SAMPLE_TRIES); i++) {
-        bson_t *sample =
-            BCON_NEW("0", "{", "$sample", "{", "size", BCON_INT64((int64_t)out->sampled), "}", "}");
-        rc = count_among(s, sample, wish->query, true, &out->hits, err);
+        rc = count_among(s, sample_stages(out->sampled), wish->query, true, &out->hits, err);
+    }
+    if (rc != DR_OK) {
+        rc = count_among(s, oldest_stages(out->sampled), wish->query, true, &out->hits, err);
     }
     bool has_survivor = out->hits < out->sampled;
     if (rc == DR_OK && !has_survivor) {

@@ -63,7 +63,7 @@ static enum dr_code learn_type(struct mg_store *s, struct field *f, struct dr_fi
     bson_t *doc = NULL;
     bson_iter_t it;
     enum dr_code rc = DR_OK;
-    if (!f->is_sampled) {
+    if (!f->is_sampled && !(is_brief && f->is_searched)) {
         rc = find_one(s, BCON_NEW(f->name, "{", "$ne", BCON_NULL, "}"), is_brief, &doc, err);
         if (doc != NULL && mg_find_path(doc, f->name, &it)) {
             f->type = type_of(bson_iter_type(&it));
@@ -90,12 +90,13 @@ static enum dr_code learn_type(struct mg_store *s, struct field *f, struct dr_fi
     return rc;
 }
 
-/* For a string or number, which dr_filter_fit_value may convert. */
+/* For a string or number, which dr_filter_fit_value may convert. Under a negation, a value that is
+ * not converted would select too much, so the search for the field is not cut short. */
 static enum dr_code learn_for_plain(struct mg_store *s, struct field *f, const struct dr_value *v,
-                                    struct dr_err *err)
+                                    bool is_negated, struct dr_err *err)
 {
-    return learn_type(s, f, type_of(v->type == DR_V_TEXT ? BSON_TYPE_UTF8 : BSON_TYPE_INT64), false,
-                      err);
+    return learn_type(s, f, type_of(v->type == DR_V_TEXT ? BSON_TYPE_UTF8 : BSON_TYPE_INT64),
+                      !is_negated, err);
 }
 
 /* Refuses a value that states its type, if the field has another. Such a value is not converted. */
@@ -123,10 +124,10 @@ static enum dr_code check_typed(struct mg_store *s, struct field *f, bson_type_t
 }
 
 static enum dr_code learn_for_neutral(struct mg_store *s, struct field *f, const struct dr_value *v,
-                                      struct dr_err *err)
+                                      bool is_negated, struct dr_err *err)
 {
     if (v->type != DR_V_TAGGED && v->type != DR_V_BLOB) {
-        return learn_for_plain(s, f, v, err);
+        return learn_for_plain(s, f, v, is_negated, err);
     }
     bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
@@ -155,7 +156,7 @@ enum dr_code mg_fit_neutral(struct mg_store *s, const struct dr_filter *f, struc
     for (uint32_t i = 0; i < f->term_count; i++) {
         struct field field = {.name = f->term[i].field};
         for (uint32_t k = 0; rc == DR_OK && k < f->term[i].value_count; k++) {
-            rc = learn_for_neutral(s, &field, &f->term[i].value[k], err);
+            rc = learn_for_neutral(s, &field, &f->term[i].value[k], f->term[i].op == DR_F_NE, err);
         }
         type[i] = field.type;
         if (type[i].class == DR_FIELD_TAGGED && strcmp(type[i].name, "binData") == 0) {
@@ -184,6 +185,7 @@ struct place {
     enum { IN_QUERY, IN_FIELD, IN_OPERAND, IN_EXPRESSION, IN_OTHER } kind;
     struct field *field;
     enum dr_filter_op op;
+    bool is_negated;
 };
 
 static enum dr_code read_clock(struct rewrite *w, struct dr_err *err)
@@ -217,7 +219,7 @@ static enum dr_code fit_operand(struct rewrite *w, struct place at, const json_t
     struct dr_value v;
     enum dr_code rc = dr_value_from_json(j, w->arena, &v, err);
     if (rc == DR_OK) {
-        rc = learn_for_plain(w->store, at.field, &v, err);
+        rc = learn_for_plain(w->store, at.field, &v, at.is_negated, err);
     }
     if (rc == DR_OK) {
         rc = dr_filter_fit_value(at.field->name, at.op, &at.field->type, w->arena, &v, err);
@@ -268,20 +270,26 @@ static struct place enter_member(struct place at, struct field *field)
                        {"$gt", DR_F_GT}, {"$gte", DR_F_GE}, {"$in", DR_F_IN}, {"$nin", DR_F_IN}};
     const char *key = field->name;
     if (at.kind == IN_QUERY && key[0] != '$') {
-        return (struct place){IN_FIELD, field, DR_F_EQ};
+        return (struct place){.kind = IN_FIELD, .field = field, .op = DR_F_EQ};
     }
     if (at.kind == IN_QUERY && strcmp(key, "$expr") == 0) {
         return (struct place){.kind = IN_EXPRESSION};
     }
     for (size_t i = 0; at.kind == IN_FIELD && i < sizeof comparisons / sizeof comparisons[0]; i++) {
         if (strcmp(key, comparisons[i].name) == 0) {
-            return (struct place){IN_OPERAND, at.field, comparisons[i].op};
+            return (struct place){.kind = IN_OPERAND, .field = at.field, .op = comparisons[i].op};
         }
     }
     bool is_logical = strcmp(key, "$and") == 0 || strcmp(key, "$or") == 0 ||
                       strcmp(key, "$nor") == 0 || strcmp(key, "$not") == 0;
     bool stays = at.kind == IN_EXPRESSION ? strcmp(key, "$literal") != 0 : is_logical;
     return stays ? at : (struct place){.kind = IN_OTHER};
+}
+
+static bool negates(const char *key)
+{
+    return strcmp(key, "$ne") == 0 || strcmp(key, "$nin") == 0 || strcmp(key, "$not") == 0 ||
+           strcmp(key, "$nor") == 0;
 }
 
 /* Rewrites containers in place. *out is set when `j` itself must be replaced. */
@@ -321,7 +329,9 @@ static enum dr_code rewrite(struct rewrite *w, struct place at, json_t *j, json_
     for (void *it = json_object_iter(j); rc == DR_OK && it != NULL;
          it = json_object_iter_next(j, it)) {
         struct field field = {.name = json_object_iter_key(it)};
-        rc = rewrite(w, enter_member(at, &field), json_object_iter_value(it), &changed, err);
+        struct place inner = enter_member(at, &field);
+        inner.is_negated = at.is_negated || negates(field.name);
+        rc = rewrite(w, inner, json_object_iter_value(it), &changed, err);
         if (changed != NULL) {
             (void)json_object_iter_set_new(j, it, changed);
         }

@@ -96,8 +96,8 @@ bool mg_chunk_can_match(const struct mg_coll *c, const bson_t *query, bool has_c
 /* Adds the numbers to a strategy that is chosen. */
 DR_MUST enum dr_code mg_count_matches(struct mg_store *s, const struct mg_count_wish *wish,
                                       struct mg_use *out, struct dr_err *err);
-/* Copies a document of s->coll that matches, or gives NULL. Unless `is_thorough`, the search ends
- * after half a second. */
+/* Copies a document of s->coll that matches, or gives NULL. Unless `is_thorough`, a large
+ * collection is searched only at both ends, in a sample, and briefly by an index. */
 DR_MUST enum dr_code mg_find_match(struct mg_store *s, const bson_t *query, bool is_thorough,
                                    bson_t **out, struct dr_err *err);
 
