@@ -2,6 +2,7 @@
 /* The functions with which mongosh writes typed values, such as ISODate() and ObjectId(). */
 #include <ctype.h>
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,8 +32,7 @@ static bool read_integer(const json_t *j, int64_t min, int64_t max, int64_t *out
     const json_t *wrapped = mongosh_unwrap(j, "$numberLong");
     const char *text = json_string_value(wrapped != NULL ? wrapped : j);
     const double real = json_real_value(j);
-    const bool is_whole =
-        json_is_real(j) && real > -0x1p53 && real < 0x1p53 && real == (double)(int64_t)real;
+    const bool is_whole = json_is_real(j) && fabs(real) < 0x1p53 && real == (double)(int64_t)real;
     *out = is_whole ? (int64_t)real : json_integer_value(j);
     return (is_whole || json_is_integer(j) || (text != NULL && dr_parse_i64(text, out))) &&
            *out >= min && *out <= max;

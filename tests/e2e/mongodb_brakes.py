@@ -158,6 +158,29 @@ def waits(cluster, drover, trouble, name, **fields):
     same((cluster.left(), drover.items_done()), (0, DOCUMENTS))
 
 
+def lag_on_another_shard(cluster, drover):
+    """The step is planned for shard b, and its chunk then moves to a."""
+    ns = f"{TENANT}.moved"
+    cluster.router.admin(shardCollection=ns, key={"_id": 1})
+    cluster.router.admin(moveChunk=ns, find={"_id": 0}, to="b", _waitForDelete=True)
+    mongo_tool.fill(cluster.router, TENANT, "moved", 0, 50, {})
+    with contextlib.ExitStack() as stack:
+        stack.callback(cluster.router.run, TENANT, {"drop": "moved"})
+        lagging = stack.enter_context(contextlib.ExitStack())
+
+        def move_and_lag(_):
+            cluster.router.admin(moveChunk=ns, find={"_id": 0}, to="a")
+            lagging.enter_context(lag(cluster))
+
+        with before(cluster, DELETE.replace(b"docs", b"moved"), move_and_lag) as proxy:
+            drover.start(*drover.live(proxy.uri, collections=["moved"], deletes_per_batch=10, **UNCONFIRMED))
+            drover.wait_until_explained("secondary", brake="replica_lag")
+            same(proxy.rule.seen, 1)
+            lagging.close()
+            drover.finish()
+        same((cluster.left("moved"), drover.items_done()), (0, 50))
+
+
 @contextlib.contextmanager
 def unconfirmed_batch(cluster, drover, *options):
     """Replication stops just before the first irreversible batch. Yields how many documents that has deleted."""
@@ -194,6 +217,7 @@ def stop_after_missed_concern(cluster, drover):
 partial = functools.partial
 CASES = {
     "explain names the replication lag": partial(waits, trouble=lag, name="secondary", brake="replica_lag"),
+    "every shard that a step writes to is watched": lag_on_another_shard,
     "explain names the write concern": partial(waits, trouble=missed_concern, name="write concern", cause="retry",
                                                error_code="BUSY"),
     "explain names flow control": partial(waits, trouble=flow_control, name="flow control", brake="flow_control"),

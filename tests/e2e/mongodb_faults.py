@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from mongodb_cases import STATUS, TENANT, FailPoint, main, same, wait_for
 
 import mongo_tool
+from mongo_bson import encode
 from tcp_proxy import Rule, TcpProxy
 
 NS = f"{TENANT}.ranged"
@@ -235,6 +236,16 @@ def splits_and_moves(cluster, drover):
     erase_while(cluster, drover, change, DOCUMENTS + 3)
 
 
+@case
+def new_layout(cluster, drover, **command):
+    config = cluster.connect(cluster.router.admin(getShardMap=1)["map"]["config"].split("/")[1])
+    config.admin(setParameter=1, reshardingMinimumOperationDurationMillis=0)
+    config.admin(setParameter=1, reshardingDelayBeforeRemainingOperationTimeQueryMillis=0)
+    whole = sorted(map(encode, cluster.router.find(TENANT, "ranged")))
+    erase_while(cluster, drover, lambda: cluster.router.admin(**command), DOCUMENTS)
+    same(sorted(map(encode, cluster.router.find(TENANT, "ranged"))), whole)
+
+
 partial = functools.partial
 CONCERN_TIMEOUT = {"code": 64, "errmsg": "waiting for replication timed out", "errInfo": {"wtimeout": True}}
 # The cases that count documents by shard come before those that move chunks.
@@ -258,6 +269,10 @@ CASES = {
     "no batch goes while a chunk moves": slow_move,
     "a chunk moves just before a delete": move_before_a_delete,
     "chunks split and move during the run": splits_and_moves,
+    "a new shard key during the run": partial(new_layout, reshardCollection=NS, key={"_id": "hashed"},
+                                              numInitialChunks=2),
+    "the collection is unsharded during the run": partial(new_layout, unshardCollection=NS, toShard="a"),
+    "the collection is moved during the run": partial(new_layout, moveCollection=NS, toShard="b"),
 }
 
 if __name__ == "__main__":

@@ -60,6 +60,31 @@ def documented_roles(cluster, drover):
     assert PASSWORD not in drover.log()
 
 
+def only_read_write(cluster, drover):
+    uri = log_in_as(cluster, "hosted", [role("readWrite", TENANT)])
+    whole, documents = cluster.digest(), cluster.left()
+    parts = drover.json(*drover.drop(uri))["parts"]
+    assert "config" in parts[0]["warning"], parts
+    refused_for(drover, uri, "config", drop_when_empty=True)
+    drover.run(*drover.live(uri))
+    same((cluster.left(), drover.items_done()), (0, documents))
+    drover.roll_back()
+    same(cluster.digest(), whole)
+
+
+def failed_logins(shard):
+    counts = shard.admin(serverStatus=1)["security"]["authentication"]["mechanisms"].values()
+    return sum(count["authenticate"]["received"] - count["authenticate"]["successful"] for count in counts)
+
+
+def rejected_by_the_shards(cluster, drover):
+    uri = log_in_as(cluster, "stranger", [role("readWrite", TENANT), role("read", "config")])
+    before_run = failed_logins(cluster.a)
+    drover.run(*drover.live(uri))
+    same(cluster.left(), 0)
+    assert 0 < failed_logins(cluster.a) - before_run <= 2  # the driver tries two ways in one login
+
+
 # defect: infinite retry also for errors that cannot heal; marks a shard completed although chunks failed
 def no_right_to_delete(cluster, drover):
     uri = log_in_as(cluster, "partly", [role("read", TENANT), role("read", "config"), role("readWrite", STATUS)],
@@ -175,6 +200,8 @@ def new_password(cluster, drover):
 CASES = {
     "a wrong password is refused and not shown": wrong_password,
     "readWrite on the tenant and read on config are enough": documented_roles,
+    "readWrite alone is enough": only_read_write,
+    "a login that a shard rejects is not repeated": rejected_by_the_shards,
     "a collection without the right to delete is quarantined": no_right_to_delete,
     "a refusal does not show the documents": right_revoked_during_the_run,
     "nothing is erased without the right to see moves": no_right_to_see_moves,

@@ -55,6 +55,25 @@ expect 0 "the plan shows the moment" 'date":"2[0-9-]+T' -- "$drover" mongodb dro
 expect 0 "a filter with the clock" -- drop typed --allow-scan
 same "the future stays" "$(count typed)" 2
 expect 0 "nothing is due" -- drop typed --allow-scan
+# as mongosh writes them
+$tool fill "$T" shell 0 8 '{"n": "$n", "name": "Ann", "at": {"$date": {"$numberLong": "1000"}},
+    "u": {"$binary": {"base64": "AAAAAAAAAAAAAAAAAAAAAQ==", "subType": "04"}},
+    "o": {"$oid": "000000000000000000000001"}}'
+uuid=00000000-0000-0000-0000-000000000001
+purge() { "$drover" purge --store "$URI" --database "$T" --collection shell --allow-scan --yes --quiet --filter "$@"; }
+for wrong in "u: '$uuid'" 'o: {$lt: new Date()}' 'name: {$ne: NumberLong(1)}' 'n: /1/' 'at: {$in: [true]}' \
+    'at: {$lt: {$date: "2024-11-31T00:00:00Z"}}' 'at: {$lt: ISODate("2023-02-29")}'; do
+    expect_error 4 "purge refuses $wrong" INPUT -- purge "{$wrong}"
+    conf wrong '"collections": ["shell"], "filter": "{'"$(printf %s "$wrong" | tr '"' "'")"'}"'
+    expect_error 4 "drop refuses $wrong" INPUT -- drop wrong --allow-scan
+done
+typed_values="u: UUID('$uuid'), o: ObjectId('000000000000000000000001'), at: ISODate('1970-01-01T01:00:01+01:00')"
+expect 0 "purge with typed values" -- purge "{n: {\$lt: NumberInt(2)}, $typed_values,}"
+expect 0 "purge with a query" -- purge "{n: {\$in: [NumberDecimal('2.0'), NumberLong(3)]}, name: /^a/i, $typed_values}"
+conf shell '"collections": ["shell"], "filter": "{n: 4, at: {$lt: new Date(Date.now() - 1000)}}"'
+expect 0 "a filter as a string" -- drop shell --allow-scan
+same "they select what mongosh would" "$(count shell) $(count shell '{"n": {"$gt": 4}}')" "3 3"
+$tool run "$T" '{"drop": "shell"}' >/dev/null
 # with a temporary index, killed while it is there
 fresh
 indexes() { $tool run "$T" '{"listIndexes": "'"$1"'"}' | grep -o '"name": "drover[^"]*"'; }

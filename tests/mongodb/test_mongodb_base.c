@@ -462,6 +462,11 @@ static void errors_of_servers_say_what_may_be_done(void **state)
         {"{\"ok\": 0, \"code\": 89}", DR_UNREACHABLE, DR_UNKNOWN},
         {"{\"ok\": 0, \"code\": 50}", DR_BUSY, DR_UNKNOWN},
         {"{\"ok\": 0, \"code\": 14031}", DR_FULL, DR_FULL},
+        {"{\"ok\": 0, \"code\": 319}", DR_BUSY, DR_UNKNOWN},
+        {"{\"ok\": 0, \"code\": 371}", DR_BUSY, DR_UNKNOWN},
+        {"{\"ok\": 0, \"code\": 406}", DR_BUSY, DR_UNKNOWN},
+        {"{\"ok\": 0, \"code\": 1, \"errorLabels\": [\"RetryableError\"]}", DR_UNREACHABLE,
+         DR_UNKNOWN},
         {"{\"ok\": 0, \"code\": 424242}", DR_IO, DR_IO},
         /* labels go before codes */
         {"{\"ok\": 0, \"code\": 10107, \"errorLabels\": [\"RetryableWriteError\"]}", DR_UNREACHABLE,

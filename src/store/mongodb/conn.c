@@ -207,6 +207,8 @@ static enum dr_code add_shard(struct mg_store *s, struct mg_shard *fresh, uint32
     if (old != NULL && strcmp(old->host, host) == 0) {
         to->direct = old->direct;
         to->is_direct_tried = old->is_direct_tried;
+        to->is_written = old->is_written;
+        to->denied_until = old->denied_until;
         to->has_history = old->has_history;
         to->is_out_of_reach = old->is_out_of_reach;
         dr_copy_text(to->why_unreadable, sizeof to->why_unreadable, old->why_unreadable);
@@ -246,7 +248,7 @@ static enum dr_code read_shards(struct mg_store *s, struct mg_shard *fresh, uint
 
 enum dr_code mg_learn_shards(struct mg_store *s, struct dr_err *err)
 {
-    if (!s->is_router) {
+    if (!s->is_router || s->is_config_hidden) {
         return DR_OK; /* one shard, learned when the store was opened */
     }
     uint32_t count = 0;
@@ -350,9 +352,14 @@ enum dr_code mg_run_on_shard(struct mg_store *s, struct mg_shard *shard, const c
         bson_init(reply);
         return dr_fail(err, DR_UNREACHABLE, "mongodb: %s", shard->why_unreadable);
     }
+    if (mg_is_login_rejected(s, shard)) {
+        bson_init(reply);
+        return dr_fail(err, DR_DENIED, "mongodb: shard %s does not accept the login", shard->name);
+    }
     if (mongoc_client_command_simple(shard->direct, database, command, NULL, reply, &e)) {
         return DR_OK;
     }
+    mg_note_login_error(s, shard, &e);
     (void)snprintf(what, sizeof what, "shard %s", shard->name);
     return mg_fail(s, &e, reply, false, what, err);
 }
@@ -391,24 +398,54 @@ static enum dr_code refuse_shard(struct mg_store *s, struct dr_err *err)
                    "give the address of a router (mongos)");
 }
 
-static enum dr_code learn_replica_set(struct mg_store *s, const bson_t *hello, struct dr_err *err)
+static enum dr_code set_only_shard(struct mg_store *s, const char *name, const char *host,
+                                   struct dr_err *err)
 {
-    const char *set = mg_text(hello, "setName");
-    const char *me = mg_text(hello, "me");
     s->shard = dr_calloc(1, sizeof *s->shard);
     if (s->shard == NULL) {
         return dr_fail_nomem(err);
     }
-    s->shard->host = dr_strdup(me);
+    s->shard->host = dr_strdup(host);
     if (s->shard->host == NULL) {
         return dr_fail_nomem(err);
     }
-    dr_copy_text(s->shard->name, sizeof s->shard->name, set[0] == '\0' ? "standalone" : set);
-    s->is_standalone = set[0] == '\0';
-    s->shard->direct = s->client;
+    dr_copy_text(s->shard->name, sizeof s->shard->name, name);
     s->shard->is_direct_tried = true;
     s->shard_count = 1;
+    return DR_OK;
+}
+
+static enum dr_code learn_replica_set(struct mg_store *s, const bson_t *hello, struct dr_err *err)
+{
+    const char *set = mg_text(hello, "setName");
+    s->is_standalone = set[0] == '\0';
+    enum dr_code rc =
+        set_only_shard(s, s->is_standalone ? "standalone" : set, mg_text(hello, "me"), err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    s->shard->direct = s->client;
     return refuse_shard(s, err);
+}
+
+/* Hosted clusters hand out logins that may not read the metadata. That stays an error if the URL
+ * says where the metadata is. */
+static enum dr_code learn_cluster(struct mg_store *s, struct dr_err *err)
+{
+    enum dr_code rc = mg_learn_shards(s, err);
+    if (rc != DR_DENIED || s->config != s->client || strcmp(s->config_db, "config") != 0) {
+        return rc;
+    }
+    dr_err_clear(err);
+    fini_shards(s);
+    s->is_config_hidden = true;
+    rc = set_only_shard(s, MG_WHOLE_CLUSTER, "", err);
+    if (rc == DR_OK) {
+        dr_copy_text(s->shard->why_unreadable, sizeof s->shard->why_unreadable,
+                     "the login may not read the config database, so the cluster counts as one "
+                     "server, without chunks, migrations, orphans or stop_balancer");
+    }
+    return rc;
 }
 
 static enum dr_code learn_kind(struct mg_store *s, struct dr_err *err)
@@ -429,7 +466,7 @@ static enum dr_code learn_kind(struct mg_store *s, struct dr_err *err)
                      "(mongos), and the config servers' as drover.configUri");
     }
     if (rc == DR_OK) {
-        rc = s->is_router ? mg_learn_shards(s, err) : learn_replica_set(s, &hello, err);
+        rc = s->is_router ? learn_cluster(s, err) : learn_replica_set(s, &hello, err);
     }
     bson_destroy(command);
     bson_destroy(&hello);

@@ -45,6 +45,7 @@ static const struct meaning meanings[] = {
     {72, DR_INPUT, DR_INPUT},                /* InvalidOptions */
     {73, DR_INPUT, DR_INPUT},                /* InvalidNamespace */
     {79, DR_INPUT, DR_UNKNOWN},              /* UnknownReplWriteConcern */
+    {82, DR_BUSY, DR_UNKNOWN},               /* NoProgressMade */
     {85, DR_CONFLICT, DR_CONFLICT},          /* IndexOptionsConflict */
     {86, DR_CONFLICT, DR_CONFLICT},          /* IndexKeySpecsConflict */
     {89, DR_UNREACHABLE, DR_UNKNOWN},        /* NetworkTimeout */
@@ -59,19 +60,42 @@ static const struct meaning meanings[] = {
     {134, DR_UNREACHABLE, DR_UNREACHABLE},   /* ReadConcernMajorityNotAvailableYet */
     {150, DR_STALE, DR_STALE},               /* StaleEpoch */
     {166, DR_UNSUPPORTED, DR_UNSUPPORTED},   /* CommandNotSupportedOnView */
-    {175, DR_BUSY, DR_BUSY},                 /* QueryPlanKilled */
+    {175, DR_BUSY, DR_UNKNOWN},              /* QueryPlanKilled */
     {189, DR_UNREACHABLE, DR_UNKNOWN},       /* PrimarySteppedDown */
     {202, DR_UNREACHABLE, DR_UNKNOWN},       /* NetworkInterfaceExceededTimeLimit */
     {208, DR_BUSY, DR_BUSY},                 /* TooManyLocks */
+    {215, DR_BUSY, DR_BUSY},                 /* DatabaseDropPending */
+    {216, DR_UNREACHABLE, DR_UNREACHABLE},   /* ElectionInProgress */
     {237, DR_BUSY, DR_BUSY},                 /* CursorKilled */
+    {239, DR_BUSY, DR_UNKNOWN},              /* SnapshotTooOld */
     {246, DR_BUSY, DR_BUSY},                 /* SnapshotUnavailable */
     {249, DR_STALE, DR_STALE},               /* StaleDbVersion */
+    {250, DR_STALE, DR_UNKNOWN},             /* StaleChunkHistory */
     {261, DR_BUSY, DR_BUSY},                 /* TooManyLogicalSessions */
     {262, DR_BUSY, DR_UNKNOWN},              /* ExceededTimeLimit */
-    {319, DR_BUSY, DR_BUSY},                 /* MovePrimaryInProgress */
+    {272, DR_BUSY, DR_UNKNOWN},              /* MigrationConflict */
+    {317, DR_UNREACHABLE, DR_UNKNOWN},       /* ConnectionPoolExpired */
+    {319, DR_BUSY, DR_UNKNOWN},              /* MovePrimaryInProgress */
+    {338, DR_BUSY, DR_BUSY},                 /* ReshardCollectionInProgress */
+    {343, DR_BUSY, DR_UNKNOWN},              /* ShardCannotRefreshDueToLocksHeld */
+    {358, DR_BUSY, DR_UNKNOWN},              /* InternalTransactionNotSupported */
     {361, DR_STALE, DR_STALE},               /* CollectionUUIDMismatch */
+    {365, DR_BUSY, DR_UNKNOWN},              /* TemporarilyUnavailable */
+    {371, DR_BUSY, DR_UNKNOWN},              /* UserWritesBlocked */
+    {384, DR_UNREACHABLE, DR_UNKNOWN},       /* ConnectionError */
+    {402, DR_BUSY, DR_UNKNOWN},              /* ResourceExhausted */
+    {406, DR_BUSY, DR_UNKNOWN},              /* MigrationBlockingOperationCoordinatorCleaningUp */
+    {407, DR_BUSY, DR_UNKNOWN},              /* PooledConnectionAcquisitionExceededTimeLimit */
+    {412, DR_BUSY, DR_UNKNOWN},              /* UpdatesStillPending */
+    {414, DR_BUSY, DR_BUSY},                 /* AddOrRemoveShardInProgress */
+    {433, DR_BUSY, DR_UNKNOWN},              /* AdmissionQueueOverflow */
+    {449, DR_BUSY, DR_UNKNOWN},              /* RateLimitExceeded */
+    {450, DR_BUSY, DR_UNKNOWN},              /* PooledConnectionAcquisitionRejected */
+    {453, DR_BUSY, DR_UNKNOWN},              /* InterruptedDueToReshardingCriticalSection */
+    {462, DR_BUSY, DR_UNKNOWN},              /* IngressRequestRateLimitExceeded */
     {8000, DR_DENIED, DR_DENIED},            /* AtlasError: authentication */
     {9001, DR_UNREACHABLE, DR_UNKNOWN},      /* SocketException */
+    {10058, DR_UNREACHABLE, DR_UNREACHABLE}, /* LegacyNotPrimary */
     {10107, DR_UNREACHABLE, DR_UNREACHABLE}, /* NotWritablePrimary: refused before the write */
     {10334, DR_INPUT, DR_INPUT},             /* BSONObjectTooLarge */
     {11000, DR_EXISTS, DR_EXISTS},           /* DuplicateKey */
@@ -86,6 +110,10 @@ static const struct meaning meanings[] = {
     {13435, DR_UNREACHABLE, DR_UNREACHABLE}, /* NotPrimaryNoSecondaryOk */
     {13436, DR_UNREACHABLE, DR_UNREACHABLE}, /* NotPrimaryOrSecondary */
     {14031, DR_FULL, DR_FULL},               /* OutOfDiskSpace */
+    {50915, DR_BUSY, DR_BUSY},               /* BackupCursorOpenConflictWithCheckpoint */
+    {56846, DR_UNREACHABLE, DR_UNKNOWN},     /* ConfigServerUnreachable */
+    {91331, DR_BUSY, DR_UNKNOWN},            /* RetriableRemoteCommandFailure */
+    {10045600, DR_BUSY, DR_UNKNOWN},         /* InterruptedDueToFCVChange */
 };
 
 /* An unlisted error is retried a few times, then its step is quarantined. */
@@ -188,7 +216,9 @@ static enum dr_code decide(const bson_error_t *e, const bson_t *reply, bool is_w
     if (rc != DR_OK) {
         return rc;
     }
-    if (reply != NULL && mongoc_error_has_label(reply, "RetryableWriteError")) {
+    if (reply != NULL && (mongoc_error_has_label(reply, "RetryableWriteError") ||
+                          mongoc_error_has_label(reply, "RetryableError") ||
+                          mongoc_error_has_label(reply, "SystemOverloadedError"))) {
         return is_write ? DR_UNKNOWN : DR_UNREACHABLE;
     }
     if (number == 0 && reply != NULL && bson_has_field(reply, "writeConcernError")) {

@@ -6,19 +6,22 @@
  * only migrations are checked. */
 #include <netdb.h>
 
-#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
+#include "store/mongodb/erase_private.h"
 #include "store/mongodb/survey_private.h"
 
 enum {
     HEALTH_VALID_MS = 1000,
     HEALTH_WAIT_MS = 5000,
+    DENIED_WAIT_MS = 60000,
     LAG_MS_MAX = 10000,
     DIRTY_PERCENT_MAX = 20,   /* the server's eviction trigger: behind it clients must evict */
     TICKETS_PERCENT_MAX = 90, /* of the write tickets in use */
     QUEUED_WRITES_MAX = 32,
+    UNAUTHORIZED = 13,
     STATE_PRIMARY = 1,
     STATE_SECONDARY = 2,
 };
@@ -120,28 +123,34 @@ static int64_t lag_ms(const struct mg_dialect *d, const bson_t *status, const bs
 }
 
 /* One status command to the shard itself. False, with the reason kept, when it cannot be read. */
-static bool ask_shard(struct mg_shard *shard, const char *name, bson_t *reply)
+static bool ask_shard(struct mg_store *s, struct mg_shard *shard, const char *name, bson_t *reply)
 {
-    bson_error_t e = {0};
+    struct dr_err why;
     bson_t *command = BCON_NEW(name, BCON_INT32(1));
-    bool is_ok =
-        mongoc_client_command_simple(shard->direct, "admin", command, NULL, reply, &e) != 0;
+    enum dr_code rc = mg_run_on_shard(s, shard, "admin", command, reply, &why);
     bson_destroy(command);
-    if (!is_ok) {
+    if (rc == DR_DENIED && mg_reply_code(reply) == 0) {
         (void)snprintf(shard->why_unreadable, sizeof shard->why_unreadable,
-                       "shard %.64s: %s cannot be read: %.140s", shard->name, name, e.message);
+                       "shard %.64s does not accept the login for %s", shard->name, name);
+    } else if (rc == DR_DENIED) {
+        (void)snprintf(shard->why_unreadable, sizeof shard->why_unreadable,
+                       "shard %.64s: %s needs the role clusterMonitor", shard->name, name);
+    } else if (rc != DR_OK) {
+        (void)snprintf(shard->why_unreadable, sizeof shard->why_unreadable,
+                       "%s cannot be read: %.200s", name, why.msg);
     }
-    return is_ok;
+    return rc == DR_OK;
 }
 
-static void check_members(const struct mg_dialect *d, struct mg_shard *shard, const bson_t *status,
+static void check_members(struct mg_store *s, struct mg_shard *shard, const bson_t *status,
                           struct dr_health *out)
 {
+    const struct mg_dialect *d = mg_dialect(s);
     bson_t config;
     if (lag_ms(d, status, NULL) <= LAG_MS_MAX) {
         return;
     }
-    bool has_config = ask_shard(shard, "replSetGetConfig", &config);
+    bool has_config = ask_shard(s, shard, "replSetGetConfig", &config);
     int64_t lag = lag_ms(d, status, has_config ? &config : NULL);
     if (lag > LAG_MS_MAX) {
         say(out, DR_BRAKE_REPLICA_LAG, shard, "a secondary lags by %.1f s, limit %d s",
@@ -153,23 +162,108 @@ static void check_members(const struct mg_dialect *d, struct mg_shard *shard, co
 void mg_shard_health(struct mg_store *s, struct mg_shard *shard, struct dr_health *out)
 {
     bson_t reply;
-    if (mg_shard_direct(s, shard) == NULL) {
+    if (mg_shard_direct(s, shard) == NULL || dr_mono_now() < shard->denied_until) {
         return;
     }
     shard->why_unreadable[0] = '\0';
-    bool is_read = ask_shard(shard, "serverStatus", &reply);
+    bool is_read = ask_shard(s, shard, "serverStatus", &reply);
     if (is_read) {
         check_server(mg_dialect(s), shard, &reply, out);
+    } else if (mg_reply_code(&reply) == UNAUTHORIZED) { /* the server logs each refusal */
+        shard->denied_until = dr_mono_now() + DENIED_WAIT_MS;
     }
     bson_destroy(&reply);
     bool is_set = strcmp(shard->name, "standalone") != 0 || s->is_router;
     if (!is_read || !out->is_ok || !is_set) {
         return;
     }
-    if (ask_shard(shard, "replSetGetStatus", &reply)) {
-        check_members(mg_dialect(s), shard, &reply, out);
+    if (ask_shard(s, shard, "replSetGetStatus", &reply)) {
+        check_members(s, shard, &reply, out);
     }
     bson_destroy(&reply);
+}
+
+static void check_other_shards(struct mg_store *s, const char *node, struct dr_health *out)
+{
+    for (uint32_t i = 0; out->is_ok && i < s->shard_count; i++) {
+        struct mg_shard *shard = &s->shard[i];
+        if (shard->is_written && strcmp(s->watch.node, node) == 0 &&
+            strcmp(shard->name, node) != 0) {
+            mg_shard_health(s, shard, out);
+        }
+    }
+}
+
+static enum dr_code note_written(struct mg_store *s, const char *name, struct dr_err *err)
+{
+    enum dr_code rc = mg_shard_find(s, name) != NULL ? DR_OK : mg_learn_shards(s, err);
+    struct mg_shard *shard = mg_shard_find(s, name);
+    if (shard != NULL) {
+        shard->is_written = true;
+    }
+    return rc;
+}
+
+static enum dr_code note_chunk(void *arg, const bson_t *chunk, struct dr_err *err)
+{
+    return note_written(arg, mg_text(chunk, "shard"), err);
+}
+
+static enum dr_code find_written(struct mg_store *s, const struct dr_range *r, struct dr_err *err)
+{
+    struct dr_err unused;
+    for (uint32_t i = 0; i < s->shard_count; i++) {
+        s->shard[i].is_written = false;
+    }
+    if (s->coll.kind != MG_SHARDED) {
+        return note_written(s, s->coll.primary, err);
+    }
+    /* A scan stays on its node, and a range of another key is refused. */
+    return r->access == DR_BY_SCAN || mg_check_key(&s->coll, r, &unused) != DR_OK
+               ? DR_OK
+               : mg_chunks(s, &r->from, &r->upto, note_chunk, s, err);
+}
+
+static enum dr_code hash_range(const struct dr_range *r, uint64_t *out, struct dr_err *err)
+{
+    struct dr_range place = *r;
+    place.filter = NULL;
+    place.spec = NULL;
+    json_t *j = dr_range_to_json(&place);
+    char *text = j == NULL ? NULL : dr_json_text(j);
+    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : DR_OK;
+    *out = text == NULL ? 0 : dr_fnv1a(DR_FNV_START, text, strlen(text)) | 1;
+    dr_free(text);
+    json_decref(j);
+    return rc;
+}
+
+enum dr_code mg_watch(struct mg_store *s, const struct dr_range *r, struct dr_err *err)
+{
+    struct dr_health health = {.is_ok = true};
+    uint64_t hash = 0;
+    if (!s->is_router || s->is_config_hidden) {
+        return DR_OK;
+    }
+    enum dr_code rc = hash_range(r, &hash, err);
+    if (rc != DR_OK || hash == s->watch.range_hash) {
+        return rc;
+    }
+    s->watch.range_hash = 0;
+    dr_copy_text(s->watch.node, sizeof s->watch.node, r->node);
+    rc = strcmp(s->coll.ns, r->collection) == 0 ? DR_OK : mg_coll_use(s, r->collection, err);
+    if (rc == DR_OK) {
+        rc = find_written(s, r, err);
+    }
+    if (rc != DR_OK) {
+        return rc;
+    }
+    check_other_shards(s, r->node, &health);
+    if (!health.is_ok) {
+        return dr_fail(err, DR_BRAKED, "%s", health.reason);
+    }
+    s->watch.range_hash = hash;
+    return DR_OK;
 }
 
 enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)
@@ -177,27 +271,21 @@ enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, stru
     struct mg_store *s = impl;
     bool is_moving = false;
     char what[200];
-    enum dr_code rc = DR_OK;
     /* Only moves of the collection at hand matter. Until a step has named one, the reading expires
      * at once, so that the worker asks again before its first batch. */
     bool is_complete = !s->is_router || s->coll.ns[0] != '\0';
     *out = (struct dr_health){.is_ok = true, .valid_ms = is_complete ? HEALTH_VALID_MS : 0};
-    struct mg_shard *shard = mg_shard_find(s, node);
-    if (shard == NULL) {
-        rc = mg_learn_shards(s, err);
-        shard = rc == DR_OK ? mg_shard_find(s, node) : NULL;
-    }
-    if (rc == DR_OK && shard == NULL) {
-        rc = dr_fail(err, DR_NOT_FOUND, "mongodb: there is no shard %.64s", node);
-    }
-    if (rc == DR_OK) {
+    enum dr_code rc = mg_node_use(s, node, err);
+    if (rc == DR_OK && s->coll.is_resharding) {
+        is_moving = true;
+        (void)snprintf(what, sizeof what, "%.128s is being resharded or moved", s->coll.ns);
+    } else if (rc == DR_OK) {
         rc = mg_is_moving(s, s->coll.ns, &is_moving, what, sizeof what, err);
     }
     if (rc != DR_OK) {
         *out = (struct dr_health){0}; /* no reading means wait */
         return rc;
     }
-    assert(shard != NULL);
     if (is_moving) {
         out->is_ok = false;
         out->brake = DR_BRAKE_CHUNK_MIGRATION;
@@ -207,8 +295,12 @@ enum dr_code mg_health(void *impl, const char *node, struct dr_health *out, stru
         mg_coll_fini(&s->coll); /* the next step may be about another collection */
         return DR_OK;
     }
-    mg_shard_health(s, shard, out);
-    if (!s->is_router && shard->why_unreadable[0] != '\0') {
+    struct mg_shard *shard = mg_shard_find(s, node);
+    if (shard != NULL) {
+        mg_shard_health(s, shard, out);
+    }
+    check_other_shards(s, node, out);
+    if (!s->is_router && s->shard->why_unreadable[0] != '\0') {
         struct dr_err own; /* without a router, an unreachable server stops the work */
         bson_t reply;
         bson_t *ping = BCON_NEW("ping", BCON_INT32(1));

@@ -148,6 +148,7 @@ static enum dr_code use_sharded(struct mg_store *s, const bson_t *entry, const b
     }
     c->is_there = true;
     c->is_no_balance = mg_is_true(entry, "noBalance");
+    c->is_resharding = bson_has_field(entry, "reshardingFields");
     uint64_t h = mix_text(DR_FNV_START, "sharded");
     h = dr_fnv1a(h, bson_get_data(key), key->len);
     h = mix_field(h, entry, "lastmodEpoch");
@@ -191,7 +192,7 @@ static enum mg_kind kind_of_listed(const bson_t *listed, const char *name)
 
 enum dr_code mg_read_primary(struct mg_store *s, char *to, size_t to_bytes, struct dr_err *err)
 {
-    if (!s->is_router) {
+    if (!s->is_router || s->is_config_hidden) {
         dr_copy_text(to, to_bytes, s->shard[0].name);
         return DR_OK;
     }
@@ -248,7 +249,7 @@ enum dr_code mg_coll_use(struct mg_store *s, const char *ns, struct dr_err *err)
     mg_coll_fini(&s->coll);
     enum dr_code rc = take_name(&s->coll, ns, err);
     assert(rc != DR_OK || s->coll.name != NULL);
-    if (rc == DR_OK && s->is_router) {
+    if (rc == DR_OK && s->is_router && !s->is_config_hidden) {
         bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.ns));
         rc = mg_find_one(s, "config", "collections", query, NULL, &entry, err);
         bson_destroy(query);

@@ -9,6 +9,7 @@
 
 #include <mongoc/mongoc.h>
 
+#include "base/clock.h"
 #include "base/str.h"
 #include "store/mongodb/mongodb_store.h"
 
@@ -23,11 +24,16 @@ enum {
     MG_STATEMENT_ITEMS = 1000,
 };
 
+/* The only node of a cluster whose config database the login may not read. */
+#define MG_WHOLE_CLUSTER "cluster"
+
 struct mg_shard {
     char name[MG_NAME_BYTES];
     char *host;              /* "rs/host:port,host:port" as in config.shards */
     mongoc_client_t *direct; /* for health and orphans; NULL: not tried, or not reachable */
     bool is_direct_tried;
+    bool is_written;                   /* by the range in s->watch */
+    dr_mono_ms denied_until;           /* the login may not read its health: ask again then */
     bool has_history, is_out_of_reach; /* see identity.c */
     char why_unreadable[256];          /* why its health cannot be read, "" when it can */
 };
@@ -42,8 +48,9 @@ struct mg_coll {
     enum mg_kind kind;
     bool is_there;
     bool is_no_balance;
-    bool has_uuid;     /* chunks are found by uuid (5.0+), otherwise by ns */
-    bson_value_t uuid; /* type 0: none */
+    bool is_resharding; /* also by moveCollection and unshardCollection */
+    bool has_uuid;      /* chunks are found by uuid (5.0+), otherwise by ns */
+    bson_value_t uuid;  /* type 0: none */
     uint32_t key_count;
     char *key[DR_KEY_PARTS_MAX]; /* shard key fields, dotted paths as they are */
     bool is_hashed_part[DR_KEY_PARTS_MAX];
@@ -76,6 +83,13 @@ struct mg_unwritten {
     uint64_t epoch, documents, bytes;
 };
 
+/* The range that was erased last, whose shards are watched together with its node. */
+struct mg_watch {
+    char node[MG_NAME_BYTES];
+    uint64_t range_hash; /* 0 until these shards have been found healthy */
+    bool is_erasing;     /* the next scan is for an erase */
+};
+
 struct mg_store {
     mongoc_client_t *client; /* router or replica set: data */
     mongoc_client_t *config; /* metadata; equals client when no own URI is given */
@@ -83,6 +97,7 @@ struct mg_store {
     char *config_db;
     uint64_t rebalance_ms;
     bool is_router;
+    bool is_config_hidden; /* one node, MG_WHOLE_CLUSTER; all collections look unsharded */
     bool is_standalone;
     bool is_planning; /* it has made a survey */
     int wire;         /* maxWireVersion: 7 is 4.0, 9 is 4.4, 13 is 5.0, 21 is 7.0 */
@@ -95,6 +110,8 @@ struct mg_store {
     uint64_t key_hint_epoch;
     struct mg_filter filter;
     struct mg_live live;
+    struct mg_watch watch;
+    uint64_t rekeyed_epoch; /* see follow.c */
     struct dr_arena *scratch;
     char confirmed_ns[MG_NS_BYTES]; /* see mg_confirm_writes */
     uint64_t confirmed_failures;
@@ -183,6 +200,25 @@ DR_MUST enum dr_code mg_learn_shards(struct mg_store *s, struct dr_err *err);
 struct mg_shard *mg_shard_find(struct mg_store *s, const char *name); /* NULL: unknown */
 /* A connection to the shard itself, for health; NULL with why_unreadable set. */
 mongoc_client_t *mg_shard_direct(struct mg_store *s, struct mg_shard *shard);
+
+/* ---- login.c ---- */
+bool mg_is_login_rejected(const struct mg_store *s, const struct mg_shard *shard);
+void mg_note_login_error(const struct mg_store *s, const struct mg_shard *shard,
+                         const bson_error_t *e);
+
+/* ---- follow.c: the range as it applies under the present shard key, and operations on it ---- */
+DR_MUST enum dr_code mg_follow(struct mg_store *s, const struct dr_range *planned,
+                               struct dr_range *out, struct dr_err *err);
+DR_MUST enum dr_code mg_follow_scan(void *impl, const struct dr_range *range,
+                                    const struct dr_budget *budget, const struct dr_cursor *from,
+                                    struct dr_batch *batch, struct dr_err *err);
+DR_MUST enum dr_code mg_follow_erase(void *impl, const struct dr_range *range,
+                                     const struct dr_batch *batch, struct dr_tally *tally,
+                                     struct dr_err *err);
+DR_MUST enum dr_code mg_follow_count(void *impl, const struct dr_range *range, uint64_t *rows_out,
+                                     struct dr_err *err);
+DR_MUST enum dr_code mg_follow_take(void *impl, const struct dr_range *range, struct dr_take *take,
+                                    struct dr_err *err);
 
 /* ---- bson.c: BSON and drover's values ---- */
 /* INT for all integers, REAL, TEXT, NULL, MIN, MAX, and DR_V_TAGGED for the rest (NaN as well).

@@ -36,10 +36,11 @@ static enum dr_code confirm(void *impl, struct dr_err *err)
         .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |             \
                DR_CAN_BROADCAST | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_COUNT | DR_CAN_ROUTE,   \
         .open = open_store, .close = mg_close, .survey = mg_survey, .survey_spec = mg_survey_spec, \
-        .epoch = mg_epoch, .health = mg_health, .count = mg_count, .scan = mg_scan,                \
-        .erase = mg_erase, .probe = mg_probe, .restore = mg_restore, .run = mg_command,            \
-        .legacy = DR_LEGACY_MONGODB, .publish = mg_publish, .take = mg_take, .confirm = confirm,   \
-        .identify = mg_identify, .recreate = mg_recreate, .check_undo = mg_check_undo,             \
+        .epoch = mg_epoch, .health = mg_health, .count = mg_follow_count, .scan = mg_follow_scan,  \
+        .erase = mg_follow_erase, .probe = mg_probe, .restore = mg_restore, .run = mg_command,     \
+        .legacy = DR_LEGACY_MONGODB, .publish = mg_publish, .take = mg_follow_take,                \
+        .confirm = confirm, .identify = mg_identify, .recreate = mg_recreate,                      \
+        .check_undo = mg_check_undo,                                                               \
     }
 
 static const struct dr_store_ops plain_ops = MG_OPS("mongodb");

@@ -132,8 +132,8 @@ enum dr_code mg_each_move(struct mg_store *s, take_move take, void *arg, char *n
     struct dr_err own = {0};
     bson_t all = BSON_INITIALIZER;
     note[0] = '\0';
-    if (!s->is_router) {
-        return DR_OK; /* a replica set has nothing that could move */
+    if (!s->is_router || s->is_config_hidden) {
+        return DR_OK; /* nothing can move, or it cannot be seen */
     }
     enum dr_code rc = each_document(s, "migrations", &all, read_migration, take, arg, err);
     bson_destroy(&all);

@@ -140,9 +140,26 @@ static enum dr_code count_chunk(void *arg, const bson_t *chunk, struct dr_err *e
     return DR_OK;
 }
 
+/* For a login that cannot see the shard key. True in doubt. */
+static bool may_be_sharded(struct mg_store *s)
+{
+    struct dr_err unused;
+    bson_t reply;
+    bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
+    bool is_possible =
+        mg_run(s, s->coll.database, command, false, false, &reply, "collStats", &unused) != DR_OK ||
+        mg_is_true(&reply, "sharded");
+    bson_destroy(&reply);
+    bson_destroy(command);
+    return is_possible;
+}
+
 static const char *find_missing_for_drop(const struct promise *p)
 {
-    const struct mg_store *s = p->s;
+    struct mg_store *s = p->s;
+    if (s->is_config_hidden && may_be_sharded(s)) {
+        return "find on the config database, to learn the shard key";
+    }
     if (mg_is_true(p->listed, "options.capped") && !may_here(s, p->login, "convertToCapped")) {
         return "convertToCapped (role readWrite)";
     }

@@ -12,7 +12,9 @@ enum { ITEM_OVERHEAD_BYTES = 64 };
 
 enum dr_code mg_node_use(struct mg_store *s, const char *node, struct dr_err *err)
 {
-    if (mg_shard_find(s, node) != NULL) {
+    /* The login may have gained or lost the right to read the metadata since the plan was made. */
+    if (mg_shard_find(s, node) != NULL || s->is_config_hidden ||
+        (s->is_router && strcmp(node, MG_WHOLE_CLUSTER) == 0)) {
         return DR_OK;
     }
     enum dr_code rc = mg_learn_shards(s, err);

@@ -566,7 +566,8 @@ static enum dr_code fill_nodes(struct work *w, struct dr_err *err)
         mg_shard_health(s, &s->shard[i], &unused);
         if (s->shard[i].why_unreadable[0] != '\0') {
             dr_str_addf(&w->unreadable, "%s%s",
-                        w->unreadable.len > 0 ? "; " : "health: ", s->shard[i].why_unreadable);
+                        w->unreadable.len > 0 ? "; " : "health (lag and load) is not watched: ",
+                        s->shard[i].why_unreadable);
         }
     }
     return w->survey->node == NULL || w->unreadable.is_short ? dr_fail_nomem(err) : DR_OK;

@@ -63,6 +63,8 @@ DR_MUST enum dr_code mg_each_move(struct mg_store *s,
 void mg_move_print(const struct mg_move *move, char *to, size_t to_bytes);
 
 /* ---- health.c ---- */
+/* Has mg_health also watch the other shards that hold the range. DR_BRAKED if one is in trouble. */
+DR_MUST enum dr_code mg_watch(struct mg_store *s, const struct dr_range *r, struct dr_err *err);
 /* Read the shard's own numbers, into why_unreadable or *out; never fails. */
 void mg_shard_health(struct mg_store *s, struct mg_shard *shard, struct dr_health *out);
 

@@ -207,7 +207,7 @@ enum dr_code mg_create_text(struct mg_store *s, const bson_t *listed, const bson
     struct dr_str text;
     enum dr_code rc = DR_OK;
     dr_str_init(&text);
-    if (with_layout && s->is_router && mg_dialect(s)->has_primary_shard) {
+    if (with_layout && s->is_router && !s->is_config_hidden && mg_dialect(s)->has_primary_shard) {
         rc = add_database(&text, s, err);
     }
     if (rc == DR_OK) {
