@@ -138,7 +138,7 @@ def one_tenant_goes_from_every_collection(site):
     site.fill("numbers", [{"_id": i, "account": v} for i, v in enumerate([42, Long(42), 42.0, 43, None, [42, 43]])])
     site.fill("texts", [{"_id": i, "account": v} for i, v in enumerate(["42", "042", "420", str(key)])], "account")
     site.fill("only", [{"_id": 0, "account": 42}], "account")
-    site.fill("rare", [{"_id": i, **({"account": 42} if i == 4000 else {})} for i in range(5000)])
+    site.fill("rare", [{"_id": i, **({"account": 42} if i == 24000 else {})} for i in range(25000)])
     site.fill("ids", [{"_id": i, "account": v} for i, v in enumerate([oid, object_id(5), Bin(4, key.bytes)])])
     site.fill("shared", [{"_id": 42}])
     site.run(create="view", viewOn="numbers", pipeline=[])
@@ -148,7 +148,7 @@ def one_tenant_goes_from_every_collection(site):
     site.refusal(REFUSED, "--tenant-field", "account=42", "--allow-scan", "--collection", "ids")
     site.refusal(INPUT, "--tenant-field", 'account="42"', "--allow-scan")
     site.refusal(USAGE, "--tenant-field", "account=")
-    same(site.purge("--tenant-field", "account=42", "--temp-index"), 6)
+    same(site.purge("--tenant-field", "account=42", "--temp-index", "--allow-scan"), 6)
     same([site.values(name) for name in ("numbers", "texts", "only", "shared")], [[3, 4, 5], [1, 2, 3], [], [42]])
     assert "app.ids" in site.drover.run("report", "1").stdout
     same(site.purge("--tenant-field", f"account={oid.parts[0].hex()}", "--allow-scan"), 1)
@@ -184,6 +184,65 @@ def a_file_that_changes_after_the_plan_keeps_its_chunks(site):
     site.drover.run("run", "1", "--yes")
     left = [*range(8), renewed]
     same((site.values("fs.files"), site.values("fs.chunks", "files_id")), (left, sorted(left * 3)))
+
+
+def fill_series(site):
+    """Some measurements lack an _id, some share one, and some are equal in everything."""
+    site.run(create="series", timeseries={"timeField": "at", "metaField": "m"})
+    site.fill("series", [{"_id": i, "v": i / 2, "at": date(i / 10 + 0.05), "m": {"b": i % 3, "a": 1},
+                          **({"k": [i]} if i % 4 else {})} for i in range(600)])
+    odd = [{"_id": -1, "v": 1}] * 3 + [{"_id": -1, "v": 1, "keep": True}, {"_id": -1, "v": 2}]
+    odd += [{"v": 1, "m": 1}, {"v": 1, "m": 1}, {"v": 1, "m": 1, "keep": True}, {"v": 3}]
+    site.fill("series", [{"at": date(40), **one} for one in odd])
+
+
+def measurements_go_and_come_back(site):
+    fill_series(site)
+    before = site.contents("series")
+    kept = site.client.find(DB, "series", {"$or": [{"at": {"$gt": date(30)}}, {"keep": True}]})
+    words = *by_age("series"), "--filter", "{keep: {$ne: true}}"
+    same(site.purge(*words), 307)
+    same(len(site.client.find(DB, "series")), len(kept))
+    same(len(site.client.find(DB, "series", {"keep": True})), 2)
+    same(len(site.drover.run("archive", "export", "1", "--format", "jsonl").stdout.splitlines()), 307)
+    site.roll_back()
+    same(site.contents("series"), before)
+    site.killed(FAULT, *words, "--batch-min", "2", "--batch-max", "2" if IS_LONG else "50")
+    site.drover.run("run", "2", "--yes")
+    same(len(site.client.find(DB, "series")), len(kept))
+    site.roll_back(2)
+    same(site.contents("series"), before)
+    same(site.purge("--tenant-field", "m.b=1", "--irreversible"), 200)
+    same(site.client.find(DB, "series", {"m.b": 1}), [])
+
+
+def a_drop_names_what_it_leaves(site):
+    fill_series(site)
+    fill_files(site)
+    site.run(create="open", viewOn="fs.files", pipeline=[])
+    before = site.contents("series", "fs.files", "fs.chunks")
+
+    def last_lines(*words):
+        done = site.drover.run(*site.words("--quiet", *words, command="drop"))
+        return done.stdout + done.stderr
+    assert "--time-series" in site.refusal(REFUSED, "--drop-when-empty", command="drop")
+    assert "app.fs.chunks" in last_lines("--collection", "fs.files")
+    assert "app.series" in last_lines()
+    same(site.contents("series"), before[:1])
+    assert "app.open" in last_lines("--drop-when-empty", "--time-series")
+    same(site.contents("series"), [[]])
+    for operation in 3, 2, 1:
+        site.roll_back(operation)
+    same(site.contents("series", "fs.files", "fs.chunks"), before)
+
+
+def the_plan_counts_what_expr_selects_without_the_field(site):
+    site.fill("log", [{"at": date(i)} for i in range(70)] + [{} for _ in range(913)])
+    words = "--collection", "log", "--allow-scan", "--dry-run", "--filter"
+    old = '{$expr: {$lt: ["$at", new Date(%d)]}' % (seconds(30) * 1000)
+    for command in "purge", "drop":
+        assert "lack at: 913" in site.drover.run(*site.words(*words, old + "}", command=command)).stdout
+    assert "lack" not in site.drover.run(*site.words(*words, old + ", at: {$exists: true}}")).stdout
 
 
 class Application(threading.Thread):
@@ -264,7 +323,8 @@ def seven_nights_equal_delete_many(site):
 CASES = [every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
          a_resumed_purge_keeps_its_cutoff, one_tenant_goes_from_every_collection,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
-         seven_nights_equal_delete_many]
+         measurements_go_and_come_back, a_drop_names_what_it_leaves,
+         the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many]
 
 
 def main():

@@ -33,6 +33,8 @@ static const struct dr_option options[] = {
      .key = "stop_balancer"},
     {"drop-when-empty", NULL, "drop the empty collections, and the database, as well", DR_OPT_FLAG,
      .key = "drop_when_empty"},
+    {"time-series", NULL, "empty time series as well (MongoDB 7.0 or later)", DR_OPT_FLAG,
+     .key = "time_series"},
     {"again", NULL, "include shards whose status documents say completed", DR_OPT_FLAG,
      .key = "again"},
     {"temp-index", NULL, "make an index for the filter and remove it afterwards", DR_OPT_FLAG,

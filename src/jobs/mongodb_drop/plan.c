@@ -109,6 +109,12 @@ static void leave_out_completed(struct dr_plan *p, struct dr_walk *w)
     }
 }
 
+static bool is_series(const struct dr_plan *p, const struct dr_collection *c)
+{
+    const char *kind = json_string_value(fact(p, c, "kind"));
+    return kind != NULL && strcmp(kind, "timeseries") == 0;
+}
+
 static enum dr_code plan_whole(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
 {
     enum dr_code rc = dr_walk_whole(p, w, err);
@@ -123,7 +129,8 @@ static enum dr_code plan_whole(struct dr_plan *p, struct dr_walk *w, struct dr_e
         leave_out_completed(p, w);
     }
     share_rows(p, w, false);
-    return wants(p)->drop_when_empty ? dr_walk_drop(p, w, err) : DR_OK;
+    return wants(p)->drop_when_empty && !is_series(p, w->part.surveyed) ? dr_walk_drop(p, w, err)
+                                                                        : DR_OK;
 }
 
 /* --- what a filter selects ------------------------------------------------------------------- */
@@ -303,8 +310,12 @@ static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct d
     w->range.is_spec_of_request = true;
     bool is_served = json_is_true(json_object_get(evidence, "has_index")) ||
                      strncmp(use, "shard-", strlen("shard-")) == 0 || strcmp(use, "indexed") == 0;
-    rc = wants(p)->temp_index && !is_served ? plan_temp_index(p, w, err)
-                                            : plan_surveyed(p, w, use, evidence, err);
+    if (is_series(p, c)) {
+        walk_once(p, w, NULL, text_of(evidence, "why"));
+    } else {
+        rc = wants(p)->temp_index && !is_served ? plan_temp_index(p, w, err)
+                                                : plan_surveyed(p, w, use, evidence, err);
+    }
     if (c->is_counted && c->rows_matched == 0) {
         dr_walk_skip(p, w, "nothing matches the filter");
     }
@@ -380,6 +391,12 @@ static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collectio
     const char *obstacle = find_obstacle(p, c);
     dr_walk_init(p, c, w);
     w->is_routed = true;
+    /* The database cannot go, and its measurements would outlast a run that ends well. */
+    if (obstacle != NULL && is_series(p, c) &&
+        (p->request->collections.count > 0 ||
+         (wants(p)->drop_when_empty && !wants(p)->takes_time_series))) {
+        return dr_fail(err, DR_REFUSED, "%s: %s; or name the other collections", c->name, obstacle);
+    }
     if (obstacle != NULL && p->request->collections.count == 0) {
         bool is_said = c->warning != NULL && strstr(c->warning, obstacle) != NULL;
         dr_walk_skip(p, w, is_said ? "left alone" : obstacle);

@@ -7,7 +7,7 @@
 
 #include "jobs/mongodb_drop/kind.h"
 
-enum { NAMES_SHOWN = 6, STORAGE_BYTES_MIN = 1024 * 1024, NUMBER_BYTES = 32 };
+enum { NAMES_SHOWN = 20, STORAGE_BYTES_MIN = 1024 * 1024, NUMBER_BYTES = 32 };
 
 static bool is_emptied(const struct dr_plan *p, const struct dr_walk *w, const json_t *facts)
 {
@@ -17,12 +17,52 @@ static bool is_emptied(const struct dr_plan *p, const struct dr_walk *w, const j
 
 /* Each of the following handles one topic and returns whether the note names this collection. */
 
+static bool is_series(const json_t *facts)
+{
+    const char *kind = json_string_value(json_object_get(facts, "kind"));
+    return kind != NULL && strcmp(kind, "timeseries") == 0;
+}
+
+static bool plan_series(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
+{
+    (void)w;
+    return is_series(facts) && !dr_mongodb_drop_of(p->request)->takes_time_series;
+}
+
+static bool plan_undropped(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
+{
+    (void)facts;
+    return dr_mongodb_drop_of(p->request)->drop_when_empty && !w->is_dropped;
+}
+
+/* A purge takes the chunks along by itself. */
+static bool plan_files(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
+{
+    const char *ns = w->part.collection;
+    const char *suffix = strrchr(dr_plan_short_name(p, w->part.surveyed), '.');
+    (void)facts;
+    if (dr_mongodb_drop_of(p->request)->is_purge || w->count == 0 || suffix == NULL ||
+        strcmp(suffix, ".files") != 0) {
+        return false;
+    }
+    const char *chunks = dr_plan_text(p, "%.*s.chunks", (int)(suffix - ns), ns);
+    if (p->request->collections.count > 0 &&
+        json_object_get(json_object_get(p->extra, "collections"), chunks) == NULL) {
+        dr_plan_add_scope(
+            p, "note",
+            "%s: the contents of GridFS files stay there; drover mongodb purge erases "
+            "files with their chunks",
+            chunks);
+    }
+    return false;
+}
+
 static bool plan_kept(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
     const char *kind = json_string_value(json_object_get(facts, "kind"));
     const struct dr_collection *c = w->part.surveyed;
     if (json_object_get(facts, "why_not") == NULL || c->is_system || kind == NULL ||
-        strcmp(kind, "view") == 0) {
+        strcmp(kind, "view") == 0 || plan_series(p, w, facts)) {
         return false;
     }
     if (c->rows_total > 0) {
@@ -109,6 +149,9 @@ static const struct topic {
     const char *note;
 } topics[] = {
     {plan_kept, "not emptied, because documents cannot be deleted one by one"},
+    {plan_series, "time series are not emptied without --time-series"},
+    {plan_undropped, "not dropped, so the database stays too"},
+    {plan_files, NULL},
     {plan_orphans, "orphans may stay, because they could not be counted"},
     {plan_storage, "disk space comes back only with compact"},
     {plan_ttl, "a rollback leaves out documents that have expired by a TTL index"},

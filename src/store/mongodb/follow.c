@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "store/mongodb/series_private.h"
 #include "store/mongodb/survey_private.h"
 
 enum { TURN_MS = 30000 };
@@ -147,7 +148,8 @@ enum dr_code mg_follow_erase(void *impl, const struct dr_range *range, const str
     struct dr_range now;
     enum dr_code rc = mg_follow(impl, range, &now, err);
     if (rc == DR_OK) {
-        rc = mg_erase(impl, &now, batch, tally, err);
+        rc = mg_is_measurement(&batch->item[0]) ? mg_series_erase(impl, &now, batch, tally, err)
+                                                : mg_erase(impl, &now, batch, tally, err);
     }
     if (batch->is_end) {
         (void)hold_turn(range->node, 0);

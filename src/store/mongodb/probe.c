@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "store/mongodb/erase_private.h"
+#include "store/mongodb/series_private.h"
 
 enum { ITEM_OVERHEAD_BYTES = 64 };
 
@@ -303,6 +304,9 @@ enum dr_code mg_probe(void *impl, const struct dr_range *range, const struct dr_
     struct mg_store *s = impl;
     const bson_t *query = NULL;
     uint8_t seen[MG_STATEMENT_ITEMS];
+    if (batch->count > 0 && mg_is_measurement(&batch->item[0])) {
+        return mg_series_probe(s, range, batch, tally, err);
+    }
     enum dr_code rc = mg_node_use(s, range->node, err);
     if (rc == DR_OK) {
         rc = mg_coll_use(s, range->collection, err);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "store/mongodb/restore_private.h"
+#include "store/mongodb/series_private.h"
 
 enum { UNAUTHORIZED = 13, UNKNOWN_FIELD = 40415 };
 enum { SLICE_BYTES = 2 * 1024 * 1024 }; /* the command and the reply each hold copies */
@@ -309,6 +309,9 @@ static enum dr_code restore_batch(struct mg_restorer *r, const struct dr_range *
     }
     r->is_dry = mode == DR_RESTORE_DRY_RUN;
     rc = r->is_dry ? mg_check_may_insert(r->s, err) : mg_confirm_writes(r->s, err);
+    if (rc == DR_OK && r->s->coll.kind == MG_TIMESERIES) {
+        return mg_series_restore(r, err);
+    }
     for (uint64_t from = 0, upto = 0; rc == DR_OK && from < r->batch->count; from = upto) {
         upto = mg_slice_end(r->batch, from, MG_RESTORE_ITEMS, SLICE_BYTES);
         rc = restore_slice(r, from, upto, err);

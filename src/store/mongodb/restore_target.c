@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
-#include "store/mongodb/restore_private.h"
+#include "store/mongodb/series_private.h"
 
 enum dr_code mg_describe_batch(const struct mg_coll *c, struct dr_batch *batch, struct dr_err *err)
 {
@@ -100,6 +100,11 @@ static enum dr_code report_missing(struct mg_restorer *r, const struct dr_range 
     const struct mg_coll *c = &r->s->coll;
     struct dr_difference d = {.kind = DR_TABLE_MISSING, .table = range->collection};
     char name[MG_NS_BYTES] = "";
+    if (c->is_there && r->batch->count > 0 && mg_is_measurement(&r->batch->item[0])) {
+        (void)snprintf(why_not, MG_REASON_BYTES,
+                       "measurements need a time series, and %s is not one", c->ns);
+        return dr_restore_differ(range->restore, &d, err);
+    }
     if (c->is_there) {
         (void)snprintf(why_not, MG_REASON_BYTES,
                        "%s is a view, a time series or a system collection now; name an ordinary "
@@ -137,7 +142,10 @@ enum dr_code mg_restorer_aim(struct mg_restorer *r, const struct dr_range *range
     if (rc != DR_OK) {
         return rc;
     }
-    if (!c->is_there || (c->kind != MG_PLAIN && c->kind != MG_SHARDED && c->kind != MG_CAPPED)) {
+    bool fits = r->batch->count > 0 && mg_is_measurement(&r->batch->item[0])
+                    ? c->kind == MG_TIMESERIES
+                    : c->kind == MG_PLAIN || c->kind == MG_SHARDED || c->kind == MG_CAPPED;
+    if (!c->is_there || !fits) {
         return report_missing(r, range, why_not, err);
     }
     if (strcmp(c->ns, range->collection) != 0) {

@@ -66,12 +66,20 @@ DR_MUST enum dr_code mg_scope_note(struct mg_scope *c, json_t *text, struct dr_e
 /* ---- select_sample.c ---- */
 DR_MUST enum dr_code mg_sample_field(struct mg_store *s, const char *field, int64_t now_s,
                                      struct mg_sample *out, struct dr_err *err);
-/* "900 dates, 3 strings" */
+/* Completes a partial sample by reading the whole collection, in windows. */
+DR_MUST enum dr_code mg_search_field(struct mg_store *s, const char *field, int64_t now_s,
+                                     struct mg_sample *sample, struct dr_err *err);
+/* "dates: 900, strings: 3" */
 void mg_sample_print(const struct mg_sample *sample, char *to, size_t to_bytes);
 
 /* ---- select_age.c, select_tenant.c ---- */
 DR_MUST enum dr_code mg_scope_age(struct mg_scope *c, int64_t cutoff_s, struct dr_err *err);
 DR_MUST enum dr_code mg_scope_tenant(struct mg_scope *c, struct dr_err *err);
+
+/* ---- survey_expr.c ---- */
+/* Adds to `warning` how many matches lack a field that the query's $expr reads. */
+DR_MUST enum dr_code mg_warn_of_missing(struct mg_store *s, const struct mg_count_wish *wish,
+                                        struct dr_str *warning, struct dr_err *err);
 
 /* ---- gridfs.c ---- */
 /* If `name` ends with `suffix`, writes it with `other` in that place. */

@@ -144,6 +144,25 @@ enum dr_code mg_sample_field(struct mg_store *s, const char *field, int64_t now_
                : rc;
 }
 
+enum dr_code mg_search_field(struct mg_store *s, const char *field, int64_t now_s,
+                             struct mg_sample *sample, struct dr_err *err)
+{
+    bson_t *found = NULL;
+    bson_iter_t v;
+    bson_t *query = BCON_NEW(field, "{", "$ne", BCON_NULL, "}");
+    enum dr_code rc = s->coll.kind == MG_TIMESERIES
+                          ? mg_find_one(s, s->coll.database, s->coll.name, query, NULL, &found, err)
+                          : mg_find_match(s, query, true, &found, err);
+    sample->is_partial = false;
+    if (found != NULL) {
+        sample->count[mg_find_path(found, field, &v) ? shape_of(&v, now_s) : MG_IS_ARRAY]++;
+        sample->total++;
+    }
+    bson_destroy(found);
+    bson_destroy(query);
+    return rc;
+}
+
 void mg_sample_print(const struct mg_sample *sample, char *to, size_t to_bytes)
 {
     static const char *const names[MG_SHAPES] = {

@@ -56,8 +56,8 @@ static enum dr_code leave_out(struct mg_scope *c, const char *field, const struc
     return !sample->is_partial
                ? DR_OK
                : mg_scope_note(c,
-                               json_sprintf("left out, because no sampled document has %s; name "
-                                            "the collection to search all of it",
+                               json_sprintf("left out, because no sampled document has %s; "
+                                            "--allow-scan searches all of it",
                                             field),
                                err);
 }
@@ -70,6 +70,9 @@ enum dr_code mg_scope_tenant(struct mg_scope *c, struct dr_err *err)
     const char *field = json_string_value(json_object_get(c->job, "tenant_field"));
     const char *text = json_string_value(json_object_get(c->job, "tenant"));
     enum dr_code rc = mg_sample_field(c->s, field, c->now_s, &sample, err);
+    if (rc == DR_OK && sample.is_partial && json_is_true(json_object_get(c->job, "allow_scan"))) {
+        rc = mg_search_field(c->s, field, c->now_s, &sample, err);
+    }
     if (rc != DR_OK) {
         return rc;
     }

@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "store/mongodb/explain_private.h"
 #include "store/mongodb/select_private.h"
+#include "store/mongodb/series_private.h"
 
 enum { COLLECTIONS_MAX = 20000 };
 
@@ -31,6 +32,7 @@ struct work {
     bool insists_on_sizes;
     bool may_drop;
     bool may_scan;
+    bool takes_series;
     bool is_undoable;         /* the job is known to promise a rollback */
     uint64_t storage_bytes;   /* of the collection at hand, with its indexes */
     json_t *completed;        /* {collection: {SHARD: time}} */
@@ -177,8 +179,10 @@ static const char *why_not(const struct mg_store *s, const bson_t *indexes)
     case MG_SYSTEM:
         return "a system collection is never erased";
     case MG_TIMESERIES:
-        return "a time series has no index on _id and erases no single documents; drop it, or let "
-               "it expire (collMod expireAfterSeconds)";
+        return mg_dialect(s)->deletes_from_time_series
+                   ? "a time series is erased only with --time-series (\"time_series\": true)"
+                   : "a time series erases no single documents before MongoDB 7.0; drop it, or let "
+                     "it expire (collMod expireAfterSeconds)";
     case MG_CAPPED:
         return !mg_dialect(s)->deletes_from_capped
                    ? "a capped collection erases no documents before MongoDB 5.0.7; drop it"
@@ -381,7 +385,9 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     if (w->query != NULL || w->selection != NULL) {
         rc = fit_query(w, to, err);
     }
-    if (rc == DR_OK && w->query != NULL) {
+    if (rc == DR_OK && w->s->coll.kind == MG_TIMESERIES) {
+        rc = mg_series_count(w->s, w->query, to, use, err);
+    } else if (rc == DR_OK && w->query != NULL) {
         const struct mg_count_wish wish = {.query = w->query,
                                            .indexes = indexes,
                                            .has_collation = has_collation,
@@ -390,6 +396,7 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
         rc = mg_use_choose(w->s, &wish, use, err);
         to->is_counted = use->sampled == 0;
         warn_of_estimate(use, warning);
+        rc = rc != DR_OK ? rc : mg_warn_of_missing(w->s, &wish, warning, err);
     }
     if (use->depends_on_collation) {
         to->filter_error = "drover compares text exactly in a sharded collection, but the filter "
@@ -485,19 +492,21 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     struct mg_use use = {0};
     struct dr_str warning;
     bson_t indexes = BSON_INITIALIZER;
-    bool has_documents =
-        s->coll.kind == MG_PLAIN || s->coll.kind == MG_SHARDED || s->coll.kind == MG_CAPPED;
+    bool is_series =
+        s->coll.kind == MG_TIMESERIES && w->takes_series && mg_dialect(s)->deletes_from_time_series;
+    bool has_documents = is_series || s->coll.kind == MG_PLAIN || s->coll.kind == MG_SHARDED ||
+                         s->coll.kind == MG_CAPPED;
     enum dr_code rc = DR_OK;
     dr_str_init(&warning);
-    *to =
-        (struct dr_collection){.epoch = s->coll.epoch,
-                               .is_view = s->coll.kind == MG_VIEW || s->coll.kind == MG_TIMESERIES,
-                               .is_system = s->coll.kind == MG_SYSTEM};
+    *to = (struct dr_collection){.epoch = s->coll.epoch,
+                                 .is_view = s->coll.kind == MG_VIEW ||
+                                            (s->coll.kind == MG_TIMESERIES && !is_series),
+                                 .is_system = s->coll.kind == MG_SYSTEM};
     to->name = dr_arena_strdup(a, s->coll.ns);
     if (has_documents) {
         rc = fill_contents(w, listed, &indexes, &use, to, &warning, err);
     }
-    const char *not_why = why_not(s, &indexes);
+    const char *not_why = is_series ? NULL : why_not(s, &indexes);
     if (rc == DR_OK) {
         rc = add_extra(w, s->coll.name, not_why, has_documents && w->query != NULL ? &use : NULL,
                        err);
@@ -742,6 +751,7 @@ enum dr_code mg_survey_spec(void *impl, const char *spec, struct dr_survey *surv
         w.may_scan = json_is_true(json_object_get(job, "allow_scan")) ||
                      json_is_true(json_object_get(job, "temp_index"));
         w.is_undoable = !json_is_true(json_object_get(job, "irreversible"));
+        w.takes_series = mg_is_purge(job) || json_is_true(json_object_get(job, "time_series"));
         w.completed = completed;
         rc = database == NULL           ? dr_fail(err, DR_INPUT, "job: no database is named")
              : survey->database == NULL ? dr_fail_nomem(err)

@@ -15,6 +15,7 @@
  * differ from the server's, and a position made from it could skip documents. */
 #include <string.h>
 
+#include "store/mongodb/series_private.h"
 #include "store/mongodb/walk_private.h"
 
 enum { REPLY_ITEMS_MAX = 2000, COUNT_ITEMS_MAX = 10000, LIVE_TRIES = 2 };
@@ -330,7 +331,7 @@ static enum dr_code walk_create(struct mg_store *s, const struct dr_range *range
     }
     w->s = s;
     w->range = range;
-    w->with_values = with_values;
+    w->with_values = with_values || s->coll.kind == MG_TIMESERIES; /* its keys need them */
     w->reply_items = REPLY_ITEMS_MAX;
     rc = mg_filter_use(s, range, &w->query, err);
     if (rc == DR_OK) {
@@ -401,6 +402,9 @@ static enum dr_code scan_once(struct mg_store *s, const struct dr_range *range,
         }
         w->reply_items += w->at.id_count; /* a new cursor returns these again */
         rc = fill_batch(w, budget, batch, err);
+    }
+    if (rc == DR_OK && s->coll.kind == MG_TIMESERIES) {
+        rc = mg_series_name(s, batch, budget->with_values, err);
     }
     if (rc == DR_OK && budget->with_values) {
         rc = mg_describe_batch(&s->coll, batch, err);
