@@ -223,7 +223,7 @@ def a_drop_names_what_it_leaves(site):
     before = site.contents("series", "fs.files", "fs.chunks")
 
     def last_lines(*words):
-        done = site.drover.run(*site.words("--quiet", *words, command="drop"))
+        done = site.drover.run(*site.words(*words, command="drop"))
         return done.stdout + done.stderr
     assert "--time-series" in site.refusal(REFUSED, "--drop-when-empty", command="drop")
     assert "app.fs.chunks" in last_lines("--collection", "fs.files")

@@ -119,6 +119,7 @@ static enum dr_code copy_keys(struct dr_jr *jr, json_t *job, struct dr_err *err)
         {"drop_when_empty", "drop_when_empty"},
         {"stop_balancer", "stop_balancer"},
         {"again", "again"},
+        {"time_series", "time_series"},
         {"irreversible", "irreversible"},
         {"temp_index", "temp_index"},
         {"chunk_sizes", "chunk_sizes"},

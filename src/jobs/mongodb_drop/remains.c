@@ -149,7 +149,7 @@ static const struct topic {
     const char *note;
 } topics[] = {
     {plan_kept, "not emptied, because documents cannot be deleted one by one"},
-    {plan_series, "time series are not emptied without --time-series"},
+    {plan_series, "time series are emptied only with --time-series, from MongoDB 7.0"},
     {plan_undropped, "not dropped, so the database stays too"},
     {plan_files, NULL},
     {plan_orphans, "orphans may stay, because they could not be counted"},

@@ -180,7 +180,7 @@ static const char *why_not(const struct mg_store *s, const bson_t *indexes)
         return "a system collection is never erased";
     case MG_TIMESERIES:
         return mg_dialect(s)->deletes_from_time_series
-                   ? "a time series is erased only with --time-series (\"time_series\": true)"
+                   ? "a time series is erased only with --time-series"
                    : "a time series erases no single documents before MongoDB 7.0; drop it, or let "
                      "it expire (collMod expireAfterSeconds)";
     case MG_CAPPED:
