@@ -15,7 +15,7 @@ static const char *first_key(const json_t *j)
 
 static enum dr_code fail_unsupported(const char *what, struct dr_err *err)
 {
-    return dr_fail(err, DR_UNSUPPORTED, "filter: %.40s needs a job of the kind mongodb.drop", what);
+    return dr_fail(err, DR_UNSUPPORTED, "filter: %.40s is not a plain comparison", what);
 }
 
 /* Values in the neutral filter's own notation. */

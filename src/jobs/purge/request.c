@@ -19,9 +19,11 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, const js
     const json_t *query = NULL;
     if (dr_purge_is_on_mongodb(r->store_url)) {
         enum dr_code rc = dr_request_read_query(jr, r, &query, err);
-        if (rc == DR_OK && dr_mongosh_to_neutral(query, out, err) != DR_OK) {
-            rc = dr_fail(err, err->code == DR_NOMEM ? DR_NOMEM : DR_INPUT, "%s: %s", jr->path,
-                         err->msg);
+        if (rc == DR_OK) {
+            rc = dr_mongosh_to_neutral(query, out, err);
+        }
+        if (rc == DR_UNSUPPORTED) {
+            rc = dr_fail(err, DR_INPUT, "%s: %s; use the kind mongodb.drop", jr->path, err->msg);
         }
         return rc;
     }
