@@ -160,6 +160,8 @@ def sharded(cluster, drover):
     plan = drover.json(*drop(cluster, "spread", {"rare": 3}, "--dry-run", "--allow-scan"))
     assert plan["estimated"] == LARGE // 1000 or not plan["estimate_known"], plan
     deletes_the_matches(cluster, drover, "spread", query)
+    drover.run(*purge(cluster, drover, "spread", {"free": {"lt": 3000}}, allow_scan=True))  # no pause for drift
+    same(ids(cluster, "spread", {"free": {"$lt": 3000}}), set())
 
 
 def hashed(cluster, drover):
@@ -194,7 +196,7 @@ CASES = {
     "a partial index that does not cover, and a temporary one": case({"free": {"$lt": 100}}, PARTIAL, flags=TEMP),
     "a hidden index, and a temporary one": case({"free": 3}, {"key": {"free": 1}, "hidden": True}, flags=TEMP),
     "an array's bounds are met by different elements": case({"tags": {"$gt": 200, "$lt": 9}}, {"key": {"tags": 1}}),
-    "the collection's collation": case({"name": {"$lt": "B"}, "on": True}, {"key": {"name": 1}}, collation=CASELESS),
+    "a default collation applies": case({"name": {"$lt": "B"}, "on": True}, {"key": {"name": 1}}, collation=CASELESS),
     "an index's own collation does not widen": case({"name": "a"}, {"key": {"name": 1}, "collation": CASELESS},
                                                     flags=TEMP),
     "a named clustered index, by range": case({"_id": {"$lt": 100}, "on": True}, clusteredIndex=CLUSTERED),

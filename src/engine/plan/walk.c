@@ -104,14 +104,23 @@ void dr_walk_choose(struct dr_plan *p, struct dr_walk *w, enum dr_strategy strat
     struct dr_plan_part *part = &w->part;
     uint64_t matched = part->surveyed->rows_matched;
     uint64_t sum = 0;
+    uint64_t unknown = 0;
     part->strategy = strategy;
     part->why = why;
     w->range.access = access;
     for (uint64_t k = 0; k < w->count; k++) {
         sum += dr_walk_chunk(w, k)->rows;
-        part->is_estimate_known = part->is_estimate_known && dr_walk_chunk(w, k)->is_rows_known;
+        unknown += !dr_walk_chunk(w, k)->is_rows_known;
     }
+    part->is_estimate_known = part->is_estimate_known && unknown == 0;
     part->estimated = sum > matched ? sum : matched;
+    /* The drift guard goes by the sum of the steps. */
+    bool has_total = part->surveyed->is_counted || matched == part->surveyed->rows_total ||
+                     dr_plan_is_estimate(p, part->surveyed);
+    if (has_total && unknown > 0 && matched > sum) {
+        w->share = (matched - sum + unknown - 1) / unknown;
+        p->is_shared = true;
+    }
     if (dr_plan_is_estimate(p, part->surveyed)) {
         p->is_shared = true;
     } else if (!part->is_estimate_known) {
