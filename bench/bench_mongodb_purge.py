@@ -17,7 +17,7 @@ from mongo_set import ReplicaSet, find_mongod  # type: ignore[import]  # noqa: E
 
 DAY_MS = 86400000
 CONCERN = {"w": "majority", "j": True}
-WAYS = {"deleteMany": None, "with archive": [], "irreversible": ["--irreversible"]}
+WAYS: dict[str, list[str] | None] = {"deleteMany": None, "with archive": [], "irreversible": ["--irreversible"]}
 
 
 def fill(client: Any, count: int, cutoff_ms: int) -> None:

@@ -168,8 +168,9 @@ static void the_list_of_kinds_is_true(void **state)
 {
     (void)state;
     assert_string_equal(dr_kinds_names(),
-                        "tenant.drop purge redis.purge-stats sql.purge sql.purge-family "
-                        "mongodb.drop table.create table.rebalance table.drop table.exec "
+                        "tenant.drop purge redis.purge redis.expire redis.purge-stats sql.purge "
+                        "sql.purge-family mongodb.drop mongodb.purge archive.restore "
+                        "table.create table.rebalance table.drop table.exec "
                         "table.hold table.adopt table.node-down table.node-up table.node-failover");
     struct dr_err err = {0};
     struct dr_request *r = NULL;
@@ -181,7 +182,8 @@ static void the_list_of_kinds_is_true(void **state)
         assert_int_equal(parse(text, &r, &err), DR_INPUT);
         bool is_table = strncmp(at, "table.", 6) == 0; /* they have no store of their own */
         bool is_node = strncmp(at, "table.node-", 11) == 0;
-        assert_has(err.msg, is_node ? "\"node\"" : is_table ? "\"table\"" : "\"store\"");
+        const char *other = strncmp(at, "archive.", 8) == 0 ? "\"operation\"" : "\"store\"";
+        assert_has(err.msg, is_node ? "\"node\"" : is_table ? "\"table\"" : other);
         at += length + (at[length] == ' ' ? 1 : 0);
     }
 }

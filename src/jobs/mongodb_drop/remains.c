@@ -35,7 +35,7 @@ static bool plan_undropped(struct dr_plan *p, struct dr_walk *w, const json_t *f
     return dr_mongodb_drop_of(p->request)->drop_when_empty && !w->is_dropped;
 }
 
-/* A purge takes the chunks along by itself. */
+/* Writes its own note, which names the other collection. A purge takes the chunks along. */
 static bool plan_files(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
     const char *ns = w->part.collection;

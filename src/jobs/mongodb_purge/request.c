@@ -100,6 +100,11 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
         r->json = json_deep_copy(jr->object);
         rc = r->json == NULL ? dr_fail_nomem(err) : DR_OK;
     }
+    /* The adapter knows a purge by this key, and erases nothing in a collection that it lacks. */
+    if (rc == DR_OK && !has(r, "selections") &&
+        json_object_set_new(r->json, "selections", json_object()) != 0) {
+        rc = dr_fail_nomem(err);
+    }
     d->has_filter = d->is_purge = d->takes_time_series = true;
     if (rc == DR_OK) {
         rc = read_age(jr, r, err);

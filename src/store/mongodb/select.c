@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Settles what a "mongodb.purge" job selects in each collection. The job stores the queries as
+/* Settles what a purge selects in each collection. The job stores the queries as
  * "selections", so a resumed operation keeps its cut-off. Runs on the handle's thread. */
 #include <stdio.h>
 #include <string.h>
@@ -20,8 +20,7 @@ struct selector {
 
 bool mg_is_purge(const json_t *job)
 {
-    const char *kind = json_string_value(json_object_get(job, "kind"));
-    return kind != NULL && strcmp(kind, "mongodb.purge") == 0;
+    return json_object_get(job, "selections") != NULL;
 }
 
 /* ---- building one collection's query ---- */

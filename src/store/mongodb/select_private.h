@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a "mongodb.purge" job selects: one query for each collection, settled by the survey. */
+/* What a purge selects: one query for each collection, settled by the survey. */
 #ifndef DR_STORE_MONGODB_SELECT_PRIVATE_H
 #define DR_STORE_MONGODB_SELECT_PRIVATE_H
 
@@ -51,6 +51,7 @@ DR_MUST enum dr_code mg_selection_use(const struct mg_store *s, const json_t *se
                                       bson_t **query_out, struct dr_err *err);
 /* Adds "selection" to the survey's `extra`. False when memory is short. */
 bool mg_selection_describe(const json_t *selection, json_t *extra);
+/* Whether the job has "selections", which is empty before the survey. */
 bool mg_is_purge(const json_t *job);
 /* The query that a stored purge has for the collection `ns`. DR_CORRUPT if it has none. */
 DR_MUST enum dr_code mg_selected_query(struct mg_store *s, const json_t *job, const char *ns,

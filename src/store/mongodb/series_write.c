@@ -103,7 +103,7 @@ static enum dr_code delete_one(const struct mg_series *t, const bson_t *doc, uin
 static enum dr_code erase_slice(struct mg_series *t, uint64_t *erased, struct dr_tally *tally,
                                 struct dr_err *err)
 {
-    bool was_there[MG_SERIES_ITEMS];
+    bool was_there[MG_SERIES_ITEMS] = {false};
     uint64_t present = 0, before = *erased;
     enum dr_code rc = DR_OK;
     for (uint32_t k = 0; k < t->count; k++) {
