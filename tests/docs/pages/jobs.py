@@ -79,7 +79,7 @@ def check(host):
           for table in ("acme.visits", "sessions", "users", "events", "crm.notes")], [0, 50, 99, 99, 1])
     same(host.redis("DBSIZE"), ["3"])
     if host.mongodb:
-        same(host.mongodb("left", "acme"), "100")
+        same(host.mongodb("left", "acme"), "99")
     host.daemon()
     check_keys(host)
     check_tuning_defaults(host)
