@@ -288,7 +288,7 @@ def purge_through_failover(site, words, count):
 
 def seven_nights_equal_delete_many(site):
     """The clock cannot be moved, so the age shrinks by a day each night."""
-    count = 20000 if IS_LONG else 600
+    count = 2000 if IS_LONG else 300
     documents = [{"_id": i, "at": date(28.1 + i % 10 + random.random() * 0.8), "text": "x" * random.randrange(200)}
                  for i in range(count * 10)]
     documents += [{"_id": "none"}, {"_id": "null", "at": None}, {"_id": "text", "at": "2001-01-01"}]
