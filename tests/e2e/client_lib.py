@@ -103,3 +103,20 @@ class Folder:
         command = [self.program, "serve", "--listen", f"127.0.0.1:{port}", *words]
         with open(self.path / "serve.log", "a") as log, running(command, port, cwd=self.path, env=self.env, stderr=log):
             yield port
+
+
+@contextlib.contextmanager
+def job_over_http(program, path, job):
+    """Plans and runs `job` through a daemon, and yields the plan's sample and the archived rows. Then rolls it back."""
+    with Folder(program, path).daemon("--no-catalog", "--allow-rows") as port:
+        def call(route, body=None):
+            status, text = ask(port, "GET" if body is None else "POST", route, body)
+            assert status in (200, 202), (route, text)
+            return json.loads(text)
+
+        sample = call("/plans", {"job": job, "sample": 2})["sample"]["rows"]
+        route = f"/operations/{call('/operations', job)['id']}"
+        wait_for("the operation", lambda: call(route)["ended_at"])
+        yield sample, call(f"{route}/archive/rows", {})["rows"]
+        call(f"{route}/rollback", {})
+        wait_for("the rollback", lambda: call(route)["status"] == "rolled back")

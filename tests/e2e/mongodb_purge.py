@@ -14,6 +14,7 @@ import time
 import uuid
 from pathlib import Path
 
+from client_lib import job_over_http
 from mongodb_cases import WAIT_S, Drover, passes, same, wait_for
 
 from mongo_bson import Bin, Date, Long, Oid, ejson
@@ -131,6 +132,16 @@ def a_resumed_purge_keeps_its_cutoff(site):
     wait_for("the new document to be old", lambda: time.time() > written + 2)
     site.drover.run("run", "1", "--yes")
     same(site.values("log"), [0, 99])
+
+
+def a_purge_works_over_http(site):
+    site.fill("log", [{"_id": i, "at": date(i + 0.5)} for i in range(60)], "at")
+    before = site.contents("log")
+    job = {"kind": "mongodb.purge", "store": site.servers.url, "database": DB, "collections": ["log"],
+           "older_than": "30d", "field": "at", "filter": "{_id: {$ne: 40}}"}
+    with job_over_http(site.drover.program, site.drover.folder, job) as (sample, rows):
+        same((len(sample), len(rows), site.values("log")), (2, 29, [*range(30), 40]))
+    same(site.contents("log"), before)
 
 
 def one_tenant_goes_from_every_collection(site):
@@ -321,7 +332,7 @@ def seven_nights_equal_delete_many(site):
 
 
 CASES = [every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
-         a_resumed_purge_keeps_its_cutoff, one_tenant_goes_from_every_collection,
+         a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,
          the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many]

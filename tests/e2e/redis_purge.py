@@ -7,6 +7,8 @@ import sys
 import time
 from pathlib import Path
 
+from client_lib import job_over_http
+
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "support"))
 from redis_cases import REDIS, VALKEY, case, main  # noqa: E402
 from redis_site import wait_until  # noqa: E402
@@ -242,6 +244,40 @@ def a_slot_that_moves_is_followed_over_ipv6(site):
     nodes[0]("CLUSTER", "SETSLOT", slot, "MIGRATING", ids[1])
     nodes[0]("MIGRATE", "::1", nodes[1].port, "", 0, 5000, "KEYS", *names(nodes[0]))
     assert purge(site, f"redis://[::1]:{nodes[0].port}", "--keys-from", path) == 14 and nodes[1]("DBSIZE") == 0
+
+
+@case(REDIS)
+def a_purge_works_over_http(site):
+    server = site.server()
+    server.many([*of_every_type(b"session:\xff", 70), ("SET", "other", 1)])
+    before = server.contents()
+    job = {"kind": "redis.purge", "store": server.url, "match": ["session:*"]}
+    with job_over_http(Path(site.drover).resolve(), site.folder, job) as (sample, rows):
+        assert (len(sample), len(rows), names(server)) == (2, 70, {b"other"})
+    assert server.contents() == before
+
+
+@case(REDIS)
+def a_purge_through_sentinel_follows_a_failover(site):
+    primary = site.server()
+    replica = site.server(f"replicaof 127.0.0.1 {primary.port}")
+    primary.many([*of_every_type(b"session:", 700), ("SET", "other", 1)])
+    before = primary.contents()
+    wait_until(lambda: replica.has_caught_up_with(primary))
+    sentinel = site.sentinel(primary)
+    wait_until(lambda: sentinel("SENTINEL", "REPLICAS", "stats"))
+    url = sentinel.url + "?sentinel=stats"
+    site.run("redis", "purge", "--url", url, "--match", "session:*", "--batch-max", 50, "--yes", code=KILLED,
+             DROVER_FAULT="store.redis.erase.sent@4=kill")
+    wait_until(lambda: replica.has_caught_up_with(primary))
+    wait_until(lambda: sentinel("SENTINEL", "FAILOVER", "stats"))
+    wait_until(lambda: int(sentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "stats")[1]) == replica.port)
+    primary.kill()
+    assert site.run("run", 1)["items"]["done"] == 700
+    replica.connect()  # a failover closes the connections
+    assert names(replica) == {b"other"}
+    site.run("rollback", 1, "--yes")
+    assert replica.contents() == before
 
 
 @case(REDIS)
