@@ -254,8 +254,12 @@ static DR_UNUSED enum dr_code try_load(struct frame *f, size_t count, struct opt
     json_t *fit = json_loads(fit_text, 0, NULL);
     assert_non_null(fit);
     const struct dr_restore restore = {o.mode, fit, differences};
-    const struct dr_sql_load l = {
-        part, count, &restore, arena, o.follows_parents, o.expects_parents};
+    const struct dr_sql_load l = {.part = part,
+                                  .part_count = count,
+                                  .restore = &restore,
+                                  .arena = arena,
+                                  .follows_parents = o.follows_parents,
+                                  .expects_parents = o.expects_parents};
     sql_must(dr_sqldb_begin(connection, &err), &err);
     enum dr_code rc = (o.only_looks ? dr_sql_look : dr_sql_load)(loader, &l, &err);
     if (rc == DR_OK && o.mode != DR_RESTORE_DRY_RUN) {

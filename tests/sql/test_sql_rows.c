@@ -362,7 +362,11 @@ static void test_every_allocation_may_fail(void **state)
     json_t *options = json_loads(fit, 0, NULL);
     struct dr_sql_part part[] = {{&f[0].shape, f[0].row, 3}, {&f[1].shape, f[1].row, 1}};
     const struct dr_restore restore = {.fit = options};
-    const struct dr_sql_load l = {part, 2, &restore, arena, true, false};
+    const struct dr_sql_load l = {.part = part,
+                                  .part_count = 2,
+                                  .restore = &restore,
+                                  .arena = arena,
+                                  .follows_parents = true};
     for (uint64_t n = 1, made = 1; made >= n - 1; n++) {
         f[0].row[0].outcome = f[0].row[1].outcome = f[0].row[2].outcome = DR_ROW_PENDING;
         f[1].row[0].outcome = DR_ROW_PENDING;
