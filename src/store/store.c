@@ -184,6 +184,13 @@ enum dr_code dr_store_confirm(struct dr_store *s, struct dr_err *err)
     return s->ops->confirm == NULL ? DR_OK : s->ops->confirm(s->impl, err);
 }
 
+void dr_store_rest(struct dr_store *s)
+{
+    if (s != NULL && s->ops->rest != NULL) {
+        s->ops->rest(s->impl);
+    }
+}
+
 enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                             const struct dr_batch *batch, struct dr_tally *tally_out,
                             struct dr_err *err)

@@ -279,6 +279,7 @@ struct dr_store_ops {
     enum dr_code (*take)(void *impl, const struct dr_range *range, struct dr_take *take,
                          struct dr_err *err);                /* optional */
     enum dr_code (*confirm)(void *impl, struct dr_err *err); /* optional */
+    void (*rest)(void *impl);                                /* optional */
     enum dr_code (*probe)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*restore)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
@@ -364,6 +365,9 @@ DR_MUST enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *ra
 /* Call after an erase whose outcome is unknown. DR_OK once a failover can no longer undo it, or if
  * the store cannot tell. DR_BUSY until then. May block for as long as a write. */
 DR_MUST enum dr_code dr_store_confirm(struct dr_store *s, struct dr_err *err);
+/* Call when a step is left before its end, since the handle may then be idle for long. Frees what
+ * the server holds for the next scan. Accepts NULL. */
+void dr_store_rest(struct dr_store *s);
 /* Look, touch nothing: tally.same = still there as read, .absent = gone, .changed = different. */
 DR_MUST enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                                     const struct dr_batch *batch, struct dr_tally *tally_out,

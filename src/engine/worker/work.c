@@ -426,6 +426,8 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
     dr_step_end(run);
     if (rc == DR_OK) {
         rc = dr_history_end(w->pool->config->queue, s->session.store, l, err);
+    } else {
+        dr_store_rest(s->session.store);
     }
     if (ask.has_waited) {
         dr_control_lane_clear(w->pool->control, l);

@@ -30,6 +30,12 @@ static enum dr_code confirm(void *impl, struct dr_err *err)
     return mg_confirm_writes(impl, err);
 }
 
+/* An open cursor keeps a shard from deleting the orphans of a move, until it times out. */
+static void rest(void *impl)
+{
+    mg_live_close(impl);
+}
+
 #define MG_OPS(name)                                                                               \
     {                                                                                              \
         .scheme = (name),                                                                          \
@@ -40,7 +46,7 @@ static enum dr_code confirm(void *impl, struct dr_err *err)
         .erase = mg_follow_erase, .probe = mg_probe, .restore = mg_restore, .run = mg_command,     \
         .legacy = DR_LEGACY_MONGODB, .publish = mg_publish, .take = mg_follow_take,                \
         .confirm = confirm, .identify = mg_identify, .recreate = mg_recreate,                      \
-        .check_undo = mg_check_undo,                                                               \
+        .check_undo = mg_check_undo, .rest = rest,                                                 \
     }
 
 static const struct dr_store_ops plain_ops = MG_OPS("mongodb");
