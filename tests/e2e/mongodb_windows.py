@@ -114,9 +114,14 @@ def estimates(cluster, drover):
 
 
 def exact_where_the_index_tells(cluster, drover):
-    for query in ({"at": {"$lt": 15000}}, {"at": {"$lt": -1}}):
-        plan = drover.json(*drop(cluster, "large", query, "--dry-run"))
-        same((plan["estimate_known"], plan["estimated"]), (True, len(ids(cluster, "large", query))))
+    """One window is always counted. On a slow machine the time for counting may end before the second."""
+    for limit in -1, 5000, 15000:
+        query = {"at": {"$lt": limit}}
+        plan, due = drover.json(*drop(cluster, "large", query, "--dry-run")), len(ids(cluster, "large", query))
+        if limit == 15000 and not plan["estimate_known"]:
+            assert 0.8 < plan["estimated"] / due < 1.2, plan
+        else:
+            same((plan["estimate_known"], plan["estimated"]), (True, due))
 
 
 def serves(cluster, drover, query, *indexes, flags=(), **options):
