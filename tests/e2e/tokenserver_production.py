@@ -34,7 +34,9 @@ def as_admin(sql):
 
 def case_slots_return_to_their_own_nodes():
     w.old(range(1, 6), node=0)
-    w.old([11, 12], node=1)
+    w.old([11, 12, 13], node=1)
+    for uid in 11, 12:  # the third has not signed in since, so that record stays and keeps its slot
+        w.users([(100 + uid, 3, None)], email=f"user{uid}@example.com", state="00")
     w.old([21], node=2)
     w.down(1)
     w.nodes.tell(2, status=503)
