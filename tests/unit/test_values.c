@@ -180,14 +180,21 @@ static void messages_name_what_the_user_typed(void **state)
 static bool has_own_wording(const char *name)
 {
     static const char *const names[] = {
-        "collection", "database", "drop-when-empty", "dry-run", "filter",
-        "hold",       "note",     "temp-index",      "url",     "whole-collection"};
+        "collection", "database", "drop-when-empty", "dry-run", "filter",          "hold",
+        "note",       "table",    "temp-index",      "url",     "whole-collection"};
     for (size_t i = 0; i < COUNT(names); i++) {
         if (strcmp(names[i], name) == 0) {
             return true;
         }
     }
     return false;
+}
+
+/* A restore's --key names a row, and that of sql purge a column. Shared code reads neither. */
+static bool is_known_clash(const char *name, const struct dr_command *a, const struct dr_command *b)
+{
+    return strcmp(name, "key") == 0 &&
+           (strcmp(a->name, "restore") == 0 || strcmp(b->name, "restore") == 0);
 }
 
 static void assert_no_collision(const struct dr_command *a, const struct dr_command *b)
@@ -197,7 +204,7 @@ static void assert_no_collision(const struct dr_command *a, const struct dr_comm
         if (o->type == DR_OPT_ALIAS) {
             assert_true(o > a->options && strstr(o->help, o[-1].name) != NULL);
         } else if (other != NULL && strcmp(other->name, o->name) == 0 &&
-                   !has_own_wording(o->name) &&
+                   !has_own_wording(o->name) && !is_known_clash(o->name, a, b) &&
                    (other->type != o->type || strcmp(other->help, o->help) != 0)) {
             fail_msg("--%s means different things in %s and %s", o->name, a->name, b->name);
         }
