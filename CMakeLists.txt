@@ -9,6 +9,7 @@ option(DROVER_STORE_MONGODB "Store adapter for MongoDB routers and replica sets"
 option(DROVER_STORE_MARIADB "Store adapter for MariaDB and MySQL" ON)
 option(DROVER_STORE_POSTGRES "Store adapter for PostgreSQL" ON)
 option(DROVER_STORE_MANTICORE "Store adapter for Manticore (needs libmariadb)" ON)
+option(DROVER_STORE_QDRANT "Store adapter for Qdrant (needs libcurl)" ON)
 option(DROVER_TOKENSERVER "drover tokenserver purge (needs libcurl and OpenSSL)" ON)
 option(DROVER_API "The HTTP API: drover serve" ON)
 option(DROVER_RAFT "The catalog's peer: consensus over libraft and libuv" ON)
@@ -65,8 +66,8 @@ endif()
 if(DROVER_STORE_MARIADB OR DROVER_STORE_POSTGRES)
     set(DROVER_STORE_SQL ON)
 endif()
-# Requests to others: the token server's nodes, the peers of a catalog, a daemon's API.
-if(DROVER_TOKENSERVER OR DROVER_RAFT)
+# Requests to others: the token server's nodes, the peers of a catalog, a daemon's API, Qdrant.
+if(DROVER_TOKENSERVER OR DROVER_RAFT OR DROVER_STORE_QDRANT)
     set(DROVER_HTTP ON)
 endif()
 

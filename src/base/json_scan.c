@@ -4,45 +4,136 @@
 
 #include <string.h>
 
-static const char *skip_space(const char *at)
+static bool is_space(char c)
 {
-    return at + strspn(at, " \t\r\n");
+    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
-/* The closing quote of the string that opens at `at`, or NULL if the text ends first. */
-static const char *find_string_end(const char *at)
+static const char *skip_space(const char *at, const char *end)
 {
-    for (at++; *at != '"'; at++) {
-        at += *at == '\\';
-        if (*at == '\0') {
-            return NULL;
-        }
+    while (at < end && is_space(*at)) {
+        at++;
     }
     return at;
 }
 
+/* After the closing quote of the string that opens at `at`, or NULL if the text ends first. */
+static const char *skip_string(const char *at, const char *end)
+{
+    for (at++; at < end; at++) {
+        if (*at == '"') {
+            return at + 1;
+        }
+        at += *at == '\\' && at + 1 < end;
+    }
+    return NULL;
+}
+
+static const char *skip_container(const char *at, const char *end)
+{
+    static const bool is_mark[256] = {
+        ['"'] = true, ['['] = true, [']'] = true, ['{'] = true, ['}'] = true};
+    size_t depth = 0;
+    while (at != NULL && at < end) {
+        if (!is_mark[(unsigned char)*at]) {
+            at++;
+        } else if (*at == '"') {
+            at = skip_string(at, end);
+        } else if (*at == '[' || *at == '{') {
+            depth++;
+            at++;
+        } else if (at++, --depth == 0) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
+static const char *skip_word(const char *at, const char *end)
+{
+    while (at < end && !is_space(*at) && *at != ',' && *at != ']' && *at != '}') {
+        at++;
+    }
+    return at;
+}
+
+struct dr_json_span dr_json_scan_value(const char *text, size_t bytes)
+{
+    if (text == NULL) {
+        return (struct dr_json_span){0};
+    }
+    const char *end = text + bytes;
+    const char *at = skip_space(text, end);
+    const char *upto = at == end                  ? NULL
+                       : *at == '"'               ? skip_string(at, end)
+                       : *at == '[' || *at == '{' ? skip_container(at, end)
+                                                  : skip_word(at, end);
+    return upto == NULL || upto == at ? (struct dr_json_span){0}
+                                      : (struct dr_json_span){at, (size_t)(upto - at)};
+}
+
+/* Takes the value after the sign at the start of *rest, if the sign is one of `signs`. */
+static struct dr_json_span take_after(struct dr_json_span *rest, const char *signs)
+{
+    if (rest->len == 0 || rest->at[0] == '\0' || strchr(signs, rest->at[0]) == NULL) {
+        return (struct dr_json_span){0};
+    }
+    const char *end = rest->at + rest->len;
+    const struct dr_json_span value = dr_json_scan_value(rest->at + 1, rest->len - 1);
+    const char *after = value.at == NULL ? end : skip_space(value.at + value.len, end);
+    *rest = (struct dr_json_span){after, (size_t)(end - after)};
+    return value;
+}
+
+bool dr_json_scan_next(struct dr_json_span *rest, struct dr_json_span *key_out,
+                       struct dr_json_span *value_out)
+{
+    struct dr_json_span key = {0};
+    *value_out = take_after(rest, "[{,");
+    if (value_out->len >= 2 && rest->len > 0 && rest->at[0] == ':') {
+        key = (struct dr_json_span){value_out->at + 1, value_out->len - 2};
+        *value_out = take_after(rest, ":");
+    }
+    if (key_out != NULL) {
+        *key_out = key;
+    }
+    return value_out->at != NULL;
+}
+
+bool dr_json_span_equals(struct dr_json_span a, struct dr_json_span b)
+{
+    return a.at != NULL && b.at != NULL && a.len == b.len && memcmp(a.at, b.at, a.len) == 0;
+}
+
+bool dr_json_span_is(struct dr_json_span span, const char *text)
+{
+    return dr_json_span_equals(span, (struct dr_json_span){text, strlen(text)});
+}
+
+struct dr_json_span dr_json_scan_member(struct dr_json_span object, const char *key)
+{
+    struct dr_json_span name, value;
+    while (dr_json_scan_next(&object, &name, &value)) {
+        if (dr_json_span_is(name, key)) {
+            return value;
+        }
+    }
+    return (struct dr_json_span){0};
+}
+
+/* A text that is cut short still has its keys, so that its reader reports the damage. */
 bool dr_json_scan_has_key(const char *text, const char *key)
 {
-    if (text == NULL || *skip_space(text) != '{') {
+    if (text == NULL) {
         return false;
     }
-    const size_t key_bytes = strlen(key);
-    size_t depth = 1;
-    for (const char *at = skip_space(text) + 1; *at != '\0' && depth > 0; at++) {
-        if (*at == '{' || *at == '[') {
-            depth++;
-        } else if (*at == '}' || *at == ']') {
-            depth--;
-        } else if (*at == '"') {
-            const char *name = at + 1;
-            at = find_string_end(at);
-            if (at == NULL) {
-                return false;
-            }
-            if (depth == 1 && *skip_space(at + 1) == ':' && (size_t)(at - name) == key_bytes &&
-                memcmp(name, key, key_bytes) == 0) {
-                return true;
-            }
+    const char *end = text + strlen(text);
+    struct dr_json_span rest = {skip_space(text, end), 0}, name, value;
+    rest.len = *rest.at == '{' ? (size_t)(end - rest.at) : 0;
+    for (bool has_more = true; has_more;) {
+        has_more = dr_json_scan_next(&rest, &name, &value);
+        if (dr_json_span_is(name, key)) {
+            return true;
         }
     }
     return false;
