@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Points as the JSON text that Qdrant sends: {"id", "payload", "vector", "shard_key"}. Pure. */
+#ifndef DR_STORE_QDRANT_POINT_H
+#define DR_STORE_QDRANT_POINT_H
+
+#include "base/json.h"
+#include "base/json_scan.h"
+#include "base/str.h"
+
+/* Whether two readings have the same id, payload and vectors. The order of members does not count,
+ * since Qdrant lists named vectors in any order. */
+bool dr_qdrant_point_is_unchanged(struct dr_json_span a, struct dr_json_span b);
+/* The same for a point and its copy in a collection with these config.params. It allows for the
+ * rounding of a write: Qdrant normalises cosine vectors again, and its parser can miss the last bit
+ * of a payload's fraction. */
+bool dr_qdrant_point_is_copy(struct dr_json_span a, struct dr_json_span b, const json_t *params);
+/* Appends the point as an element of an upsert's "points". */
+void dr_qdrant_point_add_written(struct dr_json_span point, struct dr_str *out);
+
+#endif
