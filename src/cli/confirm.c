@@ -152,6 +152,7 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
     char what[WHAT_BYTES];
     char count[32];
     json_t *scope = NULL;
+    const struct dr_kind *kind = dr_kinds_find(op->kind);
     struct dr_err ignored = {0}; /* a scope that cannot be read must not prevent a rollback */
     if (to_step != 0) {
         (void)snprintf(what, sizeof what, "This undoes the steps of %s after step %lld.",
@@ -162,6 +163,9 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
         (void)snprintf(what, sizeof what, "This puts back %s %s of %s.",
                        dr_human_count(op->items_done, count, sizeof count),
                        dr_kinds_words(op->kind)->items, op->target);
+    }
+    if (kind != NULL && kind->rollback_warning != NULL) {
+        (void)fprintf(stderr, "warning: %s\n", kind->rollback_warning);
     }
     if (will_ask(c) && read_scope(c, op, &scope, &ignored) == DR_OK) {
         (void)fprintf(stderr, "Operation %lld was planned as:\n", (long long)op->id);

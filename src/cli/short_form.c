@@ -168,6 +168,27 @@ static enum dr_code run_draft(struct dr_cli *c, const struct dr_draft *d, int *e
     return rc;
 }
 
+static enum dr_code answer_or_run(struct dr_cli *c, const struct dr_draft *d, int *exit_out,
+                                  struct dr_err *err)
+{
+    const struct dr_form *form = c->command->kind->form;
+    struct dr_str text = {0};
+    json_t *answer = NULL;
+    enum dr_code rc = DR_OK;
+    if (form->answer != NULL) {
+        dr_cli_hide_urls(c->args);
+        rc = form->answer(d, &answer, &text, err);
+    }
+    if (rc == DR_OK && answer == NULL) {
+        rc = run_draft(c, d, exit_out, err);
+    } else if (rc == DR_OK) {
+        rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : dr_cli_put_text(&text, err);
+    }
+    json_decref(answer);
+    dr_str_fini(&text);
+    return rc;
+}
+
 enum dr_code dr_cli_short_form(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_draft d = {.job = json_pack("{s:s}", "kind", c->command->kind->name),
@@ -178,7 +199,7 @@ enum dr_code dr_cli_short_form(struct dr_cli *c, int *exit_out, struct dr_err *e
         rc = open_log(c, &d, err);
     }
     if (rc == DR_OK) {
-        rc = run_draft(c, &d, exit_out, err);
+        rc = answer_or_run(c, &d, exit_out, err);
     }
     json_decref(d.job);
     json_decref(d.given);

@@ -19,6 +19,7 @@ struct dr_runner;
 struct dr_sample;
 struct dr_store;
 struct dr_survey;
+struct json_t;
 
 /* For plans, questions, progress and reports. */
 struct dr_kind_words {
@@ -75,6 +76,10 @@ struct dr_kind {
     /* Reads some of the selected items, for a kind with a runner (engine/operation/sample.h). */
     enum dr_code (*sample)(const struct dr_prepared *p, struct dr_sample *sample,
                            struct dr_err *err);
+    /* Refuses a rollback before its wish is stored, for a kind whose undo must not be retried at
+     * some later time. `facts` are those of the plan. Only reads; blocks. */
+    enum dr_code (*guard_rollback)(const struct json_t *facts, struct dr_err *err);
+    const char *rollback_warning; /* shown before every rollback; may be NULL */
 };
 
 /* Registers a list that ends with NULL and keeps its pointers. A kind that is already registered is

@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "base/json.h"
+#include "base/str.h"
 #include "engine/kind.h"
 #include "obs/log.h"
 
@@ -85,6 +86,10 @@ struct dr_form {
     /* Does what the table cannot express. It may also change the job's kind. May be NULL. */
     enum dr_code (*finish)(struct dr_draft *draft, struct dr_err *err);
     const struct dr_form_route *route; /* may be NULL */
+    /* On the command line, after `finish`: answers options that ask a question instead of starting
+     * a job, as JSON and as text. Leaves *out NULL if the job is to run. Blocks. May be NULL. */
+    enum dr_code (*answer)(const struct dr_draft *draft, json_t **out, struct dr_str *text_out,
+                           struct dr_err *err);
 };
 
 static inline const struct dr_form_route *dr_kind_route(const struct dr_kind *kind)

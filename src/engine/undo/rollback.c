@@ -7,6 +7,7 @@
 
 #include "base/str.h"
 #include "engine/custody/custody.h"
+#include "engine/operation/job.h"
 #include "engine/operation/paths.h"
 #include "engine/undo/address.h"
 #include "store/dest.h"
@@ -155,6 +156,22 @@ static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_re
                                                                    : dr_fail_nomem(err);
 }
 
+static enum dr_code ask_kind(const struct dr_rollback *r, struct dr_err *err)
+{
+    const struct dr_kind *kind = dr_kinds_find(r->op.kind);
+    json_t *summary = NULL;
+    if (kind == NULL || kind->guard_rollback == NULL || r->op.status == DR_O_ROLLED_BACK ||
+        r->op.started_at == 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_job_read_summary(r->queue, r->op.id, &summary, err);
+    if (rc == DR_OK) {
+        rc = kind->guard_rollback(json_object_get(summary, "layout"), err);
+    }
+    json_decref(summary);
+    return rc;
+}
+
 enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               const struct dr_context *context, const struct dr_op *op,
                               const struct dr_rollback_request *request, enum dr_place *place_out,
@@ -175,6 +192,9 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
     if (rc == DR_OK) {
         *place_out = DR_AT_NOTHING;
         rc = merge_fit(r, request, err);
+    }
+    if (rc == DR_OK) {
+        rc = ask_kind(r, err);
     }
     if (rc == DR_OK) {
         rc = take_dest(r, request, place_out, err);
