@@ -430,7 +430,15 @@ enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *const *targ
     if (rc != DR_OK) {
         return rc;
     }
+    const bool needs_transaction = source->info.is_pooled && source->tx == TX_NONE;
+    rc = needs_transaction ? dr_sqldb_begin(source, err) : DR_OK;
+    if (rc != DR_OK) {
+        return rc;
+    }
     rc = source->driver->pipe(source->impl, impl, into, target_count, pipe, out, err);
+    if (needs_transaction) {
+        dr_sqldb_rollback(source);
+    }
     if (rc != DR_OK || out->is_over) {
         settle_pipe(source);
         for (uint32_t i = 0; i < target_count; i++) {

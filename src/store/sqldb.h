@@ -29,18 +29,22 @@ struct dr_sqldb_info {
     const char *database; /* of the connection */
     const char *schema;   /* MariaDB: the database; PostgreSQL: current_schema() */
     bool is_read_only;    /* a replica, or in recovery */
+    /* PostgreSQL through PgBouncer or the like. SET and RESET work as usual; other state of a
+     * session (temporary tables, locks) must end with its transaction. */
+    bool is_pooled;
 };
 
-/* mysql://user:password@host:port/database?..., mariadb://..., postgres://..., postgresql://...
- * User, password and database percent-encoded. Known options: ssl-mode / sslmode, ssl-ca /
- * sslrootcert, connect_timeout, read_timeout (seconds), socket (MariaDB) / host (PostgreSQL) for a
- * Unix socket; drover.* options are skipped. A password may also come from the environment variable
- * that ?password_env=NAME names. DR_INPUT for a bad URL, DR_DENIED, DR_UNREACHABLE. */
+/* Takes the URLs of docs/connecting.md, and skips their drover.* options. DR_INPUT for a bad URL,
+ * DR_DENIED, DR_UNREACHABLE. */
 DR_MUST enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err *err);
 /* An existing SQLite file, set up like the store's: foreign keys are not enforced, and expressions
  * fixed by sqlclock.h work. Its schema is "main", and dr_sqldb_begin() takes the write lock. */
 DR_MUST enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out,
                                         struct dr_err *err);
+/* Writes into `url` what this process's variables and client files say about where it leads and as
+ * whom, so that it means the same in another process. Adds no password, and does not connect.
+ * *out (dr_free) is NULL if there is nothing to add, or if `url` is not an SQL server's. */
+DR_MUST enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *err);
 void dr_sqldb_close(struct dr_sqldb *db); /* accepts NULL */
 const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db);
 
@@ -65,7 +69,8 @@ typedef enum dr_code (*dr_sqldb_row_fn)(void *arg, const struct dr_value *value,
 DR_MUST enum dr_code dr_sqldb_query(struct dr_sqldb *db, const char *sql,
                                     const struct dr_value *param, uint32_t param_count,
                                     dr_sqldb_row_fn row, void *arg, struct dr_err *err);
-/* Statements that change a setting of the session, and change it back. */
+/* Statements that change a setting of the session, and change it back. PostgreSQL: SET or RESET,
+ * or several of them joined by ";\n". */
 struct dr_sqldb_setting {
     const char *enter;
     const char *leave;
@@ -164,6 +169,8 @@ struct dr_sqldb_driver {
                          uint64_t *affected, struct dr_err *err);
     struct dr_sqldb_refusal *(*refusal)(void *impl); /* set when a statement fails */
     void (*set_triggers)(void *impl, bool is_on);
+    /* Appends "&name=value" for dr_sqldb_complete_url. May be NULL. */
+    enum dr_code (*complete)(const char *url, struct dr_str *options, struct dr_err *err);
 };
 /* A connection on an `impl` that the caller has opened, and closes after this connection. */
 DR_MUST enum dr_code dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,

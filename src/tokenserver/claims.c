@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lets purgers share a backlog. A claim is an advisory lock on a uid: it needs no column and no
  * grant, blocks nobody, and ends with its connection. Claims only save requests. A purge without
- * them is still correct. One thread. */
+ * them is still correct, and a pooler's connections, which others share, get none. One thread. */
 #include <assert.h>
 #include <inttypes.h>
 
@@ -45,7 +45,7 @@ enum dr_code dr_purge_claim(struct dr_tokenserver *t, struct dr_purge_batch *bat
                             struct dr_err *err)
 {
     struct dr_purge_claims *c = &t->claims;
-    if (t->o.is_dry_run || c->is_off || batch->count == 0 ||
+    if (t->o.is_dry_run || c->is_off || dr_sqldb_info(t->db)->is_pooled || batch->count == 0 ||
         c->held_count + c->dropped_count + batch->count > DR_PURGE_CLAIMS_MAX) {
         return DR_OK;
     }

@@ -8,21 +8,21 @@
 #include "store/postgres/postgres_private.h"
 #include "store/sqldb_url.h"
 
-enum { NUMBER_BYTES = 24, VERSION_CHECKS_CLIENT = 140000, IDLE_READS_MAX = 8 };
+enum {
+    NUMBER_BYTES = 24,
+    VERSION_JIT = 110000,
+    VERSION_CHECKS_CLIENT = 140000,
+    IDLE_READS_MAX = 8
+};
 
-/* A single statement, to save round trips. A role's statement_timeout would end the same statement
- * on every try; the URL's read_timeout is the limit instead. Compiling a batch's statement takes
- * longer than running it. */
+/* A role's statement_timeout would end the same statement on every try; the URL's read_timeout is
+ * the limit instead. */
 static const char session_setup[] =
-    "SELECT set_config('TimeZone', 'UTC', false), set_config('DateStyle', 'ISO, YMD', false), "
-    "set_config('IntervalStyle', 'postgres', false), set_config('extra_float_digits', '3', false), "
-    "set_config('bytea_output', 'hex', false), set_config('xmloption', 'content', false), "
-    "set_config('lc_monetary', 'C', false), set_config('standard_conforming_strings', 'on', "
-    "false), "
-    "set_config('default_transaction_isolation', 'read committed', false), "
-    "set_config('statement_timeout', '0', false), set_config('array_nulls', 'on', false), "
-    "(SELECT set_config('jit', 'off', false) WHERE current_setting('jit', true) IS NOT NULL), "
-    "set_config('client_min_messages', 'error', false), set_config('lock_timeout', '%us', false)";
+    "SET TimeZone = 'UTC';\nSET DateStyle = 'ISO, YMD';\nSET IntervalStyle = 'postgres';\n"
+    "SET extra_float_digits = 3;\nSET bytea_output = 'hex';\nSET xmloption = 'content';\n"
+    "SET lc_monetary = 'C';\nSET standard_conforming_strings = on;\nSET array_nulls = on;\n"
+    "SET default_transaction_isolation = 'read committed';\nSET statement_timeout = 0;\n"
+    "SET client_min_messages = error";
 
 static const char *tls_name(const struct dr_sqldb_url *u)
 {
@@ -118,34 +118,41 @@ static enum dr_code connect_server(struct pg_conn *c, const struct dr_sqldb_url 
     return finish_connect(c, u, err);
 }
 
+/* A pooler greets its clients with a process id of its own. */
+static enum dr_code note_pooler(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *err)
+{
+    struct pg_conn *c = arg;
+    c->is_pooled = value[0].i != PQbackendPID(c->pq);
+    return DR_OK;
+}
+
 static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t count,
                                struct dr_err *err)
 {
     struct pg_conn *c = arg;
-    assert(count == 2);
+    assert(count == 3);
     c->database = dr_strndup(value[0].data, value[0].len);
     c->schema =
         value[1].type == DR_V_NULL ? dr_strdup("") : dr_strndup(value[1].data, value[1].len);
+    c->is_read_only = value[2].i != 0;
     return c->database == NULL || c->schema == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code note_read_only(void *arg, const struct dr_value *value, uint32_t count,
-                                   struct dr_err *err)
-{
-    bool *is_read_only = arg;
-    (void)err;
-    assert(count == 1);
-    *is_read_only = value[0].type == DR_V_INT && value[0].i != 0;
-    return DR_OK;
-}
-
-static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
-                                struct dr_sqldb_info *info, struct dr_err *err)
+static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
 {
     uint64_t affected = 0;
-    char sql[sizeof session_setup + NUMBER_BYTES];
-    (void)snprintf(sql, sizeof sql, session_setup, dr_sqldb_url_lock_s(u));
-    enum dr_code rc = pg_run(c, sql, NULL, 0, &affected, NULL, NULL, err);
+    struct dr_str sql = {0};
+    dr_str_addf(&sql, "%s;\nSET lock_timeout = '%us'", session_setup, dr_sqldb_url_lock_s(u));
+    if (PQserverVersion(c->pq) >= VERSION_JIT) {
+        dr_str_add(&sql, ";\nSET jit = off"); /* compiling takes longer than a batch */
+    }
+    enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
+                                   : pg_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0,
+                                            &affected, note_pooler, c, err);
+    if (rc == DR_OK) {
+        rc = pg_run(c, sql.data, NULL, 0, &affected, NULL, NULL, err);
+    }
     /* Lets the server cancel a statement whose connection was closed. Some platforms cannot do
      * that, which is harmless. */
     if (rc == DR_OK && PQserverVersion(c->pq) >= VERSION_CHECKS_CLIENT) {
@@ -154,17 +161,15 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
         (void)checked;
     }
     if (rc == DR_OK) {
-        rc = pg_run(c, "SELECT current_database()::text, current_schema()::text", NULL, 0,
-                    &affected, note_facts, c, err);
-    }
-    if (rc == DR_OK) {
         rc = pg_run(c,
-                    "SELECT pg_is_in_recovery() OR current_setting('transaction_read_only')::bool",
-                    NULL, 0, &affected, note_read_only, &info->is_read_only, err);
+                    "SELECT current_database()::text, current_schema()::text, pg_is_in_recovery() "
+                    "OR current_setting('transaction_read_only')::bool",
+                    NULL, 0, &affected, note_facts, c, err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");
     }
+    dr_str_fini(&sql);
     return rc;
 }
 
@@ -179,6 +184,9 @@ static void close_conn(void *impl)
     }
     dr_free(c->database);
     dr_free(c->schema);
+    dr_str_fini(&c->settings);
+    dr_str_fini(&c->settings_at_begin);
+    dr_str_fini(&c->settings_at_savepoint);
     dr_free(c);
 }
 
@@ -201,7 +209,7 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
     (void)dr_sqldb_url_show(&u, c->shown, sizeof c->shown);
     rc = connect_server(c, &u, err);
     if (rc == DR_OK) {
-        rc = set_session(c, &u, info, err);
+        rc = set_session(c, &u, err);
     }
     if (rc != DR_OK) {
         goto out;
@@ -211,6 +219,8 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
     info->version = (uint32_t)PQserverVersion(c->pq);
     info->database = c->database;
     info->schema = c->schema;
+    info->is_read_only = c->is_read_only;
+    info->is_pooled = c->is_pooled;
     *impl = c;
     c = NULL;
 out:

@@ -143,6 +143,7 @@ enum dr_code pg_fail_result(struct pg_conn *c, const PGresult *result, struct dr
     }
     copy_message(message, sizeof message, primary);
     note_refusal(c, result, state);
+    c->needs_no_transaction = strcmp(state, "25001") == 0;
     enum dr_code code = code_of(state);
     if (code == DR_UNREACHABLE || PQstatus(c->pq) != CONNECTION_OK) {
         code = DR_UNREACHABLE;
@@ -169,6 +170,29 @@ static const char *find_state(const char *text)
     return NULL;
 }
 
+/* Failures that a retry does not mend. libpq gives them no state, and PgBouncer always 08P01. */
+static const struct {
+    const char *words;
+    enum dr_code code;
+} lasting[] = {
+    {"no password supplied", DR_DENIED},
+    {"certificate", DR_DENIED},
+    {"private key file", DR_DENIED},
+    {"server does not support SSL", DR_DENIED},
+    {"channel binding", DR_DENIED},
+    {"authentication failed", DR_DENIED},
+    {"SSL required", DR_DENIED},
+    {"no such user", DR_DENIED},
+    {"no such database", DR_NOT_FOUND},
+    {"unsupported startup parameter", DR_INPUT},
+    {" value: \"", DR_INPUT},
+    {"for connection option", DR_INPUT},
+    {"invalid port number", DR_INPUT},
+    {"could not match", DR_INPUT},
+    {"definition of service", DR_INPUT},
+    {"service file", DR_INPUT},
+};
+
 enum dr_code pg_fail_connect(struct pg_conn *c, struct dr_err *err)
 {
     char message[MESSAGE_BYTES];
@@ -181,12 +205,8 @@ enum dr_code pg_fail_connect(struct pg_conn *c, struct dr_err *err)
         message[location - text] = '\0'; /* a place in the server's sources */
     }
     enum dr_code code = state == NULL ? DR_UNREACHABLE : code_of(state);
-    if (state == NULL &&
-        (strstr(text, "no password supplied") != NULL || strstr(text, "certificate") != NULL)) {
-        code = DR_DENIED; /* retrying does not help */
-    }
-    if (state == NULL && strstr(text, "server does not support SSL") != NULL) {
-        code = DR_DENIED;
+    for (size_t i = 0; code == DR_UNREACHABLE && i < sizeof lasting / sizeof lasting[0]; i++) {
+        code = strstr(text, lasting[i].words) != NULL ? lasting[i].code : code;
     }
     return dr_fail(err, code, "connect: %s: %s", c->shown, message);
 }

@@ -21,7 +21,23 @@ struct pg_conn {
     char *database;
     char *schema;
     struct dr_sqldb_refusal refusal;
+    bool needs_no_transaction; /* why the last statement failed */
+    bool is_read_only, is_pooled;
+    bool has_temporary; /* pooled: this transaction has made a temporary table */
+    /* Pooled: SET LOCAL statements, each ended by a NUL, and what a rollback returns to. */
+    struct dr_str settings, settings_at_begin, settings_at_savepoint;
 };
+
+/* session.c: the statements that are sent, in one round trip, for one of the caller's. */
+struct pg_batch {
+    struct dr_str list; /* each ended by a NUL; the caller frees it, also after a failure */
+    size_t own_at;      /* where the one with the parameters and rows begins */
+    bool is_wrapped;    /* in a transaction of its own */
+    PGTransactionStatusType status; /* before it */
+};
+DR_MUST enum dr_code pg_session_batch(struct pg_conn *c, const char *sql, struct pg_batch *out,
+                                      struct dr_err *err);
+void pg_session_note(struct pg_conn *c, const char *sql, const struct pg_batch *b, bool is_done);
 
 /* error.c: what an SQLSTATE means; notes a lost connection in `c`. */
 enum dr_code pg_fail_result(struct pg_conn *c, const PGresult *result, struct dr_err *err);

@@ -304,6 +304,9 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
         return give_row(result, r, err);
     case PGRES_TUPLES_OK:
     case PGRES_COMMAND_OK:
+        if (rc == DR_OK && r->row != NULL && PQntuples(result) > 0) {
+            return dr_fail(err, DR_INTERNAL, "%s: libpq ignored the single-row mode", c->shown);
+        }
         note_affected(result, r->affected);
         /* COMMIT of a failed transaction succeeds and rolls back. */
         if (rc == DR_OK && r->is_commit && strcmp(PQcmdStatus((PGresult *)result), "COMMIT") != 0) {
@@ -327,17 +330,23 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
         c->is_lost = true; /* the protocol is now out of sync */
         return rc != DR_OK ? rc
                            : dr_fail(err, DR_UNSUPPORTED, "%s: COPY is not supported", c->shown);
-    case PGRES_PIPELINE_SYNC:
     case PGRES_PIPELINE_ABORTED:
+        if (rc != DR_OK) {
+            return rc;
+        }
+        break;
+    case PGRES_PIPELINE_SYNC:
         break;
     }
     c->is_lost = true;
     return rc != DR_OK ? rc : dr_fail(err, DR_INTERNAL, "%s: an unexpected result", c->shown);
 }
 
-static enum dr_code read_results(struct pg_conn *c, struct reading *r, struct dr_err *err)
+/* Reads the results of one statement. `rc` is what happened to those before it. */
+static enum dr_code read_results(struct pg_conn *c, struct reading *r, enum dr_code rc,
+                                 struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
+    (void)PQsetSingleRowMode(c->pq);
     for (;;) {
         PGresult *result = NULL;
         enum dr_code got = pg_next_result(c, &result, rc == DR_OK ? err : NULL);
@@ -349,7 +358,7 @@ static enum dr_code read_results(struct pg_conn *c, struct reading *r, struct dr
         }
         rc = take_result(c, result, r, rc, err);
         PQclear(result);
-        if (c->is_lost && PQstatus(c->pq) == CONNECTION_OK) {
+        if (c->is_lost) {
             return rc; /* the connection is abandoned */
         }
     }
@@ -359,6 +368,75 @@ static enum dr_code read_results(struct pg_conn *c, struct reading *r, struct dr
             return pg_fail_conn(c, err);
         }
     }
+    return rc;
+}
+
+static enum dr_code end_pipeline(struct pg_conn *c, struct dr_err *err)
+{
+    PGresult *result = NULL;
+    enum dr_code rc = pg_next_result(c, &result, err);
+    if (rc == DR_OK &&
+        (PQresultStatus(result) != PGRES_PIPELINE_SYNC || PQexitPipelineMode(c->pq) == 0)) {
+        rc = pg_fail_conn(c, err);
+    }
+    PQclear(result);
+    return rc;
+}
+
+static enum dr_code run_batch(struct pg_conn *c, const struct pg_batch *b, const struct params *p,
+                              struct reading *r, struct dr_err *err)
+{
+    const char *list = b->list.data;
+    const bool is_pipeline = strlen(list) + 1 < b->list.len;
+    bool is_sent = !is_pipeline || PQenterPipelineMode(c->pq) != 0;
+    c->needs_no_transaction = false;
+    for (size_t at = 0; is_sent && at < b->list.len; at += strlen(list + at) + 1) {
+        is_sent = PQsendQueryParams(c->pq, list + at, at == b->own_at ? (int)p->count : 0, p->type,
+                                    p->text, p->bytes, p->format, 0) != 0;
+    }
+    if (!is_sent || (is_pipeline && PQpipelineSync(c->pq) == 0)) {
+        return pg_fail_conn(c, err);
+    }
+    enum dr_code rc = pg_flush_sent(c, err);
+    for (size_t at = 0; !c->is_lost && at < b->list.len; at += strlen(list + at) + 1) {
+        uint64_t ignored = 0;
+        rc =
+            read_results(c, at == b->own_at ? r : &(struct reading){.affected = &ignored}, rc, err);
+    }
+    if (is_pipeline && !c->is_lost) {
+        enum dr_code ended = end_pipeline(c, rc == DR_OK ? err : NULL);
+        rc = rc == DR_OK ? ended : rc;
+    }
+    return rc == DR_OK && c->is_lost ? pg_fail_conn(c, err) : rc;
+}
+
+static enum dr_code run_alone(struct pg_conn *c, const char *sql, const struct params *p,
+                              struct reading *r, struct dr_err *err)
+{
+    const struct pg_batch b = {.list = {.data = (char *)sql, .len = strlen(sql) + 1}};
+    return run_batch(c, &b, p, r, err);
+}
+
+static enum dr_code run_in_session(struct pg_conn *c, const char *sql, const struct params *p,
+                                   struct reading *r, struct dr_err *err)
+{
+    struct pg_batch b;
+    enum dr_code rc = pg_session_batch(c, sql, &b, err);
+    if (rc == DR_OK) {
+        rc = run_batch(c, &b, p, r, err);
+    }
+    if (b.is_wrapped && !c->is_lost && PQtransactionStatus(c->pq) != PQTRANS_IDLE) {
+        const bool goes_alone = c->needs_no_transaction; /* such as CREATE INDEX CONCURRENTLY */
+        struct reading none = {.affected = r->affected};
+        if (run_alone(c, "ROLLBACK", &(struct params){0}, &none, NULL) != DR_OK) {
+            c->is_lost = true;
+        } else if (goes_alone) {
+            dr_err_clear(err);
+            rc = run_alone(c, sql, p, r, err);
+        }
+    }
+    pg_session_note(c, sql, &b, rc == DR_OK);
+    dr_str_fini(&b.list);
     return rc;
 }
 
@@ -384,18 +462,8 @@ enum dr_code pg_run(void *impl, const char *sql, const struct dr_value *param, u
         goto out;
     }
     rc = make_params(&p, param, param_count, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    if (PQsendQueryParams(c->pq, dr_str_text(&text), (int)count, p.type, p.text, p.bytes, p.format,
-                          0) == 0) {
-        rc = pg_fail_conn(c, err);
-        goto out;
-    }
-    (void)PQsetSingleRowMode(c->pq);
-    rc = pg_flush_sent(c, err);
     if (rc == DR_OK) {
-        rc = read_results(c, &r, err);
+        rc = run_in_session(c, dr_str_text(&text), &p, &r, err);
     }
 out:
     dr_free(r.value);

@@ -97,12 +97,8 @@ enum dr_code sa_run_in_zone(struct sa_store *s, const struct sa_query *q, uint64
         .enter = enter, .leave = s->is_pg ? "SET TimeZone = 'UTC'" : "SET time_zone = '+00:00'"};
     const char *zone = q->zone == NULL ? "UTC" : q->zone;
     if (q->must_not_sort) {
-        (void)snprintf(
-            enter, sizeof enter,
-            "SELECT set_config('TimeZone', '%s', false), set_config('enable_sort', 'off', false)",
-            zone);
-        setting.leave =
-            "SELECT set_config('TimeZone', 'UTC', false), set_config('enable_sort', NULL, false)";
+        (void)snprintf(enter, sizeof enter, "SET TimeZone = '%s';\nSET enable_sort = off", zone);
+        setting.leave = "SET TimeZone = 'UTC';\nRESET enable_sort";
     } else {
         (void)snprintf(enter, sizeof enter, "SET %s = '%s'", s->is_pg ? "TimeZone" : "time_zone",
                        zone);
