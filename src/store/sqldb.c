@@ -17,6 +17,7 @@ struct dr_sqldb {
     const struct dr_sqldb_driver *driver;
     void *impl; /* NULL: not connected */
     bool is_borrowed;
+    bool is_pinned; /* the caller's transactions are savepoints in one of ours */
     char *url;
     char *database; /* copied once, so that info's pointers stay valid */
     char *schema;
@@ -61,6 +62,23 @@ static void disconnect(struct dr_sqldb *db)
     if (db->impl != NULL && !db->is_borrowed) {
         db->driver->close(db->impl);
         db->impl = NULL;
+    }
+    db->is_pinned = false;
+}
+
+static enum dr_code run_plain(struct dr_sqldb *db, const char *sql, struct dr_err *err)
+{
+    uint64_t affected = 0;
+    return db->driver->run(db->impl, sql, NULL, 0, &affected, NULL, NULL, err);
+}
+
+static void undo_transaction(struct dr_sqldb *db)
+{
+    bool is_undone = db->is_pinned ? run_plain(db, "ROLLBACK TO drover_pin", NULL) == DR_OK &&
+                                         run_plain(db, "RELEASE drover_pin", NULL) == DR_OK
+                                   : run_plain(db, "ROLLBACK", NULL) == DR_OK;
+    if (!is_undone) {
+        disconnect(db); /* the server rolls back what a closed connection leaves */
     }
 }
 
@@ -137,6 +155,7 @@ void dr_sqldb_close(struct dr_sqldb *db)
     if (db == NULL) {
         return;
     }
+    dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
     disconnect(db);
     if (db->url != NULL) {
         explicit_bzero(db->url, strlen(db->url)); /* it holds the password */
@@ -204,9 +223,7 @@ static bool is_reading(const char *sql)
 static void leave_setting(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,
                           bool has_failed)
 {
-    uint64_t ignored = 0;
-    if (db->impl == NULL ||
-        db->driver->run(db->impl, setting->leave, NULL, 0, &ignored, NULL, NULL, NULL) == DR_OK) {
+    if (db->impl == NULL || run_plain(db, setting->leave, NULL) == DR_OK) {
         return;
     }
     /* PostgreSQL runs nothing in a failed transaction, and its rollback takes the setting back. */
@@ -226,11 +243,19 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
         return rc;
     }
     bool is_harmless = row != NULL && is_reading(sql);
-    if (enter != NULL) {
-        rc = db->driver->run(db->impl, enter, NULL, 0, affected, NULL, NULL, err);
+    /* A failed query must not end the pin. Savepoints around writes would each use up an id. */
+    bool is_shielded = db->is_pinned && db->tx == TX_NONE && is_harmless;
+    if (is_shielded) {
+        rc = run_plain(db, "SAVEPOINT drover_pin", err);
+    }
+    if (rc == DR_OK && enter != NULL) {
+        rc = run_plain(db, enter, err);
     }
     if (rc == DR_OK) {
         rc = db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err);
+    }
+    if (rc == DR_OK && is_shielded) {
+        rc = run_plain(db, "RELEASE drover_pin", err);
     }
     if (rc == DR_OK) {
         return rc;
@@ -238,6 +263,8 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
     bool is_lost = rc == DR_UNREACHABLE && !db->driver->is_alive(db->impl);
     if (is_lost) {
         disconnect(db);
+    } else if (is_shielded) {
+        undo_transaction(db);
     }
     if (db->tx == TX_OPEN && (is_lost || rc == DR_BUSY)) {
         if (!is_lost) {
@@ -335,7 +362,6 @@ enum dr_code dr_sqldb_value(struct dr_sqldb *db, const char *sql, const struct d
 
 enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
 {
-    uint64_t affected = 0;
     if (db->tx == TX_OPEN) {
         return dr_fail(err, DR_INTERNAL, "a transaction is open already");
     }
@@ -344,7 +370,7 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
     if (rc != DR_OK) {
         return rc;
     }
-    rc = db->driver->run(db->impl, "START TRANSACTION", NULL, 0, &affected, NULL, NULL, err);
+    rc = run_plain(db, db->is_pinned ? "SAVEPOINT drover_pin" : "START TRANSACTION", err);
     if (rc == DR_OK) {
         db->tx = TX_OPEN;
     } else {
@@ -355,7 +381,10 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
 
 enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
 {
-    uint64_t affected = 0;
+    if (db->is_pinned) {
+        dr_sqldb_rollback(db);
+        return dr_fail(err, DR_INTERNAL, "commit on a pinned connection");
+    }
     enum tx_state before = db->tx;
     db->tx = TX_NONE;
     if (before == TX_NONE) {
@@ -367,7 +396,7 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
     }
     enum dr_code rc = DR_UNREACHABLE;
     if (db->impl != NULL) {
-        rc = db->driver->run(db->impl, "COMMIT", NULL, 0, &affected, NULL, NULL, err);
+        rc = run_plain(db, "COMMIT", err);
     }
     if (rc == DR_OK) {
         return rc;
@@ -386,15 +415,34 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
 
 void dr_sqldb_rollback(struct dr_sqldb *db)
 {
-    uint64_t affected = 0;
     enum tx_state before = db->tx;
     db->tx = TX_NONE;
-    if (before != TX_OPEN || db->impl == NULL) {
-        return;
+    if (before == TX_OPEN && db->impl != NULL) {
+        undo_transaction(db);
     }
-    enum dr_code rc = db->driver->run(db->impl, "ROLLBACK", NULL, 0, &affected, NULL, NULL, NULL);
-    if (rc != DR_OK) {
-        disconnect(db); /* the server rolls back what a closed connection leaves */
+}
+
+enum dr_code dr_sqldb_pin(struct dr_sqldb *db, struct dr_err *err)
+{
+    if (!db->info.is_pooled || db->is_pinned) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sqldb_begin(db, err);
+    if (rc == DR_OK) {
+        db->tx = TX_NONE;
+        db->is_pinned = true;
+    }
+    return rc;
+}
+
+void dr_sqldb_unpin(struct dr_sqldb *db)
+{
+    if (db->is_pinned) {
+        db->is_pinned = false;
+        db->tx = TX_NONE;
+        if (dr_sqldb_is_alive(db)) {
+            undo_transaction(db);
+        }
     }
 }
 

@@ -90,6 +90,11 @@ DR_MUST enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err);
 DR_MUST enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err);
 void dr_sqldb_rollback(struct dr_sqldb *db); /* harmless without a transaction */
 bool dr_sqldb_in_transaction(const struct dr_sqldb *db);
+/* Keeps temporary tables alive until dr_sqldb_unpin or the close, also through a pooler. There that
+ * takes one long transaction, so write only to temporary tables meanwhile, and commit nothing. Call
+ * both outside a transaction. */
+DR_MUST enum dr_code dr_sqldb_pin(struct dr_sqldb *db, struct dr_err *err);
+void dr_sqldb_unpin(struct dr_sqldb *db);
 /* Is the connection still usable? After a lost one the next call connects again by itself, unless a
  * transaction was open. */
 bool dr_sqldb_is_alive(const struct dr_sqldb *db);

@@ -229,6 +229,9 @@ static void choose(const struct fam_model *m, struct fam_table *t)
 void fam_census_choose(struct fam_model *m)
 {
     bool has_keep = false;
+    if (fam_is_connected(m->db)) {
+        m->db->rc = dr_sqldb_pin(m->db->server, &m->db->err);
+    }
     fam_enter_zone(m->db, m->zone);
     for (size_t i = 0; i < m->order_count; i++) {
         struct fam_table *t = m->order[i];

@@ -86,6 +86,7 @@ void fam_collect(struct fam_run *r)
         write_keys(&c);
     }
     dr_free(c.item);
+    dr_sqldb_unpin(db->server);
     dr_fault_mark("family.collected");
 }
 
