@@ -18,7 +18,7 @@ enum {
 /* A role's statement_timeout would end the same statement on every try; the URL's read_timeout is
  * the limit instead. */
 static const char session_setup[] =
-    "SET TimeZone = 'UTC';\nSET DateStyle = 'ISO, YMD';\nSET IntervalStyle = 'postgres';\n"
+    "SET TimeZone = 'UTC';\nSET DateStyle = 'ISO';\nSET IntervalStyle = 'postgres';\n"
     "SET extra_float_digits = 3;\nSET bytea_output = 'hex';\nSET xmloption = 'content';\n"
     "SET lc_monetary = 'C';\nSET standard_conforming_strings = on;\nSET array_nulls = on;\n"
     "SET default_transaction_isolation = 'read committed';\nSET statement_timeout = 0;\n"
