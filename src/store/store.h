@@ -94,6 +94,7 @@ struct dr_collection {
     const char *missing_field; /* the first field of the filter that it lacks, or NULL */
     const char *filter_error;  /* why the filter cannot match this collection, or NULL */
     const char *refusal;       /* why its rows cannot be erased and what to do about it, or NULL */
+    const char *drop_refusal;  /* the same for dropping it; foreign keys are not considered */
     bool is_counted;           /* rows_matched is an exact count */
 };
 

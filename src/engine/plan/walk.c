@@ -191,6 +191,9 @@ enum dr_code dr_walk_drop(const struct dr_plan *p, struct dr_walk *w, struct dr_
                        "%s: this store cannot drop collections; leave out \"drop_when_empty\"",
                        c->name);
     }
+    if (c->drop_refusal != NULL) {
+        return dr_fail(err, DR_REFUSED, "%s cannot be dropped: %s", c->name, c->drop_refusal);
+    }
     if (c->drop_text == NULL || (c->create_text == NULL && !p->request->irreversible)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the store does not say how to %s it, so dropping it could not be %s; "

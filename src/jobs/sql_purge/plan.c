@@ -396,6 +396,9 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
                        "constraints, or use \"mode\": \"rows\" or --with-children",
                        p->target, is_drop ? "to drop it" : "TRUNCATE");
     }
+    if (is_drop && c->drop_refusal != NULL) {
+        return dr_fail(err, DR_REFUSED, "%s cannot be dropped: %s", p->target, c->drop_refusal);
+    }
     if (!is_drop && strcmp(f->dialect, "sqlite") == 0) {
         return dr_fail(
             err, DR_REFUSED,

@@ -31,6 +31,7 @@ static const struct {
     {"42701", DR_EXISTS},      /* column */
     {"42710", DR_EXISTS},      /* object */
     {"23", DR_CONFLICT},       /* foreign key, check, NOT NULL, exclusion */
+    {"2B", DR_CONFLICT},       /* other objects depend on it */
     {"27", DR_CONFLICT},       /* a trigger changed the row */
     {"40002", DR_CONFLICT},    /* a deferred constraint */
     {"44000", DR_CONFLICT},    /* WITH CHECK OPTION */

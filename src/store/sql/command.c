@@ -2,6 +2,8 @@
 /* Commands in the dialects of MariaDB and PostgreSQL. Each looks at the catalog first: DDL commits
  * by itself and its answer can be lost, so a step that stopped half-way is simply run again. */
 #include <inttypes.h>
+#include <string.h>
+#include <text/store/sql/undroppable_postgres.sql.h>
 
 #include "base/fault.h"
 #include "store/sql/sql_private.h"
@@ -57,6 +59,7 @@ struct run {
     const char *schema; /* the command's, or the connection's default */
     struct dr_arena *arena;
     struct dr_str sql;
+    bool is_group; /* the step creates or drops several tables, which may refer to each other */
 };
 
 static enum dr_code find_table(struct run *r, const char *name, struct place *out,
@@ -114,8 +117,15 @@ static const char *with_names(struct run *r, const char *form, const char *const
 static enum dr_code execute(struct run *r, const char *sql, enum dr_code harmless,
                             struct dr_err *err)
 {
+    static const struct dr_sqldb_setting unchecked = {"SET foreign_key_checks = 0",
+                                                      "SET foreign_key_checks = 1"};
+    if (sql == NULL) {
+        return dr_fail_nomem(err);
+    }
     enum dr_code rc =
-        sql == NULL ? dr_fail_nomem(err) : dr_sqldb_exec(r->s->db, sql, NULL, 0, NULL, err);
+        r->is_group && !r->s->is_pg
+            ? dr_sqldb_run_with(r->s->db, &unchecked, sql, NULL, 0, NULL, NULL, NULL, err)
+            : dr_sqldb_exec(r->s->db, sql, NULL, 0, NULL, err);
     if (rc != harmless) {
         return rc;
     }
@@ -207,17 +217,48 @@ static enum dr_code change_table(struct run *r, struct dr_err *err)
     if (is_create) {
         return execute(r, c->statement, DR_EXISTS, err);
     }
-    rc = c->action == DR_DO_DROP_TABLE ? check_empty(r, err) : DR_OK;
-    return rc != DR_OK
-               ? rc
-               : execute(r, SQL(r, "DROP TABLE @.@", r->schema, c->table), DR_NOT_FOUND, err);
+    return execute(r, SQL(r, "DROP TABLE @.@", r->schema, c->table), DR_NOT_FOUND, err);
+}
+
+static void choose(struct run *r, const struct dr_store_command *c)
+{
+    r->c = c;
+    r->schema = c->schema != NULL ? c->schema : r->s->info->schema;
+}
+
+/* Drops the tables of this command and of those like it that follow, in one statement: none goes
+ * unless all are empty. Moves to the last of these commands. */
+static enum dr_code drop_empty_tables(struct run *r, struct dr_err *err)
+{
+    struct dr_str sql = {0};
+    enum dr_code rc = DR_OK;
+    for (const struct dr_store_command *c = r->c;
+         rc == DR_OK && c != NULL && c->action == DR_DO_DROP_TABLE; c = c->next) {
+        struct place p;
+        choose(r, c);
+        rc = find_table(r, c->table, &p, err);
+        if (rc == DR_OK && p.count > 0) {
+            rc = check_empty(r, err);
+            dr_str_add(&sql, sql.len > 0 ? ", " : "DROP TABLE ");
+            dr_sql_quote_name(&sql, r->schema);
+            dr_str_addc(&sql, '.');
+            dr_sql_quote_name(&sql, c->table);
+        }
+    }
+    if (rc == DR_OK && (sql.len > 0 || sql.is_short)) {
+        rc = execute(r, sql.is_short ? NULL : dr_str_text(&sql), r->is_group ? DR_OK : DR_NOT_FOUND,
+                     err);
+    }
+    dr_str_fini(&sql);
+    return rc;
 }
 
 static enum dr_code run_one(struct run *r, struct dr_err *err)
 {
     switch (r->c->action) {
-    case DR_DO_CREATE_TABLE:
     case DR_DO_DROP_TABLE:
+        return drop_empty_tables(r, err);
+    case DR_DO_CREATE_TABLE:
     case DR_DO_RENAME:
     case DR_DO_DROP_HELD:
         return change_table(r, err);
@@ -233,19 +274,53 @@ static enum dr_code run_one(struct run *r, struct dr_err *err)
     }
 }
 
+static bool is_group(const struct dr_store_command *c)
+{
+    size_t tables = 0;
+    for (; c != NULL; c = c->next) {
+        tables += c->action == DR_DO_CREATE_TABLE || c->action == DR_DO_DROP_TABLE;
+    }
+    return tables > 1;
+}
+
+/* In a group, a command may need a table or an index that a later one creates. So the list is
+ * repeated for as long as fewer commands fail that way. */
+static enum dr_code run_all(struct run *r, const struct dr_store_command *first, struct dr_err *err)
+{
+    struct dr_err missing = {0};
+    size_t failed = SIZE_MAX;
+    size_t failed_before = 0;
+    do {
+        failed_before = failed;
+        failed = 0;
+        for (const struct dr_store_command *c = first; c != NULL; c = r->c->next) {
+            choose(r, c);
+            enum dr_code rc = run_one(r, err);
+            if (rc != DR_OK && (!r->is_group || (rc != DR_NOT_FOUND && rc != DR_INPUT))) {
+                return rc;
+            }
+            if (rc != DR_OK && failed++ == 0) {
+                missing = *err;
+            }
+            dr_err_clear(err);
+        }
+    } while (failed > 0 && failed < failed_before);
+    return failed == 0 ? DR_OK : dr_fail(err, missing.code, "%s", missing.msg);
+}
+
 enum dr_code sa_command(void *impl, const char *node, const struct dr_store_command *first,
                         struct dr_err *err)
 {
     struct sa_store *s = impl;
-    struct run r = {.s = s, .arena = dr_arena_create(COMMAND_BLOCK_BYTES)};
+    struct run r = {
+        .s = s, .is_group = is_group(first), .arena = dr_arena_create(COMMAND_BLOCK_BYTES)};
     dr_str_init(&r.sql);
     enum dr_code rc = r.arena == NULL ? dr_fail_nomem(err) : sa_find_node(node, err);
     if (rc == DR_OK) {
         rc = dr_fault_pass("store.sql.command.begun", err);
     }
-    for (r.c = first; rc == DR_OK && r.c != NULL; r.c = r.c->next) {
-        r.schema = r.c->schema != NULL ? r.c->schema : s->info->schema;
-        rc = run_one(&r, err);
+    if (rc == DR_OK) {
+        rc = run_all(&r, first, err);
     }
     if (rc == DR_OK && dr_fault_pass("store.sql.command.done", err) != DR_OK) {
         rc = dr_fail(err, DR_UNKNOWN, "the answer to the command was lost");
@@ -256,5 +331,39 @@ enum dr_code sa_command(void *impl, const char *node, const struct dr_store_comm
     }
     dr_str_fini(&r.sql);
     dr_arena_destroy(r.arena);
+    return rc;
+}
+
+/* Only SHOW GRANTS includes roles. A grant on any object counts, so the answer errs towards yes. */
+static enum dr_code take_grant(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                               DR_UNUSED struct dr_err *err)
+{
+    static const char *const words[] = {" DROP,", " DROP ON ", " ALL PRIVILEGES "};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        *(bool *)arg |= memmem(v->data, v->len, words[i], strlen(words[i])) != NULL;
+    }
+    return DR_OK;
+}
+
+enum dr_code sa_find_drop_refusal(struct sa_store *s, const struct sa_table *t, struct dr_arena *a,
+                                  const char **out, struct dr_err *err)
+{
+    const struct dr_value name[] = {sa_text(t->quoted), sa_text(t->quoted), sa_text(t->quoted)};
+    struct dr_value reason = {0};
+    bool is_found = false;
+    if (!s->is_pg) {
+        enum dr_code rc = dr_sqldb_query(s->db, "SHOW GRANTS", NULL, 0, take_grant, &is_found, err);
+        *out = rc == DR_OK && !is_found ? "this user lacks the DROP privilege" : NULL;
+        if (rc != DR_NOMEM && dr_sqldb_is_alive(s->db)) { /* a server may run without grants */
+            dr_err_clear(err);
+            return DR_OK;
+        }
+        return rc;
+    }
+    enum dr_code rc =
+        dr_sqldb_value(s->db, undroppable_postgres_sql, name, 3, a, &reason, &is_found, err);
+    if (rc == DR_OK && is_found && (*out = sa_copy(a, &reason)) == NULL) {
+        return dr_fail_nomem(err);
+    }
     return rc;
 }

@@ -139,7 +139,14 @@ static const char line_sql[] =
 static const char constraint_sql[] =
     "SELECT 'CONSTRAINT ' || quote_ident(f.conname) || ' ' || pg_get_constraintdef(f.oid) FROM "
     "pg_catalog.pg_constraint f WHERE f.conrelid = " RELATION " AND f.contype IN ('p', 'u', 'c', "
-    "'f', 'x') ORDER BY position(f.contype::text in 'puxcf'), f.conname";
+    "'x') ORDER BY position(f.contype::text in 'puxc'), f.conname";
+
+/* Statements of their own, because tables may refer to each other. */
+static const char foreign_key_sql[] =
+    "SELECT format('ALTER TABLE %s ADD CONSTRAINT %I %s', r.name, f.conname, "
+    "pg_get_constraintdef(f.oid)) FROM (SELECT " RELATION " AS oid, ?::text AS name) r JOIN "
+    "pg_catalog.pg_constraint f ON f.conrelid = r.oid WHERE f.contype = 'f' AND f.conparentid = 0 "
+    "ORDER BY 1";
 
 static const char tail_sql[] =
     "SELECT CASE WHEN c.reloptions IS NULL THEN '' ELSE ' WITH (' || array_to_string(c.reloptions, "
@@ -193,7 +200,7 @@ static enum dr_code ask_pieces(struct sa_store *s, const struct sa_table *t, con
     return dr_sqldb_query(s->db, sql, param, with_name ? 3 : 2, take_piece, p, err);
 }
 
-enum { PIECES = 6, P_ODD = 0, P_SEQUENCE, P_LINE, P_CONSTRAINT, P_TAIL, P_INDEX };
+enum { P_ODD, P_SEQUENCE, P_LINE, P_CONSTRAINT, P_TAIL, P_INDEX, P_FOREIGN_KEY, PIECES };
 
 static enum dr_code create_postgres(struct sa_store *s, const struct sa_table *t,
                                     struct dr_str *out, struct dr_str *warning, struct dr_err *err)
@@ -202,9 +209,13 @@ static enum dr_code create_postgres(struct sa_store *s, const struct sa_table *t
         const char *sql;
         const char *between;
     } asked[PIECES] = {
-        [P_ODD] = {odd_sql, ""},          [P_SEQUENCE] = {sequence_sql, NULL},
-        [P_LINE] = {line_sql, ",\n    "}, [P_CONSTRAINT] = {constraint_sql, ",\n    "},
-        [P_TAIL] = {tail_sql, ""},        [P_INDEX] = {index_sql, NULL},
+        [P_ODD] = {odd_sql, ""},
+        [P_SEQUENCE] = {sequence_sql, NULL},
+        [P_LINE] = {line_sql, ",\n    "},
+        [P_CONSTRAINT] = {constraint_sql, ",\n    "},
+        [P_TAIL] = {tail_sql, ""},
+        [P_INDEX] = {index_sql, NULL},
+        [P_FOREIGN_KEY] = {foreign_key_sql, NULL},
     };
     struct pieces p[PIECES];
     enum dr_code rc = DR_OK;
@@ -214,7 +225,7 @@ static enum dr_code create_postgres(struct sa_store *s, const struct sa_table *t
         dr_str_init(&p[i].second);
     }
     for (int i = 0; rc == DR_OK && i < PIECES; i++) {
-        rc = ask_pieces(s, t, asked[i].sql, i == P_SEQUENCE, &p[i], err);
+        rc = ask_pieces(s, t, asked[i].sql, i == P_SEQUENCE || i == P_FOREIGN_KEY, &p[i], err);
         if (i == P_ODD && p[i].text.len > 0) {
             dr_str_addf(warning, "%sit could not be made again exactly: %s",
                         warning->len > 0 ? "; " : "", dr_str_text(&p[i].text));
@@ -229,11 +240,10 @@ static enum dr_code create_postgres(struct sa_store *s, const struct sa_table *t
                 dr_str_text(&p[P_CONSTRAINT].text), dr_str_text(&p[P_TAIL].text));
     dr_str_add(out, dr_str_text(&p[P_SEQUENCE].text));
     add_table(t, &table, out);
-    if (p[P_SEQUENCE].second.len > 0) {
-        dr_str_addf(out, "\n%s", dr_str_text(&p[P_SEQUENCE].second));
-    }
-    if (p[P_INDEX].text.len > 0) {
-        dr_str_addf(out, "\n%s", dr_str_text(&p[P_INDEX].text));
+    const struct dr_str *const after[] = {&p[P_SEQUENCE].second, &p[P_INDEX].text,
+                                          &p[P_FOREIGN_KEY].text};
+    for (size_t i = 0; i < sizeof after / sizeof after[0]; i++) {
+        dr_str_addf(out, "%s%s", after[i]->len > 0 ? "\n" : "", dr_str_text(after[i]));
     }
 out:
     for (int i = 0; i < PIECES; i++) {

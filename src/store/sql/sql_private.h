@@ -422,6 +422,10 @@ enum dr_code sa_create_text(struct sa_store *s, const struct sa_table *t, struct
                             const char **out, struct dr_str *warning, struct dr_err *err);
 
 /* ---- command.c, identity.c ---- */
+
+/* Sets *out to dr_collection.drop_refusal, or leaves it alone. */
+enum dr_code sa_find_drop_refusal(struct sa_store *s, const struct sa_table *t, struct dr_arena *a,
+                                  const char **out, struct dr_err *err);
 enum dr_code sa_identify(void *impl, const char *node, struct dr_store_identity *out,
                          struct dr_err *err);
 enum dr_code sa_command(void *impl, const char *node, const struct dr_store_command *first,

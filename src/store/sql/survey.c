@@ -93,6 +93,9 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
     }
     if (rc == DR_OK && !t->is_view && !t->is_system) {
         rc = sa_create_text(s, t, a, &out->create_text, warning, err);
+        if (rc == DR_OK) {
+            rc = sa_find_drop_refusal(s, t, a, &out->drop_refusal, err);
+        }
         const struct dr_store_command drop = {
             .action = DR_DO_DROP_TABLE, .schema = t->schema, .table = t->name};
         out->drop_text = dr_store_command_text(&drop, a);
