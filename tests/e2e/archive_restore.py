@@ -289,13 +289,12 @@ class Shop:
             f"DROP TABLE IF EXISTS {table}{' CASCADE' * (db.dialect == 'postgres')};" for table in TABLES))
         link = "FOREIGN KEY ({}) REFERENCES {} (id) {}".format
         ring = link("latest", "orders", "")
-        hidden_key = "id int AUTO_INCREMENT INVISIBLE PRIMARY KEY," * (db.kind == "mysql")  # its purge needs one
         db.sql(f"""CREATE TABLE users (id int PRIMARY KEY, name varchar(9), boss int, latest int,
                        {link("boss", "users", "ON DELETE SET NULL")}{f", {ring}" * (db.kind == "sqlite")});
             CREATE TABLE orders (id int PRIMARY KEY, owner int, {link("owner", "users", "")});
             CREATE TABLE items (o int, n int, PRIMARY KEY (o, n), {link("o", "orders", "ON DELETE CASCADE")});
             CREATE TABLE notes (id int PRIMARY KEY, kind varchar(9), about int);
-            CREATE TABLE clicks (who int, what int, {hidden_key} {link("who", "users", "")});
+            CREATE TABLE clicks (who int, what int, {link("who", "users", "")});
             CREATE TABLE posts (id int PRIMARY KEY, editor int, {link("editor", "users", "ON DELETE SET NULL")});
             CREATE TABLE mails (a int, b int, PRIMARY KEY (a, b), {link("a", "users", "")}, {link("b", "users", "")});
             {f"ALTER TABLE users ADD {ring};" * (db.kind != "sqlite")}""")

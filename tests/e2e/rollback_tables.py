@@ -34,7 +34,7 @@ class Tables:
         self.site, self.draw, self.all, self.sizes = site, draw, [], {}
         self.serial = 0
         for number in range(draw.randint(2, 4) if with_children else 1):
-            needs_key = (number == 0 and with_children) or site.kind == "mysql"
+            needs_key = number == 0 and with_children
             self.create(Table(f"t{number}", needs_key or draw.random() < 0.7, draw.random() < 0.3))
 
     def draw_value(self, column):

@@ -117,7 +117,7 @@ def test_kills_at_fault_points_change_nothing(site):
     roll_back(site, schema.before)
 
 
-@case("sqlite", long=("mariadb", "postgres"))
+@case("sqlite", long=ALL)
 def test_a_row_written_again_after_a_crash_costs_no_others(site):
     """The children have no key, so the parent is the only row that could show whether the batch was committed."""
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); CREATE TABLE log (u int REFERENCES users (id));"
@@ -164,6 +164,25 @@ def test_odd_values_rings_and_large_families_come_back(site):
     site.drover(*GO_ON)
     same((site.numbers("SELECT id FROM users"), site.report()["erased"]), ([9], 11))
     roll_back(site, before)
+
+
+@case("mysql")
+def test_a_part_of_a_table_without_a_key_is_archived_as_it_is_deleted(site):
+    """The rows differ only in ways that MySQL's comparisons or its casts to text overlook."""
+    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); INSERT INTO users VALUES (1, 1), (2, 0);"
+             "CREATE TABLE log (u int REFERENCES users (id), t char(3), f float, j json, p point)")
+    rows = [f"(1, {t}, {f}, '[1]', POINT(1, 2))" for t in ("'a'", "'A'", "''", "NULL") for f in (16777215, 16777214)]
+    site.sql("INSERT INTO log VALUES (2, 'a', 0, NULL, NULL), " + ",".join(rows * 2))
+    query = "SELECT u, hex(t), f * 1e0, j, ST_AsText(p) FROM log ORDER BY 1, 2, 3"
+    before = site.sql(query)
+    for fault in "", "family.other_rows=error,":
+        site.forget()
+        site.purge(*LEFT, "--batch-max", "5", code=KILLED, DROVER_FAULT=f"{fault}family.committed@2=kill")
+        same(len(site.sql(query)), 7)
+        site.drover(*GO_ON)
+        same(site.numbers("SELECT u FROM log"), [2])
+        site.drover(*ROLLBACK)
+        same(site.sql(query), before)
 
 
 @case(*SERVERS)

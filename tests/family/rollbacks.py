@@ -48,7 +48,7 @@ def warnings(site, *options):
     return " ".join(line["text"] for line in plan(site, *options)["scope"] if line["label"] == "warning")
 
 
-@case("sqlite", "mariadb", "postgres")
+@case(*ALL)
 def test_identical_rows_are_neither_doubled_nor_left_out(site):
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); CREATE TABLE log (u int REFERENCES users (id));"
              "INSERT INTO users VALUES (1, 1), (2, 0)")

@@ -25,15 +25,11 @@ ERROR_KINDS = {1452: "foreign key", "23503": "foreign key", "SQLITE_CONSTRAINT_F
 
 
 def for_mysql(statement):
-    """Moves each REFERENCES into a FOREIGN KEY clause, because MySQL ignores it after a column. Gives tables without a
-    key an invisible one, because drover needs a key in every table on MySQL."""
+    """Moves each REFERENCES into a FOREIGN KEY clause, because MySQL ignores it after a column."""
     if not statement.lstrip().startswith("CREATE TABLE"):
         return statement
-    statement = re.sub(r"\b(\w+) (int|varchar\(\d+\))( UNIQUE)? REFERENCES", r"\1 \2\3, FOREIGN KEY (\1) REFERENCES",
-                       statement)
-    if "PRIMARY KEY" in statement:
-        return statement
-    return statement.replace("(", "(row_id int AUTO_INCREMENT INVISIBLE PRIMARY KEY, ", 1)
+    return re.sub(r"\b(\w+) (int|varchar\(\d+\))( UNIQUE)? REFERENCES", r"\1 \2\3, FOREIGN KEY (\1) REFERENCES",
+                  statement)
 
 
 class Site:

@@ -5,7 +5,10 @@
 #include <inttypes.h>
 
 #include "base/array.h"
+#include "base/fault.h"
 #include "base/json_build.h"
+
+#define HASH_SUM_MODULUS (UINT64_C(1) << 62)
 
 struct recording {
     struct fam_run *run;
@@ -140,6 +143,69 @@ bool fam_delete_if_few(struct fam_run *r, struct fam_table *t, const char *condi
     delete_recorded(&r->db, t, condition, count);
     add_section(&what, count, false, NULL);
     return true;
+}
+
+/* MySQL: a hash of 60 bits over the bytes of a row. */
+static const char *row_hash(struct fam_db *db, const struct fam_layout *layout)
+{
+    struct dr_str text = {0};
+    for (uint32_t k = 0; k < layout->count; k++) {
+        const struct dr_sql_column *c = layout->column[k].described;
+        dr_str_addf(&text, ", IFNULL(SHA2(CAST(%s%s AS BINARY), 224), '')", c->read,
+                    c->logical == DR_LOGICAL_FLOAT ? " * 1e0" : ""); /* all digits */
+    }
+    return fam_text(db, "CAST(CONV(LEFT(SHA2(CONCAT_WS(','%s), 224), 15), 16, 10) AS UNSIGNED)",
+                    fam_take(db, &text));
+}
+
+/* Nothing promises that a DELETE with LIMIT takes the rows that a SELECT with LIMIT has read. So it
+ * adds up their hashes, and if the sums differ, it is taken back and the rows go one by one. */
+static void delete_some_by_hash(struct fam_run *r, struct fam_table *t, const char *condition,
+                                uint64_t rows_max)
+{
+    struct fam_db *db = &r->db;
+    struct recording what = recording_of(r, t);
+    struct fam_rows rows = {0};
+    const char *hash = row_hash(db, what.layout);
+    uint64_t sum = 0;
+    fam_rows_read(db, &rows,
+                  fam_text(db, "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 " FOR UPDATE", hash,
+                           what.layout->reads, t->quoted, condition, rows_max));
+    for (size_t i = 0; i < rows.count; i++) {
+        sum = (sum + (uint64_t)rows.at[i]->i) % HASH_SUM_MODULUS;
+        record(&what, rows.at[i] + 1, what.layout->count);
+    }
+    fam_exec(db, "SAVEPOINT some_rows");
+    fam_exec(db, "SET @drover_sum = CAST(0 AS UNSIGNED)");
+    fam_exec(db,
+             "DELETE FROM %s WHERE (%s) AND IF(%s, (@drover_sum := (@drover_sum + %s) %% %" PRIu64
+             ") >= 0, 0) LIMIT %zu",
+             t->quoted, condition, condition, hash, HASH_SUM_MODULUS, rows.count);
+    if (fam_number(db, "SELECT @drover_sum") != sum ||
+        dr_fault_pass("family.other_rows", &(struct dr_err){0}) != DR_OK) {
+        fam_exec(db, "ROLLBACK TO SAVEPOINT some_rows");
+        for (size_t i = 0; i < rows.count; i++) {
+            delete_recorded(
+                db, t,
+                fam_text(db, "(%s) AND %s = %" PRId64 " LIMIT 1", condition, hash, rows.at[i]->i),
+                1);
+        }
+    }
+    add_section(&what, rows.count, false, NULL);
+}
+
+void fam_delete_some(struct fam_run *r, struct fam_table *t, const char *condition,
+                     uint64_t rows_max)
+{
+    if (!r->db.has_returning) {
+        delete_some_by_hash(r, t, condition, rows_max);
+        return;
+    }
+    fam_delete_where(
+        r, t,
+        fam_text(&r->db,
+                 "(tableoid, ctid) IN (SELECT tableoid, ctid FROM %s WHERE %s LIMIT %" PRIu64 ")",
+                 t->quoted, condition, rows_max));
 }
 
 /* PostgreSQL checks foreign keys at the end of a statement, so it gets one statement. MariaDB

@@ -268,12 +268,7 @@ static bool purge_leaves(struct fam_run *r, struct fam_table *t, const char *con
     if (t->key.count > 0) {
         return false;
     }
-    /* Only PostgreSQL gets here. */
-    fam_delete_where(
-        r, t,
-        fam_text(db,
-                 "(tableoid, ctid) IN (SELECT tableoid, ctid FROM %s WHERE %s LIMIT %" PRIu64 ")",
-                 t->quoted, condition, room));
+    fam_delete_some(r, t, condition, room);
     stop(r, FAM_FULL);
     return true;
 }

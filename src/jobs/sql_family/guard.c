@@ -145,8 +145,7 @@ void fam_model_guard(const struct fam_model *m, const json_t *job)
     }
     for (size_t i = 0; i < m->order_count; i++) {
         const struct fam_table *t = m->order[i];
-        bool needs_key =
-            t->links != NULL || (t->seed != NULL && !is_tenant) || !m->db->has_returning;
+        bool needs_key = t->links != NULL || (t->seed != NULL && !is_tenant);
         guard_table(m->db, job, t, t->has_row_triggers, needs_key);
         if (m->db->sql->engine == FAM_MARIADB) {
             guard_mariadb_table(m, t);

@@ -179,6 +179,9 @@ uint64_t fam_delete_where(struct fam_run *r, struct fam_table *t, const char *co
 /* SQLite. False if more than `rows_max` rows match; the batch must then be rolled back. */
 bool fam_delete_if_few(struct fam_run *r, struct fam_table *t, const char *condition,
                        uint64_t rows_max);
+/* PostgreSQL and MySQL: deletes any `rows_max` of the matching rows of a table without a key. */
+void fam_delete_some(struct fam_run *r, struct fam_table *t, const char *condition,
+                     uint64_t rows_max);
 /* Deletes a list of locked groups of rows that may refer to each other. */
 void fam_delete_together(struct fam_run *r, const struct fam_rows *groups);
 /* Does a link's SET NULL or SET DEFAULT to at most `rows_max` rows. True if none is left. */
