@@ -64,7 +64,11 @@ WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_export", "test_
                   "test_import", "test_redis_archive", "test_redis_purge", "test_redis_rollback",
                   "test_restore", "test_rollback_model",
                   "test_sql_family", "test_sql_move", "test_sql_rollback", "test_sql_servers", "test_table",
-                  "test_table_life", "test_table_manticore", "test_week", "test_export_readers"}
+                  "test_table_life", "test_table_manticore", "test_week", "test_export_readers",
+                  "test_sql_moment", "test_sql_proxy", "test_tokenserver"}
+# In `make soak` these run once more, with MySQL in the place of MariaDB.
+ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_sql_store test_sql_undo test_sql_walk "
+            "test_sqldb test_sqldb_tls test_sqldb_trouble").split()
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
 ON_INSTALLED = re.compile("crash|test_(archive$|import|table|sql|released|restore|rollback|mongodb|passwords|redis|"
@@ -189,6 +193,8 @@ def choose_tasks(mode, is_wanted):
         if (mode, variant) == ("soak", "plain"):
             tests += [Task(f"valkey {name}", [*one, "tests/support/on_valkey.sh", f"build/test/{name}"], [builds[-1]])
                       for name in names if Path(f"tests/redis/{name}.c").exists()]
+            tests += [Task(f"mysql {name}", [*one, "tests/support/on_mysql.sh", f"build/test/{name}"], [builds[-1]])
+                      for name in names if name in ON_MYSQL]
     for test in tests:
         test.load = 0.25 if IDLE.match(test.name) else 1
     tests.sort(key=lambda test: not SLOW.search(test.name))

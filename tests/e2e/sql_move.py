@@ -254,7 +254,7 @@ def kills_while_the_application_writes_leave_the_deleted_versions(db):
     assert db.rows(table, "id <= 800") == moved and db.rows(f"{table}_old") == []
 
 
-@case("mariadb", "postgres")
+@case("mariadb", "postgres", long=("mysql",))
 def lost_and_late_commits_on_either_side_leave_each_row_once(db):
     doings = ("cut_after", "cut_before", "late") if IS_LONG else ("late",)
     for do, side, layout in itertools.product(doings, ("source", "dest"), LAYOUTS if IS_LONG else ["no_unique"]):
@@ -272,7 +272,7 @@ def lost_and_late_commits_on_either_side_leave_each_row_once(db):
             m.check_back()
 
 
-@case("mariadb", "postgres")
+@case("mariadb", "postgres", long=("mysql",))
 def a_silent_destination_holds_no_lock_of_the_source(db):
     with proxied(db) as (proxy, url):
         m = Move(db)

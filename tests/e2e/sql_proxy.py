@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of test_sql_proxy.sh on one database: sql_proxy.py BUILD mariadb|postgres [DOING]
+"""The cases of test_sql_proxy.sh on one database: sql_proxy.py BUILD mariadb|mysql|postgres [DOING]
 
 Each trial purges a table through a proxy that loses one request or one answer, and takes it back
 through one that does the same. A commit whose answer is lost has happened or has not: what counts

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # `sql purge` on databases in California: it selects what their own DELETE would, at one moment,
 # stays exact in the hour that autumn repeats, and finds its index by itself.
+# Usage: test_sql_moment.sh [BUILD [--long]]. With --long it also runs on MySQL.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/e2e/lib.sh
@@ -16,7 +17,7 @@ export TZ=$zone
 q() {
     case $dialect in
     sqlite) sqlite3 "$top/a.db" "$1" ;;
-    mariadb) mariadb --no-defaults -N -S "$socket" -u root drover -e "$1" ;;
+    mariadb | mysql) "$client" --no-defaults -N -S "$socket" -u root drover -e "$1" ;;
     postgres) PGPASSWORD='dr@ver:1/2%' psql -h 127.0.0.1 -p "$port" -U drover -d drover -qAtX -c "$1" ;;
     esac
 }
@@ -24,11 +25,12 @@ start() {
     $server start "$dialect" "$top/server" --owner $$ >"$top/env" || exit 1
     url=$(sed -n 's/^URL=//p' "$top/env")
     port=$(sed -n 's/^PORT=//p' "$top/env")
+    client=$(sed -n 's/^CLIENT=//p' "$top/env")
     socket=$(sed -n 's/^SOCKET=//p' "$top/env")
 }
 purge() { "$drover" sql purge --url "$url" --yes "$@"; }
 digest() {
-    [ "$dialect" = mariadb ] && in_utc="SET time_zone = '+00:00';" || in_utc=
+    case $dialect in mariadb | mysql) in_utc="SET time_zone = '+00:00';" ;; *) in_utc= ;; esac
     q "$in_utc SELECT * FROM $1 ORDER BY id" | sha256sum
 }
 submit() { # submit TABLE WHERE
@@ -83,7 +85,11 @@ finds_index() {
     q "CREATE TABLE log(id INT PRIMARY KEY, age INT NOT NULL, kind INT, other INT);
        INSERT INTO log SELECT n, 3001 - n, n % 2, n FROM numbers;
        CREATE INDEX by_age ON log(age); CREATE INDEX a_kind ON log(kind)"
-    if [ "$dialect" = mariadb ]; then q "CREATE INDEX hidden ON log(other) IGNORED"; else q "ANALYZE log"; fi
+    case $dialect in
+    mariadb) q "CREATE INDEX hidden ON log(other) IGNORED" ;;
+    mysql) q "CREATE INDEX hidden ON log(other) INVISIBLE" ;;
+    *) q "ANALYZE log" ;;
+    esac
     fresh
     expect 0 "$dialect: the first night" -- purge --table log --where 'age <= 2500'
     expect_json 0 "$dialect: the second finds its index" '.parts[0] | .strategy == "indexed" and (.why | test("by_age"))' -- \
@@ -141,7 +147,9 @@ test_sqlite() {
 test_mariadb() {
     start
     local_type='DATETIME(6)'
-    q "SET time_zone = '+00:00'; CREATE TABLE numbers AS SELECT CAST(seq AS SIGNED) AS n FROM seq_1_to_3000;
+    q "SET time_zone = '+00:00', sql_mode = '';
+       CREATE TABLE sixty AS WITH RECURSIVE s(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM s WHERE n < 59) SELECT n FROM s;
+       CREATE TABLE numbers AS SELECT 60 * a.n + b.n + 1 AS n FROM sixty a, sixty b WHERE a.n < 50;
        CREATE TABLE autumn(id INT PRIMARY KEY, at TIMESTAMP(3) NOT NULL DEFAULT 0, odd TIMESTAMP NULL);
        INSERT INTO autumn SELECT n, FROM_UNIXTIME($fall_back.125 + (n - 20) * 600),
          ELT(n % 4, '0000-00-00', '2023-11-05 09:30:00', '2038-01-19 03:14:07') FROM numbers WHERE n <= 40;
@@ -155,6 +163,8 @@ test_mariadb() {
     stands_still 'NOW(6)' 'NOW(6)' 'sysdate( 6 )' 'CURRENT_TIMESTAMP(6)'
     clocks_agree 'NOW()' 'NOW(3) + 0' 'CURDATE() - INTERVAL 1 DAY' UTC_TIMESTAMP 'UNIX_TIMESTAMP()' 'TIMESTAMP(CURRENT_DATE, CURTIME())'
 }
+
+test_mysql() { test_mariadb; }
 
 test_postgres() {
     start
@@ -174,7 +184,12 @@ test_postgres() {
     clocks_agree 'CURRENT_TIMESTAMP(0)' CURRENT_DATE "timestamptz 'yesterday 06:00'" "date '2020-01-01' + age(date '2020-01-01')"
 }
 
-for dialect in ${DROVER_SQL_DIALECTS:-sqlite mariadb postgres}; do
+[ "${2:-}" = --long ] && more=mysql || more=
+for dialect in ${DROVER_SQL_DIALECTS:-sqlite mariadb postgres $more}; do
+    if [ "$dialect" = mysql ] && ! why=$($server check mysql); then
+        skip MySQL "$why"
+        continue
+    fi
     "test_$dialect"
     finds_index
     $server stop "$top/server" >/dev/null 2>&1

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of test_tokenserver.sh on one database: tokenserver.py DROVER mariadb|postgres [CASE]"""
+"""The cases of test_tokenserver.sh on one database: tokenserver.py DROVER mariadb|mysql|postgres [CASE]"""
 import json
 import os
 import re

@@ -83,10 +83,17 @@ static DR_UNUSED void sql_control(struct sql_server *s, const char *words)
     }
 }
 
+/* Whether MySQL stands in for MariaDB; see support/on_mysql.sh. */
+static DR_UNUSED bool sql_is_on_mysql(void)
+{
+    return getenv("DROVER_TEST_ON_MYSQL") != NULL;
+}
+
 /* `options` are more options for the server, or "". */
 static DR_UNUSED void sql_start_with(struct sql_server *s, const char *kind, const char *options)
 {
     char words[SQL_COMMAND_BYTES / 2];
+    kind = sql_is_on_mysql() && strcmp(kind, "mariadb") == 0 ? "mysql" : kind;
     *s = (struct sql_server){0};
     (void)snprintf(s->folder, sizeof s->folder, "/tmp/drover-sql-XXXXXX");
     assert_non_null(mkdtemp(s->folder));
@@ -137,10 +144,32 @@ static DR_UNUSED struct dr_sqldb *sql_open(const char *url)
     return db;
 }
 
+/* MySQL lacks MariaDB's tables seq_FIRST_to_LAST, so they are spelt out. */
+static DR_UNUSED void sql_add_for_mysql(const char *sql, struct dr_str *out)
+{
+    static const char start[] = " seq_";
+    for (const char *at; (at = strstr(sql, start)) != NULL;) {
+        char *end = NULL;
+        long first = strtol(at + strlen(start), &end, 10);
+        long last = strtol(end + strlen("_to_"), &end, 10);
+        dr_str_addf(out,
+                    "%.*s (WITH RECURSIVE s(seq) AS (SELECT %ld UNION ALL SELECT seq + 1 FROM s "
+                    "WHERE seq < %ld) SELECT seq FROM s) s",
+                    (int)(at - sql), sql, first, last);
+        sql = end;
+    }
+    dr_str_add(out, sql);
+}
+
 static DR_UNUSED void sql_do(struct dr_sqldb *db, const char *sql)
 {
     struct dr_err e = {0};
-    enum dr_code rc = dr_sqldb_exec(db, sql, NULL, 0, NULL, &e);
+    struct dr_str own = {0};
+    if (dr_sqldb_info(db)->is_mysql) {
+        sql_add_for_mysql(sql, &own);
+    }
+    enum dr_code rc = dr_sqldb_exec(db, own.len > 0 ? dr_str_text(&own) : sql, NULL, 0, NULL, &e);
+    dr_str_fini(&own);
     if (rc != DR_OK) {
         fail_msg("%s: %s: %s", sql, dr_code_name(rc), e.msg);
     }
