@@ -6,6 +6,7 @@
  *   documents  "_id" and "document", both json: canonical Extended JSON
  *   keys       "key" (text), "type" (text), "value" (json), "expires_at" (timestamptz) and "part"
  *              (integer). A key too big for one row has several, numbered from 1 by "part"
+ *   points     "id", "payload", "vector" and "shard_key", all json
  *
  * Items that stayed in the database are left out, and an item that was archived again after a crash
  * comes once. Memory does not grow with the archive. All calls block. One thread per reader. */
@@ -18,7 +19,12 @@
 #include "base/clock.h"
 #include "store/sql_rows.h"
 
-enum dr_archived_kind { DR_ARCHIVED_SQL_ROW, DR_ARCHIVED_DOCUMENT, DR_ARCHIVED_KEY };
+enum dr_archived_kind {
+    DR_ARCHIVED_SQL_ROW,
+    DR_ARCHIVED_DOCUMENT,
+    DR_ARCHIVED_KEY,
+    DR_ARCHIVED_POINT
+};
 
 /* One table of an archive. If it changed during the operation, this has every column that it ever
  * had, and a column whose logical type changed is text. */

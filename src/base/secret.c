@@ -111,7 +111,8 @@ static const char *password_at(const char *at, const char *end)
 /* These names mean a secret only in a URL. A URL inside a URL is hidden whole. */
 static const char *url_secret_at(const char *at, const char *end)
 {
-    static const char *const keys[] = {"pass", "secret", "token", "uri", "replica"};
+    static const char *const keys[] = {"pass",    "secret",  "token",  "uri",
+                                       "replica", "api_key", "api-key"};
     return value_after(at, end, keys, COUNT(keys));
 }
 

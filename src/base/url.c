@@ -126,6 +126,7 @@ const char *dr_url_engine(const char *text)
         {"postgres:", "postgres"}, {"postgresql:", "postgres"}, {"manticore:", "manticore"},
         {"redis:", "redis"},       {"mongodb:", "mongodb"},     {"mongodb+srv:", "mongodb"},
         {"rediss:", "redis"},      {"valkey:", "redis"},        {"valkeys:", "redis"},
+        {"http:", "qdrant"},       {"https:", "qdrant"},
     };
     for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
         if (strncasecmp(text, engines[i].scheme, strlen(engines[i].scheme)) == 0) {

@@ -12,6 +12,7 @@
     X(dr_sql_family_kind)                                                                          \
     X(dr_mongodb_drop_kind)                                                                        \
     X(dr_mongodb_purge_kind)                                                                       \
+    X(dr_qdrant_purge_kind)                                                                        \
     X(dr_archive_restore_kind)
 
 #define DECLARE(kind) extern const struct dr_kind kind;

@@ -9,6 +9,7 @@
 #include "obs/log.h"
 #include "store/manticore/manticore_store.h"
 #include "store/mongodb/mongodb_store.h"
+#include "store/qdrant/qdrant_store.h"
 #include "store/redis/redis_store.h"
 #include "store/sql/sql_store.h"
 #include "store/sqlite/sqlite_store.h"
@@ -44,6 +45,10 @@ static const struct {
 #endif
 #ifdef DROVER_STORE_MANTICORE
     {"manticore", dr_store_manticore_ops},
+#endif
+#ifdef DROVER_STORE_QDRANT
+    {"http", dr_store_qdrant_ops},
+    {"https", dr_store_qdrant_ops},
 #endif
     {NULL, NULL}, /* a build may have no adapter at all */
 };

@@ -66,6 +66,16 @@ def acme(host):
     return tool
 
 
+def articles(host):
+    """http://qdrant:6333 with 30 points in the collection articles. A third belong to the tenant acme."""
+    server = servers.qdrant(host, "qdrant")
+    server.call("PUT", "/collections/articles", {"vectors": {"size": 2, "distance": "Dot"}, "shard_number": 2})
+    server.call("PUT", "/collections/articles/points?wait=true", {"points": [
+        {"id": n, "vector": [n, 0.5], "payload": {"tenant": "other" if n % 3 else "acme", "year": 2020 + n % 5}}
+        for n in range(30)]})
+    return server
+
+
 def tokenserver(host):
     """mysql://app@db/tokenserver with ten old records, their storage node, and the file master.secret."""
     tokens = World("mariadb", 1)

@@ -5,6 +5,7 @@ import shlex
 
 from host import Shell
 from page import ROOT
+from qdrant_standin import Qdrant
 from sql_database import Database
 
 SUPPORT = shlex.quote(str(ROOT / "tests/support"))
@@ -60,3 +61,9 @@ def mongodb(host, name):
     port = re.search(r"ROUTER=.*:(\d+)", started)[1]
     host.publish(name, 27017, int(port))
     return lambda *words: host.run(f"python3 -S {SUPPORT}/mongo_tool.py 127.0.0.1:{port} {shlex.join(words)}").strip()
+
+
+def qdrant(host, name):
+    server = Qdrant("drover", f"{host.top}/qdrant-{name}")
+    host.publish(name, 6333, server.front.server_port)
+    return server

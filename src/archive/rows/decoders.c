@@ -3,7 +3,7 @@
 #include "archive/rows/decoders_private.h"
 
 const struct rows_decoder *const rows_decoders[] = {&rows_mongodb_decoder, &rows_redis_decoder,
-                                                    NULL};
+                                                    &rows_qdrant_decoder, NULL};
 
 enum dr_code rows_make_shape(const char *schema, const char *table,
                              const struct rows_fixed_column *column, uint32_t column_count,

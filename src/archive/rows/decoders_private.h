@@ -5,7 +5,7 @@
 
 #include "archive/rows/decoder_private.h"
 
-extern const struct rows_decoder rows_mongodb_decoder, rows_redis_decoder;
+extern const struct rows_decoder rows_mongodb_decoder, rows_redis_decoder, rows_qdrant_decoder;
 
 struct rows_fixed_column {
     const char *name, *type;

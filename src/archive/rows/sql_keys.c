@@ -293,7 +293,7 @@ void dr_rows_add_key(const struct dr_archived_row *row, struct dr_str *out)
         add_old_key(row->item, out);
     } else if (table->kind == DR_ARCHIVED_SQL_ROW) {
         add_parts(table, row->value, table->shape.key.at, table->shape.key.count, out);
-    } else if (table->kind == DR_ARCHIVED_DOCUMENT || is_plain(first)) {
+    } else if (table->kind != DR_ARCHIVED_KEY || is_plain(first)) {
         dr_str_addn(out, first->len == 0 ? "" : first->data, first->len);
     } else {
         add_hex("$blob", first, out);

@@ -217,6 +217,8 @@ enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,
     } else if (rc == DR_OK && is_engine(r->store_url, "mongodb") &&
                dr_rows_table_count(s->rows) > 0) {
         rc = aim_at_documents(r, s, t, err);
+    } else if (is_engine(r->store_url, "qdrant")) {
+        s->choice.aim.table = job->into;
     }
     s->choice.aim.is_copy = t->is_other || job->into != NULL;
     return rc;
@@ -322,6 +324,15 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
     *name_out = dr_arena_printf(s->arena, "%s.%s", command.schema, command.table);
     if (*name_out == NULL || dr_fit_table_name(&place) != NULL) {
         return *name_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
+    if (table->kind == DR_ARCHIVED_POINT) { /* an archive lacks its indexes and shards */
+        uint64_t epoch = 0;
+        enum dr_code rc = dr_store_epoch(t->store, *name_out, &epoch, err);
+        return rc != DR_NOT_FOUND
+                   ? rc
+                   : dr_fail(err, rc,
+                             "there is no collection %s; create it with the vectors of %s first",
+                             command.table, table->shown);
     }
     enum dr_code rc = t->db != NULL ? create_table(s, t, table, &command, &text, err)
                                     : create_collection(t, *name_out, &command, &text, err);

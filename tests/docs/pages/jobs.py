@@ -19,6 +19,7 @@ REFUSED = {"sql.purge-family": {"mode", "key", "allow_no_key", "hold_days", "hol
 def prepare(host):
     samples.app_db(host)
     host.db, host.redis, host.mongodb = samples.shop(host), samples.stats(host), samples.acme(host)
+    host.qdrant = samples.articles(host)
     host.redis("MSET session:1 a cart:1 b")
     host.run("touch a.db b.db c.db")
 

@@ -10,6 +10,7 @@ from host import same
 def prepare(host):
     samples.app_db(host)
     host.db, host.redis, host.mongodb = samples.shop(host), samples.stats(host), samples.acme(host)
+    host.qdrant = samples.articles(host)
     host.tokens = samples.tokenserver(host)
     host.tokens.db.sql("CREATE DATABASE shop; GRANT ALL ON shop.* TO app; CREATE TABLE shop.old_log SELECT 1 AS id;")
     os.environ["SYNC_TOKENSERVER__DATABASE_URL"] = "mysql://app@db/tokenserver"

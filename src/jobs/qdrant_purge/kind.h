@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "qdrant.purge": the points of one collection that a filter selects. The job is the
+ * adapter's spec (store/qdrant/qdrant_store.h). */
+#ifndef DR_JOBS_QDRANT_PURGE_KIND_H
+#define DR_JOBS_QDRANT_PURGE_KIND_H
+
+#include "engine/request/request.h"
+
+struct dr_qdrant_purge {
+    const char *collection;
+    const char *resolved; /* after the survey: the collection behind an alias, or else the same */
+};
+
+enum dr_code dr_qdrant_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_survey *s,
+                                     struct dr_err *err);
+enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err);
+
+#endif

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of the store adapter share. An item's key is the JSON text of the point's id, and
+ * its value the point as the server sent it. */
+#ifndef DR_STORE_QDRANT_QDRANT_PRIVATE_H
+#define DR_STORE_QDRANT_QDRANT_PRIVATE_H
+
+#include "store/qdrant/collection.h"
+
+enum { QDRANT_BLOCK_BYTES = 16 * 1024 };
+
+struct qdrant_store {
+    struct dr_qdrant *client;
+    uint64_t point_bytes; /* the average in the last batch; 0: not known */
+};
+
+static inline struct dr_json_span qdrant_id_of(const struct dr_item *item)
+{
+    return (struct dr_json_span){item->key, item->key_len};
+}
+
+static inline struct dr_json_span qdrant_point_of(const struct dr_item *item)
+{
+    return (struct dr_json_span){item->value, item->value_len};
+}
+
+/* ---- lookup.c ---- */
+
+/* Some items of a batch, all under one shard key. */
+struct qdrant_group {
+    const char *collection;
+    struct dr_json_span key; /* absent with automatic sharding */
+    struct dr_item **item;
+    size_t count;
+};
+void qdrant_add_ids(const struct qdrant_group *g, struct dr_str *out); /* as a JSON array */
+/* Reads the group's points, or with `is_brief` only whether they exist. Calls `visit` once for each
+ * item, in order, with today's point or an absent one. */
+DR_MUST enum dr_code
+qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g, bool is_brief,
+               void (*visit)(void *arg, struct dr_item *item, struct dr_json_span today), void *arg,
+               struct dr_err *err);
+
+/* ---- survey.c, erase.c, restore.c: as in struct dr_store_ops ---- */
+
+enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *survey,
+                           struct dr_err *err);
+enum dr_code qdrant_count(void *impl, const struct dr_range *range, uint64_t *count_out,
+                          struct dr_err *err);
+enum dr_code qdrant_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
+                         const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);
+enum dr_code qdrant_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                          struct dr_tally *tally, struct dr_err *err);
+enum dr_code qdrant_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                          struct dr_tally *tally, struct dr_err *err);
+enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
+                            struct dr_tally *tally, struct dr_err *err);
+
+#endif

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Counts what a filter selects in a collection, for each shard key. Runs on the store's thread. */
+#include <string.h>
+
+#include "base/json_build.h"
+#include "store/qdrant/filter.h"
+#include "store/qdrant/qdrant_private.h"
+
+struct survey {
+    struct dr_qdrant *client;
+    struct dr_arena *arena;
+    char *name; /* not an alias */
+    struct dr_qdrant_collection today;
+    struct dr_json_span filter;
+};
+
+/* Keys without a match get no chunk. */
+static enum dr_code count_chunks(const struct survey *s, struct dr_collection *c,
+                                 struct dr_err *err)
+{
+    const size_t count = s->today.is_custom ? json_array_size(s->today.keys) : 1;
+    struct dr_chunk *chunk = dr_arena_alloc(s->arena, (count + 1) * sizeof *chunk);
+    const char *node = dr_arena_strdup(s->arena, s->name);
+    enum dr_code rc = chunk == NULL || node == NULL ? dr_fail_nomem(err) : DR_OK;
+    c->chunk = chunk;
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        const char *text = json_string_value(json_array_get(s->today.keys, i));
+        const struct dr_json_span key = {text, text == NULL ? 0 : strlen(text)};
+        struct dr_chunk *k = &chunk[c->chunk_count];
+        *k = (struct dr_chunk){.node = node, .is_rows_known = true, .from.parts = text != NULL};
+        k->from.part[0] = (struct dr_value){
+            .type = DR_V_TEXT, .data = dr_arena_memdup(s->arena, text, key.len), .len = key.len};
+        rc = text != NULL && k->from.part[0].data == NULL
+                 ? dr_fail_nomem(err)
+                 : dr_qdrant_count(s->client, s->name, s->filter, key, &k->rows, err);
+        c->rows_matched += k->rows;
+        c->chunk_count += k->rows > 0;
+    }
+    return rc;
+}
+
+static enum dr_code list_unindexed(const struct survey *s, const json_t *filter, json_t **out,
+                                   struct dr_err *err)
+{
+    const json_t *indexes = json_object_get(s->today.info, "payload_schema"), *ignored = NULL;
+    const char *field = NULL;
+    json_t *fields = json_object();
+    enum dr_code rc =
+        fields == NULL ? dr_fail_nomem(err) : dr_qdrant_filter_check(filter, "filter", fields, err);
+    *out = json_array();
+    json_object_foreach(fields, field, ignored)
+    {
+        if (json_object_get(indexes, field) == NULL) {
+            dr_json_push(out, json_string(field));
+        }
+    }
+    json_decref(fields);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+static const char *find_refusal(const struct survey *s, const json_t *unindexed)
+{
+    const json_t *queue = json_object_get(s->today.info, "update_queue");
+    if (json_array_size(unindexed) > 0 &&
+        json_is_false(json_object_get(s->today.strict, "unindexed_filtering_update"))) {
+        return "its strict mode forbids deleting by a field without a payload index; create one";
+    }
+    return json_integer_value(json_object_get(queue, "deferred_points")) > 0
+               ? "some of its points cannot be read until they are indexed; try again later"
+               : NULL;
+}
+
+static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey *survey,
+                         struct dr_err *err)
+{
+    const struct dr_json_span all = {0};
+    json_t *unindexed = NULL;
+    struct dr_collection *c = dr_arena_alloc(s->arena, sizeof *c);
+    if (c == NULL) {
+        return dr_fail_nomem(err);
+    }
+    *c = (struct dr_collection){
+        .name = dr_arena_printf(s->arena, DR_QDRANT_DATABASE ".%s",
+                                json_string_value(json_object_get(spec, "collection"))),
+        .is_counted = true};
+    survey->database = DR_QDRANT_DATABASE;
+    survey->collection = c;
+    survey->collection_count = 1;
+    enum dr_code rc = list_unindexed(s, json_object_get(spec, "filter"), &unindexed, err);
+    c->refusal = find_refusal(s, unindexed);
+    if (rc == DR_OK) {
+        rc = count_chunks(s, c, err);
+    }
+    if (rc == DR_OK && c->rows_matched > 0) {
+        rc = dr_qdrant_count(s->client, s->name, all, all, &c->rows_total, err);
+    } else {
+        c->rows_total =
+            (uint64_t)json_integer_value(json_object_get(s->today.info, "points_count"));
+    }
+    json_t *extra = json_pack("{s:s, s:o}", "resolved", s->name, "unindexed", unindexed);
+    char *text = extra == NULL ? NULL : dr_json_text(extra);
+    survey->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
+    dr_free(text);
+    json_decref(extra);
+    return rc == DR_OK && (survey->extra == NULL || c->name == NULL) ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *survey,
+                           struct dr_err *err)
+{
+    struct survey s = {.client = ((struct qdrant_store *)impl)->client,
+                       .arena = survey->arena,
+                       .filter =
+                           dr_json_scan_member(dr_json_scan_value(spec, strlen(spec)), "filter")};
+    json_t *job = NULL;
+    enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
+    const char *name = json_string_value(json_object_get(job, "collection"));
+    if (rc == DR_OK) {
+        rc = name == NULL || s.filter.at == NULL
+                 ? dr_fail(err, DR_UNSUPPORTED, "this kind of job does not work on Qdrant")
+                 : dr_qdrant_resolve(s.client, name, &s.name, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_qdrant_describe(s.client, s.name, &s.today, err);
+    }
+    if (rc == DR_OK) {
+        rc = fill(&s, job, survey, err);
+    }
+    dr_qdrant_collection_fini(&s.today);
+    dr_free(s.name);
+    json_decref(job);
+    return rc;
+}

@@ -1,0 +1,359 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`drover qdrant purge` and its undo, on three real peers if `qdrant` is on PATH. Usage: BUILD [NAME...]"""
+import json
+import os
+import pathlib
+import random
+import subprocess
+import sys
+import tempfile
+import traceback
+import urllib.request
+import uuid
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+import qdrant_server  # noqa: E402
+from ports import reserve_port  # noqa: E402
+from qdrant_standin import LOSE_REPLY, Qdrant  # noqa: E402
+
+DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
+KEY = "s3cret-key"
+INPUT, REFUSED, NO_ACCESS, BLOCKED, NOT_FOUND, KILLED = 4, 3, 5, 9, 11, -9
+ACME = {"must": [{"key": "tenant", "match": {"value": "acme"}}]}
+PLAIN = {"vectors": {"size": 4, "distance": "Dot"}}
+cases = []
+
+
+def case(function):
+    cases.append(function)
+
+
+def real_case(function):
+    function.needs_real = True
+    cases.append(function)
+
+
+def make_points(count, first=0):
+    return [{"id": n, "vector": [n / 4, 1.5, -2.0, 0.125], "payload": {"tenant": "other" if n % 3 else "acme", "n": n}}
+            for n in range(first, first + count)]
+
+
+def without_acme(points):
+    return {key: point for key, point in points.items() if point["payload"].get("tenant") != "acme"}
+
+
+class Site:
+    """One case's collection, named after the case, and its data folder."""
+
+    def __init__(self, server, folder, name):
+        self.server, self.name, self.data = server, name, f"{folder}/{name}"
+        server.before = lambda *_: None
+
+    def create(self, config=PLAIN, points=None, name=None, keys=()):
+        name = name or self.name
+        extra = {"sharding_method": "custom", "shard_number": 1} if keys else {"shard_number": 2}
+        self.server.call("PUT", f"/collections/{name}",
+                         {**config, **extra, "replication_factor": 2 if self.server.cluster else 1})
+        for key in keys:
+            self.server.call("PUT", f"/collections/{name}/shards", {"shard_key": key})
+        if self.server.cluster:
+            self.server.cluster.wait_for_shards(name)
+        for key in (keys or [None]) if points != [] else []:
+            self.put(points or make_points(90), name, key)
+        return self.points(name)
+
+    def put(self, points, name=None, key=None):
+        self.server.call("PUT", f"/collections/{name or self.name}/points?wait=true",
+                         {"points": points, **({} if key is None else {"shard_key": key})})
+
+    def alias(self, alias, name):
+        self.server.call("POST", "/collections/aliases",
+                         {"actions": [{"create_alias": {"alias_name": alias, "collection_name": name}}]})
+
+    def points(self, name=None):
+        return self.server.points(name or self.name)
+
+    def drover(self, *words, code=0, **variables):
+        run = subprocess.run([DROVER, "--data", self.data, *words], capture_output=True, text=True, timeout=300,
+                             env={**os.environ, "QDRANT_API_KEY": KEY, **variables})
+        assert run.returncode == code, f"{words}: exit {run.returncode}\n{run.stdout}{run.stderr}"
+        assert KEY not in run.stdout + run.stderr
+        return run
+
+    def json(self, *words, **more):
+        return json.loads(self.drover(*words, "--json", **more).stdout)
+
+    def purge(self, *words, chosen=ACME, name=None, url=None, **more):
+        return self.drover("qdrant", "purge", "--url", url or self.server.url, "--collection", name or self.name,
+                           "--filter", json.dumps(chosen), "--yes", "--batch-min", "8", "--batch-max", "8",
+                           *words, **more)
+
+    def roll_back(self, *words, **more):
+        return self.drover("rollback", "1", "--yes", *words, **more)
+
+    def erased(self):
+        return self.json("status", "1")["items"]["done"]
+
+    def not_restored(self):
+        lines = pathlib.Path(self.data, "archive/op-1/conflicts.jsonl").read_text().splitlines()
+        return {(entry["key"]["id"], entry["cause"]) for entry in map(json.loads, lines)}
+
+    def once(self, method, route, action):
+        """Calls `action(body)` before the first such request, and gives its result to the front."""
+        def before(seen_method, path, body):
+            if seen_method == method and path.partition("?")[0].endswith(route):
+                self.server.before = lambda *_: None
+                return action(body)
+        self.server.before = before
+
+
+@case
+def every_kind_of_point_comes_back_equal(s):
+    ids = [0, 7, 2**63, 2**64 - 1, *(str(uuid.UUID(int=n * 2**100 + 11)) for n in range(1, 20))]
+    config = {"vectors": {"dense": {"size": 3, "distance": "Euclid"},
+                          "bytes": {"size": 2, "distance": "Dot", "datatype": "uint8"},
+                          "many": {"size": 2, "distance": "Dot", "multivector_config": {"comparator": "max_sim"}}},
+              "sparse_vectors": {"words": {}}}
+    vectors = {"dense": [0.1, -3e-20, 7.0], "bytes": [0, 255], "many": [[1.0, 2.0], [3.0, 4.5]],
+               "words": {"indices": [3, 4000000000], "values": [0.5, 2.0]}}
+    payload = {"text": "\"}]\\ \n é 🐑", "big": 2**63 - 1, "small": -2**63, "none": None,
+               "deep": [{"a": [{}, []]}], "": 0.25}
+    before = s.create(config, [{"id": id, "vector": dict(list(vectors.items())[:n % 5]),
+                                "payload": {"tenant": "acme" if n != 1 else "other", **payload}}
+                               for n, id in enumerate(ids)])
+    s.purge()
+    assert set(s.points()) == {(None, 7)}
+    assert s.erased() == len(ids) - 1
+    s.roll_back()
+    assert s.points() == before
+
+
+@real_case
+def rounding_by_the_server_is_not_a_conflict(s):
+    dice = random.Random(1)
+    config = {"vectors": {"full": {"size": 700, "distance": "Cosine"},
+                          "half": {"size": 9, "distance": "Cosine", "datatype": "float16"}}}
+    before = s.create(config, [{"id": n, "vector": {name: [dice.gauss(0, 1) for _ in range(v["size"])]
+                                                    for name, v in config["vectors"].items()},
+                                "payload": {"tenant": "acme", "huge": 2**64 - 1,
+                                            "x": [dice.random() * 10**e for e in range(-9, 9)]}}
+                               for n in range(60)])
+    s.purge("--whole-collection")
+    assert s.points() == {}
+    s.roll_back()
+    s.roll_back()
+    assert {key: point["payload"]["huge"] for key, point in s.points().items()} == dict.fromkeys(before, 2**64 - 1)
+
+
+@case
+def one_id_under_several_shard_keys_is_several_points(s):
+    before = s.create(keys=["eu", 7, "7"], points=make_points(30))
+    s.purge()
+    assert s.points() == without_acme(before) and len(before) == 90
+    s.roll_back()
+    assert s.points() == before
+
+
+@case
+def a_killed_purge_and_a_killed_rollback_go_on(s):
+    before = s.create()
+    s.purge(DROVER_FAULT="erase.before@2=kill", code=KILLED)
+    s.drover("work", DROVER_FAULT="erase.after@2=kill", code=KILLED)
+    assert len(without_acme(before)) < len(s.points()) < len(before)
+    s.drover("work")
+    assert s.points() == without_acme(before) and s.erased() == 30
+    s.roll_back(DROVER_FAULT="restore.after@2=kill", code=KILLED)
+    s.roll_back()
+    assert s.points() == before
+
+
+@case
+def lost_replies_and_errors_keep_the_counts_exact(s):
+    before = s.create()
+    orders = {"/points/delete": [LOSE_REPLY, 429, None, 503, LOSE_REPLY], "/points/scroll": [None, LOSE_REPLY]}
+    s.server.before = lambda _, path, __: next((left.pop(0) for route, left in orders.items()
+                                                if route in path and left), None)
+    s.purge()
+    assert not any(orders.values()) and s.points() == without_acme(before) and s.erased() == 30
+    s.once("PUT", "/points", lambda _: LOSE_REPLY)
+    s.roll_back()
+    assert s.points() == before
+
+
+@case
+def the_newest_version_of_a_changed_point_is_archived(s):
+    s.create()
+    changed = [{"id": 0, "vector": [9.0] * 4, "payload": {"tenant": "acme", "n": -1}}]
+    moved = [{"id": 3, "vector": [8.0] * 4, "payload": {"tenant": "new owner"}}]
+
+    def change(_):
+        s.put(changed)
+        s.once("POST", "/points/delete", lambda _: s.put(moved))
+    s.once("POST", "/points", change)
+    s.purge()
+    assert (None, 0) not in s.points() and s.points()[None, 3] == moved[0] and s.erased() == 29
+    s.roll_back()
+    assert s.points()[None, 0] == changed[0] and s.points()[None, 3] == moved[0]
+
+
+@case
+def a_rollback_overwrites_nothing(s):
+    before = s.create()
+    s.purge()
+    early, late = ({"id": n, "vector": [5.0] * 4, "payload": {"tenant": "new"}} for n in (0, 87))
+    s.put([early])
+    s.once("PUT", "/points", lambda _: s.put([late]))
+    s.roll_back()
+    assert s.points() == {**before, (None, 0): early, (None, 87): late}
+    assert s.not_restored() == {(0, "key_taken"), (87, "key_taken")}
+
+
+@case
+def a_rollback_follows_the_alias_into_custom_sharding(s):
+    s.create(name="first")
+    s.alias(s.name, "first")
+    s.purge()
+    s.create(name="second", keys=["default"], points=[])
+    s.alias(s.name, "second")
+    s.roll_back()
+    assert set(s.points("second")) == {("default", n) for n in range(0, 90, 3)} and len(s.points("first")) == 60
+
+
+@case
+def a_purge_ends_with_an_error_when_its_alias_moves(s):
+    s.create(name="old")
+    copied = s.create(name="new")
+    s.alias(s.name, "old")
+    s.once("POST", "/points/delete", lambda _: s.alias(s.name, "new"))
+    s.purge(code=BLOCKED)
+    assert s.points("new") == copied and len(s.points("old")) == 82
+
+
+@case
+def points_that_do_not_fit_are_listed_until_an_option_settles_it(s):
+    s.create()
+    s.purge()
+    s.server.call("DELETE", f"/collections/{s.name}")
+    s.roll_back(code=BLOCKED)
+    assert s.not_restored() == {(n, "table_missing") for n in range(0, 90, 3)}
+    for number, vectors in enumerate(({"size": 4, "distance": "Cosine"}, {"size": 5, "distance": "Dot"})):
+        s.create({"vectors": vectors}, [], f"unfit{number}")
+        s.roll_back("--rename-table", f"{s.name}=unfit{number}", code=BLOCKED)
+        assert s.points(f"unfit{number}") == {} and len(s.not_restored()) == 30
+    s.create(name="keyed", keys=["a", "b"], points=[])
+    s.roll_back("--rename-table", f"{s.name}=keyed", code=BLOCKED)
+    s.roll_back("--rename-table", f"{s.name}=keyed", "--fill-column", "shard_key=b")
+    assert set(s.points("keyed")) == {("b", n) for n in range(0, 90, 3)}
+
+
+@case
+def the_archive_is_shown_searched_exported_and_restored_in_part(s):
+    special = {"id": "5c56c793-69f3-4fbf-87e6-c4bf54c28c26", "vector": [1.0] * 4,
+               "payload": {"tenant": "acme", "tags": [{"name": "x"}, {"name": "y"}]}}
+    before = s.create(points=[*make_points(30), special])
+    assert len(json.loads(s.purge("--dry-run", "--sample", "3", "--json").stdout)["sample"]["rows"]) == 3
+    s.purge()
+    s.drover("archive", "export", "1", "--format", "jsonl", "--output", s.data + ".out")
+    lines = next(pathlib.Path(s.data + ".out").glob("*.jsonl")).read_text().splitlines()
+    assert [json.loads(line) for line in lines] == [
+        {**point, "shard_key": None} for point in before.values() if point["payload"]["tenant"] == "acme"]
+    assert special["id"] in s.drover("archive", "find", "--key", special["id"].upper(), "--json").stdout
+    s.drover("restore", "1", "--yes", "--filter", '{"tags.name": "y"}')
+    s.drover("restore", "1", "--yes", "--filter", '{"n": {"ge": 21, "lt": 25}}')
+    s.drover("restore", "1", "--yes", "--key", "3")
+    assert {id for _, id in set(s.points()) - set(without_acme(before))} == {special["id"], 21, 24, 3}
+    s.drover("restore", "1", "--yes", "--into", "copy", code=NOT_FOUND)
+    s.create(name="copy", points=[])
+    s.drover("restore", "1", "--yes", "--into", "copy")
+    assert len(s.points("copy")) == 11
+
+
+@case
+def filters_that_would_select_more_than_meant_are_refused(s):
+    before = s.create()
+    for chosen in ({}, {"tenant": "acme"}, {"must": []}, {"should": []}, {"must": [{}]}, {"must": None},
+                   {"must": [{"key": "n", "range": {"less": 5}}]}, {"must": [{"key": "n", "range": {}}]},
+                   {"must": [{"key": "n", "range": {"lt": 5}, "match": {"value": 80}}]},
+                   {"must": [{"key": "tenant", "match": {"except": []}}]},
+                   {"min_should": {"conditions": ACME["must"], "min_count": 0}}):
+        s.purge(chosen=chosen, code=INPUT)
+    s.purge(chosen={"must": [{"key": "n", "range": {"gte": 0}}]}, code=REFUSED)
+    s.purge("--max-items", "29", code=REFUSED)
+    s.purge(name="missing", code=NOT_FOUND)
+    s.purge(chosen={"must": [{"has_id": []}]})
+    assert s.points() == before
+    s.drover("status", "1", code=NOT_FOUND)
+
+
+@case
+def the_api_key_comes_from_the_url_or_a_variable(s):
+    before = s.create()
+    s.purge(QDRANT_API_KEY="", code=NO_ACCESS)
+    s.purge(url=f"{s.server.url}?api_key={KEY}", code=INPUT)
+    s.purge("--dry-run", url=s.server.url.replace("//", f"//:{KEY}@"), QDRANT_API_KEY="")
+    s.purge("--irreversible", url=s.server.url + "/?password_env=OWN", QDRANT_API_KEY="wrong", OWN=KEY)
+    assert s.points() == without_acme(before) and s.erased() == 30
+
+
+@case
+def a_daemon_takes_the_job_over_http(s):
+    before = s.create()
+    address = f"127.0.0.1:{reserve_port()}"
+    with subprocess.Popen([DROVER, "serve", "--data", s.data + ".daemon", "--listen", address, "--no-catalog"],
+                          env={**os.environ, "QDRANT_API_KEY": KEY}, stderr=subprocess.DEVNULL) as daemon:
+        try:
+            qdrant_server.wait_until(lambda: urllib.request.urlopen(f"http://{address}/readyz"), "the daemon")
+            s.purge("--server", f"http://{address}")
+        finally:
+            daemon.terminate()
+    assert s.points() == without_acme(before)
+
+
+@real_case
+def strict_mode_limits_the_batches_and_the_plan(s):
+    strict = {"enabled": True, "max_query_limit": 5, "upsert_max_batchsize": 3, "unindexed_filtering_update": False}
+    before = s.create()
+    s.server.call("PATCH", f"/collections/{s.name}", {"strict_mode_config": strict})
+    s.purge(code=REFUSED)
+    s.server.call("PUT", f"/collections/{s.name}/index?wait=true", {"field_name": "tenant", "field_schema": "keyword"})
+    s.purge()
+    assert s.server.call("POST", f"/collections/{s.name}/points/count", {"exact": True})["count"] == 60
+    s.roll_back()
+    s.server.call("PATCH", f"/collections/{s.name}", {"strict_mode_config": {"enabled": False}})
+    assert s.points() == before
+
+
+@real_case
+def a_single_server_with_tls_needs_its_authority(s):
+    with qdrant_server.Cluster(s.data + ".tls", peers=0, api_key=KEY, tls=True) as alone:
+        alone.call("PUT", "/collections/c", PLAIN)
+        alone.call("PUT", "/collections/c/points?wait=true", {"points": make_points(9)})
+        s.purge(url=alone.url, name="c", code=NO_ACCESS)
+        s.purge(url=f"{alone.url}?ca_file={alone.ca_file}", name="c")
+        assert alone.call("POST", "/collections/c/points/count", {})["count"] == 6
+        s.roll_back("--url", f"{alone.url.replace('127.0.0.1', 'localhost')}?ca_file={alone.ca_file}")
+        assert alone.call("POST", "/collections/c/points/count", {})["count"] == 9
+
+
+def main():
+    counts = dict.fromkeys(("passed", "failed", "skipped"), 0)
+    with tempfile.TemporaryDirectory() as folder, Qdrant(DROVER, folder + "/server", peers=3, api_key=KEY) as server:
+        for function in cases:
+            name = function.__name__
+            if not any(word in name for word in sys.argv[2:] or [""]):
+                continue
+            if hasattr(function, "needs_real") and not server.cluster:
+                print(f"SKIP {name}: qdrant is not on PATH")
+                counts["skipped"] += 1
+                continue
+            try:
+                function(Site(server, folder, name))
+                counts["passed"] += 1
+            except Exception:
+                counts["failed"] += 1
+                print(f"FAIL {name}\n{traceback.format_exc()}", flush=True)
+    print(", ".join(f"{count} {word}" for word, count in counts.items()))
+    return int(counts["failed"] > 0)
+
+
+sys.exit(main())
