@@ -203,7 +203,7 @@ static void a_survey_shows_key_plan_and_bound(void **state)
     assert_string_equal(survey->collection[0].name, "shop.w");
     assert_int_equal(survey->collection[0].rows_matched, 500);
     assert_int_equal(survey->collection[0].rows_total, 5000);
-    assert_string_equal(json_string_value(json_object_get(x, "dialect")), s->kind);
+    assert_string_equal(json_string_value(json_object_get(x, "dialect")), s->server.kind);
     assert_true(json_is_true(json_object_get(x, "uses_index")));
     assert_true(json_is_true(json_object_get(x, "key_is_unique")));
     assert_false(json_is_true(json_object_get(x, "matches_all")));
@@ -358,6 +358,11 @@ static void a_take_needs_its_archive_its_budget_and_its_epoch(void **state)
                            .before_commit = answer_with,
                            .arg = &answer,
                            .batch = s->batch};
+    if (dr_sqldb_info(s->db)->is_mysql) { /* without DELETE ... RETURNING it takes nothing */
+        assert_ok(s, dr_store_take(s->store, &r, &take, &s->err));
+        assert_int_equal(rows_of(s, "w"), 300);
+        return;
+    }
     assert_fails(s, DR_FULL, dr_store_take(s->store, &r, &take, &s->err));
     assert_int_equal(rows_of(s, "w"), 300);
     answer = DR_OK;

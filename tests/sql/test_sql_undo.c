@@ -62,7 +62,8 @@ static void make_mariadb_types(struct side *s)
         "bit(64), da date, dt datetime(6), ts timestamp(6) NULL, t time(6), y year, ch char(10), "
         "vc varchar(100), lc varchar(50) CHARACTER SET latin1, bn binary(8), vb varbinary(50), "
         "bl longblob, tx longtext, en enum('a','b','it''s'), se set('x','y','z'), js json, g "
-        "geometry, u uuid, i6 inet6)");
+        "geometry, %s)",
+        sql_is_on_mysql() ? "u char(36), i6 char(39)" : "u uuid, i6 inet6");
     run(s,
         "INSERT INTO shop.a VALUES (0, -128, -32768, -8388608, -9223372036854775808, "
         "18446744073709551615, 12345678901234567890123456789012345.123456789012345678901234567891, "
@@ -203,6 +204,7 @@ static void keys_of_many_types_come_back(void **state)
         "('1 day'), ('1 month -1 day'), ('0')",
     };
     size_t count = s->is_pg ? sizeof postgres / sizeof *postgres : sizeof mariadb / sizeof *mariadb;
+    count -= dr_sqldb_info(s->db)->is_mysql; /* it has no uuid */
     for (size_t i = 0; i < count; i++) {
         char table[16];
         (void)snprintf(table, sizeof table, "k%zu", i);

@@ -240,7 +240,8 @@ static void two_sessions_that_deadlock_are_busy_not_broken(void **state)
     struct side *s = *state;
     /* A foreign key: deleting the parent looks at the child's index, which the other holds. */
     run(s, "CREATE TABLE shop.p (id int PRIMARY KEY)");
-    run(s, "CREATE TABLE shop.q (id int PRIMARY KEY, p int REFERENCES shop.p (id))");
+    run(s,
+        "CREATE TABLE shop.q (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES shop.p (id))");
     run(s, "INSERT INTO shop.p VALUES (1), (2), (3)");
     reopen(s, "read_timeout=3");
     struct dr_range r = range_of(s, "p", NULL);

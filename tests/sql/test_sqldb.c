@@ -292,8 +292,11 @@ static void check_sample(struct dr_sqldb *db, const struct sample *x)
     if (x->seen != NULL && strcmp(a.text[0], x->seen) != 0) {
         fail_msg("%s %s: got \"%s\", expected \"%s\"", x->type, x->literal, a.text[0], x->seen);
     }
-    (void)snprintf(sql, sizeof sql, "INSERT INTO back VALUES (?%s%s)", is_pg ? "::" : "",
-                   is_pg ? x->type : "");
+    /* MySQL keeps the types of a prepared statement's parameters, so each type has its own. */
+    (void)snprintf(sql, sizeof sql,
+                   is_pg ? "INSERT INTO back VALUES (?::%s)"
+                         : "INSERT INTO back VALUES (?) /* %s */",
+                   x->type);
     enum dr_code rc = dr_sqldb_exec(db, sql, &a.first, 1, &affected, &err);
     if (rc != DR_OK) {
         fail_msg("%s %s: %s", x->type, x->literal, err.msg);
@@ -318,7 +321,13 @@ static void every_mariadb_type_goes_there_and_back_exactly(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof mariadb_samples / sizeof mariadb_samples[0]; i++) {
-        check_sample(conn[DR_SQL_MARIADB], &mariadb_samples[i]);
+        const struct sample *x = &mariadb_samples[i];
+        bool is_only_mariadb = strcmp(x->type, "UUID") == 0 || strncmp(x->type, "INET", 4) == 0 ||
+                               strcmp(x->type, "JSON") == 0 ||
+                               strstr(x->literal, "838:59:59.0") != NULL;
+        if (!sql_is_on_mysql() || !is_only_mariadb) {
+            check_sample(conn[DR_SQL_MARIADB], x);
+        }
     }
 }
 
@@ -452,14 +461,25 @@ static void a_row_function_that_stops_leaves_the_connection_usable(void **state)
     (void)state;
     for (int d = 0; d < 2; d++) {
         uint32_t rows = 0;
-        const char *sql = d == DR_SQL_MARIADB ? "SELECT seq FROM seq_1_to_100000"
-                                              : "SELECT * FROM generate_series(1, 3000000)";
+        const char *sql = d == DR_SQL_MARIADB
+                              ? "WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s "
+                                "WHERE n < 320) SELECT a.n FROM s a, s b"
+                              : "SELECT * FROM generate_series(1, 3000000)";
         assert_int_equal(dr_sqldb_query(conn[d], sql, NULL, 0, stop_at_third, &rows, &err),
                          DR_STOPPED);
         assert_string_equal(err.msg, "enough");
         assert_int_equal(rows, 3);
         assert_sees(conn[d], "SELECT 5", NULL, 0, "int 5");
     }
+}
+
+static enum dr_code take_status(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *e)
+{
+    char text[32];
+    (void)snprintf(text, sizeof text, "%.*s", (int)value[1].len, (const char *)value[1].data);
+    *(int64_t *)arg = strtoll(text, NULL, 10);
+    return DR_OK;
 }
 
 static void statements_beyond_the_prepared_ones_still_work(void **state)
@@ -477,9 +497,11 @@ static void statements_beyond_the_prepared_ones_still_work(void **state)
             }
         }
     }
-    assert_true(sql_number(conn[DR_SQL_MARIADB],
-                           "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE "
-                           "VARIABLE_NAME = 'Prepared_stmt_count'") <= 16);
+    int64_t prepared = INT64_MAX;
+    sql_must(dr_sqldb_query(conn[DR_SQL_MARIADB], "SHOW GLOBAL STATUS LIKE 'Prepared_stmt_count'",
+                            NULL, 0, take_status, &prepared, &err),
+             &err);
+    assert_true(prepared <= 16);
 }
 
 static void a_changed_table_is_read_with_its_new_columns(void **state)
@@ -523,14 +545,17 @@ static void the_session_says_what_it_is(void **state)
     (void)state;
     const struct dr_sqldb_info *m = dr_sqldb_info(conn[DR_SQL_MARIADB]);
     const struct dr_sqldb_info *p = dr_sqldb_info(conn[DR_SQL_POSTGRES]);
-    assert_true(m->dialect == DR_SQL_MARIADB && !m->is_mysql && m->version > 100000);
+    assert_true(m->dialect == DR_SQL_MARIADB && m->is_mysql == sql_is_on_mysql() &&
+                m->version > (m->is_mysql ? 80000 : 100000));
     assert_string_equal(m->database, "drover");
     assert_string_equal(m->schema, "drover");
     assert_true(p->dialect == DR_SQL_POSTGRES && !p->is_mysql && p->version > 90000);
     assert_string_equal(p->database, "drover");
     assert_string_equal(p->schema, "public");
     assert_false(m->is_read_only || p->is_read_only);
-    assert_sees(conn[DR_SQL_MARIADB], "SELECT @@tx_isolation", NULL, 0, "text READ-COMMITTED");
+    assert_sees(conn[DR_SQL_MARIADB],
+                m->is_mysql ? "SELECT @@transaction_isolation" : "SELECT @@tx_isolation", NULL, 0,
+                "text READ-COMMITTED");
     assert_sees(conn[DR_SQL_MARIADB], "SELECT @@time_zone", NULL, 0, "text +00:00");
     assert_sees(conn[DR_SQL_POSTGRES], "SHOW transaction_isolation", NULL, 0,
                 "text read committed");
