@@ -14,6 +14,13 @@
     {"allow-scan", NULL, "allow full scans", DR_OPT_FLAG, \
      .key = "allow_scan"}
 
+/* See dr_request_read_sql_consent. */
+#define DR_OPTIONS_SQL_CONSENT \
+    {"allow-triggers", NULL, "let triggers run; what they change is not archived", DR_OPT_FLAG, \
+     .key = "allow_triggers"}, \
+    {"allow-row-security", NULL, "purge only the rows that row security shows to this login", \
+     DR_OPT_FLAG, .key = "allow_row_security"}
+
 #define DR_OPTIONS_SPEED \
     {"rate", "N", "items per second over all nodes, 0 for no limit", DR_OPT_U64, \
      .key = "tuning.rate"}, \

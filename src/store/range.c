@@ -34,6 +34,9 @@ json_t *dr_range_to_json(const struct dr_range *r)
     if (is_good && r->is_live) {
         is_good = json_object_set_new(o, "live", json_true()) == 0;
     }
+    if (is_good && r->allows_triggers) {
+        is_good = json_object_set_new(o, "triggers", json_true()) == 0;
+    }
     if (is_good && r->is_moved) {
         is_good = json_object_set_new(o, "moved", json_true()) == 0;
     }
@@ -164,6 +167,7 @@ enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_r
     (void)dr_jr_array(&r, "upto", false, DR_KEY_PARTS_MAX, &upto);
     (void)dr_jr_object(&r, "filter", false, &filter);
     (void)dr_jr_bool(&r, "live", false, &out->is_live);
+    (void)dr_jr_bool(&r, "triggers", false, &out->allows_triggers);
     (void)dr_jr_bool(&r, "moved", false, &out->is_moved);
     rc = dr_jr_finish(&r);
     if (rc == DR_OK && key != NULL) {

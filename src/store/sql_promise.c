@@ -5,13 +5,12 @@
 #include <inttypes.h>
 #include <string.h>
 #include <text/store/promise_constraints.sql.h>
-#include <text/store/promise_facts.sql.h>
 
+#include "store/sql_table.h"
 #include "store/sqltext.h"
 
 enum {
-    PACKET_RESERVE_BYTES = 1024,     /* for the protocol's own headers */
-    MARIADB_SHOWS_TRIGGERS = 101119, /* without the TRIGGER privilege */
+    PACKET_RESERVE_BYTES = 1024, /* for the protocol's own headers */
     MARIADB_SKIPS_LOCKS = 100600,
     MYSQL_SKIPS_LOCKS = 80001,
 };
@@ -31,11 +30,6 @@ static struct dr_value text_value(const char *text)
 static const char *text_of(struct dr_arena *a, const struct dr_value *v)
 {
     return dr_arena_printf(a, "%.*s", (int)v->len, v->len == 0 ? "" : (const char *)v->data);
-}
-
-static bool is_true(const struct dr_value *v)
-{
-    return v->type == DR_V_INT && v->i != 0;
 }
 
 /* Releases `text`. NULL when memory is short. */
@@ -191,66 +185,6 @@ enum dr_code dr_sql_promise_large_objects(const struct dr_sql_promise_table *t,
 
 /* ---- privileges and obstacles ---- */
 
-struct facts {
-    struct dr_arena *arena;
-    bool may_delete, may_insert, may_create;
-    bool has_triggers, may_hide_triggers;
-    bool is_transactional;
-    const char *login;
-    struct dr_str columns, values; /* of an INSERT */
-};
-
-static enum dr_code take_postgres_facts(void *arg, const struct dr_value *v,
-                                        DR_UNUSED uint32_t count, struct dr_err *err)
-{
-    struct facts *f = arg;
-    f->may_delete = is_true(&v[0]);
-    f->may_insert = is_true(&v[1]);
-    f->may_create = is_true(&v[2]);
-    f->has_triggers = is_true(&v[3]);
-    f->is_transactional = is_true(&v[4]);
-    f->login = text_of(f->arena, &v[5]);
-    return f->login == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
-/* Without the TRIGGER privilege, MySQL lists no triggers. One granted to a role is not seen here.
- */
-static const char mariadb_facts_sql[] =
-    "SELECT t.ENGINE = 'InnoDB', EXISTS (SELECT 1 FROM information_schema.TRIGGERS WHERE "
-    "EVENT_OBJECT_SCHEMA = ? AND EVENT_OBJECT_TABLE = ?), EXISTS (SELECT 1 FROM (SELECT GRANTEE "
-    "FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE = 'TRIGGER' UNION ALL SELECT "
-    "GRANTEE FROM information_schema.SCHEMA_PRIVILEGES WHERE PRIVILEGE_TYPE = 'TRIGGER' AND ? LIKE "
-    "TABLE_SCHEMA UNION ALL SELECT GRANTEE FROM information_schema.TABLE_PRIVILEGES WHERE "
-    "PRIVILEGE_TYPE = 'TRIGGER' AND TABLE_SCHEMA = ? AND TABLE_NAME = ?) p WHERE "
-    "CAST(REPLACE(p.GRANTEE, '''', '') AS BINARY) = CAST(CURRENT_USER() AS BINARY)), "
-    "CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''') FROM information_schema.TABLES t "
-    "WHERE t.TABLE_SCHEMA = ? AND t.TABLE_NAME = ?";
-
-static enum dr_code take_mariadb_facts(void *arg, const struct dr_value *v,
-                                       DR_UNUSED uint32_t count, struct dr_err *err)
-{
-    struct facts *f = arg;
-    f->is_transactional = is_true(&v[0]);
-    f->has_triggers = is_true(&v[1]);
-    f->may_hide_triggers = f->may_hide_triggers && !is_true(&v[2]);
-    f->login = text_of(f->arena, &v[3]);
-    return f->login == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
-static enum dr_code take_column(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
-                                struct dr_err *err)
-{
-    struct facts *f = arg;
-    const char *name = text_of(f->arena, &v[0]);
-    if (name == NULL) {
-        return dr_fail_nomem(err);
-    }
-    dr_str_add(&f->columns, f->columns.len > 0 ? ", " : "");
-    dr_sql_quote_name(&f->columns, name);
-    dr_str_add(&f->values, f->values.len > 0 ? ", NULL" : "NULL");
-    return f->columns.is_short || f->values.is_short ? dr_fail_nomem(err) : DR_OK;
-}
-
 enum dr_code dr_sql_promise_may_prepare(struct dr_sqldb *db, const char *statement, bool *may_out,
                                         struct dr_err *err)
 {
@@ -276,57 +210,21 @@ enum dr_code dr_sql_promise_may_prepare(struct dr_sqldb *db, const char *stateme
     return DR_OK;
 }
 
-static enum dr_code read_mariadb_facts(const struct dr_sql_promise_table *t, const char *quoted,
-                                       bool is_recreated, struct facts *f, struct dr_err *err)
+static const char *find_obstacle(const struct dr_sqldb_info *info, const struct dr_sql_table *t)
 {
-    const struct dr_sqldb_info *info = dr_sqldb_info(t->db);
-    const struct dr_value schema = text_value(t->schema);
-    const struct dr_value table = text_value(t->table);
-    const struct dr_value param[] = {schema, table, schema, schema, table, schema, table};
-    f->may_hide_triggers = info->is_mysql || info->version < MARIADB_SHOWS_TRIGGERS;
-    enum dr_code rc =
-        dr_sqldb_query(t->db, mariadb_facts_sql, param, 7, take_mariadb_facts, f, err);
-    if (rc == DR_OK) {
-        rc = dr_sqldb_query(t->db,
-                            "SELECT COLUMN_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA "
-                            "= ? AND TABLE_NAME = ? AND COALESCE(GENERATION_EXPRESSION, '') = ''",
-                            param, 2, take_column, f, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_promise_may_prepare(
-            t->db, dr_arena_printf(t->arena, "DELETE FROM %s WHERE FALSE", quoted), &f->may_delete,
-            err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_promise_may_prepare(t->db,
-                                        dr_arena_printf(t->arena, "INSERT INTO %s (%s) VALUES (%s)",
-                                                        quoted, dr_str_text(&f->columns),
-                                                        dr_str_text(&f->values)),
-                                        &f->may_insert, err);
-    }
-    if (rc == DR_OK && is_recreated) {
-        rc = dr_sql_promise_may_prepare(
-            t->db, dr_arena_printf(t->arena, "CREATE TABLE %s (a int)", quoted), &f->may_create,
-            err);
-    }
-    return rc;
-}
-
-static const char *find_obstacle(const struct dr_sqldb_info *info, const struct facts *f)
-{
-    if (!f->may_delete) {
+    if (!t->privileges.may_delete) {
         return "this login may not delete rows";
     }
     if (info->is_read_only) {
         return "the server is read-only";
     }
-    if (!f->is_transactional) {
+    if (!t->is_transactional || t->has_foreign_partition) {
         return "the table has no transactions";
     }
-    if (f->has_triggers) {
+    if (dr_sql_table_fires(t, DR_SQL_ON_DELETE | DR_SQL_ON_INSERT)) {
         return "the table has triggers or rules";
     }
-    if (f->may_hide_triggers) {
+    if (t->privileges.may_miss_triggers) {
         return "without the TRIGGER privilege this login cannot see whether the table has triggers";
     }
     bool can_skip_locks =
@@ -335,54 +233,45 @@ static const char *find_obstacle(const struct dr_sqldb_info *info, const struct 
     return can_skip_locks ? NULL : "the server cannot skip locked rows";
 }
 
-static enum dr_code refuse_privileges(const struct dr_sql_promise_table *t, const char *quoted,
-                                      const struct facts *f, struct dr_err *err)
+static enum dr_code refuse_privileges(const struct dr_sql_table *t, struct dr_err *err)
 {
-    const char *shown = dr_arena_printf(t->arena, "%s.%s", t->schema, t->table);
+    bool is_pg = t->dialect == DR_SQL_POSTGRES;
+    const char *shown = dr_arena_printf(t->arena, "%s.%s", t->schema, t->name);
     if (shown == NULL) {
         return dr_fail_nomem(err);
     }
-    const char *name = is_postgres(t->db) ? quoted : shown;
-    if (!f->may_insert) {
+    if (!t->privileges.may_insert) {
         return dr_fail(err, DR_REFUSED,
                        "%s: this login could delete its rows but not put them back; run GRANT "
                        "INSERT ON %s TO %s, %s",
-                       shown, name, f->login, without_undo);
+                       shown, is_pg ? t->quoted : shown, t->privileges.login, without_undo);
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: this login could not create the table again in a rollback; run GRANT "
                    "CREATE ON %s%s TO %s, %s",
-                   shown, is_postgres(t->db) ? "SCHEMA " : "",
-                   is_postgres(t->db) ? t->schema : shown, f->login, without_undo);
+                   shown, is_pg ? "SCHEMA " : "", is_pg ? t->schema : shown, t->privileges.login,
+                   without_undo);
 }
 
 enum dr_code dr_sql_promise_check(const struct dr_sql_promise_table *t, bool is_recreated,
                                   const char **obstacle_out, struct dr_err *err)
 {
-    struct facts f = {.arena = t->arena};
-    const char *quoted = quote(t->arena, t->schema, t->table);
+    struct dr_sql_table *table = NULL;
     *obstacle_out = NULL;
-    if (quoted == NULL) {
-        return dr_fail_nomem(err);
-    }
-    const struct dr_value name = text_value(quoted);
-    enum dr_code rc = is_postgres(t->db) ? dr_sqldb_query(t->db, promise_facts_sql, &name, 1,
-                                                          take_postgres_facts, &f, err)
-                                         : read_mariadb_facts(t, quoted, is_recreated, &f, err);
-    dr_str_fini(&f.columns);
-    dr_str_fini(&f.values);
+    enum dr_code rc = dr_sql_table_read(t->db, t->schema, t->table,
+                                        DR_SQL_STORAGE | DR_SQL_PRIVILEGES, &table, err);
     if (rc != DR_OK) {
         return rc;
     }
-    if (f.login == NULL) {
-        return dr_fail(err, DR_NOT_FOUND, "there is no table %s.%s", t->schema, t->table);
-    }
     /* A login that only reads may still look at a plan. */
-    if (f.may_delete && (!f.may_insert || (is_recreated && !f.may_create))) {
-        return refuse_privileges(t, quoted, &f, err);
+    const struct dr_sql_privileges *may = &table->privileges;
+    if (may->may_delete && (!may->may_insert || (is_recreated && !may->may_create))) {
+        rc = refuse_privileges(table, err);
+    } else {
+        *obstacle_out = find_obstacle(dr_sqldb_info(t->db), table);
     }
-    *obstacle_out = find_obstacle(dr_sqldb_info(t->db), &f);
-    return DR_OK;
+    dr_sql_table_destroy(table);
+    return rc;
 }
 
 /* ---- the transaction ---- */

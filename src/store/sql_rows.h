@@ -10,94 +10,13 @@
 #define DR_STORE_SQL_ROWS_H
 
 #include "store/restore.h"
-#include "store/sqldb.h"
+#include "store/sql_table.h"
 
 /* ---- today's table ---- */
 
-/* clang-format off */
-#define DR_LOGICAL_MAP(X)                                                                          \
-    X(OTHER, "other") X(INTEGER, "integer") X(DECIMAL, "decimal") X(FLOAT, "float")                \
-    X(BOOLEAN, "boolean") X(TEXT, "text") X(BINARY, "binary") X(DATE, "date") X(TIME, "time")      \
-    X(TIMESTAMP, "timestamp") X(TIMESTAMPTZ, "timestamptz") X(JSON, "json") X(UUID, "uuid")
-/* clang-format on */
-enum dr_logical_type {
-#define X(name, text) DR_LOGICAL_##name,
-    DR_LOGICAL_MAP(X)
-#undef X
-};
-
-/* A column of today's table, or of a shape. A shape has only the fields down to `is_rowid`. */
-struct dr_sql_column {
-    const char *name;
-    const char *type; /* as declared; NULL in a shape of format 1 */
-    enum dr_logical_type logical;
-    const char *charset; /* of the bytes that `read` gives; NULL: it gives UTF-8, or not text */
-    bool is_generated;
-    bool is_rowid; /* SQLite's hidden one: kept if it is free, never compared */
-
-    const char *quoted;
-    const char *read;      /* the expression that gives the archived value; has no table prefix */
-    const char *base_type; /* without length, and for a domain its base: "int4", "varchar" */
-    bool is_archived;      /* false for a virtual generated column; the caller may change it */
-    bool is_domain;
-    bool is_nullable;
-    bool has_default; /* also identity and AUTO_INCREMENT */
-    bool is_stamped;  /* ON UPDATE CURRENT_TIMESTAMP */
-};
-
-struct dr_sql_columns {
-    uint32_t count;
-    uint32_t *at; /* indexes into the columns of the table or shape */
-};
-
-/* A unique index on whole columns, without a condition. */
-struct dr_sql_unique {
-    const char *name;
-    struct dr_sql_columns columns;
-    bool is_primary;
-    bool is_deferrable;
-};
-
-struct dr_sql_foreign_key {
-    const char *name;
-    struct dr_sql_columns columns;
-    const char *parent_schema, *parent_table;
-    const char **parent_column; /* one name for each of `columns` */
-    bool is_parent_partitioned;
-};
-
-struct dr_sql_table {
-    struct dr_arena *arena; /* owns everything here */
-    enum dr_dialect dialect;
-    const char *schema, *name;
-    const char *quoted; /* "schema"."name" */
-    uint32_t column_count;
-    struct dr_sql_column *column; /* in the table's order, then SQLite's hidden rowid */
-    /* The primary key, or else a unique index on NOT NULL columns, or else empty. Never the hidden
-     * rowid. SQLite allows NULL in a primary key; such a row counts as a row without a key. */
-    struct dr_sql_columns key;
-    uint32_t unique_count, foreign_key_count;
-    struct dr_sql_unique *unique; /* the primary key is first */
-    struct dr_sql_foreign_key *foreign_key;
-    const char *triggers;      /* names of the triggers and rules that INSERT runs, or NULL */
-    const char *firm_triggers; /* those that cannot or must not be kept from firing, or NULL */
-    const char *encoding;      /* PostgreSQL: of the database */
-    bool is_transactional;
-    bool is_partitioned;
-    bool has_row_security; /* for this login */
-    bool has_deferrable;   /* a key, unique, exclusion or foreign key constraint */
-    bool has_deferrable_trigger;
-    bool can_check_itself; /* the loader could check what PostgreSQL's own triggers check */
-};
-
-/* DR_NOT_FOUND if there is no such table, which leaves a transaction usable. A view is not a table.
- * SQLite's schema is "main". Five queries of the catalog. */
-DR_MUST enum dr_code dr_sql_table_describe(struct dr_sqldb *db, const char *schema,
-                                           const char *name, struct dr_sql_table **out,
-                                           struct dr_err *err);
-void dr_sql_table_destroy(struct dr_sql_table *t); /* accepts NULL */
-/* The column of that name, or NULL. MariaDB and SQLite ignore case. */
-struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const char *name);
+/* Reads the column as bytes in `charset`, or as the driver gives it if that is NULL. */
+void dr_sql_table_add_read(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                           const char *charset, struct dr_str *sql);
 /* Appends the `read` expressions of the archived columns, with commas between them. The row that
  * they give is the archived row. Read it in UTC, as dr_sqldb_open() leaves the session. */
 void dr_sql_table_add_reads(const struct dr_sql_table *t, struct dr_str *sql);

@@ -66,6 +66,8 @@ struct dr_chunk {
     bool is_rows_known;         /* a failing count is a warning: the chunk is still worked on */
 };
 
+struct dr_sql_obstacle;
+
 struct dr_collection {
     const char *name; /* "database.name" */
     enum dr_sharding sharding;
@@ -79,14 +81,17 @@ struct dr_collection {
     const struct dr_index *index;
     uint64_t chunk_count; /* unsharded: one chunk without bounds on the primary node */
     const struct dr_chunk *chunk;
-    bool is_view;               /* never erasable */
-    bool is_system;             /* never erasable */
-    bool has_triggers;          /* erasing or restoring would run code that touches other rows */
-    bool has_reference;         /* other collections refer to it: erase them first */
-    const char *schema, *table; /* how commands name it; table is NULL if they cannot */
-    const char *create_text;    /* encoded commands that create it again, or NULL */
-    const char *drop_text;      /* encoded command that drops it when empty, or NULL */
-    const char *warning;        /* something a person should know, or NULL */
+    bool is_view;             /* never erasable */
+    bool is_system;           /* never erasable */
+    bool has_triggers;        /* erasing would run code that touches other rows */
+    bool keeps_parents;       /* the walk leaves out every row that a foreign key refers to */
+    uint64_t rows_referenced; /* of those that a filter selects */
+    struct dr_sql_obstacle *obstacles; /* store/sql_guard.h */
+    bool has_reference;                /* other collections refer to it: erase them first */
+    const char *schema, *table;        /* how commands name it; table is NULL if they cannot */
+    const char *create_text;           /* encoded commands that create it again, or NULL */
+    const char *drop_text;             /* encoded command that drops it when empty, or NULL */
+    const char *warning;               /* something a person should know, or NULL */
     /* The survey's filter with its values fitted to this collection (filter_fit.h). The counts are
      * those of this filter, and so the steps must use it. NULL: as it was given. */
     const struct dr_filter *filter;
@@ -128,6 +133,7 @@ struct dr_range {
     /* Its items go to a history table (store/dest.h). A probe then waits for open transactions that
      * have deleted them, since their commit may still be on its way. */
     bool is_moved;
+    bool allows_triggers; /* otherwise an erase that would run one is refused */
     /* Optional. An SQL store's erase calls it before a commit that may leave items, with has_stayed
      * as it will be then. */
     void (*before_partial_commit)(void *arg);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "engine/plan/walk.h"
+#include "store/sql_guard.h"
 
 const char *dr_plan_short_name(const struct dr_plan *p, const struct dr_collection *c)
 {
@@ -81,6 +82,20 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
     return DR_OK;
 }
 
+/* In an SQLite layout, a table has the whole name of its collection. */
+static bool is_erased_too(const void *arg, const char *schema, const char *table)
+{
+    const struct dr_plan *p = arg;
+    for (uint32_t i = 0; i < p->survey->collection_count; i++) {
+        const struct dr_collection *c = &p->survey->collection[i];
+        if (strcmp(c->name, table) == 0 || (strcmp(p->survey->database, schema) == 0 &&
+                                            strcmp(dr_plan_short_name(p, c), table) == 0)) {
+            return dr_plan_is_wanted(p, c) && !c->is_view;
+        }
+    }
+    return false;
+}
+
 enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_collection *c,
                                       struct dr_err *err)
 {
@@ -96,10 +111,21 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
     if (c->refusal != NULL) {
         return dr_fail(err, DR_REFUSED, "%s: %s", c->name, c->refusal);
     }
-    if (c->has_triggers) {
+    const struct dr_sql_intent intent = {
+        .events = DR_SQL_ON_DELETE | (p->request->irreversible ? 0 : DR_SQL_ON_INSERT),
+        .children = c->keeps_parents ? DR_CHILDREN_KEEP_PARENTS : DR_CHILDREN_IGNORED,
+        .allows_triggers = p->request->allow_triggers,
+        .allows_row_security = p->request->allow_row_security,
+        .covers = is_erased_too,
+        .arg = p};
+    enum dr_code rc = dr_sql_guard(c->obstacles, c->name, &intent, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    if (c->has_triggers && !p->request->allow_triggers) {
         return dr_fail(err, DR_REFUSED,
-                       "%s has triggers: erasing or restoring would run code that touches other "
-                       "rows; drop the triggers first and create them again afterwards",
+                       "%s has triggers, and what they change is not archived; set "
+                       "\"allow_triggers\": true to let them run",
                        c->name);
     }
     if (!p->request->irreversible && (p->can & DR_CAN_RESTORE) == 0) {

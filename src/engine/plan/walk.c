@@ -9,7 +9,11 @@
 void dr_walk_init(struct dr_plan *p, const struct dr_collection *c, struct dr_walk *w)
 {
     *w = (struct dr_walk){
-        .range = {.collection = c->name, .access = DR_BY_SCAN, .epoch = c->epoch, .is_live = true},
+        .range = {.collection = c->name,
+                  .access = DR_BY_SCAN,
+                  .epoch = c->epoch,
+                  .is_live = true,
+                  .allows_triggers = p->request->allow_triggers},
         .count = c->chunk_count,
         .chunk = c->chunk,
     };

@@ -332,3 +332,9 @@ enum dr_code dr_request_resolve(struct dr_request *r, const struct dr_survey *s,
 {
     return r->kind->resolve == NULL ? DR_OK : r->kind->resolve(r, s, err);
 }
+
+void dr_request_read_sql_consent(struct dr_jr *jr, struct dr_request *r)
+{
+    (void)dr_jr_bool(jr, "allow_triggers", false, &r->allow_triggers);
+    (void)dr_jr_bool(jr, "allow_row_security", false, &r->allow_row_security);
+}

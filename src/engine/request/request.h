@@ -44,6 +44,7 @@ struct dr_request {
     const char *why_alone;
 
     bool allow_scan;
+    bool allow_triggers, allow_row_security; /* see dr_request_read_sql_consent */
     bool irreversible;
     bool whole_collection;
     uint64_t max_items; /* 0: no limit */

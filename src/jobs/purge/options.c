@@ -15,6 +15,7 @@ static const struct dr_option options[] = {
     {"temp-index", NULL, "create a temporary index for this run", DR_OPT_FLAG, .key = "temp_index"},
     {"whole-collection", NULL, "allow a filter that matches every row", DR_OPT_FLAG,
      .key = "whole_collection"},
+    DR_OPTIONS_SQL_CONSENT,
     DR_OPTIONS_ERASE,
     {0},
 };

@@ -2,6 +2,8 @@
 /* "purge": what a filter selects in one collection. */
 #include "jobs/purge/plan_private.h"
 
+#include "store/sql_guard.h"
+
 static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                  const struct dr_filter *f, struct dr_err *err)
 {
@@ -16,6 +18,20 @@ static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collec
     return dr_plan_guard_filter(p, c, "row", err);
 }
 
+/* If every selected row has children that would cascade, the user wants --with-children. */
+static enum dr_code guard_collection(const struct dr_plan *p, const struct dr_collection *c,
+                                     struct dr_err *err)
+{
+    struct dr_collection seen = *c;
+    bool do_all_stay = c->rows_referenced > 0 && c->rows_referenced >= c->rows_matched;
+    for (const struct dr_sql_obstacle *o = c->obstacles; do_all_stay && o != NULL; o = o->next) {
+        seen.keeps_parents = seen.keeps_parents && o->on_delete == DR_SQL_RESTRICT;
+    }
+    /* A filter that does not fit gets its own message. */
+    seen.keeps_parents = seen.keeps_parents || c->missing_field != NULL || c->filter_error != NULL;
+    return dr_plan_guard_collection(p, &seen, err);
+}
+
 enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct dr_collection *c = dr_plan_find(p, dr_purge_of(p->request)->collection);
@@ -26,7 +42,7 @@ enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
     }
     dr_walk_init(p, c, w);
     w->range.filter = c->filter != NULL ? c->filter : p->request->filter;
-    enum dr_code rc = dr_plan_guard_collection(p, c, err);
+    enum dr_code rc = guard_collection(p, c, err);
     if (rc == DR_OK) {
         rc = guard_filter(p, c, p->request->filter, err);
     }
@@ -40,7 +56,13 @@ enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
     if (c->is_counted && c->rows_matched == 0) {
         dr_walk_skip(p, w, "nothing matches the filter");
     }
-    if (c->has_reference) {
+    if (c->rows_referenced > 0) {
+        dr_plan_warn(p, &w->part,
+                     dr_plan_text(p,
+                                  "%s of the selected rows will stay, because other tables refer "
+                                  "to them; drover sql purge --with-children deletes those too",
+                                  dr_plan_count_text(p, c->rows_referenced)));
+    } else if (c->has_reference) {
         dr_plan_warn(p, &w->part, "other collections refer to it: they are not touched");
     }
     dr_filter_print(w->range.filter, &where);

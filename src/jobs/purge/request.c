@@ -45,6 +45,7 @@ enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_er
 {
     struct dr_purge *p = r->details;
     dr_request_read_name(jr, "collection", r->arena, &p->collection);
+    dr_request_read_sql_consent(jr, r);
     (void)dr_jr_bool(jr, "temp_index", false, &p->temp_index);
     const json_t *filter = NULL;
     if (!dr_jr_any(jr, "filter", true, &filter)) {

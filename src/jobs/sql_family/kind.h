@@ -15,9 +15,7 @@
     {"relation", "TABLE.COL=PARENT", "a foreign key that is not declared; may be repeated", \
      DR_OPT_TEXT, .is_many = true}, \
     {"skip-referenced", NULL, "leave and count rows that something still refers to", \
-     DR_OPT_FLAG, .key = "skip_referenced"}, \
-    {"allow-triggers", NULL, "let triggers run; what they change is not archived", DR_OPT_FLAG, \
-     .key = "allow_triggers"}
+     DR_OPT_FLAG, .key = "skip_referenced"}
 /* clang-format on */
 
 /* Makes the draft a job of this kind if its options ask for that. `option` is the command's switch

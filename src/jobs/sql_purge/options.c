@@ -39,6 +39,7 @@ static const struct dr_option options[] = {
     {"with-children", NULL, "also delete all rows that depend on the chosen ones",
      .type = DR_OPT_FLAG},
     DR_OPTIONS_FAMILY,
+    DR_OPTIONS_SQL_CONSENT,
     DR_OPTIONS_ERASE,
     {0},
 };

@@ -384,6 +384,7 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
     bool is_drop = wants(p)->mode == DR_SQL_DROP;
     struct dr_collection seen = *c;
     seen.has_triggers = false; /* neither DROP nor TRUNCATE runs row triggers */
+    seen.obstacles = NULL;
     seen.refusal = NULL;
     enum dr_code rc = dr_plan_guard_collection(p, &seen, err);
     if (rc != DR_OK) {

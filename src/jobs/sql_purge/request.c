@@ -274,6 +274,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     struct dr_sql_purge *p = r->details;
     const json_t *ignored = NULL;
     dr_request_read_name(jr, "table", r->arena, &p->table);
+    dr_request_read_sql_consent(jr, r);
     (void)dr_jr_bool(jr, "allow_no_key", false, &p->allow_no_key);
     (void)dr_jr_any(jr, "last_key", false, &ignored);
     (void)dr_jr_any(jr, "moment", false, &ignored); /* every survey replaces it */

@@ -11,6 +11,7 @@ static const struct dr_option options[] = {
     {"tenant-column", "COL=VALUE", "SQL: only the rows with this value, and their children",
      .type = DR_OPT_TEXT},
     DR_OPTIONS_FAMILY,
+    DR_OPTIONS_SQL_CONSENT,
     DR_OPTION_STORE,
     {"database", "NAME", "the database (PostgreSQL: the schema); optional with --tenant-column",
      DR_OPT_TEXT, .key = "database"},

@@ -6,6 +6,7 @@
 enum dr_code dr_tenant_drop_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_tenant_drop *d = r->details;
+    dr_request_read_sql_consent(jr, r);
     (void)dr_jr_bool(jr, "drop_when_empty", false, &d->drop_when_empty);
     return dr_request_read_collections(jr, r->arena, NULL, &r->collections.name,
                                        &r->collections.count, err);

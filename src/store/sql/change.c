@@ -127,9 +127,6 @@ enum dr_code sa_change_init(struct sa_change *c, void *impl, const struct dr_ran
     if (rc == DR_OK) {
         rc = decode_keys(c, err);
     }
-    if (rc == DR_OK && (c->has_values || c->table->key_count == 0)) {
-        rc = sa_describe_rows(c->store, c->table, err);
-    }
     return rc;
 }
 

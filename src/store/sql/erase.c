@@ -19,23 +19,8 @@ enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256 };
 
 static enum dr_code refuse_code(const struct sa_change *c, struct dr_err *err)
 {
-    struct dr_str children;
-    enum dr_code rc = DR_OK;
-    dr_str_init(&children);
-    if (c->table->triggers != NULL) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "table %s has triggers or rules (%s); erasing its rows would run them and "
-                     "change other rows",
-                     c->table->shown, c->table->triggers);
-    } else if (c->walk.may_cascade) {
-        sa_add_cascades(c->table, &children);
-        rc = dr_fail(err, DR_REFUSED,
-                     "erasing rows of %s would change rows of other tables: %s; a cascade can be "
-                     "neither throttled nor undone, so use drover sql purge --with-children",
-                     c->table->shown, dr_str_text(&children));
-    }
-    dr_str_fini(&children);
-    return rc;
+    return dr_sql_guard_delete(c->table->described, c->range->allows_triggers, !c->walk.may_cascade,
+                               err);
 }
 
 enum dr_code sa_check_epoch(struct sa_change *c, struct dr_err *err)

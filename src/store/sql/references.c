@@ -7,26 +7,6 @@
 #include "store/sql/sql_private.h"
 #include "store/sqltext.h"
 
-enum dr_code sa_add_child_column(struct sa_table *t, struct sa_child *child,
-                                 const struct dr_value *column, const struct dr_value *referenced,
-                                 struct dr_err *err)
-{
-    const char *theirs = sa_copy(t->arena, column);
-    const char *ours = sa_copy(t->arena, referenced);
-    theirs = theirs == NULL ? NULL : sa_quote(t->arena, theirs);
-    ours = ours == NULL ? NULL : sa_quote(t->arena, ours);
-    if (theirs == NULL || ours == NULL) {
-        return dr_fail_nomem(err);
-    }
-    bool is_first = child->join == NULL;
-    child->join =
-        dr_arena_printf(t->arena, "%s%sdrover_child.%s = %s.%s", is_first ? "" : child->join,
-                        is_first ? "" : " AND ", theirs, t->quoted, ours);
-    child->columns = dr_arena_printf(t->arena, "%s%s%s", is_first ? "" : child->columns,
-                                     is_first ? "" : ", ", theirs);
-    return child->join == NULL || child->columns == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
 /* An expression that reads the table may select more after each pass ("has no replies"), so it
  * must not be repeated level by level. */
 static bool can_check(const struct sa_walk *w, const struct sa_child *child)
@@ -35,7 +15,7 @@ static bool can_check(const struct sa_walk *w, const struct sa_child *child)
         return false;
     }
     if (w->spec.where == NULL) {
-        return w->filter != NULL && child->rule == NULL;
+        return w->filter != NULL;
     }
     return !child->is_self || !dr_sql_reads_table(w->spec.where, w->table->name);
 }
@@ -137,5 +117,47 @@ enum dr_code sa_survey_references(struct sa_store *s, const struct sa_walk *w, j
     }
     sa_query_fini(&q);
     dr_str_fini(&names);
+    return rc;
+}
+
+static enum dr_code take_heir(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
+{
+    for (struct dr_sql_obstacle *o = arg; o != NULL; o = o->next) {
+        if (o->kind == DR_OBSTACLE_HEIR && sa_is(&v[0], o->schema) && sa_is(&v[1], o->table)) {
+            o->is_idle = false;
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code sa_survey_relatives(struct sa_store *s, const struct sa_walk *w,
+                                 struct dr_collection *c, struct dr_err *err)
+{
+    struct sa_query q;
+    bool is_first = true;
+    c->keeps_parents = !w->may_cascade;
+    if (w->table->described->heirs.count == 0) {
+        return DR_OK;
+    }
+    for (struct dr_sql_obstacle *o = c->obstacles; o != NULL; o = o->next) {
+        o->is_idle = o->kind == DR_OBSTACLE_HEIR;
+    }
+    /* Without the bounds of the walk, which are those of the table's own rows. */
+    const struct sa_walk all = {.table = w->table,
+                                .filter = w->filter,
+                                .spec = {.where = w->spec.where, .zone = w->spec.zone}};
+    sa_query_init_in(&q, s, &all);
+    dr_str_addf(&q.text,
+                "SELECT nspname::text, relname::text FROM pg_class c, pg_namespace n, "
+                "(SELECT DISTINCT tableoid AS heir FROM %s",
+                w->table->quoted);
+    sa_add_selection(&q, &all, &is_first);
+    dr_str_add(&q.text, ") due WHERE c.oid = heir AND n.oid = relnamespace");
+    enum dr_code rc = sa_query_rows(s, &q, take_heir, c->obstacles, err);
+    for (struct dr_sql_obstacle *o = c->obstacles; rc != DR_OK && o != NULL; o = o->next) {
+        o->is_idle = false;
+    }
+    sa_query_fini(&q);
     return rc;
 }

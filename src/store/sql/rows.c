@@ -1,48 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes how rows are archived, and writes lists of columns and keys. */
-#include <string.h>
-
+/* Writes lists of columns and keys. */
 #include "store/sql/sql_private.h"
-
-static enum dr_code take_reads(struct sa_table *t, const struct dr_sql_table *described,
-                               struct dr_err *err)
-{
-    bool is_same = described->column_count == t->column_count;
-    t->archived_count = 0;
-    for (uint32_t i = 0; is_same && i < t->column_count; i++) {
-        const struct dr_sql_column *from = &described->column[i];
-        struct sa_column *c = &t->column[i];
-        is_same = strcmp(from->name, c->name) == 0;
-        if (!from->is_archived) {
-            continue;
-        }
-        c->archived_at = t->archived_count++;
-        c->read =
-            strcmp(from->read, c->quoted) == 0 ? c->quoted : dr_arena_strdup(t->arena, from->read);
-        if (c->read == NULL) {
-            return dr_fail_nomem(err);
-        }
-    }
-    return is_same ? DR_OK : dr_fail(err, DR_NOT_FOUND, "the columns of %s have changed", t->shown);
-}
-
-enum dr_code sa_describe_rows(struct sa_store *s, struct sa_table *t, struct dr_err *err)
-{
-    struct dr_sql_table *described = NULL;
-    if (t->schema_text != NULL) {
-        return DR_OK;
-    }
-    enum dr_code rc = dr_sql_table_describe(s->db, t->schema, t->name, &described, err);
-    if (rc == DR_OK) {
-        rc = take_reads(t, described, err);
-    }
-    if (rc == DR_OK) {
-        t->schema_text = dr_sql_batch_schema(s->db, described, t->arena);
-        rc = t->schema_text == NULL ? dr_fail_nomem(err) : DR_OK;
-    }
-    dr_sql_table_destroy(described);
-    return rc;
-}
 
 bool sa_is_archived_plainly(const struct sa_column *c)
 {

@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "store/purge_spec.h"
 #include "store/sql_batch.h"
+#include "store/sql_guard.h"
 #include "store/sql_promise.h"
 #include "store/sqlclock.h"
 #include "store/sqldb.h"
@@ -28,9 +29,8 @@ struct sa_column {
     const char *quoted;
     const char *type;  /* for a cast: PostgreSQL without length, MariaDB the column's whole type */
     const char *param; /* the placeholder in a comparison: "?" with its casts */
-    const char *whole_type; /* as a CREATE TABLE has it */
     const char *rank; /* ENUM, SET, BIT: stands for the number that a value is sorted by, or NULL */
-    const char *read; /* after sa_describe_rows: gives the archived value; NULL: there is none */
+    const char *read; /* gives the archived value; NULL: there is none */
     uint32_t archived_at; /* its place in an archived row */
     enum sa_class class;
     bool is_nullable;
@@ -45,8 +45,9 @@ struct sa_index {
     struct dr_index shown;
     int column[DR_KEY_PARTS_MAX];
     bool is_primary;
-    bool has_enum;  /* or SET or BIT */
-    bool is_strict; /* unique, complete and NOT NULL, so it identifies rows */
+    bool has_enum;     /* or SET or BIT */
+    bool is_strict;    /* unique, complete and NOT NULL, so it identifies rows */
+    bool is_loose_key; /* it identifies rows, but cannot be walked: prefixes, descending parts */
 };
 
 /* A foreign key that refers to this table, and what deleting a row here does there. */
@@ -63,6 +64,7 @@ struct sa_child {
 
 struct sa_table {
     struct dr_arena *arena; /* owns everything here, the struct too */
+    const struct dr_sql_table *described;
     const char *schema;
     const char *name;
     const char *shown;  /* schema.name */
@@ -73,25 +75,23 @@ struct sa_table {
     uint32_t column_count;
     struct sa_column *column;
     uint32_t stored_count;   /* columns that are not computed */
-    const char *schema_text; /* for dr_batch.schema; NULL until sa_describe_rows */
+    const char *schema_text; /* for dr_batch.schema */
     uint32_t archived_count;
     uint32_t index_count;
     struct sa_index *index;
     uint32_t key_count; /* 0: no usable key */
     int key[DR_KEY_PARTS_MAX];
     const char *key_index;
-    /* If every key holds an ENUM, this table has none and `by_enum` is the same table with one.
-     * Operations that allow "no key", and their archives, name such rows by all their columns. */
+    /* If every key holds an ENUM or is loose, this table has none and `by_enum` is the same table
+     * with one. Operations that allow "no key", and their archives, name such rows by all their
+     * columns. */
     struct sa_table *by_enum;
     uint32_t child_count;
     struct sa_child *child;
-    const char *triggers; /* names, separated by commas, or NULL */
     bool is_view;
     bool is_system;
     bool is_partitioned;
     bool is_transactional; /* a DELETE can be rolled back */
-    bool is_versioned;     /* keeps the history of its rows itself */
-    bool has_policies;     /* row level security: some rows may be hidden from us */
     bool was_walked;       /* the last scan reached the end */
     bool is_restorable_known;
     struct dr_sql_condition restorable; /* read when first needed */
@@ -194,7 +194,7 @@ enum dr_code sa_run_in_zone(struct sa_store *s, const struct sa_query *q, uint64
 enum dr_code sa_fix_moment(struct sa_store *s, struct sa_walk *w, struct dr_arena *a,
                            json_t **moment_out, struct dr_err *err);
 
-/* ---- table.c, catalog_*.c: facts of a table ---- */
+/* ---- table.c, catalog.c: facts of a table ---- */
 /* "schema.table" in two parts; schema into the arena. */
 enum dr_code sa_split_name(const char *collection, struct dr_arena *a, const char **schema,
                            const char **table, struct dr_err *err);
@@ -209,23 +209,9 @@ enum dr_code sa_table_usable(const struct sa_table *t, bool allow_no_key, struct
 /* The definition as it is now, not as it was cached. */
 enum dr_code sa_epoch_now(struct sa_store *s, const char *collection, uint64_t *out,
                           struct dr_err *err);
-/* Names of the children whose rows would be changed; empty: none. */
-void sa_add_cascades(const struct sa_table *t, struct dr_str *out);
-bool sa_has_cascades(const struct sa_table *t);
-enum dr_code sa_load_mariadb(struct sa_store *s, struct sa_table *t, struct dr_err *err);
-enum dr_code sa_load_postgres(struct sa_store *s, struct sa_table *t, struct dr_err *err);
-/* Text whose hash is the epoch; *found_out false: no such table. */
-enum dr_code sa_define_mariadb(struct sa_store *s, const char *schema, const char *name,
-                               struct dr_str *out, bool *found_out, struct dr_err *err);
-enum dr_code sa_define_postgres(struct sa_store *s, const char *schema, const char *name,
-                                struct dr_str *out, bool *found_out, struct dr_err *err);
-/* While loading: room for one more, zeroed; NULL when memory is short. */
-struct sa_column *sa_new_column(struct sa_table *t);
-struct sa_child *sa_new_child(struct sa_table *t);
-/* Add one field of an index; rows of one index come one after another. */
-enum dr_code sa_add_index_field(struct sa_table *t, const char *index, const char *field,
-                                bool is_unique, bool is_primary, bool is_unusable,
-                                struct dr_err *err);
+/* The result takes over the description and its arena. NULL when memory is short. */
+struct sa_table *sa_table_derive(const struct dr_sqldb *db, struct dr_sql_table *from,
+                                 uint64_t epoch);
 
 /* ---- filter.c ---- */
 enum dr_code sa_filter_check(const struct sa_table *t, const struct dr_filter *f,
@@ -274,10 +260,9 @@ enum dr_code sa_scan(void *impl, const struct dr_range *r, const struct dr_budge
 enum dr_code sa_find_node(const char *node, struct dr_err *err);
 
 /* ---- references.c ---- */
-/* While loading: adds a pair of columns to a foreign key. */
-enum dr_code sa_add_child_column(struct sa_table *t, struct sa_child *child,
-                                 const struct dr_value *column, const struct dr_value *referenced,
-                                 struct dr_err *err);
+/* Sets what `c` says about children, and keeps only the heirs that hold selected rows. */
+enum dr_code sa_survey_relatives(struct sa_store *s, const struct sa_walk *w,
+                                 struct dr_collection *c, struct dr_err *err);
 void sa_plan_references(struct sa_walk *w);
 void sa_add_unreferenced(struct sa_query *q, const struct sa_walk *w, bool *is_first);
 /* How many selected rows other tables refer to. The caller owns *out. */
@@ -287,8 +272,6 @@ enum dr_code sa_survey_references(struct sa_store *s, const struct sa_walk *w, j
 /* ---- rows.c: identities and encoded rows ---- */
 /* A row is encoded as ../sql_rows.h says. A key is the values of its columns as plain SQL reads
  * them, or without a usable key the whole row. */
-/* Finds out how the table's rows are archived. DR_NOT_FOUND if it has been altered. */
-enum dr_code sa_describe_rows(struct sa_store *s, struct sa_table *t, struct dr_err *err);
 /* Whether the archived value of the column is what plain SQL reads. */
 bool sa_is_archived_plainly(const struct sa_column *c);
 void sa_add_archived(struct sa_query *q, const struct sa_table *t);
@@ -400,9 +383,6 @@ enum dr_code sa_survey_spec(void *impl, const char *spec, struct dr_survey *surv
 /* Facts of one table into a zeroed collection; `warning` collects what a person should know. */
 enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena *a,
                          struct dr_collection *out, struct dr_str *warning, struct dr_err *err);
-/* Sets *out if the server would reject every DELETE (refusal.c). */
-enum dr_code sa_find_refusal(struct sa_store *s, const struct sa_table *t, struct dr_arena *a,
-                             const char **out, struct dr_err *err);
 void sa_warn(struct dr_str *warning, const char *text);
 struct sa_explained {
     char plan[160];

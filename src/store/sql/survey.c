@@ -47,22 +47,15 @@ static enum dr_code copy_indexes(const struct sa_table *t, struct dr_arena *a,
 
 static void warn_of_table(const struct sa_table *t, struct dr_str *warning)
 {
-    struct dr_str text;
-    dr_str_init(&text);
-    if (t->triggers != NULL) {
-        dr_str_addf(&text, "has triggers or rules: %s", t->triggers);
-        sa_warn(warning, dr_str_text(&text));
-    }
     if (t->key_count == 0 && t->by_enum == NULL && !t->is_view) {
         sa_warn(warning, "has no usable key: its rows can only be deleted one at a time");
     }
-    if (t->is_versioned) {
+    if (t->described->is_versioned) {
         sa_warn(warning, "keeps the history of its rows itself: what is deleted stays there");
     }
-    if (t->has_policies) {
-        sa_warn(warning, "has row level security: rows may be hidden from this user");
+    if (t->described->may_hide_rows) {
+        sa_warn(warning, "has row level security: rows that are hidden from this user stay");
     }
-    dr_str_fini(&text);
 }
 
 enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena *a,
@@ -80,7 +73,7 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
     out->epoch = t->epoch;
     out->is_view = t->is_view;
     out->is_system = t->is_system;
-    out->has_triggers = t->triggers != NULL;
+    out->has_triggers = dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
     for (uint32_t i = 0; i < t->child_count; i++) {
         out->has_reference = out->has_reference || !t->child[i].is_self || t->child[i].rule != NULL;
     }
@@ -89,7 +82,7 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
     warn_of_table(t, warning);
     enum dr_code rc = copy_indexes(t, a, out, err);
     if (rc == DR_OK) {
-        rc = sa_find_refusal(s, t, a, &out->refusal, err);
+        rc = dr_sql_obstacles(t->described, a, &out->obstacles, err);
     }
     if (rc == DR_OK && !t->is_view && !t->is_system) {
         rc = sa_create_text(s, t, a, &out->create_text, warning, err);
@@ -291,22 +284,23 @@ static enum dr_code list_tables(struct sa_store *s, const char *schema, struct l
     return rc;
 }
 
-/* Only a purge by expression may delete from a table with cascades. */
-static void refuse_cascades(const struct sa_table *t, struct dr_arena *a, struct dr_collection *c,
-                            struct dr_str *warning)
+/* Without a filter all rows go, whether they have children or not. */
+static enum dr_code survey_relatives(struct sa_store *s, struct sa_table *t,
+                                     const struct dr_filter *filter, struct dr_collection *c,
+                                     struct dr_str *warning, struct dr_err *err)
 {
-    struct dr_str names;
-    dr_str_init(&names);
-    sa_add_cascades(t, &names);
-    c->has_triggers = true;
-    c->refusal = dr_arena_printf(a,
-                                 "deleting here changes rows of %s: use drover sql purge "
-                                 "--with-children, which deletes the children first",
-                                 dr_str_text(&names));
-    if (c->refusal != NULL) {
-        sa_warn(warning, c->refusal);
+    struct sa_walk w = {.table = t->by_enum != NULL ? t->by_enum : t,
+                        .filter = c->filter != NULL ? c->filter : filter};
+    json_t *references = NULL;
+    sa_plan_references(&w);
+    enum dr_code rc = sa_survey_relatives(s, &w, c, err);
+    c->keeps_parents = c->keeps_parents && filter != NULL;
+    if (rc == DR_OK && w.checks_references && c->rows_matched > 0) {
+        rc = sa_survey_references(s, &w, &references, warning, err);
+        c->rows_referenced = (uint64_t)json_integer_value(json_object_get(references, "rows"));
+        json_decref(references);
     }
-    dr_str_fini(&names);
+    return soften(rc, warning, err);
 }
 
 static enum dr_code survey_table(struct sa_store *s, const char *name,
@@ -321,11 +315,11 @@ static enum dr_code survey_table(struct sa_store *s, const char *name,
     if (rc == DR_OK) {
         rc = sa_describe(s, t, survey->arena, c, &warning, err);
     }
-    if (rc == DR_OK && sa_has_cascades(t)) {
-        refuse_cascades(t, survey->arena, c, &warning);
-    }
     if (rc == DR_OK && !t->is_view) {
         rc = count_rows(s, t, survey->arena, filter, c, &warning, err);
+    }
+    if (rc == DR_OK && !t->is_view && c->missing_field == NULL && c->filter_error == NULL) {
+        rc = survey_relatives(s, t, filter, c, &warning, err);
     }
     sa_add_blind(s, &warning);
     if (rc == DR_OK && warning.len > 0) {

@@ -499,6 +499,9 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
         rc = survey_walk(s, f, a, c, err);
         hint_at_quotes(rc, spec.written, err);
     }
+    if (rc == DR_OK) {
+        rc = sa_survey_relatives(s, &f->walk, c, err);
+    }
     if (rc == DR_OK && !f->walk.may_cascade) {
         rc = sa_survey_references(s, &f->walk, &f->references, &f->warning, err);
     }

@@ -42,7 +42,8 @@ static bool is_plain(const struct sa_change *c)
     const struct sa_table *t = c->table;
     const char *where = c->walk.spec.where;
     return c->walk.is_by_key && has_integer_key(t) && sa_can_delete_first(c->store, t) &&
-           t->epoch == c->range->epoch && t->triggers == NULL && t->child_count == 0 &&
+           t->epoch == c->range->epoch && !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) &&
+           !t->described->has_hidden_cascade && t->child_count == 0 &&
            (where == NULL || !dr_sql_has_name(where, "select"));
 }
 

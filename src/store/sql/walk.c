@@ -607,10 +607,8 @@ static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, s
     c->at_count = 0;
     c->more_count = 0;
     bool has_rows = c->budget->with_values || t->key_count == 0;
-    enum dr_code rc = has_rows ? sa_describe_rows(c->store, t, err) : DR_OK;
-    if (rc == DR_OK && c->budget->with_values) {
-        rc = sa_select_restorable(c->store, &c->walk, err);
-    }
+    enum dr_code rc =
+        c->budget->with_values ? sa_select_restorable(c->store, &c->walk, err) : DR_OK;
     c->stored = has_rows ? t->archived_count : 0;
     for (uint32_t i = 0; i < t->key_count; i++) {
         c->key_at[i] = select_column(c, t->key[i]);

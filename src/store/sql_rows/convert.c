@@ -100,7 +100,7 @@ static bool try_items(struct conversion *c)
     add_values(c);
     /* A text may be cut, as by a cast. A number is never clamped, and no word becomes ''. */
     r->is_lenient = r->is_lenient || (p->converts && p->to->logical == DR_LOGICAL_TEXT &&
-                                      !sql_rows_is_listed(p->to->base_type, "enum set"));
+                                      !dr_sql_is_listed(p->to->base_type, "enum set"));
     (void)sql_rows_send(r, NULL, NULL);
     if (sql_rows_forgive(r)) {
         return false;

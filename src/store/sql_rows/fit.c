@@ -145,7 +145,7 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
                       to->logical == DR_LOGICAL_OTHER;
     p->converts = p->is_written && may_change && dr_fit_converts(&f->place, from->name);
     if (is_typed) {
-        sql_rows_add_read(f->target->table, to, from->charset, &read);
+        dr_sql_table_add_read(f->target->table, to, from->charset, &read);
     }
     p->read = is_typed ? sql_rows_take(f->run, &read) : to->quoted;
     if (p->is_retyped) {

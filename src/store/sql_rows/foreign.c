@@ -87,7 +87,7 @@ void sql_rows_translate(struct sql_run *r, struct sql_target *t, uint32_t pair)
     if (r->dialect == DR_SQL_POSTGRES && p->to->logical == DR_LOGICAL_TIMESTAMPTZ) {
         dr_str_addf(&text, "%s AT TIME ZONE 'UTC'", p->to->quoted);
     } else {
-        sql_rows_add_read(t->table, p->to, NULL, &text);
+        dr_sql_table_add_read(t->table, p->to, NULL, &text);
     }
     p->read = sql_rows_take(r, &text);
     p->charset = NULL;

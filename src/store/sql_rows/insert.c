@@ -86,7 +86,7 @@ static bool can_feed_pair(const struct sql_run *r, const struct sql_pair *p)
     if (!is_same_charset || r->dialect == DR_SQL_POSTGRES) {
         return is_same_charset && p->fill == NULL;
     }
-    bool is_wide = c->charset != NULL && sql_rows_is_listed(c->charset, "ucs2 utf16 utf16le utf32");
+    bool is_wide = c->charset != NULL && dr_sql_is_listed(c->charset, "ucs2 utf16 utf16le utf32");
     bool has_empty_member = strstr(c->type, "''") != NULL; /* see sql_rows_is_enum_error() */
     return !p->is_retyped && p->fill == NULL && !is_wide && !has_empty_member &&
            c->logical != DR_LOGICAL_OTHER && c->logical != DR_LOGICAL_JSON &&

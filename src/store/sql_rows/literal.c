@@ -93,7 +93,7 @@ static void add_mariadb_read(const struct dr_sql_column *c, const char *charset,
         dr_str_add(sql, c->quoted);
     } else if (c->charset == NULL || strcmp(c->charset, charset) != 0) {
         dr_str_addf(sql, "CAST(CONVERT(%s USING %s) AS BINARY)", c->quoted, charset);
-    } else if (sql_rows_is_listed(c->base_type, "text mediumtext longtext")) {
+    } else if (dr_sql_is_listed(c->base_type, "text mediumtext longtext")) {
         /* A cast gives NULL for more than max_allowed_packet. */
         dr_str_addf(sql, "COALESCE(CAST(%s AS BINARY), %s)", c->quoted, c->quoted);
     } else {
@@ -109,11 +109,11 @@ static void add_postgres_read(const struct dr_sql_column *c, const char *charset
     static const char references[] = "regclass regcollation regconfig regdictionary regnamespace "
                                      "regoper regoperator regproc regprocedure regrole regtype";
     bool is_array = c->base_type[0] == '_';
-    if (charset == NULL && sql_rows_is_listed(c->base_type + is_array, references)) {
+    if (charset == NULL && dr_sql_is_listed(c->base_type + is_array, references)) {
         dr_str_addf(sql, "%s::oid%s", c->quoted, is_array ? "[]" : "");
     } else if (charset == NULL) {
         dr_str_add(sql, c->quoted);
-    } else if (sql_rows_is_listed(c->base_type, "text varchar")) {
+    } else if (dr_sql_is_listed(c->base_type, "text varchar")) {
         dr_str_addf(sql, "convert_to(%s, '%s')", c->quoted, charset);
     } else { /* format() prints as the type's output function does, which a cast may not */
         dr_str_addf(sql, "CASE WHEN num_nulls(%s) = 0 THEN convert_to(format('%%s', %s), '%s') END",
@@ -121,8 +121,8 @@ static void add_postgres_read(const struct dr_sql_column *c, const char *charset
     }
 }
 
-void sql_rows_add_read(const struct dr_sql_table *t, const struct dr_sql_column *c,
-                       const char *charset, struct dr_str *sql)
+void dr_sql_table_add_read(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                           const char *charset, struct dr_str *sql)
 {
     charset = c->logical == DR_LOGICAL_BINARY ? NULL : charset;
     switch (t->dialect) {

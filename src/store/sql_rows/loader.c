@@ -2,9 +2,7 @@
 /* What a loader knows of its connection: the descriptions of tables, and the switch for triggers.
  */
 #include <string.h>
-#include <text/store/sql_rows/catalog/postgres_stamp.sql.h>
 
-#include "base/hash.h"
 #include "store/sql_rows/sql_rows_private.h"
 
 enum { KNOWN_MAX = 512 };
@@ -66,50 +64,6 @@ static enum dr_code send_optional(struct sql_run *r)
     return has_failed ? rc : DR_OK;
 }
 
-/* Sums, since the rows come in any order. The next AUTO_INCREMENT is left out. */
-static enum dr_code add_to_stamp(void *arg, const struct dr_value *v, uint32_t count,
-                                 DR_UNUSED struct dr_err *err)
-{
-    static const char counter[] = " AUTO_INCREMENT=";
-    for (uint32_t i = 0; i < count; i++) {
-        uint64_t hash = dr_fnv1a(DR_FNV_START, &v[i].i, sizeof v[i].i);
-        const char *text = v[i].data;
-        size_t bytes = sql_rows_has_bytes(&v[i]) ? v[i].len : 0;
-        const char *at = bytes == 0 ? NULL : memmem(text, bytes, counter, sizeof counter - 1);
-        size_t skipped = at == NULL ? 0 : (size_t)(at - text) + sizeof counter - 1;
-        hash = dr_fnv1a(hash, text, skipped);
-        while (at != NULL && skipped < bytes && text[skipped] >= '0' && text[skipped] <= '9') {
-            skipped++;
-        }
-        *(uint64_t *)arg += bytes == 0 ? hash : dr_fnv1a(hash, text + skipped, bytes - skipped);
-    }
-    return DR_OK;
-}
-
-/* A number that changes with the table's description, and is much cheaper to read. 0: unknown. */
-static uint64_t read_stamp(struct sql_run *r, const char *schema, const char *name,
-                           const char *quoted)
-{
-    const struct dr_value param[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
-                                     {.type = DR_V_TEXT, .data = name, .len = strlen(name)}};
-    uint64_t stamp = 0;
-    if (r->dialect != DR_SQL_POSTGRES) {
-        dr_str_addf(&r->text,
-                    r->dialect == DR_SQL_SQLITE ? "PRAGMA schema_version" : "SHOW CREATE TABLE %s",
-                    quoted);
-        (void)sql_rows_send(r, add_to_stamp, &stamp);
-        if (forgive_absence(r)) {
-            return 0;
-        }
-    }
-    if (r->dialect != DR_SQL_SQLITE && sql_rows_ok(r)) {
-        r->rc = dr_sqldb_query(
-            r->db, r->dialect == DR_SQL_POSTGRES ? postgres_stamp_sql : r->sql->triggers, param, 2,
-            add_to_stamp, &stamp, &r->err);
-    }
-    return stamp;
-}
-
 static struct sql_known *describe(struct sql_run *r, const char *schema, const char *name)
 {
     struct dr_sql_table *t = NULL;
@@ -150,7 +104,10 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
         dr_str_addf(&r->text, r->sql->lock, quoted);
         (void)send_optional(r);
     }
-    uint64_t stamp = read_stamp(r, schema, name, quoted);
+    uint64_t stamp = 0;
+    if (sql_rows_ok(r)) {
+        r->rc = dr_sql_table_stamp(r->db, schema, name, &stamp, &r->err);
+    }
     if (k != NULL && (stamp == 0 || stamp != k->stamp)) {
         forget(r->loader, link);
         k = NULL;

@@ -319,7 +319,7 @@ static bool can_filter(const struct sql_run *r, const struct sql_pair *p)
     return r->dialect == DR_SQL_SQLITE || type == DR_LOGICAL_INTEGER || type == DR_LOGICAL_DATE ||
            type == DR_LOGICAL_TIMESTAMP || type == DR_LOGICAL_TIMESTAMPTZ ||
            type == DR_LOGICAL_UUID || type == DR_LOGICAL_BOOLEAN ||
-           (type == DR_LOGICAL_TEXT && !sql_rows_is_listed(p->to->base_type, "enum set"));
+           (type == DR_LOGICAL_TEXT && !dr_sql_is_listed(p->to->base_type, "enum set"));
 }
 
 /* Adds " AND column IN (its distinct values)", unless that would be too long. */

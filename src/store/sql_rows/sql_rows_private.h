@@ -11,20 +11,15 @@
 /* ---- dialect.c ---- */
 
 struct sql_dialect {
-    /* Queries of the catalog by schema and table; table.c names their columns. */
-    const char *table, *columns, *uniques, *parents, *triggers;
     const char *lock;   /* keeps the table %s from being altered */
     const char *insert; /* into the table %s, with the columns %s; rows follow */
     const char *tuples_open, *tuples_close;
     const char *share_lock;
     /* A temporary table with a number and the column %s of the table %s. */
     const char *create_scratch, *drop_scratch;
-    bool ignores_case; /* of the names of columns */
 };
 const struct sql_dialect *sql_rows_dialect(enum dr_dialect dialect);
-enum dr_logical_type sql_rows_logical(enum dr_dialect dialect, const char *base_type);
 bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine); /* accepts NULL */
-bool sql_rows_is_listed(const char *word, const char *list);           /* words between spaces */
 
 /* ---- literal.c ---- */
 
@@ -35,9 +30,6 @@ static inline bool sql_rows_has_bytes(const struct dr_value *v)
 /* `charset` is that of a BLOB that holds text, or NULL. */
 void sql_rows_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
                           const char *charset, const struct dr_value *v, struct dr_str *sql);
-/* Reads the column as bytes in `charset`, or as the driver gives it if that is NULL. */
-void sql_rows_add_read(const struct dr_sql_table *t, const struct dr_sql_column *c,
-                       const char *charset, struct dr_str *sql);
 /* What a server without strict mode stores in an ENUM for an unknown word. */
 bool sql_rows_is_enum_error(const struct dr_sql_column *c, const struct dr_value *v);
 void sql_rows_add_integer(int64_t number, struct dr_str *out);

@@ -70,13 +70,7 @@ static enum dr_code load_change(struct change *c, struct dr_err *err)
 
 static enum dr_code refuse_triggers(const struct change *c, struct dr_err *err)
 {
-    return c->table->has_triggers
-               ? dr_fail(
-                     err, DR_REFUSED,
-                     "node %s: table %s has triggers; erasing its rows would run them and change "
-                     "other rows",
-                     c->node->name, c->table->name)
-               : DR_OK;
+    return dr_sql_guard_delete(c->table->described, c->range->allows_triggers, true, err);
 }
 
 /* Without values to compare, each row is checked against the selection again. The walk's index may
@@ -186,7 +180,7 @@ static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_er
     enum dr_code rc = sq_spec_parse(c->range->spec, c->arena, &spec, err);
     struct sq_walk w = {.table = c->table, .where = spec.where};
     if (rc == DR_OK) {
-        rc = sq_plan_references(c->node, &w, c->arena, err);
+        rc = sq_plan_references(&w, c->range->filter != NULL, c->arena, err);
     }
     if (rc != DR_OK || w.references.none == NULL) {
         return rc;
@@ -212,9 +206,6 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
     sqlite3_stmt *st = NULL;
     bool *is_free = NULL;
     enum dr_code rc = plan_selection(c, err);
-    if (rc == DR_OK && c->batch->schema != NULL) {
-        rc = sq_table_describe(c->node, c->table, err);
-    }
     if (rc == DR_OK) {
         rc = find_unreferenced(c, &is_free, err);
     }

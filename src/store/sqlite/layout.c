@@ -196,39 +196,21 @@ static enum dr_code read_create_text(struct surveyor *v, struct sq_node *n, stru
     return rc;
 }
 
-/* Does another table refer to this one? A table that refers to itself can still be erased. */
-static enum dr_code read_reference(struct surveyor *v, struct sq_node *n, struct dr_err *err)
+/* A table that refers only to itself can be erased whole, and so can one whose rows have no
+ * children. A survey of one table is for an expression, whose walk counts for itself. */
+static enum dr_code survey_children(struct surveyor *v, struct sq_node *n, const struct sq_table *t,
+                                    struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    enum dr_code rc = sq_prepare(
-        n,
-        "SELECT 1 FROM sqlite_master m, pragma_foreign_key_list(m.name) f WHERE m.type = 'table'"
-        " AND f.\"table\" = ?1 COLLATE NOCASE AND m.name <> ?1 COLLATE NOCASE LIMIT 1",
-        &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, v->table, -1, SQLITE_STATIC);
-        rc = dr_sql_step(&n->sql, st, &is_row, err);
+    struct dr_collection *c = v->at;
+    struct sq_walk w = {.table = t};
+    uint64_t rows = 0;
+    enum dr_code rc = sq_plan_references(&w, true, v->arena, err);
+    c->has_reference = c->has_reference || w.references.tables != NULL;
+    if (rc == DR_OK && v->only == NULL && c->missing_field == NULL && c->filter_error == NULL) {
+        rc = sq_count_referenced(n, &w, c->filter != NULL ? c->filter : v->filter, &rows, err);
     }
-    v->at->has_reference = v->at->has_reference || is_row;
-    sq_done(st);
-    return rc;
-}
-
-/* The shadow tables of a virtual table must not be changed directly. */
-static enum dr_code is_shadow(struct surveyor *v, struct sq_node *n, bool *out, struct dr_err *err)
-{
-    sqlite3_stmt *st = NULL;
-    enum dr_code rc =
-        sq_prepare(n,
-                   "SELECT 1 FROM sqlite_master WHERE sql LIKE 'CREATE VIRTUAL%' AND substr(?1, 1, "
-                   "length(name) + 1) = name || '_' COLLATE NOCASE LIMIT 1",
-                   &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, v->table, -1, SQLITE_STATIC);
-        rc = dr_sql_step(&n->sql, st, out, err);
-    }
-    sq_done(st);
+    c->rows_referenced += rows;
+    c->keeps_parents = v->filter != NULL || (rc == DR_OK && c->rows_referenced == 0);
     return rc;
 }
 
@@ -288,8 +270,8 @@ static enum dr_code warn_of_sorting(struct surveyor *v, const struct sq_table *t
 static enum dr_code describe_table(struct surveyor *v, struct sq_node *n, const struct sq_table *t,
                                    struct dr_err *err)
 {
-    bool is_of_virtual = false;
-    enum dr_code rc = is_shadow(v, n, &is_of_virtual, err);
+    bool is_of_virtual = t->described->is_system && !begins(v->table, "sqlite_");
+    enum dr_code rc = dr_sql_obstacles(t->described, v->arena, &v->at->obstacles, err);
     v->at->is_view = t->is_view;
     v->at->is_system = t->is_virtual || is_of_virtual || begins(v->table, "sqlite_") ||
                        begins(v->table, "drover_");
@@ -374,12 +356,11 @@ static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const stru
     uint64_t sum = 0;
     bool is_known = false;
     const char *missing = missing_field(t, v->filter);
-    v->at->has_triggers = v->at->has_triggers || t->has_triggers;
-    enum dr_code rc = read_reference(v, n, err);
-    if (rc != DR_OK || t->is_view || t->is_virtual) {
-        return rc;
+    v->at->has_triggers = v->at->has_triggers || dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
+    if (t->is_view || t->is_virtual) {
+        return DR_OK;
     }
-    rc = sq_count_table(n, t, NULL, &total, err);
+    enum dr_code rc = sq_count_table(n, t, NULL, &total, err);
     matched = total;
     if (rc == DR_OK && v->filter != NULL) {
         rc = missing != NULL ? DR_OK : sq_filter_check(t, v->filter, v->at->name, err);
@@ -390,6 +371,9 @@ static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const stru
     }
     if (rc == DR_OK) {
         rc = count_chunks(v, n->name, missing == NULL, &sum, &is_known, err);
+    }
+    if (rc == DR_OK) {
+        rc = survey_children(v, n, t, err);
     }
     v->at->rows_total += total;
     v->at->rows_matched += matched;

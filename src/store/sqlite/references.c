@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps a purge by expression away from rows that a foreign key still refers to, by the rules of
+/* Keeps a purge away from rows that a foreign key still refers to, by the rules of
  * store/sql/references.c. drover's connection does not enforce the keys, so nothing else would. */
-#include <text/store/sqlite/references.sql.h>
+#include <string.h>
 
 #include "store/sqlite/sqlite_private.h"
 #include "store/sqltext.h"
@@ -13,67 +13,109 @@ static bool append(const char **list, const char *separator, const char *text, s
     return *list != NULL;
 }
 
-static enum dr_code add_key(struct sq_walk *w, sqlite3_stmt *st, struct dr_arena *a,
-                            struct dr_err *err)
+static void add_columns(struct dr_str *sql, const char *alias, const char *const *name,
+                        uint32_t count, bool has_parentheses)
 {
+    dr_str_add(sql, has_parentheses ? "(" : "");
+    for (uint32_t i = 0; i < count; i++) {
+        dr_str_addf(sql, "%s%s.", i == 0 ? "" : ", ", alias);
+        dr_sql_quote_name(sql, name[i]);
+    }
+    dr_str_add(sql, has_parentheses ? ")" : "");
+}
+
+/* The test for rows without such a child. Where no index serves, an IN list is built once for each
+ * statement. A row that refers only to itself has none. */
+static void add_no_child(struct dr_str *sql, const struct sq_table *t,
+                         const struct dr_sql_foreign_key *k)
+{
+    uint32_t count = k->columns.count;
+    if (k->is_indexed) {
+        dr_str_add(sql, "NOT EXISTS (SELECT 1");
+    } else {
+        dr_str_addc(sql, '(');
+        add_columns(sql, t->quoted, k->parent_column, count, true);
+        dr_str_add(sql, " IN (SELECT ");
+        add_columns(sql, "drover_child", k->child_column, count, false);
+    }
+    dr_str_add(sql, " FROM ");
+    dr_sql_quote_name(sql, k->child_table);
+    dr_str_add(sql, " drover_child");
+    if (k->is_indexed) {
+        dr_str_add(sql, " WHERE ");
+        add_columns(sql, t->quoted, k->parent_column, count, true);
+        dr_str_add(sql, " = ");
+        add_columns(sql, "drover_child", k->child_column, count, true);
+    }
+    if (k->is_self) {
+        dr_str_add(sql, k->is_indexed ? " AND " : " WHERE ");
+        add_columns(sql, "drover_child", k->parent_column, count, true);
+        dr_str_add(sql, " IS NOT ");
+        add_columns(sql, "drover_child", k->child_column, count, true);
+    }
+    dr_str_add(sql, k->is_indexed ? ")" : ")) IS NOT TRUE");
+}
+
+enum dr_code sq_plan_references(struct sq_walk *w, bool has_filter, struct dr_arena *a,
+                                struct dr_err *err)
+{
+    const struct dr_sql_table *t = w->table->described;
     struct sq_references *r = &w->references;
-    bool is_self = sqlite3_column_int(st, 1) != 0;
-    if (is_self && dr_sql_reads_table(w->where, w->table->name)) {
-        return DR_OK;
+    struct dr_str test = {0};
+    bool is_good = true;
+    for (uint32_t i = 0; is_good && (w->where != NULL || has_filter) && i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        dr_str_clear(&test);
+        add_no_child(&test, w->table, k);
+        is_good = !test.is_short && append(&r->none, " AND ", test.data, a);
+        if (k->is_self) {
+            r->is_tree = w->where == NULL || !dr_sql_reads_table(w->where, t->name);
+        } else if (is_good) {
+            bool is_listed = i > 0 && strcmp(k[-1].child_table, k->child_table) == 0;
+            is_good = append(&r->none_elsewhere, " AND ", test.data, a) &&
+                      (is_listed || append(&r->tables, ", ", k->child_table, a));
+        }
     }
-    r->is_tree = r->is_tree || is_self;
-    bool is_good = append(&r->none, " AND ", dr_sql_text(st, 2), a);
-    if (is_good && !is_self) {
-        is_good =
-            append(&r->none_elsewhere, " AND ", dr_sql_text(st, 2), a) &&
-            (sqlite3_column_int(st, 3) != 1 || append(&r->tables, ", ", dr_sql_text(st, 0), a));
-    }
+    dr_str_fini(&test);
     return is_good ? DR_OK : dr_fail_nomem(err);
 }
 
-enum dr_code sq_plan_references(struct sq_node *n, struct sq_walk *w, struct dr_arena *a,
-                                struct dr_err *err)
+enum dr_code sq_count_referenced(struct sq_node *n, const struct sq_walk *w,
+                                 const struct dr_filter *f, uint64_t *out, struct dr_err *err)
 {
+    struct sq_query q;
     sqlite3_stmt *st = NULL;
     bool is_row = false;
-    if (w->where == NULL) {
+    bool is_first = false;
+    *out = 0;
+    if (w->references.none_elsewhere == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = sq_prepare(n, references_sql, &st, err);
+    sq_query_init(&q);
+    dr_str_addf(&q.text, "SELECT count(*) FROM %s WHERE NOT (%s)", w->table->quoted,
+                w->references.none_elsewhere);
+    sq_add_filter(&q, w->table, f, &is_first);
+    sq_add_where(&q, w, &is_first);
+    enum dr_code rc = sq_query_start(n, &q, &st, err);
     if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, w->table->name, -1, SQLITE_STATIC);
+        rc = dr_sql_step(&n->sql, st, &is_row, err);
     }
-    while (rc == DR_OK && (rc = dr_sql_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
-        rc = add_key(w, st, a, err);
-    }
+    *out = is_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
     sq_done(st);
+    sq_query_fini(&q);
     return rc;
 }
 
 enum dr_code sq_survey_references(struct sq_node *n, const struct sq_walk *w, json_t **out,
                                   struct dr_err *err)
 {
-    const struct sq_references *r = &w->references;
-    struct sq_query q;
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    enum dr_code rc = DR_OK;
-    sq_query_init(&q);
-    if (r->none_elsewhere != NULL) {
-        dr_str_addf(&q.text, "SELECT count(*) FROM %s WHERE (%s\n) AND NOT (%s)", w->table->quoted,
-                    w->where, r->none_elsewhere);
-        rc = sq_query_start(n, &q, &st, err);
-        if (rc == DR_OK) {
-            rc = dr_sql_step(&n->sql, st, &is_row, err);
-        }
-    }
+    uint64_t rows = 0;
+    enum dr_code rc = sq_count_referenced(n, w, NULL, &rows, err);
     if (rc == DR_OK) {
-        *out = json_pack("{s:s?, s:I, s:b}", "tables", r->tables, "rows",
-                         is_row ? sqlite3_column_int64(st, 0) : 0, "is_tree", r->is_tree);
+        *out = json_pack("{s:s?, s:I, s:b}", "tables", w->references.tables, "rows",
+                         (json_int_t)rows, "is_tree", w->references.is_tree);
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
     }
-    sq_done(st);
-    sq_query_fini(&q);
     return rc;
 }
 

@@ -197,34 +197,24 @@ static json_t *list_key(const struct evidence *e)
 }
 
 /* Lists the tables that a cascade would change if foreign keys were enforced. */
-static enum dr_code list_children(struct evidence *e, json_t *list, struct dr_err *err)
+static bool list_children(const struct dr_sql_table *t, json_t *list)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    enum dr_code rc = sq_prepare(
-        e->node,
-        "SELECT DISTINCT m.name, f.on_delete FROM sqlite_master m, pragma_foreign_key_list(m.name) "
-        "f WHERE m.type = 'table' AND f.\"table\" = ?1 COLLATE NOCASE AND m.name <> ?1 COLLATE "
-        "NOCASE AND (f.on_delete IN "
-        "('CASCADE', 'SET NULL', 'SET DEFAULT')) ORDER BY 1",
-        &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, e->table->name, -1, SQLITE_STATIC);
+    bool is_good = list != NULL;
+    for (uint32_t i = 0; is_good && i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        is_good =
+            k->is_self || k->on_delete == DR_SQL_RESTRICT ||
+            json_array_append_new(list, json_pack("{s:s, s:s}", "table", k->child_table, "rule",
+                                                  dr_sql_action_name(k->on_delete))) == 0;
     }
-    while (rc == DR_OK && (rc = dr_sql_step(&e->node->sql, st, &is_row, err)) == DR_OK && is_row) {
-        json_t *one =
-            json_pack("{s:s, s:s}", "table", dr_sql_text(st, 0), "rule", dr_sql_text(st, 1));
-        rc = json_array_append_new(list, one) == 0 ? DR_OK : dr_fail_nomem(err);
-    }
-    sq_done(st);
-    return rc;
+    return is_good;
 }
 
-static json_t *make_extra(struct evidence *e, const struct dr_collection *c, struct dr_err *err)
+static json_t *make_extra(struct evidence *e, const struct dr_collection *c)
 {
     const struct sq_walk *w = &e->walk;
     json_t *cascades = json_array();
-    bool is_good = cascades != NULL && list_children(e, cascades, err) == DR_OK;
+    bool is_good = list_children(e->table->described, cascades);
     const char *index = w->index != NULL ? w->index_name : "PRIMARY KEY";
     bool is_all = c->rows_total > 0 && c->rows_matched >= c->rows_total;
     json_t *extra =
@@ -381,7 +371,7 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
         rc = choose_index(e, &r, c, err);
     }
     if (rc == DR_OK) {
-        rc = sq_plan_references(e->node, &e->walk, e->arena, err);
+        rc = sq_plan_references(&e->walk, false, e->arena, err);
     }
     if (rc == DR_OK) {
         rc = sq_survey_references(e->node, &e->walk, &e->references, err);
@@ -389,7 +379,7 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     if (rc != DR_OK) {
         return rc;
     }
-    json_t *extra = make_extra(e, c, err);
+    json_t *extra = make_extra(e, c);
     char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
     dr_free(text);

@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "store/purge_spec.h"
 #include "store/sql_batch.h"
+#include "store/sql_guard.h"
 #include "store/store.h"
 
 enum { SQ_STATEMENTS_MAX = 16, SQ_TABLES_MAX = 8, SQ_BUSY_MS = 5000, SQ_SLICE_COLUMNS = 1000 };
@@ -36,6 +37,7 @@ struct sq_ref {
 /* Facts of one table on one node, as of schema_version. */
 struct sq_table {
     struct dr_arena *arena; /* owns everything here, the struct too */
+    const struct dr_sql_table *described;
     const char *name;
     const char *quoted;
     int64_t schema_version;
@@ -45,7 +47,6 @@ struct sq_table {
     struct sq_column *column;
     bool is_view;
     bool is_virtual;
-    bool has_triggers;
     bool is_without_rowid;
     const char *rowid; /* how SQL can name the rowid; NULL: it cannot, or there is none */
     int rowid_column;  /* the INTEGER PRIMARY KEY column, -1: none */
@@ -53,8 +54,7 @@ struct sq_table {
     struct sq_ref *id;
     uint32_t index_count;
     struct dr_index *index;
-    const char
-        *schema_text; /* for dr_batch.schema; this and the key are set by sq_table_describe */
+    const char *schema_text; /* for dr_batch.schema */
     uint32_t declared_key_count;
     uint32_t *declared_key; /* places in an archived row */
 };
@@ -146,8 +146,6 @@ enum dr_code sq_table_get(struct sq_node *n, const char *name, const struct sq_t
 /* As before, and refuses what cannot be walked or changed (views, virtual tables, no identity). */
 enum dr_code sq_table_usable(struct sq_node *n, const char *name, const struct sq_table **out,
                              struct dr_err *err);
-/* Finds out how the rows of a table of sq_table_get are archived. Inside a transaction. */
-enum dr_code sq_table_describe(struct sq_node *n, const struct sq_table *t, struct dr_err *err);
 bool sq_has_hidden_rowid(const struct sq_table *t);
 void sq_table_destroy(struct sq_table *t);
 int sq_column_find(const struct sq_table *t, const char *name); /* -1: no such column */
@@ -227,8 +225,12 @@ void sq_add_where(struct sq_query *q, const struct sq_walk *w, bool *is_first);
 /* Does the row with this identity match the walk's expression? */
 enum dr_code sq_where_matches(struct sq_node *n, const struct sq_walk *w, const struct dr_value *id,
                               bool *out, struct dr_err *err);
-enum dr_code sq_plan_references(struct sq_node *n, struct sq_walk *w, struct dr_arena *a,
+/* Sets w->references, if an expression or a filter selects the rows. */
+enum dr_code sq_plan_references(struct sq_walk *w, bool has_filter, struct dr_arena *a,
                                 struct dr_err *err);
+/* How many of the rows that the expression and the filter select other tables refer to. */
+enum dr_code sq_count_referenced(struct sq_node *n, const struct sq_walk *w,
+                                 const struct dr_filter *f, uint64_t *out, struct dr_err *err);
 /* How many selected rows other tables refer to. The caller owns *out. */
 enum dr_code sq_survey_references(struct sq_node *n, const struct sq_walk *w, json_t **out,
                                   struct dr_err *err);

@@ -609,10 +609,6 @@ static enum dr_code save_cursor(const struct scan *c, const struct dr_cursor *fr
 
 static enum dr_code describe_batch(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
-    enum dr_code rc = sq_table_describe(c->node, c->walk.table, err);
-    if (rc != DR_OK) {
-        return rc;
-    }
     c->batch->schema = dr_arena_strdup(c->batch->arena, c->walk.table->schema_text);
     if (c->batch->schema == NULL) {
         return dr_fail_nomem(err);
@@ -635,7 +631,7 @@ static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *nam
         rc = sq_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err);
     }
     if (rc == DR_OK) {
-        rc = sq_plan_references(c->node, &c->walk, c->arena, err);
+        rc = sq_plan_references(&c->walk, c->range->filter != NULL, c->arena, err);
     }
     if (rc != DR_OK) {
         return rc;

@@ -1,8 +1,0 @@
--- SPDX-License-Identifier: Apache-2.0
--- The columns of system versioning count as virtual: the server sets them anew.
-SELECT column_name, column_type, data_type, character_set_name, is_nullable = 'YES',
-       column_default IS NOT NULL OR extra LIKE '%auto_increment%', COALESCE(generation_expression, '') <> '',
-       extra LIKE '%VIRTUAL%' OR COALESCE(generation_expression, '') IN ('ROW START', 'ROW END'),
-       extra LIKE '%on update%'
-FROM information_schema.columns WHERE table_schema = ? AND table_name = ?
-ORDER BY ordinal_position

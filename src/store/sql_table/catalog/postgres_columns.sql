@@ -1,0 +1,14 @@
+-- SPDX-License-Identifier: Apache-2.0
+WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid)
+SELECT attname::text, format_type(atttypid, atttypmod), base.name, NULL, NOT attnotnull AND NOT y.typnotnull,
+       atthasdef OR attidentity <> '' OR y.typdefault IS NOT NULL,
+       attgenerated <> '', attgenerated = 'v', false, y.typtype = 'd', format_type(atttypid, -1), attnotnull,
+       COALESCE(pg_get_expr(adbin, adrelid), y.typdefault, CASE WHEN attidentity <> '' THEN 'DEFAULT' END),
+       base.name = 'citext'
+FROM pg_attribute JOIN pg_type y ON y.oid = atttypid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum, LATERAL (
+    WITH RECURSIVE chain(name, base) AS (
+        SELECT y.typname, y.typbasetype
+        UNION ALL SELECT typname, typbasetype FROM pg_type, chain WHERE oid = chain.base)
+    SELECT name::text FROM chain WHERE base = 0) base
+WHERE attrelid = (SELECT oid FROM t) AND attnum > 0 AND NOT attisdropped
+ORDER BY attnum

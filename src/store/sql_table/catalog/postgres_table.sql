@@ -1,0 +1,29 @@
+-- SPDX-License-Identifier: Apache-2.0
+WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid),
+tree AS (SELECT oid FROM t UNION SELECT relid::oid FROM t, pg_partition_tree(t.oid)),
+rule AS (SELECT k.* FROM pg_constraint k WHERE conrelid = ANY (ARRAY(SELECT oid FROM tree))),
+policy AS (SELECT polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true' AS is_open FROM pg_policy
+           WHERE polrelid = (SELECT oid FROM t) AND polcmd IN ('*', 'r', 'd')
+             AND EXISTS (SELECT FROM unnest(polroles) r WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END))
+SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v', 'm'),
+       c.relnamespace::regnamespace::text ~ '^(pg_|information_schema$)', true, c.relkind = 'p', false,
+       row_security_active(c.oid),
+       row_security_active(c.oid) AND (
+           SELECT (bool_or(polpermissive AND is_open AND polcmd <> 'd') AND bool_or(polpermissive AND is_open AND polcmd <> 'r')
+                   AND bool_and(polpermissive OR is_open)) IS NOT TRUE FROM policy),
+       getdatabaseencoding()::text,
+       EXISTS (SELECT FROM rule WHERE condeferrable AND contype <> 't'),
+       EXISTS (SELECT FROM rule WHERE condeferrable AND contype = 't'),
+       NOT EXISTS (
+           SELECT FROM rule
+           WHERE CASE WHEN contype <> 'f' AND (contype = 't' OR NOT condeferrable) THEN false
+                      WHEN conrelid <> c.oid THEN conparentid = 0
+                      WHEN contype = 'f' THEN
+                          conparentid = 0 AND (
+                              (confmatchtype = 'f' AND cardinality(conkey) > 1)
+                              OR row_security_active(confrelid)
+                              OR NOT has_table_privilege(confrelid, 'SELECT')
+                              OR NOT has_table_privilege(confrelid, 'UPDATE'))
+                      ELSE contype = 'x' OR pg_get_constraintdef(oid) LIKE '%NULLS NOT DISTINCT%' END),
+       false
+FROM pg_class c WHERE c.oid = (SELECT oid FROM t)

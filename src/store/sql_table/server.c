@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads what only a table on a server has: statistics, partitions and privileges. */
+#include <string.h>
+
+#include "base/array.h"
+#include "store/sql_promise.h"
+#include "store/sql_table/sql_table_private.h"
+
+enum { MARIADB_SHOWS_TRIGGERS = 101119 }; /* without the privilege TRIGGER */
+
+static void take_storage(struct sql_reading *r, const struct dr_value *v)
+{
+    struct dr_sql_table *t = r->table;
+    t->rows_estimate = v[0].type == DR_V_INT ? v[0].i : -1;
+    t->bytes = v[1].type == DR_V_INT ? (uint64_t)v[1].i : 0;
+    t->has_foreign_partition = sql_table_is_true(&v[2]);
+    t->has_unreadable_column = sql_table_is_true(&v[3]);
+    t->logs_statements = sql_table_is_true(&v[4]);
+    r->has_publications = sql_table_is_true(&v[5]);
+}
+
+static void take_publication(struct sql_reading *r, const struct dr_value *v)
+{
+    r->table->without_identity = sql_table_text(r, &v[0]);
+    r->table->publication = sql_table_text(r, &v[1]);
+}
+
+static void add_relative(struct sql_reading *r, struct dr_sql_relatives *list,
+                         const struct dr_value *v)
+{
+    r->room = list->count == 0 ? 0 : r->room; /* a query fills one list */
+    if (sql_table_have(r, DR_ARRAY_GROW_IN(r->table->arena, list->at, list->count, r->room))) {
+        list->at[list->count++] =
+            (struct dr_sql_relative){sql_table_text(r, &v[0]), sql_table_text(r, &v[1]),
+                                     v[2].type == DR_V_INT ? (uint64_t)v[2].i : 0};
+    }
+}
+
+static void take_partition(struct sql_reading *r, const struct dr_value *v)
+{
+    add_relative(r, sql_table_is_true(&v[3]) ? &r->table->heirs : &r->table->partitions, v);
+}
+
+/* Runs a statement about the table. */
+static void run(struct sql_reading *r, const char *before, const char *after, sql_take_fn take)
+{
+    struct dr_str sql = {0};
+    dr_str_addf(&sql, "%s %s %s", before, r->table->quoted, after);
+    sql_table_ask_about(r, sql_table_keep(r, &sql), NULL, NULL, take);
+}
+
+static void take_opened(struct sql_reading *r, const struct dr_value *v)
+{
+    r->tables_opened = v[0].i;
+}
+
+/* How many tables MariaDB opens for the statement, with its own. */
+static int64_t count_opened(struct sql_reading *r, const char *verb)
+{
+    static const char sql[] =
+        "SELECT CAST(SUM(variable_value) AS SIGNED) FROM information_schema.session_status "
+        "WHERE variable_name IN ('TABLE_OPEN_CACHE_HITS', 'TABLE_OPEN_CACHE_MISSES')";
+    run(r, verb, "WHERE FALSE", NULL); /* the first time, it also opens its statistics */
+    sql_table_ask_about(r, sql, NULL, NULL, take_opened);
+    int64_t before = r->tables_opened;
+    run(r, verb, "WHERE FALSE", NULL);
+    sql_table_ask_about(r, sql, NULL, NULL, take_opened);
+    return r->tables_opened - before;
+}
+
+/* For a DELETE, MariaDB opens every table that a cascade or a trigger may change. If none is known,
+ * any such table is one that this login cannot see. */
+static void look_for_hidden_cascade(struct sql_reading *r)
+{
+    struct dr_sql_table *t = r->table;
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        if (t->child[i].on_delete != DR_SQL_RESTRICT) {
+            return;
+        }
+    }
+    if (r->rc != DR_OK || t->trigger_count > 0 || dr_sqldb_info(r->db)->is_read_only) {
+        return;
+    }
+    int64_t for_reading = count_opened(r, "EXPLAIN SELECT 1 FROM");
+    int64_t for_deleting = count_opened(r, "EXPLAIN DELETE FROM");
+    t->has_hidden_cascade = !sql_table_forgive(r) && for_deleting > for_reading;
+}
+
+void sql_table_read_storage(struct sql_reading *r)
+{
+    struct dr_sql_table *t = r->table;
+    sql_table_ask(r, r->sql->storage, take_storage);
+    sql_table_ask(r, r->sql->partitions, take_partition);
+    if (r->has_publications) {
+        sql_table_ask(r, r->sql->publication, take_publication);
+    }
+    /* The catalog omits columns that the login may not read, and so would the archive. */
+    if (t->dialect == DR_SQL_MARIADB && r->rc == DR_OK) {
+        run(r, "SELECT * FROM", "LIMIT 0", NULL);
+        t->has_unreadable_column = sql_table_forgive(r);
+    }
+    if (t->may_miss_children) {
+        look_for_hidden_cascade(r);
+    }
+}
+
+static void take_privileges(struct sql_reading *r, const struct dr_value *v)
+{
+    const struct dr_sqldb_info *info = dr_sqldb_info(r->db);
+    r->table->privileges = (struct dr_sql_privileges){
+        .login = sql_table_text(r, &v[0]),
+        .may_miss_triggers =
+            sql_table_is_true(&v[1]) && (info->is_mysql || info->version < MARIADB_SHOWS_TRIGGERS),
+        .may_delete = sql_table_is_true(&v[2]),
+        .may_insert = sql_table_is_true(&v[3]),
+        .may_create = sql_table_is_true(&v[4])};
+}
+
+static bool may_run(struct sql_reading *r, const char *before, const char *after)
+{
+    bool may = false;
+    if (r->rc == DR_OK) {
+        r->rc = dr_sql_promise_may_prepare(
+            r->db, dr_arena_printf(r->table->arena, "%s %s %s", before, r->table->quoted, after),
+            &may, r->err);
+    }
+    return may;
+}
+
+void sql_table_read_privileges(struct sql_reading *r)
+{
+    struct dr_sql_table *t = r->table;
+    struct dr_str values = {0};
+    t->privileges = (struct dr_sql_privileges){"", true, true, true, false};
+    sql_table_ask(r, r->sql->privileges, take_privileges);
+    if (t->dialect != DR_SQL_MARIADB) {
+        return;
+    }
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        if (!t->column[i].is_generated) {
+            dr_str_addf(&values, "%s%s = NULL", values.len > 0 ? ", " : "SET ",
+                        t->column[i].quoted);
+        }
+    }
+    t->privileges.may_insert = may_run(r, "INSERT INTO", sql_table_keep(r, &values));
+    t->privileges.may_delete = may_run(r, "DELETE FROM", "WHERE FALSE");
+    t->privileges.may_create = may_run(r, "CREATE TABLE", "(a int)");
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the triggers and rules of a table. */
+#include <ctype.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "store/sql_table/sql_table_private.h"
+
+/* What follows the comment, quoted text or other byte at `at`. */
+static const char *skip_token(const char *at)
+{
+    static const char *const pairs[][2] = {{"--", "\n"}, {"/*", "*/"}, {"'", "'"},
+                                           {"\"", "\""}, {"`", "`"},   {"[", "]"}};
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+        if (strncmp(at, pairs[i][0], strlen(pairs[i][0])) == 0) {
+            const char *end = strstr(at + strlen(pairs[i][0]), pairs[i][1]);
+            return end == NULL ? at + strlen(at) : end + strlen(pairs[i][1]);
+        }
+    }
+    return at + 1;
+}
+
+static bool is_word_byte(unsigned char c)
+{
+    return isalnum(c) || c == '_' || c == '$' || c > 127;
+}
+
+const char *sql_table_find_keyword(const char *statement, const char *words)
+{
+    for (const char *at = statement; *at != '\0';) {
+        char word[16] = {0};
+        size_t bytes = 0;
+        for (; is_word_byte((unsigned char)at[bytes]); bytes++) {
+            if (bytes + 1 < sizeof word) {
+                word[bytes] = (char)toupper((unsigned char)at[bytes]);
+            }
+        }
+        if (dr_sql_is_listed(word, words)) {
+            return at;
+        }
+        at = bytes > 0 ? at + bytes : skip_token(at);
+    }
+    return NULL;
+}
+
+/* SQLite has only the trigger's statement. */
+static unsigned read_events(struct sql_reading *r, const struct dr_value *v)
+{
+    if (v->type == DR_V_INT) {
+        return (unsigned)v->i;
+    }
+    const char *word = sql_table_find_keyword(sql_table_text(r, v), "INSERT DELETE UPDATE");
+    int letter = word == NULL ? 'D' : toupper((unsigned char)word[0]);
+    return letter == 'I' ? DR_SQL_ON_INSERT : letter == 'U' ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE;
+}
+
+static void add_name(struct sql_reading *r, const char **list, const char *name)
+{
+    struct dr_str text = {0};
+    dr_str_addf(&text, "%s%s%s", *list == NULL ? "" : *list, *list == NULL ? "" : ", ", name);
+    *list = sql_table_keep(r, &text);
+}
+
+static void take_trigger(struct sql_reading *r, const struct dr_value *v)
+{
+    struct dr_sql_table *t = r->table;
+    const struct dr_sql_trigger g = {.name = sql_table_text(r, &v[0]),
+                                     .events = read_events(r, &v[1]),
+                                     .is_enabled = sql_table_is_true(&v[2]),
+                                     .is_firm = sql_table_is_true(&v[3]),
+                                     .is_rule = sql_table_is_true(&v[4]),
+                                     .is_replacing = sql_table_is_true(&v[5])};
+    if (sql_table_have(r, DR_ARRAY_GROW_IN(t->arena, t->trigger, t->trigger_count, r->room))) {
+        t->trigger[t->trigger_count++] = g;
+    }
+    if ((g.events & DR_SQL_ON_INSERT) != 0 && g.is_enabled) {
+        add_name(r, &t->triggers, g.name);
+    }
+    if ((g.events & DR_SQL_ON_INSERT) != 0 && g.is_firm) {
+        add_name(r, &t->firm_triggers, g.name);
+    }
+}
+
+void sql_table_read_triggers(struct sql_reading *r)
+{
+    sql_table_ask(r, r->sql->triggers, take_trigger);
+}
+
+bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events)
+{
+    for (uint32_t i = 0; i < t->trigger_count; i++) {
+        if (t->trigger[i].is_enabled && (t->trigger[i].events & events) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
