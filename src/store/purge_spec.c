@@ -119,6 +119,10 @@ static enum dr_code read_selection(const json_t *job, bool is_postgres, struct d
     if (rc != DR_OK) {
         return rc;
     }
+    const char *index = json_string_value(json_object_get(moment, "listed_index"));
+    if (index != NULL && (out->listed_index = dr_arena_strdup(a, index)) == NULL) {
+        return dr_fail_nomem(err);
+    }
     out->must_not_sort = json_is_true(json_object_get(moment, "must_not_sort"));
     out->zone = dr_purge_zone(zone);
     return json_array_size(last_row) == 0 ? DR_OK

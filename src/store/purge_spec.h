@@ -15,7 +15,8 @@ struct dr_purge_spec {
     struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
     uint32_t key_count;
     const char *key[DR_KEY_PARTS_MAX];
-    struct dr_bound last; /* inclusive; parts 0: no bound */
+    struct dr_bound last;     /* inclusive; parts 0: no bound */
+    const char *listed_index; /* finds the rows, but not in the key's order (key_list.h) */
     bool allow_no_key;
     bool must_not_sort; /* left to itself, PostgreSQL would sort the table for every batch */
 };

@@ -101,6 +101,7 @@ struct dr_collection {
     const char *refusal;       /* why its rows cannot be erased and what to do about it, or NULL */
     const char *drop_refusal;  /* the same for dropping it; foreign keys are not considered */
     bool is_counted;           /* rows_matched is an exact count */
+    const char *serving_index; /* one with is_partial that still finds the filter's rows, or NULL */
 };
 
 struct dr_survey {

@@ -219,6 +219,12 @@ enum dr_code dr_purge_choose(struct dr_plan *p, struct dr_walk *w, struct dr_err
                                     dr_walk_fields_text(p, x->field_count, x->field)));
         return DR_OK;
     }
+    if (c->serving_index != NULL) {
+        w->range.index = c->serving_index;
+        dr_walk_choose(p, w, DR_BY_INDEXED, DR_BY_INDEX,
+                       dr_plan_text(p, "index %s finds the keys of the rows", c->serving_index));
+        return DR_OK;
+    }
     const char *field = best_field(filter);
     const uint32_t bits = DR_CAN_INDEX | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND;
     if (wants_temp_index && field != NULL && (p->can & bits) == bits) {
