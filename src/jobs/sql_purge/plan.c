@@ -61,8 +61,7 @@ static enum dr_code list_key(struct dr_plan *p, struct facts *f, struct dr_err *
     return DR_OK;
 }
 
-static enum dr_code read_facts(struct dr_plan *p, const struct dr_collection *c, struct facts *f,
-                               struct dr_err *err)
+static enum dr_code read_facts(struct dr_plan *p, struct facts *f, struct dr_err *err)
 {
     const char *where = wants(p)->where;
     if (p->survey->extra == NULL) {
@@ -78,12 +77,7 @@ static enum dr_code read_facts(struct dr_plan *p, const struct dr_collection *c,
     f->references = json_object_get(p->extra, "references");
     f->referenced = (uint64_t)json_integer_value(json_object_get(f->references, "rows"));
     enum dr_code rc = list_key(p, f, err);
-    /* The few rows that an index finds may be sorted for each batch. */
-    bool is_found_by_index =
-        json_is_true(json_object_get(p->extra, "other_index_serves")) ||
-        (!f->uses_index && f->key_index != NULL && dr_sql_has_name(f->plan, f->key_index));
     f->serves = json_is_true(json_object_get(p->extra, "serves")) ||
-                (is_found_by_index && c->rows_matched <= DR_SQL_SORTED_ROWS_MAX) ||
                 (f->uses_index && where != NULL && f->first_column != NULL &&
                  dr_sql_has_name(where, f->first_column));
     return rc;
@@ -203,19 +197,17 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
                                     const struct facts *f, struct dr_walk *w, struct dr_err *err)
 {
     bool is_many = dr_sql_is_many(c->rows_matched, c->rows_total);
-    const char *walk =
-        f->key == NULL ? "without a key, row by row"
-                       : dr_plan_text(p, "by %s key (%s)%s%s", f->is_unique ? "the unique" : "the",
-                                      f->key, f->key_index == NULL ? "" : ", index ",
-                                      f->key_index == NULL ? "" : f->key_index);
+    const char *walk = f->key == NULL ? "without a key, row by row"
+                                      : dr_plan_text(p, "by the %skey (%s)",
+                                                     f->is_unique ? "unique " : "", f->key);
+    if (f->key_index != NULL) {
+        walk = dr_plan_text(p, "%s, index %s", walk, f->key_index);
+    }
     const char *matched = dr_plan_count_text(p, c->rows_matched);
     const char *rows = dr_plan_count_text(p, c->rows_total);
-    w->part.strategy = DR_BY_FULL_SCAN;
-    if (f->key != NULL) {
-        w->part.strategy = f->uses_index && f->is_unique && is_many ? DR_BY_CHUNK_RANGE
-                           : f->serves                              ? DR_BY_INDEXED
-                                                                    : DR_BY_FULL_SCAN;
-    }
+    w->part.strategy = f->uses_index && f->is_unique && is_many ? DR_BY_CHUNK_RANGE
+                       : f->serves                              ? DR_BY_INDEXED
+                                                                : DR_BY_FULL_SCAN;
     const char *how = w->part.strategy == DR_BY_CHUNK_RANGE ? "many of the rows read match"
                       : w->part.strategy == DR_BY_INDEXED   ? "an index serves the expression"
                                                             : "no index serves the expression";
@@ -323,8 +315,9 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     }
     if (rc == DR_OK && f->key == NULL) {
         dr_plan_warn(p, &w->part,
-                     "without a key: rows are deleted one at a time, and "
-                     "each deletion may read the whole table");
+                     f->serves ? "without a key: rows are deleted one at a time"
+                               : "without a key: rows are deleted one at a time, and each "
+                                 "deletion may read the whole table");
     }
     if (rc == DR_OK && f->advice != NULL) {
         dr_plan_warn(p, &w->part, f->advice);
@@ -454,7 +447,7 @@ enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
     if (w == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = read_facts(p, c, &f, err);
+    enum dr_code rc = read_facts(p, &f, err);
     if (rc != DR_OK) {
         return rc;
     }

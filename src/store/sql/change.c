@@ -29,9 +29,19 @@ static int order_items(const void *a, const void *b, void *arg)
     return order != 0 ? order : x < y ? -1 : x > y;
 }
 
-static void sort_items(struct sa_change *c)
+enum dr_code sa_change_sort(struct sa_change *c, const struct dr_batch *b, struct dr_err *err)
 {
-    const struct dr_batch *b = c->batch;
+    c->batch = b;
+    c->arena = c->arena != NULL ? c->arena : dr_arena_create(CHANGE_BLOCK_BYTES);
+    if (c->arena == NULL) {
+        return dr_fail_nomem(err);
+    }
+    c->sorted = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->sorted);
+    c->state = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->state);
+    c->is_double = dr_arena_alloc(c->arena, b->count + 1);
+    if (c->sorted == NULL || c->state == NULL || c->is_double == NULL) {
+        return dr_fail_nomem(err);
+    }
     for (uint64_t i = 0; i < b->count; i++) {
         c->sorted[i] = i;
         c->state[i] = SA_ABSENT;
@@ -43,6 +53,7 @@ static void sort_items(struct sa_change *c)
         const struct dr_item *y = &b->item[c->sorted[i]];
         c->is_double[c->sorted[i]] = compare_keys(x->key, x->key_len, y->key, y->key_len) == 0;
     }
+    return DR_OK;
 }
 
 bool sa_find_item(const struct sa_change *c, const void *key, size_t len, uint64_t *at_out)
@@ -82,10 +93,7 @@ static enum dr_code decode_keys(struct sa_change *c, struct dr_err *err)
     uint64_t count = c->batch->count;
     const struct sa_table *t = c->table;
     c->key = dr_arena_alloc(c->arena, (count * t->key_count + 1) * sizeof *c->key);
-    c->sorted = dr_arena_alloc(c->arena, (count + 1) * sizeof *c->sorted);
-    c->state = dr_arena_alloc(c->arena, (count + 1) * sizeof *c->state);
-    c->is_double = dr_arena_alloc(c->arena, count + 1);
-    if (c->key == NULL || c->sorted == NULL || c->state == NULL || c->is_double == NULL) {
+    if (c->key == NULL) {
         return dr_fail_nomem(err);
     }
     c->has_values = true;
@@ -98,8 +106,7 @@ static enum dr_code decode_keys(struct sa_change *c, struct dr_err *err)
             return rc;
         }
     }
-    sort_items(c);
-    return DR_OK;
+    return sa_change_sort(c, c->batch, err);
 }
 
 /* A walk by index has no bounds of its own, and its index may be gone by now. */

@@ -24,7 +24,9 @@ static void make_query(struct sa_query *q, const struct sa_walk *w, const struct
     }
     sa_add_selection(q, w, &is_first);
     sa_add_order(q, w, false);
-    dr_str_addf(&q->text, " LIMIT %d", SAMPLE_ROWS);
+    if (w->ref_count > 0) {
+        dr_str_addf(&q->text, " LIMIT %d", SAMPLE_ROWS);
+    }
 }
 
 /* ---- MariaDB: rows of a table ---- */
@@ -145,8 +147,10 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
     bool is_key = f.index != NULL && name != NULL &&
                   (strcmp(f.index, name) == 0 || r->walk->table->is_partitioned);
     r->out->uses_index = is_key && !f.has_sort;
-    r->out->is_narrowed = is_key && f.condition != NULL &&
-                          dr_sql_has_name(f.condition, r->walk->index->shown.field[0]);
+    r->out->is_narrowed =
+        is_key &&
+        (r->walk->ref_count == 0 ||
+         (f.condition != NULL && dr_sql_has_name(f.condition, r->walk->index->shown.field[0])));
     r->out->has_other_index = !is_key && f.index != NULL;
     r->out->cost = sa_int(&(struct dr_value){.type = DR_V_REAL, .r = f.cost});
     r->out->estimate = f.rows;
@@ -170,20 +174,24 @@ static enum dr_code ask_postgres(struct sa_store *s, const struct sa_walk *w,
     return rc;
 }
 
-/* The plan when reading an index in order is the only way left. */
+/* The plan when only one way is left: an index in order, or for a walk without order a bitmap,
+ * which PostgreSQL builds only from an index that narrows the search. */
 static enum dr_code ask_postgres_forced(struct sa_store *s, const struct sa_walk *w,
                                         const struct dr_value *at, struct sa_explained *out,
                                         struct dr_err *err)
 {
+    const struct dr_value other =
+        sa_text(w->ref_count > 0 ? "enable_bitmapscan" : "enable_indexscan");
+    const struct dr_value third =
+        sa_text(w->ref_count > 0 ? "enable_sort" : "enable_indexonlyscan");
     enum dr_code rc = dr_sqldb_begin(s->db, err);
     if (rc != DR_OK) {
         return rc;
     }
     rc = dr_sqldb_exec(s->db,
-                       "SELECT set_config('enable_seqscan', 'off', true), "
-                       "set_config('enable_bitmapscan', 'off', true), set_config('enable_sort', "
-                       "'off', true), set_config('jit', 'off', true)",
-                       NULL, 0, NULL, err);
+                       "SELECT set_config(name, 'off', true) FROM "
+                       "unnest(ARRAY['enable_seqscan', 'jit', ?::text, ?::text]) name",
+                       (const struct dr_value[]){other, third}, 2, NULL, err);
     if (rc == DR_OK) {
         rc = ask_postgres(s, w, at, out, err);
     }
@@ -227,11 +235,46 @@ enum dr_code sa_try_index(struct sa_store *s, const struct sa_walk *w, const str
                           struct sa_explained *out, struct dr_err *err)
 {
     struct sa_walk tried = {.table = w->table,
+                            .filter = w->filter,
                             .spec = {.where = w->spec.where, .zone = w->spec.zone},
                             .index = x,
-                            .ref_count = x->shown.field_count};
+                            .ref_count = w->is_listed ? 0 : x->shown.field_count};
     memcpy(tried.ref, x->column, sizeof x->column);
     *out = (struct sa_explained){.estimate = -1};
     return s->is_pg ? ask_postgres_forced(s, &tried, NULL, out, err)
                     : explain_mariadb(s, &tried, NULL, out, err);
+}
+
+enum dr_code sa_find_listing(struct sa_store *s, const struct sa_walk *w,
+                             const struct sa_index **out, struct dr_err *err)
+{
+    struct sa_walk listed = *w;
+    int64_t least = INT64_MAX;
+    enum dr_code rc = DR_OK;
+    listed.is_listed = true;
+    for (uint32_t i = 0; rc == DR_OK && i < w->table->index_count; i++) {
+        const struct sa_index *x = &w->table->index[i];
+        struct sa_explained tried = {0};
+        /* Without its first column, all of an ordinary index would be read. */
+        if (x->shown.is_partial ||
+            (w->spec.where != NULL && dr_sql_has_name(w->spec.where, x->shown.field[0]))) {
+            rc = sa_try_index(s, &listed, x, &tried, err);
+        }
+        if (tried.is_narrowed && tried.cost < least) {
+            least = tried.cost;
+            *out = x;
+        }
+    }
+    return rc;
+}
+
+enum dr_code sa_survey_listing(struct sa_store *s, struct sa_table *t, struct dr_arena *a,
+                               struct dr_collection *c, struct dr_err *err)
+{
+    const struct sa_index *x = NULL;
+    const struct sa_walk w = {.table = t, .filter = c->filter};
+    enum dr_code rc =
+        t->key_count == 0 && t->by_enum == NULL ? DR_OK : sa_find_listing(s, &w, &x, err);
+    c->serving_index = x == NULL ? NULL : dr_arena_strdup(a, x->shown.name);
+    return rc == DR_OK && x != NULL && c->serving_index == NULL ? dr_fail_nomem(err) : rc;
 }

@@ -3,11 +3,37 @@
  *
  * Identical rows ("twins") may be spread over several batches. An archived row therefore ends with
  * the number of its twins outside the batch, if it has any. Otherwise a rollback would take those
- * for this batch's rows, and restore too few. */
+ * for this batch's rows, and restore too few.
+ *
+ * There is no order to continue in, so one query reads the rows of many batches ahead. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/fault.h"
 #include "store/sql/sql_private.h"
+
+enum { AHEAD_ROWS_MAX = 500000, AHEAD_BYTES_MAX = 48 * 1024 * 1024 };
+
+struct sa_ahead {
+    struct dr_batch *rows; /* a row is its key; the value is PostgreSQL's ctid */
+    int64_t *later;        /* how many twins of each row come after it */
+    uint64_t from, upto;   /* the rows that were handed out last */
+    uint64_t mark;         /* of the scan that may go on with these rows */
+    uint64_t epoch;
+    bool has_twins;
+    bool is_erased; /* all of the last batch, so `later` still holds */
+};
+
+void sa_forget_lists(struct sa_store *s)
+{
+    dr_key_list_fini(&s->keys);
+    if (s->ahead != NULL) {
+        dr_batch_destroy(s->ahead->rows);
+        dr_free(s->ahead->later);
+        dr_free(s->ahead);
+        s->ahead = NULL;
+    }
+}
 
 static enum dr_code decode_row(const struct sa_change *c, const struct dr_item *item,
                                struct dr_value *row, struct dr_err *err)
@@ -52,30 +78,56 @@ static void add_same_value(struct sa_query *q, const struct sa_column *c, const 
     sa_bind(q, v);
 }
 
+/* Whether an index could find the column's value, if it were compared in the usual way. */
+static bool is_searchable(const struct sa_table *t, uint32_t column)
+{
+    const struct sa_column *c = &t->column[column];
+    for (uint32_t i = 0; c->class != SA_INT && c->is_sortable && i < t->index_count; i++) {
+        for (uint32_t k = 0; k < t->index[i].shown.field_count; k++) {
+            if (t->index[i].column[k] == (int)column) {
+                return sa_is_archived_plainly(c) && c->class != SA_FLOAT &&
+                       (c->class != SA_PLAIN || !t->index[i].shown.is_partial);
+            }
+        }
+    }
+    return false;
+}
+
 static void add_same_row(struct sa_query *q, const struct sa_table *t, const struct dr_value *row,
                          bool *is_first)
 {
-    uint32_t at = 0;
     for (uint32_t i = 0; i < t->column_count; i++) {
-        if (t->column[i].read != NULL) {
+        const struct sa_column *c = &t->column[i];
+        if (c->read == NULL) {
+            continue;
+        }
+        sa_add_and(q, is_first);
+        add_same_value(q, c, &row[c->archived_at]);
+        if (is_searchable(t, i)) {
             sa_add_and(q, is_first);
-            add_same_value(q, &t->column[i], &row[at++]);
+            sa_add_equal(q, c, &row[c->archived_at]);
         }
     }
 }
 
-static enum dr_code delete_one(struct sa_change *c, const struct dr_value *row, struct dr_err *err)
+/* `place` is a ctid at which the row was seen, or NULL. */
+static enum dr_code delete_one(struct sa_change *c, const struct dr_value *row,
+                               const struct dr_item *place, uint64_t *affected_out,
+                               struct dr_err *err)
 {
     struct sa_query q;
     bool is_first = true;
-    uint64_t affected = 0;
+    const char *from = c->table->from;
     sa_query_init(&q, c->store);
+    dr_str_addf(&q.text, "DELETE FROM %s", from);
     if (c->store->is_pg) {
-        dr_str_addf(&q.text,
-                    "DELETE FROM %s WHERE (tableoid, ctid) IN (SELECT tableoid, ctid FROM %s",
-                    c->table->from, c->table->from);
-    } else {
-        dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
+        dr_str_addf(&q.text, " WHERE (tableoid, ctid) = (SELECT tableoid, ctid FROM %s", from);
+    }
+    if (place != NULL) {
+        sa_add_and(&q, &is_first);
+        dr_str_add(&q.text, "ctid = ?::tid");
+        sa_bind(&q, &(struct dr_value){
+                        .type = DR_V_TEXT, .data = place->value, .len = place->value_len});
     }
     add_same_row(&q, c->table, row, &is_first);
     /* The row is compared as text in UTC. It equals a selected row in every column, so an
@@ -84,14 +136,26 @@ static enum dr_code delete_one(struct sa_change *c, const struct dr_value *row, 
         sa_add_selection(&q, &c->walk, &is_first);
     }
     dr_str_add(&q.text, c->store->is_pg ? " LIMIT 1 FOR UPDATE SKIP LOCKED)" : " LIMIT 1");
-    enum dr_code rc = sa_query_exec(c->store, &q, &affected, err);
+    enum dr_code rc = sa_query_exec(c->store, &q, affected_out, err);
     sa_query_fini(&q);
-    c->tally->erased += affected;
-    c->tally->absent += affected == 0;
-    return rc == DR_OK && affected > 1
+    return rc == DR_OK && *affected_out > 1
                ? dr_fail(err, DR_INTERNAL, "%s: %" PRIu64 " rows were deleted instead of one",
-                         c->table->shown, affected)
+                         c->table->shown, *affected_out)
                : rc;
+}
+
+/* The row that was read ahead for this item, or NULL if the batch has another origin. */
+static const struct dr_item *find_ahead(const struct sa_change *c, uint64_t i)
+{
+    const struct sa_ahead *a = c->store->ahead;
+    if (a == NULL || a->upto - a->from != c->batch->count) {
+        return NULL;
+    }
+    const struct dr_item *item = &c->batch->item[i];
+    const struct dr_item *seen = &a->rows->item[a->from + i];
+    return seen->key_len == item->key_len && memcmp(seen->key, item->key, item->key_len) == 0
+               ? seen
+               : NULL;
 }
 
 static struct dr_value *make_row(const struct sa_change *c)
@@ -104,12 +168,18 @@ enum dr_code sa_keyless_delete(struct sa_change *c, struct dr_err *err)
     struct dr_value *row = make_row(c);
     enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
     for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
-        uint64_t erased = c->tally->erased;
+        const struct dr_item *place = c->store->is_pg ? find_ahead(c, i) : NULL;
+        uint64_t affected = 0;
         rc = decode_row(c, &c->batch->item[i], row, err);
-        if (rc == DR_OK) {
-            rc = delete_one(c, row, err);
+        if (rc == DR_OK && place != NULL) {
+            rc = delete_one(c, row, place, &affected, err);
         }
-        c->batch->item[i].has_stayed = c->tally->erased == erased;
+        if (rc == DR_OK && affected == 0) {
+            rc = delete_one(c, row, NULL, &affected, err);
+        }
+        c->tally->erased += affected;
+        c->tally->absent += affected == 0;
+        c->batch->item[i].has_stayed = affected == 0;
     }
     return rc;
 }
@@ -127,7 +197,11 @@ enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err)
     if (rc == DR_OK) {
         rc = sa_check_epoch(c, err);
     }
-    return sa_end_change(c, rc, "store.sql.erase.committed", err);
+    rc = sa_end_change(c, rc, "store.sql.erase.committed", err);
+    if (rc == DR_OK && c->tally->erased > 0 && c->tally->absent == 0 && find_ahead(c, 0) != NULL) {
+        c->store->ahead->is_erased = true;
+    }
+    return rc;
 }
 
 static enum dr_code count_identical(struct sa_change *c, const struct dr_value *stored,
@@ -143,81 +217,218 @@ static enum dr_code count_identical(struct sa_change *c, const struct dr_value *
     return rc;
 }
 
-struct twins {
-    struct sa_change change;
-    int64_t *outside; /* for the first item of each group of twins */
+/* ---- reading ahead ---- */
+
+struct reading {
+    struct sa_change change; /* of the rows, once they are read */
+    const struct sa_walk *walk;
+    struct sa_ahead *ahead;
+    struct dr_str text;
 };
 
-static enum dr_code count_twin(void *arg, const struct dr_value *value, uint32_t count,
-                               struct dr_err *err)
+static void add_select(struct sa_query *q, const struct sa_walk *w)
 {
-    struct twins *t = arg;
-    struct dr_str *key = &t->change.key_text;
-    uint64_t at = 0;
-    dr_str_clear(key);
-    dr_values_encode(value, count, key);
-    if (key->is_short) {
-        return dr_fail_nomem(err);
-    }
-    if (sa_find_item(&t->change, key->data, key->len, &at)) {
-        t->outside[at]++;
-    }
-    return DR_OK;
+    bool is_first = true;
+    dr_str_add(&q->text, "SELECT ");
+    sa_add_archived(q, w->table);
+    dr_str_add(&q->text, q->is_pg ? ", ctid AS drover_ctid" : "");
+    sa_add_from(q, w);
+    sa_add_selection(q, w, &is_first);
 }
 
-static enum dr_code count_twins(struct twins *t, struct dr_err *err)
+static enum dr_code take_ahead(void *arg, const struct dr_value *value, uint32_t count,
+                               struct dr_err *err)
 {
-    struct sa_change *c = &t->change;
-    struct sa_query q;
-    bool is_first = true;
-    uint64_t first = 0;
-    for (uint64_t i = 0; i < c->batch->count; i++) {
-        first = c->is_double[c->sorted[i]] ? first : c->sorted[i];
-        t->outside[first]--;
+    struct reading *r = arg;
+    const uint32_t stored = r->walk->table->archived_count;
+    if (r->ahead->rows->bytes >= AHEAD_BYTES_MAX) {
+        return DR_STOPPED;
     }
-    sa_query_init_in(&q, c->store, &c->walk);
-    dr_str_add(&q.text, "SELECT ");
-    sa_add_archived(&q, c->table);
-    sa_add_from(&q, &c->walk);
-    sa_add_selection(&q, &c->walk, &is_first);
-    enum dr_code rc = sa_query_rows(c->store, &q, count_twin, t, err);
+    dr_str_clear(&r->text);
+    dr_values_encode(value, stored, &r->text);
+    return r->text.is_short ? dr_fail_nomem(err)
+                            : dr_batch_add(r->ahead->rows, r->text.data, r->text.len,
+                                           count > stored ? value[stored].data : NULL,
+                                           count > stored ? value[stored].len : 0, err);
+}
+
+static enum dr_code count_twin(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+                               struct dr_err *err)
+{
+    struct reading *r = arg;
+    uint64_t at = 0;
+    dr_str_clear(&r->text);
+    dr_values_encode(value, r->walk->table->archived_count, &r->text);
+    if (sa_find_item(&r->change, r->text.data, r->text.len, &at)) {
+        r->ahead->later[at]++;
+    }
+    return r->text.is_short ? dr_fail_nomem(err) : DR_OK;
+}
+
+/* Puts the size of each group of twins at its first row, and counts down from there. If not all
+ * selected rows were read, they are read again for that. */
+static enum dr_code count_twins(struct sa_store *s, struct reading *r, const struct sa_query *all,
+                                struct dr_err *err)
+{
+    struct sa_ahead *a = r->ahead;
+    const struct sa_change *c = &r->change;
+    enum dr_code rc = a->rows->is_end ? DR_OK : sa_query_rows(s, all, count_twin, r, err);
+    for (uint64_t i = 0, first = 0; a->rows->is_end && i < a->rows->count; i++) {
+        first = c->is_double[c->sorted[i]] ? first : c->sorted[i];
+        a->later[first]++;
+    }
+    for (uint64_t i = 0; i < a->rows->count; i++) {
+        const uint64_t at = c->sorted[i];
+        a->later[at] = a->later[c->is_double[at] ? c->sorted[i - 1] : at] - 1;
+        a->has_twins = a->has_twins || a->later[at] > 0;
+    }
+    return rc;
+}
+
+static enum dr_code read_ahead(struct sa_store *s, const struct sa_walk *w,
+                               const struct dr_budget *budget, struct dr_err *err)
+{
+    /* A rehearsal needs no twins, and counting them reads all selected rows. */
+    const bool is_brief = budget->is_check || budget->is_sample;
+    const uint64_t rows_max = is_brief ? budget->items_max : AHEAD_ROWS_MAX;
+    struct sa_query q;
+    sa_forget_lists(s);
+    struct sa_ahead *a = s->ahead = dr_calloc(1, sizeof *a);
+    struct reading r = {.walk = w, .ahead = a};
+    enum dr_code rc = a == NULL ? dr_fail_nomem(err) : dr_batch_create(&a->rows, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    sa_query_init_in(&q, s, w);
+    add_select(&q, w);
+    dr_str_addf(&q.text, " LIMIT %" PRIu64, rows_max);
+    rc = sa_query_rows(s, &q, take_ahead, &r, err);
+    a->epoch = w->table->epoch;
+    a->rows->is_end = rc == DR_OK && a->rows->count < rows_max;
+    if (rc == DR_STOPPED && a->rows->bytes >= AHEAD_BYTES_MAX) {
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    if (rc == DR_OK && budget->with_values && !is_brief) {
+        a->later = dr_calloc(a->rows->count + 1, sizeof *a->later);
+        rc = a->later == NULL ? dr_fail_nomem(err) : sa_change_sort(&r.change, a->rows, err);
+    }
+    if (rc == DR_OK && a->later != NULL) {
+        sa_query_clear(&q);
+        add_select(&q, w);
+        rc = count_twins(s, &r, &q, err);
+    }
+    sa_change_fini(&r.change);
+    dr_str_fini(&r.text);
     sa_query_fini(&q);
     return rc;
 }
 
-static enum dr_code append_twins(struct twins *t, struct dr_batch *batch, struct dr_err *err)
+/* The twins outside the batch are those after the last one in it. */
+static enum dr_code note_twins(const struct sa_ahead *a, const struct sa_table *t,
+                               struct dr_batch *batch, struct dr_err *err)
 {
-    const struct sa_change *c = &t->change;
-    struct dr_value *row = make_row(c);
-    enum dr_code rc = row == NULL ? dr_fail_nomem(err) : DR_OK;
-    uint64_t first = 0;
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        first = c->is_double[c->sorted[i]] ? first : c->sorted[i];
-        if (t->outside[first] > 0) {
-            rc = dr_sql_batch_note_twins(batch, c->sorted[i], t->outside[first], row,
-                                         c->table->archived_count, err);
+    struct sa_change c = {.table = (struct sa_table *)t};
+    enum dr_code rc = sa_change_sort(&c, batch, err);
+    struct dr_value *row = rc == DR_OK ? make_row(&c) : NULL;
+    int64_t outside = 0;
+    if (rc == DR_OK && row == NULL) {
+        rc = dr_fail_nomem(err);
+    }
+    for (uint64_t i = batch->count; rc == DR_OK && i-- > 0;) {
+        if (i + 1 == batch->count || !c.is_double[c.sorted[i + 1]]) {
+            outside = a->later[a->from + c.sorted[i]];
         }
+        if (outside > 0) {
+            rc = dr_sql_batch_note_twins(batch, c.sorted[i], outside, row, t->archived_count, err);
+        }
+    }
+    sa_change_fini(&c);
+    return rc;
+}
+
+static enum dr_code hand_out(struct sa_ahead *a, const struct dr_budget *budget,
+                             struct dr_batch *batch, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    a->is_erased = false;
+    a->from = a->upto;
+    for (; rc == DR_OK && a->upto < a->rows->count && batch->count < budget->items_max; a->upto++) {
+        const struct dr_item *row = &a->rows->item[a->upto];
+        const size_t value_len = budget->with_values ? row->key_len : 0;
+        if (batch->count > 0 && batch->bytes + row->key_len + value_len > budget->bytes_max) {
+            break;
+        }
+        rc = dr_batch_add(batch, row->key, row->key_len, budget->with_values ? row->key : NULL,
+                          value_len, err);
     }
     return rc;
 }
 
-enum dr_code sa_keyless_note_twins(struct sa_store *s, const struct dr_range *r,
-                                   struct dr_batch *batch, struct dr_err *err)
+/* The cursor holds the number of rows returned, and of those selected at the start, so that the
+ * walk ends even if they are not erased. */
+static enum dr_code read_cursor(struct sa_store *s, const struct sa_walk *w,
+                                const struct dr_cursor *from, struct dr_value *at,
+                                struct dr_err *err)
 {
-    struct dr_tally unused;
-    struct twins t = {.outside = dr_calloc(batch->count, sizeof *t.outside)};
-    if (t.outside == NULL) {
-        return dr_fail_nomem(err);
+    struct sa_query q;
+    bool is_first = true;
+    uint32_t count = 0;
+    if (from != NULL && from->len > 0) {
+        bool is_good = dr_values_decode(from->data, from->len, at, 2, &count, err) == DR_OK &&
+                       count == 2 && at[0].type == DR_V_INT && at[1].type == DR_V_INT &&
+                       at[0].i >= 0 && at[1].i >= 0;
+        return is_good ? DR_OK
+                       : dr_fail(err, DR_CORRUPT,
+                                 "%s: the cursor is damaged or belongs to another walk",
+                                 w->table->shown);
     }
-    enum dr_code rc = sa_change_init(&t.change, s, r, batch, &unused, err);
+    sa_query_init_in(&q, s, w);
+    dr_str_add(&q.text, "SELECT count(*)");
+    sa_add_from(&q, w);
+    sa_add_selection(&q, w, &is_first);
+    enum dr_code rc = sa_query_number(s, &q, &at[1].i, err);
+    sa_query_fini(&q);
+    return rc;
+}
+
+enum dr_code sa_keyless_scan(struct sa_store *s, const struct dr_range *r, const struct sa_walk *w,
+                             const struct dr_budget *budget, const struct dr_cursor *from,
+                             struct dr_batch *batch, struct dr_err *err)
+{
+    struct dr_value at[2] = {{.type = DR_V_INT}, {.type = DR_V_INT}};
+    struct dr_str text = {0};
+    const struct sa_ahead *old = s->ahead;
+    enum dr_code rc = read_cursor(s, w, from, at, err);
+    bool is_fresh = old != NULL && old->mark != 0 && old->mark == dr_key_list_mark(r, from) &&
+                    old->epoch == w->table->epoch && old->upto < old->rows->count &&
+                    (!budget->with_values || old->later != NULL) &&
+                    (old->is_erased || !old->has_twins);
+    if (rc == DR_OK && !is_fresh) {
+        rc = read_ahead(s, w, budget, err);
+    }
     if (rc == DR_OK) {
-        rc = count_twins(&t, err);
+        rc = hand_out(s->ahead, budget, batch, err);
+    }
+    if (rc == DR_OK && s->ahead->has_twins && budget->with_values) {
+        rc = note_twins(s->ahead, w->table, batch, err);
+    }
+    at[0].i += (int64_t)batch->count;
+    dr_values_encode(at, 2, &text);
+    if (rc == DR_OK && text.is_short) {
+        rc = dr_fail_nomem(err);
     }
     if (rc == DR_OK) {
-        rc = append_twins(&t, batch, err);
+        const struct dr_batch *rows = s->ahead->rows;
+        batch->is_end = (rows->is_end && s->ahead->upto == rows->count) || at[0].i >= at[1].i;
+        batch->after.len = (uint32_t)text.len;
+        memcpy(batch->after.data, text.data, text.len);
+        s->ahead->mark = dr_key_list_mark(r, &batch->after);
     }
-    sa_change_fini(&t.change);
-    dr_free(t.outside);
+    if (rc != DR_OK || batch->count == 0) {
+        sa_forget_lists(s);
+    }
+    dr_str_fini(&text);
     return rc;
 }
 

@@ -67,26 +67,32 @@ enum dr_code sa_key_decode(const struct sa_table *t, const struct dr_item *item,
                              "table %s has a different key than when its rows were read", t->shown);
 }
 
-/* PostgreSQL takes far longer to plan a long OR than to run it. */
+/* PostgreSQL takes far longer to plan a long OR than to run it. For a long list it would read a
+ * table of middling size once for each batch, so limits that it cannot see through hide the length.
+ */
 static void add_key_rows(struct sa_query *q, const struct sa_table *t, const struct dr_value *keys,
                          const uint64_t *pick, uint64_t from, uint64_t upto)
 {
     dr_str_addc(&q->text, '(');
     sa_add_key_columns(q, t);
-    dr_str_add(&q->text, ") IN (VALUES ");
+    dr_str_add(&q->text, ") IN (SELECT * FROM (VALUES ");
     for (uint64_t i = from; i < upto; i++) {
         for (uint32_t k = 0; k < t->key_count; k++) {
             dr_str_add(&q->text, k > 0 ? "," : i == from ? "(" : "),(");
             sa_add_value(q, &t->column[t->key[k]], &keys[pick[i] * t->key_count + k]);
         }
     }
-    dr_str_add(&q->text, "))");
+    dr_str_addf(&q->text, ") LIMIT (SELECT %d)) drover_keys LIMIT (SELECT %d))", INT32_MAX,
+                INT32_MAX);
 }
 
-/* One column: IN, which both planners turn into a series of index look-ups. */
 void sa_add_keys(struct sa_query *q, const struct sa_table *t, const struct dr_value *keys,
                  const uint64_t *pick, uint64_t from, uint64_t upto)
 {
+    if (q->is_pg) {
+        add_key_rows(q, t, keys, pick, from, upto);
+        return;
+    }
     if (t->key_count == 1 && !sa_is_shifted(q, &t->column[t->key[0]])) {
         const struct sa_column *c = &t->column[t->key[0]];
         dr_str_addf(&q->text, "%s IN (", c->quoted);
@@ -95,10 +101,6 @@ void sa_add_keys(struct sa_query *q, const struct sa_table *t, const struct dr_v
             sa_add_value(q, c, &keys[pick[i]]);
         }
         dr_str_addc(&q->text, ')');
-        return;
-    }
-    if (q->is_pg) {
-        add_key_rows(q, t, keys, pick, from, upto);
         return;
     }
     for (uint64_t i = from; i < upto; i++) {

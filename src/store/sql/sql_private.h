@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "store/key_list.h"
 #include "store/purge_spec.h"
 #include "store/sql_batch.h"
 #include "store/sql_guard.h"
@@ -132,6 +133,8 @@ struct sa_store {
     uint32_t blind;           /* enum sa_brake bits that the server does not let us read */
     bool is_identity_reduced; /* a part of the statement in identity.c is forbidden */
     struct sa_pace pace;
+    struct dr_key_list keys; /* of a listed walk */
+    struct sa_ahead *ahead;  /* rows of a table without a key (keyless.c), or NULL */
 };
 
 /* Text of a statement with the values to bind, in order. Values are borrowed. */
@@ -228,7 +231,8 @@ struct sa_walk {
     const struct sa_index *index; /* what is followed; NULL: no order at all */
     uint32_t ref_count;           /* columns rows are ordered by, identity last */
     int ref[2 * DR_KEY_PARTS_MAX];
-    bool is_by_key;         /* the order is the identity's own */
+    bool is_by_key;         /* the order is the identity's own, and `index` gives it */
+    bool is_listed;         /* `index` only finds the rows: see ../key_list.h */
     bool checks_references; /* rows that a foreign key refers to are left out */
     bool is_tree;           /* one of those keys is the table's own */
     bool may_cascade;       /* a key that changes other rows cannot be checked */
@@ -238,8 +242,10 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
 /* The same, but loads the table again if its cached description is not of the range's epoch. */
 enum dr_code sa_walk_plan_current(struct sa_store *s, const struct dr_range *r, struct dr_arena *a,
                                   struct sa_walk *out, struct dr_err *err);
-/* Orders the walk by the key of its spec. */
-enum dr_code sa_walk_by_key(struct sa_walk *w, struct dr_err *err);
+/* Chooses order and index as the walk's spec says. */
+enum dr_code sa_walk_by_spec(struct sa_walk *w, struct dr_err *err);
+/* Lists the rows that this index finds. NULL leaves the choice to the server. */
+void sa_walk_listed(struct sa_walk *w, const struct sa_index *x);
 /* Adds " WHERE ..." or " AND ...": filter, where and last key. */
 void sa_add_and(struct sa_query *q, bool *is_first);
 void sa_add_selection(struct sa_query *q, const struct sa_walk *w, bool *is_first);
@@ -307,6 +313,8 @@ struct sa_change {
 enum dr_code sa_change_init(struct sa_change *c, void *impl, const struct dr_range *r,
                             const struct dr_batch *batch, struct dr_tally *tally,
                             struct dr_err *err);
+/* Enough of that for sa_find_item, `sorted` and `is_double`; `c` may be zero. */
+enum dr_code sa_change_sort(struct sa_change *c, const struct dr_batch *b, struct dr_err *err);
 void sa_change_fini(struct sa_change *c);
 /* Finds the first item with this key. */
 bool sa_find_item(const struct sa_change *c, const void *key, size_t len, uint64_t *at_out);
@@ -341,9 +349,11 @@ enum dr_code sa_erase(void *impl, const struct dr_range *r, const struct dr_batc
 /* Deletes what it can of the batch in the caller's transaction, and sets has_stayed. */
 enum dr_code sa_delete_for_rehearsal(struct sa_store *s, const struct dr_range *r,
                                      const struct dr_batch *batch, struct dr_err *err);
-/* Adds to the rows of a scanned batch how many identical rows lie outside it. */
-enum dr_code sa_keyless_note_twins(struct sa_store *s, const struct dr_range *r,
-                                   struct dr_batch *batch, struct dr_err *err);
+/* The scan of a table without a key. The walk's rows must have been described. */
+enum dr_code sa_keyless_scan(struct sa_store *s, const struct dr_range *r, const struct sa_walk *w,
+                             const struct dr_budget *budget, const struct dr_cursor *from,
+                             struct dr_batch *batch, struct dr_err *err);
+void sa_forget_lists(struct sa_store *s);
 enum dr_code sa_keyless_delete(struct sa_change *c, struct dr_err *err); /* without a commit */
 enum dr_code sa_keyless_erase(struct sa_change *c, struct dr_err *err);
 enum dr_code sa_keyless_probe(struct sa_change *c, struct dr_err *err);
@@ -395,6 +405,12 @@ struct sa_explained {
 /* What the server would do with the expression alone, if it had to use this index. */
 enum dr_code sa_try_index(struct sa_store *s, const struct sa_walk *w, const struct sa_index *x,
                           struct sa_explained *out, struct dr_err *err);
+/* An index that finds the selected rows in any order. *out stays NULL if there is none. */
+enum dr_code sa_find_listing(struct sa_store *s, const struct sa_walk *w,
+                             const struct sa_index **out, struct dr_err *err);
+/* Sets c->serving_index for c->filter. */
+enum dr_code sa_survey_listing(struct sa_store *s, struct sa_table *t, struct dr_arena *a,
+                               struct dr_collection *c, struct dr_err *err);
 enum dr_code sa_explain(struct sa_store *s, const struct sa_walk *w, const struct dr_value *at,
                         struct sa_explained *out, struct dr_err *err);
 /* Sets *out to NULL and adds a warning if the table cannot be recreated exactly. */

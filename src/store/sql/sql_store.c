@@ -29,6 +29,7 @@ static void close_store(void *impl)
         dr_free(s->ignored_standby[i]);
     }
     dr_sql_loader_destroy(s->loader);
+    sa_forget_lists(s);
     dr_sqldb_close(s->db);
     dr_free(s->last_table);
     dr_free(s);

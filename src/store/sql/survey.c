@@ -218,6 +218,9 @@ static enum dr_code count_rows(struct sa_store *s, struct sa_table *t, struct dr
         if (rc == DR_OK) {
             rc = count_table(s, t, c->filter, &c->rows_matched, err);
         }
+        if (rc == DR_OK) {
+            rc = sa_survey_listing(s, t, a, c, err);
+        }
     }
     c->is_counted = rc == DR_OK;
     chunk->is_rows_known = rc == DR_OK;

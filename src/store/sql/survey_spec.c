@@ -212,6 +212,7 @@ struct facts {
     json_t *moment;     /* NULL without an expression */
     bool serves;        /* the walked index narrows what the expression selects */
     bool matches_all;
+    bool is_unique; /* the walk is ordered by a unique key alone */
 };
 
 static json_t *make_extra(const struct sa_store *s, const struct facts *f,
@@ -228,16 +229,15 @@ static json_t *make_extra(const struct sa_store *s, const struct facts *f,
     const char *dialect = s->is_pg ? "postgres" : s->info->is_mysql ? "mysql" : "mariadb";
     return json_pack(
         "{s:s, s:o, s:o, s:s?, s:b, s:o, s:s, s:b, s:I, s:I, s:b, s:b, s:O, s:o, s:s?, "
-        "s:o, s:O?, s:b, s:b, s:O?}",
+        "s:o, s:O?, s:b, s:O?}",
         "dialect", dialect, "version", version_text(s), "key", list_names(&f->walk), "key_index",
-        x == NULL ? NULL : x->shown.name, "key_is_unique", x != NULL && x->is_strict, "last_key",
+        x == NULL ? NULL : x->shown.name, "key_is_unique", f->is_unique, "last_key",
         list_values(&f->last), "plan", f->explained.plan, "uses_index", f->explained.uses_index,
         "estimate", (json_int_t)f->explained.estimate, "rows", (json_int_t)c->rows_matched,
         "matches_all", f->matches_all, "partitioned", t->is_partitioned, "partitions",
         f->partitions, "cascades", list_cascades(t), "advice",
         f->advice.len > 0 ? dr_str_text(&f->advice) : NULL, "warnings", warnings, "moment",
-        f->moment, "serves", f->serves, "other_index_serves", f->explained.has_other_index,
-        "references", f->references);
+        f->moment, "serves", f->serves, "references", f->references);
 }
 
 /* ---- gathering ---- */
@@ -269,6 +269,13 @@ static enum dr_code read_ends(struct sa_store *s, struct facts *f, struct dr_err
 static enum dr_code explain_both(struct sa_store *s, struct facts *f, struct dr_err *err)
 {
     struct sa_explained first;
+    const struct sa_index *x = f->walk.index;
+    f->is_unique = x != NULL && (x->is_strict || x->shown.name == f->walk.table->key_index);
+    if (f->walk.is_listed) {
+        f->explained = (struct sa_explained){
+            .plan = "one query lists the keys", .uses_index = true, .estimate = -1};
+        return DR_OK;
+    }
     enum dr_code rc = sa_explain(s, &f->walk, NULL, &first, err);
     f->explained = first;
     if (rc == DR_OK && f->first.count > 0 && f->walk.ref_count > 0) {
@@ -377,11 +384,29 @@ static enum dr_code change_index(struct sa_store *s, struct facts *f, const stru
     for (uint32_t i = 0; i < x->shown.field_count; i++) {
         f->walk.spec.key[i] = x->shown.field[i];
     }
-    enum dr_code rc = sa_walk_by_key(&f->walk, err); /* as the steps will */
+    enum dr_code rc = sa_walk_by_spec(&f->walk, err); /* as the steps will */
     if (rc == DR_OK) {
         rc = read_ends(s, f, err);
     }
     return rc == DR_OK ? explain_both(s, f, err) : rc;
+}
+
+/* Keeps the order of the walk, and takes its keys from an index that gives no such order. */
+static enum dr_code try_listing(struct sa_store *s, struct facts *f, struct dr_err *err)
+{
+    const struct sa_index *x = NULL;
+    enum dr_code rc = sa_find_listing(s, &f->walk, &x, err);
+    if (rc != DR_OK || x == NULL) {
+        return rc;
+    }
+    sa_walk_listed(&f->walk, x);
+    f->serves = true;
+    f->is_unique = false;
+    f->explained.uses_index = true;
+    dr_copy_text(f->explained.plan, sizeof f->explained.plan, "one query lists the rows");
+    return json_object_set_new(f->moment, "listed_index", json_string(x->shown.name)) == 0
+               ? DR_OK
+               : dr_fail_nomem(err);
 }
 
 /* PostgreSQL guesses that few rows match an expression it has no statistics for, and would read and
@@ -389,8 +414,7 @@ static enum dr_code change_index(struct sa_store *s, struct facts *f, const stru
 static enum dr_code forbid_sorting(struct sa_store *s, struct facts *f, uint64_t rows_matched,
                                    struct dr_err *err)
 {
-    bool is_sort_cheap =
-        (f->serves || f->explained.has_other_index) && rows_matched <= DR_SQL_SORTED_ROWS_MAX;
+    bool is_sort_cheap = f->serves && rows_matched <= DR_SQL_SORTED_ROWS_MAX;
     if (!s->is_pg || f->moment == NULL || f->walk.index == NULL || !f->walk.index->is_strict ||
         f->explained.uses_index || is_sort_cheap) {
         return DR_OK;
@@ -410,6 +434,10 @@ static enum dr_code survey_walk(struct sa_store *s, struct facts *f, struct dr_a
     const struct sa_index *serving = NULL;
     bool is_key_given = w->spec.key_count > 0 || w->spec.last.parts > 0;
     enum dr_code rc = w->spec.written == NULL ? DR_OK : sa_fix_moment(s, w, a, &f->moment, err);
+    w->spec.listed_index = NULL; /* of an earlier plan */
+    if (rc == DR_OK) {
+        rc = sa_walk_by_spec(w, err);
+    }
     if (rc == DR_OK) {
         rc = read_ends(s, f, err);
     }
@@ -428,10 +456,14 @@ static enum dr_code survey_walk(struct sa_store *s, struct facts *f, struct dr_a
         rc = change_index(s, f, serving, err);
     }
     f->serves = serving != NULL;
+    bool may_list = !is_key_given || w->is_listed || f->explained.has_other_index;
+    if (rc == DR_OK && f->moment != NULL && !is_key_best && !f->serves && may_list) {
+        rc = try_listing(s, f, err);
+    }
     if (rc == DR_OK) {
         rc = forbid_sorting(s, f, c->rows_matched, err);
     }
-    if (rc == DR_OK && !f->explained.uses_index && !f->serves && !f->explained.has_other_index) {
+    if (rc == DR_OK && !f->explained.uses_index && !f->serves) {
         sa_warn(&f->warning, "the statement does not follow an index: each batch would read or "
                              "sort the whole table");
     }

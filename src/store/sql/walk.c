@@ -32,14 +32,31 @@ enum dr_code sa_find_node(const char *node, struct dr_err *err)
 
 /* ---- planning ---- */
 
-static bool has_ref(const struct sa_walk *w, int column)
+/* Returns ref_count if the walk is not ordered by this column. */
+static uint32_t find_ref(const struct sa_walk *w, int column)
 {
-    for (uint32_t i = 0; i < w->ref_count; i++) {
-        if (w->ref[i] == column) {
-            return true;
+    uint32_t i = 0;
+    while (i < w->ref_count && w->ref[i] != column) {
+        i++;
+    }
+    return i;
+}
+
+static const struct sa_index *find_index(const struct sa_table *t, const char *name)
+{
+    for (uint32_t i = 0; name != NULL && i < t->index_count; i++) {
+        if (strcmp(t->index[i].shown.name, name) == 0) {
+            return &t->index[i];
         }
     }
-    return false;
+    return NULL;
+}
+
+void sa_walk_listed(struct sa_walk *w, const struct sa_index *x)
+{
+    w->index = x;
+    w->is_listed = true;
+    w->is_by_key = false;
 }
 
 static void follow_index(struct sa_walk *w, const struct sa_index *x)
@@ -47,39 +64,35 @@ static void follow_index(struct sa_walk *w, const struct sa_index *x)
     const struct sa_table *t = w->table;
     w->index = x;
     w->ref_count = 0;
+    /* Rows that are equal in the index follow the key, so that must have an order too. */
+    w->is_listed =
+        x->shown.is_partial || (!x->is_strict && find_index(t, t->key_index)->shown.is_partial);
     for (uint32_t i = 0; i < x->shown.field_count; i++) {
-        if (!has_ref(w, x->column[i])) {
+        if (find_ref(w, x->column[i]) == w->ref_count) {
             w->ref[w->ref_count++] = x->column[i];
         }
     }
-    for (uint32_t i = 0; !x->is_strict && i < t->key_count; i++) {
-        if (!has_ref(w, t->key[i])) {
+    for (uint32_t i = 0; (!x->is_strict || w->is_listed) && i < t->key_count; i++) {
+        if (find_ref(w, t->key[i]) == w->ref_count) {
             w->ref[w->ref_count++] = t->key[i];
         }
     }
-    w->is_by_key = w->ref_count == t->key_count &&
+    w->is_by_key = !w->is_listed && w->ref_count == t->key_count &&
                    memcmp(w->ref, t->key, w->ref_count * sizeof w->ref[0]) == 0;
 }
 
 static enum dr_code plan_index(struct sa_walk *w, const char *name, struct dr_err *err)
 {
     const struct sa_table *t = w->table;
-    for (uint32_t i = 0; i < t->index_count; i++) {
-        const struct sa_index *x = &t->index[i];
-        if (strcmp(x->shown.name, name) != 0) {
-            continue;
-        }
-        if (x->shown.is_partial) {
-            return dr_fail(err, DR_UNSUPPORTED,
-                           "%s: index \"%s\" cannot be walked: it covers only some rows or parts "
-                           "of columns, is descending, on an expression, or not ordered as its "
-                           "columns compare",
-                           t->shown, name);
-        }
-        follow_index(w, x);
-        return DR_OK;
+    const struct sa_index *x = find_index(t, name);
+    if (x == NULL) {
+        return dr_fail(err, DR_NOT_FOUND, "table %s has no index \"%s\"", t->shown, name);
     }
-    return dr_fail(err, DR_NOT_FOUND, "table %s has no index \"%s\"", t->shown, name);
+    follow_index(w, x->shown.is_partial ? find_index(t, t->key_index) : x);
+    if (x->shown.is_partial) {
+        sa_walk_listed(w, x);
+    }
+    return DR_OK;
 }
 
 static bool is_key_column(const struct sa_table *t, const char *name)
@@ -96,7 +109,10 @@ static bool is_key_column(const struct sa_table *t, const char *name)
 static bool begins_with(const struct sa_table *t, const struct sa_index *x,
                         const struct dr_purge_spec *spec)
 {
-    bool is_good = !x->shown.is_partial;
+    bool is_good = x->shown.field_count > 0;
+    for (uint32_t i = 0; i < x->shown.field_count; i++) {
+        is_good = is_good && t->column[x->column[i]].is_sortable;
+    }
     for (uint32_t i = 0; is_good && i < spec->key_count; i++) {
         is_good = i < x->shown.field_count ? strcmp(x->shown.field[i], spec->key[i]) == 0
                                            : is_key_column(t, spec->key[i]);
@@ -105,7 +121,7 @@ static bool begins_with(const struct sa_table *t, const struct sa_index *x,
 }
 
 /* Finds an index that begins with the request's key, preferring a strict and short one. */
-enum dr_code sa_walk_by_key(struct sa_walk *w, struct dr_err *err)
+static enum dr_code follow_key(struct sa_walk *w, struct dr_err *err)
 {
     const struct sa_table *t = w->table;
     const struct sa_index *best = NULL;
@@ -126,6 +142,9 @@ enum dr_code sa_walk_by_key(struct sa_walk *w, struct dr_err *err)
         if (best != NULL && x->has_enum != best->has_enum) {
             is_better = best->has_enum;
         }
+        if (best != NULL && x->shown.is_partial != best->shown.is_partial) {
+            is_better = best->shown.is_partial;
+        }
         best = is_better ? x : best;
     }
     if (best == NULL) {
@@ -136,6 +155,19 @@ enum dr_code sa_walk_by_key(struct sa_walk *w, struct dr_err *err)
     }
     follow_index(w, best);
     return DR_OK;
+}
+
+enum dr_code sa_walk_by_spec(struct sa_walk *w, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    w->index = NULL;
+    if (w->table->key_count > 0) {
+        rc = w->spec.key_count > 0 ? follow_key(w, err) : plan_index(w, w->table->key_index, err);
+    }
+    if (w->spec.listed_index != NULL) {
+        sa_walk_listed(w, find_index(w->table, w->spec.listed_index));
+    }
+    return rc;
 }
 
 static enum dr_code check_last(const struct sa_walk *w, struct dr_err *err)
@@ -183,10 +215,7 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
                  : plan_index(out, r->index, err);
         break;
     case DR_BY_SCAN:
-        if (out->table->key_count > 0) {
-            rc = out->spec.key_count > 0 ? sa_walk_by_key(out, err)
-                                         : plan_index(out, out->table->key_index, err);
-        }
+        rc = sa_walk_by_spec(out, err);
         break;
     case DR_BY_SHARD_RANGE:
     case DR_BY_SHARD_HASHED:
@@ -443,14 +472,10 @@ static void encode_row(struct scan *c, const struct dr_value *value)
     struct dr_value part[2 * DR_KEY_PARTS_MAX];
     dr_str_clear(&c->key_text);
     dr_str_clear(&c->row_text);
-    if (w->table->key_count == 0) { /* the whole row is its identity */
-        dr_values_encode(value, c->stored, &c->key_text);
-    } else {
-        for (uint32_t i = 0; i < w->table->key_count; i++) {
-            part[i] = value[c->key_at[i]];
-        }
-        dr_values_encode(part, w->table->key_count, &c->key_text);
+    for (uint32_t i = 0; i < w->table->key_count; i++) {
+        part[i] = value[c->key_at[i]];
     }
+    dr_values_encode(part, w->table->key_count, &c->key_text);
     if (c->budget->with_values) {
         dr_values_encode(value, c->stored, &c->row_text);
     }
@@ -490,9 +515,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
         c->is_full = true;
         return DR_STOPPED;
     }
-    if (c->walk.ref_count > 0) {
-        encode_position(c, value);
-    }
+    encode_position(c, value);
     if (c->key_text.is_short || c->row_text.is_short || c->at_text.is_short) {
         return dr_fail_nomem(err);
     }
@@ -518,81 +541,129 @@ static uint64_t rows_to_fetch(const struct scan *c)
     return rows < most ? rows : most;
 }
 
-/* One range of the walk; *is_over_out: all of it was read. */
-static enum dr_code read_range(struct scan *c, uint32_t number, bool *is_over_out,
-                               struct dr_err *err)
+/* Completes and runs a query for the next rows. *is_over_out: it gave all that it selects. */
+static enum dr_code read_rows(struct scan *c, struct sa_query *q, bool is_first, bool *is_over_out,
+                              struct dr_err *err)
 {
-    struct sa_query q;
-    bool is_first = true;
-    bool is_possible = true;
     uint64_t rows = rows_to_fetch(c);
-    sa_query_init_in(&q, c->store, &c->walk);
-    q.must_not_sort = c->walk.spec.must_not_sort;
-    add_select(c, &q);
-    sa_add_from(&q, &c->walk);
-    if (c->at_count > 0) {
-        is_possible = sa_add_behind(&q, &c->walk, c->at, number, &is_first);
-    }
-    sa_add_selection(&q, &c->walk, &is_first);
-    sa_add_unreferenced(&q, &c->walk, &is_first);
-    sa_add_order(&q, &c->walk, false);
-    dr_str_addf(&q.text, " LIMIT %" PRIu64, rows);
+    sa_add_unreferenced(q, &c->walk, &is_first);
+    sa_add_order(q, &c->walk, false);
+    dr_str_addf(&q->text, " LIMIT %" PRIu64, rows);
     c->rows = 0;
-    enum dr_code rc = is_possible ? sa_query_rows(c->store, &q, take_row, c, err) : DR_OK;
+    enum dr_code rc = sa_query_rows(c->store, q, take_row, c, err);
     if (rc == DR_STOPPED && c->is_full) {
         dr_err_clear(err);
         rc = DR_OK;
     }
     *is_over_out = !c->is_full && c->rows < rows;
+    return rc;
+}
+
+static enum dr_code scan_ranges(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
+{
+    struct dr_batch *b = c->batch;
+    uint32_t ranges = c->at_count > 0 ? c->walk.ref_count : 1;
+    enum dr_code rc = DR_OK;
+    b->is_end = true;
+    for (uint32_t i = 0; rc == DR_OK && b->is_end && i < ranges; i++) {
+        struct sa_query q;
+        bool is_first = true;
+        sa_query_init_in(&q, c->store, &c->walk);
+        q.must_not_sort = c->walk.spec.must_not_sort;
+        add_select(c, &q);
+        sa_add_from(&q, &c->walk);
+        if (c->at_count == 0 || sa_add_behind(&q, &c->walk, c->at, i, &is_first)) {
+            sa_add_selection(&q, &c->walk, &is_first);
+            rc = read_rows(c, &q, is_first, &b->is_end, err);
+        }
+        sa_query_fini(&q);
+    }
+    if (rc == DR_OK && b->count > 0) {
+        b->after.len = (uint32_t)c->at_text.len;
+        memcpy(b->after.data, c->at_text.data, c->at_text.len);
+    } else if (from != NULL) {
+        b->after = *from;
+    }
+    return rc;
+}
+
+static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err *err)
+{
+    struct scan *c = arg;
+    const struct sa_walk *w = &c->walk;
+    struct sa_query q;
+    bool is_first = true;
+    sa_query_init_in(&q, c->store, w);
+    for (uint32_t i = 0; i < w->ref_count; i++) {
+        dr_str_add(&q.text, i == 0 ? "SELECT " : ", ");
+        sa_add_read(&q, ref_column(w, i));
+    }
+    sa_add_from(&q, w);
+    sa_add_selection(&q, w, &is_first);
+    if (c->at_count > 0) {
+        sa_add_and(&q, &is_first);
+        for (uint32_t i = 0; i < w->ref_count; i++) {
+            dr_str_add(&q.text, i == 0 ? "(TRUE" : " OR TRUE");
+            bool is_possible = sa_add_behind(&q, w, c->at, i, &is_first);
+            dr_str_add(&q.text, is_possible ? "" : " AND FALSE");
+        }
+        dr_str_addc(&q.text, ')');
+    }
+    sa_add_order(&q, w, false);
+    dr_str_addf(&q.text, " LIMIT %d", DR_KEY_LIST_KEYS_MAX);
+    enum dr_code rc = sa_query_rows(c->store, &q, dr_key_list_add, list, err);
     sa_query_fini(&q);
     return rc;
 }
 
-/* Without a key there is no order, so every scan starts from the beginning. The cursor counts the
- * rows returned, so that the walk ends even if they are not erased. */
-static enum dr_code scan_keyless(struct scan *c, bool *is_end, struct dr_err *err)
+static enum dr_code read_listed(void *arg, const struct dr_value *position, uint32_t count,
+                                bool *is_full_out, struct dr_err *err)
 {
+    struct scan *c = arg;
+    const struct sa_walk *w = &c->walk;
+    const struct sa_table *t = w->table;
     struct sa_query q;
     bool is_first = true;
-    int64_t total = 0;
-    uint64_t given = c->at_count == 2 ? (uint64_t)c->at[0].i : 0;
-    enum dr_code rc = DR_OK;
-    sa_query_init_in(&q, c->store, &c->walk);
-    if (c->at_count == 2) {
-        total = c->at[1].i;
-    } else {
-        dr_str_addf(&q.text, "SELECT count(*) FROM %s", c->walk.table->from);
-        sa_add_selection(&q, &c->walk, &is_first);
-        rc = sa_query_number(c->store, &q, &total, err);
+    bool is_over = false;
+    struct dr_value *key = dr_arena_alloc(c->arena, (size_t)count * t->key_count * sizeof *key);
+    uint64_t *pick = dr_arena_alloc(c->arena, count * sizeof *pick);
+    if (key == NULL || pick == NULL) {
+        return dr_fail_nomem(err);
     }
+    for (uint32_t i = 0; i < count; i++) {
+        pick[i] = i;
+        for (uint32_t k = 0; k < t->key_count; k++) {
+            key[i * t->key_count + k] = position[i * w->ref_count + find_ref(w, t->key[k])];
+        }
+    }
+    sa_query_init_in(&q, c->store, w);
+    add_select(c, &q);
+    sa_add_from_key(&q, t);
+    sa_add_and(&q, &is_first);
+    sa_add_keys(&q, t, key, pick, 0, count);
+    /* In this form no planner searches the other index again. */
+    dr_str_add(&q.text, " AND (TRUE");
+    sa_add_selection(&q, w, &is_first);
+    dr_str_add(&q.text, ") IS TRUE");
+    enum dr_code rc = read_rows(c, &q, is_first, &is_over, err);
+    *is_full_out = !is_over;
     sa_query_fini(&q);
-    uint32_t none = 0;
-    c->at_count = 0;
-    if (rc == DR_OK) {
-        rc = read_range(c, none, is_end, err);
-    }
-    given += c->batch->count;
-    *is_end = *is_end || given >= (uint64_t)total;
-    struct dr_value at[2] = {{.type = DR_V_INT, .i = (int64_t)given},
-                             {.type = DR_V_INT, .i = total}};
-    dr_values_encode(at, 2, &c->at_text);
-    return rc == DR_OK && c->at_text.is_short ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 static enum dr_code read_position(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
-    bool has_key = c->walk.table->key_count > 0;
-    uint32_t want = has_key ? c->walk.ref_count : 2;
-    if (from == NULL || from->len == 0) {
+    const struct sa_walk *w = &c->walk;
+    if (from == NULL || from->len == 0 || w->table->key_count == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_values_decode(from->data, from->len, c->at, want, &c->at_count, err);
-    bool is_good = rc == DR_OK && c->at_count == want;
+    enum dr_code rc =
+        dr_values_decode(from->data, from->len, c->at, w->ref_count, &c->at_count, err);
+    bool is_good = rc == DR_OK && c->at_count == w->ref_count;
     for (uint32_t i = 0; is_good && i < c->at_count; i++) {
         enum dr_value_type type = c->at[i].type;
         is_good = type != DR_V_MIN && type != DR_V_MAX && type != DR_V_TAGGED &&
-                  (has_key || (type == DR_V_INT && c->at[i].i >= 0)) &&
-                  (type != DR_V_NULL || c->walk.table->column[c->walk.ref[i]].is_nullable);
+                  (type != DR_V_NULL || ref_column(w, i)->is_nullable);
     }
     return is_good ? DR_OK
                    : dr_fail(err, DR_CORRUPT,
@@ -650,31 +721,22 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
     if (rc != DR_OK) {
         return rc;
     }
-    if (c->walk.table->key_count == 0) {
-        rc = scan_keyless(c, &is_end, err);
-    } else if (!is_end) {
-        uint32_t ranges = c->at_count > 0 ? c->walk.ref_count : 1;
-        for (uint32_t i = 0; rc == DR_OK && i < ranges; i++) {
-            bool is_over = false;
-            rc = read_range(c, i, &is_over, err);
-            is_end = is_over && i + 1 == ranges;
-            if (!is_over) {
-                break;
-            }
-        }
+    struct dr_batch *b = c->batch;
+    const struct dr_key_walk listed = {fill_list, read_listed, c, c->walk.ref_count, &c->at_text};
+    if (is_end) {
+        b->is_end = true;
+    } else if (c->walk.table->key_count == 0) {
+        rc = sa_keyless_scan(c->store, c->range, &c->walk, c->budget, from, b, err);
+    } else if (c->walk.is_listed) {
+        rc = dr_key_list_scan(&c->store->keys, &listed, c->range, c->budget, from, b, err);
+    } else {
+        rc = scan_ranges(c, from, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
-    c->walk.table->was_walked = is_end;
-    c->batch->is_end = is_end;
-    c->batch->is_layered = c->walk.is_tree;
-    if (c->batch->count > 0 && c->at_text.len > 0) {
-        c->batch->after.len = (uint32_t)c->at_text.len;
-        memcpy(c->batch->after.data, c->at_text.data, c->at_text.len);
-    } else if (from != NULL) {
-        c->batch->after = *from;
-    }
+    c->walk.table->was_walked = b->is_end;
+    b->is_layered = c->walk.is_tree;
     if (c->batch->count > 0 && c->budget->with_values) {
         c->walk.table->row_bytes = c->batch->bytes / c->batch->count + 1;
     }
@@ -701,11 +763,6 @@ enum dr_code sa_scan(void *impl, const struct dr_range *r, const struct dr_budge
         dr_batch_reset(batch);
         dr_err_clear(err);
         rc = DR_OK;
-    }
-    /* A rehearsal needs no twins, and counting them reads all selected rows. */
-    if (rc == DR_OK && c.walk.table->key_count == 0 && budget->with_values && !budget->is_check &&
-        batch->count > 0) {
-        rc = sa_keyless_note_twins(impl, r, batch, err);
     }
     dr_str_fini(&c.key_text);
     dr_str_fini(&c.at_text);

@@ -368,6 +368,9 @@ static enum dr_code count_node(struct surveyor *v, struct sq_node *n, const stru
         if (rc == DR_OK && missing == NULL) {
             rc = sq_count_table(n, t, v->at->filter, &matched, err);
         }
+        if (rc == DR_OK && missing == NULL && v->store->is_plain) {
+            rc = sq_survey_listing(n, t, v->survey->arena, v->at, err);
+        }
     }
     if (rc == DR_OK) {
         rc = count_chunks(v, n->name, missing == NULL, &sum, &is_known, err);

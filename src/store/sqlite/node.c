@@ -84,6 +84,7 @@ void sq_node_destroy(struct sq_node *n)
     if (n != NULL) {
         disconnect(n);
         dr_free(n->old_twins);
+        dr_key_list_fini(&n->keys);
         dr_free(n->name);
         dr_free(n->path);
         dr_free(n);

@@ -25,7 +25,8 @@ static enum dr_code add_key(struct sq_walk *w, const char *field, struct dr_err 
 static bool has_ref(const struct sq_walk *w, const struct sq_ref *r)
 {
     for (uint32_t i = 0; i < w->ref_count; i++) {
-        if (r->column >= 0 && w->ref[i].column == r->column && r->is_binary) {
+        if (r->column >= 0 && w->ref[i].column == r->column &&
+            r->is_binary == w->ref[i].is_binary) {
             return true;
         }
     }
@@ -37,7 +38,8 @@ static bool is_own_order(const struct sq_walk *w)
 {
     const struct sq_table *t = w->table;
     for (uint32_t i = 0; i < w->key_count; i++) {
-        if (i >= t->id_count || t->id[i].column != w->ref[i].column || !t->id[i].is_binary) {
+        if (i >= t->id_count || t->id[i].column != w->ref[i].column ||
+            t->id[i].is_binary != w->ref[i].is_binary) {
             return false;
         }
     }
@@ -71,14 +73,16 @@ static const struct dr_index *find_index(const struct sq_walk *w, const char *na
     return best;
 }
 
-/* Order by all fields of the index: then its order and ours are the same. */
-static enum dr_code use_index(struct sq_walk *w, const struct dr_index *x, struct dr_arena *a,
-                              struct dr_err *err)
+/* Order by all fields of the index, so that its order and ours are the same; or else list. */
+static enum dr_code use_index(struct sq_walk *w, const struct dr_index *x, bool is_listed,
+                              struct dr_arena *a, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    for (uint32_t i = w->ref_count; rc == DR_OK && i < x->field_count; i++) {
+    for (uint32_t i = w->ref_count; rc == DR_OK && !is_listed && i < x->field_count; i++) {
         rc = add_key(w, x->field[i], err);
     }
+    w->is_listed = is_listed;
+    w->is_own_tree = false;
     w->index = sq_quote(a, x->name);
     w->index_name = dr_arena_strdup(a, x->name);
     return rc == DR_OK && (w->index == NULL || w->index_name == NULL) ? dr_fail_nomem(err) : rc;
@@ -114,13 +118,7 @@ static enum dr_code plan_index(const struct sq_node *n, const struct dr_range *r
         return dr_fail(err, DR_NOT_FOUND, "node %s: table %s has no index \"%s\"", n->name,
                        w->table->name, r->index);
     }
-    if (x->is_partial) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "node %s: index \"%s\" cannot be walked: it covers only some rows, or is "
-                       "descending, on an expression or not sorted by bytes",
-                       n->name, r->index);
-    }
-    return use_index(w, x, a, err);
+    return use_index(w, x, x->is_partial, a, err);
 }
 
 static enum dr_code plan_keys(struct sq_store *s, const struct dr_range *r, struct dr_arena *a,
@@ -137,12 +135,12 @@ static enum dr_code plan_keys(struct sq_store *s, const struct dr_range *r, stru
     w->key_count = w->ref_count;
     w->is_own_tree = is_own_order(w);
     const struct dr_index *x = w->is_own_tree ? NULL : find_index(w, NULL);
-    return rc == DR_OK && x != NULL ? use_index(w, x, a, err) : rc;
+    return rc == DR_OK && x != NULL ? use_index(w, x, false, a, err) : rc;
 }
 
 /* Plans a walk for an expression: by the request's key, or in the table's own order. */
-static enum dr_code plan_spec(const struct sq_node *n, const struct dr_range *r, struct dr_arena *a,
-                              struct sq_walk *w, struct dr_err *err)
+static enum dr_code plan_spec(const struct dr_range *r, struct dr_arena *a, struct sq_walk *w,
+                              struct dr_err *err)
 {
     struct dr_purge_spec spec;
     enum dr_code rc = sq_spec_parse(r->spec, a, &spec, err);
@@ -156,15 +154,21 @@ static enum dr_code plan_spec(const struct sq_node *n, const struct dr_range *r,
     w->where = spec.where;
     w->last = spec.last;
     w->key_count = w->ref_count;
-    w->is_own_tree = is_own_order(w);
-    const struct dr_index *x = w->is_own_tree ? NULL : find_index(w, NULL);
-    if (!w->is_own_tree && x == NULL) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "node %s: no index of table %s begins with the key %s%s; create one or name "
-                       "another key",
-                       n->name, w->table->name, spec.key[0], spec.key_count > 1 ? ", ..." : "");
+    uint32_t own = 0; /* the table's own key is walked in its own collation */
+    while (own < w->key_count && own < w->table->id_count &&
+           w->table->id[own].column == w->ref[own].column) {
+        own++;
     }
-    return x == NULL ? DR_OK : use_index(w, x, a, err);
+    if (own == w->key_count) {
+        memcpy(w->ref, w->table->id, own * sizeof *w->ref);
+    }
+    w->is_own_tree = is_own_order(w);
+    const struct dr_index *x = spec.listed_index != NULL ? find_index(w, spec.listed_index)
+                               : w->is_own_tree          ? NULL
+                                                         : find_index(w, NULL);
+    /* Without an index for its order, a walk is sorted once. */
+    w->is_listed = x == NULL && !w->is_own_tree;
+    return x == NULL ? DR_OK : use_index(w, x, spec.listed_index != NULL, a, err);
 }
 
 enum dr_code sq_walk_plan(struct sq_store *s, struct sq_node *n, const struct sq_table *t,
@@ -190,7 +194,7 @@ enum dr_code sq_walk_plan(struct sq_store *s, struct sq_node *n, const struct sq
         rc = plan_index(n, r, a, out, err);
         break;
     case DR_BY_SCAN:
-        rc = plan_spec(n, r, a, out, err);
+        rc = plan_spec(r, a, out, err);
         break;
     case DR_BY_KEYS:
         rc =

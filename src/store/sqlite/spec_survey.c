@@ -145,6 +145,11 @@ static enum dr_code explain(struct evidence *e, const struct sq_query *q, char *
 static enum dr_code explain_walk(struct evidence *e, struct dr_err *err)
 {
     struct sq_query q;
+    if (e->walk.is_listed) {
+        dr_copy_text(e->plan, sizeof e->plan, "one query lists the rows");
+        e->has_sort = e->walk.index == NULL;
+        return DR_OK;
+    }
     sq_query_init(&q);
     enum dr_code rc = sq_walk_text(&e->walk, e->has_rows ? e->first : NULL, &q, err);
     if (rc == DR_OK) {
@@ -154,28 +159,46 @@ static enum dr_code explain_walk(struct evidence *e, struct dr_err *err)
     return rc;
 }
 
+/* How SQLite reads the selected rows, with this index if it is not NULL. "" if it cannot. */
+static enum dr_code explain_selection(struct evidence *e, const struct dr_filter *filter,
+                                      const struct dr_index *forced, char *plan, struct dr_err *err)
+{
+    struct sq_query q;
+    bool is_first = true;
+    bool has_sort = false;
+    sq_query_init(&q);
+    dr_str_addf(&q.text, "EXPLAIN QUERY PLAN SELECT * FROM %s", e->table->quoted);
+    if (forced != NULL) {
+        dr_str_add(&q.text, " INDEXED BY ");
+        dr_sql_quote_name(&q.text, forced->name);
+    }
+    sq_add_filter(&q, e->table, filter, &is_first);
+    sq_add_where(&q, &e->walk, &is_first);
+    enum dr_code rc = explain(e, &q, plan, &has_sort, err);
+    sq_query_fini(&q);
+    if (rc != DR_OK && rc != DR_NOMEM && forced != NULL) { /* a partial index that lacks rows */
+        dr_err_clear(err);
+        rc = DR_OK;
+    }
+    return rc;
+}
+
+static bool names_index(const char *plan, const char *name)
+{
+    const char *at = strstr(plan, " INDEX ");
+    const size_t len = strlen(name);
+    return at != NULL && strncmp(at + 7, name, len) == 0 &&
+           (at[7 + len] == '\0' || strncmp(at + 7 + len, " (", 2) == 0);
+}
+
 /* Whether SQLite would choose the walked index for the expression without a hint. */
 static enum dr_code explain_where(struct evidence *e, struct dr_err *err)
 {
     char plan[SPEC_PLAN_BYTES];
-    struct sq_query q;
-    bool is_first = true;
-    bool has_sort = false;
-    if (e->walk.where == NULL) {
-        return DR_OK;
-    }
-    sq_query_init(&q);
-    dr_str_addf(&q.text, "EXPLAIN QUERY PLAN SELECT * FROM %s", e->table->quoted);
-    sq_add_where(&q, &e->walk, &is_first);
-    enum dr_code rc = explain(e, &q, plan, &has_sort, err);
-    if (rc == DR_OK && strncmp(plan, "SEARCH ", 7) == 0) {
-        const char *wanted = e->walk.index == NULL
-                                 ? "PRIMARY KEY"
-                                 : dr_arena_printf(e->arena, " INDEX %s ", e->walk.index_name);
-        rc = wanted == NULL ? dr_fail_nomem(err) : DR_OK;
-        e->serves = wanted != NULL && strstr(plan, wanted) != NULL;
-    }
-    sq_query_fini(&q);
+    enum dr_code rc = explain_selection(e, NULL, NULL, plan, err);
+    e->serves = strncmp(plan, "SEARCH ", 7) == 0 &&
+                (e->walk.index == NULL ? strstr(plan, "PRIMARY KEY") != NULL
+                                       : names_index(plan, e->walk.index_name));
     return rc;
 }
 
@@ -275,37 +298,40 @@ static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
     return rc;
 }
 
-/* The index that SQLite searches for the expression: of its own accord, or when it is forced, which
+/* The index that SQLite searches for the selection: of its own accord, or when it is forced, which
  * old statistics cannot mislead. *out stays NULL if there is none. */
-static enum dr_code find_serving(struct evidence *e, bool is_forced, const struct dr_index **out,
-                                 struct dr_err *err)
+static enum dr_code find_serving(struct evidence *e, const struct dr_filter *filter, bool is_forced,
+                                 const struct dr_index **out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && *out == NULL && i < e->table->index_count; i++) {
         const struct dr_index *x = &e->table->index[i];
+        struct evidence unselected = {.node = e->node, .table = e->table};
         char plan[SPEC_PLAN_BYTES];
-        struct sq_query q;
-        bool is_first = true;
-        bool has_sort = false;
-        if (x->is_partial) {
+        rc = explain_selection(e, filter, is_forced ? x : NULL, plan, err);
+        if (rc != DR_OK || !names_index(plan, x->name)) {
             continue;
         }
-        const char *quoted = sq_quote(e->arena, x->name);
-        const char *wanted = dr_arena_printf(e->arena, " INDEX %s ", x->name);
-        if (quoted == NULL || wanted == NULL) {
-            return dr_fail_nomem(err);
+        bool is_search = strncmp(plan, "SEARCH ", 7) == 0;
+        if (!is_search) { /* all of an index serves too, if it has a WHERE of its own */
+            rc = explain_selection(&unselected, NULL, x, plan, err);
         }
-        sq_query_init(&q);
-        dr_str_addf(&q.text, "EXPLAIN QUERY PLAN SELECT * FROM %s", e->table->quoted);
-        if (is_forced) {
-            dr_str_addf(&q.text, " INDEXED BY %s", quoted);
-        }
-        sq_add_where(&q, &e->walk, &is_first);
-        rc = explain(e, &q, plan, &has_sort, err);
-        sq_query_fini(&q);
-        *out = strncmp(plan, "SEARCH ", 7) == 0 && strstr(plan, wanted) != NULL ? x : NULL;
+        *out = is_search || plan[0] == '\0' ? x : NULL;
     }
     return rc;
+}
+
+enum dr_code sq_survey_listing(struct sq_node *n, const struct sq_table *t, struct dr_arena *a,
+                               struct dr_collection *c, struct dr_err *err)
+{
+    struct evidence e = {.node = n, .table = t};
+    const struct dr_index *x = NULL;
+    enum dr_code rc = find_serving(&e, c->filter, false, &x, err);
+    if (rc != DR_OK || x == NULL || !x->is_partial) {
+        return rc;
+    }
+    c->serving_index = dr_arena_strdup(a, x->name);
+    return c->serving_index == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 /* Makes the index's columns the job's key. The greatest rowid still keeps later rows out. */
@@ -329,18 +355,24 @@ static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
                                  const struct dr_collection *c, struct dr_err *err)
 {
     const struct dr_index *x = NULL;
-    if (e->spec.where == NULL || e->spec.key_count > 0 || e->spec.last.parts > 0 || e->serves ||
-        dr_sql_is_many(c->rows_matched, c->rows_total)) {
+    const bool is_given = e->spec.key_count > 0 || e->spec.last.parts > 0;
+    if (e->spec.where == NULL || e->serves ||
+        (!e->walk.is_listed && (is_given || dr_sql_is_many(c->rows_matched, c->rows_total)))) {
         return DR_OK;
     }
-    enum dr_code rc = find_serving(e, false, &x, err);
+    enum dr_code rc = find_serving(e, NULL, false, &x, err);
     if (rc == DR_OK) {
-        rc = find_serving(e, true, &x, err);
+        rc = find_serving(e, NULL, true, &x, err);
     }
     if (rc != DR_OK || x == NULL) {
         return rc;
     }
-    rc = name_key(e, x, err);
+    if (!x->is_partial && !is_given) {
+        rc = name_key(e, x, err);
+    } else if (json_object_set_new(json_object_get(e->job, "moment"), "listed_index",
+                                   json_string(x->name)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
     if (rc == DR_OK) {
         rc = gather(e, r, err);
     }

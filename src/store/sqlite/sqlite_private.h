@@ -5,6 +5,7 @@
 
 #include "base/sql.h"
 #include "base/str.h"
+#include "store/key_list.h"
 #include "store/purge_spec.h"
 #include "store/sql_batch.h"
 #include "store/sql_guard.h"
@@ -81,6 +82,7 @@ struct sq_node {
     struct dr_sqldb *db; /* this and the loader: see sq_node_open_loader */
     struct dr_sql_loader *loader;
     struct sq_old_twins *old_twins;  /* see format_1_twins.c */
+    struct dr_key_list keys;         /* of a listed walk */
     struct sq_twins *twins;          /* see twins.c */
     struct dr_sqldb_refusal refusal; /* see driver.c */
 };
@@ -190,6 +192,7 @@ struct sq_walk {
     const char *index;      /* INDEXED BY, quoted; NULL: the table's own tree or the planner */
     const char *index_name; /* the same without quotes */
     bool is_own_tree;       /* NOT INDEXED: the order is the table's own */
+    bool is_listed;         /* the index only finds the rows: see ../key_list.h */
     uint32_t ref_count;     /* what rows are ordered by, identity last */
     uint32_t key_count;     /* how many of them are the range's key */
     struct sq_ref *ref;
@@ -238,6 +241,9 @@ enum dr_code sq_survey_references(struct sq_node *n, const struct sq_walk *w, js
 enum dr_code sq_find_unreferenced(struct sq_node *n, const struct sq_walk *w,
                                   const struct dr_value *id, uint64_t count, bool *is_free_out,
                                   struct dr_err *err);
+/* Sets c->serving_index for c->filter, in the arena. */
+enum dr_code sq_survey_listing(struct sq_node *n, const struct sq_table *t, struct dr_arena *a,
+                               struct dr_collection *c, struct dr_err *err);
 enum dr_code sq_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                             struct dr_err *err);
 

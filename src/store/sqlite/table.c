@@ -94,8 +94,12 @@ static void derive_index(struct sq_table *t, const struct dr_sql_index *from)
         }
         if (from->is_primary && t->is_without_rowid) {
             const struct sq_column *c = &t->column[part->column];
-            t->id[t->id_count++] =
-                (struct sq_ref){c->quoted, c->affinity, is_binary(part), part->column};
+            /* The key's collation may differ from the column's. */
+            const char *collation = sq_quote(t->arena, part->collation);
+            const char *sql = collation == NULL ? NULL
+                                                : dr_arena_printf(t->arena, "%s COLLATE %s",
+                                                                  c->quoted, collation);
+            t->id[t->id_count++] = (struct sq_ref){sql, c->affinity, is_binary(part), part->column};
         }
     }
 }
@@ -150,6 +154,11 @@ static struct sq_table *derive_table(const struct dr_sqldb *db, struct dr_sql_ta
     }
     derive_columns(t);
     derive_indexes(t);
+    for (uint32_t i = 0; t->is_without_rowid && i < t->id_count; i++) {
+        if (t->id[i].sql == NULL) {
+            return NULL;
+        }
+    }
     return t;
 }
 

@@ -92,7 +92,8 @@ static enum dr_code make_span(const struct sq_walk *w, const struct dr_range *r,
 static void add_from(struct sq_query *q, const struct sq_walk *w)
 {
     dr_str_addf(&q->text, " FROM %s", w->table->quoted);
-    if (w->index != NULL) {
+    /* A partial index can only be forced together with the expression that implies it. */
+    if (w->index != NULL && (!w->is_listed || w->where != NULL)) {
         dr_str_addf(&q->text, " INDEXED BY %s", w->index);
     } else if (w->is_own_tree) {
         dr_str_add(&q->text, " NOT INDEXED");
@@ -336,29 +337,24 @@ static void add_columns(const struct scan *c, struct sq_query *q)
     }
 }
 
-static void add_order(struct sq_query *q, const struct sq_walk *w)
+/* With `is_sorted` the order does not tempt SQLite to read another index. */
+static void add_order(struct sq_query *q, const struct sq_walk *w, bool is_sorted)
 {
     dr_str_add(&q->text, " ORDER BY ");
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_add(&q->text, i == 0 ? "" : ", ");
-        sq_add_ref(q, &w->ref[i], false);
+        sq_add_ref(q, &w->ref[i], is_sorted);
     }
 }
 
-static bool build_scan(const struct scan *c, uint32_t segment, struct sq_query *q)
+static void finish_scan(const struct scan *c, struct sq_query *q, bool is_first)
 {
-    bool is_first = true;
-    add_columns(c, q);
-    add_from(q, &c->walk);
-    if (!sq_add_segment(q, &c->walk, &c->span, segment, &is_first)) {
-        return false;
-    }
     sq_add_filter(q, c->walk.table, c->range->filter, &is_first);
     sq_add_where(q, &c->walk, &is_first);
     if (c->walk.references.none != NULL) {
         dr_str_addf(&q->text, " AND %s", c->walk.references.none);
     }
-    add_order(q, &c->walk);
+    add_order(q, &c->walk, c->walk.is_listed);
     /* One extra row shows whether the range ends here. Without an index, the limit bounds the
      * sort. */
     uint64_t left = c->budget->items_max - c->batch->count;
@@ -366,7 +362,6 @@ static bool build_scan(const struct scan *c, uint32_t segment, struct sq_query *
                              .i = left < (uint64_t)INT64_MAX ? (int64_t)left + 1 : INT64_MAX};
     dr_str_add(&q->text, " LIMIT ");
     sq_query_bind(q, &limit);
-    return true;
 }
 
 enum dr_code sq_walk_text(const struct sq_walk *w, const struct dr_value *at, struct sq_query *q,
@@ -390,7 +385,7 @@ enum dr_code sq_walk_text(const struct sq_walk *w, const struct dr_value *at, st
     if (sq_add_segment(q, w, &span, sq_span_segments(&span) - 1, &is_first)) {
         sq_add_where(q, w, &is_first);
     }
-    add_order(q, w);
+    add_order(q, w, false);
     return DR_OK;
 }
 
@@ -554,17 +549,13 @@ static bool is_spent(const struct scan *c)
     return (uint64_t)(dr_mono_now() - c->started) >= c->budget->ms_max;
 }
 
-static enum dr_code scan_segment(struct scan *c, uint32_t segment, struct dr_err *err)
+/* Completes the query for the next rows, and runs it. */
+static enum dr_code read_rows(struct scan *c, struct sq_query *q, bool is_first, struct dr_err *err)
 {
-    struct sq_query q;
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = DR_OK;
     bool is_row = false;
-    sq_query_init(&q);
-    if (!build_scan(c, segment, &q)) {
-        goto out;
-    }
-    rc = sq_query_start(c->node, &q, &st, err);
+    finish_scan(c, q, is_first);
+    enum dr_code rc = sq_query_start(c->node, q, &st, err);
     while (rc == DR_OK && !c->is_full) {
         /* With a filter, looking whether more follows could mean reading the rest of the table. */
         if (is_picky(c) && is_spent(c)) {
@@ -581,8 +572,88 @@ static enum dr_code scan_segment(struct scan *c, uint32_t segment, struct dr_err
         }
         rc = take_row(c, st, err);
     }
-out:
     sq_done(st);
+    return rc;
+}
+
+static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err *err)
+{
+    const struct scan *c = arg;
+    const struct sq_walk *w = &c->walk;
+    struct sq_query q;
+    bool is_first = false;
+    sq_query_init(&q);
+    for (uint32_t i = 0; i < w->ref_count; i++) {
+        dr_str_addf(&q.text, "%s%s", i == 0 ? "SELECT " : ", ", w->ref[i].sql);
+    }
+    add_from(&q, w);
+    dr_str_add(&q.text, " WHERE (0");
+    for (uint32_t i = 0; i < sq_span_segments(&c->span); i++) {
+        dr_str_add(&q.text, " OR 1");
+        bool is_possible = sq_add_segment(&q, w, &c->span, i, &is_first);
+        dr_str_add(&q.text, is_possible ? "" : " AND 0");
+    }
+    dr_str_add(&q.text, ") IS TRUE"); /* so that SQLite does not search by the key instead */
+    sq_add_filter(&q, w->table, c->range->filter, &is_first);
+    sq_add_where(&q, w, &is_first);
+    add_order(&q, w, true);
+    enum dr_code rc =
+        q.is_short || q.text.is_short ? dr_fail_nomem(err) : sq_node_open_loader(c->node, err);
+    if (rc == DR_OK) {
+        rc = dr_sqldb_query(c->node->db, q.text.data, q.bind, q.bind_count, dr_key_list_add, list,
+                            err);
+    }
+    sq_query_fini(&q);
+    return rc;
+}
+
+/* Where a position has this part of the identity. */
+static uint32_t find_ref(const struct sq_walk *w, const struct sq_ref *id)
+{
+    uint32_t i = 0;
+    while (w->ref[i].column != id->column) {
+        i++;
+    }
+    return i;
+}
+
+static void add_keys(struct sq_query *q, const struct sq_walk *w, const struct dr_value *position,
+                     uint32_t count)
+{
+    const struct sq_table *t = w->table;
+    for (uint32_t k = 0; k < t->id_count; k++) {
+        dr_str_addf(&q->text, "%scolumn%u AS drover_key_%u", k == 0 ? "(SELECT " : ", ", k + 1, k);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        for (uint32_t k = 0; k < t->id_count; k++) {
+            dr_str_add(&q->text, k > 0 ? "," : i > 0 ? "),(" : " FROM (VALUES (");
+            sq_query_bind(q, &position[i * w->ref_count + find_ref(w, &t->id[k])]);
+        }
+    }
+    dr_str_add(&q->text, ")))");
+}
+
+static enum dr_code read_listed(void *arg, const struct dr_value *position, uint32_t count,
+                                bool *is_full_out, struct dr_err *err)
+{
+    struct scan *c = arg;
+    const struct sq_table *t = c->walk.table;
+    struct sq_query q;
+    sq_query_init(&q);
+    add_columns(c, &q);
+    if (t->id_count == 1) {
+        dr_str_addf(&q.text, " FROM %s NOT INDEXED WHERE %s IN ", t->quoted, t->id[0].sql);
+        add_keys(&q, &c->walk, position, count);
+    } else { /* IN would search by the first column only */
+        dr_str_add(&q.text, " FROM ");
+        add_keys(&q, &c->walk, position, count);
+        dr_str_addf(&q.text, " CROSS JOIN %s NOT INDEXED WHERE 1", t->quoted);
+        for (uint32_t k = 0; k < t->id_count; k++) {
+            dr_str_addf(&q.text, " AND %s = drover_key_%u", t->id[k].sql, k);
+        }
+    }
+    enum dr_code rc = read_rows(c, &q, false, err);
+    *is_full_out = c->is_full;
     sq_query_fini(&q);
     return rc;
 }
@@ -605,6 +676,24 @@ static enum dr_code save_cursor(const struct scan *c, const struct dr_cursor *fr
     after->len = (uint32_t)c->at_text.len;
     memcpy(after->data, c->at_text.data, after->len);
     return DR_OK;
+}
+
+static enum dr_code scan_segments(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (uint32_t i = 0; rc == DR_OK && !c->is_full && i < sq_span_segments(&c->span); i++) {
+        struct sq_query q;
+        bool is_first = true;
+        sq_query_init(&q);
+        add_columns(c, &q);
+        add_from(&q, &c->walk);
+        if (sq_add_segment(&q, &c->walk, &c->span, i, &is_first)) {
+            rc = read_rows(c, &q, is_first, err);
+        }
+        sq_query_fini(&q);
+    }
+    c->batch->is_end = !c->is_full;
+    return rc == DR_OK ? save_cursor(c, from, err) : rc;
 }
 
 static enum dr_code describe_batch(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
@@ -650,12 +739,11 @@ static enum dr_code run_scan(struct sq_store *s, struct scan *c, const char *nam
             rc = check_unhashed(c, "> 9223372036854775807", err);
         }
     }
-    for (uint32_t i = 0; rc == DR_OK && !c->is_full && i < sq_span_segments(&c->span); i++) {
-        rc = scan_segment(c, i, err);
-    }
-    c->batch->is_end = !c->is_full;
+    const struct dr_key_walk listed = {fill_list, read_listed, c, c->walk.ref_count, &c->at_text};
     if (rc == DR_OK) {
-        rc = save_cursor(c, from, err);
+        rc = c->walk.is_listed ? dr_key_list_scan(&c->node->keys, &listed, c->range, c->budget,
+                                                  from, c->batch, err)
+                               : scan_segments(c, from, err);
     }
     return rc == DR_OK && c->budget->with_values ? describe_batch(c, from, err) : rc;
 }

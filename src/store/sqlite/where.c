@@ -120,14 +120,15 @@ bool sq_add_segment(struct sq_query *q, const struct sq_walk *w, const struct sq
     uint32_t equal = s->low_count + s->is_low_inside - 1 - number;
     bool is_behind = equal < s->low_count;
     bool is_bounded = s->has_up;
-    for (uint32_t i = 0; is_bounded && i < equal && i < s->up_count; i++) {
-        int c = dr_value_compare(&s->low[i], &s->up[i]);
+    uint32_t part = 0; /* the bound's parts before it are equal; only SQLite knows collations */
+    for (; is_bounded && part < equal && part < s->up_count && w->ref[part].is_binary; part++) {
+        int c = dr_value_compare(&s->low[part], &s->up[part]);
         if (c > 0) {
             return false;
         }
         is_bounded = c == 0;
     }
-    if (is_bounded && s->up_count <= equal) {
+    if (is_bounded && s->up_count == part) {
         if (!s->is_up_inside) {
             return false;
         }
@@ -143,7 +144,7 @@ bool sq_add_segment(struct sq_query *q, const struct sq_walk *w, const struct sq
     }
     if (is_bounded) {
         add_and(q, is_first);
-        add_upper(q, w, s, equal, is_behind);
+        add_upper(q, w, s, part, is_behind && part == equal);
     }
     return true;
 }

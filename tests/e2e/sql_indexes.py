@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Purges that need an unusual index or key, name a table with its schema, or cut a chain of rows."""
+import json
+import shutil
+import sys
+
+from sql_site import KILLED, NOT_FOUND, REFUSED, open_site, until
+from sql_cases import ALL, INNODB, SERVERS, case, run_cases
+
+ROWS, BATCH = 8000, 10
+# Of each kind of database: a name, the rest of CREATE INDEX, and an expression that selects 600 rows.
+EVERYWHERE = [("descending", "(at DESC)", "at <= 600"), ("mixed", "(at, tag DESC)", "at <= 600")]
+PARTIAL = ("partial", "(id) WHERE is_old = 1", "is_old = 1")
+EXPRESSION = ("expression", "((lower(tag)))", "lower(tag) < 't10601'")
+PREFIX = ("prefix", "(tag(6))", "tag < 't10601'")
+INDEXES = {
+    "postgres": [*EVERYWHERE, PARTIAL, EXPRESSION, ("hashed", "USING hash (is_old)", "is_old = 1"),
+                 ("brin", "USING brin (at) WITH (pages_per_range = 1)", "at <= 600"),
+                 ("collated", '(tag COLLATE "POSIX")', "tag COLLATE \"POSIX\" < 't10601'"),
+                 ("pattern", "(tag text_pattern_ops)", "tag ~<~ 't10601'")],
+    "mariadb": [*EVERYWHERE, PREFIX],
+    "mysql": [*EVERYWHERE, PREFIX, EXPRESSION],
+    "sqlite": [*EVERYWHERE, PARTIAL, EXPRESSION, ("collated", "(tag COLLATE NOCASE)", "tag COLLATE NOCASE < 'T10601'")],
+}
+
+
+def fill(db, table, columns, values, rows):
+    if db.kind == "sqlite":
+        db.fill(table, columns, values, rows)
+    else:
+        depth = f"SET cte_max_recursion_depth = {rows};" if db.kind == "mysql" else ""
+        db.sql(f"{depth} CREATE TABLE {table} ({columns});"
+               f"INSERT INTO {table} SELECT {values} FROM (SELECT seq AS n FROM {db.series(rows)}) numbers;")
+
+
+def tag(db):
+    return "concat('t', 10000 + n)" if db.kind in SERVERS else "'t' || (10000 + n)"
+
+
+def make_indexed(db, table, key, index):
+    fill(db, table, f"id int {key}, at int, is_old int, tag varchar(20)",
+         f"n * 7919 % 100003, n, CASE WHEN n <= 600 THEN 1 ELSE 0 END, {tag(db)}", ROWS)
+    db.sql(f"CREATE INDEX {table}_x ON {table} {index}; ANALYZE {'TABLE' if db.kind in INNODB else ''} {table};")
+
+
+def rows_read(db, table):
+    if db.kind == "postgres":  # a session reports its numbers when it ends
+        until(lambda: db.number("SELECT count(*) FROM pg_stat_activity WHERE usename = 'drover'") == 1)
+        return db.number(f"SELECT seq_tup_read + coalesce(idx_tup_fetch, 0) FROM pg_stat_user_tables"
+                         f" WHERE relname = '{table}'")
+    name = {"mariadb": "Rows_read", "mysql": "Innodb_rows_read"}.get(db.kind)
+    return int(db.sql(f"SHOW GLOBAL STATUS LIKE '{name}';").split()[1]) if name else 0
+
+
+def run(db, *args, **expected):
+    return db.drover(*args, "--yes", "--batch-max", str(BATCH), "--target-ms", "30000", **expected)
+
+
+def purge(db, table, where, *options, **expected):
+    """Without --allow-scan."""
+    shutil.rmtree(db.data, ignore_errors=True)
+    return run(db, "sql", "purge", "--url", db.url, "--table", table, "--where", where, *options, **expected)
+
+
+def there_and_back(db, table, where, erase, scans=3, undo_scans=3):
+    """`erase` removes exactly the selected rows. It and the rollback read the table only so many times."""
+    whole, kept = db.rows(table), db.rows(table, f"({where}) IS NOT TRUE")
+    assert kept != whole
+    for action, expected, most in ((erase, kept, scans), (lambda: db.drover("rollback", "1", "--yes"), whole, undo_scans)):
+        before = rows_read(db, table)
+        action()
+        read = rows_read(db, table) - before
+        assert db.rows(table) == expected, table
+        print(db.kind, table, read)
+        assert most is None or read <= most * len(whole) + 10 * (len(whole) - len(kept)), f"{table}: {read} rows read"
+
+
+@case(*ALL)
+def every_kind_of_index_serves_an_expression(db):
+    for name, index, where in INDEXES[db.kind]:
+        make_indexed(db, name + "_t", "PRIMARY KEY", index)
+        there_and_back(db, name + "_t", where, lambda: purge(db, name + "_t", where))
+
+
+@case(*ALL)
+def every_kind_of_index_serves_a_table_without_a_key(db):
+    for name, index, where in [("plain", "(tag)", "tag < 't10601'"), *INDEXES[db.kind][1:]]:
+        table = name + "_keyless"
+        make_indexed(db, table, "", index)
+        db.sql(f"INSERT INTO {table} SELECT * FROM {table} WHERE at % 50 = 0;")  # twins, in other batches
+        there_and_back(db, table, where, lambda: purge(db, table, where, "--allow-no-key"), scans=5,
+                       undo_scans=3 if name in ("plain", "mixed", "prefix") else 700 // BATCH)  # else once a batch
+
+
+@case(*ALL)
+def an_index_that_does_not_narrow_the_search_serves_nothing(db):
+    make_indexed(db, "unserved", "PRIMARY KEY", "(at DESC, tag)")
+    if db.kind not in INNODB:
+        db.sql("CREATE INDEX unserved_y ON unserved (at) WHERE at > 5000;")
+    purge(db, "unserved", "is_old = 1", code=REFUSED)
+    purge(db, "unserved", "at + 0 <= 600", code=REFUSED)
+
+
+@case(*ALL)
+def a_descending_index_serves_a_filter(db):
+    make_indexed(db, "filtered", "PRIMARY KEY", "(at DESC)")
+    database = {"postgres": "public", "sqlite": "main"}.get(db.kind, "drover")
+    shutil.rmtree(db.data, ignore_errors=True)
+    there_and_back(db, "filtered", "at <= 600", scans=None if db.kind in INNODB else 3, erase=lambda: run(
+        db, "purge", "--store", db.url, "--database", database, "--collection", "filtered", "--filter",
+        json.dumps({"at": {"le": 600}})))
+
+
+@case(*ALL)
+def a_listed_walk_goes_on_after_a_kill_in_the_order_that_was_asked_for(db):
+    make_indexed(db, "killed", "PRIMARY KEY", "(at DESC)")
+    whole = db.rows("killed")
+    purge(db, "killed", "at <= 600", "--key", "at", fault="erase.after@3=kill", code=KILLED)
+    assert db.number("SELECT min(at) FROM killed") == 3 * BATCH + 1
+    db.sql("UPDATE killed SET at = 9000 WHERE at = 600;")
+    db.drover("run", "1")
+    db.sql("UPDATE killed SET at = 600 WHERE at = 9000;")
+    assert db.rows("killed") == db.rows("killed", "at >= 600") and db.items()["done"] == 599
+    db.drover("rollback", "1", "--yes")
+    assert db.rows("killed") == whole
+
+
+@case(*ALL)
+def keys_without_an_ascending_order_are_keys(db):
+    keys = {"sqlite": ["PRIMARY KEY (tag COLLATE NOCASE)", "PRIMARY KEY (tag COLLATE NOCASE, at DESC)"],
+            "postgres": ["(tag DESC, at)"]}.get(db.kind, ["PRIMARY KEY (tag(8))", "PRIMARY KEY (at DESC, tag)"])
+    for i, key in enumerate(keys):
+        table = f"loose{i}"
+        cased = f"CASE WHEN n % 2 = 0 THEN upper({tag(db)}) ELSE {tag(db)} END"
+        columns = "tag varchar(20) NOT NULL, at int NOT NULL, age int"
+        if db.kind == "sqlite":
+            db.fill(f"{table}_rows", columns, f"{cased}, n % 7, n", 2000)
+            db.sql(f"CREATE TABLE {table} ({columns}, {key}) WITHOUT ROWID; INSERT INTO {table} SELECT * FROM {table}_rows;")
+        elif db.kind == "postgres":
+            fill(db, table, columns, f"{cased}, n % 7, n", 2000)
+            db.sql(f"CREATE UNIQUE INDEX ON {table} {key};")
+        else:
+            fill(db, table, f"{columns}, {key}", f"{cased}, n % 7, n", 2000)
+        db.sql(f"CREATE INDEX {table}_age ON {table} (age);")
+        for where in ("age <= 150", "age % 3 = 0"):
+            there_and_back(db, table, where, lambda: purge(db, table, where), scans=12)
+
+
+@case("sqlite")
+def a_key_that_is_stricter_than_its_column_deletes_only_its_own_row(db):
+    db.sql("CREATE TABLE strict (name text COLLATE NOCASE, age int, PRIMARY KEY (name COLLATE BINARY)) WITHOUT ROWID;"
+           "INSERT INTO strict VALUES ('a', 1), ('A', 2), ('b', 3);")
+    there_and_back(db, "strict", "age = 1", lambda: purge(db, "strict", "age = 1"))
+
+
+if __name__ == "__main__":
+    sys.exit(run_cases(open_site))
