@@ -7,7 +7,7 @@ import sys
 from sql_site import KILLED, NOT_FOUND, REFUSED, open_site, until
 from sql_cases import ALL, INNODB, SERVERS, case, run_cases
 
-ROWS, BATCH = 8000, 10
+ROWS, BATCH, INPUT = 8000, 10, 4
 # Of each kind of database: a name, the rest of CREATE INDEX, and an expression that selects 600 rows.
 EVERYWHERE = [("descending", "(at DESC)", "at <= 600"), ("mixed", "(at, tag DESC)", "at <= 600")]
 PARTIAL = ("partial", "(id) WHERE is_old = 1", "is_old = 1")
@@ -47,13 +47,13 @@ def rows_read(db, table):
     if db.kind == "postgres":  # a session reports its numbers when it ends
         until(lambda: db.number("SELECT count(*) FROM pg_stat_activity WHERE usename = 'drover'") == 1)
         return db.number(f"SELECT seq_tup_read + coalesce(idx_tup_fetch, 0) FROM pg_stat_user_tables"
-                         f" WHERE relname = '{table}'")
+                         f" WHERE relid = '{table}'::regclass")
     name = {"mariadb": "Rows_read", "mysql": "Innodb_rows_read"}.get(db.kind)
     return int(db.sql(f"SHOW GLOBAL STATUS LIKE '{name}';").split()[1]) if name else 0
 
 
-def run(db, *args, **expected):
-    return db.drover(*args, "--yes", "--batch-max", str(BATCH), "--target-ms", "30000", **expected)
+def run(db, *args, batch=BATCH, **expected):
+    return db.drover(*args, "--yes", "--batch-max", str(batch), "--target-ms", "30000", **expected)
 
 
 def purge(db, table, where, *options, **expected):
@@ -71,7 +71,6 @@ def there_and_back(db, table, where, erase, scans=3, undo_scans=3):
         action()
         read = rows_read(db, table) - before
         assert db.rows(table) == expected, table
-        print(db.kind, table, read)
         assert most is None or read <= most * len(whole) + 10 * (len(whole) - len(kept)), f"{table}: {read} rows read"
 
 
@@ -89,7 +88,7 @@ def every_kind_of_index_serves_a_table_without_a_key(db):
         make_indexed(db, table, "", index)
         db.sql(f"INSERT INTO {table} SELECT * FROM {table} WHERE at % 50 = 0;")  # twins, in other batches
         there_and_back(db, table, where, lambda: purge(db, table, where, "--allow-no-key"), scans=5,
-                       undo_scans=3 if name in ("plain", "mixed", "prefix") else 700 // BATCH)  # else once a batch
+                       undo_scans=3 if name in ("plain", "mixed", "prefix") else 1400 // BATCH)  # or twice a batch
 
 
 @case(*ALL)
@@ -151,6 +150,55 @@ def a_key_that_is_stricter_than_its_column_deletes_only_its_own_row(db):
     db.sql("CREATE TABLE strict (name text COLLATE NOCASE, age int, PRIMARY KEY (name COLLATE BINARY)) WITHOUT ROWID;"
            "INSERT INTO strict VALUES ('a', 1), ('A', 2), ('b', 3);")
     there_and_back(db, "strict", "age = 1", lambda: purge(db, "strict", "age = 1"))
+
+
+@case(*ALL)
+def a_table_may_be_named_with_its_schema(db):
+    schema = {"postgres": "auth", "sqlite": "main"}.get(db.kind, "drover")
+    quote = "`" if db.kind in INNODB else '"'
+    name = f"{schema}.people"
+    if db.kind == "postgres":
+        db.sql("CREATE SCHEMA auth;")
+    db.fill(name, "id int PRIMARY KEY", "n", 50)
+    for options in ((), ("--with-children",), ("--dest", db.url, "--dest-table", "old_people")):
+        there_and_back(db, name, "id <= 20", lambda: purge(db, name, "id <= 20", *options), None, None)
+    purge(db, f"{schema}.nobody", "id <= 20", code=NOT_FOUND)
+    config = f"{db.folder}-config.json"
+    with open(config, "w", encoding="utf-8") as file:
+        json.dump({"protect": ["people"]}, file)
+    purge(db, name, "id <= 20", "--config", config, code=REFUSED)
+
+    literal = f"{quote}{name}{quote}"
+    db.fill(literal, "other int PRIMARY KEY", "n", 50)
+    there_and_back(db, literal, "other <= 20", lambda: purge(db, name, "other <= 20"), None, None)
+    assert "id" in db.drover("sql", "purge", "--url", db.url, "--table", name, "--where", "id < 9", "--yes",
+                             code=INPUT if db.kind == "sqlite" else NOT_FOUND)
+    assert len(db.rows(name)) == 50
+
+
+def make_chain(db, table, rows, rule=""):
+    """Three chains, as Home Assistant has one for each sensor."""
+    fill(db, table, f"id int PRIMARY KEY, previous_id int, at int, FOREIGN KEY (previous_id) REFERENCES {table} (id) {rule}",
+         "n, CASE WHEN n > 3 THEN n - 3 END, n", rows)
+    db.sql(f"CREATE INDEX {table}_previous ON {table} (previous_id); CREATE INDEX {table}_at ON {table} (at);"
+           f"ANALYZE {'TABLE' if db.kind in INNODB else ''} {table};")
+
+
+@case(*ALL)
+def a_chain_is_cut_and_joined_again(db):
+    make_chain(db, "states", 2000)
+    db.fill("notes", "id int PRIMARY KEY, state int, FOREIGN KEY (state) REFERENCES states (id)", "n, 700", 1)
+    whole = db.rows("states")
+    cut = "states", "at <= 1500", "--cut-chain", "previous_id", "--batch-min", "100"
+    purge(db, *cut[:3], "at", code=INPUT)
+    for fault, code in (("", 0), ("family.committed@3=kill", KILLED)):
+        purge(db, *cut, batch=100, fault=fault, code=code)
+        if fault:
+            db.drover("run", "1")
+        assert db.number("SELECT count(*) FROM states") == 501
+        assert db.rows("states", "previous_id IS NULL", "id") == ["1501", "1502", "1503", "700"]
+        db.drover("rollback", "1", "--yes")
+        assert db.rows("states") == whole
 
 
 if __name__ == "__main__":

@@ -133,7 +133,7 @@ static void rows_without_a_key_go_one_by_one_when_allowed(void **state)
            "'x')");
     struct dr_range r = range_of(
         s, "k", "{\"table\": \"k\", \"where\": \"a = 1 OR a = 2\", \"allow_no_key\": true}");
-    assert_int_equal(walk(s, &r, 2, NULL, NULL), 6); /* rows that stay come again, and it ends */
+    assert_int_equal(walk(s, &r, 2, NULL, NULL), 5); /* it ends although nothing is erased */
     read_some(s, &r, 2, true);
     struct dr_tally tally = erase(s, &r);
     assert_int_equal(tally.erased, 2);

@@ -556,8 +556,8 @@ static void what_is_missing_is_named(void **state)
     r.access = DR_BY_INDEX;
     r.index = "nope";
     assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
-    r.index = "p";
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_UNSUPPORTED);
+    r.index = "p"; /* a partial one only helps to list the rows */
+    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_OK);
     r = plain_range("main.nope");
     assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
     r = plain_range("else.t");

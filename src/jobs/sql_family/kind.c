@@ -14,6 +14,7 @@ static const struct dr_kind_key selecting[] = {
     {.name = "keep", .holds_names = true},
     {.name = "relations"},
     {.name = "skip_referenced"},
+    {.name = "cut_chain", .holds_names = true},
     {0},
 };
 

@@ -296,6 +296,29 @@ static void find_restorable(struct fam_model *m, struct fam_table *t)
     }
 }
 
+/* The column refers to an earlier row of its own table, by a foreign key or a relation. */
+static void cut_chain(struct fam_model *m, struct fam_table *t, const char *name)
+{
+    struct fam_column *c = fam_column_need(m->db, t, name);
+    struct fam_columns reset = {0};
+    bool is_known = c == NULL;
+    fam_columns_add(m->db, &reset, c);
+    for (struct fam_link *l = t->links; l != NULL; l = l->next) {
+        if (l->child == t && fam_columns_have(&l->from, c)) {
+            l->action = FAM_SET_NULL;
+            l->reset = reset;
+            is_known = true;
+        }
+    }
+    if (!is_known) {
+        fam_fail(
+            m->db, DR_INPUT,
+            "\"cut_chain\": no foreign key leads from %s.%s to the same table; for one that is "
+            "not declared, add a relation (--relation %s.%s=%s)",
+            t->shown, name, t->name, name, t->name);
+    }
+}
+
 static void add_links(struct fam_model *m, const json_t *job, struct fam_table *t,
                       const struct fam_rows *keys)
 {
@@ -320,6 +343,10 @@ static void add_links(struct fam_model *m, const json_t *job, struct fam_table *
         if (l->action == FAM_DELETE && json_object_get(job, "tenant") != NULL) {
             add_boundary(m->db, json_object_get(job, "tenant"), l);
         }
+    }
+    const json_t *chain = t->seed == NULL ? NULL : json_object_get(job, "cut_chain");
+    for (size_t i = 0; i < json_array_size(chain); i++) {
+        cut_chain(m, t, json_string_value(json_array_get(chain, i)));
     }
 }
 

@@ -60,7 +60,7 @@ enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct 
     given = json_is_false(given) ? NULL : given;
     bool is_skipping = json_is_true(json_object_get(d->job, "skip_referenced")) &&
                        json_object_get(d->job, "table") != NULL;
-    if (given == NULL && !is_skipping) {
+    if (given == NULL && !is_skipping && json_object_get(d->job, "cut_chain") == NULL) {
         for (const struct dr_option *o = own; o->name != NULL; o++) {
             if (json_object_get(d->given, o->name) != NULL) {
                 return dr_fail(err, DR_USAGE, "--%s needs --%s", o->name, option);

@@ -115,12 +115,16 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
 /* The table, the expression, its zone and the replicas are read as for sql.purge. */
 static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
+    const json_t *columns = NULL;
+    if (dr_jr_array(jr, "cut_chain", false, DR_KEY_PARTS_MAX, &columns)) {
+        check_names(jr, "cut_chain", false, DR_KEY_PARTS_MAX);
+    }
     enum dr_code rc = dr_sql_purge_parse(jr, r, err);
     const struct dr_sql_purge *p = dr_sql_purge_of(r);
     if (rc == DR_OK && dr_sql_purge_is_move(r)) {
         return dr_fail(err, DR_INPUT,
-                       "%s.dest: moves the rows of one table, without \"with_children\" or "
-                       "\"skip_referenced\"; move the children first",
+                       "%s.dest: moves the rows of one table, without \"with_children\", "
+                       "\"skip_referenced\" or \"cut_chain\"; move the children first",
                        jr->path);
     }
     if (rc == DR_OK && (p->mode != DR_SQL_ROWS || p->key_count > 0 || p->allow_no_key)) {

@@ -6,6 +6,7 @@
 
 #include "base/json_build.h"
 #include "jobs/sql_family/run_private.h"
+#include "jobs/sql_purge/kind.h"
 
 enum { BLOCK_BYTES = 4096 };
 
@@ -219,13 +220,14 @@ static enum dr_code survey_family(const char *url, json_t *job, struct dr_survey
 enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *store,
                                   struct dr_survey **out, struct dr_err *err)
 {
-    json_t *job = json_copy(r->json);
+    enum dr_code rc = dr_sql_purge_find_table(r, store, err);
+    json_t *job = rc == DR_OK ? json_copy(r->json) : NULL;
     *out = NULL;
     if (job == NULL) {
-        return dr_fail_nomem(err);
+        return rc == DR_OK ? dr_fail_nomem(err) : rc;
     }
-    enum dr_code rc = json_object_get(job, "tenant") != NULL ? create_survey(out, err)
-                                                             : survey_table(store, job, out, err);
+    rc = json_object_get(job, "tenant") != NULL ? create_survey(out, err)
+                                                : survey_table(store, job, out, err);
     if (rc == DR_OK) {
         rc = survey_family(r->store_url, job, *out, err);
     }

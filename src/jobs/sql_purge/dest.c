@@ -73,9 +73,12 @@ enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *st
                                  struct dr_survey **out, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
+    enum dr_code rc = dr_sql_purge_find_table(r, store, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
     char *spec = dr_request_json_text(r);
-    enum dr_code rc =
-        spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
+    rc = spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
     dr_free(spec);
     /* The plan says what is wrong with a missing table or a view. */
     if (rc != DR_OK || !dr_sql_purge_is_move(r) || (*out)->collection_count == 0 ||

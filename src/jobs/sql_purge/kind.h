@@ -16,6 +16,7 @@ struct dr_sql_purge {
     uint32_t key_count; /* as given; 0: to be chosen */
     const char *key[DR_KEY_PARTS_MAX];
     bool allow_no_key;
+    bool has_database; /* the job names one */
     enum dr_sql_mode mode;
     uint32_t hold_days;
     int64_t hold_until; /* ms since 1970; 0: the table is dropped as soon as it is out of use */
@@ -33,6 +34,10 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
 enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err);
 enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *s,
                                   struct dr_err *err);
+
+/* table_name.c. Before a survey: changes the request if its table turns out to be SCHEMA.NAME. */
+enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store *store,
+                                     struct dr_err *err);
 
 /* dest.c: the keys "dest", "dest_database" and "dest_table". */
 enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);

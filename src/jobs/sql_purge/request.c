@@ -289,6 +289,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
         rc = check_table(jr, p, err);
     }
     if (rc == DR_OK) {
+        p->has_database = json_object_get(jr->object, "database") != NULL;
         rc = dr_sql_purge_read_database(jr, r, err);
     }
     if (rc == DR_OK) {

@@ -511,10 +511,6 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     survey->collection_count = 1;
     sa_table_forget(s, r.collection);
     rc = sa_walk_plan(s, &r, a, &f->walk, err);
-    if (rc == DR_NOT_FOUND && strchr(spec.table, '.') != NULL) {
-        dr_wrap(err,
-                "a dot is part of the table's name; to name its schema, set \"database\" instead");
-    }
     if (rc == DR_OK) {
         rc = sa_read_vitals(s, &vitals, err);
     }

@@ -138,6 +138,17 @@ static enum dr_code plan_keys(struct sq_store *s, const struct dr_range *r, stru
     return rc == DR_OK && x != NULL ? use_index(w, x, false, a, err) : rc;
 }
 
+/* Whether an index that cannot be walked begins with the walk's first column. */
+static bool has_other_order(const struct sq_walk *w)
+{
+    const struct dr_sql_table *t = w->table->described;
+    bool is_so = false;
+    for (uint32_t i = 0; i < t->index_count; i++) {
+        is_so = is_so || t->index[i].part[0].column == w->ref[0].column;
+    }
+    return is_so;
+}
+
 /* Plans a walk for an expression: by the request's key, or in the table's own order. */
 static enum dr_code plan_spec(const struct dr_range *r, struct dr_arena *a, struct sq_walk *w,
                               struct dr_err *err)
@@ -166,8 +177,13 @@ static enum dr_code plan_spec(const struct dr_range *r, struct dr_arena *a, stru
     const struct dr_index *x = spec.listed_index != NULL ? find_index(w, spec.listed_index)
                                : w->is_own_tree          ? NULL
                                                          : find_index(w, NULL);
-    /* Without an index for its order, a walk is sorted once. */
     w->is_listed = x == NULL && !w->is_own_tree;
+    if (w->is_listed && !has_other_order(w)) {
+        return dr_fail(err, DR_UNSUPPORTED,
+                       "no index of table %s begins with the key %s%s; create one or name another "
+                       "key",
+                       w->table->name, spec.key[0], spec.key_count > 1 ? ", ..." : "");
+    }
     return x == NULL ? DR_OK : use_index(w, x, spec.listed_index != NULL, a, err);
 }
 
