@@ -201,5 +201,19 @@ def a_chain_is_cut_and_joined_again(db):
         assert db.rows("states") == whole
 
 
+@case(*ALL)
+def the_plan_counts_the_rows_that_a_chain_keeps(db):
+    make_chain(db, "kept", 60)
+    db.sql("DELETE FROM kept WHERE id = 60;")
+    where = "at <= 40 OR kept.id % 3 = 0"  # all of one chain, and the start of the others
+    part = db.plan("kept", where)
+    assert part["estimated"] == 19 and {"27", "--cut-chain", "previous_id"} <= set(part["warning"].split()), part
+    db.there_and_back("kept", where, stays="id % 3 <> 0")
+    db.fill("pins", "state int, FOREIGN KEY (state) REFERENCES kept (id)", "9", 1)
+    assert db.plan("kept", where)["estimated"] == 16
+    db.sql("UPDATE kept SET previous_id = 57 WHERE id = 3; DELETE FROM pins;")
+    assert db.plan("kept", where)["estimated"] == 0  # a ring
+
+
 if __name__ == "__main__":
     sys.exit(run_cases(open_site))

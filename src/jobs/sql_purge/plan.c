@@ -15,7 +15,7 @@
 #include "obs/log.h"
 #include "store/sqltext.h"
 
-enum { DATE_BYTES = 40, URL_BYTES = 512 };
+enum { DATE_BYTES = 40, URL_BYTES = 512, TREE_LEVELS_MANY = 100 };
 
 /* The adapter's findings, borrowed from the survey's `extra`. */
 struct facts {
@@ -258,6 +258,37 @@ static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c
     return rc == DR_OK ? guard_key(p, f, err) : rc;
 }
 
+static void tell_tree(struct dr_plan *p, const struct facts *f, struct dr_plan_part *part)
+{
+    const json_t *counted = json_object_get(f->references, "chained");
+    const uint64_t chained = (uint64_t)json_integer_value(counted);
+    const uint64_t levels = (uint64_t)json_integer_value(json_object_get(f->references, "levels"));
+    const char *remedy =
+        dr_plan_text(p, "--cut-chain %s sets the references to purged rows to NULL instead",
+                     text_of(f->references, "column", "COLUMN"));
+    dr_plan_add_scope(p, "order", "leaves first, one pass for each level");
+    if (counted == NULL) {
+        dr_plan_warn(p, part,
+                     dr_plan_text(p,
+                                  "rows in a cycle or above a row that stays will stay, and "
+                                  "could not be counted; %s",
+                                  remedy));
+    } else if (chained > 0) {
+        const uint64_t staying = chained + f->referenced;
+        part->estimated -= staying < part->estimated ? staying : part->estimated;
+        dr_plan_warn(p, part,
+                     dr_plan_text(p,
+                                  "%s of the selected rows will stay, because rows of the same "
+                                  "table that stay lead back to them; %s, and --with-children "
+                                  "deletes those too",
+                                  dr_plan_count_text(p, chained), remedy));
+    } else if (levels > TREE_LEVELS_MANY) {
+        dr_plan_warn(p, part,
+                     dr_plan_text(p, "the rows form a chain that takes %s passes; %s, in one pass",
+                                  dr_plan_count_text(p, levels), remedy));
+    }
+}
+
 static void tell_references(struct dr_plan *p, const struct facts *f, struct dr_plan_part *part)
 {
     if (f->referenced > 0) {
@@ -269,9 +300,7 @@ static void tell_references(struct dr_plan *p, const struct facts *f, struct dr_
                                   text_of(f->references, "tables", "other tables")));
     }
     if (json_is_true(json_object_get(f->references, "is_tree"))) {
-        dr_plan_add_scope(p, "order",
-                          "leaves first, one pass for each level; rows in a cycle or above a row "
-                          "that is not selected stay (see --with-children)");
+        tell_tree(p, f, part);
     }
 }
 

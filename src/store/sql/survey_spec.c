@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "store/sql/sql_private.h"
+#include "store/sql_tree.h"
 #include "store/sqltext.h"
 
 enum { PARTITIONS_MAX = 200 };
@@ -148,6 +149,65 @@ static enum dr_code add_partition_advice(struct sa_store *s, const struct sa_wal
                                     : ": DROP PARTITION instead of deleting rows");
     }
     return rc;
+}
+
+/* ---- a table that refers to itself ---- */
+
+static void add_key_of(struct sa_query *q, const struct sa_table *t, const char *alias)
+{
+    for (uint32_t k = 0; k < t->key_count; k++) {
+        dr_str_addf(&q->text, "%s%s.%s", k == 0 ? "" : ", ", alias, t->column[t->key[k]].quoted);
+    }
+}
+
+static void add_selected_keys(struct sa_query *q, const struct sa_walk *w, bool *is_first)
+{
+    dr_str_add(&q->text, "SELECT ");
+    sa_add_key_columns(q, w->table);
+    dr_str_addf(&q->text, " FROM %s", w->table->from);
+    sa_add_selection(q, w, is_first);
+}
+
+static enum dr_code survey_tree(struct sa_store *s, const struct sa_walk *w, json_t *references,
+                                struct dr_err *err)
+{
+    const struct sa_table *t = w->table;
+    struct dr_sql_tree tree = {0};
+    struct sa_query q;
+    bool is_first = true;
+    const char *column = NULL;
+    sa_query_init_in(&q, s, w);
+    add_selected_keys(&q, w, &is_first);
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        if (!t->child[i].is_self && t->child[i].is_readable) {
+            dr_str_addf(&q.text, " AND NOT EXISTS (SELECT 1 FROM %s drover_child WHERE %s)",
+                        t->child[i].quoted, t->child[i].join);
+        }
+    }
+    enum dr_code rc = sa_query_rows(s, &q, dr_sql_tree_add_row, &tree, err);
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->described->child[i];
+        if (!t->child[i].is_self || !t->child[i].is_readable) {
+            continue;
+        }
+        column = k->child_column[k->columns.count - 1];
+        tree.ignores_loops = s->is_pg || t->child[i].rule != NULL; /* see references.c */
+        is_first = true;
+        sa_query_clear(&q);
+        dr_str_add(&q.text, "SELECT ");
+        add_key_of(&q, t, "drover_child");
+        dr_str_add(&q.text, ", ");
+        add_key_of(&q, t, t->quoted);
+        dr_str_addf(&q.text, " FROM %s, %s drover_child WHERE %s AND (", t->from,
+                    t->child[i].quoted, t->child[i].join);
+        add_key_of(&q, t, t->quoted);
+        dr_str_add(&q.text, ") IN (");
+        add_selected_keys(&q, w, &is_first);
+        dr_str_addc(&q.text, ')');
+        rc = rc == DR_OK ? sa_query_rows(s, &q, dr_sql_tree_add_link, &tree, err) : rc;
+    }
+    sa_query_fini(&q);
+    return dr_sql_tree_finish(&tree, rc, column, references, err);
 }
 
 /* ---- the JSON ---- */
@@ -532,6 +592,9 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     }
     if (rc == DR_OK && !f->walk.may_cascade) {
         rc = sa_survey_references(s, &f->walk, &f->references, &f->warning, err);
+    }
+    if (rc == DR_OK && f->references != NULL && f->walk.is_tree && f->walk.spec.where != NULL) {
+        rc = survey_tree(s, &f->walk, f->references, err);
     }
     if (rc == DR_OK) {
         warn_of_brake(s, &vitals, &f->warning);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "store/sql_tree.h"
 #include "store/sqlite/moment.h"
 #include "store/sqlite/sqlite_private.h"
 #include "store/sqltext.h"
@@ -380,6 +381,60 @@ static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
     return rc;
 }
 
+static void add_identity(struct dr_str *sql, const struct sq_table *t, const char *alias)
+{
+    for (uint32_t k = 0; k < t->id_count; k++) {
+        dr_str_addf(sql, "%s%s.%s", k == 0 ? "" : ", ", alias, t->id[k].sql);
+    }
+}
+
+static enum dr_code read_tree(struct evidence *e, const struct dr_str *sql, dr_sqldb_row_fn row,
+                              struct dr_sql_tree *tree, struct dr_err *err)
+{
+    enum dr_code rc = sql->is_short ? dr_fail_nomem(err) : sq_node_open_loader(e->node, err);
+    return rc == DR_OK ? dr_sqldb_query(e->node->db, sql->data, NULL, 0, row, tree, err) : rc;
+}
+
+static enum dr_code survey_tree(struct evidence *e, struct dr_err *err)
+{
+    const struct sq_table *t = e->table;
+    const char *elsewhere = e->walk.references.none_elsewhere;
+    const char *column = NULL;
+    struct dr_sql_tree tree = {.ignores_loops = true};
+    struct dr_str sql = {0};
+    dr_str_add(&sql, "SELECT ");
+    add_identity(&sql, t, t->quoted);
+    dr_str_addf(&sql, " FROM %s WHERE (%s\n) AND %s", t->quoted, e->walk.where,
+                elsewhere == NULL ? "1" : elsewhere);
+    enum dr_code rc = read_tree(e, &sql, dr_sql_tree_add_row, &tree, err);
+    for (uint32_t i = 0; i < t->described->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->described->child[i];
+        if (!k->is_self) {
+            continue;
+        }
+        dr_str_clear(&sql);
+        dr_str_add(&sql, "SELECT ");
+        add_identity(&sql, t, "drover_child");
+        dr_str_add(&sql, ", ");
+        add_identity(&sql, t, "drover_parent");
+        dr_str_addf(&sql, " FROM %s drover_parent, %s drover_child WHERE (", t->quoted, t->quoted);
+        add_identity(&sql, t, "drover_parent");
+        dr_str_add(&sql, ") IN (SELECT ");
+        add_identity(&sql, t, t->quoted);
+        dr_str_addf(&sql, " FROM %s WHERE (%s\n))", t->quoted, e->walk.where);
+        for (uint32_t n = 0; n < k->columns.count; n++) {
+            column = k->child_column[n];
+            dr_str_add(&sql, " AND drover_parent.");
+            dr_sql_quote_name(&sql, k->parent_column[n]);
+            dr_str_add(&sql, " = drover_child.");
+            dr_sql_quote_name(&sql, column);
+        }
+        rc = rc == DR_OK ? read_tree(e, &sql, dr_sql_tree_add_link, &tree, err) : rc;
+    }
+    dr_str_fini(&sql);
+    return dr_sql_tree_finish(&tree, rc, column, e->references, err);
+}
+
 static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr_survey *survey,
                                  struct dr_err *err)
 {
@@ -407,6 +462,9 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     }
     if (rc == DR_OK) {
         rc = sq_survey_references(e->node, &e->walk, &e->references, err);
+    }
+    if (rc == DR_OK && e->walk.references.is_tree && e->walk.where != NULL) {
+        rc = survey_tree(e, err);
     }
     if (rc != DR_OK) {
         return rc;
