@@ -3,6 +3,7 @@
  * is refused, commands, brakes. The promises of every store are in tests/conform. */
 #include "sql/sql_store_help.h"
 #include "store/sql/sql_private.h"
+#include "store/sql_guard.h"
 
 /* ---- filters on typed columns ---- */
 
@@ -300,12 +301,13 @@ static void cascades_and_triggers_are_told_and_refused(void **state)
     assert_ok(s, dr_store_survey(s->store, "shop", NULL, &survey, &s->err));
     assert_int_equal(survey->collection_count, 5);
     const struct dr_collection *c = survey->collection;
-    assert_true(c[0].has_triggers && c[0].has_reference);
-    assert_non_null(strstr(c[0].warning, "shop.b (cascade)"));
+    assert_true(!c[0].keeps_parents && c[0].has_reference);
+    assert_int_equal(c[0].obstacles->on_delete, DR_SQL_CASCADE);
+    assert_string_equal(c[0].obstacles->table, "b");
     assert_true(!c[1].has_triggers && c[1].has_reference);
     assert_true(!c[2].has_triggers && !c[2].has_reference);
     assert_string_equal(c[2].warning == NULL ? "" : c[2].warning, "");
-    assert_true(c[3].has_triggers && strstr(c[3].warning, "d_t") != NULL);
+    assert_true(c[3].has_triggers && strcmp(c[3].obstacles->text, "d_t") == 0);
     assert_true(c[4].is_view);
     dr_survey_destroy(survey);
     json_t *x = survey_extra(s, "{\"table\": \"a\", \"database\": \"shop\", \"where\": \"id = 1\"}",

@@ -455,7 +455,7 @@ static void a_survey_of_a_plain_file_tells_what_may_be_erased(void **state)
                 "INSERT INTO p VALUES(1, 1, 1), (2, 2, NULL);"
                 "CREATE TABLE c(p REFERENCES p(id), c REFERENCES c(p));"
                 "CREATE VIEW v AS SELECT * FROM p; CREATE TABLE a(i INTEGER PRIMARY KEY"
-                " AUTOINCREMENT); CREATE TRIGGER g AFTER INSERT ON c BEGIN SELECT 1; END;");
+                " AUTOINCREMENT); CREATE TRIGGER g AFTER DELETE ON c BEGIN SELECT 1; END;");
     struct dr_value v = {.type = DR_V_INT, .i = 1};
     struct dr_filter f = {.term_count = 1, .term = {{"b", DR_F_EQ, 1, &v}}};
     struct dr_survey got;

@@ -1,0 +1,262 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Asks `purge`, `sql purge`, `sql purge --with-children` and `tenant drop` the same questions on every engine.
+sql_guards.py BUILD [--long] [NAME...]; see support/sql_cases.py."""
+import json
+import os
+import shutil
+import sys
+
+from sql_site import BLOCKED, KILLED, REFUSED, Site
+from sql_cases import ALL, INNODB, SERVERS, case, run_cases
+
+FILTER, PLAIN, FAMILY, TENANT = COMMANDS = ("purge", "sql purge", "with children", "tenant drop")
+SELECTIVE = (FILTER, PLAIN, FAMILY)
+
+
+class Asker(Site):
+    def __init__(self, kind, folder):
+        super().__init__(kind, os.path.join(folder, kind))
+        self.schema = {"sqlite": "main", "postgres": "public"}.get(kind, "drover")
+
+    def reset(self):
+        if self.kind == "sqlite":
+            self.sql("PRAGMA writable_schema = 1; DELETE FROM sqlite_schema; PRAGMA writable_schema = 0; VACUUM;")
+        elif self.kind == "postgres":
+            self.admin("SET client_min_messages = error; DROP SCHEMA public CASCADE;"
+                       "CREATE SCHEMA public AUTHORIZATION drover; GRANT USAGE ON SCHEMA public TO PUBLIC;")
+        else:
+            self.admin("DROP DATABASE drover; CREATE DATABASE drover;")
+
+    def ask(self, command, table, *options, url=None, **expected):
+        """Selects the rows with an id up to 5, or all for `tenant drop`."""
+        shutil.rmtree(self.data, ignore_errors=True)
+        place = ("--store", url or self.url, "--database", self.schema, "--collection", table)
+        words = {FILTER: ("purge", *place, "--filter", json.dumps({"id": {"le": 5}}), "--allow-scan", "--yes"),
+                 PLAIN: self.job(table, "id <= 5", url),
+                 FAMILY: (*self.job(table, "id <= 5", url), "--with-children"),
+                 TENANT: ("tenant", "drop", *place, "--yes")}[command]
+        return self.drover(*words, *options, **expected)
+
+    def refuses(self, commands, table, names, *options, url=None):
+        whole = self.rows(table)
+        for command in commands:
+            said = self.ask(command, table, *options, url=url, code=REFUSED)
+            assert all(name in said for name in names), f"{command}: {said}"
+        assert self.rows(table) == whole
+
+    def accepts(self, commands, table, *options, url=None, stays="id > 5"):
+        whole, kept = self.rows(table), self.rows(table, stays)
+        for command in commands:
+            self.ask(command, table, *options, url=url)
+            assert self.rows(table) == ([] if command == TENANT else kept), command
+            self.drover("rollback", "1", "--yes")
+            assert self.rows(table) == whole, command
+
+    def login(self, user, *grants):
+        words = "PASSWORD" if self.kind == "postgres" else "IDENTIFIED BY"
+        self.admin(f"CREATE USER {user} {words} 'first';" + "".join(f"GRANT {x} TO {user};" for x in grants))
+        return self.url.replace(f"drover:{self.password_url}", f"{user}:first")
+
+    def trigger(self, name, event, table, statement):
+        if self.kind == "postgres":
+            self.sql(f"CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {statement}; RETURN NULL; END';"
+                     f"CREATE TRIGGER {name} {event} ON {table} FOR EACH ROW EXECUTE FUNCTION {name}();")
+        else:
+            body = f"BEGIN {statement}; END" if self.kind == "sqlite" else statement
+            self.admin_or_own(f"CREATE TRIGGER {name} {event} ON {table} FOR EACH ROW {body};")
+
+    def admin_or_own(self, text):
+        """With a binary log, only the administrator may create triggers."""
+        return self.sql(text) if self.kind == "sqlite" else self.admin(text)
+
+    def parents(self, rule, children=3):
+        self.fill("cart", "id int PRIMARY KEY", "n", 8)
+        self.fill("line", f"id int PRIMARY KEY, cart int, FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE {rule}",
+                  "n, n", children)
+
+
+@case(*ALL)
+def a_trigger_that_cannot_fire_is_no_obstacle(db):
+    db.fill("note", "id int PRIMARY KEY", "n", 8)
+    db.sql("CREATE TABLE log (id int);")
+    db.trigger("touch", "AFTER UPDATE", "note", "INSERT INTO log VALUES (1)")
+    if db.kind == "postgres":
+        db.trigger("off", "AFTER DELETE", "note", "INSERT INTO log VALUES (2)")
+        db.trigger("mirror", "AFTER DELETE", "note", "INSERT INTO log VALUES (3)")
+        db.sql("ALTER TABLE note DISABLE TRIGGER off, ENABLE REPLICA TRIGGER mirror;"
+               "CREATE RULE frozen AS ON UPDATE TO note DO INSTEAD NOTHING;")
+    db.accepts(COMMANDS, "note")
+    db.trigger("greet", "AFTER INSERT", "note", "INSERT INTO log VALUES (4)")
+    db.refuses(COMMANDS, "note", ("greet", "--allow-triggers"))
+    for command in COMMANDS:
+        db.ask(command, "note", "--irreversible", "--dry-run")
+    assert db.rows("log") == []
+
+
+@case(*ALL)
+def a_delete_trigger_runs_only_when_it_is_allowed(db):
+    db.fill("note", "id int PRIMARY KEY", "n", 8)
+    db.sql("CREATE TABLE log (id int);")
+    db.trigger("audit", "AFTER DELETE", "note", "INSERT INTO log VALUES (OLD.id)")
+    db.refuses(COMMANDS, "note", ("audit", "--allow-triggers"))
+    assert db.rows("log") == []
+    db.accepts(COMMANDS, "note", "--allow-triggers")
+    assert len(db.rows("log")) == 3 * 5 + 8
+
+
+@case("sqlite", "mariadb", long=ALL)
+def the_permission_for_triggers_outlasts_a_kill_and_a_new_trigger_stops_the_purge(db):
+    db.fill("note", "id int PRIMARY KEY", "n", 8)
+    db.sql("CREATE TABLE log (id int);")
+    db.ask(FILTER, "note", fault="erase.before=kill", code=KILLED)
+    db.trigger("audit", "AFTER DELETE", "note", "INSERT INTO log VALUES (OLD.id)")
+    db.drover("run", "1", "--yes", code=BLOCKED)
+    assert len(db.rows("note")) == 8
+    db.ask(FILTER, "note", "--allow-triggers", fault="erase.before=kill", code=KILLED)
+    db.drover("run", "1", "--yes")
+    assert (len(db.rows("note")), len(db.rows("log"))) == (3, 5)
+
+
+@case("sqlite", "postgres")
+def rows_that_a_trigger_keeps_are_never_reported_as_erased(db):
+    db.fill("note", "id int PRIMARY KEY", "n", 8)
+    db.trigger("keep", "BEFORE DELETE", "note", "SELECT RAISE(IGNORE)" if db.kind == "sqlite" else "NULL")
+    for command, code in zip(COMMANDS, (0, 0, BLOCKED, BLOCKED)):  # a plain purge reports the rows that still match
+        db.ask(command, "note", "--allow-triggers", code=code)
+        assert (db.items()["done"], len(db.rows("note"))) == (0, 8), command
+
+
+@case("postgres")
+def a_rule_is_a_trigger_unless_it_replaces_the_delete(db):
+    db.fill("note", "id int PRIMARY KEY", "n", 8)
+    db.sql("CREATE TABLE log (id int); CREATE RULE audit AS ON DELETE TO note DO ALSO INSERT INTO log VALUES (OLD.id);")
+    db.refuses(COMMANDS, "note", ("audit", "--allow-triggers"))
+    db.accepts(COMMANDS, "note", "--allow-triggers")
+    assert len(db.rows("log")) == 3 * 5 + 8
+    db.sql("CREATE RULE soft AS ON DELETE TO note DO INSTEAD NOTHING;")
+    db.refuses(COMMANDS, "note", ("soft",), "--allow-triggers")
+
+
+@case("sqlite")
+def a_full_text_index_stays_true(db):
+    db.fill("post", "id integer PRIMARY KEY, body text", "n, 'word ' || n", 8)
+    db.fill("search_log", "id integer PRIMARY KEY", "n", 8)
+    db.sql("CREATE VIRTUAL TABLE search USING fts5(body, content = post, content_rowid = id);"
+           "INSERT INTO search(search) VALUES ('rebuild');")
+    db.trigger("added", "/* not on delete */ AFTER INSERT", "post",
+               "INSERT INTO search(rowid, body) VALUES (new.id, new.body)")
+    db.trigger('"after update"', "AFTER DELETE", "post",
+               "INSERT INTO search(search, rowid, body) VALUES ('delete', old.id, old.body)")
+    found = "INSERT INTO search(search, rank) VALUES ('integrity-check', 1); SELECT count(body) FROM search('word')"
+    db.refuses(COMMANDS, "post", ("after update", "--allow-triggers"), "--irreversible")
+    for command in COMMANDS:
+        db.ask(command, "post", "--allow-triggers")
+        assert db.number(found) == (0 if command == TENANT else 3)
+        db.drover("rollback", "1", "--yes")
+        assert db.number(found) == 8
+    db.refuses(COMMANDS, "search_docsize", ())
+    db.accepts((PLAIN,), "search_log")
+
+
+@case(*ALL)
+def no_cascade_runs_and_no_orphan_is_left(db):
+    for rule in ("CASCADE", "SET NULL", "RESTRICT"):
+        db.reset()
+        db.parents(rule)
+        children = db.rows("line")
+        db.accepts((FILTER, PLAIN), "cart", stays="id <= 3 OR id > 5")
+        db.accepts((FAMILY,), "cart")
+        if rule != "RESTRICT" or db.kind == "sqlite":
+            db.refuses((TENANT,), "cart", ("line",))
+        assert db.rows("line") == children
+
+
+@case(*ALL)
+def a_purge_that_could_delete_nothing_names_the_option(db):
+    db.parents("CASCADE", children=8)
+    db.refuses((FILTER, PLAIN), "cart", ("line", "--with-children"))
+
+
+@case(*ALL)
+def a_filter_takes_a_tree_from_its_leaves(db):
+    db.fill("node", "id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES node (id) ON DELETE CASCADE",
+            "n, CASE n WHEN 3 THEN 2 WHEN 4 THEN 3 WHEN 7 THEN 5 END", 8)
+    db.accepts((FILTER, PLAIN), "node", stays="id >= 5")
+
+
+@case(*SERVERS)
+def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
+    db.parents("CASCADE")
+    db.fill("alone", "id int PRIMARY KEY", "n", 8)
+    url = db.login("narrow", "SELECT, INSERT, UPDATE, DELETE ON cart", "SELECT, INSERT, UPDATE, DELETE ON alone")
+    db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "line",), url=url)
+    db.accepts((FILTER, PLAIN, TENANT), "alone", url=url)
+    if db.kind == "mariadb":
+        db.admin("GRANT PROCESS ON *.* TO narrow;")
+        db.refuses(COMMANDS, "cart", ("line",), url=url)
+    db.admin("GRANT SELECT ON line TO narrow;")
+    db.accepts((FILTER, PLAIN), "cart", url=url, stays="id <= 3 OR id > 5")
+    assert len(db.rows("line")) == 3
+
+
+@case("mariadb", long=INNODB)
+def a_hidden_child_is_found_whatever_its_name(db):
+    db.fill("`c@rt-é`", "id int PRIMARY KEY", "n", 8)
+    db.admin("CREATE DATABASE `else-where`; CREATE TABLE `else-where`.`l/ne é` (cart int,"
+             " FOREIGN KEY (cart) REFERENCES drover.`c@rt-é` (id) ON DELETE SET NULL);")
+    url = db.login("watcher", "ALL ON drover.*", "PROCESS ON *.*")
+    for command in COMMANDS:
+        assert "else-where.l/ne é" in db.ask(command, "c@rt-é", url=url, code=REFUSED)
+    db.admin("DROP DATABASE `else-where`;")
+
+
+@case("postgres")
+def rows_of_tables_that_inherit_are_never_passed_over(db):
+    db.sql("CREATE TABLE log (id int PRIMARY KEY); CREATE TABLE early (PRIMARY KEY (id)) INHERITS (log);"
+           "CREATE TABLE earliest (PRIMARY KEY (id), more text) INHERITS (early);"
+           "CREATE TABLE late (PRIMARY KEY (id)) INHERITS (log);"
+           "INSERT INTO earliest VALUES (1, 'a'), (9, 'b'); INSERT INTO late VALUES (7);")
+    db.refuses(COMMANDS, "log", ("earliest",))
+    db.sql("INSERT INTO log VALUES (0), (8);")  # the walk ends before the row that is due
+    db.refuses(COMMANDS, "log", ("earliest",))
+    db.accepts(COMMANDS, "earliest")
+    db.sql("DELETE FROM earliest WHERE id = 1;")
+    db.accepts((FILTER, PLAIN), "log")
+    whole = db.rows("log", columns="tableoid, id")
+    db.ask(TENANT, "log", *(word for name in ("early", "earliest", "late") for word in ("--collection", name)))
+    assert db.rows("log") == []
+    db.drover("rollback", "1", "--yes")
+    assert db.rows("log", columns="tableoid, id") == whole
+
+
+@case("postgres")
+def row_security_that_may_hide_rows_needs_consent(db):
+    db.fill("doc", "id int PRIMARY KEY", "n", 8)
+    db.sql("ALTER TABLE doc ENABLE ROW LEVEL SECURITY;")
+    url = db.login("tenant", "ALL ON doc")
+    db.refuses(COMMANDS, "doc", ("--allow-row-security",), url=url)
+    db.accepts((PLAIN,), "doc")  # its owner sees everything
+    db.sql("CREATE POLICY own ON doc USING (id > 2);")
+    db.refuses(COMMANDS, "doc", ("--allow-row-security",), url=url)
+    db.accepts(SELECTIVE, "doc", "--allow-row-security", url=url, stays="id <= 2 OR id > 5")
+    db.sql("CREATE POLICY every ON doc TO tenant USING (true);")
+    db.accepts(COMMANDS, "doc", url=url)
+    db.sql("CREATE POLICY held ON doc AS RESTRICTIVE FOR DELETE USING (id <> 4);")
+    db.refuses(COMMANDS, "doc", ("--allow-row-security",), url=url)
+
+
+@case("postgres")
+def a_partition_without_the_foreign_key_of_its_siblings_gets_no_orphans(db):
+    db.fill("cart", "id int PRIMARY KEY", "n", 8)
+    db.sql("CREATE TABLE line (id int PRIMARY KEY, cart int) PARTITION BY RANGE (id);"
+           "CREATE TABLE line_1 PARTITION OF line FOR VALUES FROM (1) TO (2); ALTER TABLE line_1 ADD FOREIGN KEY (cart) REFERENCES cart;"
+           "CREATE TABLE line_2 (cart int, id int NOT NULL); ALTER TABLE line ATTACH PARTITION line_2 FOR VALUES FROM (2) TO (3);"
+           "INSERT INTO line VALUES (1, 1), (2, 2);")
+    db.accepts((FILTER, PLAIN), "cart", stays="id <= 2 OR id > 5")
+    db.refuses((FAMILY, TENANT), "cart", ("line_2",))
+    db.ask(FAMILY, "cart", "--relation", "line_2.cart=cart")
+    assert (len(db.rows("cart")), db.rows("line")) == (3, [])
+
+
+if __name__ == "__main__":
+    sys.exit(run_cases(Asker))
