@@ -121,8 +121,8 @@ def the_permission_for_triggers_outlasts_a_kill_and_a_new_trigger_stops_the_purg
 def rows_that_a_trigger_keeps_are_never_reported_as_erased(db):
     db.fill("note", "id int PRIMARY KEY", "n", 8)
     db.trigger("keep", "BEFORE DELETE", "note", "SELECT RAISE(IGNORE)" if db.kind == "sqlite" else "NULL")
-    for command, code in zip(COMMANDS, (0, 0, BLOCKED, BLOCKED)):  # a plain purge reports the rows that still match
-        db.ask(command, "note", "--allow-triggers", code=code)
+    for command in COMMANDS:
+        db.ask(command, "note", "--allow-triggers", code=BLOCKED)
         assert (db.items()["done"], len(db.rows("note"))) == (0, 8), command
 
 
@@ -196,6 +196,9 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
         db.refuses(COMMANDS, "cart", ("line",), url=url)
     db.admin("GRANT SELECT ON line TO narrow;")
     db.accepts((FILTER, PLAIN), "cart", url=url, stays="id <= 3 OR id > 5")
+    db.fill("secret", "cart int, FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE CASCADE", "4", 1)
+    db.admin("GRANT DELETE ON line TO narrow;" + "REVOKE PROCESS ON *.* FROM narrow;" * (db.kind == "mariadb"))
+    db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "secret",), url=url)
     assert len(db.rows("line")) == 3
 
 

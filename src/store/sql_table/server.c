@@ -41,12 +41,11 @@ static void take_partition(struct sql_reading *r, const struct dr_value *v)
     add_relative(r, sql_table_is_true(&v[3]) ? &r->table->heirs : &r->table->partitions, v);
 }
 
-/* Runs a statement about the table. */
-static void run(struct sql_reading *r, const char *before, const char *after, sql_take_fn take)
+static void run(struct sql_reading *r, const char *before, const char *quoted, const char *after)
 {
     struct dr_str sql = {0};
-    dr_str_addf(&sql, "%s %s %s", before, r->table->quoted, after);
-    sql_table_ask_about(r, sql_table_keep(r, &sql), NULL, NULL, take);
+    dr_str_addf(&sql, "%s %s %s", before, quoted, after);
+    sql_table_ask_about(r, sql_table_keep(r, &sql), NULL, NULL, NULL);
 }
 
 static void take_opened(struct sql_reading *r, const struct dr_value *v)
@@ -54,36 +53,46 @@ static void take_opened(struct sql_reading *r, const struct dr_value *v)
     r->tables_opened = v[0].i;
 }
 
-/* How many tables MariaDB opens for the statement, with its own. */
-static int64_t count_opened(struct sql_reading *r, const char *verb)
+/* How many tables MariaDB opens for the statement. Now and then it also opens its statistics, so
+ * the lesser of two counts is taken. */
+static int64_t count_opened(struct sql_reading *r, const char *verb, const char *quoted)
 {
-    static const char sql[] =
-        "SELECT CAST(SUM(variable_value) AS SIGNED) FROM information_schema.session_status "
-        "WHERE variable_name IN ('TABLE_OPEN_CACHE_HITS', 'TABLE_OPEN_CACHE_MISSES')";
-    run(r, verb, "WHERE FALSE", NULL); /* the first time, it also opens its statistics */
-    sql_table_ask_about(r, sql, NULL, NULL, take_opened);
-    int64_t before = r->tables_opened;
-    run(r, verb, "WHERE FALSE", NULL);
-    sql_table_ask_about(r, sql, NULL, NULL, take_opened);
-    return r->tables_opened - before;
+    int64_t total[3];
+    for (int i = 0; i < 3; i++) {
+        if (i > 0) {
+            run(r, verb, quoted, "WHERE FALSE");
+        }
+        sql_table_ask_about(r,
+                            "SELECT CAST(SUM(variable_value) AS SIGNED) FROM "
+                            "information_schema.session_status WHERE variable_name IN "
+                            "('TABLE_OPEN_CACHE_HITS', 'TABLE_OPEN_CACHE_MISSES')",
+                            NULL, NULL, take_opened);
+        total[i] = r->tables_opened;
+    }
+    return total[1] - total[0] < total[2] - total[1] ? total[1] - total[0] : total[2] - total[1];
 }
 
-/* For a DELETE, MariaDB opens every table that a cascade or a trigger may change. If none is known,
- * any such table is one that this login cannot see. */
+/* For a DELETE, MariaDB opens every table that a cascade or a trigger may change. If those are more
+ * than the known children account for, one of them is hidden from this login. */
 static void look_for_hidden_cascade(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
-    for (uint32_t i = 0; i < t->child_count; i++) {
-        if (t->child[i].on_delete != DR_SQL_RESTRICT) {
-            return;
-        }
-    }
-    if (r->rc != DR_OK || t->trigger_count > 0 || dr_sqldb_info(r->db)->is_read_only) {
+    if (r->rc != DR_OK || dr_sql_table_fires(t, DR_SQL_ON_DELETE) || t->is_versioned) {
         return;
     }
-    int64_t for_reading = count_opened(r, "EXPLAIN SELECT 1 FROM");
-    int64_t for_deleting = count_opened(r, "EXPLAIN DELETE FROM");
-    t->has_hidden_cascade = !sql_table_forgive(r) && for_deleting > for_reading;
+    int64_t surplus = count_opened(r, "EXPLAIN DELETE FROM", t->quoted) -
+                      count_opened(r, "EXPLAIN SELECT 1 FROM", t->quoted);
+    const char *last = "";
+    for (uint32_t i = 0; surplus > 0 && i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        const char *child = sql_table_quote(r, k->child_schema, k->child_table);
+        if (k->on_delete != DR_SQL_RESTRICT && strcmp(child, last) != 0) {
+            surplus -= k->is_self ? 1 : count_opened(r, "EXPLAIN DELETE FROM", child);
+            last = child;
+        }
+    }
+    r->rc = r->rc == DR_READONLY ? DR_DENIED : r->rc;
+    t->has_hidden_cascade = !sql_table_forgive(r) && surplus > 0;
 }
 
 void sql_table_read_storage(struct sql_reading *r)
@@ -96,7 +105,7 @@ void sql_table_read_storage(struct sql_reading *r)
     }
     /* The catalog omits columns that the login may not read, and so would the archive. */
     if (t->dialect == DR_SQL_MARIADB && r->rc == DR_OK) {
-        run(r, "SELECT * FROM", "LIMIT 0", NULL);
+        run(r, "SELECT * FROM", t->quoted, "LIMIT 0");
         t->has_unreadable_column = sql_table_forgive(r);
     }
     if (t->may_miss_children) {

@@ -153,6 +153,12 @@ static enum dr_code delete_one(struct change *c, sqlite3_stmt *st, struct dr_err
     (void)sqlite3_reset(st);
     if (rc == DR_OK) {
         bool is_gone = sqlite3_changes(c->node->sql.db) > 0;
+        if (!is_gone && dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
+            return dr_fail(
+                err, DR_REFUSED,
+                "%s: a trigger kept a row from being deleted, so the batch was rolled back",
+                c->table->name);
+        }
         c->tally->erased += is_gone;
         c->tally->absent += !is_gone;
     }
@@ -376,6 +382,9 @@ static enum dr_code erase_rowids(struct change *c, struct dr_err *err)
 
 static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
 {
+    if (dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
+        return erase_carefully(c, err); /* a trigger may change the rows that follow */
+    }
     if (!c->table->is_without_rowid) {
         return erase_rowids(c, err);
     }
