@@ -191,7 +191,11 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
     url = db.login("narrow", "SELECT, INSERT, UPDATE, DELETE ON cart", "SELECT, INSERT, UPDATE, DELETE ON alone")
     db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "line",), url=url)
     db.accepts((FILTER, PLAIN, TENANT), "alone", url=url)
+    db.trigger("touch", "AFTER UPDATE", "alone", "INSERT INTO cart VALUES (0)")
+    db.accepts((PLAIN,), "alone", url=url)
     if db.kind == "mariadb":
+        db.trigger("audit", "AFTER DELETE", "alone", "SET @seen = 1")
+        db.refuses(COMMANDS, "alone", ("PROCESS",), "--allow-triggers", url=url)
         db.admin("GRANT PROCESS ON *.* TO narrow;")
         db.refuses(COMMANDS, "cart", ("line",), url=url)
     db.admin("GRANT SELECT ON line TO narrow;")

@@ -123,6 +123,11 @@ enum dr_code dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
     }
     list_children(&l, t);
     list_triggers(&l, t);
+    if (t->may_miss_children && t->index_count > 0 && dr_sql_table_fires(t, DR_SQL_ON_DELETE)) {
+        add_reason(&l, DR_OBSTACLE_DELETE,
+                   "it has a DELETE trigger, so drover cannot rule out a cascade into a table that "
+                   "this login cannot see; grant PROCESS");
+    }
     return l.is_short ? dr_fail_nomem(err) : DR_OK;
 }
 
