@@ -17,7 +17,7 @@ export TZ=$zone
 q() {
     case $dialect in
     sqlite) sqlite3 "$top/a.db" "$1" ;;
-    mariadb | mysql) "$client" --no-defaults -N -S "$socket" -u root drover -e "$1" ;;
+    mariadb | mysql) "$client" --no-defaults -N -S "$socket" -u root drover -e "/*!80000 SET sql_mode = '' */; $1" ;;
     postgres) PGPASSWORD='dr@ver:1/2%' psql -h 127.0.0.1 -p "$port" -U drover -d drover -qAtX -c "$1" ;;
     esac
 }
@@ -147,7 +147,7 @@ test_sqlite() {
 test_mariadb() {
     start
     local_type='DATETIME(6)'
-    q "SET time_zone = '+00:00', sql_mode = '';
+    q "SET time_zone = '+00:00';
        CREATE TABLE sixty AS WITH RECURSIVE s(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM s WHERE n < 59) SELECT n FROM s;
        CREATE TABLE numbers AS SELECT 60 * a.n + b.n + 1 AS n FROM sixty a, sixty b WHERE a.n < 50;
        CREATE TABLE autumn(id INT PRIMARY KEY, at TIMESTAMP(3) NOT NULL DEFAULT 0, odd TIMESTAMP NULL);

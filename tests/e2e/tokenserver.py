@@ -418,7 +418,7 @@ def case_killed_between_data_and_record():
 def case_lost_answers_of_the_database():
     """What was asked of it has happened or has not; in the end each record is gone."""
     proxy = TcpProxy(w.db.port)
-    url = w.db.url.replace(f":{w.db.port}/", f":{proxy.port}/") + "?read_timeout=2"
+    url = w.db.url.replace(f":{w.db.port}/", f":{proxy.port}/") + "?read_timeout=2&sslmode=disable"
     losses = [(do, rb"DELETE FROM users") for do in ("cut_after", "cut_before", "hang")]
     losses += [("cut_after", rb"UPDATE nodes"), ("cut_after", rb"COMMIT(?!TED)")]
     for n, (do, statement) in enumerate(losses, 1):

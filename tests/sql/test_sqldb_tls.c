@@ -79,13 +79,24 @@ static int stop_servers(void **state)
     return 0;
 }
 
+static enum dr_code take_cipher(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
+                                DR_UNUSED struct dr_err *e)
+{
+    *(bool *)arg = value[1].len > 0;
+    return DR_OK;
+}
+
 static bool is_encrypted(int d, struct dr_sqldb *db)
 {
-    return sql_number(db,
-                      d == DR_SQL_MARIADB
-                          ? "SELECT VARIABLE_VALUE <> '' FROM information_schema.SESSION_STATUS "
-                            "WHERE VARIABLE_NAME = 'Ssl_cipher'"
-                          : "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()") == 1;
+    if (d == DR_SQL_POSTGRES) {
+        return sql_number(db, "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()") == 1;
+    }
+    struct dr_err e = {0};
+    bool has_cipher = false;
+    sql_must(
+        dr_sqldb_query(db, "SHOW STATUS LIKE 'Ssl_cipher'", NULL, 0, take_cipher, &has_cipher, &e),
+        &e);
+    return has_cipher;
 }
 
 static void each_mode_accepts_what_it_should(void **state)

@@ -133,7 +133,8 @@ static void wait_running(int d, int64_t id)
         sql, sizeof sql,
         d == DR_SQL_MARIADB
             ? "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE ID = %" PRId64
-              " AND COMMAND IN ('Query', 'Execute') AND TIME_MS > 50"
+              " AND COMMAND IN ('Query', 'Execute') AND /*M! TIME_MS > 50 AND */ INFO IS NOT NULL "
+              "/*!80000 AND TIME > 0 */"
             : "SELECT count(*) FROM pg_stat_activity WHERE pid = %" PRId64
               " AND state = 'active' AND query_start < clock_timestamp() - '50ms'::interval",
         id);

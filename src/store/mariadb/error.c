@@ -38,6 +38,7 @@ static const struct {
     {2057, DR_STALE},       /* a prepared statement's columns have changed */
     {1044, DR_DENIED},      /* database */
     {1045, DR_DENIED},      /* password */
+    {1524, DR_DENIED},      /* MySQL pretends that an unknown user has a missing plugin */
     {1095, DR_DENIED},      /* not the owner of the thread */
     {1130, DR_DENIED},      /* host */
     {1142, DR_DENIED},      /* table */
