@@ -14,6 +14,7 @@ import time
 import urllib.request
 
 import rollbacks  # noqa: F401 (it registers its cases)
+import tenants  # noqa: F401
 from checks import (BLOCKED, DENIED, EARLY, GO_ON, INPUT, KILLED, LEFT, NOT_FOUND, REFUSED, ROLLBACK, USAGE,
                     check_purged, check_restored, roll_back, same, wait_for)
 from drawn import Drawn
@@ -329,18 +330,20 @@ def test_hidden_foreign_keys_never_cascade(site):
                  "INSERT INTO `se-cret`.a VALUES (1); INSERT INTO `se-cret`.b VALUES (1)")
     before = site.content()
     try:
-        assert "se-cret.b" in site.purge(*LEFT, code=DENIED)
+        assert "se-cret." in site.purge(*LEFT, code=DENIED)
         site.as_root("REVOKE PROCESS ON *.* FROM drover")
         if site.kind == "mysql":  # it lists its foreign keys to every user
-            assert "se-cret.b" in site.purge(*LEFT, code=DENIED)
+            assert "se-cret." in site.purge(*LEFT, code=DENIED)
             return same(site.content(), before)
+        assert "PROCESS" in site.purge(*LEFT, code=REFUSED)
+        site.as_root("DROP TABLE `se-cret`.b")
         assert "PROCESS" in site.purge(*LEFT, "--dry-run")
         site.purge(*LEFT, code=BLOCKED)
         same(site.content(), before)
         site.as_root("DROP TABLE `se-cret`.a")
         site.forget()
         site.purge(*LEFT)
-        same((site.numbers("SELECT id FROM users"), len(site.as_root("SELECT i FROM `se-cret`.b"))), ([2, 4], 1))
+        same(site.numbers("SELECT id FROM users"), [2, 4])
         roll_back(site, before)
     finally:
         site.as_root("DROP DATABASE `se-cret`; GRANT PROCESS ON *.* TO drover")

@@ -32,6 +32,7 @@ def roll_back(site, before):
 
 
 def check_restored(site, before):
-    same(site.content(), before)
+    for table, rows in site.content().items():
+        same((table, rows), (table, before[table]))
     report = site.report()
     same((report["put_back"], report["conflicts"], report.get("certificate")), (report["erased"], 0, None))

@@ -179,14 +179,16 @@ static enum dr_code add_steps(struct walk *w, struct dr_err *err)
         rc = dr_plan_next(it, &step, &has_step, err);
         if (rc == DR_OK && has_step) {
             w->has_temporary = w->has_temporary || step.cleanup != NULL;
-            rc = step.kind == DR_STEP_ERASE ? add_step(w, &step, err) : DR_OK;
+            rc = step.kind == DR_STEP_ERASE && dr_runner_find("", step.query) == NULL
+                     ? add_step(w, &step, err)
+                     : DR_OK;
         }
     }
     dr_plan_end(it);
     return rc;
 }
 
-/* Tables that one command drops or empties. */
+/* Tables that one command or a runner drops or empties. */
 static enum dr_code add_whole_tables(struct walk *w, struct dr_err *err)
 {
     const struct dr_plan *plan = w->prepared->plan;
@@ -194,14 +196,18 @@ static enum dr_code add_whole_tables(struct walk *w, struct dr_err *err)
     for (uint32_t i = 0; rc == DR_OK && i < dr_plan_part_count(plan); i++) {
         const struct dr_plan_part *part = dr_plan_part_at(plan, i);
         const struct dr_collection *c = part->surveyed;
-        if (part->steps > 0 && c != NULL && c->chunk_count == 1 && !c->is_view &&
-            json_object_get(w->walked, part->collection) == NULL) {
+        if ((part->steps > 0 || part->estimated > 0) && c != NULL && c->chunk_count == 1 &&
+            !c->is_view && json_object_get(w->walked, part->collection) == NULL) {
             const struct dr_range range = {.node = c->chunk[0].node,
                                            .collection = c->name,
                                            .access = DR_BY_SCAN,
                                            .epoch = c->epoch};
             (void)dr_sample_begin_table(w->sample, dr_plan_part_count(plan));
             rc = add_range(w->sample, w->prepared->session.store, range, err);
+        }
+        if (rc == DR_UNSUPPORTED) { /* it has no key to walk by */
+            dr_err_clear(err);
+            rc = DR_OK;
         }
     }
     return rc;

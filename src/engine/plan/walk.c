@@ -6,6 +6,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "store/sql_guard.h"
+
 void dr_walk_init(struct dr_plan *p, const struct dr_collection *c, struct dr_walk *w)
 {
     *w = (struct dr_walk){
@@ -197,6 +199,14 @@ enum dr_code dr_walk_drop(const struct dr_plan *p, struct dr_walk *w, struct dr_
     }
     if (c->drop_refusal != NULL) {
         return dr_fail(err, DR_REFUSED, "%s cannot be dropped: %s", c->name, c->drop_refusal);
+    }
+    for (const struct dr_sql_obstacle *o = c->obstacles; o != NULL; o = o->next) {
+        if (o->kind == DR_OBSTACLE_TRIGGER && !p->request->irreversible) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s: a rollback would not create its trigger %s again; leave out "
+                           "\"drop_when_empty\"",
+                           c->name, o->text);
+        }
     }
     if (c->drop_text == NULL || (c->create_text == NULL && !p->request->irreversible)) {
         return dr_fail(err, DR_REFUSED,

@@ -16,7 +16,7 @@ static const char *set_name(const struct fam_model *m, const struct fam_table *t
 
 const char *fam_census_chosen(const struct fam_model *m, const struct fam_table *t)
 {
-    return set_name(m, t, CHOSEN);
+    return m->is_whole ? t->quoted : set_name(m, t, CHOSEN);
 }
 
 static void create_set(const struct fam_model *m, const struct fam_table *t, enum set set)
@@ -30,7 +30,7 @@ static void create_set(const struct fam_model *m, const struct fam_table *t, enu
         const char *name = t->handle.at[i]->quoted;
         dr_str_addf(&columns, "%s%s AS %s", i > 0 ? ", " : "", name, name);
     }
-    fam_exec(db, "DROP %sTABLE IF EXISTS %s", db->sql->engine == FAM_MARIADB ? "TEMPORARY " : "",
+    fam_exec(db, "DROP %sTABLE IF EXISTS %s", db->sql->engine == DR_SQL_MARIADB ? "TEMPORARY " : "",
              set_name(m, t, set));
     fam_exec(db, "CREATE TEMPORARY TABLE %s AS SELECT %s FROM %s LIMIT 0", set_name(m, t, set),
              fam_take(db, &columns), t->quoted);
@@ -66,7 +66,7 @@ static const char *is_not_in(struct fam_db *db, const struct fam_columns *own,
                              const struct fam_columns *theirs, const char *source, const char *when)
 {
     struct dr_str list = {0};
-    if (db->sql->engine != FAM_POSTGRES) {
+    if (db->sql->engine != DR_SQL_POSTGRES) {
         return fam_text(db, "CASE WHEN %s%s THEN 0 ELSE 1 END = 1", is_in(db, own, theirs, source),
                         when);
     }
@@ -90,7 +90,7 @@ static uint64_t extend(const struct fam_model *m, const struct fam_table *t, enu
                    : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
     uint64_t added = fam_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s", name,
                               t->handle.text, source, condition, is_new);
-    if (added > *size && db->sql->engine == FAM_POSTGRES) {
+    if (added > *size && db->sql->engine == DR_SQL_POSTGRES) {
         fam_exec(db, "ANALYZE %s", name);
     }
     *size += added;
@@ -212,7 +212,7 @@ static void choose(const struct fam_model *m, struct fam_table *t)
 {
     struct fam_db *db = m->db;
     const char *erasable = fam_erasable(db, t, t->seed);
-    if (t->key.count == 0) {
+    if (t->key.count == 0 || m->is_whole) {
         t->chosen = fam_number(db, "SELECT count(*) FROM %s WHERE %s", t->quoted, erasable);
     } else {
         create_set(m, t, CHOSEN);
@@ -243,7 +243,7 @@ void fam_census_choose(struct fam_model *m)
         }
     }
     fam_leave_zone(m->db, m->zone);
-    if (has_keep) {
+    if (has_keep && !m->is_whole) {
         leave_out_held(m);
     }
 }
@@ -275,7 +275,8 @@ bool fam_census_has(struct fam_model *m, const struct fam_table *t, const char *
     fam_enter_zone(db, m->zone);
     bool has_row = t->seed != NULL && fam_number(db, query, t->quoted, t->seed, condition) > 0;
     fam_leave_zone(db, m->zone);
-    for (const struct fam_link *l = t->links_up; l != NULL && !has_row; l = l->next_up) {
+    for (const struct fam_link *l = t->links_up; l != NULL && !has_row && !m->is_whole;
+         l = l->next_up) {
         has_row = l->action == FAM_DELETE && l->parent->rows > 0 &&
                   fam_number(db, query, t->quoted, is_reached(m, l, NULL), condition) > 0;
     }

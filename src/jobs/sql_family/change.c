@@ -22,7 +22,7 @@ static void record(void *arg, const struct dr_value *value, uint32_t count)
     const struct recording *what = arg;
     struct fam_run *r = what->run;
     struct fam_frame *f = &r->frame;
-    if (count != what->layout->count) {
+    if (count != what->layout->columns.count) {
         fam_fail(&r->db, DR_STALE, "the columns of %s have changed", what->table->shown);
         return;
     }
@@ -46,6 +46,18 @@ static void record(void *arg, const struct dr_value *value, uint32_t count)
     }
 }
 
+/* For a table with locked rows: a foreign key that is added later has to wait for those locks. */
+static void check_definition(struct fam_db *db, const struct fam_table *t)
+{
+    bool has_changed = fam_table_stamp(db, t->schema, t->name) != t->stamp;
+    if (!has_changed && t->is_purged && fam_ok(db)) {
+        db->rc = dr_sql_table_has_new_child(db->server, t->described, &has_changed, &db->err);
+    }
+    if (has_changed) {
+        fam_fail(db, DR_STALE, "the definition of %s has changed; it is read again", t->shown);
+    }
+}
+
 /* Describes the last `count` rows of the frame. `is_joined`: they were deleted together with the
  * section before. The rows are locked by now, so the table's definition cannot change any more. */
 static void add_section(const struct recording *what, uint64_t count, bool is_joined, json_t *reset)
@@ -55,9 +67,7 @@ static void add_section(const struct recording *what, uint64_t count, bool is_jo
     if (count == 0) {
         return;
     }
-    if (fam_table_stamp(&r->db, t) != t->stamp) {
-        fam_fail(&r->db, DR_STALE, "the definition of %s has changed; it is read again", t->shown);
-    }
+    check_definition(&r->db, t);
     size_t entry = 0;
     while (entry < json_array_size(r->frame.tables) &&
            json_array_get(r->frame.tables, entry) != what->layout->entry) {
@@ -93,7 +103,8 @@ static uint64_t record_where(struct recording *what, const char *condition)
 static bool prevent_cascades(struct fam_run *r, const struct fam_table *t, const char *condition)
 {
     struct fam_db *db = &r->db;
-    if (t->has_row_triggers || (r->model->may_miss_links ? !r->with_archive : t->links == NULL)) {
+    if (dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) ||
+        (r->model->may_miss_links ? !r->with_archive : t->links == NULL)) {
         return false;
     }
     if (r->model->may_miss_links) {
@@ -149,8 +160,8 @@ bool fam_delete_if_few(struct fam_run *r, struct fam_table *t, const char *condi
 static const char *row_hash(struct fam_db *db, const struct fam_layout *layout)
 {
     struct dr_str text = {0};
-    for (uint32_t k = 0; k < layout->count; k++) {
-        const struct dr_sql_column *c = layout->column[k].described;
+    for (size_t k = 0; k < layout->columns.count; k++) {
+        const struct dr_sql_column *c = layout->columns.at[k]->described;
         dr_str_addf(&text, ", IFNULL(SHA2(CAST(%s%s AS BINARY), 224), '')", c->read,
                     c->logical == DR_LOGICAL_FLOAT ? " * 1e0" : ""); /* all digits */
     }
@@ -173,7 +184,7 @@ static void delete_some_by_hash(struct fam_run *r, struct fam_table *t, const ch
                            what.layout->reads, t->quoted, condition, rows_max));
     for (size_t i = 0; i < rows.count; i++) {
         sum = (sum + (uint64_t)rows.at[i]->i) % HASH_SUM_MODULUS;
-        record(&what, rows.at[i] + 1, what.layout->count);
+        record(&what, rows.at[i] + 1, (uint32_t)what.layout->columns.count);
     }
     fam_exec(db, "SAVEPOINT some_rows");
     fam_exec(db, "SET @drover_sum = CAST(0 AS UNSIGNED)");
@@ -226,7 +237,7 @@ void fam_delete_together(struct fam_run *r, const struct fam_rows *groups)
         uint64_t count = record_where(&what, condition);
         add_section(&what, count, recorded > 0, NULL);
         recorded += count;
-        if (db->sql->engine == FAM_POSTGRES) {
+        if (db->sql->engine == DR_SQL_POSTGRES) {
             dr_str_addf(&deletes, "%s d%zu AS (DELETE FROM %s WHERE %s RETURNING 1)",
                         g == groups ? "WITH" : ",", t->number, t->quoted, condition);
             dr_str_addf(&sum, " + (SELECT count(*) FROM d%zu)", t->number);
@@ -234,7 +245,7 @@ void fam_delete_together(struct fam_run *r, const struct fam_rows *groups)
             deleted += fam_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition);
         }
     }
-    if (db->sql->engine == FAM_POSTGRES) {
+    if (db->sql->engine == DR_SQL_POSTGRES) {
         deleted = fam_number(db, "%s SELECT 0%s", fam_take(db, &deletes), fam_take(db, &sum));
     }
     fam_set(db, db->sql->checks_on);
@@ -266,7 +277,9 @@ static void update(struct recording *what, const struct fam_link *l, const char 
     json_t *reset = json_object();
     for (size_t i = 0; i < l->reset.count; i++) {
         const struct fam_column *c = l->reset.at[i];
-        const char *value = l->action == FAM_SET_NULL ? "NULL" : c->fallback;
+        const char *value = l->action == FAM_SET_NULL || c->described->default_sql == NULL
+                                ? "NULL"
+                                : c->described->default_sql;
         dr_str_addf(&set, "%s%s = (%s)", i > 0 ? ", " : "", c->quoted, value);
         dr_json_put(&reset, c->name, json_string(value));
     }
@@ -303,7 +316,7 @@ bool fam_reset(struct fam_run *r, const struct fam_link *l, const char *conditio
         return is_all;
     }
     for (size_t i = 0; i < rows.count; i++) {
-        record(&what, rows.at[i] + t->key.count, what.layout->count);
+        record(&what, rows.at[i] + t->key.count, (uint32_t)what.layout->columns.count);
     }
     const char *changed = fam_by_key(db, &rows);
     update(&what, l, changed, rows.count);

@@ -19,7 +19,7 @@ static void open_server(struct fam_db *db, const char *url)
     }
     const struct dr_sqldb_info *info = dr_sqldb_info(db->server);
     bool is_postgres = info->dialect == DR_SQL_POSTGRES;
-    db->sql = fam_dialect_of(is_postgres ? FAM_POSTGRES : FAM_MARIADB);
+    db->sql = fam_dialect_of(is_postgres ? DR_SQL_POSTGRES : DR_SQL_MARIADB);
     db->has_returning = !info->is_mysql;
     db->names_temporary_once = info->is_mysql;
     db->has_skip_locked =
@@ -33,7 +33,8 @@ static void open_server(struct fam_db *db, const char *url)
 void fam_db_open(struct fam_db *db, const char *url)
 {
     static const char file[] = "sqlite:";
-    *db = (struct fam_db){.sql = fam_dialect_of(FAM_SQLITE), .arena = dr_arena_create(BLOCK_BYTES)};
+    *db = (struct fam_db){.sql = fam_dialect_of(DR_SQL_SQLITE),
+                          .arena = dr_arena_create(BLOCK_BYTES)};
     if (!fam_have(db, db->arena != NULL)) {
         return;
     }
@@ -272,7 +273,7 @@ static void let_writers_in(struct fam_db *db)
 
 void fam_begin(struct fam_db *db)
 {
-    bool is_file = db->sql->engine == FAM_SQLITE;
+    bool is_file = db->sql->engine == DR_SQL_SQLITE;
     if (is_file) {
         let_writers_in(db);
     }

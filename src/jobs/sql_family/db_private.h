@@ -9,15 +9,10 @@
 #include "base/clock.h"
 #include "store/sqldb.h"
 
-enum fam_engine { FAM_MARIADB, FAM_POSTGRES, FAM_SQLITE };
-
 struct fam_dialect {
-    enum fam_engine engine;
-    /* Queries of the catalog; catalog.c and model.c name their columns. */
-    const char *links, *table, *columns, *indexes, *tenants;
-    const char *stamp;                    /* a number that changes with the columns of a table */
-    const char *quick_plans, *full_plans; /* these queries take longer to plan than to run */
-    const char *temp_schema;              /* NULL: the job's database */
+    enum dr_dialect engine;
+    const char *tables;      /* of a schema that have a column; "" stands for any */
+    const char *temp_schema; /* NULL: the job's database */
     const char *lock;
     const char *same; /* equality that holds for two NULLs */
     const char *update;
@@ -43,7 +38,7 @@ struct fam_db {
     struct dr_err err;
 };
 
-const struct fam_dialect *fam_dialect_of(enum fam_engine engine);
+const struct fam_dialect *fam_dialect_of(enum dr_dialect engine);
 void fam_db_open(struct fam_db *db, const char *url);
 void fam_db_close(struct fam_db *db); /* accepts a zeroed one */
 

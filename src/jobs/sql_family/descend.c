@@ -51,13 +51,13 @@ static void lock_index_entries(struct fam_db *db, const struct fam_link *l,
         if (!fam_columns_start_with(&index->columns, &l->to)) {
             continue;
         }
-        if (strcmp(index->name, "PRIMARY") == 0) { /* listed first */
+        if (index->described->is_primary) { /* listed first */
             return;
         }
         dr_str_clear(buffer);
         fam_add_in(db, &l->to, parents, &l->to, buffer);
         fam_number(db, "SELECT count(*) FROM %s FORCE INDEX (%s) WHERE %s FOR UPDATE",
-                   l->parent->quoted, fam_quote(db, index->name), fam_view(db, buffer));
+                   l->parent->quoted, fam_quote(db, index->described->name), fam_view(db, buffer));
     }
 }
 
@@ -65,7 +65,7 @@ static void lock_index_entries(struct fam_db *db, const struct fam_link *l,
 static const char *children_of(struct fam_run *r, const struct fam_link *l,
                                const struct fam_rows *parents, struct dr_str *buffer)
 {
-    if (r->db.sql->engine == FAM_MARIADB && l->is_declared) {
+    if (r->db.sql->engine == DR_SQL_MARIADB && l->is_declared) {
         lock_index_entries(&r->db, l, parents, buffer);
     }
     dr_str_clear(buffer);
@@ -244,13 +244,13 @@ static bool purge_leaves(struct fam_run *r, struct fam_table *t, const char *con
 {
     struct fam_db *db = &r->db;
     uint64_t room = room_of(r);
-    if (db->sql->engine == FAM_MARIADB && db->has_returning && room > 0) {
+    if (db->sql->engine == DR_SQL_MARIADB && db->has_returning && room > 0) {
         if (fam_delete_where(r, t, fam_text(db, "%s LIMIT %" PRIu64, condition, room)) == room) {
             stop(r, FAM_FULL);
         }
         return true;
     }
-    if (db->sql->engine == FAM_SQLITE && !r->is_alone) {
+    if (db->sql->engine == DR_SQL_SQLITE && !r->is_alone) {
         if (!fam_delete_if_few(r, t, condition, room)) {
             stop(r, FAM_FULL);
         }

@@ -2,32 +2,11 @@
 /* What differs between the databases. Constants only. */
 #include "jobs/sql_family/db_private.h"
 
-#include <text/jobs/sql_family/sql/mariadb_columns.sql.h>
-#include <text/jobs/sql_family/sql/mariadb_indexes.sql.h>
-#include <text/jobs/sql_family/sql/mariadb_links.sql.h>
-#include <text/jobs/sql_family/sql/mariadb_stamp.sql.h>
-#include <text/jobs/sql_family/sql/mariadb_table.sql.h>
-#include <text/jobs/sql_family/sql/mariadb_tenants.sql.h>
-#include <text/jobs/sql_family/sql/postgres_columns.sql.h>
-#include <text/jobs/sql_family/sql/postgres_indexes.sql.h>
-#include <text/jobs/sql_family/sql/postgres_links.sql.h>
-#include <text/jobs/sql_family/sql/postgres_stamp.sql.h>
-#include <text/jobs/sql_family/sql/postgres_table.sql.h>
-#include <text/jobs/sql_family/sql/postgres_tenants.sql.h>
-#include <text/jobs/sql_family/sql/sqlite_columns.sql.h>
-#include <text/jobs/sql_family/sql/sqlite_indexes.sql.h>
-#include <text/jobs/sql_family/sql/sqlite_links.sql.h>
-#include <text/jobs/sql_family/sql/sqlite_table.sql.h>
-
 static const struct fam_dialect dialects[] = {
     {
-        .engine = FAM_MARIADB,
-        .links = mariadb_links_sql,
-        .table = mariadb_table_sql,
-        .columns = mariadb_columns_sql,
-        .indexes = mariadb_indexes_sql,
-        .tenants = mariadb_tenants_sql,
-        .stamp = mariadb_stamp_sql,
+        .engine = DR_SQL_MARIADB,
+        .tables = "SELECT DISTINCT table_name FROM information_schema.columns WHERE table_schema = "
+                  "? AND ? IN ('', column_name) ORDER BY 1",
         .lock = " FOR UPDATE",
         .same = "<=>",
         .update = "UPDATE",
@@ -41,15 +20,11 @@ static const struct fam_dialect dialects[] = {
         .checks_on = "SET foreign_key_checks = 1",
     },
     {
-        .engine = FAM_POSTGRES,
-        .links = postgres_links_sql,
-        .table = postgres_table_sql,
-        .columns = postgres_columns_sql,
-        .indexes = postgres_indexes_sql,
-        .tenants = postgres_tenants_sql,
-        .stamp = postgres_stamp_sql,
-        .quick_plans = "SET join_collapse_limit = 1",
-        .full_plans = "RESET join_collapse_limit",
+        .engine = DR_SQL_POSTGRES,
+        .tables = "SELECT DISTINCT relname FROM pg_class c JOIN pg_namespace n ON n.oid = "
+                  "relnamespace JOIN pg_attribute ON attrelid = c.oid WHERE nspname = ? AND "
+                  "?::text IN ('', attname::text) AND attnum > 0 AND relkind IN ('r', 'p') AND NOT "
+                  "relispartition ORDER BY 1",
         .temp_schema = "pg_temp",
         .lock = " FOR UPDATE",
         .same = "IS NOT DISTINCT FROM",
@@ -64,14 +39,10 @@ static const struct fam_dialect dialects[] = {
         .use_indexes = "SET LOCAL enable_seqscan = off",
     },
     {
-        .engine = FAM_SQLITE,
-        .links = sqlite_links_sql,
-        .table = sqlite_table_sql,
-        .columns = sqlite_columns_sql,
-        .indexes = sqlite_indexes_sql,
-        .tenants = "SELECT t.name FROM pragma_table_list t, pragma_table_xinfo(t.name) c WHERE "
-                   "t.schema = ? AND t.type = 'table' AND c.name = ? COLLATE NOCASE ORDER BY 1",
-        .stamp = "PRAGMA schema_version",
+        .engine = DR_SQL_SQLITE,
+        .tables =
+            "SELECT DISTINCT t.name FROM pragma_table_list t, pragma_table_xinfo(t.name) c WHERE "
+            "t.schema = ? AND t.type = 'table' AND ? COLLATE NOCASE IN ('', c.name) ORDER BY 1",
         .temp_schema = "temp",
         .lock = "",
         .same = "IS",
@@ -81,7 +52,7 @@ static const struct fam_dialect dialects[] = {
     },
 };
 
-const struct fam_dialect *fam_dialect_of(enum fam_engine engine)
+const struct fam_dialect *fam_dialect_of(enum dr_dialect engine)
 {
     return &dialects[engine];
 }

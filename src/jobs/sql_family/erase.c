@@ -122,13 +122,6 @@ static uint64_t count_frame(struct fam_run *r)
 static void commit(struct fam_run *r, size_t roots, struct dr_step_report *report)
 {
     const struct fam_frame *f = &r->frame;
-    /* Checked after the deletes: a foreign key that is added later still has to wait for their
-     * locks. */
-    const char *added = f->rows > 0 ? fam_references_unknown(r->model) : NULL;
-    if (added != NULL) {
-        fam_fail(&r->db, DR_STALE, "there is a new foreign key %s", added);
-        return;
-    }
     r->state.is_begun = r->stop == FAM_FULL;
     if (!r->state.is_begun) {
         advance(r, roots);

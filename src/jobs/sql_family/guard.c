@@ -6,18 +6,56 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "store/sql_guard.h"
 
-static void guard_table(struct fam_db *db, const json_t *job, const struct fam_table *t,
-                        bool has_triggers, bool needs_key)
+struct guarded {
+    const struct fam_model *model;
+    const struct fam_table *table;
+};
+
+/* Whether the job says what becomes of a partition that lacks its siblings' foreign key. */
+static bool covers(const void *arg, const char *schema, const char *name)
 {
-    if (t->unfit != NULL) {
-        fam_fail(db, DR_REFUSED, "%s cannot be purged: %s", t->shown, t->unfit);
+    const struct guarded *g = arg;
+    const struct fam_table *own = fam_table_known(g->model, schema, name);
+    const struct fam_table *root = NULL;
+    bool is_implied = false;
+    for (uint32_t i = 0; i < g->table->described->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &g->table->described->child[i];
+        if (k->is_implied && strcmp(k->child_schema, schema) == 0 &&
+            strcmp(k->child_table, name) == 0) {
+            is_implied = true;
+            root = fam_table_known(g->model, k->root_schema, k->root_table);
+        }
     }
-    if (has_triggers && !fam_flag(job, "allow_triggers")) {
-        fam_fail(db, DR_REFUSED,
-                 "%s has triggers, and what they change cannot be archived; set "
-                 "\"allow_triggers\": true to let them run",
-                 t->shown);
+    bool is_covered =
+        (own != NULL && own->is_kept) ||
+        (root != NULL && (root->is_kept || (g->model->is_whole && root->seed != NULL)));
+    for (const struct fam_link *l = g->table->links; l != NULL; l = l->next) {
+        is_covered = is_covered || (!l->is_declared && (l->child == own || l->child == root));
+    }
+    return is_implied && is_covered;
+}
+
+static void guard_table(const struct fam_model *m, const json_t *job, const struct fam_table *t,
+                        unsigned events, bool needs_key)
+{
+    struct fam_db *db = m->db;
+    struct dr_sql_obstacle *obstacles = NULL;
+    const struct dr_sql_intent intent = {.events = events,
+                                         .children = DR_CHILDREN_FOLLOWED,
+                                         .allows_triggers = fam_flag(job, "allow_triggers"),
+                                         .allows_row_security = fam_flag(job, "allow_row_security"),
+                                         .covers = covers,
+                                         .arg = &(struct guarded){m, t}};
+    if (t->described->has_unreadable_column && t->is_purged) {
+        fam_fail(db, DR_DENIED, "the user must be allowed to read all columns of %s", t->shown);
+    }
+    if (fam_ok(db)) {
+        db->rc = dr_sql_obstacles(t->described, db->arena, &obstacles, &db->err);
+    }
+    if (fam_ok(db)) {
+        db->rc = dr_sql_guard(obstacles, t->shown, &intent, &db->err);
     }
     if (needs_key && t->key.count == 0) {
         fam_fail(db, DR_REFUSED,
@@ -27,30 +65,39 @@ static void guard_table(struct fam_db *db, const json_t *job, const struct fam_t
 }
 
 /* A change of such a column could cascade. */
-static bool is_referenced(const struct fam_model *m, const struct fam_table *t,
-                          const struct fam_column *c)
+static bool is_referenced(const struct fam_table *t, const struct fam_column *c)
 {
-    for (size_t i = 0; i < m->foreign_keys.count; i++) {
-        const struct dr_value *key = m->foreign_keys.at[i];
-        if (fam_refers_to(key, t) && fam_column_find(m->db, t, fam_cell(&key[FK_TO])) == c) {
-            return true;
+    for (uint32_t i = 0; i < t->described->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->described->child[i];
+        for (uint32_t n = 0; n < k->columns.count; n++) {
+            if (fam_column_find(t, k->parent_column[n]) == c) {
+                return true;
+            }
         }
     }
     return fam_columns_have(&t->handle, c);
 }
 
-static void guard_reset(const struct fam_model *m, const json_t *job, const struct fam_link *l)
+bool fam_can_reset(const struct fam_link *l)
 {
-    guard_table(m->db, job, l->child, l->child->has_update_triggers, true);
     for (size_t i = 0; i < l->reset.count; i++) {
         const struct fam_column *c = l->reset.at[i];
-        if (fam_columns_have(&l->child->key, c) || is_referenced(m, l->child, c) ||
-            (l->action == FAM_SET_NULL && !c->is_nullable)) {
-            fam_fail(m->db, DR_REFUSED,
-                     "%s.%s cannot be reset when a row of %s goes: it is NOT NULL or part of a "
-                     "key; give it another \"on_delete\" in \"relations\"",
-                     l->child->shown, c->name, l->parent->shown);
+        if (fam_columns_have(&l->child->key, c) || is_referenced(l->child, c) ||
+            (l->action == FAM_SET_NULL && !c->described->is_nullable)) {
+            return false;
         }
+    }
+    return true;
+}
+
+static void guard_reset(const struct fam_model *m, const json_t *job, const struct fam_link *l)
+{
+    guard_table(m, job, l->child, DR_SQL_ON_UPDATE, true);
+    if (!fam_can_reset(l)) {
+        fam_fail(m->db, DR_REFUSED,
+                 "%s (%s) cannot be reset when a row of %s goes: it is NOT NULL or part of a key; "
+                 "give it another \"on_delete\" in \"relations\"",
+                 l->child->shown, l->reset.text, l->parent->shown);
     }
 }
 
@@ -73,7 +120,7 @@ static void guard_link(const struct fam_model *m, const json_t *job, const struc
     if (l->action == FAM_SET_NULL || l->action == FAM_SET_DEFAULT) {
         guard_reset(m, job, l);
     }
-    if (l->is_declared && m->db->sql->engine == FAM_MARIADB) {
+    if (l->is_declared && m->db->sql->engine == DR_SQL_MARIADB) {
         guard_parent_index(m->db, l);
     }
     for (size_t i = 0; !l->is_declared && i < l->from.count; i++) {
@@ -88,7 +135,7 @@ static void guard_link(const struct fam_model *m, const json_t *job, const struc
 static void guard_zone(const struct fam_model *m, const struct fam_table *t)
 {
     for (size_t i = 0; i < t->handle.count; i++) {
-        if (strcmp(t->handle.at[i]->type, "timestamp") == 0) {
+        if (strcmp(t->handle.at[i]->described->base_type, "timestamp") == 0) {
             fam_fail(m->db, DR_REFUSED,
                      "%s has a TIMESTAMP in its key; write the expression in UTC and set "
                      "\"where_timezone\" to UTC",
@@ -97,58 +144,25 @@ static void guard_zone(const struct fam_model *m, const struct fam_table *t)
     }
 }
 
-static void guard_mariadb_table(const struct fam_model *m, const struct fam_table *t)
-{
-    struct fam_db *db = m->db;
-    if (t->seed != NULL && m->zone != NULL) {
-        guard_zone(m, t);
-    }
-    if (m->may_miss_links &&
-        t->has_row_triggers) { /* triggers need the checks of foreign keys on */
-        fam_fail(db, DR_DENIED,
-                 "%s has triggers, so this user needs the PROCESS privilege to rule out hidden "
-                 "foreign keys",
-                 t->shown);
-    }
-    if (!fam_ok(db)) {
-        return;
-    }
-    /* The catalog omits columns that the user may not read, and so would the archive. */
-    fam_number(db, "SELECT * FROM %s LIMIT 0", t->quoted);
-    if (db->rc == DR_DENIED) {
-        dr_wrap(&db->err, "the user must be allowed to read all columns of %s", t->shown);
-    }
-}
-
-static void guard_mariadb_server(const struct fam_model *m)
-{
-    if (fam_number(m->db, "SELECT @@log_bin AND @@sql_log_bin AND @@binlog_format = 'STATEMENT'") >
-        0) {
-        fam_fail(m->db, DR_REFUSED,
-                 "the server rejects these deletions with binlog_format=STATEMENT; use MIXED or "
-                 "ROW, or grant BINLOG ADMIN so that drover can set it for its session");
-    }
-    const char *hidden = fam_references_unknown(m);
-    if (hidden != NULL) {
-        fam_fail(m->db, DR_DENIED,
-                 "the foreign key %s is hidden from this user; grant SELECT, INSERT, UPDATE and "
-                 "DELETE on that database",
-                 hidden);
-    }
-}
-
 void fam_model_guard(const struct fam_model *m, const json_t *job)
 {
-    bool is_tenant = json_object_get(job, "tenant") != NULL;
-    if (m->db->sql->engine == FAM_MARIADB) {
-        guard_mariadb_server(m);
+    bool is_tenant = m->is_whole || json_object_get(job, "tenant") != NULL;
+    unsigned events = DR_SQL_ON_DELETE | (fam_flag(job, "irreversible") ? 0 : DR_SQL_ON_INSERT);
+    for (size_t i = 0; i < m->table_count; i++) { /* no consent allows orphans */
+        const struct fam_table *t = m->table[i];
+        if (t->links_up != NULL && t->described->may_hide_rows) {
+            fam_fail(
+                m->db, DR_REFUSED,
+                "row security may hide rows of %s that refer to %s; use a login with BYPASSRLS",
+                t->shown, t->links_up->parent->shown);
+        }
     }
     for (size_t i = 0; i < m->order_count; i++) {
         const struct fam_table *t = m->order[i];
         bool needs_key = t->links != NULL || (t->seed != NULL && !is_tenant);
-        guard_table(m->db, job, t, t->has_row_triggers, needs_key);
-        if (m->db->sql->engine == FAM_MARIADB) {
-            guard_mariadb_table(m, t);
+        guard_table(m, job, t, events, needs_key);
+        if (m->db->sql->engine == DR_SQL_MARIADB && t->seed != NULL && m->zone != NULL) {
+            guard_zone(m, t);
         }
         for (const struct fam_link *l = t->links; l != NULL; l = l->next) {
             guard_link(m, job, l);

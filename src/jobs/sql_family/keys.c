@@ -56,9 +56,10 @@ static void write_keys(struct collecting *c)
         dr_put_le(c->position, i, POSITION_BYTES);
         if (t->chosen > 0 && t->key.count == 0) {
             take_handle(c, NULL, 0);
-        } else if (t->chosen > 0) {
-            fam_query(m->db, take_handle, c, "SELECT %s FROM %s ORDER BY %s", t->handle.text,
-                      fam_census_chosen(m, t), t->key.text);
+        } else if (t->chosen > 0) { /* in a chain, the newest rows have no children */
+            fam_query(m->db, take_handle, c, "SELECT %s FROM %s ORDER BY %s%s", t->handle.text,
+                      fam_census_chosen(m, t), t->key.text,
+                      m->is_whole && t->is_cyclic ? " DESC" : "");
         }
         flush(c);
     }

@@ -5,15 +5,6 @@
 
 #include "base/json_build.h"
 
-const struct dr_sql_table *fam_describe(struct fam_model *m, struct fam_table *t)
-{
-    struct fam_db *db = m->db;
-    if (t->described == NULL && fam_is_connected(db)) {
-        db->rc = dr_sql_table_describe(db->server, t->schema, t->name, &t->described, &db->err);
-    }
-    return fam_ok(db) ? t->described : NULL;
-}
-
 static bool is_in_key(const struct dr_sql_table *described, uint32_t k)
 {
     for (uint32_t i = 0; i < described->key.count; i++) {
@@ -31,11 +22,9 @@ static bool is_in_link(const struct fam_link *l, const struct fam_column *c)
 
 /* A virtual column is archived only if a link needs it. */
 static bool is_wanted(const struct fam_table *t, const struct fam_link *reset, bool is_whole,
-                      uint32_t k, const struct fam_column *c)
+                      uint32_t k)
 {
-    if (c == NULL) {
-        return is_whole && t->described->column[k].is_archived;
-    }
+    const struct fam_column *c = &t->column[k];
     bool is_linked = reset != NULL ? is_in_link(reset, c) : fam_columns_have(&t->handle, c);
     for (const struct fam_link *l = t->links_up; l != NULL && is_whole; l = l->next_up) {
         is_linked = is_linked || is_in_link(l, c);
@@ -61,17 +50,13 @@ static void fill(struct fam_model *m, struct fam_table *t, const struct fam_link
     struct dr_sql_table part = *t->described;
     struct dr_str reads = {0};
     part.column = fam_alloc(db, part.column_count, sizeof *part.column);
-    layout->column = fam_alloc(db, part.column_count, sizeof *layout->column);
     if (!fam_ok(db)) {
         return;
     }
     for (uint32_t k = 0; k < part.column_count; k++) {
-        const struct fam_column *c = fam_column_find(db, t, t->described->column[k].name);
         part.column[k] = t->described->column[k];
-        part.column[k].is_archived = is_wanted(t, reset, is_whole, k, c);
-        if (part.column[k].is_archived) {
-            layout->column[layout->count++] = (struct fam_archived){&t->described->column[k], c};
-        }
+        part.column[k].is_archived = is_wanted(t, reset, is_whole, k);
+        fam_columns_add(db, &layout->columns, part.column[k].is_archived ? &t->column[k] : NULL);
     }
     dr_sql_table_add_reads(&part, &reads);
     layout->reads = fam_take(db, &reads);
@@ -92,7 +77,7 @@ const struct fam_layout *fam_layout_of(struct fam_model *m, struct fam_table *t,
     while (layout != NULL && (layout->reset != reset || layout->is_whole != is_whole)) {
         layout = layout->next;
     }
-    if (layout == NULL && fam_describe(m, t) != NULL) {
+    if (layout == NULL) {
         struct dr_arena *scratch = db->arena;
         db->arena = m->arena;
         layout = fam_alloc(db, 1, sizeof *layout);

@@ -152,7 +152,7 @@ static bool meets_when(struct fam_db *db, const struct fam_section *s, const jso
         const struct dr_value text = {.type = DR_V_TEXT,
                                       .data = json_string_value(wanted),
                                       .len = json_string_length(wanted)};
-        bool is_caseless = db->sql->engine == FAM_MARIADB;
+        bool is_caseless = db->sql->engine == DR_SQL_MARIADB;
         uint32_t at = fam_shape_find(db, &s->shape, name);
         if (at == s->shape.column_count ||
             hash_value(0, &value[at], is_caseless) != hash_value(0, &text, is_caseless)) {

@@ -8,13 +8,12 @@
 
 #include "base/json_build.h"
 
-static bool ignores_case(const struct fam_model *m, const struct fam_table *parent,
-                         const json_t *names)
+static bool ignores_case(const struct fam_table *parent, const json_t *names)
 {
     for (size_t i = 0; parent != NULL && i < json_array_size(names); i++) {
         const struct fam_column *c =
-            fam_column_find(m->db, parent, json_string_value(json_array_get(names, i)));
-        if (c != NULL && (c->ignores_case ||
+            fam_column_find(parent, json_string_value(json_array_get(names, i)));
+        if (c != NULL && (c->described->ignores_case ||
                           (c->collation != NULL && strcasecmp(c->collation, "NOCASE") == 0))) {
             return true;
         }
@@ -28,12 +27,12 @@ static bool may_be_purged(const struct fam_model *m, const struct fam_table *t)
     return m->order_count == 0 || (t != NULL && t->is_purged);
 }
 
-static json_t *key_names(const struct fam_rows *keys, size_t i, int side)
+static json_t *key_names(const struct dr_sql_foreign_key *k, const char *const *name)
 {
     json_t *names = json_array();
-    do {
-        dr_json_push(&names, json_string(fam_cell(&keys->at[i++][side])));
-    } while (i < keys->count && keys->at[i][FK_POSITION].i > 1);
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        dr_json_push(&names, json_string(name[i]));
+    }
     return names;
 }
 
@@ -43,20 +42,18 @@ static json_t *end_json(const char *schema, const char *table, json_t *columns)
     return json_pack("{s:s, s:s, s:o}", "schema", schema, "table", table, "columns", columns);
 }
 
-static json_t *foreign_key_json(const struct fam_model *m, size_t i)
+static json_t *foreign_key_json(const struct fam_model *m, const struct fam_table *child,
+                                const struct dr_sql_foreign_key *k)
 {
-    const struct dr_value *v = m->foreign_keys.at[i];
-    const char *schema = fam_cell(&v[FK_PARENT_SCHEMA]);
-    json_t *to = key_names(&m->foreign_keys, i, FK_TO);
-    const struct fam_table *parent = fam_table_known(m, schema, fam_cell(&v[FK_PARENT]));
-    bool is_caseless = ignores_case(m, parent, to);
+    json_t *to = key_names(k, k->parent_column);
+    const struct fam_table *parent = fam_table_known(m, k->parent_schema, k->parent_table);
+    bool is_caseless = ignores_case(parent, to);
     return json_pack("{s:o, s:o, s:b, s:b, s:b, s:b}", "child",
-                     end_json(fam_cell(&v[FK_CHILD_SCHEMA]), fam_cell(&v[FK_CHILD]),
-                              key_names(&m->foreign_keys, i, FK_FROM)),
-                     "parent", end_json(schema, fam_cell(&v[FK_PARENT]), to), "enforced",
-                     m->db->sql->engine != FAM_SQLITE, "purged", may_be_purged(m, parent),
+                     end_json(child->schema, child->name, key_names(k, k->child_column)), "parent",
+                     end_json(k->parent_schema, k->parent_table, to), "enforced",
+                     m->db->sql->engine != DR_SQL_SQLITE, "purged", may_be_purged(m, parent),
                      "ignores_case", is_caseless, "resets",
-                     strncmp(fam_cell(&v[FK_RULE]), "SET ", strlen("SET ")) == 0);
+                     k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT);
 }
 
 /* `names` is one name, a list, or NULL for the key. A missing table gets the commonest key. */
@@ -82,7 +79,7 @@ static json_t *relation_json(struct fam_model *m, const json_t *relation)
 {
     const char *of = fam_string(relation, "of");
     json_t *parent = relation_end(m, of, json_object_get(relation, "references"));
-    bool is_caseless = ignores_case(m, fam_model_table(m, of), json_object_get(parent, "columns"));
+    bool is_caseless = ignores_case(fam_model_table(m, of), json_object_get(parent, "columns"));
     return json_pack(
         "{s:o, s:o, s:b, s:b, s:b, s:O*}", "child",
         relation_end(m, fam_string(relation, "table"), json_object_get(relation, "column")),
@@ -111,12 +108,10 @@ json_t *fam_links_json(struct fam_model *m, const json_t *job)
 {
     const json_t *relations = json_object_get(job, "relations");
     json_t *links = json_array();
-    for (size_t i = 0; i < m->foreign_keys.count; i++) {
-        const struct dr_value *v = m->foreign_keys.at[i];
-        bool is_reached = m->order_count == 0 || fam_table_known(m, fam_cell(&v[FK_CHILD_SCHEMA]),
-                                                                 fam_cell(&v[FK_CHILD])) != NULL;
-        if (v[FK_POSITION].i == 1 && is_reached) {
-            dr_json_push(&links, foreign_key_json(m, i));
+    for (size_t i = 0; i < m->table_count; i++) {
+        const struct dr_sql_table *t = m->table[i]->described;
+        for (uint32_t k = 0; k < t->foreign_key_count; k++) {
+            dr_json_push(&links, foreign_key_json(m, m->table[i], &t->foreign_key[k]));
         }
     }
     for (size_t i = 0; i < json_array_size(relations); i++) {

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "jobs/sql_family/kind.h"
 #include "store/purge_spec.h"
 #include "store/sqltext.h"
 
@@ -49,10 +50,14 @@ static const char *has_value(struct fam_db *db, const struct fam_table *t, const
                  name, value);
     }
     dr_str_addf(&text, "%s IN (", c->quoted);
-    fam_add_literal(
-        db, c, &(struct dr_value){.type = DR_V_TEXT, .data = value, .len = strlen(value)}, &text);
+    if (c->is_number) { /* checked above */
+        dr_str_add(&text, value);
+    } else {
+        fam_add_literal(
+            c, &(struct dr_value){.type = DR_V_TEXT, .data = value, .len = strlen(value)}, &text);
+    }
     if (is_integer &&
-        db->sql->engine == FAM_SQLITE) { /* a column without a type converts nothing */
+        db->sql->engine == DR_SQL_SQLITE) { /* a column without a type converts nothing */
         dr_str_addf(&text, ", %s", value);
     }
     dr_str_addc(&text, ')');
@@ -61,14 +66,24 @@ static const char *has_value(struct fam_db *db, const struct fam_table *t, const
 
 static void seed_tenant(struct fam_model *m, const char *column, const char *value)
 {
-    struct fam_rows rows = fam_catalog(m->db, m->db->sql->tenants, m->database, column);
+    struct fam_rows rows = fam_table_names(m, column);
     if (rows.count == 0) {
         fam_fail(m->db, DR_NOT_FOUND, "no table of %s has a column %s", m->database, column);
     }
     for (size_t i = 0; i < rows.count; i++) {
         struct fam_table *t = need_table(m, fam_cell(rows.at[i]));
-        if (t != NULL && !t->is_kept) {
+        if (t != NULL && !t->is_kept && !t->described->is_view) {
             t->seed = has_value(m->db, t, column, value);
+        }
+    }
+}
+
+static void seed_whole(struct fam_model *m, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        struct fam_table *t = need_table(m, json_string_value(json_array_get(names, i)));
+        if (t != NULL) {
+            t->seed = "1 = 1";
         }
     }
 }
@@ -83,6 +98,11 @@ static void seed(struct fam_model *m, const json_t *job)
         if (t != NULL) {
             t->is_kept = true;
         }
+    }
+    m->is_whole = json_object_get(job, DR_LINKED_TABLES) != NULL;
+    if (m->is_whole) {
+        seed_whole(m, json_object_get(job, DR_LINKED_TABLES));
+        return;
     }
     if (tenant != NULL) {
         seed_tenant(m, fam_string(tenant, "column"), fam_string(tenant, "value"));
@@ -144,54 +164,55 @@ static void add_link(struct fam_db *db, struct fam_link link)
     *up = *end;
 }
 
-static enum fam_action action_of(const json_t *job, const char *rule)
+bool fam_is_chosen_child(const struct fam_model *m, const struct dr_sql_foreign_key *k)
 {
-    if (strcmp(rule, "SET NULL") == 0) {
-        return FAM_SET_NULL;
-    }
-    if (strcmp(rule, "SET DEFAULT") == 0) {
-        return FAM_SET_DEFAULT;
-    }
-    return strcmp(rule, "CASCADE") != 0 && fam_flag(job, "skip_referenced") ? FAM_KEEP : FAM_DELETE;
+    const struct fam_table *t = k->root_table != NULL
+                                    ? fam_table_known(m, k->root_schema, k->root_table)
+                                    : fam_table_known(m, k->child_schema, k->child_table);
+    return t != NULL && t->seed != NULL;
 }
 
-bool fam_refers_to(const struct dr_value *key, const struct fam_table *t)
+/* Where whole tables go, children go first whatever the rule. Only a table's reference to itself is
+ * still reset if that is harmless, because a long list would otherwise have to go at once. */
+static enum fam_action action_of(const struct fam_model *m, const json_t *job,
+                                 const struct dr_sql_foreign_key *k, const struct fam_link *l)
 {
-    return strcmp(fam_cell(&key[FK_PARENT]), t->name) == 0 &&
-           strcmp(fam_cell(&key[FK_PARENT_SCHEMA]), t->schema) == 0;
-}
-
-static void read_key_columns(struct fam_db *db, const struct fam_rows *keys, size_t i,
-                             struct fam_link *l)
-{
-    do {
-        const struct dr_value *v = keys->at[i++];
-        struct fam_column *from = fam_column_need(db, l->child, fam_cell(&v[FK_FROM]));
-        fam_columns_add(db, &l->to, fam_column_need(db, l->parent, fam_cell(&v[FK_TO])));
-        fam_columns_add(db, &l->from, from);
-        fam_columns_add(db, &l->reset, v[FK_IS_RESET].i != 0 ? from : NULL);
-    } while (i < keys->count && keys->at[i][FK_POSITION].i > 1);
+    if (m->is_whole) {
+        bool is_reset = k->is_self && k->on_delete == DR_SQL_SET_NULL && fam_can_reset(l) &&
+                        !dr_sql_table_fires(l->child->described, DR_SQL_ON_UPDATE);
+        return is_reset ? FAM_SET_NULL : fam_is_chosen_child(m, k) ? FAM_DELETE : FAM_KEEP;
+    }
+    if (k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT) {
+        return k->on_delete == DR_SQL_SET_NULL ? FAM_SET_NULL : FAM_SET_DEFAULT;
+    }
+    return k->on_delete != DR_SQL_CASCADE && fam_flag(job, "skip_referenced") ? FAM_KEEP
+                                                                              : FAM_DELETE;
 }
 
 static void add_foreign_key(struct fam_model *m, const json_t *job, struct fam_table *parent,
-                            const struct fam_rows *keys, size_t i)
+                            const struct dr_sql_foreign_key *k)
 {
     struct fam_db *db = m->db;
-    const struct dr_value *v = keys->at[i];
     struct fam_link l = {
         .parent = parent,
-        .child = fam_table_find(m, fam_cell(&v[FK_CHILD_SCHEMA]), fam_cell(&v[FK_CHILD])),
-        .action = action_of(job, fam_cell(&v[FK_RULE])),
+        .child = k->columns.count == 0 ? NULL : fam_table_find(m, k->child_schema, k->child_table),
+        .action = FAM_SET_NULL,
         .when = "",
         .is_declared = true};
-    if (l.child == NULL || (v[FK_RULE].data == NULL && !l.child->is_kept)) {
+    if (l.child == NULL || (k->on_delete == DR_SQL_UNKNOWN_ACTION && !l.child->is_kept)) {
         fam_fail(db, DR_DENIED,
                  "%s.%s refers to %s, but this user may not read its definition; grant SELECT, "
                  "INSERT, UPDATE and DELETE on its whole database",
-                 fam_cell(&v[FK_CHILD_SCHEMA]), fam_cell(&v[FK_CHILD]), parent->shown);
+                 k->child_schema, k->child_table, parent->shown);
         return;
     }
-    read_key_columns(db, keys, i, &l);
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        struct fam_column *from = fam_column_need(db, l.child, k->child_column[i]);
+        fam_columns_add(db, &l.to, fam_column_need(db, parent, k->parent_column[i]));
+        fam_columns_add(db, &l.from, from);
+        fam_columns_add(db, &l.reset, k->is_reset[i] ? from : NULL);
+    }
+    l.action = action_of(m, job, k, &l);
     add_link(db, l);
 }
 
@@ -231,7 +252,7 @@ static void add_relation(struct fam_model *m, struct fam_table *parent, const js
     l.reset = l.from = columns_of(db, l.child, json_object_get(relation, "column"));
     l.to = references == NULL ? parent->key : columns_of(db, parent, references);
     if (l.from.count != l.to.count || l.to.count == 0 ||
-        (references == NULL && l.to.at[0]->is_rowid)) {
+        (references == NULL && l.to.at[0]->described->is_rowid)) {
         fam_fail(db, DR_INPUT,
                  "the relation from %s does not fit the key of %s; name the columns it refers to "
                  "with \"references\"",
@@ -260,7 +281,7 @@ static void add_to_handle(struct fam_db *db, struct fam_table *t, const struct f
 static void add_boundary(struct fam_db *db, const json_t *tenant, struct fam_link *l)
 {
     const char *column = fam_string(tenant, "column");
-    if (fam_column_find(db, l->child, column) == NULL) {
+    if (fam_column_find(l->child, column) == NULL) {
         return;
     }
     l->of_tenant = has_value(db, l->child, column, fam_string(tenant, "value"));
@@ -285,7 +306,7 @@ static void find_restorable(struct fam_model *m, struct fam_table *t)
 {
     struct fam_db *db = m->db;
     const struct dr_sql_promise_table table = {db->server, m->arena, t->schema, t->name, NULL};
-    if (db->sql->engine != FAM_SQLITE && t->unfit == NULL && fam_is_connected(db)) {
+    if (db->sql->engine != DR_SQL_SQLITE && fam_is_connected(db)) {
         db->rc = dr_sql_promise_restorable(&table, &t->restorable, &db->err);
     }
     for (const struct fam_link *l = t->links_up; l != NULL && t->restorable.sql != NULL;
@@ -319,14 +340,14 @@ static void cut_chain(struct fam_model *m, struct fam_table *t, const char *name
     }
 }
 
-static void add_links(struct fam_model *m, const json_t *job, struct fam_table *t,
-                      const struct fam_rows *keys)
+static void add_links(struct fam_model *m, const json_t *job, struct fam_table *t)
 {
     const json_t *relations = json_object_get(job, "relations");
-    for (size_t i = 0; i < keys->count; i++) {
-        const struct dr_value *v = keys->at[i];
-        if (v[FK_POSITION].i == 1 && fam_refers_to(v, t)) {
-            add_foreign_key(m, job, t, keys, i);
+    m->may_miss_links = m->may_miss_links || t->described->may_miss_children;
+    for (uint32_t i = 0; i < t->described->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->described->child[i];
+        if (!k->is_implied && !k->is_to_partition) { /* those are for the guards */
+            add_foreign_key(m, job, t, k);
         }
     }
     for (size_t i = 0; i < json_array_size(relations); i++) {
@@ -360,14 +381,13 @@ static void reach(struct fam_model *m, struct fam_table *t)
 
 static void follow(struct fam_model *m, const json_t *job)
 {
-    m->may_miss_links = fam_references_may_be_hidden(m->db);
     for (size_t i = 0; i < m->table_count; i++) {
         if (m->table[i]->seed != NULL) {
             reach(m, m->table[i]);
         }
     }
     for (size_t i = 0; fam_ok(m->db) && i < m->order_count; i++) {
-        add_links(m, job, m->order[i], &m->foreign_keys);
+        add_links(m, job, m->order[i]);
         for (const struct fam_link *l = m->order[i]->links; l != NULL; l = l->next) {
             if (l->action == FAM_DELETE) {
                 reach(m, l->child);
@@ -376,6 +396,21 @@ static void follow(struct fam_model *m, const json_t *job)
     }
     for (size_t i = 0; !fam_flag(job, "irreversible") && i < m->order_count; i++) {
         find_restorable(m, m->order[i]);
+    }
+}
+
+/* With the tables of other schemas that refer to it. Half of the model is left for relations. */
+static void read_schema(struct fam_model *m)
+{
+    struct fam_rows names = fam_table_names(m, "");
+    for (size_t i = 0; i < names.count && m->table_count < FAM_TABLES_MAX / 2; i++) {
+        (void)fam_table_find(m, m->database, fam_cell(names.at[i]));
+    }
+    for (size_t i = 0; i < m->table_count; i++) {
+        const struct dr_sql_table *t = m->table[i]->described;
+        for (uint32_t k = 0; k < t->child_count && m->table_count < FAM_TABLES_MAX / 2; k++) {
+            (void)fam_table_find(m, t->child[k].child_schema, t->child[k].child_table);
+        }
     }
 }
 
@@ -392,13 +427,12 @@ static struct fam_model *create(struct fam_db *db, const json_t *job, bool is_ba
     m->entries = json_array();
     if (fam_have(db, m->arena != NULL && m->entries != NULL)) {
         db->arena = m->arena;
-        fam_set(db, db->sql->quick_plans);
-        m->foreign_keys = fam_catalog(db, db->sql->links, "", "");
-        if (!is_bare) {
+        if (is_bare) {
+            read_schema(m);
+        } else {
             seed(m, job);
             follow(m, job);
         }
-        fam_set(db, db->sql->full_plans);
         db->arena = scratch;
     }
     if (!fam_ok(db)) {

@@ -8,28 +8,14 @@
 #include "store/sql_rows.h"
 
 enum { FAM_TABLES_MAX = 2000 };
-/* The columns of the dialect's `links`, which has a row for each column of a foreign key. */
-enum {
-    FK_PARENT_SCHEMA,
-    FK_PARENT,
-    FK_CHILD_SCHEMA,
-    FK_CHILD,
-    FK_POSITION,
-    FK_TO,
-    FK_FROM,
-    FK_RULE,
-    FK_IS_RESET
-};
 
 struct fam_column {
-    const char *name, *quoted, *type;
-    const char *fallback;  /* its default, as SQL */
+    const struct dr_sql_table *table;
+    const struct dr_sql_column *described;
+    const char *name, *quoted;
     const char *collation; /* SQLite: in its first index, or NULL */
     size_t slot;           /* position in a handle */
-    bool is_nullable, is_generated, is_number, is_indexed;
-    bool ignores_case;
-    bool is_stamped; /* ON UPDATE CURRENT_TIMESTAMP */
-    bool is_rowid;   /* SQLite's hidden rowid */
+    bool is_number, is_indexed;
 };
 
 struct fam_columns {
@@ -39,8 +25,8 @@ struct fam_columns {
 };
 
 struct fam_index {
-    const char *name;
-    struct fam_columns columns;
+    const struct dr_sql_index *described;
+    struct fam_columns columns; /* up to its first expression */
     struct fam_index *next;
 };
 
@@ -68,30 +54,23 @@ struct fam_layout {
     bool is_whole;
     const char *reads; /* for a SELECT or RETURNING */
     json_t *entry;     /* for "tables" of the frame's schema */
-    uint32_t count;
-    struct fam_archived {
-        const struct dr_sql_column *described;
-        const struct fam_column *own; /* NULL if it is newer than the model */
-    } * column;
+    struct fam_columns columns;
     struct fam_layout *next;
 };
 
 struct fam_table {
     const char *schema, *name, *quoted, *shown;
     size_t number;
-    struct fam_columns all;
+    struct dr_sql_table *described;
+    struct fam_column *column; /* one for each of those described */
     struct fam_columns key;    /* may be empty */
     struct fam_columns handle; /* the key and all columns that links refer to */
     struct fam_index *indexes;
     struct fam_link *links, *links_up;
-    const char *unfit;                  /* why it cannot be changed, or NULL */
     const char *seed;                   /* the condition that chooses rows of it, or NULL */
     struct dr_sql_condition restorable; /* the rows that a rollback could put back */
-    struct dr_sql_table *described;     /* see fam_describe */
     struct fam_layout *layouts;
     uint64_t stamp;
-    bool has_row_triggers, has_update_triggers;
-    bool is_partitioned; /* in PostgreSQL, which then cannot index it concurrently */
     bool is_kept, is_purged;
     bool is_cyclic;
     size_t component;                  /* shared by the tables of one cycle */
@@ -117,15 +96,15 @@ struct fam_model {
     size_t table_count;
     struct fam_table *order[FAM_TABLES_MAX]; /* the purged ones, children first */
     size_t order_count;
-    struct fam_rows foreign_keys; /* all of them, as the catalog lists them */
-    json_t *entries;              /* owns those of the layouts */
-    json_t *links;                /* NULL until a frame needs them */
-    bool may_miss_links;          /* the server may hide foreign keys from this user */
+    bool is_whole;       /* all rows of the chosen tables go; see whole.c */
+    json_t *entries;     /* owns those of the layouts */
+    json_t *links;       /* NULL until a frame needs them */
+    bool may_miss_links; /* the server may hide foreign keys from this user */
 };
 
 static inline bool fam_has_own_key(const struct fam_table *t)
 {
-    return t->key.count > 0 && !t->key.at[0]->is_rowid;
+    return t->key.count > 0 && !t->key.at[0]->described->is_rowid;
 }
 
 static inline const char *fam_string(const json_t *object, const char *key)
@@ -143,20 +122,25 @@ static inline bool fam_flag(const json_t *object, const char *key)
     return json_is_true(json_object_get(object, key));
 }
 
-/* ---- catalog.c ---- */
+static inline const char *fam_cell(const struct dr_value *v) /* "" unless it is a text */
+{
+    return v->data == NULL ? "" : v->data;
+}
 
-/* Runs a query of the dialect. Its parameters are the two names, in turn. */
-struct fam_rows fam_catalog(struct fam_db *db, const char *sql, const char *first,
-                            const char *second);
-const char *fam_cell(const struct dr_value *v); /* "" unless it is a text */
+/* ---- tables.c ---- */
+
+/* The names of the job's tables that have the column; with "", of all. Views may be among them. */
+struct fam_rows fam_table_names(const struct fam_model *m, const char *column);
+/* NULL if there is no such table, which is not a failure. The caller destroys it. */
+struct dr_sql_table *fam_describe(struct fam_db *db, const char *schema, const char *name,
+                                  unsigned facts);
 /* NULL unless the table has been read already. */
 struct fam_table *fam_table_known(const struct fam_model *m, const char *schema, const char *name);
 /* Reads a table once. NULL if there is none, which is not a failure. */
 struct fam_table *fam_table_find(struct fam_model *m, const char *schema, const char *name);
-uint64_t fam_table_stamp(struct fam_db *db, const struct fam_table *t);
+uint64_t fam_table_stamp(struct fam_db *db, const char *schema, const char *name);
 /* Both return NULL if there is no such column; the second also fails. */
-struct fam_column *fam_column_find(const struct fam_db *db, const struct fam_table *t,
-                                   const char *name);
+struct fam_column *fam_column_find(const struct fam_table *t, const char *name);
 struct fam_column *fam_column_need(struct fam_db *db, const struct fam_table *t, const char *name);
 bool fam_columns_have(const struct fam_columns *list, const struct fam_column *c);
 bool fam_columns_start_with(const struct fam_columns *list, const struct fam_columns *start);
@@ -167,13 +151,15 @@ void fam_columns_add(struct fam_db *db, struct fam_columns *list, struct fam_col
 /* Reads what a resolved job reaches, and borrows the job. NULL after a failure. */
 struct fam_model *fam_model_create(struct fam_db *db, const json_t *job);
 void fam_model_destroy(struct fam_model *m);
-/* Only the catalog's foreign keys, so that no table of the job need exist. */
+/* The tables of today's schema, without links, so that no table of the job need exist. */
 struct fam_model *fam_model_create_bare(struct fam_db *db, const json_t *job);
 /* "name" or "schema.name". NULL if there is none, which is not a failure. */
 struct fam_table *fam_model_table(struct fam_model *m, const char *name);
-/* `key` is a row of fam_model.foreign_keys. */
-bool fam_refers_to(const struct dr_value *key, const struct fam_table *t);
+/* Whether the job chooses rows of the table, or of the one that it is a partition of. */
+bool fam_is_chosen_child(const struct fam_model *m, const struct dr_sql_foreign_key *k);
 void fam_model_order(struct fam_model *m);
+/* Whether the link's SET NULL or SET DEFAULT changes no key and breaks no NOT NULL. */
+bool fam_can_reset(const struct fam_link *l);
 /* Refuses tables whose rows cannot be deleted or put back faithfully. */
 void fam_model_guard(const struct fam_model *m, const json_t *job);
 /* A hash of the tables, their keys and their links. */
@@ -181,8 +167,6 @@ const char *fam_model_shape(const struct fam_model *m);
 
 /* ---- layout.c ---- */
 
-/* The table as the loader sees it. NULL after a failure. */
-const struct dr_sql_table *fam_describe(struct fam_model *m, struct fam_table *t);
 /* Whole rows or only handles; with `reset`, at least the columns of that link. Never NULL. */
 const struct fam_layout *fam_layout_of(struct fam_model *m, struct fam_table *t,
                                        const struct fam_link *reset, bool is_whole);
@@ -195,12 +179,6 @@ json_t *fam_links_json(struct fam_model *m, const json_t *job);
 bool fam_end_is(const json_t *end, const char *schema, const char *table);
 /* Gives today's links the names that were archived, by the rollback's options. */
 void fam_links_rename_back(struct fam_db *db, json_t *links, const json_t *fit);
-
-/* ---- references.c ---- */
-
-bool fam_references_may_be_hidden(struct fam_db *db);
-/* Describes a foreign key to a purged table that the model lacks: "from a.b to c", or NULL. */
-const char *fam_references_unknown(const struct fam_model *m);
 
 /* ---- census.c ---- */
 
@@ -246,8 +224,7 @@ struct fam_rows fam_rows_slice(const struct fam_rows *rows, size_t from, size_t 
 /* The number 7 and the text "7" have the same hash: a link may join such columns. */
 uint64_t fam_value_hash(uint64_t hash, const struct dr_value *v);
 uint64_t fam_rows_hash(const struct fam_rows *rows, size_t i, const struct fam_columns *columns);
-void fam_add_literal(const struct fam_db *db, const struct fam_column *c, const struct dr_value *v,
-                     struct dr_str *out);
+void fam_add_literal(const struct fam_column *c, const struct dr_value *v, struct dr_str *out);
 /* "(target) IN (...)", with the values that `rows` have in `source`. */
 void fam_add_in(const struct fam_db *db, const struct fam_columns *target,
                 const struct fam_rows *rows, const struct fam_columns *source, struct dr_str *out);

@@ -11,7 +11,7 @@ enum { VALUES_PER_STATEMENT = 500 };
 /* SQLite enforces foreign keys only for the connections that ask for it. */
 static bool allows_orphans(const struct fam_run *r, const struct fam_link *l)
 {
-    return l->action != FAM_KEEP && (!l->is_declared || r->db.sql->engine == FAM_SQLITE);
+    return l->action != FAM_KEEP && (!l->is_declared || r->db.sql->engine == DR_SQL_SQLITE);
 }
 
 bool fam_may_get_orphans(const struct fam_run *r, const struct fam_table *t)
@@ -102,15 +102,13 @@ static void convert_text(struct fam_model *m, const struct fam_rows *rows,
                          const struct fam_column *c)
 {
     struct fam_db *db = m->db;
-    const struct dr_sql_table *table = fam_describe(m, rows->table);
-    const struct dr_sql_column *column = table == NULL ? NULL : dr_sql_table_column(table, c->name);
-    for (size_t from = 0; column != NULL && from < rows->count; from += VALUES_PER_STATEMENT) {
+    for (size_t from = 0; from < rows->count; from += VALUES_PER_STATEMENT) {
         struct fam_rows part = fam_rows_slice(rows, from, VALUES_PER_STATEMENT);
         struct fam_rows converted = {0};
         struct dr_str sql = {0};
         for (size_t i = 0; i < part.count; i++) {
             dr_str_add(&sql, i > 0 ? ", " : "SELECT ");
-            dr_sql_table_add_literal(table, column, &part.at[i][c->slot], &sql);
+            dr_sql_table_add_literal(c->table, c->described, &part.at[i][c->slot], &sql);
         }
         fam_rows_read(db, &converted, fam_take(db, &sql));
         for (size_t i = 0; converted.count > 0 && i < part.count; i++) {

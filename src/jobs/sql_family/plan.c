@@ -119,11 +119,11 @@ static void add_promise(struct dr_plan *p)
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
     }
-    if (fam_count(p->facts, "rehearsed_rows") > 0) {
+    if (fam_count(promise, "rehearsed") > 0) {
         dr_plan_add_scope(p, "rehearsal",
                           "rehearsed on %s of the rows: deleted, restored and found equal in a "
                           "transaction that was rolled back",
-                          dr_plan_count_text(p, fam_count(p->facts, "rehearsed_rows")));
+                          dr_plan_count_text(p, fam_count(promise, "rehearsed")));
     } else if (fam_string(promise, "obstacle") != NULL) {
         dr_plan_add_scope(p, "rehearsal", "none (%s)", fam_string(promise, "obstacle"));
     }
@@ -136,8 +136,9 @@ static const char *command(struct dr_plan *p, const char *what)
                                           p->target));
 }
 
-/* The runner finds the files of earlier steps by these positions. */
-static void add_steps(struct dr_plan *p)
+/* The runner finds the files of earlier steps by these positions. Other steps may follow those
+ * of a single stage. */
+static void add_steps(struct dr_plan *p, bool is_one_stage)
 {
     const struct dr_plan_step steps[] = {
         {.kind = DR_STEP_COPY,
@@ -154,12 +155,14 @@ static void add_steps(struct dr_plan *p)
          .rollback_query = DR_PLAN_UNDO_NOTHING,
          .title = "verify and write the certificate"},
     };
+    int64_t before = 0;
     for (uint32_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         struct dr_plan_step step = steps[i];
         step.node = "main";
-        step.stage = i;
+        step.stage = is_one_stage ? 0 : i;
+        step.wait_for = is_one_stage ? before : 0;
         step.is_estimate_known = true;
-        (void)dr_plan_add_step(p, &step);
+        before = dr_plan_add_step(p, &step);
     }
 }
 
@@ -175,9 +178,18 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
     add_promise(p);
     add_tree(p, tree);
     if (fam_count(p->extra, "rows") > 0) {
-        add_steps(p);
+        add_steps(p, false);
     }
     return p->survey->collection_count == 0
                ? DR_OK
                : dr_plan_guard_filter(p, p->survey->collection, "row", err);
+}
+
+void dr_sql_family_plan_linked(struct dr_plan *p)
+{
+    if (json_object_get(p->extra, DR_LINKED_TABLES) != NULL && fam_count(p->extra, "rows") > 0) {
+        add_warnings(p);
+        add_promise(p);
+        add_steps(p, true);
+    }
 }

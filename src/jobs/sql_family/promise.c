@@ -22,17 +22,18 @@ static bool is_changed(const struct fam_table *t)
 }
 
 /* Returns why the table must not be rehearsed on, or NULL. */
-static const char *check_table(struct fam_db *db, const struct fam_table *t)
+static const char *check_table(struct fam_db *db, const struct fam_table *t, bool is_dropped)
 {
     const struct dr_sql_promise_table table = promise_table(db, t);
     const char *obstacle = NULL;
     if (t->rows == 0 && !t->is_purged && !is_changed(t)) {
         return NULL;
     }
-    if (t->rows > 0 && db->sql->engine != FAM_SQLITE && fam_is_connected(db)) {
-        db->rc = dr_sql_promise_check(&table, false, &obstacle, &db->err);
+    if ((t->rows > 0 || is_dropped) && db->sql->engine != DR_SQL_SQLITE && fam_is_connected(db)) {
+        db->rc = dr_sql_promise_check(&table, is_dropped, &obstacle, &db->err);
     }
-    if (obstacle == NULL && (t->has_row_triggers || t->has_update_triggers)) {
+    if (obstacle == NULL &&
+        dr_sql_table_fires(t->described, DR_SQL_ON_INSERT | DR_SQL_ON_DELETE | DR_SQL_ON_UPDATE)) {
         obstacle = "the table has triggers";
     }
     return obstacle == NULL ? NULL : fam_text(db, "%s: %s", t->shown, obstacle);
@@ -43,7 +44,7 @@ static void warn_of_large_objects(struct fam_model *m, const struct fam_table *t
     struct fam_db *db = m->db;
     const struct dr_sql_promise_table table = promise_table(db, t);
     struct dr_sql_condition points = {0};
-    if (t->rows > 0 && db->sql->engine == FAM_POSTGRES && fam_is_connected(db)) {
+    if (t->rows > 0 && db->sql->engine == DR_SQL_POSTGRES && fam_is_connected(db)) {
         db->rc = dr_sql_promise_large_objects(&table, &points, &db->err);
     }
     if (points.sql != NULL && fam_census_has(m, t, points.sql)) {
@@ -111,7 +112,7 @@ static void erase_some(struct fam_run *r, struct fam_table *t)
 static const char *rehearse(struct fam_run *r, struct fam_table *t)
 {
     struct fam_db *db = &r->db;
-    if (db->sql->engine == FAM_SQLITE) {
+    if (db->sql->engine == DR_SQL_SQLITE) {
         fam_begin(db);
     } else if (fam_is_connected(db)) {
         db->rc = dr_sql_promise_begin(db->server, &db->err);
@@ -121,7 +122,7 @@ static const char *rehearse(struct fam_run *r, struct fam_table *t)
     if (is_erased) {
         put_back(r);
     }
-    if (db->sql->engine == FAM_SQLITE) {
+    if (db->sql->engine == DR_SQL_SQLITE) {
         fam_rollback(db);
     } else {
         dr_sql_promise_end(db->server);
@@ -155,7 +156,9 @@ json_t *fam_promise(struct fam_run *r)
     json_t *warnings = json_array();
     bool with_archive = !fam_flag(r->job, "irreversible");
     for (size_t i = 0; i < m->table_count; i++) {
-        const char *own = with_archive ? check_table(m->db, m->table[i]) : NULL;
+        const char *own = with_archive
+                              ? check_table(m->db, m->table[i], fam_flag(r->job, "drop_when_empty"))
+                              : NULL;
         obstacle = obstacle != NULL ? obstacle : own;
         warn_of_large_objects(m, m->table[i], &warnings);
         warn_of_unrestorable(m->table[i], &warnings);

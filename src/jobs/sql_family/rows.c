@@ -108,70 +108,14 @@ uint64_t fam_rows_hash(const struct fam_rows *rows, size_t i, const struct fam_c
     return hash;
 }
 
-static void add_hex(const char *open, const struct dr_value *v, const char *close,
-                    struct dr_str *out)
-{
-    static const char digits[] = "0123456789abcdef";
-    const uint8_t *byte = v->data;
-    dr_str_add(out, open);
-    for (size_t i = 0; i < v->len; i++) {
-        dr_str_addc(out, digits[byte[i] >> 4]);
-        dr_str_addc(out, digits[byte[i] & 15]);
-    }
-    dr_str_add(out, close);
-}
-
-static bool is_decimal(const struct dr_value *v)
-{
-    const char *text = v->data;
-    for (size_t i = 0; i < v->len; i++) {
-        if ((text[i] < '0' || text[i] > '9') && text[i] != '.' && (text[i] != '-' || i > 0)) {
-            return false;
-        }
-    }
-    return v->len > 0;
-}
-
-static void add_text(enum fam_engine engine, const struct dr_value *v, struct dr_str *out)
-{
-    const char *text = v->data;
-    if (v->len > 0 && memchr(text, '\0', v->len) != NULL) {
-        bool is_sqlite = engine == FAM_SQLITE;
-        add_hex(is_sqlite ? "CAST(x'" : "_utf8mb4 x'", v, is_sqlite ? "' AS TEXT)" : "'", out);
-        return;
-    }
-    dr_str_addc(out, '\'');
-    for (size_t i = 0; i < v->len; i++) {
-        if (text[i] == '\'' || (text[i] == '\\' && engine == FAM_MARIADB)) {
-            dr_str_addc(out, text[i]);
-        }
-        dr_str_addc(out, text[i]);
-    }
-    dr_str_addc(out, '\'');
-}
-
-/* MariaDB compares a text with a number as floats, so the column decides about the quotes. */
-void fam_add_literal(const struct fam_db *db, const struct fam_column *c, const struct dr_value *v,
-                     struct dr_str *out)
+/* A number stays a number, so that it can be compared with a narrower column. */
+void fam_add_literal(const struct fam_column *c, const struct dr_value *v, struct dr_str *out)
 {
     char number[NUMBER_BYTES];
-    enum fam_engine engine = db->sql->engine;
-    if (v->type == DR_V_INT || v->type == DR_V_REAL) {
-        const char *quote =
-            c->is_number || engine == FAM_SQLITE || strcmp(c->type, "year") == 0 ? "" : "'";
-        dr_str_add(out, quote);
+    if (v->type == DR_V_INT && c->is_number) {
         dr_str_addn(out, number, print_number(v, number));
-        dr_str_add(out, quote);
-    } else if (v->type == DR_V_BLOB && c->is_number) { /* BIT */
-        add_hex("CAST(0x", v, " AS UNSIGNED)", out);
-    } else if (v->type == DR_V_BLOB) {
-        add_hex(engine == FAM_POSTGRES ? "'\\x" : "x'", v, "'", out);
-    } else if (v->type != DR_V_TEXT) {
-        dr_str_add(out, "NULL");
-    } else if (c->is_number && is_decimal(v)) {
-        dr_str_addn(out, v->data, v->len);
     } else {
-        add_text(engine, v, out);
+        dr_sql_table_add_literal(c->table, c->described, v, out);
     }
 }
 
@@ -205,8 +149,8 @@ void fam_add_in(const struct fam_db *db, const struct fam_columns *target,
         dr_str_add(out, "1 = 0");
         return;
     }
-    if (db->sql->engine == FAM_POSTGRES && !is_tuple && target->at[0]->is_number &&
-        strcmp(target->at[0]->type, source->at[0]->type) == 0 &&
+    if (db->sql->engine == DR_SQL_POSTGRES && !is_tuple && target->at[0]->is_number &&
+        strcmp(target->at[0]->described->type, source->at[0]->described->type) == 0 &&
         has_only_integers(rows, source->at[0])) {
         add_array(target->at[0], rows, source->at[0], out);
         return;
@@ -218,10 +162,11 @@ void fam_add_in(const struct fam_db *db, const struct fam_columns *target,
             const struct fam_column *c = target->at[k];
             const struct dr_value *v = value_of(rows, i, source->at[k]);
             dr_str_add(out, k > 0 ? "," : is_tuple ? "(" : "");
-            fam_add_literal(db, c, v, out);
-            if (is_tuple && db->sql->engine == FAM_POSTGRES &&
+            fam_add_literal(c, v, out);
+            if (is_tuple && db->sql->engine == DR_SQL_POSTGRES &&
                 (!c->is_number || v->type != DR_V_INT)) {
-                dr_str_addf(out, "::%s", source->at[k]->is_number ? c->type : source->at[k]->type);
+                dr_str_addf(out, "::%s",
+                            (source->at[k]->is_number ? c : source->at[k])->described->cast_type);
             }
         }
         dr_str_add(out, is_tuple ? ")" : "");
@@ -238,9 +183,9 @@ const char *fam_by_key(struct fam_db *db, const struct fam_rows *rows)
 
 void fam_add_unstamped(const struct fam_table *t, struct dr_str *out)
 {
-    for (size_t i = 0; i < t->all.count; i++) {
-        if (t->all.at[i]->is_stamped) {
-            dr_str_addf(out, ", %s = %s", t->all.at[i]->quoted, t->all.at[i]->quoted);
+    for (uint32_t i = 0; i < t->described->column_count; i++) {
+        if (t->described->column[i].is_stamped) {
+            dr_str_addf(out, ", %s = %s", t->column[i].quoted, t->column[i].quoted);
         }
     }
 }

@@ -194,6 +194,13 @@ void fam_purge_rows(struct fam_run *r, struct fam_rows locked);
 void fam_purge_where(struct fam_run *r, struct fam_table *t, const char *condition);
 void fam_follow(struct fam_run *r, const struct fam_link *l, const char *condition);
 
+/* ---- survey.c ---- */
+
+/* Makes `extra` that of the survey, and releases it. */
+void fam_survey_keep(struct fam_db *db, json_t *extra, struct dr_survey *s);
+/* Releases what a survey's run holds, except its job, and returns its failure. */
+enum dr_code fam_survey_end(struct fam_run *r, struct dr_err *err);
+
 /* ---- promise.c ---- */
 
 /* After the census: refuses a job whose rollback could not work, and rehearses it. Returns
@@ -209,6 +216,9 @@ struct fam_sections fam_frame_sections(struct fam_run *r, const struct fam_entry
 
 /* ---- twins.c ---- */
 
+/* Whether the frame may have rows without a key that were chosen one by one, by SQLite's rowid.
+ * Any other frame may then have identical ones. */
+bool fam_twins_are_scattered(struct fam_run *r, const struct fam_entry *e);
 /* Sets r->restorer.twins before any row is put back, or to what a restore found at that time. */
 void fam_twins_find_left(struct fam_run *r);
 

@@ -16,7 +16,7 @@ static void parse_names(struct fam_db *db, const json_t *described, struct dr_sq
         const char *name = json_string_value(json_array_get(names, i));
         shape->column[shape->column_count++] =
             (struct dr_sql_column){.name = name == NULL ? "" : name,
-                                   .is_rowid = db->sql->engine == FAM_SQLITE && name != NULL &&
+                                   .is_rowid = db->sql->engine == DR_SQL_SQLITE && name != NULL &&
                                                strcmp(name, "_rowid_") == 0};
     }
 }
@@ -74,7 +74,7 @@ void fam_sections_fill(struct fam_db *db, struct fam_sections *all,
 uint32_t fam_shape_find(const struct fam_db *db, const struct dr_sql_shape *shape, const char *name)
 {
     int (*compare)(const char *, const char *) =
-        db->sql->engine == FAM_POSTGRES ? strcmp : strcasecmp;
+        db->sql->engine == DR_SQL_POSTGRES ? strcmp : strcasecmp;
     uint32_t i = 0;
     while (i < shape->column_count && (name == NULL || compare(shape->column[i].name, name) != 0)) {
         i++;

@@ -40,7 +40,7 @@ static const char *index_of(const struct fam_link *l)
         }
         if (used == l->from.count ||
             (used > 0 && used == l->child->key.count && index->columns.at == l->child->key.at)) {
-            return index->name;
+            return index->described->name;
         }
     }
     return NULL;
@@ -67,13 +67,13 @@ static const char *with_backticks(struct fam_db *db, const char *sql)
 static const char *advice_of(struct fam_db *db, const struct fam_link *l)
 {
     const struct fam_table *t = l->child;
-    enum fam_engine engine = db->sql->engine;
+    enum dr_dialect engine = db->sql->engine;
     const char *name = fam_quote(db, fam_text(db, "%s_%s", t->name, names_of(db, &l->from, "_")));
-    bool is_concurrent = engine == FAM_POSTGRES && !t->is_partitioned;
+    bool is_concurrent = engine == DR_SQL_POSTGRES && !t->described->is_partitioned;
     const char *sql =
         fam_text(db, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
-                 engine == FAM_SQLITE ? fam_quote(db, t->name) : t->quoted, l->from.text);
-    return engine == FAM_MARIADB ? with_backticks(db, sql) : sql;
+                 engine == DR_SQL_SQLITE ? fam_quote(db, t->name) : t->quoted, l->from.text);
+    return engine == DR_SQL_MARIADB ? with_backticks(db, sql) : sql;
 }
 
 static void add_names(struct tree *tree, const struct fam_table *t)
@@ -188,6 +188,26 @@ static enum dr_code create_survey(struct dr_survey **out, struct dr_err *err)
     return (*out)->arena == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
+void fam_survey_keep(struct fam_db *db, json_t *extra, struct dr_survey *s)
+{
+    char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
+    s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
+    fam_have(db, s->extra != NULL);
+    dr_free(text);
+    json_decref(extra);
+}
+
+enum dr_code fam_survey_end(struct fam_run *r, struct dr_err *err)
+{
+    enum dr_code rc = fam_result(&r->db, err);
+    fam_restorer_fini(&r->restorer);
+    fam_journal_close(r);
+    dr_str_fini(&r->encoded);
+    fam_model_destroy(r->model);
+    fam_db_close(&r->db);
+    return rc;
+}
+
 static enum dr_code survey_family(const char *url, json_t *job, struct dr_survey *s,
                                   struct dr_err *err)
 {
@@ -201,20 +221,9 @@ static enum dr_code survey_family(const char *url, json_t *job, struct dr_survey
     if (r.model != NULL && fam_ok(db)) {
         fam_census_choose(r.model);
         fam_census_count(r.model);
-        json_t *extra = describe(r.model, job, fam_promise(&r));
-        char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
-        s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-        fam_have(db, s->extra != NULL);
-        dr_free(text);
-        json_decref(extra);
+        fam_survey_keep(db, describe(r.model, job, fam_promise(&r)), s);
     }
-    enum dr_code rc = fam_result(db, err);
-    fam_restorer_fini(&r.restorer);
-    fam_journal_close(&r);
-    dr_str_fini(&r.encoded);
-    fam_model_destroy(r.model);
-    fam_db_close(db);
-    return rc;
+    return fam_survey_end(&r, err);
 }
 
 enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *store,

@@ -8,6 +8,7 @@
 #include "jobs/sql_family/run_private.h"
 
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -65,9 +66,25 @@ static void survey_section(struct fam_restorer *x, struct fam_section *s)
     }
 }
 
+bool fam_twins_are_scattered(struct fam_run *r, const struct fam_entry *e)
+{
+    const char *chosen = fam_string(r->job, "table"); /* NULL: any table may be */
+    if (r->db.sql->engine != DR_SQL_SQLITE) {
+        return false;
+    }
+    const struct fam_sections all = fam_sections_parse(&r->db, e->manifest);
+    for (size_t i = 0; i < all.count; i++) {
+        const struct dr_sql_shape *shape = &all.at[i].shape;
+        if (shape->key.count == 0 && (chosen == NULL || strcasecmp(chosen, shape->table) == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool survey_frame(struct fam_run *r, const struct fam_entry *e)
 {
-    if (fam_flag(json_object_get(e->manifest, "after"), "begun")) {
+    if (fam_flag(json_object_get(e->manifest, "after"), "begun") || fam_twins_are_scattered(r, e)) {
         struct fam_sections all = fam_frame_sections(r, e);
         r->walk.has_split_family = true;
         fam_begin(&r->db);

@@ -248,12 +248,13 @@ static void reach(struct fam_run *r, const struct fam_entry *e)
 }
 
 /* Identical rows have the same parent, so they are in several frames only if their family is, or if
- * some of them were written after it had gone. */
+ * some of them were written after it had gone, or if each is a family of its own. */
 static void count_twins(struct fam_run *r, const struct fam_entry *e, struct fam_sections *all)
 {
     struct fam_restorer *x = &r->restorer;
     const json_t *before = json_object_get(e->manifest, "before");
-    bool is_late = fam_flag(before, "sweep") || fam_count(before, "pass") > 0;
+    bool is_late =
+        fam_flag(before, "sweep") || fam_count(before, "pass") > 0 || fam_twins_are_scattered(r, e);
     if (x->is_void) {
         return;
     }
@@ -299,9 +300,9 @@ static void await_earlier_worker(struct fam_run *r)
     struct fam_db *db = &r->db;
     uint64_t id =
         dr_fnv1a((uint64_t)r->lease->step_id, &r->state.started_at, sizeof r->state.started_at);
-    if (db->sql->engine == FAM_POSTGRES) {
+    if (db->sql->engine == DR_SQL_POSTGRES) {
         fam_number(db, "SELECT pg_advisory_xact_lock(%" PRId64 ")", (int64_t)(id >> 1));
-    } else if (db->sql->engine == FAM_MARIADB && !r->walk.lacks_named_locks && fam_ok(db)) {
+    } else if (db->sql->engine == DR_SQL_MARIADB && !r->walk.lacks_named_locks && fam_ok(db)) {
         bool is_ours = fam_number(db, "SELECT GET_LOCK('drover %" PRIx64 "', 10)", id) == 1;
         if (!fam_ok(db) && dr_sqldb_is_alive(db->server)) { /* as on Galera */
             r->walk.lacks_named_locks = fam_result(db, NULL) != DR_OK;
@@ -324,7 +325,7 @@ static void commit(struct fam_run *r)
     if (fam_ok(db)) {
         db->rc = dr_fault_pass("family.committed", &db->err);
     }
-    if (db->sql->engine == FAM_MARIADB && !r->walk.lacks_named_locks) {
+    if (db->sql->engine == DR_SQL_MARIADB && !r->walk.lacks_named_locks) {
         fam_exec(db, "DO RELEASE_ALL_LOCKS()");
     }
 }
@@ -337,7 +338,7 @@ static struct fam_sections restore_checked(struct fam_run *r, const struct fam_e
     struct dr_str *lines = &r->env->undo->lines;
     const struct fam_walk before = r->walk;
     const size_t listed_bytes = lines->len;
-    bool may_defer = db->sql->engine == FAM_POSTGRES;
+    bool may_defer = db->sql->engine == DR_SQL_POSTGRES;
     struct fam_sections all = fam_frame_sections(r, e);
     const uint64_t awaiting = fam_choose_rows(r, e, &all);
     r->walk.undone += r->restorer.is_void ? 0 : awaiting;

@@ -53,7 +53,7 @@ static json_t *head_json(const struct fam_run *r)
 {
     char when[WHEN_BYTES];
     const json_t *tenant = json_object_get(r->job, "tenant");
-    const char *schema = r->db.sql->engine == FAM_POSTGRES ? r->model->database : NULL;
+    const char *schema = r->db.sql->engine == DR_SQL_POSTGRES ? r->model->database : NULL;
     const char *database =
         schema != NULL ? dr_sqldb_info(r->db.server)->database : r->model->database;
     json_t *facts =
@@ -97,7 +97,7 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
         {"selected_later", report->late},
         {"deleted", (uint64_t)r->state.done},
     };
-    json_t *facts = head_json(r);
+    json_t *facts = r->model->is_whole ? json_object() : head_json(r);
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
         dr_json_put(&facts, counts[i].name, json_integer((json_int_t)counts[i].count));
     }
@@ -106,8 +106,13 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
         dr_json_put(&facts, "not_checked",
                     json_string("tables that the database user may not see"));
     }
+    for (size_t i = 0; i < r->model->order_count; i++) {
+        if (r->model->order[i]->described->may_hide_rows) {
+            dr_json_put(&facts, "not_checked", json_string("rows that row security hides"));
+        }
+    }
     dr_json_put(&facts, "tables", tables_json(r));
-    if (fam_have(&r->db, facts != NULL) && fam_ok(&r->db)) {
+    if (fam_have(&r->db, facts != NULL) && fam_ok(&r->db) && !r->model->is_whole) {
         r->db.rc = dr_certificate_write(r->env->data_dir, r->lease->op_id, facts, &r->db.err);
     }
     json_decref(facts);
@@ -124,6 +129,11 @@ static void certify(struct fam_run *r, struct dr_step_report *report)
 static bool is_certified(struct fam_run *r)
 {
     json_t *facts = NULL;
+    if (r->model->is_whole) { /* it gets no certificate, but its keys are gone */
+        (void)fam_keys_at_end(r);
+        return (r->db.rc == DR_NOT_FOUND || r->db.rc == DR_CORRUPT) &&
+               fam_result(&r->db, NULL) != DR_OK;
+    }
     r->db.rc = dr_certificate_read(r->env->data_dir, r->lease->op_id, &facts, &r->db.err);
     bool is_there = fam_flag(facts, "verified");
     json_decref(facts);

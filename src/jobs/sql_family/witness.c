@@ -9,29 +9,28 @@
 
 enum { VALUE_BYTES_MAX = 256, SPACING = 8 };
 
-static void add_equal(const struct fam_db *db, const struct fam_table *t,
-                      const struct fam_archived *c, const struct dr_value *v, struct dr_str *out)
+static void add_equal(const struct fam_column *c, const struct dr_value *v, struct dr_str *out)
 {
     if (v->type == DR_V_NULL) {
-        dr_str_addf(out, " AND %s IS NULL", c->own->quoted);
+        dr_str_addf(out, " AND %s IS NULL", c->quoted);
         return;
     }
     bool is_cast =
-        db->sql->engine == FAM_POSTGRES && !c->own->is_indexed; /* json has no equality */
-    dr_str_addf(out, " AND %s%s = (", c->own->quoted, is_cast ? "::text" : "");
-    dr_sql_table_add_literal(t->described, c->described, v, out);
+        c->table->dialect == DR_SQL_POSTGRES && !c->is_indexed; /* json has no equality */
+    dr_str_addf(out, " AND %s%s = (", c->quoted, is_cast ? "::text" : "");
+    dr_sql_table_add_literal(c->table, c->described, v, out);
     dr_str_addc(out, ')');
     if (is_cast) {
-        dr_str_addf(out, "::%s::text", c->own->type);
+        dr_str_addf(out, "::%s::text", c->described->cast_type);
     }
 }
 
-static bool is_comparable(const struct fam_db *db, const struct fam_archived *c,
+static bool is_comparable(const struct fam_db *db, const struct dr_sql_column *c,
                           const struct dr_value *v)
 {
-    bool is_opaque = db->sql->engine == FAM_MARIADB && (c->described->logical == DR_LOGICAL_JSON ||
-                                                        c->described->logical == DR_LOGICAL_OTHER);
-    return !c->own->is_generated && !c->own->is_rowid && !is_opaque && v->type != DR_V_REAL &&
+    bool is_opaque = db->sql->engine == DR_SQL_MARIADB &&
+                     (c->logical == DR_LOGICAL_JSON || c->logical == DR_LOGICAL_OTHER);
+    return !c->is_generated && !c->is_rowid && !is_opaque && v->type != DR_V_REAL &&
            (v->type <= DR_V_INT || v->len <= VALUE_BYTES_MAX);
 }
 
@@ -61,11 +60,11 @@ void fam_witness_offer(struct fam_run *r, const struct fam_table *t,
         return;
     }
     dr_str_addf(&sql, "SELECT 1 FROM %s WHERE 1 = 1", t->quoted);
-    for (uint32_t k = 0; k < layout->count; k++) {
-        const struct fam_archived *c = &layout->column[k];
-        if (c->own != NULL && ((fam_has_own_key(t) && fam_columns_have(&t->key, c->own)) ||
-                               is_comparable(&r->db, c, &value[k]))) {
-            add_equal(&r->db, t, c, &value[k], &sql);
+    for (size_t k = 0; k < layout->columns.count; k++) {
+        const struct fam_column *c = layout->columns.at[k];
+        if ((fam_has_own_key(t) && fam_columns_have(&t->key, c)) ||
+            is_comparable(&r->db, c->described, &value[k])) {
+            add_equal(c, &value[k], &sql);
         }
     }
     /* As a value, because SQLite's texts need not be UTF-8. A count of -1 is still to be made. */

@@ -2,6 +2,8 @@
 /* Describes the kind "tenant.drop" to the rest of drover. */
 #include "jobs/tenant_drop/kind.h"
 
+#include "jobs/sql_family/kind.h"
+
 static const struct dr_kind_key selecting[] = {
     {.name = "database", .holds_names = true, .is_in_target = true},
     {.name = "collections", .holds_names = true},
@@ -9,6 +11,17 @@ static const struct dr_kind_key selecting[] = {
 };
 
 extern const struct dr_form dr_tenant_drop_form; /* options.c */
+
+static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
+                           struct dr_survey **out, struct dr_err *err)
+{
+    enum dr_code rc = dr_store_survey(store, r->database, NULL, out, err);
+    if (rc == DR_OK && (rc = dr_sql_family_survey_linked(r, *out, err)) != DR_OK) {
+        dr_survey_destroy(*out);
+        *out = NULL;
+    }
+    return rc;
+}
 
 const struct dr_kind dr_tenant_drop_kind = {
     .name = "tenant.drop",
@@ -18,5 +31,7 @@ const struct dr_kind dr_tenant_drop_kind = {
     .selecting = selecting,
     .details_bytes = sizeof(struct dr_tenant_drop),
     .parse = dr_tenant_drop_parse,
+    .survey = survey,
+    .resolve = dr_sql_family_resolve_linked,
     .plan = dr_tenant_drop_plan,
 };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans "tenant.drop": everything a database holds, or the collections named. Pure. */
 #include "engine/plan/walk.h"
+#include "jobs/sql_family/kind.h"
 #include "jobs/tenant_drop/kind.h"
 
 static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
@@ -31,9 +32,54 @@ static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct
     return rc == DR_OK && is_dropped && w->count > 0 ? dr_walk_drop(p, w, err) : rc;
 }
 
+/* The tables that are emptied together are also dropped and created again together. */
+struct linked {
+    struct dr_str names, drop, create;
+};
+
+static enum dr_code plan_linked(struct dr_plan *p, struct dr_walk *w, struct linked *l,
+                                struct dr_err *err)
+{
+    const struct dr_collection *c = w->part.surveyed;
+    enum dr_code rc = dr_walk_whole(p, w, err);
+    if (rc == DR_OK && dr_tenant_drop_of(p->request)->drop_when_empty) {
+        rc = dr_walk_drop(p, w, err);
+    }
+    w->count = 0;
+    w->part.why = "erased with the other linked tables, children before parents";
+    w->part.is_dropped = w->is_dropped;
+    dr_str_addf(&l->names, "%s%s%s", l->names.len > 0 ? ", " : "", c->name,
+                w->is_dropped ? " (then dropped)" : "");
+    if (w->is_dropped) {
+        dr_str_addf(&l->drop, "%s\n", c->drop_text);
+        dr_str_addf(&l->create, "%s\n", p->request->irreversible ? "" : c->create_text);
+    }
+    return rc;
+}
+
+static void add_steps(struct dr_plan *p, struct dr_walk *walks, uint32_t count, struct linked *l)
+{
+    const char *names = dr_plan_take_text(p, &l->names);
+    const char *create = dr_plan_take_text(p, &l->create);
+    struct dr_plan_step drop = dr_walk_step(p, DR_STEP_COMMAND, DR_STAGE_DROP_REFERRED);
+    drop.node = "main";
+    drop.query = dr_plan_take_text(p, &l->drop);
+    drop.rollback_query = p->request->irreversible ? NULL : create;
+    drop.title = "drop the empty linked tables";
+    if (names[0] != '\0') {
+        dr_plan_add_scope(p, "linked tables", "%s", names);
+    }
+    dr_sql_family_plan_linked(p);
+    dr_walk_add_steps(p, walks, count);
+    if (drop.query[0] != '\0') {
+        (void)dr_plan_add_step(p, &drop);
+    }
+}
+
 enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
     struct dr_walk *walks = dr_plan_alloc(p, p->survey->collection_count * sizeof *walks);
+    struct linked linked = {0};
     uint32_t count = 0;
     bool has_data = false;
     if (walks == NULL) {
@@ -45,15 +91,19 @@ enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
         if (dr_plan_is_wanted(p, c)) {
             has_data = has_data || (!c->is_view && !c->is_system);
             dr_walk_init(p, c, &walks[count]);
-            rc = plan_collection(p, &walks[count++], err);
+            rc = dr_sql_family_is_linked(p, c) ? plan_linked(p, &walks[count], &linked, err)
+                                               : plan_collection(p, &walks[count], err);
+            count++;
         }
     }
-    if (rc != DR_OK) {
-        return rc;
+    if (rc == DR_OK && !has_data) {
+        rc = dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database", p->target);
     }
-    if (!has_data) {
-        return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database", p->target);
+    if (rc == DR_OK) {
+        add_steps(p, walks, count, &linked);
     }
-    dr_walk_add_steps(p, walks, count);
-    return DR_OK;
+    dr_str_fini(&linked.names);
+    dr_str_fini(&linked.drop);
+    dr_str_fini(&linked.create);
+    return rc;
 }
