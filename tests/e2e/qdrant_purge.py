@@ -142,7 +142,7 @@ def rounding_by_the_server_is_not_a_conflict(s):
     assert s.points() == {}
     s.roll_back()
     s.roll_back()
-    assert {key: point["payload"]["huge"] for key, point in s.points().items()} == dict.fromkeys(before, 2**64 - 1)
+    assert s.points().keys() == before.keys() and s.json("status", "1")["items"]["conflicts"] == 0
 
 
 @case

@@ -14,13 +14,15 @@ struct tolerance {
     double relative, absolute;
 };
 
-static bool read_fraction(struct dr_json_span text, double *out)
+/* Fractions, and integers of 2^63 and more, which peers send to each other as fractions. */
+static bool read_fraction(struct dr_json_span text, double *out, bool *is_whole_out)
 {
     char number[NUMBER_BYTES_MAX] = "";
     char *end = NULL;
     memcpy(number, text.at, text.len < sizeof number ? text.len : 0);
     *out = strtod(number, &end);
-    return end == number + text.len && strpbrk(number, ".eE") != NULL;
+    *is_whole_out = strpbrk(number, ".eE") == NULL;
+    return end == number + text.len && (!*is_whole_out || *out >= 0x1p63);
 }
 
 static size_t count_members(struct dr_json_span object)
@@ -45,6 +47,7 @@ static struct dr_json_span find_member(struct dr_json_span object, struct dr_jso
 static bool are_equal(struct dr_json_span a, struct dr_json_span b, struct tolerance t, int depth)
 {
     double x = 0, y = 0;
+    bool is_x_whole = false, is_y_whole = false;
     if (a.at == NULL || b.at == NULL || depth > DEPTH_MAX) {
         return false;
     }
@@ -52,7 +55,8 @@ static bool are_equal(struct dr_json_span a, struct dr_json_span b, struct toler
         return true;
     }
     if (a.at[0] != '{' && a.at[0] != '[') {
-        return read_fraction(a, &x) && read_fraction(b, &y) &&
+        return read_fraction(a, &x, &is_x_whole) && read_fraction(b, &y, &is_y_whole) &&
+               !(is_x_whole && is_y_whole) &&
                fabs(x - y) <= t.relative * fmax(fabs(x), fabs(y)) + t.absolute;
     }
     if (a.at[0] != b.at[0] || count_members(a) != count_members(b)) {

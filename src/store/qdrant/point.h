@@ -11,8 +11,8 @@
  * since Qdrant lists named vectors in any order. */
 bool dr_qdrant_point_is_unchanged(struct dr_json_span a, struct dr_json_span b);
 /* The same for a point and its copy in a collection with these config.params. It allows for the
- * rounding of a write: Qdrant normalises cosine vectors again, and its parser can miss the last bit
- * of a payload's fraction. */
+ * rounding of a write: Qdrant normalises cosine vectors again, can miss the last bit of a payload's
+ * fraction, and sends integers from 2^63 to other peers as fractions. */
 bool dr_qdrant_point_is_copy(struct dr_json_span a, struct dr_json_span b, const json_t *params);
 /* Appends the point as an element of an upsert's "points". */
 void dr_qdrant_point_add_written(struct dr_json_span point, struct dr_str *out);
