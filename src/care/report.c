@@ -18,6 +18,7 @@
 #include "engine/operation/job.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
+#include "engine/operation/space.h"
 #include "engine/undo/conflicts.h"
 #include "obs/log.h"
 
@@ -199,6 +200,10 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     if (s->conflicts != NULL) {
         bad |= json_object_set(j, "conflict_list", s->conflicts);
     }
+    json_t *space = dr_space_json(s->summary, op);
+    if (space != NULL) {
+        bad |= json_object_set_new(j, "space", space);
+    }
     if (s->certificate != NULL) {
         bad |= json_object_set(j, "certificate", s->certificate);
     }
@@ -269,6 +274,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
         dr_str_addf(out, "archive:   %s, %s\n", path,
                     dr_human_bytes(s.account->total.archive_bytes, bytes, sizeof bytes));
     }
+    dr_space_print(s.summary, &s.op, "space:     ", out);
     for (size_t i = 0; i < json_array_size(s.notes); i++) {
         dr_str_addf(out, "note:      %s\n", json_string_value(json_array_get(s.notes, i)));
     }

@@ -82,16 +82,18 @@ enum dr_exit dr_exit_of(enum dr_code code, enum dr_place place)
     return DR_EXIT_FAILED;
 }
 
-enum dr_exit dr_exit_of_status(enum dr_op_status status, bool is_undo_asked)
+enum dr_exit dr_exit_of_op(const struct dr_op *op, bool is_undo_asked)
 {
-    switch (status) {
+    switch (op->status) {
     case DR_O_DONE:
         return is_undo_asked ? DR_EXIT_FAILED : DR_EXIT_DONE;
     case DR_O_PAUSING:
     case DR_O_PAUSED:
     case DR_O_STOPPING:
-    case DR_O_STOPPED:
         return DR_EXIT_EARLY;
+    case DR_O_STOPPED:
+        return op->pause_cause == DR_CAUSE_RUN_TIME && !is_undo_asked ? DR_EXIT_DONE
+                                                                      : DR_EXIT_EARLY;
     case DR_O_BLOCKED:
     case DR_O_ROLLBACK_BLOCKED:
         return DR_EXIT_BLOCKED;

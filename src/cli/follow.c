@@ -328,6 +328,17 @@ static void say_incomplete(struct dr_cli *c, const struct dr_op *op)
     dr_str_fini(&advice);
 }
 
+static void say_undo(struct dr_cli *c, const struct dr_op *op)
+{
+    if (dr_show_is_undo_possible(op) && op->archive_until == 0) {
+        dr_cli_say(c, "it can be undone: drover rollback %lld", (long long)op->id);
+    } else if (dr_show_is_undo_possible(op)) {
+        char until[40];
+        dr_cli_say(c, "until %s it can be undone: drover rollback %lld",
+                   dr_show_when(op->archive_until, until, sizeof until), (long long)op->id);
+    }
+}
+
 /* One line for people: what happened, to how much, and what may come next. */
 static void say_ending(struct dr_cli *c, const struct dr_op *op)
 {
@@ -345,6 +356,11 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
         say_incomplete(c, op);
         return;
     }
+    if (op->status == DR_O_STOPPED && op->pause_cause == DR_CAUSE_RUN_TIME) {
+        dr_cli_say(c, "its run time is over; the next run of the same command does the rest");
+        say_undo(c, op);
+        return;
+    }
     switch (op->status) {
     case DR_O_BLOCKED:
     case DR_O_ROLLBACK_BLOCKED:
@@ -360,13 +376,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
         break;
     case DR_O_DONE:
         say_late(c, op);
-        if (dr_show_is_undo_possible(op) && op->archive_until == 0) {
-            dr_cli_say(c, "it can be undone: drover rollback %lld", (long long)op->id);
-        } else if (dr_show_is_undo_possible(op)) {
-            char until[40];
-            dr_cli_say(c, "until %s it can be undone: drover rollback %lld",
-                       dr_show_when(op->archive_until, until, sizeof until), (long long)op->id);
-        }
+        say_undo(c, op);
         break;
     case DR_O_PLANNED:
     case DR_O_QUEUED:
@@ -387,7 +397,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     if (rc != DR_OK) {
         return rc;
     }
-    *exit_out = (int)dr_exit_of_status(op.status, is_undo_asked);
+    *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
     say_ending(c, &op);
     if (!dr_op_status_is_resting(op.status) && *exit_out == DR_EXIT_FAILED) {
         (void)fprintf(stderr,

@@ -9,6 +9,7 @@
 #include "cli/cli_private.h"
 #include "engine/operation/certificate.h"
 #include "engine/operation/job.h"
+#include "engine/operation/space.h"
 #include "engine/undo/conflicts.h"
 
 enum { ROWS_SHOWN = 60, HMS_BYTES = 40 };
@@ -137,6 +138,10 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     json_t *summary = NULL;
     if (dr_job_read_summary(c->queue, op_id, &summary, &err) == DR_OK) {
         dr_plan_print_scope(json_object_get(summary, "scope"), "note", &out);
+    }
+    struct dr_op op;
+    if (dr_queue_op(c->queue, op_id, &op, &err) == DR_OK && op.wish != DR_WISH_ROLLBACK) {
+        dr_space_print(summary, &op, "", &out);
     }
     (void)fputs(dr_str_text(&out), stderr);
     json_decref(summary);

@@ -92,6 +92,7 @@ enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name
 static enum dr_code read_status(const json_t *answer, struct dr_op *op, struct dr_err *err)
 {
     dr_copy_text(op->wish_by, sizeof op->wish_by, text_of(answer, "wish_by"));
+    op->pause_cause = dr_cause_of_name(text_of(answer, "cause"));
     for (int s = 0; s < DR_O_COUNT; s++) {
         op->status = (enum dr_op_status)s;
         if (strcmp(dr_op_status_name(op->status), text_of(answer, "status")) == 0) {
@@ -129,7 +130,7 @@ static enum dr_code follow_there(struct dr_cli *c, int64_t op_id, json_t **answe
             say_status(c, op_id, *answer);
         }
         if (dr_op_status_is_resting(op.status) && !dr_op_is_paused_by_person(&op)) {
-            *exit_out = (int)dr_exit_of_status(op.status, false);
+            *exit_out = (int)dr_exit_of_op(&op, false);
             return c->is_json ? dr_cli_put_json(json_incref(*answer), err) : DR_OK;
         }
         (void)dr_wait_ms(POLL_MS, NULL, NULL);

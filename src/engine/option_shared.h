@@ -19,7 +19,9 @@
     {"allow-triggers", NULL, "let triggers run; what they change is not archived", DR_OPT_FLAG, \
      .key = "allow_triggers"}, \
     {"allow-row-security", NULL, "purge only the rows that row security shows to this login", \
-     DR_OPT_FLAG, .key = "allow_row_security"}
+     DR_OPT_FLAG, .key = "allow_row_security"}, \
+    {"analyze", NULL, "refresh the statistics of the purged tables at the end", DR_OPT_FLAG, \
+     .key = "analyze"}
 
 #define DR_OPTIONS_SPEED \
     {"rate", "N", "items per second over all nodes, 0 for no limit", DR_OPT_U64, \
@@ -98,6 +100,8 @@
      .key = "archive_days"}, \
     {"drift", "R", "pause when the count exceeds the plan by this share; 0.5 is 50%", DR_OPT_REAL, \
      .key = "drift"}, \
+    {"run-time", "DURATION", "stop after this long, such as 2h; the next run does the rest", \
+     DR_OPT_DURATION, .key = "run_time"}, \
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_GUARDS, \
     DR_OPTIONS_SPEED

@@ -26,6 +26,7 @@ static const char *const action_names[] = {
     [DR_DO_ADD_MEMBER] = "add_member",
     [DR_DO_REMOVE_MEMBER] = "remove_member",
     [DR_DO_STATEMENT] = "statement",
+    [DR_DO_ANALYZE] = "analyze",
     [DR_DO_DOCUMENT] = "document",
 };
 
@@ -186,6 +187,7 @@ static bool is_valid(const struct dr_store_command *c)
     case DR_DO_DROP_INDEX:
         return c->index != NULL;
     case DR_DO_TRUNCATE:
+    case DR_DO_ANALYZE:
         return has_full_name;
     case DR_DO_RENAME:
         return has_full_name && is_name(c->to) && is_held(c->table) != is_held(c->to);

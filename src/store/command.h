@@ -34,6 +34,7 @@ enum dr_store_action {
     DR_DO_ADD_MEMBER,    /* set, member */
     DR_DO_REMOVE_MEMBER, /* set, member */
     DR_DO_STATEMENT,     /* statement; "exists already" counts as done */
+    DR_DO_ANALYZE,       /* schema, table; refreshes its statistics, if it still exists */
     DR_DO_DOCUMENT,      /* schema, document */
 };
 

@@ -219,6 +219,10 @@ struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const ch
 bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events);
 const char *dr_sql_action_name(enum dr_sql_action action); /* "cascade", "set null"... */
 
+struct dr_table_size; /* store/store.h */
+DR_MUST enum dr_code dr_sql_table_measure(struct dr_sqldb *db, struct dr_table_size *size,
+                                          struct dr_err *err);
+
 /* A number that changes with what dr_sql_table_describe reads, and is much cheaper. 0: there is no
  * such table, or this login may not see it. */
 DR_MUST enum dr_code dr_sql_table_stamp(struct dr_sqldb *db, const char *schema, const char *name,

@@ -223,6 +223,11 @@ enum dr_code dr_store_restore(struct dr_store *s, const struct dr_range *range,
     return rc;
 }
 
+enum dr_code dr_store_measure(struct dr_store *s, struct dr_table_size *size, struct dr_err *err)
+{
+    return s->ops->measure == NULL ? DR_OK : s->ops->measure(s->impl, size, err);
+}
+
 enum dr_code dr_store_identify(struct dr_store *s, const char *node, struct dr_store_identity *out,
                                struct dr_err *err)
 {

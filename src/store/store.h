@@ -242,6 +242,16 @@ struct dr_undo_check {
     char warning[1024]; /* out: for the plan, or "" */
 };
 
+/* The question and the answers of dr_store_measure. */
+struct dr_table_size {
+    const char *schema, *table;
+    bool asks_analyze;
+    uint64_t bytes, rows; /* out: with its indexes; both are estimates, and 0 if unknown */
+    bool is_sample;       /* out: they are those of some rows, not of the table */
+    bool may_analyze;     /* out, if asked: DR_DO_ANALYZE would work */
+    const char *remedy;   /* out: static; what returns free space to the disk. NULL: not measured */
+};
+
 /* Reading and erasing a batch in one transaction; see dr_store_take. */
 struct dr_take {
     const struct dr_budget *budget;
@@ -296,6 +306,8 @@ struct dr_store_ops {
                              struct dr_err *err); /* optional */
     enum dr_code (*check_undo)(void *impl, const struct dr_range *range,
                                struct dr_undo_check *check, struct dr_err *err); /* optional */
+    enum dr_code (*measure)(void *impl, struct dr_table_size *size,
+                            struct dr_err *err); /* optional */
     /* Runs the decoded commands of a step, in order. */
     enum dr_code (*run)(void *impl, const char *node, const struct dr_store_command *first,
                         struct dr_err *err);
@@ -396,6 +408,8 @@ DR_MUST enum dr_code dr_store_identify(struct dr_store *s, const char *node,
  * items were left, because a scan with values leaves out those that could not come back. */
 DR_MUST enum dr_code dr_store_check_undo(struct dr_store *s, const struct dr_range *range,
                                          struct dr_undo_check *check, struct dr_err *err);
+DR_MUST enum dr_code dr_store_measure(struct dr_store *s, struct dr_table_size *size,
+                                      struct dr_err *err);
 /* Decodes a step's commands and runs them on a node. What is already so counts as done. */
 DR_MUST enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
                                       struct dr_err *err);

@@ -453,15 +453,15 @@ static void result_codes_map_to_the_documented_exit_codes(void **state)
 static void endings_map_to_the_documented_exit_codes(void **state)
 {
     (void)state;
-    assert_int_equal(dr_exit_of_status(DR_O_DONE, false), 0);
-    assert_int_equal(dr_exit_of_status(DR_O_STOPPED, false), 8);
-    assert_int_equal(dr_exit_of_status(DR_O_PAUSED, false), 8);
-    assert_int_equal(dr_exit_of_status(DR_O_BLOCKED, false), 9);
-    assert_int_equal(dr_exit_of_status(DR_O_ROLLBACK_BLOCKED, true), 9);
-    assert_int_equal(dr_exit_of_status(DR_O_ROLLED_BACK, false), 10);
-    assert_int_equal(dr_exit_of_status(DR_O_ROLLED_BACK, true), 0);
-    assert_int_equal(dr_exit_of_status(DR_O_RUNNING, false), 1);
-    assert_int_not_equal(dr_exit_of_status(DR_O_DONE, true), 0);
+    assert_int_equal(dr_exit_of_op(&(struct dr_op){.status = DR_O_DONE}, false), 0);
+    assert_int_equal(dr_exit_of_op(&(struct dr_op){.status = DR_O_STOPPED}, false), 8);
+    assert_int_equal(dr_exit_of_op(&(struct dr_op){.status = DR_O_PAUSED}, false), 8);
+    assert_int_equal(dr_exit_of_op(&(struct dr_op){.status = DR_O_BLOCKED}, false), 9);
+    assert_int_equal(dr_exit_of_op(&(struct dr_op){.status = DR_O_ROLLBACK_BLOCKED}, true), 9);
+    assert_int_equal(dr_exit_of_op(&(struct dr_op){.status = DR_O_ROLLED_BACK}, false), 10);
+    assert_int_equal(dr_exit_of_op(&(struct dr_op){.status = DR_O_ROLLED_BACK}, true), 0);
+    assert_int_equal(dr_exit_of_op(&(struct dr_op){.status = DR_O_RUNNING}, false), 1);
+    assert_int_not_equal(dr_exit_of_op(&(struct dr_op){.status = DR_O_DONE}, true), 0);
 }
 
 int main(void)

@@ -39,7 +39,8 @@ static enum dr_code find_wait(struct dr_queue *q, const struct dr_op *op, enum d
 static enum dr_code find_cause(struct dr_queue *q, const struct dr_op *op, enum dr_cause *cause_out,
                                enum dr_code *code_out, struct dr_err *err)
 {
-    if (op->status == DR_O_PAUSING || op->status == DR_O_PAUSED) {
+    if (op->status == DR_O_PAUSING || op->status == DR_O_PAUSED || op->status == DR_O_STOPPING ||
+        op->status == DR_O_STOPPED) {
         *cause_out = op->pause_cause;
         return DR_OK;
     }

@@ -12,6 +12,7 @@
 #include "engine/operation/promise.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
+#include "engine/operation/space.h"
 #include "engine/operation/steer.h"
 #include "obs/log.h"
 
@@ -151,6 +152,9 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     }
     if (rc == DR_OK) {
         rc = dr_promise_check(p->plan, p->session.store, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_space_measure(p->plan, p->session.store, err);
     }
     return rc == DR_OK ? check_commands(p, err) : rc;
 }

@@ -131,6 +131,18 @@ void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct d
     }
 }
 
+void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table)
+{
+    table.schema = table.schema != NULL ? table.schema : p->request->database;
+    if (table.table != NULL && table.rows > 0) {
+        p->table = dr_plan_grow(p, p->table, p->table_count, sizeof table);
+        p->table_count = p->table == NULL ? 0 : p->table_count;
+        if (p->table != NULL) {
+            p->table[p->table_count++] = table;
+        }
+    }
+}
+
 void dr_plan_warn(struct dr_plan *p, struct dr_plan_part *part, const char *warning)
 {
     part->warning = part->warning == NULL ? dr_plan_text(p, "%s", warning)

@@ -36,6 +36,12 @@ struct dr_step_source {
     const char *(*identify)(const void *arg, uint64_t k, struct dr_str *out);
 };
 
+/* A table that loses rows one by one, and keeps their space. */
+struct dr_plan_table {
+    const char *schema, *table;
+    uint64_t rows, rows_total; /* the total is 0 if it was not counted */
+};
+
 struct dr_plan {
     /* Given to the kind. */
     struct dr_arena *arena; /* lives as long as the plan */
@@ -72,6 +78,12 @@ struct dr_plan {
     size_t source_count;
     struct dr_plan_part **part;
     uint32_t part_count;
+    struct dr_plan_table *table;
+    size_t table_count;
+
+    /* Set by dr_space_measure. */
+    uint64_t free_bytes;
+    const char *space_remedy; /* NULL: nothing was measured */
 };
 
 /* Adds a copy of the source and returns the number of its first step; 0 if it adds none. */
@@ -85,6 +97,8 @@ void dr_plan_undo_after(struct dr_plan *p, int64_t number, int64_t first);
 
 /* Fills `part`, which must live as long as the plan, from the survey and lists it in the plan. */
 void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct dr_plan_part *part);
+/* For the estimate of free space, and for "analyze". The names must live as long as the plan. */
+void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table);
 void dr_plan_warn(struct dr_plan *p, struct dr_plan_part *part, const char *warning);
 /* Sets `selection` to these keys of the job. The list ends with NULL. */
 void dr_plan_select_by(struct dr_plan *p, const char *const *keys);

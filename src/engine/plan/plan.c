@@ -70,14 +70,34 @@ static void sum_up(struct dr_plan *p)
     }
 }
 
-static bool is_erasing(const struct dr_plan *p)
+static bool has_erase_step(const struct dr_plan *p)
 {
     for (size_t i = 0; i < p->source_count; i++) {
         if (p->source[i].step.kind == DR_STEP_ERASE) {
             return true;
         }
     }
-    return p->part_count > 0;
+    return false;
+}
+
+/* As the clean-up of an erase step it also runs when the operation is stopped half way. */
+static void add_analyze(struct dr_plan *p)
+{
+    struct dr_str text = {0};
+    for (const struct dr_plan_table *t = p->table; t < p->table + p->table_count; t++) {
+        dr_store_command_encode(&(struct dr_store_command){.action = DR_DO_ANALYZE,
+                                                           .schema = t->schema,
+                                                           .table = t->table},
+                                &text);
+    }
+    const char *commands = dr_plan_take_text(p, &text);
+    for (struct dr_step_source *s = p->source; s < p->source + p->source_count; s++) {
+        if (s->step.kind == DR_STEP_ERASE && s->step.cleanup == NULL) {
+            s->step.cleanup = commands;
+            dr_plan_add_scope(p, "analyze", "the statistics are refreshed when the operation ends");
+            return;
+        }
+    }
 }
 
 static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
@@ -94,10 +114,18 @@ static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
     if (rc == DR_OK) {
         rc = p->request->kind->plan(p, err);
     }
+    if (rc == DR_OK && p->request->analyze && p->table_count > 0) {
+        add_analyze(p);
+    }
     if (rc == DR_OK) {
         sum_up(p);
         dr_plan_finish_scope(p, p->step_count > 0);
-        rc = is_erasing(p) ? dr_plan_guard_items(p, err) : DR_OK;
+        rc = p->part_count > 0 || has_erase_step(p) ? dr_plan_guard_items(p, err) : DR_OK;
+    }
+    if (rc == DR_OK && p->request->run_time_s > 0 && p->step_count > 0 &&
+        (p->is_atomic || !has_erase_step(p))) {
+        rc = dr_fail(err, DR_INPUT, "%s: this job must not end half way; leave out \"run_time\"",
+                     p->target);
     }
     if (p->is_short) {
         return dr_fail_nomem(err);

@@ -111,6 +111,11 @@ static void add_schedule(struct dr_plan *p)
         dr_plan_add_scope(p, "quiet hours", "would start at %s%s", date_text(r, start, date),
                           start == r->planned_at ? " (now)" : "");
     }
+    if (r->run_time_s > 0) {
+        add_period(p, "run time", "works at most", r->planned_at,
+                   (uint64_t)r->run_time_s * DR_SECOND_MS,
+                   " if it starts now; the rest is left for the next run");
+    }
     if (r->has_hold) {
         add_hold(p, start);
     } else if (r->irreversible) {

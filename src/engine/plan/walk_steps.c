@@ -173,6 +173,10 @@ static void add_stage(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
     if (stage == DR_STAGE_PREPARE) {
         add_preparation(p, w);
     } else if (stage == erase_stage) {
+        const struct dr_collection *c = w->part.surveyed;
+        dr_plan_add_table(p, (struct dr_plan_table){c->schema, c->table,
+                                                    w->is_dropped ? 0 : w->part.estimated,
+                                                    c->rows_total});
         note_first_range(p, w);
         w->first_erase =
             add_ranges(p, w, DR_STEP_ERASE, stage, w->is_routed ? 0 : w->first_prepare);

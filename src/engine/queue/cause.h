@@ -9,6 +9,7 @@
     X(USER, "user")                                                                                \
     X(MAX_ITEMS, "max_items")                                                                      \
     X(DRIFT, "drift")                                                                              \
+    X(RUN_TIME, "run_time")                                                                        \
     X(QUIET_HOURS, "quiet_hours")                                                                  \
     X(DISK_FULL, "disk_full")                                                                      \
     X(BRAKE, "brake")                                                                              \

@@ -28,7 +28,7 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/cause.h"
 
-enum { DR_QUEUE_SCHEMA = 7, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
+enum { DR_QUEUE_SCHEMA = 8, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
 enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33 };
 
 /* clang-format off */
@@ -106,7 +106,7 @@ struct dr_op {
     enum dr_wish wish;
     char wish_by[DR_NAME_BYTES]; /* user@host of who asked last */
     char wish_reason[DR_REASON_BYTES];
-    enum dr_cause pause_cause; /* DR_CAUSE_NONE unless the wish is to pause */
+    enum dr_cause pause_cause; /* of a pause, or DR_CAUSE_RUN_TIME for a stop; else none */
     enum dr_op_status status;  /* derived from wish and counts, never stored */
     int32_t priority;
     bool is_irreversible;
@@ -115,6 +115,7 @@ struct dr_op {
     int64_t rollback_to;    /* step id: a partial rollback undoes the steps after it; 0: all */
     uint32_t stage;         /* the lowest stage with an unfinished step */
     dr_wall_ms created_at, started_at, ended_at, progress_at; /* 0: not yet */
+    dr_wall_ms wanted_since;  /* when it was stored, or last asked to run */
     dr_wall_ms archive_until; /* undo data is kept at least until then; 0: no archive */
     bool is_archive_expired;
     struct dr_origin origin;
@@ -341,7 +342,8 @@ DR_MUST enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, str
  * STOPPED puts cancelled untouched steps back. Durable; recorded in the audit. */
 DR_MUST enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                    const char *by, const char *reason, struct dr_err *err);
-/* DR_WISH_PAUSE by drover itself, because of DR_CAUSE_MAX_ITEMS or DR_CAUSE_DRIFT. Owner only. */
+/* drover itself pauses for DR_CAUSE_MAX_ITEMS or DR_CAUSE_DRIFT. For DR_CAUSE_RUN_TIME it stops,
+ * unless the operation is no longer queued or running. Owner only. */
 DR_MUST enum dr_code dr_queue_pause_at_limit(struct dr_queue *q, int64_t op_id, enum dr_cause cause,
                                              const char *reason, struct dr_err *err);
 /* DR_WISH_ROLLBACK by the cleanup, for a failed operation. Sets is_cleanup in the history. */

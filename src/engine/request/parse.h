@@ -11,7 +11,7 @@ enum { DR_REQUEST_NAME_BYTES_MAX = 120, DR_REQUEST_NOTE_BYTES_MAX = 1000 };
 DR_MUST enum dr_code dr_request_check_spelling(struct dr_request *r, struct dr_err *err);
 /* A required name of a database or collection, copied into the arena. */
 void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out);
-/* "allow_triggers" and "allow_row_security", for kinds that erase rows of SQL tables. */
+/* "allow_triggers", "allow_row_security" and "analyze", for kinds that erase rows of SQL tables. */
 void dr_request_read_sql_consent(struct dr_jr *jr, struct dr_request *r);
 /* "collections", when the job has it: names, each once, at least one ("none" must never be read as
  * "all"). `check` may be NULL and looks at each name as well. Into the arena. */

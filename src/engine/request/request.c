@@ -15,6 +15,7 @@ enum {
     ARENA_BLOCK_BYTES = 4096,
     URL_BYTES_MAX = 4096,
     ARCHIVE_DAYS_DEFAULT = 30,
+    RUN_TIME_S_MAX = 365 * 24 * 3600,
     ARCHIVE_DAYS_MAX = 3650,
     DRIFT_MAX = 1000,
     PATH_BYTES = 512,
@@ -152,6 +153,9 @@ static void read_common(struct dr_jr *jr, struct dr_request *r)
     (void)dr_jr_bool(jr, "whole_collection", false, &r->whole_collection);
     (void)dr_jr_count(jr, "max_items", false, 0, INT64_MAX, &r->max_items);
     (void)dr_jr_real(jr, "drift", false, 0, DRIFT_MAX, &r->drift);
+    uint64_t run_time_s = 0;
+    (void)dr_jr_span(jr, "run_time", false, DR_SECOND_MS, 1, RUN_TIME_S_MAX, &run_time_s);
+    r->run_time_s = (uint32_t)run_time_s;
     uint64_t days = ARCHIVE_DAYS_DEFAULT;
     (void)dr_jr_span(jr, "archive_days", false, DR_DAY_MS, 1, ARCHIVE_DAYS_MAX, &days);
     r->archive_days = r->irreversible ? 0 : (uint32_t)days;
@@ -337,4 +341,5 @@ void dr_request_read_sql_consent(struct dr_jr *jr, struct dr_request *r)
 {
     (void)dr_jr_bool(jr, "allow_triggers", false, &r->allow_triggers);
     (void)dr_jr_bool(jr, "allow_row_security", false, &r->allow_row_security);
+    (void)dr_jr_bool(jr, "analyze", false, &r->analyze);
 }

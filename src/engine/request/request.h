@@ -44,10 +44,11 @@ struct dr_request {
     const char *why_alone;
 
     bool allow_scan;
-    bool allow_triggers, allow_row_security; /* see dr_request_read_sql_consent */
+    bool allow_triggers, allow_row_security, analyze; /* see dr_request_read_sql_consent */
     bool irreversible;
     bool whole_collection;
-    uint64_t max_items; /* 0: no limit */
+    uint64_t max_items;  /* 0: no limit */
+    uint32_t run_time_s; /* it is stopped this long after it was asked to run; 0: never */
     double drift;
     uint32_t archive_days;
     const char *note; /* may be NULL */

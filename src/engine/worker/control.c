@@ -90,6 +90,7 @@ static enum dr_code parse_guards(const char *text, struct op_control *o, struct 
     if (rc == DR_OK) {
         o->drift = request->drift;
         o->max_items = request->max_items;
+        o->run_time_ms = (uint64_t)request->run_time_s * DR_SECOND_MS;
     }
     dr_request_destroy(request);
     json_decref(j);
@@ -158,6 +159,19 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     }
 }
 
+/* Reads *op again if it has stopped it. */
+static enum dr_code keep_run_time(struct dr_control *c, const struct op_control *o,
+                                  struct dr_op *op, struct dr_err *err)
+{
+    if (o->run_time_ms == 0 || (op->status != DR_O_QUEUED && op->status != DR_O_RUNNING) ||
+        op->wish != DR_WISH_RUN || dr_wall_now() - op->wanted_since < (dr_wall_ms)o->run_time_ms) {
+        return DR_OK;
+    }
+    enum dr_code rc =
+        dr_queue_pause_at_limit(c->queue, op->id, DR_CAUSE_RUN_TIME, "its run time is over", err);
+    return rc == DR_OK ? dr_queue_op(c->queue, o->op_id, op, err) : rc;
+}
+
 enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err *err)
 {
     struct op_control fresh = {.op_id = op_id};
@@ -171,6 +185,9 @@ enum dr_code dr_control_load(struct dr_control *c, int64_t op_id, struct dr_err 
     (void)pthread_mutex_unlock(&c->mutex);
     if (rc == DR_OK && (!fresh.is_loaded || fresh.tuning_version != op->tuning_version)) {
         rc = load_texts(c, &fresh, err);
+    }
+    if (rc == DR_OK) {
+        rc = keep_run_time(c, &fresh, op, err);
     }
     if (rc == DR_OK) {
         fresh.estimated = op->items_estimated;

@@ -94,6 +94,7 @@ struct op_control {
     struct dr_tuning tuning; /* in force: a rollback lifts the throttle */
     uint64_t max_items;      /* 0: none */
     double drift;
+    uint64_t run_time_ms; /* 0: no limit */
     uint64_t estimated;
     uint64_t drift_limit; /* items_done beyond it pause the operation */
     uint64_t done;        /* items erased as this process counts them */

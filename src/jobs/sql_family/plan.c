@@ -156,6 +156,15 @@ static void add_steps(struct dr_plan *p, bool is_one_stage)
          .title = "verify and write the certificate"},
     };
     int64_t before = 0;
+    const bool is_dropped = json_is_true(json_object_get(p->request->json, "drop_when_empty"));
+    const json_t *tables = json_object_get(p->extra, "tables");
+    for (size_t i = 0; !is_dropped && i < json_array_size(tables); i++) {
+        const json_t *t = json_array_get(tables, i);
+        dr_plan_add_table(
+            p, (struct dr_plan_table){.schema = json_string_value(json_array_get(t, 0)),
+                                      .table = json_string_value(json_array_get(t, 1)),
+                                      .rows = (uint64_t)json_integer_value(json_array_get(t, 2))});
+    }
     for (uint32_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         struct dr_plan_step step = steps[i];
         step.node = "main";

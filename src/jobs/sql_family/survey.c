@@ -13,7 +13,8 @@ enum { BLOCK_BYTES = 4096 };
 struct tree {
     struct fam_db *db;
     json_t *lines;
-    json_t *names; /* of the tables that may be changed, in each form that can be protected */
+    json_t *tables; /* [schema, name, rows that go] */
+    json_t *names;  /* of the tables that may be changed, in each form that can be protected */
 };
 
 static const char *names_of(struct fam_db *db, const struct fam_columns *list, const char *between)
@@ -126,7 +127,8 @@ static void add_children(struct tree *tree, const struct fam_table *t, int depth
 /* Takes the reference of `promise`. */
 static json_t *describe(const struct fam_model *m, const json_t *job, json_t *promise)
 {
-    struct tree tree = {.db = m->db, .lines = json_array(), .names = json_array()};
+    struct tree tree = {
+        .db = m->db, .lines = json_array(), .tables = json_array(), .names = json_array()};
     json_int_t chosen = 0;
     json_int_t kept = 0;
     json_int_t rows = 0;
@@ -135,6 +137,7 @@ static json_t *describe(const struct fam_model *m, const json_t *job, json_t *pr
         const struct fam_table *t = m->order[i];
         json_int_t going = (json_int_t)(t->chosen - t->kept);
         rows += (json_int_t)t->rows;
+        dr_json_push(&tree.tables, json_pack("[s, s, I]", t->schema, t->name, (json_int_t)t->rows));
         if (t->seed == NULL) {
             continue;
         }
@@ -147,11 +150,12 @@ static json_t *describe(const struct fam_model *m, const json_t *job, json_t *pr
         add_names(&tree, t);
         add_children(&tree, t, 1);
     }
-    return json_pack("{s:{s:I, s:I, s:o, s:I}, s:o, s:I, s:I, s:o, s:s, s:b, s:O*}", "layout",
+    return json_pack("{s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*}", "layout",
                      "chosen", chosen, "kept", kept, "tree", tree.lines, "rehearsed_rows",
-                     (json_int_t)fam_count(promise, "rehearsed"), "promise", promise, "rows", rows,
-                     "unchosen", unchosen, "names", tree.names, "shape", fam_model_shape(m),
-                     "may_miss_links", m->may_miss_links, "moment", json_object_get(job, "moment"));
+                     (json_int_t)fam_count(promise, "rehearsed"), "promise", promise, "tables",
+                     tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names, "shape",
+                     fam_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
+                     json_object_get(job, "moment"));
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */

@@ -35,6 +35,12 @@ void sa_judge(const struct sa_vitals *v, const struct sa_store *limits, struct d
             limits->lag_s_max,
             v->is_standby ? "; if that is intended, add drover.ignoreStandby=NAME to the URL" : "");
         brake(out, DR_BRAKE_REPLICA_LAG, WAIT_MS);
+    } else if (v->flow_percent > 0 && (uint64_t)v->flow_percent > limits->flow_percent_max) {
+        (void)snprintf(out->reason, sizeof out->reason,
+                       "Galera's flow control holds back writes %" PRId64
+                       " %% of the time, limit %" PRIu64 " %%",
+                       v->flow_percent, limits->flow_percent_max);
+        brake(out, DR_BRAKE_FLOW_CONTROL, WAIT_MS);
     } else if (v->history > 0 && (uint64_t)v->history > limits->history_max) {
         (void)snprintf(out->reason, sizeof out->reason,
                        "InnoDB's history list has %s entries, limit %s; an old snapshot keeps "

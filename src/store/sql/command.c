@@ -267,6 +267,10 @@ static enum dr_code run_one(struct run *r, struct dr_err *err)
         return change_index(r, err);
     case DR_DO_TRUNCATE:
         return execute(r, SQL(r, "TRUNCATE TABLE @.@", r->schema, r->c->table), DR_OK, err);
+    case DR_DO_ANALYZE:
+        return execute(
+            r, SQL(r, r->s->is_pg ? "ANALYZE @.@" : "ANALYZE TABLE @.@", r->schema, r->c->table),
+            DR_NOT_FOUND, err);
     case DR_DO_STATEMENT:
         return execute(r, r->c->statement, DR_EXISTS, err);
     default:

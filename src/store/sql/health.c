@@ -59,6 +59,44 @@ static enum dr_code read_vital(struct sa_store *s, enum sa_brake brake, const ch
 
 /* ---- MariaDB and MySQL ---- */
 
+struct flow_control {
+    int64_t paused_ns; /* -1: this is not Galera */
+    bool is_active;
+};
+
+static enum dr_code take_flow(void *arg, const struct dr_value *v, DR_UNUSED uint32_t count,
+                              DR_UNUSED struct dr_err *err)
+{
+    struct flow_control *flow = arg;
+    if (sa_is(&v[0], "wsrep_flow_control_paused_ns")) {
+        flow->paused_ns = sa_int(&v[1]);
+    } else if (sa_is(&v[0], "wsrep_flow_control_active")) {
+        flow->is_active = sa_is(&v[1], "true");
+    }
+    return DR_OK;
+}
+
+static enum dr_code read_galera(struct sa_store *s, struct sa_vitals *out, struct dr_err *err)
+{
+    struct flow_control flow = {.paused_ns = -1};
+    if ((s->blind & SA_BRAKE_FLOW) != 0) {
+        return DR_OK;
+    }
+    enum dr_code rc = dr_sqldb_query(s->db, "SHOW GLOBAL STATUS LIKE 'wsrep_flow_control%'", NULL,
+                                     0, take_flow, &flow, err);
+    if (rc != DR_OK || flow.paused_ns < 0) {
+        return accept_blindness(s, SA_BRAKE_FLOW, rc == DR_OK ? DR_UNSUPPORTED : rc, err);
+    }
+    const dr_mono_ms now = dr_mono_now();
+    if (s->flow_read_at != 0 && now > s->flow_read_at) {
+        out->flow_percent = (flow.paused_ns - s->flow_paused_ns) / (now - s->flow_read_at) / 10000;
+    }
+    out->flow_percent = flow.is_active || out->flow_percent > 100 ? 100 : out->flow_percent;
+    s->flow_paused_ns = flow.paused_ns;
+    s->flow_read_at = now;
+    return DR_OK;
+}
+
 static enum dr_code read_mariadb(struct sa_store *s, struct sa_vitals *out, struct dr_err *err)
 {
     struct reading r;
@@ -85,7 +123,7 @@ static enum dr_code read_mariadb(struct sa_store *s, struct sa_vitals *out, stru
                         NULL, &r, err);
         out->lock_waits = r.value;
     }
-    return rc;
+    return rc == DR_OK ? read_galera(s, out, err) : rc;
 }
 
 /* The columns of SHOW SLAVE STATUS have no names here; their order has been the same since 5.0. */

@@ -122,6 +122,9 @@ struct sa_store {
     uint64_t history_max;
     uint64_t slot_bytes_max;
     uint64_t horizon_age_max;
+    uint64_t flow_percent_max;
+    int64_t flow_paused_ns;  /* Galera's total at the last reading */
+    dr_mono_ms flow_read_at; /* 0: there was none */
     uint32_t replica_count;
     struct sa_replica replica[SA_REPLICAS_MAX];
     uint32_t ignored_count;
@@ -435,6 +438,7 @@ enum sa_brake {
     SA_BRAKE_VACUUM = 1 << 3,
     SA_BRAKE_HORIZON = 1 << 4,
     SA_BRAKE_WAITS = 1 << 5,
+    SA_BRAKE_FLOW = 1 << 6,
 };
 /* What was read; -1 where there is nothing to read. */
 struct sa_vitals {
@@ -447,6 +451,8 @@ struct sa_vitals {
     int64_t slot_bytes;
     char slot[96];
     int64_t horizon_age;
+    int64_t
+        flow_percent; /* of the time since the last reading, for which Galera held back writes */
     bool is_vacuuming;
     int64_t lock_waits; /* sessions that wait for a lock for some seconds */
 };

@@ -44,6 +44,7 @@ static enum dr_code read_option(struct sa_store *s, struct dr_url_part option, s
     } numbers[] = {
         {"drover.maxLag", &s->lag_s_max},
         {"drover.maxHistory", &s->history_max},
+        {"drover.maxFlowControl", &s->flow_percent_max},
         {"drover.maxSlotLag", &s->slot_bytes_max},
         {"drover.maxHorizonAge", &s->horizon_age_max},
     };
@@ -77,11 +78,11 @@ static enum dr_code read_option(struct sa_store *s, struct dr_url_part option, s
             return rc;
         }
     }
-    return dr_fail(
-        err, DR_INPUT,
-        "URL option %.*s is unknown; drover knows drover.replica, drover.maxLag, "
-        "drover.maxHistory, drover.maxSlotLag, drover.maxHorizonAge and drover.ignoreStandby",
-        (int)name.len, name.at);
+    return dr_fail(err, DR_INPUT,
+                   "URL option %.*s is unknown; drover knows drover.replica, drover.maxLag, "
+                   "drover.maxHistory, drover.maxFlowControl, drover.maxSlotLag, "
+                   "drover.maxHorizonAge and drover.ignoreStandby",
+                   (int)name.len, name.at);
 }
 
 static enum dr_code read_options(struct sa_store *s, const char *url, struct dr_err *err)
@@ -90,6 +91,7 @@ static enum dr_code read_options(struct sa_store *s, const char *url, struct dr_
     enum dr_code rc = DR_OK;
     s->lag_s_max = 10;
     s->history_max = 1000000;
+    s->flow_percent_max = 10;
     s->slot_bytes_max = UINT64_C(10) << 30;
     s->horizon_age_max = 10000000;
     while (rc == DR_OK && rest.len > 0) {
@@ -143,6 +145,12 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
     return sa_epoch_now(impl, collection, epoch_out, err);
 }
 
+static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
+{
+    const struct sa_store *s = impl;
+    return dr_sql_table_measure(s->db, size, err);
+}
+
 #define OPS(name, legacy_form, shard_ops)                                                          \
     {                                                                                              \
         .scheme = (name),                                                                          \
@@ -152,7 +160,7 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
         .health = sa_health, .count = sa_count, .scan = sa_scan, .erase = sa_erase,                \
         .take = sa_take, .probe = sa_probe, .restore = sa_restore, .run = sa_command,              \
         .legacy = (legacy_form), .survey_spec = sa_survey_spec, .shard = (shard_ops),              \
-        .identify = sa_identify, .check_undo = sa_check_undo,                                      \
+        .identify = sa_identify, .measure = measure, .check_undo = sa_check_undo,                  \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

@@ -4,10 +4,10 @@
  *
  * URL: see dr_sqldb_open; drover's own options in its query: drover.replica (percent-encoded URL of
  * a replica whose lag is watched, may be repeated), drover.maxLag (seconds, default 10),
- * drover.maxHistory (InnoDB's history list length, default 1,000,000), drover.maxSlotLag (bytes of
- * WAL a replication slot may hold back, default 10 GiB), drover.maxHorizonAge (transactions,
- * default 10,000,000). One node, "main". "database.name": the database is MariaDB's database or
- * PostgreSQL's schema. */
+ * drover.maxHistory (InnoDB's history list length, default 1,000,000), drover.maxFlowControl (per
+ * cent, default 10), drover.maxSlotLag (bytes of WAL a replication slot may hold back, default 10
+ * GiB), drover.maxHorizonAge (transactions, default 10,000,000). One node, "main". "database.name":
+ * the database is MariaDB's database or PostgreSQL's schema. */
 #ifndef DR_STORE_SQL_SQL_STORE_H
 #define DR_STORE_SQL_SQL_STORE_H
 

@@ -84,12 +84,13 @@ static bool is_about_index(const struct dr_store_command *c)
 static enum dr_code check_allowed(const struct sq_store *s, const struct dr_store_command *c,
                                   struct dr_err *err)
 {
-    bool is_hold = c->action == DR_DO_RENAME || c->action == DR_DO_DROP_HELD;
-    if (!is_hold && !is_about_index(c) && c->action != DR_DO_CREATE_TABLE &&
+    bool is_whole =
+        c->action == DR_DO_RENAME || c->action == DR_DO_DROP_HELD || c->action == DR_DO_ANALYZE;
+    if (!is_whole && !is_about_index(c) && c->action != DR_DO_CREATE_TABLE &&
         c->action != DR_DO_DROP_TABLE) {
         return dr_store_command_unsupported(c, "SQLite", err);
     }
-    if (is_hold && !s->is_plain) {
+    if (is_whole && !s->is_plain) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: whole tables are changed in plain files only",
                        s->path);
     }
@@ -124,6 +125,10 @@ static enum dr_code run_one(struct sq_node *n, const struct dr_store_command *c,
         return run_text(
             n, sqlite3_mprintf("CREATE INDEX \"%w\" ON \"%w\"(\"%w\")", name, c->table, c->column),
             err);
+    }
+    if (c->action == DR_DO_ANALYZE) { /* the limit keeps the write lock short */
+        return run_text(
+            n, sqlite3_mprintf("PRAGMA analysis_limit=10000; ANALYZE main.\"%w\"", name), err);
     }
     rc = c->action == DR_DO_DROP_TABLE ? check_empty(n, name, err) : DR_OK;
     return rc != DR_OK ? rc : run_text(n, sqlite3_mprintf("DROP %s \"%w\"", type, name), err);

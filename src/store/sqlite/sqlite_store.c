@@ -189,6 +189,25 @@ static const struct dr_shard_ops shard_ops = {
     .sql = sqs_sql,
 };
 
+static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
+{
+    const struct sq_store *s = impl;
+    struct sq_node *n = NULL;
+    struct dr_sqldb *db = NULL;
+    if (!s->is_plain) {
+        return DR_OK;
+    }
+    enum dr_code rc = sq_node_find(impl, "main", &n, err);
+    if (rc == DR_OK) {
+        rc = sq_node_wrap(n, &db, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_table_measure(db, size, err);
+    }
+    dr_sqldb_close(db);
+    return rc;
+}
+
 static const struct dr_store_ops ops = {
     .scheme = "sqlite",
     .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
@@ -204,6 +223,7 @@ static const struct dr_store_ops ops = {
     .probe = sq_probe,
     .restore = sq_restore,
     .identify = identify,
+    .measure = measure,
     .check_undo = sq_check_undo,
     .run = sq_command,
     .legacy = DR_LEGACY_SQLITE,

@@ -14,7 +14,7 @@ struct wish_work {
     enum dr_wish wish;
     const char *by;
     const char *reason;
-    enum dr_cause limit;        /* of a pause by drover itself */
+    enum dr_cause limit;        /* of a pause or stop by drover itself */
     enum queue_trigger trigger; /* of a rollback */
 };
 
@@ -149,8 +149,8 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
     static const char rolling[] = "SELECT is_rolling_back FROM operations WHERE id=?";
     static const char set[] =
         "UPDATE operations SET wish=?, wish_by=?, wish_reason=?, is_rolling_back=?, waiting='',"
-        " waiting_cause='', pause_cause=?, ended_at=CASE WHEN ?1=4 THEN 0 ELSE ended_at END WHERE "
-        "id=?";
+        " waiting_cause='', pause_cause=?, ended_at=CASE WHEN ?1=4 THEN 0 ELSE ended_at END,"
+        " wanted_since=CASE WHEN ?1=1 THEN ? ELSE wanted_since END WHERE id=?";
     const struct wish_work *w = job->arg;
     struct dr_op *op = dr_calloc(1, sizeof *op);
     int64_t is_rolling_back = 0;
@@ -158,6 +158,11 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
     enum dr_code rc = op == NULL ? dr_fail_nomem(err) : dr_q_read_op(&q->w, w->op_id, op, err);
     if (rc == DR_OK) {
         rc = dr_q_int(&q->w, &is_rolling_back, 0, err, rolling, "i", w->op_id);
+    }
+    if (rc == DR_OK && w->limit == DR_CAUSE_RUN_TIME && op->status != DR_O_QUEUED &&
+        op->status != DR_O_RUNNING) {
+        dr_free(op);
+        return DR_OK;
     }
     /* Resuming a paused rollback goes on with the rollback. */
     bool is_resumed_undo = rc == DR_OK && w->wish == DR_WISH_RUN && is_rolling_back != 0 &&
@@ -178,10 +183,10 @@ static enum dr_code run_wish(struct dr_queue *q, struct queue_job *job, struct d
         return rc;
     }
     if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, set, "issisi", (int64_t)wish, w->by == NULL ? "" : w->by,
+        rc = dr_q_run(&q->w, err, set, "issisii", (int64_t)wish, w->by == NULL ? "" : w->by,
                       w->reason == NULL ? "" : w->reason,
                       (int64_t)(is_rolling_back != 0 || wish == DR_WISH_ROLLBACK),
-                      dr_cause_name(w->limit), w->op_id);
+                      dr_cause_name(w->limit), (int64_t)dr_wall_now(), w->op_id);
     }
     if (rc == DR_OK) {
         rc = dr_q_settle(q, w->op_id, wish, err);
@@ -216,8 +221,11 @@ enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
 enum dr_code dr_queue_pause_at_limit(struct dr_queue *q, int64_t op_id, enum dr_cause cause,
                                      const char *reason, struct dr_err *err)
 {
-    struct wish_work w = {
-        .op_id = op_id, .wish = DR_WISH_PAUSE, .by = DR_BY_GUARD, .reason = reason, .limit = cause};
+    struct wish_work w = {.op_id = op_id,
+                          .wish = cause == DR_CAUSE_RUN_TIME ? DR_WISH_STOP : DR_WISH_PAUSE,
+                          .by = DR_BY_GUARD,
+                          .reason = reason,
+                          .limit = cause};
     return set_wish(q, &w, err);
 }
 

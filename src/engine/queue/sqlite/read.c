@@ -29,7 +29,8 @@
     " (status NOT IN (0,6) OR touched))), " SCAN_COLUMNS                                           \
     ", pause_cause, waiting_cause, waiting_brake, " QUEUE_UID                                      \
     ", items_misfit, items_damaged, undo_round, " QUEUE_ORIGIN ", source_op, (SELECT min(r.id)"    \
-    " FROM operations r WHERE r.source_op=operations.id AND r.source_op>0 AND r.ended_at=0)"
+    " FROM operations r WHERE r.source_op=operations.id AND r.source_op>0 AND r.ended_at=0),"      \
+    " max(created_at, wanted_since)"
 
 enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT, CAUSES_AT = ATOMIC_AT + 5 };
 enum { UID_AT = CAUSES_AT + 3, ORIGIN_AT = UID_AT + 4 };
@@ -44,6 +45,8 @@ static void fill_causes(sqlite3_stmt *st, struct dr_op *op)
     const enum dr_cause limit = dr_cause_of_name(dr_sql_text(st, CAUSES_AT));
     if (op->wish == DR_WISH_PAUSE) {
         op->pause_cause = limit == DR_CAUSE_NONE ? DR_CAUSE_USER : limit;
+    } else if (op->wish == DR_WISH_STOP && limit == DR_CAUSE_RUN_TIME) {
+        op->pause_cause = limit;
     }
     op->waiting_cause = dr_cause_of_name(dr_sql_text(st, CAUSES_AT + 1));
     if (op->waiting_cause == DR_CAUSE_BRAKE) {
@@ -103,6 +106,7 @@ static void fill_op(sqlite3_stmt *st, struct dr_op *op)
     dr_q_fill_origin(st, ORIGIN_AT, &op->origin);
     op->source_op = sqlite3_column_int64(st, ORIGIN_AT + 3);
     op->needed_by = sqlite3_column_int64(st, ORIGIN_AT + 4);
+    op->wanted_since = sqlite3_column_int64(st, ORIGIN_AT + 5);
     op->status = dr_op_status_of(op->wish, op->count);
     if (dr_op_is_incomplete(op)) {
         op->status = op->status == DR_O_DONE ? DR_O_BLOCKED : DR_O_ROLLBACK_BLOCKED;

@@ -10,6 +10,7 @@
 #include <text/engine/queue/sqlite/sql/schema_5.sql.h>
 #include <text/engine/queue/sqlite/sql/schema_6.sql.h>
 #include <text/engine/queue/sqlite/sql/schema_7.sql.h>
+#include <text/engine/queue/sqlite/sql/schema_8.sql.h>
 #include <unistd.h>
 
 #include "base/backoff.h"
@@ -124,7 +125,7 @@ static const char schema_4[] =
 
 /* What turns version n into n + 1, at place n. */
 static const char *const migrations[DR_QUEUE_SCHEMA] = {
-    schema_1, schema_2, schema_3, schema_4, schema_5_sql, schema_6_sql, schema_7_sql};
+    schema_1, schema_2, schema_3, schema_4, schema_5_sql, schema_6_sql, schema_7_sql, schema_8_sql};
 
 /* The last version that kept facts in sentences. */
 enum { SCHEMA_WITH_SENTENCES = 4 };
