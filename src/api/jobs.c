@@ -10,6 +10,7 @@
 #include "engine/operation/job.h"
 #include "engine/operation/sample.h"
 #include "engine/operation/show.h"
+#include "store/sqldb_url.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */
 static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated,
@@ -73,10 +74,29 @@ static enum dr_code may_choose_destination(const struct dr_call *c, const struct
                : DR_OK;
 }
 
+static bool borrows_login(json_t *j)
+{
+    const char *key;
+    json_t *value;
+    bool is_found = json_is_string(j) && dr_sqldb_url_borrows_login(json_string_value(j));
+    for (size_t i = 0; !is_found && i < json_array_size(j); i++) {
+        is_found = borrows_login(json_array_get(j, i));
+    }
+    json_object_foreach(j, key, value)
+    {
+        is_found = is_found || borrows_login(value);
+    }
+    return is_found;
+}
+
 static enum dr_code parse_job(const struct dr_call *c, json_t *job, struct dr_prepared *p,
                               struct dr_err *err)
 {
     enum dr_code rc = dr_job_parse(&c->api->serve->config->rules, job, "job", p, err);
+    /* The sender chooses the server that the daemon's password or certificate would go to. */
+    if (rc == DR_OK && (borrows_login(job) || borrows_login(p->request->json))) {
+        rc = dr_call_need(c, DR_ROLE_ADMIN, "a URL that logs in with the daemon's files", err);
+    }
     return rc == DR_OK ? may_choose_destination(c, p->request, err) : rc;
 }
 

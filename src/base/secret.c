@@ -216,12 +216,13 @@ static const char *login_limit(const struct word *w, const char *from)
 /* Elsewhere, what stands alone before the @ is likely a password or a token. */
 static bool names_user_alone(const char *from, const char *scheme_end)
 {
-    static const char *const schemes[] = {"postgres", "postgresql", "pg",          "mysql",
-                                          "mariadb",  "mongodb",    "mongodb+srv", "manticore"};
+    static const char *const schemes[] = {"postgres", "postgresql", "pg",       "mysql",
+                                          "mariadb",  "mongodb",    "manticore"};
     const char *scheme = scheme_end;
-    while (scheme > from && (isalnum((unsigned char)scheme[-1]) || scheme[-1] == '+')) {
+    while (scheme > from && (isalnum((unsigned char)scheme[-1]) || is_one_of(scheme[-1], "+_"))) {
         scheme--;
     }
+    scheme_end = find_any(scheme, scheme_end, "+"); /* +srv, +psycopg2 */
     for (size_t i = 0; i < COUNT(schemes); i++) {
         if ((size_t)(scheme_end - scheme) == strlen(schemes[i]) &&
             starts_with(scheme, scheme_end, schemes[i])) {

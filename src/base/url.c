@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 
+static const char jdbc[] = "jdbc:";
+
 struct dr_url_part dr_url_next(struct dr_url_part *rest, char separator)
 {
     struct dr_url_part first = *rest;
@@ -32,7 +34,9 @@ static size_t login_bytes(struct dr_url_part text)
 struct dr_url dr_url_split(const char *text, bool has_options)
 {
     struct dr_url u = {.path = {text, strlen(text)}};
-    u.scheme = dr_url_next(&u.path, ':');
+    const size_t prefix = strncasecmp(text, jdbc, strlen(jdbc)) == 0 ? strlen(jdbc) : 0;
+    u.path = (struct dr_url_part){text + prefix, u.path.len - prefix};
+    u.scheme = (struct dr_url_part){text, prefix + dr_url_next(&u.path, ':').len};
     if (u.path.at == NULL || strncmp(u.path.at, "//", 2) != 0) {
         return u;
     }
@@ -117,21 +121,39 @@ enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *
     return DR_OK;
 }
 
-const char *dr_url_engine(const char *text)
+static const struct {
+    const char *scheme, *engine;
+} engines[] = {
+    {"mysql", "mysql"},         {"mariadb", "mysql"},   {"postgres", "postgres"},
+    {"postgresql", "postgres"}, {"sqlite", "sqlite"},   {"manticore", "manticore"},
+    {"redis", "redis"},         {"mongodb", "mongodb"}, {"mongodb+srv", "mongodb"},
+    {"rediss", "redis"},        {"valkey", "redis"},    {"valkeys", "redis"},
+    {"http", "qdrant"},         {"https", "qdrant"},
+};
+
+static const char *find_engine(struct dr_url_part scheme)
 {
-    static const struct {
-        const char *scheme, *engine;
-    } engines[] = {
-        {"sqlite:", "sqlite"},     {"mysql:", "mysql"},         {"mariadb:", "mysql"},
-        {"postgres:", "postgres"}, {"postgresql:", "postgres"}, {"manticore:", "manticore"},
-        {"redis:", "redis"},       {"mongodb:", "mongodb"},     {"mongodb+srv:", "mongodb"},
-        {"rediss:", "redis"},      {"valkey:", "redis"},        {"valkeys:", "redis"},
-        {"http:", "qdrant"},       {"https:", "qdrant"},
-    };
     for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
-        if (strncasecmp(text, engines[i].scheme, strlen(engines[i].scheme)) == 0) {
+        if (strlen(engines[i].scheme) == scheme.len &&
+            strncasecmp(scheme.at, engines[i].scheme, scheme.len) == 0) {
             return engines[i].engine;
         }
     }
     return NULL;
+}
+
+struct dr_url_part dr_url_plain_scheme(const char *text)
+{
+    const char *name = text + (strncasecmp(text, jdbc, strlen(jdbc)) == 0 ? strlen(jdbc) : 0);
+    const struct dr_url_part plain = {name, strcspn(name, "+:")};
+    const char *engine = find_engine(plain);
+    return engine != NULL && (strcmp(engine, "mysql") == 0 || strcmp(engine, "postgres") == 0)
+               ? plain
+               : (struct dr_url_part){text, strcspn(text, ":")};
+}
+
+const char *dr_url_engine(const char *text)
+{
+    const struct dr_url_part scheme = dr_url_plain_scheme(text);
+    return strchr(scheme.at, ':') == NULL ? NULL : find_engine(scheme);
 }

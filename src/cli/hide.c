@@ -16,8 +16,9 @@ void dr_cli_hide_word(const char *word)
 static bool has_password(const char *url)
 {
     const char *host = strstr(url, "://");
-    return host != NULL && (strchr(host, '@') != NULL || strcasestr(host, "%40") != NULL ||
-                            strcasestr(host, "pass") != NULL);
+    return host == NULL ? strstr(url, "password") != NULL /* libpq's keywords */
+                        : strchr(host, '@') != NULL || strcasestr(host, "%40") != NULL ||
+                              strcasestr(host, "pass") != NULL;
 }
 
 void dr_cli_hide_urls(const struct dr_args *a)

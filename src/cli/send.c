@@ -5,6 +5,7 @@
 
 #include "base/backoff.h"
 #include "cli/remote_private.h"
+#include "store/sqldb_url.h"
 
 enum { POLL_MS = 500, PATH_BYTES = 64, WHAT_BYTES = 512 };
 
@@ -56,6 +57,13 @@ enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, js
         return dr_fail(err, DR_USAGE,
                        "--report reads the data folder; name the daemon's folder with --data "
                        "instead of --server");
+    }
+    if (dr_sqldb_url_is_open_ended(text_of(job, "store")) ||
+        dr_sqldb_url_is_open_ended(text_of(job, "url")) ||
+        dr_sqldb_url_is_open_ended(text_of(job, "dest"))) {
+        return dr_fail(err, DR_USAGE,
+                       "the daemon has other variables and client files than this command; give a "
+                       "URL with the host and the database");
     }
     const char *key = dr_cli_idempotency_key(c);
     if (key != NULL && !is_header_value(key)) {

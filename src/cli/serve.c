@@ -12,6 +12,7 @@
 #ifdef DROVER_RAFT
 #include "collections/peer/cluster.h"
 #endif
+#include "store/sqldb_url.h"
 #include "tables/identity.h"
 
 enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512, PEM_BYTES_MAX = 1 << 20 };
@@ -335,6 +336,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_catalog_port port = {0};
     uint64_t threads = dr_args_u64(c->args, "threads", c->config.threads);
     (void)exit_out;
+    dr_sqldb_skip_default_files();
     enum dr_code rc = check_options(c, threads, err);
     if (rc == DR_OK) {
         rc = read_access(c->args, &given, err);

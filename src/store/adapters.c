@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "base/url.h"
 #include "obs/log.h"
 #include "store/manticore/manticore_store.h"
 #include "store/mongodb/mongodb_store.h"
@@ -99,14 +100,14 @@ enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err
     char scheme[SCHEME_BYTES_MAX];
     char shown[URL_BYTES_MAX];
     *out = NULL;
-    const char *colon = strchr(url, ':');
-    size_t length = colon == NULL ? 0 : (size_t)(colon - url);
+    const struct dr_url_part name = dr_url_plain_scheme(url);
+    size_t length = strchr(url, ':') == NULL ? 0 : name.len;
     if (length == 0 || length >= sizeof scheme || strlen(url) >= URL_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
                        "\"%.64s\" is not a store URL; write for example sqlite:/path/to/file.db",
                        url);
     }
-    memcpy(scheme, url, length);
+    memcpy(scheme, name.at, length);
     scheme[length] = '\0';
     const struct dr_store_ops *ops = find_ops(scheme);
     if (ops == NULL) {

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "store/sqldb_url.h"
 #include "store/sqltext.h"
 
@@ -130,7 +131,77 @@ enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err
         rc = open_as(parsed.dialect, url, out, err);
     }
     dr_sqldb_url_fini(&parsed);
+    if (rc == DR_OK && (*out)->database[0] == '\0') {
+        dr_sqldb_close(*out);
+        *out = NULL;
+        return dr_fail(err, DR_INPUT,
+                       "the SQL server's URL names no database; write it after the host, as in "
+                       "mysql://host/database");
+    }
     return rc;
+}
+
+/* `options` begins with &. The caller frees the result; NULL if memory is short. */
+static char *join_options(const char *url, const struct dr_str *options)
+{
+    const char *mark = strchr(url, '?');
+    const bool is_open = mark != NULL && (mark[1] == '\0' || url[strlen(url) - 1] == '&');
+    if (options->is_short || options->len == 0) {
+        return options->is_short ? NULL : dr_strdup(url);
+    }
+    return dr_asprintf("%s%s%s", url, is_open ? "" : mark == NULL ? "?" : "&", options->data + 1);
+}
+
+enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *url,
+                                   struct dr_sqldb **out, struct dr_err *err)
+{
+    struct dr_sqldb_url parsed;
+    struct dr_str options = {0};
+    *out = NULL;
+    enum dr_code rc = dr_sqldb_url_parse(url, &parsed, err);
+    if (parsed.dialect == DR_SQL_POSTGRES && parsed.database == NULL &&
+        parsed.client_group == NULL) {
+        dr_sqldb_url_add(&options, "dbname", primary->info.database);
+    }
+    char *whole = rc == DR_OK ? join_options(url, &options) : NULL;
+    if (rc == DR_OK) {
+        rc = whole == NULL ? dr_fail_nomem(err) : open_as(parsed.dialect, whole, out, err);
+    }
+    dr_text_wipe(whole);
+    dr_str_fini(&options);
+    dr_sqldb_url_fini(&parsed);
+    return rc;
+}
+
+enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *err)
+{
+    const bool has_keywords = dr_sqldb_url_is_keywords(url);
+    const struct dr_sqldb_driver *driver = NULL;
+    struct dr_sqldb_url parsed = {.dialect = DR_SQL_POSTGRES};
+    struct dr_str options = {0};
+    *out = NULL;
+    enum dr_code rc = has_keywords ? DR_OK : dr_sqldb_url_read(url, &parsed, NULL);
+    if (rc == DR_OK) {
+        rc = find_driver(parsed.dialect, &driver, NULL);
+    }
+    if (rc == DR_OK && driver != NULL && driver->complete != NULL) {
+        rc = driver->complete(url, &options, NULL);
+    }
+    if (rc == DR_OK && (options.len > 0 || options.is_short)) {
+        *out = join_options(has_keywords ? "postgres://" : url, &options);
+        rc = *out == NULL ? DR_NOMEM : DR_OK;
+    }
+    dr_str_fini(&options);
+    dr_sqldb_url_fini(&parsed);
+    char *more = NULL;
+    if (*out != NULL && has_keywords) {
+        rc = dr_sqldb_complete_url(*out, &more, NULL);
+    }
+    if (more != NULL || rc == DR_NOMEM) {
+        dr_text_wipe(*out);
+        *out = more;
+    }
+    return rc == DR_NOMEM ? dr_fail_nomem(err) : DR_OK; /* opening reports the other faults */
 }
 
 enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out, struct dr_err *err)
@@ -157,10 +228,7 @@ void dr_sqldb_close(struct dr_sqldb *db)
     }
     dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
     disconnect(db);
-    if (db->url != NULL) {
-        explicit_bzero(db->url, strlen(db->url)); /* it holds the password */
-    }
-    dr_free(db->url);
+    dr_text_wipe(db->url); /* it holds the password */
     dr_free(db->database);
     dr_free(db->schema);
     dr_free(db);

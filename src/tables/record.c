@@ -86,7 +86,7 @@ const char *dr_table_engine_of(const char *url)
     bool holds_shards = strcmp(engine, "mysql") == 0 || strcmp(engine, "postgres") == 0 ||
                         strcmp(engine, "manticore") == 0;
     /* "mysql:3306/shop" is the name of a node on the host "mysql". */
-    return holds_shards && strncmp(strchr(url, ':'), "://", 3) == 0 ? engine : NULL;
+    return holds_shards && dr_url_split(url, true).hosts.at != NULL ? engine : NULL;
 }
 
 const char *dr_table_name_of_url(struct dr_arena *a, const char *url)

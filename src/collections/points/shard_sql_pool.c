@@ -369,6 +369,9 @@ static enum dr_code fill_pool(struct sql_pool *p, const struct shard_place *plac
 {
     struct dr_sqldb_url u;
     enum dr_code rc = dr_sqldb_url_parse(place->store, &u, err);
+    if (rc == DR_OK && dr_sqldb_url_is_open_ended(place->store)) {
+        rc = dr_fail(err, DR_INPUT, "the URL must name its host and its database");
+    }
     if (rc != DR_OK) {
         dr_sqldb_url_fini(&u);
         dr_wrap(err, "--points-store");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Makes the file names in a job absolute. Any thread. */
+/* Makes the file names in a job absolute, and completes its SQL servers' URLs. Any thread. */
 #include "engine/operation/paths.h"
 
 #include <errno.h>
@@ -7,7 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "engine/option.h"
+#include "store/sqldb.h"
 
 static const char sqlite_scheme[] = "sqlite:";
 
@@ -44,19 +46,66 @@ static enum dr_code resolve(json_t *object, const char *key, const char *prefix,
     return DR_OK;
 }
 
+/* The file of a URL as SQLAlchemy or JDBC write it, or NULL. SQLAlchemy's sqlite:///app.db is
+ * relative. It is also the plain form of /app.db, which comes first if that exists. */
+static const char *foreign_file(const char *url)
+{
+    const char *slashes = strstr(url, ":///");
+    if (strncmp(url, "jdbc:sqlite:", strlen("jdbc:sqlite:")) == 0) {
+        return url + strlen("jdbc:sqlite:");
+    }
+    if (strncmp(url, "sqlite", strlen("sqlite")) != 0 || slashes != strchr(url, ':') ||
+        slashes == NULL) {
+        return NULL;
+    }
+    const char *path = slashes + strlen(":///");
+    const char kind = url[strlen("sqlite")];
+    return kind == '+' || (kind == ':' && access(path - 1, F_OK) != 0 && access(path, F_OK) == 0)
+               ? path
+               : NULL;
+}
+
+static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *err)
+{
+    const char *url = json_string_value(json_object_get(object, key));
+    const char *file = url == NULL ? NULL : foreign_file(url);
+    char *whole = file == NULL ? NULL : dr_asprintf("%s%s", sqlite_scheme, file);
+    enum dr_code rc = url != NULL && file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
+    if ((file != NULL || whole != NULL) &&
+        json_object_set_new(object, key, json_string(whole)) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    dr_text_wipe(whole);
+    return rc == DR_OK ? resolve(object, key, sqlite_scheme, err) : rc;
+}
+
 static const struct dr_kind *kind_of(const json_t *job)
 {
     const char *name = json_string_value(json_object_get(job, "kind"));
     return name != NULL ? dr_kinds_find(name) : NULL;
 }
 
+static bool takes_store_as_url(const struct dr_kind *kind)
+{
+    const struct dr_option *o = kind == NULL || kind->form == NULL ? NULL : kind->form->options;
+    while (o != NULL && o->name != NULL && strcmp(o->name, "url") != 0) {
+        o++;
+    }
+    return o != NULL && o->key != NULL && strcmp(o->key, "store") == 0;
+}
+
 enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
 {
     const struct dr_kind *kind = kind_of(job);
     bool has_file = kind != NULL && kind->file_key != NULL;
-    enum dr_code rc = resolve(job, "store", sqlite_scheme, err);
+    json_t *url = json_object_get(job, "url"); /* "store" under the name of its option */
+    if (url != NULL && takes_store_as_url(kind) && json_object_get(job, "store") == NULL &&
+        (json_object_set(job, "store", url) != 0 || json_object_del(job, "url") != 0)) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = resolve_url(job, "store", err);
     if (rc == DR_OK) {
-        rc = resolve(job, "dest", sqlite_scheme, err);
+        rc = resolve_url(job, "dest", err);
     }
     return rc == DR_OK && has_file ? resolve(job, kind->file_key, "", err) : rc;
 }

@@ -8,7 +8,8 @@
 
 /* Whether `url` names an SQLite file by a relative path. Accepts NULL. */
 bool dr_url_is_relative(const char *url);
-/* Makes "store" and "log_deleted" absolute, in place. Wrong types are left for the parser. */
+/* Makes "store", "dest" and "log_deleted" independent of this process, in place (see also
+ * dr_sqldb_complete_url). Wrong types are left for the parser. */
 DR_MUST enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err);
 /* The same for the nodes that the job's kind takes as options. The nodes keep their names. */
 DR_MUST enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err);

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/url.h"
 #include "store/command.h"
+#include "store/sqldb_url.h"
 #include "store/sqltext.h"
 
 enum { REPLICAS_MAX = 16, HOLD_DAYS_MAX = 3650, WHERE_BYTES = 512, OFFSET_BYTES = 16 };
@@ -28,23 +29,26 @@ static bool is_server(const char *url)
     return has_engine(url, "mysql") || has_engine(url, "postgres");
 }
 
-/* The database when the job names none: SQLite has "main", PostgreSQL's tables are usually in the
- * schema "public", MariaDB's URL names one behind the host. */
+/* The database when the job names none: the URL's, which for PostgreSQL means its schema. */
 static enum dr_code default_database(const struct dr_jr *jr, struct dr_request *r,
                                      struct dr_err *err)
 {
-    if (!has_engine(r->store_url, "mysql")) {
-        r->database = has_engine(r->store_url, "postgres") ? "public" : "main";
-        return DR_OK;
+    struct dr_sqldb_url url = {.dialect = DR_SQL_SQLITE};
+    enum dr_code rc = is_server(r->store_url) ? dr_sqldb_url_read(r->store_url, &url, err) : DR_OK;
+    const char *name = url.dialect == DR_SQL_SQLITE    ? "main"
+                       : url.dialect == DR_SQL_MARIADB ? url.database
+                       : url.schema != NULL            ? url.schema
+                                                       : "public";
+    if (rc == DR_OK && name == NULL) {
+        rc =
+            dr_fail(err, DR_INPUT, "%s.database: missing, and the URL names none either", jr->path);
+    } else if (rc == DR_OK) {
+        r->database = dr_arena_strdup(r->arena, name);
+        rc = r->database == NULL ? dr_fail_nomem(err)
+                                 : dr_request_check_name("job.store", r->database, err);
     }
-    const struct dr_url_part path = dr_url_split(r->store_url, true).path;
-    if (path.len == 0 || memchr(path.at, '%', path.len) != NULL) {
-        return dr_fail(err, DR_INPUT, "%s.database: missing, and the URL names none either",
-                       jr->path);
-    }
-    r->database = dr_arena_printf(r->arena, "%.*s", (int)path.len, path.at);
-    return r->database == NULL ? dr_fail_nomem(err)
-                               : dr_request_check_name("job.store", r->database, err);
+    dr_sqldb_url_fini(&url);
+    return rc;
 }
 
 enum dr_code dr_sql_purge_read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)

@@ -2,12 +2,12 @@
 /* Opens and closes connections to MariaDB and MySQL, and sets up their sessions. */
 #include <assert.h>
 #include <errno.h>
+#include <mysqld_error.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "store/mariadb/mariadb_private.h"
-#include "store/sqldb_url.h"
 
 /* Strict, so that restored values are never truncated. Zero and invalid dates are allowed, because
  * tables may hold them. Backslashes in strings stay escapes, as the users' own filters expect.
@@ -29,7 +29,10 @@ static enum dr_code set_options(struct md_conn *c, const struct dr_sqldb_url *u,
     unsigned on = 1;
     /* Otherwise "localhost" would mean the default socket, whatever the port. */
     unsigned protocol = u->socket == NULL ? MYSQL_PROTOCOL_TCP : MYSQL_PROTOCOL_SOCKET;
-    my_bool yes = 1;
+    /* Before 3.4 the library checks a named authority by itself, and this adds the host's name. */
+    my_bool verifies = (my_bool)(u->tls == DR_SQL_TLS_VERIFY_FULL ||
+                                 (u->tls == DR_SQL_TLS_VERIFY_CA &&
+                                  (u->tls_ca == NULL || MARIADB_PACKAGE_VERSION_ID >= 30400)));
     bool is_ok = mysql_options(c->mysql, MYSQL_OPT_PROTOCOL, &protocol) == 0 &&
                  mysql_options(c->mysql, MYSQL_OPT_CONNECT_TIMEOUT, &u->connect_s) == 0 &&
                  mysql_options(c->mysql, MYSQL_OPT_READ_TIMEOUT, &u->read_s) == 0 &&
@@ -39,11 +42,9 @@ static enum dr_code set_options(struct md_conn *c, const struct dr_sqldb_url *u,
     /* The library has no "preferred" mode. With TLS options set it uses TLS if the server offers
      * it; connect_server checks the result. */
     if (is_ok && u->tls != DR_SQL_TLS_OFF && u->socket == NULL) {
-        is_ok = mysql_ssl_set(c->mysql, NULL, NULL, u->tls_ca, NULL, NULL) == 0;
+        is_ok = mysql_ssl_set(c->mysql, u->tls_key, u->tls_cert, u->tls_ca, NULL, NULL) == 0;
     }
-    if (is_ok && (u->tls == DR_SQL_TLS_VERIFY_CA || u->tls == DR_SQL_TLS_VERIFY_FULL)) {
-        is_ok = mysql_options(c->mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &yes) == 0;
-    }
+    is_ok = is_ok && mysql_options(c->mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verifies) == 0;
     /* Only pipe.c uses LOAD DATA LOCAL. Any other request for a file is refused. */
     md_refuse_local(c->mysql);
     return is_ok ? DR_OK : dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
@@ -52,7 +53,8 @@ static enum dr_code set_options(struct md_conn *c, const struct dr_sqldb_url *u,
 static enum dr_code connect_server(struct md_conn *c, const struct dr_sqldb_url *u,
                                    struct dr_err *err)
 {
-    enum dr_code rc = set_options(c, u, err);
+    c->mysql = mysql_init(NULL);
+    enum dr_code rc = c->mysql == NULL ? dr_fail_nomem(err) : set_options(c, u, err);
     if (rc != DR_OK) {
         return rc;
     }
@@ -71,6 +73,32 @@ static enum dr_code connect_server(struct md_conn *c, const struct dr_sqldb_url 
                        "%s: the server offers no TLS, which the URL requires; switch it on there",
                        c->shown);
     }
+    return DR_OK;
+}
+
+static enum dr_code log_in(struct md_conn *c, struct dr_sqldb_url *u, struct dr_err *err)
+{
+    const bool names_password = u->password != NULL;
+    enum dr_code rc = md_fill_url(u, NULL, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    (void)dr_sqldb_url_show(u, c->shown, sizeof c->shown);
+    c->database = dr_strdup(u->database == NULL ? "" : u->database);
+    rc = c->database == NULL ? dr_fail_nomem(err) : connect_server(c, u, err);
+    if (rc != DR_DENIED || names_password || u->password == NULL ||
+        mysql_errno(c->mysql) != ER_ACCESS_DENIED_ERROR) {
+        return rc;
+    }
+    /* The password of a file or variable may be meant for another account than this one, which
+     * has none. */
+    mysql_close(c->mysql);
+    explicit_bzero(u->password, strlen(u->password));
+    if (connect_server(c, u, NULL) != DR_OK) {
+        return rc;
+    }
+    dr_err_clear(err);
+    c->is_lost = false;
     return DR_OK;
 }
 
@@ -158,13 +186,7 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
         goto out;
     }
     c = dr_calloc(1, sizeof *c);
-    if (c == NULL || (c->database = dr_strdup(u.database)) == NULL ||
-        (c->mysql = mysql_init(NULL)) == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
-    (void)dr_sqldb_url_show(&u, c->shown, sizeof c->shown);
-    rc = connect_server(c, &u, err);
+    rc = c == NULL ? dr_fail_nomem(err) : log_in(c, &u, err);
     if (rc == DR_OK) {
         rc = set_session(c, &u, info, err);
     }
@@ -217,6 +239,7 @@ const struct dr_sqldb_driver *dr_sqldb_mariadb(void)
         .pipe = md_pipe,
         .feed = md_feed,
         .refusal = last_refusal,
+        .complete = md_complete,
     };
     return &driver;
 }

@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "store/sqldb.h"
+#include "store/sqldb_url.h"
 
 enum {
     MD_STATEMENTS_MAX = 16, /* kept prepared per connection */
@@ -37,6 +37,11 @@ enum dr_code md_fail(struct md_conn *c, unsigned number, const char *state, cons
                      struct dr_err *err);
 enum dr_code md_fail_conn(struct md_conn *c, struct dr_err *err);
 enum dr_code md_fail_stmt(struct md_conn *c, MYSQL_STMT *stmt, struct dr_err *err);
+
+/* client_file.c: fills in `u`, and appends to `options` (or NULL) what a stored URL must repeat. */
+DR_MUST enum dr_code md_fill_url(struct dr_sqldb_url *u, struct dr_str *options,
+                                 struct dr_err *err);
+DR_MUST enum dr_code md_complete(const char *url, struct dr_str *options, struct dr_err *err);
 
 /* run.c */
 DR_MUST enum dr_code md_run(void *impl, const char *sql, const struct dr_value *param,

@@ -2,14 +2,12 @@
 /* Opens and closes connections to PostgreSQL, and sets up their sessions. */
 #include <assert.h>
 #include <poll.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "store/postgres/postgres_private.h"
-#include "store/sqldb_url.h"
 
 enum {
-    NUMBER_BYTES = 24,
+
     VERSION_JIT = 110000,
     VERSION_CHECKS_CLIENT = 140000,
     IDLE_READS_MAX = 8
@@ -24,106 +22,12 @@ static const char session_setup[] =
     "SET default_transaction_isolation = 'read committed';\nSET statement_timeout = 0;\n"
     "SET client_min_messages = error";
 
-static const char *tls_name(const struct dr_sqldb_url *u)
-{
-    switch (u->tls) {
-    case DR_SQL_TLS_OFF:
-        return "disable";
-    case DR_SQL_TLS_PREFER:
-        return "prefer";
-    case DR_SQL_TLS_REQUIRE:
-        return "require";
-    case DR_SQL_TLS_VERIFY_CA:
-        return "verify-ca";
-    case DR_SQL_TLS_VERIFY_FULL:
-        return "verify-full";
-    }
-    return "verify-full";
-}
-
-/* Ignores notices, except the one with which the server closes an idle connection. */
-static void take_notice(void *arg, const PGresult *result)
-{
-    struct pg_conn *c = arg;
-    const char *severity = PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
-    if (severity != NULL && (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0)) {
-        c->is_lost = true;
-    }
-}
-
-/* Connects with an overall timeout, because libpq's applies to each address. Errors are verbose
- * meanwhile, since only that form includes the SQLSTATE. */
-static enum dr_code finish_connect(struct pg_conn *c, const struct dr_sqldb_url *u,
-                                   struct dr_err *err)
-{
-    dr_mono_ms until = dr_mono_now() + (dr_mono_ms)u->connect_s * 1000;
-    PostgresPollingStatusType status = PGRES_POLLING_WRITING;
-    (void)PQsetErrorVerbosity(c->pq, PQERRORS_VERBOSE);
-    (void)PQsetNoticeReceiver(c->pq, take_notice, c);
-    while (status != PGRES_POLLING_OK) {
-        if (status == PGRES_POLLING_FAILED) {
-            return pg_fail_connect(c, err);
-        }
-        if (!pg_wait(c->pq, status == PGRES_POLLING_WRITING, until)) {
-            return dr_fail(err, DR_UNREACHABLE, "connect: %s: no answer within %u s", c->shown,
-                           u->connect_s);
-        }
-        status = PQconnectPoll(c->pq);
-    }
-    (void)PQsetErrorVerbosity(c->pq, PQERRORS_DEFAULT);
-    return PQsetnonblocking(c->pq, 1) == 0 ? DR_OK : pg_fail_conn(c, err);
-}
-
-static enum dr_code connect_server(struct pg_conn *c, const struct dr_sqldb_url *u,
-                                   struct dr_err *err)
-{
-    char port[NUMBER_BYTES];
-    char silence_ms[NUMBER_BYTES];
-    const char *ca = u->tls_ca;
-    (void)snprintf(port, sizeof port, "%u", u->port);
-    (void)snprintf(silence_ms, sizeof silence_ms, "%u", u->read_s * 1000);
-    const char *name[] = {"host",
-                          "port",
-                          "dbname",
-                          "sslmode",
-                          "gssencmode",
-                          "client_encoding",
-                          "application_name",
-                          "keepalives_idle",
-                          "tcp_user_timeout",
-                          "user",
-                          "password",
-                          "sslrootcert",
-                          NULL};
-    const char *value[] = {u->socket != NULL ? u->socket : u->host,
-                           port,
-                           u->database,
-                           tls_name(u),
-                           "disable",
-                           "UTF8",
-                           u->application_name != NULL ? u->application_name : "drover",
-                           "30",
-                           silence_ms,
-                           u->user,
-                           u->password,
-                           ca,
-                           NULL}; /* a NULL value is the default */
-    c->pq = PQconnectStartParams(name, value, 0);
-    if (c->pq == NULL) {
-        return dr_fail_nomem(err);
-    }
-    if (PQstatus(c->pq) == CONNECTION_BAD) {
-        return pg_fail_connect(c, err);
-    }
-    return finish_connect(c, u, err);
-}
-
 /* A pooler greets its clients with a process id of its own. */
 static enum dr_code note_pooler(void *arg, const struct dr_value *value, DR_UNUSED uint32_t count,
                                 DR_UNUSED struct dr_err *err)
 {
     struct pg_conn *c = arg;
-    c->is_pooled = value[0].i != PQbackendPID(c->pq);
+    c->is_pooled = c->is_pooled || value[0].i != PQbackendPID(c->pq);
     return DR_OK;
 }
 
@@ -146,6 +50,9 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
     dr_str_addf(&sql, "%s;\nSET lock_timeout = '%us'", session_setup, dr_sqldb_url_lock_s(u));
     if (PQserverVersion(c->pq) >= VERSION_JIT) {
         dr_str_add(&sql, ";\nSET jit = off"); /* compiling takes longer than a batch */
+    }
+    if (u->search_path != NULL) {
+        dr_str_addf(&sql, ";\nSET search_path = %s", u->search_path);
     }
     enum dr_code rc = sql.is_short ? dr_fail_nomem(err)
                                    : pg_run(c, "SELECT pg_catalog.pg_backend_pid()", NULL, 0,
@@ -206,8 +113,8 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
         goto out;
     }
     c->read_ms = (int64_t)u.read_s * 1000;
-    (void)dr_sqldb_url_show(&u, c->shown, sizeof c->shown);
-    rc = connect_server(c, &u, err);
+    c->is_pooled = u.is_pooled;
+    rc = pg_connect(c, &u, err);
     if (rc == DR_OK) {
         rc = set_session(c, &u, err);
     }
@@ -263,6 +170,7 @@ const struct dr_sqldb_driver *dr_sqldb_postgres(void)
         .pipe = pg_pipe,
         .feed = pg_feed,
         .refusal = last_refusal,
+        .complete = pg_complete,
     };
     return &driver;
 }

@@ -176,22 +176,13 @@ static const struct {
     const char *words;
     enum dr_code code;
 } lasting[] = {
-    {"no password supplied", DR_DENIED},
-    {"certificate", DR_DENIED},
-    {"private key file", DR_DENIED},
-    {"server does not support SSL", DR_DENIED},
-    {"channel binding", DR_DENIED},
-    {"authentication failed", DR_DENIED},
-    {"SSL required", DR_DENIED},
-    {"no such user", DR_DENIED},
-    {"no such database", DR_NOT_FOUND},
-    {"unsupported startup parameter", DR_INPUT},
-    {" value: \"", DR_INPUT},
-    {"for connection option", DR_INPUT},
-    {"invalid port number", DR_INPUT},
-    {"could not match", DR_INPUT},
-    {"definition of service", DR_INPUT},
-    {"service file", DR_INPUT},
+    {"no password supplied", DR_DENIED}, {"certificate", DR_DENIED},
+    {"private key file", DR_DENIED},     {"server does not support SSL", DR_DENIED},
+    {"channel binding", DR_DENIED},      {"authentication failed", DR_DENIED},
+    {"pg_hba.conf", DR_DENIED},          {"\" does not exist", DR_NOT_FOUND},
+    {"SSL required", DR_DENIED},         {"no such user", DR_DENIED},
+    {"no such database", DR_NOT_FOUND},  {"unsupported startup parameter", DR_INPUT},
+    {"for connection option", DR_INPUT}, {"invalid port number", DR_INPUT},
 };
 
 enum dr_code pg_fail_connect(struct pg_conn *c, struct dr_err *err)

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
-#include "store/sqldb.h"
+#include "store/sqldb_url.h"
 
 enum { PG_SHOWN_BYTES = 256 };
 
@@ -27,6 +27,11 @@ struct pg_conn {
     /* Pooled: SET LOCAL statements, each ended by a NUL, and what a rollback returns to. */
     struct dr_str settings, settings_at_begin, settings_at_savepoint;
 };
+
+/* connect.c */
+DR_MUST enum dr_code pg_connect(struct pg_conn *c, const struct dr_sqldb_url *u,
+                                struct dr_err *err);
+DR_MUST enum dr_code pg_complete(const char *url, struct dr_str *options, struct dr_err *err);
 
 /* session.c: the statements that are sent, in one round trip, for one of the caller's. */
 struct pg_batch {

@@ -48,20 +48,13 @@ static const char *address(struct adm_script *x, const struct dr_sqldb_url *url,
 static void add_server(struct adm_script *x, const char *name, const struct dr_sqldb_url *url,
                        struct dr_url_part hosts)
 {
-    static const char *const tls[] = {
-        [DR_SQL_TLS_OFF] = "disable",
-        [DR_SQL_TLS_PREFER] = "prefer",
-        [DR_SQL_TLS_REQUIRE] = "require",
-        [DR_SQL_TLS_VERIFY_CA] = "verify-ca",
-        [DR_SQL_TLS_VERIFY_FULL] = "verify-full",
-    };
     adm_exec(x, "BEGIN");
     adm_run(x,
             "CREATE SERVER %s FOREIGN DATA WRAPPER postgres_fdw OPTIONS (%s, connect_timeout '%u', "
             "keepalives_idle '%u', keepalives_interval '1', tcp_user_timeout '%u', "
             "sslmode '%s', async_capable 'true', batch_size '1000', fetch_size '1000'%s%s)",
             name, address(x, url, hosts), url->connect_s, url->connect_s, 2 * url->connect_s * 1000,
-            tls[url->tls], option(x, "dbname", url->database),
+            dr_sql_tls_name(url->tls), option(x, "dbname", url->database),
             option(x, "sslrootcert", url->tls_ca));
     adm_run(x, "CREATE USER MAPPING FOR PUBLIC SERVER %s OPTIONS (user %s%s)", name,
             adm_literal(x, url->user == NULL ? "" : url->user),

@@ -25,8 +25,8 @@ void sa_judge(const struct sa_vitals *v, const struct sa_store *limits, struct d
                        "address");
         brake(out, DR_BRAKE_READ_ONLY, WAIT_LONG_MS);
     } else if (v->is_replica_down) {
-        (void)snprintf(out->reason, sizeof out->reason, "replica %s: its lag cannot be read",
-                       v->replica);
+        (void)snprintf(out->reason, sizeof out->reason, "replica %.64s: its lag cannot be read: %s",
+                       v->replica, v->why_down);
         brake(out, DR_BRAKE_REPLICA_DOWN, WAIT_LONG_MS);
     } else if (v->lag_s > 0 && (uint64_t)v->lag_s > limits->lag_s_max) {
         (void)snprintf(

@@ -8,6 +8,7 @@
 
 #include "obs/log.h"
 #include "store/sql/sql_private.h"
+#include "store/sqldb_url.h"
 
 /* A name and a number. */
 struct reading {
@@ -315,7 +316,8 @@ static void read_replica(struct sa_replica *r, struct standbys *all)
     const struct dr_value written = {.type = DR_V_INT, .i = all->written};
     struct dr_err err = {0};
     all->lag_s = -1;
-    enum dr_code rc = r->db == NULL ? dr_sqldb_open(r->url, &r->db, &err) : DR_OK;
+    enum dr_code rc =
+        r->db == NULL ? dr_sqldb_open_replica(all->store->db, r->url, &r->db, &err) : DR_OK;
     if (rc == DR_OK) {
         rc = dr_sqldb_info(r->db)->dialect == DR_SQL_POSTGRES
                  ? dr_sqldb_query(r->db, standby_lag_sql, &written, 1, take_standby, all, &err)
@@ -326,6 +328,8 @@ static void read_replica(struct sa_replica *r, struct standbys *all)
     if (is_down || (!out->is_replica_down && lag_s > out->lag_s)) {
         (void)dr_url_redact(r->url, out->replica, sizeof out->replica);
         out->is_replica_down = out->is_replica_down || is_down;
+        dr_copy_text(out->why_down, sizeof out->why_down,
+                     rc != DR_OK ? err.msg : "it is not replicating");
         out->lag_s = lag_s;
     }
 }

@@ -445,7 +445,8 @@ struct sa_vitals {
     bool is_read_only;
     bool is_replica_down; /* a replica that cannot be asked, or does not replicate */
     char replica[96];     /* the worst one, for the message */
-    bool is_standby;      /* found in pg_stat_replication, not named in the URL */
+    char why_down[160];
+    bool is_standby; /* found in pg_stat_replication, not named in the URL */
     int64_t lag_s;
     int64_t history;
     int64_t slot_bytes;
