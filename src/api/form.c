@@ -29,6 +29,16 @@ static enum dr_code give_option(const struct dr_option *o, const json_t *value, 
     return rc;
 }
 
+static const char *name_in(const json_t *options, const char *name)
+{
+    for (const char *const *other = dr_option_url_names; *other != NULL; other++) {
+        if (strcmp(name, "url") == 0 && json_object_get(options, *other) != NULL) {
+            return *other;
+        }
+    }
+    return name;
+}
+
 static enum dr_code read_options(const struct dr_form *form, const json_t *options, json_t *given,
                                  struct dr_err *err)
 {
@@ -38,7 +48,7 @@ static enum dr_code read_options(const struct dr_form *form, const json_t *optio
     dr_jr_init(&r, options, "body.options", err);
     for (const struct dr_option *o = form->options; rc == DR_OK && o->name != NULL; o++) {
         if (o->type != DR_OPT_ALIAS && !dr_option_is_cli_only(o) &&
-            dr_jr_any(&r, o->name, o->is_required, &value)) {
+            dr_jr_any(&r, name_in(options, o->name), o->is_required, &value)) {
             rc = give_option(o, value, given, err);
         }
     }

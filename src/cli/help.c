@@ -12,6 +12,9 @@ static void add_options(const struct dr_option *options, struct dr_str *out)
         int length = snprintf(left, sizeof left, "--%s%s%s", o->name, o->value != NULL ? " " : "",
                               o->value != NULL ? o->value : "");
         dr_str_addf(out, "  %-28s%s%s\n", left, length >= 28 ? " " : "", o->help);
+        if (strcmp(o->name, "url") == 0) {
+            dr_str_addf(out, "  %-28s(also called --store and --uri)\n", "");
+        }
     }
 }
 

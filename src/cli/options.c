@@ -65,6 +65,11 @@ static const struct dr_option *find_in(const struct dr_option *table, const char
             return o->type == DR_OPT_ALIAS ? o - 1 : o;
         }
     }
+    for (const char *const *other = dr_option_url_names; *other != NULL; other++) {
+        if (strlen(*other) == length && strncmp(*other, name, length) == 0) {
+            return find_in(table, "url", strlen("url"));
+        }
+    }
     return NULL;
 }
 

@@ -348,6 +348,7 @@ static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err
 static const struct dr_option purge_options[] = {
     {"database", "URL", "mysql:// or postgres:// (default $SYNC_TOKENSERVER__DATABASE_URL)",
      DR_OPT_TEXT, .is_url = true},
+    {"url", "URL", "the same as --database", .type = DR_OPT_ALIAS, .is_url = true},
     {"secret-file", "FILE", "read the master secret from the first line of this file",
      .type = DR_OPT_TEXT},
     {"ca-file", "FILE", "authorities of the nodes' certificates (default $REQUESTS_CA_BUNDLE)",

@@ -10,6 +10,8 @@
 #include "base/clock.h"
 #include "base/str.h"
 
+const char *const dr_option_url_names[] = {"store", "uri", NULL};
+
 enum { NAME_BYTES = 128 };
 
 bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out)

@@ -24,4 +24,7 @@ DR_MUST enum dr_code dr_draft_set_keys(const struct dr_option *options, const js
 /* Fills the object `fit` (see dr_fit_check) from the given DR_OPTIONS_FIT. */
 DR_MUST enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err);
 
+/* Other names of the option "url", wherever it stands. Ends with NULL. */
+extern const char *const dr_option_url_names[];
+
 #endif

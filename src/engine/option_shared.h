@@ -47,7 +47,7 @@
      DR_OPT_TEXT, .key = "tuning.timezone"}
 
 #define DR_OPTION_STORE \
-    {"store", "URL", "the database, as sqlite:/srv/app/main.db", DR_OPT_TEXT, .key = "store", \
+    {"url", "URL", "the database, as sqlite:/srv/app/main.db", DR_OPT_TEXT, .key = "store", \
      .is_required = true, .is_url = true}
 
 #define DR_OPTIONS_REPORT \

@@ -30,7 +30,10 @@ FORMS = [f"{{scheme}}://app:heron{sign}otter@{{host}}{{tail}}" for sign in SIGNS
     "{scheme}://app:heron", "{scheme}://app:heron/otter", "{scheme}://app:heron{host}{tail}", "redis://heron@{host}",
     "{scheme}://app:heron@{host}:x{tail}", "{scheme}://app:heron@{host},{host}{tail}",
     "{scheme}://{host}/0?password=heron&otter", "redis://{host}/0?sentinel=main&sentinel_password=heron@otter",
-    "host=127.0.0.1 password='heron otter' dbname=shop"]
+    "host=127.0.0.1 port={port} password='heron otter' dbname=shop", "host=127.0.0.1 password=heron otter",
+    "jdbc:{scheme}://{host}{tail}?user=app@corp&password=heron@otter", "jdbc:{scheme}://app:heron?otter@{host}{tail}",
+    "{scheme}+driver://app:heron@otter@{host}{tail}", "{scheme}://app@{host}{tail}?sslpassword=heron&sslkey=none",
+    "jdbc:{scheme}://{host}{tail}?trustStorePassword=heron"]
 
 PURGE = "sql purge --table visits --where id=1"
 SQLITE_PURGE = "sql purge --url sqlite:app.db"
@@ -78,7 +81,8 @@ def urls_for(schemes):
     for scheme in schemes.split():
         for _ in range(len(FORMS) if IS_LONG else FORMS_PER_PLACE):
             form = FORMS[next(turns) * 7 % len(FORMS)]
-            yield form.format(scheme=scheme, SCHEME=scheme.upper(), host=HOST, tail=TAILS[scheme])
+            yield form.format(scheme=scheme, SCHEME=scheme.upper(), host=HOST, port=HOST.split(":")[1],
+                              tail=TAILS[scheme])
 
 
 def look(what, text):

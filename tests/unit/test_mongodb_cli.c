@@ -323,7 +323,7 @@ static void a_command_line_says_all_in_one_place(void **state)
     (void)state;
     const char *path = write_file("c.json", LEAST "}");
     assert_int_equal(drive((const char *const[]){"drover", "mongodb", "drop", NULL}), 2);
-    assert_has(said, "--uri");
+    assert_has(said, "--url");
     assert_int_equal(DROP("--uri", NOBODY), 2);
     assert_has(said, "--database");
     assert_int_equal(DROP("--config", path, "--database", "other"), 2);

@@ -10,19 +10,18 @@ enum { SECONDS_PER_DAY = 86400 };
 static const struct dr_option options[] = {
     {"live", NULL, "erase although the --config file says dry_run (its default)",
      .type = DR_OPT_FLAG},
-    {"uri", "URI", "the cluster's router: mongodb://host:27017", DR_OPT_TEXT, .key = "store",
+    {"url", "URL", "the cluster's router: mongodb://host:27017", DR_OPT_TEXT, .key = "store",
      .is_required = true, .is_url = true},
-    {"url", "URL", "the same as --uri", .type = DR_OPT_ALIAS, .is_url = true},
     {"database", "NAME", "the tenant's database", DR_OPT_TEXT, .key = "database",
      .is_required = true},
     {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,
      .key = "collections", .is_many = true},
     {"filter", "QUERY", "only documents that match, as in mongosh; needs one --collection",
      DR_OPT_QUERY, .key = "filter"},
-    {"config-uri", "URI", "where the cluster's metadata is read (default: --uri)", DR_OPT_TEXT,
+    {"config-uri", "URI", "where the cluster's metadata is read (default: --url)", DR_OPT_TEXT,
      .is_url = true},
     {"config-database", "NAME", "the metadata's database (default config)", .type = DR_OPT_TEXT},
-    {"status-uri", "URI", "where status documents are kept (default: --uri)", DR_OPT_TEXT,
+    {"status-uri", "URI", "where status documents are kept (default: --url)", DR_OPT_TEXT,
      .key = "status_store", .is_url = true},
     {"status-database", "NAME", "database of the status documents (default: none are kept)",
      DR_OPT_TEXT, .key = "status_database"},
@@ -57,7 +56,7 @@ static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mo
                               struct dr_err *err)
 {
     static const char *const file_only[] = {
-        "uri",        "database",        "collection",      "filter",          "config-uri",
+        "url",        "database",        "collection",      "filter",          "config-uri",
         "status-uri", "config-database", "status-database", "rebalance-check", "write-concern",
     };
     for (size_t i = 0; i < sizeof file_only / sizeof file_only[0]; i++) {
@@ -104,7 +103,7 @@ static enum dr_code read_options(const struct dr_draft *d, struct dr_mongodb_ord
         (o->rebalance_s < 1 || o->rebalance_s > SECONDS_PER_DAY)) {
         return dr_fail(err, DR_USAGE, "--rebalance-check: from 1 second to 1 day");
     }
-    bool is_copied = copy_option(d, "uri", &o->uri) &&
+    bool is_copied = copy_option(d, "url", &o->uri) &&
                      copy_option(d, "config-uri", &o->config_uri) &&
                      copy_option(d, "status-uri", &o->status_uri);
     return is_copied ? DR_OK : dr_fail_nomem(err);
@@ -133,7 +132,7 @@ const struct dr_form dr_mongodb_drop_form = {
             "mongo_uri, tenant_db_name, config_db_name, alcatraz_db_name, log_file, log_level, "
             "dry_run, deletes_per_batch, concurrent_deletion_enabled, writeConcern and more "
             "(docs/mongodb-drop.md); it is a dry run unless the file says \"dry_run\": false or "
-            "--live is given. Or --uri and --database; that erases unless --dry-run is given. What "
+            "--live is given. Or --url and --database; that erases unless --dry-run is given. What "
             "was interrupted goes on with drover run OP.",
     .options = options,
     .title = "rolling drop",

@@ -9,7 +9,6 @@
 static const struct dr_option options[] = {
     {"url", "URL", "the server, replica set or router: mongodb://host:27017", DR_OPT_TEXT,
      .key = "store", .is_required = true, .is_url = true},
-    {"uri", "URL", "the same as --url", .type = DR_OPT_ALIAS, .is_url = true},
     {"database", "NAME", "the database", DR_OPT_TEXT, .key = "database", .is_required = true},
     {"collection", "NAME", "the collection; repeat it, or - for standard input", DR_OPT_NAME,
      .key = "collections", .is_many = true},

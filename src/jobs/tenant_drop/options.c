@@ -34,7 +34,7 @@ const struct dr_form dr_tenant_drop_form = {
     .command = "tenant drop",
     .summary = "erase all of one database (short form of run)",
     .help =
-        "Builds a tenant.drop job from its options and runs it. Needs --store and --database. With "
+        "Builds a tenant.drop job from its options and runs it. Needs --url and --database. With "
         "--tenant-column the tenant is a set of rows instead (docs/purge-with-children.md).",
     .options = options,
     .finish = finish,

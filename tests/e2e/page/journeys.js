@@ -89,7 +89,7 @@ const journeys = {
   async 'a job shows its plan and starts only after its name is typed'() {
     await visit('new');
     await page.getByRole('link', {name: /^tenant drop/}).click();
-    await page.fill('[name=store]', store);
+    await page.fill('[name=url]', store);
     await page.fill('[name=database]', 'acme');
     await page.click('summary');
     await page.fill('[name=rate]', '5');
