@@ -406,11 +406,11 @@ static enum dr_code read_hosts(struct dr_sqldb_url *u, struct dr_url_part rest, 
         dr_str_addf(&hosts, ",%s", host == NULL ? "" : host);
         dr_str_addf(&ports, ",%u", port == 0 ? PORT_POSTGRES : port);
     }
-    if (rc == DR_OK && count > 1 && u->dialect != DR_SQL_POSTGRES) {
-        rc = fail_url(err, "MariaDB and MySQL take one host");
+    if (hosts.is_short || ports.is_short) {
+        rc = dr_fail_nomem(err);
     } else if (rc == DR_OK && count > 1) {
-        rc = hosts.is_short || ports.is_short ? dr_fail_nomem(err)
-                                              : pass_on(u, "host", hosts.data + 1, err);
+        rc = u->dialect == DR_SQL_POSTGRES ? pass_on(u, "host", hosts.data + 1, err)
+                                           : fail_url(err, "MariaDB and MySQL take one host");
         rc = rc == DR_OK ? pass_on(u, "port", ports.data + 1, err) : rc;
     }
     dr_free(host);
