@@ -111,12 +111,27 @@ class MariaDb(Server):
         root.close()
 
 
+class MySql(MariaDb):
+    kind = "mysql"
+
+
 class Postgres(Server):
     kind, client, database, time_type = "postgres", sql_wire.Postgres, "public", "timestamp"
     due = "created < now() - interval '2 days'"
 
     def set_zone(self, zone):
         self.server.sql(f"ALTER DATABASE drover SET timezone = '{zone}'")
+
+
+class PgBouncer(Postgres):
+    kind = "pgbouncer-transaction"
+
+    def set_zone(self, zone):
+        """The pool keeps its connections, and tells its clients the zone of the first one."""
+        super().set_zone(zone)
+        for verb in "crash", "again":
+            subprocess.run([sql_database.HERE / "sql_server.sh", verb, self.server.folder / "pool"], check=True,
+                           stdout=subprocess.DEVNULL)
 
 
 class Sqlite(Table):
@@ -230,4 +245,5 @@ class Redis:
         self.server.wait()
 
 
-STORES = {"mariadb": MariaDb, "postgres": Postgres, "sqlite": Sqlite, "redis": Redis}
+STORES = {"mariadb": MariaDb, "postgres": Postgres, "sqlite": Sqlite, "redis": Redis, "mysql": MySql,
+          "pgbouncer": PgBouncer}

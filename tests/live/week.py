@@ -16,11 +16,12 @@ import tempfile
 import time
 import zoneinfo
 
-from stores import KEEP, STORES, Table
+from stores import KEEP, STORES, Table, sql_database
 
 # Zone and first night. Los Angeles changes its clocks on 9 March and 2 November 2031.
 WEEKS = [("America/Los_Angeles", "2031-03-06"), ("UTC", "2031-03-27"), ("Asia/Kolkata", "2031-06-27"),
          ("America/Los_Angeles", "2031-10-30")]
+BRIEF = ("mysql", "pgbouncer")  # get all weeks only with --long
 DAY = datetime.timedelta(days=1)
 RUN_SECONDS_MAX = 240
 INPUT = 4  # the exit code
@@ -148,7 +149,7 @@ def run_store(drover, name):
         os.chmod(folder, 0o755)
         production = Production(drover, name, pathlib.Path(folder))
         try:
-            for zone, first_day in WEEKS:
+            for zone, first_day in WEEKS[:1] if name in BRIEF and "--long" not in sys.argv else WEEKS:
                 production.week(zone, first_day)
             if isinstance(production.store, Table):
                 production.filter_types()
@@ -160,11 +161,16 @@ def run_store(drover, name):
 def main():
     build, *names = [word for word in sys.argv[1:] if word != "--long"] or ["build/test"]
     names = names or list(STORES)
+    reasons = {name: sql_database.why_missing(STORES[name].kind) for name in names if hasattr(STORES[name], "kind")}
+    skipped = [name for name in names if reasons.get(name)]
+    for name in skipped:
+        print(f"SKIP {name}: {reasons[name]}")
+        names.remove(name)
     drover = pathlib.Path(build).resolve() / "drover"
     # A process for each store, because each has its own clock in its environment.
-    with concurrent.futures.ProcessPoolExecutor(len(names)) as pool:
+    with concurrent.futures.ProcessPoolExecutor(max(len(names), 1)) as pool:
         results = sum(pool.map(run_store, [drover] * len(names), names), [])
-    print(f"{results.count(True)} passed, {results.count(False)} failed")
+    print(f"{results.count(True)} passed, {results.count(False)} failed, {len(skipped)} skipped")
     return 0 if all(results) else 1
 
 

@@ -14,7 +14,7 @@
 #   sql_server.sh check KIND    if KIND is not installed, print why and fail
 #   sql_server.sh halt DIR      stop the server orderly, keep DIR
 #   sql_server.sh crash DIR     kill the server at once, keep DIR
-#   sql_server.sh again DIR     start it once more on the same port
+#   sql_server.sh again DIR     start it once more on the same port; crash and again also take DIR/pool
 #   sql_server.sh stop DIR      stop it and remove DIR (harmless when there is none)
 #
 # SQL_SERVER_TEMPLATES names a folder where an empty data directory of each kind is kept and copied from.
@@ -252,7 +252,8 @@ CREATE DATABASE drover OWNER drover;
 SQL
 }
 
-# The pool has the folder "pool" in that of its server. All settings but the mode are PgBouncer's defaults.
+# The pool has the folder "pool" in that of its server. It resets a connection after every transaction, so that what
+# relies on a session fails as it would in a busy pool.
 command_pgbouncer() { # dir port mode
     echo "\"drover\" \"$password\"" >"$1/users"
     cat >"$1/pgbouncer.ini" <<INI
@@ -265,6 +266,7 @@ unix_socket_dir =
 auth_type = scram-sha-256
 auth_file = $1/users
 pool_mode = $3
+server_reset_query_always = 1
 INI
     chmod 644 "$1/users" "$1/pgbouncer.ini"
     printf '%s\n' "$(find_program pgbouncer /usr/sbin)" "$1/pgbouncer.ini" >"$1/command"
@@ -373,9 +375,10 @@ again() { # dir
     kind=$(cat "$1/kind")
     is_running "$1" && die "the server in $1 runs already"
     rm -f "$1/data/postmaster.pid"
-    [ "$kind" = postgres ] && no_password=$password
+    case $kind in postgres | pgbouncer) no_password=$password ;; esac
     launch "$1"
     wait_ready "$1" "$kind" "$no_password" || { tail -20 "$1/log" >&2; die "$kind does not start again"; }
+    [ "$kind" = pgbouncer ] && return
     write_env "$1" "$kind"
     cat "$1/env"
 }

@@ -84,7 +84,7 @@ class World:
         self.top = tempfile.mkdtemp(prefix="drover-tokens.")
         os.chmod(self.top, 0o755)
         self.db = Database(kind, os.path.join(self.top, "server"))
-        schema = "postgres" if kind == "postgres" else "mysql"
+        schema = "postgres" if self.db.dialect == "postgres" else "mysql"
         self.db.load(HERE / f"tokenserver_schema.{schema}.sql")
         self.nodes = Nodes(nodes)
         self.statsd = Statsd()
@@ -109,7 +109,7 @@ class World:
     def users(self, rows, email="user{}@example.com", state="aabbccdd", generation=1234):
         """Rows (uid, node, replaced how many seconds ago or None); node None: one that is gone."""
         now = int(time.time() * 1000)
-        no_node = 0 if self.db.kind == "postgres" else "NULL"
+        no_node = 0 if self.db.dialect == "postgres" else "NULL"
         text = ", ".join(
             f"({uid}, {SERVICE}, '{email.format(uid)}', {generation}, '{state}', {now + uid},"
             f" {'NULL' if age is None else now - int(age * 1000)},"
