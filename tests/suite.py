@@ -59,7 +59,8 @@ SLOW = re.compile("clean root|crash|fuzz|e2e test_(table|sql|tokenserver|mongodb
                   "sql_plan|mongodb_)")
 # These wait for elections and timeouts and hardly compute, so four of them count as one job.
 IDLE = re.compile("(plain|asan|tsan) test_(raft|cluster|redis_trouble|redis_cluster|purge_trouble)")
-WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_export", "test_mongodb_purge",
+WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_connecting", "test_export",
+                  "test_mongodb_purge",
                   "test_passwords", "test_peers", "test_redis", "test_redis_production", "test_sql",
                   "test_import", "test_redis_archive", "test_redis_purge", "test_redis_rollback",
                   "test_restore", "test_rollback_model",
@@ -71,7 +72,7 @@ ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_s
             "test_sqldb test_sqldb_tls test_sqldb_trouble").split()
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
-ON_INSTALLED = re.compile("crash|test_(archive$|import|table|sql|released|restore|rollback|mongodb|passwords|redis|"
+ON_INSTALLED = re.compile("crash|test_(archive$|connecting|import|table|sql|released|restore|rollback|mongodb|passwords|redis|"
                           "tokenserver|week)")
 INSTALLED = "build/test/as-installed"
 

@@ -148,7 +148,7 @@ def the_schema_of_the_url_is_the_one_purged(db):
         db.purge("t", "id IN (SELECT id FROM due)", url=f"{db.url}?{option}")
         assert (db.count('"Shop 1".t'), db.count()) == (19, 20), option
         db.drover("rollback", "1", "--yes")
-    db.purge("t", "id = 1", env={"PGOPTIONS": '-csearch_path="Shop\\ 1"'})
+    db.purge("t", "id = 1", "--with-children", env={"PGOPTIONS": '-csearch_path="Shop\\ 1"'})
     assert (db.count('"Shop 1".t'), db.count()) == (20, 19)
 
 
@@ -186,7 +186,7 @@ def an_operation_stays_with_its_server_when_the_environment_changes(db):
     db.drover(*db.job("t", "id <= 7", url), "--batch-min", "2", "--batch-max", "2", env=environment(db),
               fault="worker.saved@2=kill", code=KILLED)
     assert 13 < db.count() < 20
-    db.drover("resume", "1", "--yes", env=environment(other))
+    db.drover("work", env=environment(other))
     assert (db.count(), len(other.rows("t"))) == (13, 20)
     other.sql("DELETE FROM t;")
     db.drover("rollback", "1", "--yes", env=environment(other))
@@ -281,13 +281,17 @@ def pooled(db, sql):
     return subprocess.check_output([db.shell[0], "-XAt", db.url, "-c", sql], text=True)
 
 
-def share_one_connection(db):
-    """From now on all clients use the same connection to the server, and nothing resets it."""
+def restart_pool(db, settings=""):
     pool = pathlib.Path(db.folder, "pool")
-    with open(pool / "pgbouncer.ini", "a") as settings:
-        settings.write("server_reset_query_always = 0\ndefault_pool_size = 1\nquery_wait_timeout = 60\n")
+    with open(pool / "pgbouncer.ini", "a") as file:
+        file.write(settings)
     for verb in "crash", "again":
         subprocess.run([SUPPORT / "sql_server.sh", verb, pool], check=True)
+
+
+def share_one_connection(db):
+    """From now on all clients use the same connection to the server, and nothing resets it."""
+    restart_pool(db, "server_reset_query_always = 0\ndefault_pool_size = 1\nquery_wait_timeout = 60\n")
     pooled(db, "SET work_mem = '9MB'")
     assert "work_mem" in pooled(db, SESSION)
     pooled(db, "RESET work_mem")
@@ -314,7 +318,7 @@ def use_every_command(db):
         else:
             db.drover("rollback", "1", "--yes")
         assert content() == whole, command
-        assert pooled(db, SESSION) == "", command
+        assert (left := pooled(db, SESSION)) == "", (command, left)
 
 
 @case(POOL)
@@ -325,6 +329,7 @@ def a_pool_neither_changes_values_nor_keeps_anything(db):
     db.sql("".join(f"ALTER ROLE drover SET {setting};" for setting in (
         "extra_float_digits = -5", "DateStyle = 'SQL, DMY'", "bytea_output = escape", "IntervalStyle = sql_standard",
         "default_transaction_isolation = serializable", "TimeZone = 'Asia/Kolkata'")))
+    restart_pool(db)
     use_every_command(db)
     share_one_connection(db)
     use_every_command(db)
@@ -332,8 +337,8 @@ def a_pool_neither_changes_values_nor_keeps_anything(db):
 
 @case(POOL)
 def a_pool_that_refuses_the_login_is_not_asked_again(db):
-    assert json.JSONDecoder().raw_decode(
-        db.reaches(db.url.replace(db.password_url, "wrong"), code=STORE))[0]["error"]["code"] == "DENIED"
+    said = db.reaches(db.url.replace(db.password_url, "wrong"), code=STORE)
+    assert '"code": "DENIED"' in said, said
 
 
 @case(POOL)
