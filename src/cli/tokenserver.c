@@ -83,20 +83,6 @@ static enum dr_code take_secret(const struct dr_cli *c, struct given *g, struct 
     return DR_OK;
 }
 
-/* Removes the newline that a stored secret often ends with, and the Python driver's name from a
- * scheme such as mysql+pymysql. */
-static void normalize_url(char *url)
-{
-    size_t length = strlen(url);
-    while (length > 0 && strchr(" \t\r\n", url[length - 1]) != NULL) {
-        url[--length] = '\0';
-    }
-    size_t plus = strcspn(url, "+:");
-    size_t colon = strcspn(url, ":");
-    memmove(url + plus, url + colon, length - colon);
-    memset(url + length - (colon - plus), 0, colon - plus);
-}
-
 static enum dr_code take_database(const struct dr_cli *c, struct given *g, struct dr_err *err)
 {
     const char *option = dr_args_text(c->args, "database", NULL);
@@ -110,7 +96,10 @@ static enum dr_code take_database(const struct dr_cli *c, struct given *g, struc
     if (g->database_url == NULL) {
         return dr_fail_nomem(err);
     }
-    normalize_url(g->database_url);
+    /* A stored secret often ends with a newline. */
+    for (size_t n = strlen(text); n > 0 && strchr(" \t\r\n", text[n - 1]) != NULL; n--) {
+        g->database_url[n - 1] = '\0';
+    }
     dr_cli_hide_urls(c->args);
     return DR_OK;
 }

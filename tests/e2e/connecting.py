@@ -306,11 +306,12 @@ def use_every_command(db):
     commands = (
         ("child", "sql", "purge", "--table", "child", "--where", "at < '2020-01-20'", "--where-timezone", "Asia/Tokyo"),
         ("child", "sql", "purge", "--table", "child", "--where", "id < 30", "--dest", db.url, "--dest-table", "moved"),
-        ("parent", "sql", "purge", "--table", "parent", "--where", "id < 30", "--with-children", "--sample", "2"),
+        ("parent", "sql", "purge", "--table", "parent", "--where", "id < 30", "--with-children"),
         ("parent", "tenant", "drop", "--tenant-column", "tenant=1"),
         ("child", "purge", "--database", "public", "--collection", "child", "--filter", '{"size": {"lt": 9}}'))
     for table, *command in commands:
         shutil.rmtree(db.data, ignore_errors=True)
+        db.drover(*command, "--url", db.url, *small, "--dry-run", "--sample", "2")
         db.drover(*command, "--url", db.url, *small)
         assert 0 < db.count(table) < 60, command
         if "--where-timezone" in command:
