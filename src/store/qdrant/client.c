@@ -2,6 +2,7 @@
 /* Calls to Qdrant's HTTP API: the URL, the key, and what a failure means. One thread per client. */
 #include "store/qdrant/client.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -100,7 +101,9 @@ static enum dr_code read_url(struct dr_qdrant *q, const char *text, struct dr_er
 #ifdef DROVER_HTTP
 static enum dr_code create_http(struct dr_qdrant *q, struct dr_err *err)
 {
-    return dr_http_create(&(struct dr_http_config){.ca_file = q->ca_file}, &q->http, err);
+    const struct dr_http_config config = {.connections_per_host_max = DR_QDRANT_CALLS_MAX,
+                                          .ca_file = q->ca_file};
+    return dr_http_create(&config, &q->http, err);
 }
 
 static void destroy_http(struct dr_qdrant *q)
@@ -109,17 +112,24 @@ static void destroy_http(struct dr_qdrant *q)
     q->http = NULL;
 }
 
-static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *request,
-                             struct dr_http_answer *out, struct dr_err *err)
+/* Each request's tag is the place for its answer. */
+static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *requests,
+                             size_t count, struct dr_err *err)
 {
     enum dr_code rc = q->http == NULL ? create_http(q, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_http_start(q->http, request, err);
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        rc = dr_http_start(q->http, &requests[i], err);
     }
-    for (bool has_answer = false; rc == DR_OK && !has_answer;) {
-        rc = dr_http_wait(q->http, request->timeout_ms, out, &has_answer, err);
+    while (rc == DR_OK && count > 0) {
+        struct dr_http_answer answer = {0};
+        bool has_answer = false;
+        rc = dr_http_wait(q->http, q->timeout_s * 1000, &answer, &has_answer, err);
+        if (rc == DR_OK && has_answer) {
+            *(struct dr_http_answer *)answer.tag = answer;
+            count--;
+        }
     }
-    if (rc != DR_OK) { /* its answer must not be taken for that of the next request */
+    if (rc != DR_OK) { /* their answers must not be taken for those of later requests */
         destroy_http(q);
     }
     return rc;
@@ -136,11 +146,11 @@ static void destroy_http(struct dr_qdrant *q)
     (void)q;
 }
 
-static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *request,
-                             struct dr_http_answer *out, struct dr_err *err)
+static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *requests,
+                             size_t count, struct dr_err *err)
 {
-    (void)request;
-    (void)out;
+    (void)requests;
+    (void)count;
     return create_http(q, err);
 }
 #endif
@@ -238,21 +248,19 @@ static enum dr_code judge(const struct dr_qdrant *q, const struct dr_qdrant_call
     return DR_OK;
 }
 
-enum dr_code dr_qdrant_send(struct dr_qdrant *q, const struct dr_qdrant_call *call,
-                            struct dr_qdrant_answer *out, struct dr_err *err)
+/* The request borrows `url`, which is filled here. */
+static struct dr_http_request make_request(const struct dr_qdrant *q,
+                                           const struct dr_qdrant_call *call, struct dr_str *url)
 {
-    struct dr_http_answer answer = {0};
-    struct dr_json_span result = {0};
-    struct dr_str url = {0};
-    dr_str_add(&url, q->base);
+    dr_str_add(url, q->base);
     if (call->collection != NULL) {
-        dr_str_add(&url, "/collections/");
-        dr_str_add_percent(&url, call->collection);
+        dr_str_add(url, "/collections/");
+        dr_str_add_percent(url, call->collection);
     }
-    dr_str_add(&url, call->path == NULL ? "" : call->path);
-    const struct dr_http_request request = {
+    dr_str_add(url, call->path == NULL ? "" : call->path);
+    return (struct dr_http_request){
         .method = call->method,
-        .url = dr_str_text(&url),
+        .url = dr_str_text(url),
         .authorization = q->authorization,
         .timeout_ms = q->timeout_s * 1000,
         .body = call->body,
@@ -261,17 +269,43 @@ enum dr_code dr_qdrant_send(struct dr_qdrant *q, const struct dr_qdrant_call *ca
         .content_type = "application/json",
         .answer_bytes_max = DR_QDRANT_ANSWER_BYTES_MAX,
     };
-    enum dr_code rc = url.is_short ? dr_fail_nomem(err) : exchange(q, &request, &answer, err);
+}
+
+enum dr_code dr_qdrant_send_all(struct dr_qdrant *q, const struct dr_qdrant_call *calls,
+                                size_t count, struct dr_qdrant_answer *out, struct dr_err *err)
+{
+    struct dr_http_request request[DR_QDRANT_CALLS_MAX] = {0};
+    struct dr_http_answer answer[DR_QDRANT_CALLS_MAX] = {0};
+    struct dr_str url[DR_QDRANT_CALLS_MAX] = {0};
+    enum dr_code rc = DR_OK;
+    assert(count <= DR_QDRANT_CALLS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        request[i] = make_request(q, &calls[i], &url[i]);
+        request[i].tag = &answer[i];
+        rc = url[i].is_short ? dr_fail_nomem(err) : rc;
+    }
     if (rc == DR_OK) {
-        rc = judge(q, call, &answer, &result, err);
+        rc = exchange(q, request, count, err);
     }
-    if (out != NULL) {
-        *out = (struct dr_qdrant_answer){answer.body, result, answer.status};
-    } else {
-        dr_free(answer.body);
+    for (size_t i = 0; i < count; i++) {
+        struct dr_json_span result = {0};
+        if (rc == DR_OK) {
+            rc = judge(q, &calls[i], &answer[i], &result, err);
+        }
+        if (out != NULL) {
+            out[i] = (struct dr_qdrant_answer){answer[i].body, result, answer[i].status};
+        } else {
+            dr_free(answer[i].body);
+        }
+        dr_str_fini(&url[i]);
     }
-    dr_str_fini(&url);
     return rc;
+}
+
+enum dr_code dr_qdrant_send(struct dr_qdrant *q, const struct dr_qdrant_call *call,
+                            struct dr_qdrant_answer *out, struct dr_err *err)
+{
+    return dr_qdrant_send_all(q, call, 1, out, err);
 }
 
 void dr_qdrant_answer_fini(struct dr_qdrant_answer *a)

@@ -14,6 +14,7 @@
 enum {
     DR_QDRANT_ANSWER_BYTES_MAX = 256 * 1024 * 1024,
     DR_QDRANT_REQUEST_BYTES = 16 * 1024 * 1024, /* half of what a server takes by default */
+    DR_QDRANT_CALLS_MAX = 4,                    /* at once */
 };
 
 struct dr_qdrant; /* opaque */
@@ -43,6 +44,10 @@ void dr_qdrant_close(struct dr_qdrant *q); /* accepts NULL */
  * and otherwise DR_UNREACHABLE. */
 DR_MUST enum dr_code dr_qdrant_send(struct dr_qdrant *q, const struct dr_qdrant_call *call,
                                     struct dr_qdrant_answer *out, struct dr_err *err);
+/* Sends up to DR_QDRANT_CALLS_MAX calls at once, waits for all, and returns the first failure. */
+DR_MUST enum dr_code dr_qdrant_send_all(struct dr_qdrant *q, const struct dr_qdrant_call *calls,
+                                        size_t count, struct dr_qdrant_answer *out,
+                                        struct dr_err *err);
 void dr_qdrant_answer_fini(struct dr_qdrant_answer *a);
 /* The same with the result as a tree (json_decref). Integers above 2^63 - 1 become strings of their
  * digits. Not for points, whose text should be passed on as it is. */
