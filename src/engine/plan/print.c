@@ -188,6 +188,11 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
         add_atomic_undo(p, out);
         return;
     }
+    if (p->request->has_hold) {
+        dr_str_addf(out, "undo: by commands; the point of no return is step %" PRId64 "\n",
+                    p->no_return);
+        return;
+    }
     if (p->request->source_op != 0) {
         dr_str_add(out, "undo: none; nothing is overwritten or deleted\n");
         return;

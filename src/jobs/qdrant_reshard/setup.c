@@ -1,0 +1,373 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Creates the new collection with its keys and indexes, and changes aliases. Whatever is already so
+ * counts as done. Worker threads. */
+#include "jobs/qdrant_reshard/reshard_private.h"
+
+#include <inttypes.h>
+
+#include "base/fault.h"
+#include "base/json_build.h"
+
+/* Changes of the cluster wait only 10 seconds by default. */
+#define CONSENSUS_WAIT "?timeout=60"
+
+enum { RATE_SHARE = 4 /* a page takes several requests, and the application needs its share */ };
+
+static enum dr_code send_json(struct reshard_run *run, struct dr_qdrant_call call, json_t *body,
+                              struct dr_err *err)
+{
+    char *text = body == NULL ? NULL : dr_json_text(body);
+    call.body = text;
+    call.is_write = true;
+    enum dr_code rc =
+        text == NULL ? dr_fail_nomem(err) : dr_qdrant_send(run->client, &call, NULL, err);
+    dr_free(text);
+    json_decref(body);
+    return rc;
+}
+
+/* --- aliases --------------------------------------------------------------------------------- */
+
+/* An object from member `key` to member `value` of each entry of the list at "/LIST". */
+static enum dr_code read_list(struct dr_qdrant *q, const char *path, const char *key,
+                              const char *value, json_t **out, struct dr_err *err)
+{
+    json_t *result = NULL;
+    enum dr_code rc =
+        dr_qdrant_ask(q, &(struct dr_qdrant_call){.method = "GET", .path = path}, &result, err);
+    const json_t *list = json_object_get(result, path + 1);
+    *out = rc == DR_OK ? json_object() : NULL;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *entry = json_array_get(list, i);
+        dr_json_put(out, json_string_value(json_object_get(entry, key)),
+                    json_string(json_string_value(json_object_get(entry, value))));
+    }
+    if (rc == DR_OK && !json_is_array(list)) {
+        rc = dr_fail(err, DR_UNSUPPORTED, "the server does not list %s as Qdrant does", path);
+    }
+    json_decref(result);
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
+enum dr_code reshard_exists(struct dr_qdrant *q, const char *name, bool *exists_out,
+                            struct dr_err *err)
+{
+    json_t *names = NULL;
+    enum dr_code rc = read_list(q, "/collections", "name", "name", &names, err);
+    *exists_out = json_object_get(names, name) != NULL;
+    json_decref(names);
+    return rc;
+}
+
+enum dr_code reshard_list_aliases(struct dr_qdrant *q, json_t **out, struct dr_err *err)
+{
+    return read_list(q, "/aliases", "alias_name", "collection_name", out, err);
+}
+
+size_t reshard_count_aliases(json_t *aliases, const char *collection)
+{
+    size_t count = 0;
+    const char *alias;
+    const json_t *target;
+    json_object_foreach(aliases, alias, target)
+    {
+        count += strcmp(json_string_value(target), collection) == 0;
+    }
+    return count;
+}
+
+/* Creating an alias that exists moves it, with no moment at which it is missing. */
+static json_t *alias_action(const char *alias, const char *collection)
+{
+    return json_pack("{s:{s:s, s:s}}", "create_alias", "alias_name", alias, "collection_name",
+                     collection);
+}
+
+static enum dr_code send_actions(struct reshard_run *run, json_t *actions, struct dr_err *err)
+{
+    const struct dr_qdrant_call call = {.method = "POST",
+                                        .path = "/collections/aliases" CONSENSUS_WAIT};
+    return send_json(run, call, json_pack("{s:o}", "actions", actions), err);
+}
+
+enum dr_code reshard_add_alias(struct reshard_run *run, const char *alias, enum reshard_side side,
+                               struct dr_err *err)
+{
+    json_t *aliases = NULL;
+    enum dr_code rc = reshard_list_aliases(run->client, &aliases, err);
+    const char *target = json_string_value(json_object_get(aliases, alias));
+    if (rc == DR_OK && target == NULL) {
+        rc = send_actions(run, json_pack("[o]", alias_action(alias, run->task.name[side])), err);
+    } else if (rc == DR_OK && strcmp(target, run->task.name[side]) != 0) {
+        rc =
+            dr_fail(err, DR_CONFLICT,
+                    "the alias %s now points to %s; remove it, then retry the step", alias, target);
+    }
+    json_decref(aliases);
+    return rc;
+}
+
+/* The target's own aliases are included: this request then overrides an earlier one in the other
+ * direction whose reply was lost, and which this peer has not applied yet. */
+enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err *err)
+{
+    json_t *aliases = NULL;
+    json_t *actions = json_array();
+    const char *alias;
+    const json_t *target;
+    enum dr_code rc = reshard_list_aliases(run->client, &aliases, err);
+    json_object_foreach(aliases, alias, target)
+    {
+        if (strcmp(json_string_value(target), run->task.name[RESHARD_OLD]) == 0 ||
+            strcmp(json_string_value(target), run->task.name[RESHARD_NEW]) == 0) {
+            dr_json_push(&actions, alias_action(alias, run->task.name[run->to]));
+        }
+    }
+    if (rc == DR_OK && (actions == NULL || json_array_size(actions) > 0)) {
+        rc = send_actions(run, json_incref(actions), err);
+    }
+    json_decref(actions);
+    json_decref(aliases);
+    return rc;
+}
+
+/* --- collections ----------------------------------------------------------------------------- */
+
+enum dr_code reshard_describe(struct reshard_run *run, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t side = 0; rc == DR_OK && side < 2; side++) {
+        dr_qdrant_collection_fini(&run->collection[side]);
+        rc = dr_qdrant_describe(run->client, run->task.name[side], &run->collection[side], err);
+    }
+    run->described_at = dr_mono_now();
+    return rc;
+}
+
+uint64_t reshard_points_max(const struct reshard_run *run)
+{
+    static const char *const rates[] = {"read_rate_limit", "write_rate_limit"};
+    uint64_t max = UINT64_MAX;
+    for (size_t side = 0; side < 2; side++) {
+        const struct dr_qdrant_collection *c = &run->collection[side];
+        max = c->batch_points < max ? c->batch_points : max;
+        for (size_t i = 0; i < sizeof rates / sizeof rates[0]; i++) {
+            const uint64_t rate =
+                (uint64_t)json_integer_value(json_object_get(c->strict, rates[i]));
+            max = rate > 0 && rate / RATE_SHARE < max ? rate / RATE_SHARE + 1 : max;
+        }
+    }
+    return max;
+}
+
+enum dr_code reshard_add_key(struct reshard_run *run, enum reshard_side side,
+                             struct dr_json_span key, struct dr_err *err)
+{
+    struct dr_qdrant_collection *c = &run->collection[side];
+    const struct dr_qdrant_call call = {.method = "PUT",
+                                        .collection = run->task.name[side],
+                                        .path = "/shards" CONSENSUS_WAIT,
+                                        .is_write = true};
+    struct dr_str body = {0};
+    if (dr_qdrant_has_key(c, key)) {
+        return DR_OK;
+    }
+    if (run->task.field != NULL && json_array_size(c->keys) >= RESHARD_KEYS_MAX) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s needs more than %d shard keys; roll back, and name the large tenants "
+                       "with --dedicated",
+                       call.collection, RESHARD_KEYS_MAX);
+    }
+    dr_str_addf(&body, "{\"shard_key\":%.*s}", (int)key.len, key.at);
+    enum dr_code rc = dr_qdrant_send_built(run->client, call, &body, NULL, err);
+    dr_fault_mark("reshard.key_created");
+    if (rc == DR_OK) {
+        return json_array_append_new(c->keys, json_stringn(key.at, key.len)) == 0
+                   ? DR_OK
+                   : dr_fail_nomem(err);
+    }
+    /* The application, or a request whose reply was lost, may have been quicker. */
+    struct dr_qdrant_collection now = {0};
+    if (rc == DR_INPUT && dr_qdrant_describe(run->client, call.collection, &now, NULL) == DR_OK &&
+        dr_qdrant_has_key(&now, key)) {
+        rc = dr_fail(err, DR_STALE, "%s has got a new shard key", call.collection);
+    }
+    dr_qdrant_collection_fini(&now);
+    return rc;
+}
+
+static void add_setting(struct dr_json_span name, struct dr_json_span value, struct dr_str *body)
+{
+    static const char *const left_out[] = {"params", "shard_number", "sharding_method",
+                                           "strict_mode_config"};
+    for (size_t i = 0; i < sizeof left_out / sizeof left_out[0]; i++) {
+        if (dr_json_span_is(name, left_out[i])) {
+            return;
+        }
+    }
+    name = dr_json_span_is(name, "optimizer_config") ? reshard_span("optimizers_config") : name;
+    if (!dr_json_span_is(value, "null")) {
+        dr_str_addf(body, ",\"%.*s\":%.*s", (int)name.len, name.at, (int)value.len, value.at);
+    }
+}
+
+/* Passes on every setting, also those that drover does not know. Strict mode would limit the copy,
+ * so it comes later. */
+static enum dr_code create_collection(struct reshard_run *run, struct dr_err *err)
+{
+    struct dr_qdrant_call call = {.method = "GET", .collection = run->task.name[RESHARD_OLD]};
+    struct dr_qdrant_answer old = {0};
+    struct dr_str body = {0};
+    enum dr_code rc = dr_qdrant_send(run->client, &call, &old, err);
+    struct dr_json_span config = dr_json_scan_member(old.result, "config");
+    struct dr_json_span params = dr_json_scan_member(config, "params");
+    dr_str_addf(&body, "{\"shard_number\":%lld", (long long)run->task.shards);
+    dr_qdrant_add_member(&body, "sharding_method",
+                         run->task.default_key != NULL
+                             ? reshard_span("\"custom\"")
+                             : dr_json_scan_member(params, "sharding_method"));
+    for (struct dr_json_span name, value;
+         dr_json_scan_next(&params, &name, &value) || dr_json_scan_next(&config, &name, &value);) {
+        add_setting(name, value, &body);
+    }
+    dr_str_addc(&body, '}');
+    call = (struct dr_qdrant_call){.method = "PUT",
+                                   .collection = run->task.name[RESHARD_NEW],
+                                   .path = CONSENSUS_WAIT,
+                                   .is_write = true};
+    if (rc == DR_OK) {
+        rc = dr_qdrant_send_built(run->client, call, &body, NULL, err);
+    }
+    dr_str_fini(&body);
+    dr_qdrant_answer_fini(&old);
+    return rc;
+}
+
+/* The ledger says beforehand that the name was free, so a collection of somebody else is never
+ * filled or dropped. */
+static enum dr_code claim_collection(struct reshard_run *run, struct dr_err *err)
+{
+    struct reshard_ledger *l = &run->ledger;
+    const bool is_first_try = l->stage == RESHARD_NONE;
+    bool exists = false;
+    enum dr_code rc = reshard_exists(run->client, run->task.name[RESHARD_NEW], &exists, err);
+    if (rc != DR_OK || (exists && !is_first_try)) {
+        return rc;
+    }
+    if (exists) {
+        return dr_fail(err, DR_EXISTS,
+                       "a collection %s has appeared since the plan; roll back, and plan again",
+                       run->task.name[RESHARD_NEW]);
+    }
+    l->stage = RESHARD_CREATED;
+    rc = reshard_ledger_save(l, err);
+    if (rc == DR_OK) {
+        rc = create_collection(run, err);
+    }
+    dr_fault_mark("reshard.created");
+    if (rc != DR_OK && rc != DR_UNKNOWN && is_first_try) {
+        l->stage = RESHARD_NONE;
+        return reshard_ledger_save(l, NULL) == DR_OK ? rc : DR_IO;
+    }
+    return rc == DR_EXISTS ? DR_STALE : rc; /* the earlier try was only slow */
+}
+
+static enum dr_code add_planned_keys(struct reshard_run *run, struct dr_err *err)
+{
+    const json_t *keys = run->task.default_key == NULL ? run->collection[RESHARD_OLD].keys
+                                                       : json_object_get(run->command, "keys");
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(keys); i++) {
+        const char *key = json_string_value(json_array_get(keys, i));
+        rc = reshard_add_key(run, RESHARD_NEW, reshard_span(key), err);
+    }
+    return rc;
+}
+
+static json_t *schema_of(const json_t *index)
+{
+    json_t *params = json_object_get(index, "params");
+    return json_is_object(params) ? params : json_object_get(index, "data_type");
+}
+
+static enum dr_code add_indexes(struct reshard_run *run, struct dr_err *err)
+{
+    const struct dr_qdrant_call call = {
+        .method = "PUT", .collection = run->task.name[RESHARD_NEW], .path = "/index?wait=true"};
+    json_t *wanted = json_object_get(run->collection[RESHARD_OLD].info, "payload_schema");
+    const json_t *there = json_object_get(run->collection[RESHARD_NEW].info, "payload_schema");
+    enum dr_code rc = DR_OK;
+    const char *field;
+    const json_t *index;
+    json_object_foreach(wanted, field, index)
+    {
+        if (rc == DR_OK &&
+            !json_equal(schema_of(index), schema_of(json_object_get(there, field)))) {
+            rc = send_json(
+                run, call,
+                json_pack("{s:s, s:O}", "field_name", field, "field_schema", schema_of(index)),
+                err);
+        }
+    }
+    return rc;
+}
+
+/* Indexes come before the points, because Qdrant builds its graphs with them. */
+static enum dr_code add_keys_and_indexes(struct reshard_run *run, struct dr_err *err)
+{
+    enum dr_code rc = reshard_describe(run, err);
+    if (rc == DR_OK) {
+        rc = add_planned_keys(run, err);
+    }
+    return rc == DR_OK ? add_indexes(run, err) : rc;
+}
+
+enum dr_code reshard_create(struct reshard_run *run, struct dr_err *err)
+{
+    enum dr_code rc = claim_collection(run, err);
+    if (rc == DR_OK) {
+        rc = add_keys_and_indexes(run, err);
+    }
+    return rc == DR_OK && run->task.alias != NULL
+               ? reshard_add_alias(run, run->task.alias, RESHARD_OLD, err)
+               : rc;
+}
+
+/* Puts the setting into `change` if the collections differ in it. */
+static void add_difference(const json_t *old, const json_t *new, const char *name, json_t **change)
+{
+    json_t *wanted = json_object_get(old, name);
+    if (wanted != NULL && !json_is_null(wanted) &&
+        !json_equal(wanted, json_object_get(new, name))) {
+        dr_json_put(change, name, json_incref(wanted));
+    }
+}
+
+enum dr_code reshard_complete(struct reshard_run *run, struct dr_err *err)
+{
+    static const char *const only_by_update[] = {"read_fan_out_factor", "read_fan_out_delay_ms"};
+    const struct dr_qdrant_collection *old = &run->collection[RESHARD_OLD];
+    const struct dr_qdrant_collection *new = &run->collection[RESHARD_NEW];
+    const struct dr_qdrant_call call = {
+        .method = "PATCH", .collection = run->task.name[RESHARD_NEW], .path = CONSENSUS_WAIT};
+    enum dr_code rc = add_keys_and_indexes(run, err);
+    if (rc != DR_OK) {
+        return rc;
+    }
+    json_t *change = json_object();
+    json_t *params = json_object();
+    for (size_t i = 0; i < sizeof only_by_update / sizeof only_by_update[0]; i++) {
+        add_difference(old->params, new->params, only_by_update[i], &params);
+    }
+    if (params == NULL || json_object_size(params) > 0) {
+        dr_json_put(&change, "params", json_incref(params));
+    }
+    add_difference(json_object_get(old->info, "config"), json_object_get(new->info, "config"),
+                   "strict_mode_config", &change);
+    if (change == NULL || json_object_size(change) > 0) {
+        rc = send_json(run, call, json_incref(change), err);
+    }
+    json_decref(params);
+    json_decref(change);
+    return rc;
+}

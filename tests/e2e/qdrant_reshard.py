@@ -1,0 +1,518 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`drover qdrant reshard` and its rollback. Usage: BUILD [NAME...]"""
+import contextlib
+import itertools
+import json
+import math
+import os
+import pathlib
+import random
+import signal
+import subprocess
+import sys
+import threading
+import uuid
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
+import qdrant_cases  # noqa: E402
+import qdrant_server  # noqa: E402
+from qdrant_cases import (BLOCKED, DROVER, INPUT, KEY, KILLED, NO_ACCESS, NOT_FOUND, PAUSED, PLAIN,  # noqa: E402
+                          REFUSED, case, make_points, real_case)
+from qdrant_server import wait_until  # noqa: E402
+from qdrant_standin import LOSE_REPLY  # noqa: E402
+
+BY_TENANT = ("--shard-key-field", "tenant")
+AT_ONCE = ("--writes-stopped", "--hold", "0s")
+
+
+def point(id, tenant="acme", version=0):
+    return {"id": id, "vector": [version, 1.0, 2.0, 3.0], "payload": {"tenant": tenant, "version": version}}
+
+
+def contents(points):
+    """By id, without the shard keys."""
+    found = {id: (one["payload"], one["vector"]) for (_, id), one in points.items()}
+    assert len(found) == len(points), "an id is under several keys"
+    return found
+
+
+def keys_by_id(points):
+    return {id: key for key, id in points}
+
+
+class Site(qdrant_cases.Site):
+    """The application uses the alias `live`. It points to `name`, and after the switch to `new`."""
+
+    def __init__(self, *given):
+        super().__init__(*given)
+        self.live, self.new = f"{self.name}_live", f"{self.name}_live_2"
+
+    def prepare(self, *given, **more):
+        before = self.create(*given, **more)
+        self.alias(self.live, self.name)
+        return before
+
+    def words(self, *words, name=None, url=None):
+        return ("qdrant", "reshard", "--url", url or self.server.url, "--collection", name or self.live, "--yes",
+                "--batch-max", "32", *words)
+
+    def reshard(self, *words, name=None, url=None, **more):
+        return self.drover(*self.words(*words, name=name, url=url), **more)
+
+    @contextlib.contextmanager
+    def running(self, *words):
+        with subprocess.Popen([DROVER, "--data", self.data, *words], stdout=subprocess.DEVNULL,
+                              stderr=subprocess.DEVNULL, env={**os.environ, "QDRANT_API_KEY": KEY}) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
+    def until_held(self, *words):
+        """Runs the command until the hold has begun."""
+        def is_held():
+            assert process.poll() is None, self.drover("explain", "1").stdout
+            status = subprocess.run([DROVER, "--data", self.data, "status", "1", "--json"], capture_output=True)
+            return status.returncode == 0 and json.loads(status.stdout)["cause"] == "hold"
+        with self.running(*words or ("run", "1", "--yes")) as process:
+            wait_until(is_held, "the hold")
+            process.send_signal(signal.SIGINT)
+            process.wait()
+
+    def end_hold(self, **more):
+        self.edit_ledger("UPDATE progress SET value=1 WHERE name IN ('switched_at', 'checked_at')")
+        self.edit("queue.db", "UPDATE steps SET next_attempt_at=1 WHERE status=2")
+        return self.resume(**more)
+
+    def edit(self, name, statement):
+        subprocess.run(["sqlite3", f"{self.data}/{name}", statement], check=True)
+
+    def edit_ledger(self, statement):
+        self.edit(self.ledgers()[0].name, statement)
+
+    def ledgers(self):
+        return sorted(pathlib.Path(self.data).glob("reshard-*"))
+
+    def resume(self, **more):
+        return self.drover("run", "1", "--yes", **more)
+
+    def retry(self, **more):
+        self.drover("quarantine", "retry", "1")
+        return self.resume(**more)
+
+    def failure(self):
+        return self.drover("quarantine", "list", "1").stdout
+
+    def delete(self, ids, name=None, key=None):
+        self.server.call("POST", f"/collections/{name or self.name}/points/delete?wait=true",
+                         {"points": ids, **({} if key is None else {"shard_key": key})})
+
+    def target(self, alias=None):
+        aliases = self.server.call("GET", "/aliases")["aliases"]
+        return {one["alias_name"]: one["collection_name"] for one in aliases}.get(alias or self.live)
+
+    def collections(self):
+        names = (one["name"] for one in self.server.call("GET", "/collections")["collections"])
+        return {name for name in names if name.startswith(self.name)}
+
+    def info(self, name):
+        return self.server.call("GET", f"/collections/{name}")
+
+    def shard_count(self, name):
+        return self.server.call("GET", f"/collections/{name}/cluster")["shard_count"]
+
+    def expect_finished(self, wanted, name):
+        assert (self.target(), self.collections(), self.ledgers()) == (name, {name}, [])
+        assert contents(self.points(name)) == wanted
+
+
+@case
+def every_kind_of_point_arrives_equal_under_one_key(s):
+    ids = [0, 7, 2**63, 2**64 - 1, *(str(uuid.UUID(int=n * 2**121 + 11)) for n in range(100))]
+    config = {"vectors": {"dense": {"size": 3, "distance": "Euclid"},
+                          "half": {"size": 2, "distance": "Dot", "datatype": "float16"},
+                          "bytes": {"size": 2, "distance": "Dot", "datatype": "uint8"},
+                          "many": {"size": 2, "distance": "Dot", "multivector_config": {"comparator": "max_sim"}}},
+              "sparse_vectors": {"words": {}}}
+    vectors = {"dense": [0.1, -3e-20, 7.0], "half": [0.1, 60000.0], "bytes": [0, 255],
+               "many": [[1.0, 2.0], [3.0, 4.5]], "words": {"indices": [3, 4000000000], "values": [0.5, 2.0]}}
+    payload = {"text": "\"}]\\ \n é 🐑", "big": 2**63 - 1, "small": -2**63, "none": None,
+               "deep": [{"a": [{}, []], "b": 1, "c": 2}], "": 0.25}
+    before = s.prepare(config, [{"id": id, "vector": dict(list(vectors.items())[:n % 6]),
+                                 "payload": payload if n % 7 else {}} for n, id in enumerate(ids)])
+    s.alias(s.name + "_other", s.name)
+    s.reshard(*AT_ONCE)
+    s.expect_finished(contents(before), s.new)
+    assert set(keys_by_id(s.points(s.new)).values()) == {"default"}
+    assert (s.target(s.name + "_other"), s.shard_count(s.new)) == (s.new, 2)
+    assert s.json("status", "1")["items"]["done"] == len(ids)
+
+
+@case
+def each_tenant_gets_a_key_and_the_rest_the_default(s):
+    tenants = [("a", "a"), ("é \"\\", "é \"\\"), (7, 7), ("7", "7"), (["a"], "a"), (["a", "b"], "rest"), ([], "rest"),
+               (None, "rest"), ("", "rest"), (-1, "rest"), (1.5, "rest"), (True, "rest"), ({"a": 1}, "rest")]
+    points = [{**point(n), "payload": {"org": {"id": value}}} for n, (value, _) in enumerate(tenants)]
+    before = s.prepare(points=points + [point(99)])
+    s.reshard("--shard-key-field", "org.id", "--default-shard-key", "rest", *AT_ONCE)
+    s.expect_finished(contents(before), s.new)
+    assert keys_by_id(s.points(s.new)) == {99: "rest", **{n: key for n, (_, key) in enumerate(tenants)}}
+
+
+@case
+def only_dedicated_tenants_get_a_key(s):
+    s.prepare(points=[point(n, tenant) for n, tenant in enumerate(["b\"ig", "b\"igger", "b", 42, 4])])
+    s.reshard(*BY_TENANT, "--dedicated", "b\"ig", "--dedicated", "42", "--dedicated", "later", *AT_ONCE)
+    assert keys_by_id(s.points(s.new)) == {0: "b\"ig", 1: "default", 2: "default", 3: 42, 4: "default"}
+    assert s.shard_count(s.new) == 4
+
+
+@case
+def a_shard_number_alone_keeps_the_method_and_the_name(s):
+    before = s.create()
+    s.reshard("--shard-number", "3", *AT_ONCE, name=s.name)
+    assert (s.collections(), s.target(s.name)) == ({s.name + "_2"}, s.name + "_2")
+    assert (s.points(), s.shard_count(s.name)) == (before, 3)
+    assert s.json(*s.words("--shard-number", "3", name=s.name))["operation"] is None
+
+
+@case
+def existing_keys_are_kept_and_a_repeated_id_blocks(s):
+    s.prepare(points=[], keys=("eu", 5, "empty"))
+    s.put([point(1), point(2)], key="eu")
+    s.put([point(2, "other"), point(3)], key=5)
+    s.reshard("--shard-number", "2", *AT_ONCE, code=BLOCKED)
+    assert s.target() == s.name and "point 2 " in s.failure()
+    s.delete([2], key="eu")
+    before = s.points()
+    s.retry()
+    assert (s.points(s.new), s.shard_count(s.new), s.collections()) == (before, 6, {s.new})
+
+
+@case
+def changes_during_the_copy_and_the_pause_arrive(s):
+    s.create({"vectors": {"a": PLAIN["vectors"], "b": PLAIN["vectors"]}},
+             [{**one, "vector": {"a": one["vector"], "b": one["vector"]}} for one in make_points(90)])
+
+    def write(first):
+        s.delete(list(range(first, first + 40, 4)))
+        s.put([{**point(n, tenant), "vector": {"a": [1, 2, 3, 4]}}
+               for n, tenant in ((first + 1, "moved"), (first + 2, "other"), (first + 100, "new"))])
+    s.once("PUT", "/points", lambda _: write(0))
+    s.reshard(*BY_TENANT, "--alias", s.live, "--into", s.new, "--hold", "0s", name=s.name, code=PAUSED)
+    assert (s.target(), s.json("status", "1")["cause"]) == (s.name, "confirmation")
+    assert contents(s.points(s.new)) == contents(s.points())
+    write(41)
+    s.put([{**point(5, "moved"), "vector": {}}], s.new, "new")  # a second copy, under another key
+    wanted = contents(s.points())
+    s.resume()
+    s.expect_finished(wanted, s.new)
+    assert all(key == one["payload"]["tenant"] for (key, _), one in s.points(s.new).items())
+    assert s.target(s.name) == s.new
+
+
+@case
+def nothing_is_switched_while_writes_go_on(s):
+    s.prepare(points=make_points(5))
+    versions = itertools.count(1)
+    s.server.before = lambda _, path, body: s.put([point(1, version=next(versions))]) if "scroll" in path else None
+    s.reshard(*AT_ONCE, code=PAUSED)
+    assert s.target() == s.name
+    s.server.before = lambda *_: None
+    wanted = contents(s.points())
+    s.resume()
+    s.expect_finished(wanted, s.new)
+
+
+@case
+def writes_that_cross_the_switch_arrive_although_its_reply_is_lost(s):
+    s.prepare()
+    wanted = {}
+
+    def write(_):
+        s.put([point(1, "moved"), point(500)])
+        s.delete([2])
+        wanted.update(contents(s.points()))
+        return LOSE_REPLY
+    s.once("POST", "/aliases", write)
+    s.reshard(*BY_TENANT, *AT_ONCE)
+    s.expect_finished(wanted, s.new)
+
+
+@case
+def a_kill_after_the_switch_keeps_what_was_written_since(s):
+    s.prepare()
+    s.reshard(*AT_ONCE, code=KILLED, DROVER_FAULT="reshard.moved=kill")
+    s.put([point(1, version=9), point(500)], s.live, "default")
+    s.delete([2], s.live, "default")
+    wanted = contents(s.points(s.live))
+    s.resume()
+    s.expect_finished(wanted, s.new)
+
+
+@case
+def a_point_written_on_both_sides_blocks_until_it_is_settled(s):
+    s.prepare()
+    s.reshard(*AT_ONCE, code=KILLED, DROVER_FAULT="reshard.moved=kill")
+    s.put([point(17, version=1)])
+    s.put([point(17, version=2)], s.live, "default")
+    wanted = contents(s.points(s.live))
+    s.resume(code=BLOCKED)
+    assert "17" in s.failure() and contents(s.points())[17][0]["version"] == 1
+    s.put([point(17, version=2)])
+    s.retry()
+    s.expect_finished(wanted, s.new)
+
+
+@case
+def a_write_during_the_hold_prevents_the_drop_and_survives_the_rollback(s):
+    before = contents(s.prepare())
+    s.until_held(*s.words("--writes-stopped"))
+    s.put([point(500)])
+    s.end_hold(code=BLOCKED)
+    assert "500" in s.failure() and contents(s.points(s.live)) == before
+    wanted = contents(s.points())
+    s.roll_back()
+    s.expect_finished(wanted, s.name)
+
+
+@case
+def the_old_collection_goes_after_the_hold_unless_it_is_in_use(s):
+    s.prepare()
+    s.until_held(*s.words("--writes-stopped"))
+    s.put([point(1, version=9)], s.live, "default")
+    s.alias(s.name + "_report", s.name)
+    s.end_hold(code=BLOCKED)
+    assert s.collections() == {s.name, s.new}
+    s.alias(s.name + "_report", s.new)
+    wanted = contents(s.points(s.live))
+    s.retry()
+    s.expect_finished(wanted, s.new)
+    s.roll_back(code=REFUSED)
+
+
+@case
+def the_rollback_carries_back_writes_and_deletions_through_kills(s):
+    s.prepare()
+    s.until_held(*s.words(*BY_TENANT, "--writes-stopped"))
+    s.server.call("PUT", f"/collections/{s.new}/shards", {"shard_key": "fresh"})
+    s.put([point(500, "fresh")], s.live, "fresh")
+    s.delete(list(range(0, 60, 3)), s.live, "acme")
+    for version, fault in enumerate(("written", "saved@2", "moving"), 1):
+        s.put([point(1, "other", version)], s.live, "other")
+        s.roll_back(code=KILLED, DROVER_FAULT=f"reshard.{fault}=kill")
+    s.put([point(2, "other", 5)], s.live, "other")
+    wanted = contents(s.points(s.live))
+    s.roll_back(code=KILLED, DROVER_FAULT="reshard.moved=kill")
+    s.put([point(501)], s.live)
+    s.put([point(502)], s.new, "acme")
+    wanted.update(contents({(None, id): point(id) for id in (501, 502)}))
+    s.roll_back(code=KILLED, DROVER_FAULT="reshard.dropped=kill")
+    s.roll_back()
+    s.expect_finished(wanted, s.name)
+
+
+@case
+def a_rollback_keeps_the_new_collection_if_it_would_lose_points(s):
+    before = contents(s.prepare())
+    s.until_held(*s.words(*BY_TENANT, "--writes-stopped"))
+    s.delete(list(before))
+    s.roll_back(code=BLOCKED)
+    assert (s.target(), contents(s.points(s.live))) == (s.new, before)
+    s.ledgers()[0].unlink()
+    s.roll_back(code=BLOCKED)
+    assert (s.target(), contents(s.points(s.live))) == (s.new, before)
+
+
+@case
+def a_rollback_before_the_switch_leaves_no_trace(s):
+    before = s.prepare()
+    s.reshard(code=PAUSED)
+    s.reshard(code=REFUSED)
+    s.roll_back()
+    s.expect_finished(contents(before), s.name)
+
+
+@case
+def a_collection_of_somebody_else_is_never_touched(s):
+    s.prepare()
+    job = pathlib.Path(s.data + ".json")
+    job.write_text(json.dumps({"kind": "qdrant.reshard", "store": s.server.url, "collection": s.live}))
+    s.drover("submit", str(job), "--yes")
+    foreign = s.create(points=[point(1)], name=s.new)
+    s.resume(code=BLOCKED)
+    s.roll_back()
+    assert (s.points(s.new), s.target()) == (foreign, s.name)
+
+
+@case
+def a_copy_that_is_in_use_is_neither_overwritten_nor_dropped(s):
+    s.prepare()
+    s.reshard(code=PAUSED)
+    s.alias(s.live, s.new)
+    s.put([point(500)], s.live, "default")
+    s.resume(code=BLOCKED)
+    s.roll_back(code=BLOCKED)
+    assert 500 in contents(s.points(s.new))
+
+
+@case
+def it_goes_on_after_a_kill_at_each_point(s):
+    s.prepare()
+    s.reshard(*BY_TENANT, *AT_ONCE, code=KILLED, DROVER_FAULT="reshard.created=kill")
+    for n, fault in enumerate(("key_created@2", "written", "deleted", "saved", "moving", "moved")):
+        s.put([point(1, ("acme", "other")[n % 2], n)])
+        s.resume(code=KILLED, DROVER_FAULT=f"reshard.{fault}=kill")
+    wanted = contents(s.points())
+    s.resume(code=KILLED, DROVER_FAULT="reshard.dropped=kill")
+    s.resume()
+    s.expect_finished(wanted, s.new)
+
+
+class Writer(threading.Thread):
+    """Upserts and deletes through the alias until it is told to stop, and keeps what was acknowledged in `model`."""
+
+    def __init__(self, site, model, has_keys):
+        super().__init__()
+        self.site, self.model, self.has_keys = site, model, has_keys
+        self.is_over, self.error, self.writes = threading.Event(), None, 0
+
+    def write(self, chance):
+        id, tenant = chance.randrange(200), chance.choice(("acme", "other"))
+        if id in self.model and (self.has_keys or chance.random() < 0.3):
+            self.site.delete([id], self.site.live, self.model[id][0]["tenant"] if self.has_keys else None)
+            del self.model[id]
+        else:
+            one = point(id, tenant, self.writes)
+            self.site.put([one], self.site.live, tenant if self.has_keys else None)
+            self.model[id] = (one["payload"], one["vector"])
+
+    def run(self):
+        chance = random.Random(len(self.model))
+        try:
+            while not self.is_over.wait(0.005):
+                self.write(chance)
+                self.writes += 1
+        except Exception as error:
+            self.error = error
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.is_over.set()
+        self.join()
+        assert not self.error and self.writes, self.error
+
+
+@case
+def no_acknowledged_write_is_lost_with_a_writer_and_kills(s):
+    model = contents(s.prepare(points=make_points(200)))
+    with Writer(s, model, has_keys=False):
+        s.reshard(*BY_TENANT, code=KILLED, DROVER_FAULT="reshard.written@2=kill")
+        for fault in ("saved@2", "written@2", "saved@3"):
+            s.resume(code=KILLED, DROVER_FAULT=f"reshard.{fault}=kill")
+        s.resume(code=PAUSED)
+    s.until_held()
+    assert (s.target(), contents(s.points(s.live))) == (s.new, model)
+    with Writer(s, model, has_keys=True) as writer:
+        wait_until(lambda: writer.writes > 40, "writes to the new collection")
+        for fault in ("written", "saved@2", "saved@3"):
+            s.roll_back(code=KILLED, DROVER_FAULT=f"reshard.{fault}=kill")
+    s.roll_back()
+    s.expect_finished(model, s.name)
+
+
+@case
+def mistakes_are_refused_before_anything_is_created(s):
+    s.create(points=[point(n, f"t{n}") for n in range(1000)])
+    s.reshard(name=s.name, code=REFUSED)
+    s.reshard(code=NOT_FOUND)
+    s.alias(s.live, s.name)
+    for code, words in ((REFUSED, BY_TENANT), (REFUSED, ("--shard-key-field", "tennant")),
+                        (INPUT, ("--into", s.name)), (INPUT, ("--into", s.live)), (INPUT, ("--alias", s.name)),
+                        (INPUT, ("--into", "a/b")), (INPUT, ("--into", "..")), (INPUT, ("--dedicated", "t1")),
+                        (INPUT, ("--shard-number", "0")), (INPUT, ("--shard-key-field", "a[].b"))):
+        s.reshard(*words, code=code)
+    s.reshard(code=NO_ACCESS, QDRANT_API_KEY="wrong")
+    s.reshard(*BY_TENANT, "--dedicated", "t1", "--dry-run")
+    assert s.collections() == {s.name} and not os.path.exists(s.data + "/queue.db")
+
+
+@real_case
+def settings_indexes_and_search_results_stay_the_same(s):
+    chance = random.Random(1)
+    config = {"vectors": {"full": {"size": 48, "distance": "Cosine", "on_disk": True},
+                          "half": {"size": 8, "distance": "Cosine", "datatype": "float16", "hnsw_config": {"m": 8}}},
+              "sparse_vectors": {"words": {"modifier": "idf"}}, "on_disk_payload": False,
+              "hnsw_config": {"m": 12, "payload_m": 4}, "optimizers_config": {"indexing_threshold": 12345},
+              "quantization_config": {"scalar": {"type": "int8"}}, "metadata": {"owner": "search"}}
+
+    def vectors():
+        return {name: [chance.gauss(0, 1) for _ in range(one["size"])] for name, one in config["vectors"].items()}
+    before = contents(s.prepare(config, [
+        {"id": n, "vector": vectors(), "payload": {"tenant": f"t{n % 2}", "score": chance.random()}}
+        for n in range(300)]))
+    path = f"/collections/{s.name}"
+    for field, schema in (("tenant", {"type": "keyword", "is_tenant": True}), ("score", "float")):
+        s.server.call("PUT", path + "/index?wait=true", {"field_name": field, "field_schema": schema})
+    s.server.call("PATCH", path, {"params": {"read_fan_out_factor": 1}, "strict_mode_config": {
+        "enabled": True, "max_query_limit": 20, "upsert_max_batchsize": 10, "search_allow_exact": False}})
+    queries = [{"query": vectors()["full"], "using": "full", "limit": 10,
+                **({"filter": {"must": [{"key": "tenant", "match": {"value": "t1"}}]}} if n % 2 else {})}
+               for n in range(10)]
+
+    def look():
+        info = s.info(s.live)
+        for name in ("shard_number", "sharding_method"):
+            info["config"]["params"].pop(name, None)
+        answers = [s.server.call("POST", f"/collections/{s.live}/points/query", query) for query in queries]
+        return (info["config"], {field: {**index, "points": 0} for field, index in info["payload_schema"].items()},
+                [[hit["id"] for hit in answer["points"]] for answer in answers])
+    seen = look()
+    s.until_held(*s.words(*BY_TENANT, "--writes-stopped"))
+    assert s.target() == s.new and look() == seen
+    s.server.call("PATCH", f"/collections/{s.new}", {"strict_mode_config": {"enabled": False}})
+    for id, (payload, vector) in contents(s.points(s.new)).items():
+        assert math.isclose(payload["score"], before[id][0]["score"], rel_tol=1e-15)
+        for name, tolerance in (("full", 1e-6), ("half", 1e-3)):
+            assert math.dist(vector[name], before[id][1][name]) < tolerance
+    s.roll_back()
+    assert s.target() == s.name and look() == seen
+
+
+@real_case
+def integers_above_63_bits_do_not_block_the_copy(s):
+    s.prepare(points=[{**point(n), "payload": {"hash": 2**64 - 1 - n}} for n in range(40)])
+    s.reshard("--shard-number", "3", *AT_ONCE)
+    assert [float(payload["hash"]) for payload, _ in contents(s.points(s.new)).values()] == [2.0**64] * 40
+
+
+@real_case
+def a_peer_may_die_during_the_copy(s):
+    before = s.prepare(points=make_points(200))
+    peer = s.server.cluster.peers[2]
+    s.once("PUT", "/points", lambda _: peer.kill())
+    with s.running(*s.words(*AT_ONCE)) as process:
+        wait_until(lambda: not peer.process and len(s.points(s.new)) > 0, "writes without the peer")
+        peer.start()
+        assert process.wait(qdrant_server.WAIT_S) == 0, s.drover("explain", "1").stdout
+    s.server.cluster.settle()
+    s.server.cluster.wait_for_shards(s.new)
+    s.expect_finished(contents(before), s.new)
+
+
+@real_case
+def a_single_server_with_tls_can_change_only_its_shard_number(s):
+    with qdrant_server.Cluster(s.data + ".tls", peers=0, api_key=KEY, tls=True) as alone:
+        alone.call("PUT", "/collections/c", PLAIN)
+        alone.call("PUT", "/collections/c/points?wait=true", {"points": make_points(9)})
+        url = f"{alone.url}?ca_file={alone.ca_file}"
+        s.reshard(*AT_ONCE, url=url, name="c", code=REFUSED)
+        s.reshard("--shard-number", "2", *AT_ONCE, url=url, name="c")
+        assert alone.call("POST", "/collections/c/points/count", {})["count"] == 9
+        assert alone.call("GET", "/collections/c/cluster")["shard_count"] == 2
+
+
+sys.exit(qdrant_cases.main(Site))
