@@ -66,7 +66,8 @@ WITH_LONG_FORM = {"test_archive_outcomes", "test_cluster", "test_connecting", "t
                   "test_restore", "test_rollback_model",
                   "test_sql_family", "test_sql_indexes", "test_sql_move", "test_sql_rollback", "test_sql_servers",
                   "test_table", "test_table_life", "test_table_manticore", "test_week", "test_export_readers",
-                  "test_sql_guards", "test_sql_moment", "test_sql_night", "test_sql_proxy", "test_tokenserver"}
+                  "test_sql_guards", "test_sql_moment", "test_sql_night", "test_sql_proxy", "test_sql_selection",
+                  "test_tokenserver"}
 # In `make soak` these run once more, with MySQL in the place of MariaDB.
 ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_sql_store test_sql_undo test_sql_walk "
             "test_sqldb test_sqldb_tls test_sqldb_trouble").split()

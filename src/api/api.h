@@ -23,6 +23,7 @@ enum {
     DR_API_READS_MAX = 8,   /* the same for requests that read archives, apart from exports */
     DR_API_EXPORTS_MAX = 4, /* and for exports, which last as long as their clients take */
     DR_API_KEY_BYTES_MAX = 200,
+    DR_API_JOB_BYTES_MAX = 64 * 1024 * 1024,    /* a job with a list of keys */
     DR_API_POINTS_BYTES_MAX = 32 * 1024 * 1024, /* a body with points */
     DR_API_PEER_BYTES_MAX = 48 * 1024 * 1024,   /* the same from another peer, with its frame */
     /* Total for all large bodies in progress; further requests get 503. */

@@ -18,10 +18,15 @@ static const char *const format_query[] = {"format", NULL};
         {method, path, name, role, query}, run, 0, body, false, false                              \
     }
 
+#define JOB(path, name, run)                                                                       \
+    {                                                                                              \
+        {"POST", path, name, DR_ROLE_OPERATE, no_query}, run, DR_API_JOB_BYTES_MAX, BODY_MUST,     \
+            false, false                                                                           \
+    }
+
 static const struct dr_route routes[] = {
     OURS("GET", "/kinds", "listKinds", DR_ROLE_READ, no_query, BODY_NONE, dr_api_kinds),
-    OURS("POST", "/operations", "submitOperation", DR_ROLE_OPERATE, no_query, BODY_MUST,
-         dr_api_submit),
+    JOB("/operations", "submitOperation", dr_api_submit),
     OURS("GET", "/operations", "listOperations", DR_ROLE_READ, page_query, BODY_NONE, dr_api_list),
     OURS("GET", "/operations/{id}", "getOperation", DR_ROLE_READ, no_query, BODY_NONE, dr_api_get),
     OURS("GET", "/operations/{id}/steps", "listSteps", DR_ROLE_READ, step_query, BODY_NONE,
@@ -59,7 +64,7 @@ static const struct dr_route routes[] = {
          dr_api_archives_import),
     OURS("POST", "/operations/{id}/retry", "retryQuarantinedSteps", DR_ROLE_OPERATE, no_query,
          BODY_NONE, dr_api_retry),
-    OURS("POST", "/plans", "planJob", DR_ROLE_OPERATE, no_query, BODY_MUST, dr_api_plan),
+    JOB("/plans", "planJob", dr_api_plan),
     OURS("GET", "/session", "getSession", DR_ROLE_READ, no_query, BODY_NONE, dr_api_session),
     OURS("GET", "/events", "watchOperations", DR_ROLE_READ, event_query, BODY_NONE, dr_api_events),
     OURS("GET", "/rollbacks", "listRollbacks", DR_ROLE_READ, page_query, BODY_NONE,

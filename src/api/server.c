@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "api/rest_private.h"
+#include "base/json_scan.h"
 #include "base/mem.h"
 
 enum {
@@ -341,6 +342,12 @@ static enum MHD_Result answer(struct dr_call *c)
     if (c->is_crowded) {
         dr_call_fail(c, MHD_HTTP_SERVICE_UNAVAILABLE, "BUSY",
                      "too many large requests at the same time; try again later");
+        return dr_call_send(c, NULL, NULL);
+    }
+    if (body_bytes_max(c) == DR_API_JOB_BYTES_MAX && c->body.len > DR_API_BODY_BYTES_MAX &&
+        !dr_json_scan_has_key(c->body.data, "keys")) {
+        dr_call_fail(c, MHD_HTTP_CONTENT_TOO_LARGE, "TOO_LARGE",
+                     "the body is larger than 1 MiB, which only a job with \"keys\" may be");
         return dr_call_send(c, NULL, NULL);
     }
     if (c->discarded > 0) {

@@ -26,3 +26,9 @@ const char *dr_unicode_compose(const char *text, char buf[DR_COMPOSED_BYTES])
     buf[length] = '\0';
     return strcmp(buf, text) == 0 ? text : buf;
 }
+
+size_t dr_unicode_valid_bytes(const char *data, size_t bytes)
+{
+    const uint8_t *bad = bytes == 0 ? NULL : u8_check((const uint8_t *)data, bytes);
+    return bad == NULL ? bytes : (size_t)((const char *)bad - data);
+}

@@ -4,10 +4,14 @@
 #ifndef DR_BASE_UNICODE_H
 #define DR_BASE_UNICODE_H
 
+#include <stddef.h>
+
 enum { DR_COMPOSED_BYTES = 8192 };
 
 /* Returns the composed form (NFC) of `text`, written into `buf`. Returns `text` itself when that is
  * composed already, is not UTF-8 or does not fit. */
 const char *dr_unicode_compose(const char *text, char buf[DR_COMPOSED_BYTES]);
+/* The length of the beginning of `data` that is valid UTF-8. */
+size_t dr_unicode_valid_bytes(const char *data, size_t bytes);
 
 #endif

@@ -277,8 +277,9 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     if (equals != NULL) {
         return keep_option(a, o, equals + 1, err);
     }
-    /* "--data --json" is a forgotten value far more often than a folder named "--json". */
-    if (*at + 1 >= argc || strncmp(argv[*at + 1], "--", 2) == 0) {
+    /* "--data --json" is a forgotten value far more often than a folder named "--json". With a
+     * space after the dashes it is a comment of SQL. */
+    if (*at + 1 >= argc || (strncmp(argv[*at + 1], "--", 2) == 0 && argv[*at + 1][2] != ' ')) {
         return dr_fail(err, DR_USAGE, "--%s needs a value: --%s %s", o->name, o->name, o->value);
     }
     *at += 1;

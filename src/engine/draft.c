@@ -9,10 +9,11 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "base/text.h"
 
 const char *const dr_option_url_names[] = {"store", "uri", NULL};
 
-enum { NAME_BYTES = 128 };
+enum { NAME_BYTES = 128, LIST_BYTES_MAX = 128 * 1024 * 1024 };
 
 bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out)
 {
@@ -160,6 +161,12 @@ enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *gi
         }
     }
     return rc;
+}
+
+enum dr_code dr_draft_load_list(const char *path, char **text_out, struct dr_err *err)
+{
+    enum dr_code rc = dr_text_load(path, LIST_BYTES_MAX, text_out, err);
+    return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
 }
 
 /* ---- DR_OPTIONS_FIT ---- */

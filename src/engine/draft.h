@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns the options of a kind's short form into the keys of a job, for the command line and the
- * web page alike. Pure. */
+ * web page alike. No state. */
 #ifndef DR_ENGINE_DRAFT_H
 #define DR_ENGINE_DRAFT_H
 
@@ -21,6 +21,8 @@ DR_MUST enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, con
 /* Copies the value of every given option that names a key into the job. */
 DR_MUST enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *given,
                                        json_t *job, struct dr_err *err);
+/* Reads the file of --keys-from as base/text.h does; "-" is standard input. Blocks. */
+DR_MUST enum dr_code dr_draft_load_list(const char *path, char **text_out, struct dr_err *err);
 /* Fills the object `fit` (see dr_fit_check) from the given DR_OPTIONS_FIT. */
 DR_MUST enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "store/sql_selection.h"
 #include "store/sqltext.h"
 
 enum { NAME_BYTES_MAX = 256 };
@@ -66,15 +67,41 @@ static enum dr_code read_table(const char *schema, const json_t *job, struct dr_
     return out->table == NULL || out->collection == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code read_where(const json_t *object, bool is_postgres, struct dr_arena *a,
-                               const char **out, struct dr_err *err)
+static enum dr_code read_where(const json_t *object, const char *key, bool is_postgres,
+                               struct dr_arena *a, const char **out, struct dr_err *err)
 {
-    const char *where = json_string_value(json_object_get(object, "where"));
+    const char *where = json_string_value(json_object_get(object, key));
     if (where == NULL) {
         return DR_OK;
     }
     *out = dr_arena_strdup(a, where);
-    return *out == NULL ? dr_fail_nomem(err) : dr_sql_check_where("where", where, is_postgres, err);
+    return *out == NULL ? dr_fail_nomem(err) : dr_sql_check_where(key, where, is_postgres, err);
+}
+
+/* Without a moment, the expression is that of a survey, or was checked and stored by version 0.1.
+ */
+static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, struct dr_arena *a,
+                                    struct dr_purge_spec *out, struct dr_err *err)
+{
+    const bool is_postgres = dialect == DR_SQL_POSTGRES;
+    const json_t *moment = json_object_get(job, "moment");
+    const char *written = json_string_value(json_object_get(job, "where"));
+    if (json_object_get(job, "slice") != NULL) {
+        return read_where(job, "slice", is_postgres, a, &out->where, err);
+    }
+    out->written = written == NULL ? NULL : dr_arena_strdup(a, written);
+    if (written != NULL && out->written == NULL) {
+        return dr_fail_nomem(err);
+    }
+    if (json_object_get(moment, "where") != NULL) {
+        return read_where(moment, "where", is_postgres, a, &out->where, err);
+    }
+    struct dr_err ignored = {0};
+    if (written == NULL || dr_sql_check_where("where", written, is_postgres, &ignored) == DR_OK) {
+        out->where = out->written;
+        return DR_OK;
+    }
+    return dr_sql_translate_somehow(dialect, "where", written, a, &out->where, err);
 }
 
 static enum dr_code read_zone(const json_t *object, const char *key, struct dr_arena *a,
@@ -99,17 +126,13 @@ const char *dr_purge_zone(const char *zone)
 }
 
 /* A stored request without a moment was planned in UTC, and keeps that meaning. */
-static enum dr_code read_selection(const json_t *job, bool is_postgres, struct dr_arena *a,
+static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, struct dr_arena *a,
                                    struct dr_purge_spec *out, struct dr_err *err)
 {
     const json_t *moment = json_object_get(job, "moment");
     const json_t *last_row = json_object_get(moment, "last_row");
     const char *zone = "UTC";
-    enum dr_code rc = read_where(job, is_postgres, a, &out->written, err);
-    out->where = out->written;
-    if (rc == DR_OK) {
-        rc = read_where(moment, is_postgres, a, &out->where, err);
-    }
+    enum dr_code rc = read_expression(job, dialect, a, out, err);
     if (rc == DR_OK) {
         rc = read_zone(job, "where_timezone", a, &out->named_zone, err);
     }
@@ -129,7 +152,7 @@ static enum dr_code read_selection(const json_t *job, bool is_postgres, struct d
                                           : dr_bound_from_json(last_row, a, &out->last_row, err);
 }
 
-static enum dr_code read_spec(const char *schema, const json_t *job, bool is_postgres,
+static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dialect dialect,
                               struct dr_arena *a, struct dr_purge_spec *out, struct dr_err *err)
 {
     const json_t *last = json_object_get(job, "last_key");
@@ -138,7 +161,7 @@ static enum dr_code read_spec(const char *schema, const json_t *job, bool is_pos
     }
     enum dr_code rc = read_table(schema, job, a, out, err);
     if (rc == DR_OK) {
-        rc = read_selection(job, is_postgres, a, out, err);
+        rc = read_selection(job, dialect, a, out, err);
     }
     if (rc == DR_OK) {
         rc = read_key(json_object_get(job, "key"), a, out, err);
@@ -154,7 +177,7 @@ static enum dr_code read_spec(const char *schema, const json_t *job, bool is_pos
     return rc;
 }
 
-enum dr_code dr_purge_spec_parse(const char *text, const char *schema, bool is_postgres,
+enum dr_code dr_purge_spec_parse(const char *text, const char *schema, enum dr_dialect dialect,
                                  struct dr_arena *a, struct dr_purge_spec *out, struct dr_err *err)
 {
     json_t *job = NULL;
@@ -164,7 +187,7 @@ enum dr_code dr_purge_spec_parse(const char *text, const char *schema, bool is_p
     }
     enum dr_code rc = dr_json_parse("request", text, strlen(text), &job, err);
     if (rc == DR_OK) {
-        rc = read_spec(schema, job, is_postgres, a, out, err);
+        rc = read_spec(schema, job, dialect, a, out, err);
     }
     json_decref(job);
     return rc;

@@ -3,13 +3,13 @@
 #ifndef DR_STORE_PURGE_SPEC_H
 #define DR_STORE_PURGE_SPEC_H
 
-#include "store/value.h"
+#include "store/sqldb.h"
 
 struct dr_purge_spec {
-    const char *table;        /* as the job names it, or NULL */
-    const char *collection;   /* schema.table, NULL when the spec names none */
-    const char *written;      /* the expression as the job has it; NULL: everything */
-    const char *where;        /* the same at the moment of the plan, if the request has one */
+    const char *table;      /* as the job names it, or NULL */
+    const char *collection; /* schema.table, NULL when the spec names none */
+    const char *written; /* the expression as the job has it, unchecked; NULL also with a slice */
+    const char *where;   /* the same at the moment of the plan, or a slice; NULL: everything */
     const char *named_zone;   /* what the job asks for; NULL: the server's */
     const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
     struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
@@ -23,9 +23,9 @@ struct dr_purge_spec {
 
 /* Reads the JSON text into the arena; NULL gives an empty spec. `schema` applies if the text names
  * none. Expressions and zones are checked here because they go into statements. */
-DR_MUST enum dr_code dr_purge_spec_parse(const char *text, const char *schema, bool is_postgres,
-                                         struct dr_arena *a, struct dr_purge_spec *out,
-                                         struct dr_err *err);
+DR_MUST enum dr_code dr_purge_spec_parse(const char *text, const char *schema,
+                                         enum dr_dialect dialect, struct dr_arena *a,
+                                         struct dr_purge_spec *out, struct dr_err *err);
 /* The form of dr_purge_spec.zone: NULL for any name of UTC. */
 const char *dr_purge_zone(const char *zone);
 

@@ -9,7 +9,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <time.h>
 
 #include "base/str.h"
@@ -51,11 +50,6 @@ static const struct clock_function functions[] = {
 
 static const char sqlite_now[] = "'{d} {t}{f}'";
 
-struct token {
-    const char *at;
-    size_t len;
-};
-
 /* An open parenthesis of an SQLite expression. */
 struct call {
     bool is_time_function;
@@ -69,33 +63,11 @@ struct call {
 struct rewrite {
     const struct dr_sql_clock *clock;
     const char *where;
-    struct token before, token;
+    struct dr_sql_token before, token;
     struct dr_str out;
     struct call *call;
     size_t depth;
 };
-
-/* ---- tokens ---- */
-
-static struct token next_token(struct token after)
-{
-    const char *at = after.at + after.len;
-    at += strspn(at, " \t\r\n\f\v");
-    return (struct token){at, dr_sql_token_bytes(at)};
-}
-
-/* `words` are separated by spaces. */
-static bool is_one_of(struct token t, const char *words)
-{
-    while (*words != '\0') {
-        size_t len = strcspn(words, " ");
-        if (len == t.len && strncasecmp(words, t.at, len) == 0) {
-            return true;
-        }
-        words += len + (words[len] == ' ');
-    }
-    return false;
-}
 
 /* ---- constants ---- */
 
@@ -154,26 +126,29 @@ static void add_constant(struct dr_str *out, const struct dr_sql_clock *c, const
 /* Replaces NAME, NAME() or NAME(digits) if it reads the clock. */
 static bool replace_function(struct rewrite *r)
 {
-    struct token name = r->token;
+    struct dr_sql_token name = r->token;
     bool is_pg = r->clock->dialect == DR_CLOCK_POSTGRES;
-    if (is_pg && is_one_of(name, "pg_catalog") && is_one_of(next_token(name), ".")) {
-        name = next_token(next_token(name));
+    if (is_pg && dr_sql_token_is(name, "pg_catalog") &&
+        dr_sql_token_is(dr_sql_token_after(name), ".")) {
+        name = dr_sql_token_after(dr_sql_token_after(name));
     }
-    struct token open = next_token(name);
-    struct token inner = next_token(open);
-    bool has_digits = is_one_of(inner, "0 1 2 3 4 5 6") && !is_one_of(name, "unix_timestamp");
-    struct token close = has_digits ? next_token(inner) : inner;
-    bool is_call = is_one_of(open, "(");
-    if (is_one_of(r->before, is_pg ? "." : ". @ [") || (is_call && !is_one_of(close, ")"))) {
+    struct dr_sql_token open = dr_sql_token_after(name);
+    struct dr_sql_token inner = dr_sql_token_after(open);
+    bool has_digits =
+        dr_sql_token_is(inner, "0 1 2 3 4 5 6") && !dr_sql_token_is(name, "unix_timestamp");
+    struct dr_sql_token close = has_digits ? dr_sql_token_after(inner) : inner;
+    bool is_call = dr_sql_token_is(open, "(");
+    if (dr_sql_token_is(r->before, is_pg ? "." : ". @ [") ||
+        (is_call && !dr_sql_token_is(close, ")"))) {
         return false;
     }
     if (is_call && name.at[0] == '"') {
-        name = (struct token){name.at + 1, name.len - 2};
+        name = (struct dr_sql_token){name.at + 1, name.len - 2};
     }
     for (size_t i = 0; i < sizeof functions / sizeof functions[0]; i++) {
         const struct clock_function *f = &functions[i];
         if (f->dialect == r->clock->dialect &&
-            (is_one_of(name, f->keywords) || (is_call && is_one_of(name, f->calls)))) {
+            (dr_sql_token_is(name, f->keywords) || (is_call && dr_sql_token_is(name, f->calls)))) {
             int usual = is_pg ? DIGITS_MAX : 0;
             add_constant(&r->out, r->clock, f->constant,
                          is_call && has_digits ? inner.at[0] - '0' : usual);
@@ -206,12 +181,13 @@ static bool add_dated_literal(const struct rewrite *r, struct dr_str *out)
     const struct dr_sql_clock *c = r->clock;
     bool has_word = false;
     for (const char *at = r->token.at; at < r->token.at + r->token.len;) {
-        struct token word = {at, isalpha((unsigned char)*at) ? dr_sql_token_bytes(at) : 1};
-        if (is_one_of(word, "now")) {
+        struct dr_sql_token word = {at, isalpha((unsigned char)*at) ? dr_sql_token_bytes(at) : 1};
+        if (dr_sql_token_is(word, "now")) {
             add_constant(out, c, "{D} {T}{f}{z}", DIGITS_MAX);
             has_word = true;
-        } else if (is_one_of(word, "yesterday today tomorrow")) {
-            int64_t days = (int)is_one_of(word, "tomorrow") - (int)is_one_of(word, "yesterday");
+        } else if (dr_sql_token_is(word, "yesterday today tomorrow")) {
+            int64_t days =
+                (int)dr_sql_token_is(word, "tomorrow") - (int)dr_sql_token_is(word, "yesterday");
             add_calendar(out, c->at_us / SECOND_US + c->offset_s + days * DAY_S, true);
             has_word = true;
         } else {
@@ -230,8 +206,8 @@ static enum dr_code takes_any_word(const struct rewrite *r, bool *out, struct dr
         return dr_fail_nomem(err);
     }
     for (char *at = other; *at != '\0';) {
-        struct token word = {at, isalpha((unsigned char)*at) ? dr_sql_token_bytes(at) : 1};
-        if (is_one_of(word, "now yesterday today tomorrow")) {
+        struct dr_sql_token word = {at, isalpha((unsigned char)*at) ? dr_sql_token_bytes(at) : 1};
+        if (dr_sql_token_is(word, "now yesterday today tomorrow")) {
             memset(at, 'q', word.len);
         }
         at += word.len;
@@ -250,7 +226,7 @@ static enum dr_code add_postgres_token(struct rewrite *r, struct dr_err *err)
     dr_str_init(&dated);
     if (r->token.at[0] == '\'' && add_dated_literal(r, &dated)) {
         rc = takes_any_word(r, &is_plain, err);
-    } else if (is_one_of(r->before, "age") && is_one_of(r->token, "(")) {
+    } else if (dr_sql_token_is(r->before, "age") && dr_sql_token_is(r->token, "(")) {
         add_constant(&dated, r->clock, "('{D}', ", 0); /* refused if it has two arguments already */
         is_plain = false;
     }
@@ -269,13 +245,14 @@ static enum dr_code open_call(struct rewrite *r, struct dr_err *err)
     if (r->depth + 1 == DEPTH_MAX) {
         return dr_fail(err, DR_INPUT, "where: more than %d nested parentheses", DEPTH_MAX - 1);
     }
-    bool is_time = is_one_of(r->before, "date time datetime julianday unixepoch strftime timediff");
+    bool is_time =
+        dr_sql_token_is(r->before, "date time datetime julianday unixepoch strftime timediff");
     bool is_passed_on =
-        r->call[r->depth].takes_time && is_one_of(r->before, "coalesce ifnull iif ( ,");
+        r->call[r->depth].takes_time && dr_sql_token_is(r->before, "coalesce ifnull iif ( ,");
     dr_str_addc(&r->out, '(');
     r->call[++r->depth] = (struct call){.is_time_function = is_time,
                                         .takes_time = is_time || is_passed_on,
-                                        .argument = is_one_of(r->before, "strftime") ? -1 : 0,
+                                        .argument = dr_sql_token_is(r->before, "strftime") ? -1 : 0,
                                         .time_from = r->out.len};
     return DR_OK;
 }
@@ -284,7 +261,7 @@ static enum dr_code open_call(struct rewrite *r, struct dr_err *err)
 static void close_call(struct rewrite *r)
 {
     const struct call *call = &r->call[r->depth--];
-    if (call->is_time_function && (call->argument < 0 || is_one_of(r->before, "("))) {
+    if (call->is_time_function && (call->argument < 0 || dr_sql_token_is(r->before, "("))) {
         dr_str_add(&r->out, call->argument < 0 ? ", " : "");
         add_constant(&r->out, r->clock, sqlite_now, 3);
     }
@@ -326,13 +303,13 @@ static enum dr_code add_sqlite_token(struct rewrite *r, struct dr_err *err)
         close_call(r);
         return DR_OK;
     }
-    if (call->is_time_function && call->argument > 0 && is_one_of(r->before, ",") &&
-        is_one_of(r->token, "'localtime' 'utc'")) {
-        return name_zone(r, is_one_of(r->token, "'utc'"), err);
+    if (call->is_time_function && call->argument > 0 && dr_sql_token_is(r->before, ",") &&
+        dr_sql_token_is(r->token, "'localtime' 'utc'")) {
+        return name_zone(r, dr_sql_token_is(r->token, "'utc'"), err);
     }
-    if (call->takes_time && call->argument >= 0 && is_one_of(r->token, "'now'") &&
-        is_one_of(r->before, "( , then else") &&
-        is_one_of(next_token(r->token), ") , when else end")) {
+    if (call->takes_time && call->argument >= 0 && dr_sql_token_is(r->token, "'now'") &&
+        dr_sql_token_is(r->before, "( , then else") &&
+        dr_sql_token_is(dr_sql_token_after(r->token), ") , when else end")) {
         add_constant(&r->out, r->clock, sqlite_now, 3);
         return DR_OK;
     }
@@ -371,9 +348,9 @@ enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *wher
     dr_str_init(&r.out);
     r.call = dr_calloc(DEPTH_MAX, sizeof *r.call);
     enum dr_code rc = r.call == NULL ? dr_fail_nomem(err) : DR_OK;
-    for (r.token = next_token(r.before);
+    for (r.token = dr_sql_token_after(r.before);
          rc == DR_OK && r.token.len > 0 && r.out.len <= DR_SQL_EXPRESSION_BYTES_MAX;
-         r.token = next_token(r.before)) {
+         r.token = dr_sql_token_after(r.before)) {
         const char *blanks = r.before.at + r.before.len;
         dr_str_addn(&r.out, blanks, (size_t)(r.token.at - blanks));
         rc = add_token(&r, err);

@@ -72,9 +72,7 @@ static const char *find_forbidden(const char *at, bool is_postgres)
     if (at[0] == ':' && at[1] == '=') {
         return "an assignment";
     }
-    /* A bare # is PostgreSQL's XOR: meant as a comment, it would select other rows. */
-    bool is_json_path = is_postgres && (at[1] == '>' || at[1] == '-');
-    if ((at[0] == '-' && at[1] == '-') || (*at == '#' && !is_json_path) ||
+    if ((at[0] == '-' && at[1] == '-') || (*at == '#' && !is_postgres) ||
         (at[0] == '/' && at[1] == '*')) {
         return "a comment";
     }
@@ -155,7 +153,7 @@ void dr_sql_add_where(struct dr_str *sql, const char *text)
     dr_str_add(sql, "\n)");
 }
 
-static bool is_name_byte(char c)
+bool dr_sql_is_name_byte(char c)
 {
     return isalnum((unsigned char)c) != 0 || c == '_' || (unsigned char)c >= 0x80;
 }
@@ -176,8 +174,8 @@ bool dr_sql_has_name(const char *text, const char *name)
     char before = ' ';
     for (const char *at = text; *at != '\0'; before = *at, at++) {
         is_in_text = *at == '\'' ? !is_in_text : is_in_text;
-        if (!is_in_text && !is_name_byte(before) && strncasecmp(at, name, bytes) == 0 &&
-            !is_name_byte(at[bytes])) {
+        if (!is_in_text && !dr_sql_is_name_byte(before) && strncasecmp(at, name, bytes) == 0 &&
+            !dr_sql_is_name_byte(at[bytes])) {
             return true;
         }
     }
@@ -194,10 +192,29 @@ size_t dr_sql_token_bytes(const char *at)
         }
         return len;
     }
-    while (is_name_byte(at[len])) {
+    while (dr_sql_is_name_byte(at[len])) {
         len++;
     }
     return len == 0 && *at != '\0' ? 1 : len;
+}
+
+struct dr_sql_token dr_sql_token_after(struct dr_sql_token before)
+{
+    const char *at = before.at + before.len;
+    at += strspn(at, " \t\r\n\f\v");
+    return (struct dr_sql_token){at, dr_sql_token_bytes(at)};
+}
+
+bool dr_sql_token_is(struct dr_sql_token t, const char *words)
+{
+    while (*words != '\0') {
+        size_t len = strcspn(words, " ");
+        if (len == t.len && strncasecmp(words, t.at, len) == 0) {
+            return true;
+        }
+        words += len + (words[len] == ' ');
+    }
+    return false;
 }
 
 bool dr_sql_reads_table(const char *text, const char *table)

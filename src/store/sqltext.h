@@ -11,7 +11,7 @@
 #include "base/str.h"
 
 enum {
-    DR_SQL_EXPRESSION_BYTES_MAX = 16 * 1024,
+    DR_SQL_EXPRESSION_BYTES_MAX = 1024 * 1024,
     DR_SQL_SORTED_ROWS_MAX = 10000, /* so few rows may be sorted again for each batch */
 };
 
@@ -23,7 +23,7 @@ enum {
  * messages. */
 DR_MUST enum dr_code dr_sql_check_expression(const char *where, const char *text,
                                              struct dr_err *err);
-/* The same for a known database. In PostgreSQL, ?, #> and #- are operators and brackets are not
+/* The same for a known database. In PostgreSQL, ? and # are operators and brackets are not
  * quotes.
  */
 DR_MUST enum dr_code dr_sql_check_where(const char *where, const char *text, bool is_postgres,
@@ -35,6 +35,15 @@ void dr_sql_add_where(struct dr_str *sql, const char *text);
 /* The length of the token at `at` in a checked expression: a word or number, something in quotes,
  * or one other byte. 0 at the end. */
 size_t dr_sql_token_bytes(const char *at);
+struct dr_sql_token {
+    const char *at;
+    size_t len; /* 0 at the end */
+};
+/* The next token. Begin with {text, 0}. */
+struct dr_sql_token dr_sql_token_after(struct dr_sql_token before);
+/* Whether it is one of the words, in any case. They are separated by spaces. */
+bool dr_sql_token_is(struct dr_sql_token t, const char *words);
+bool dr_sql_is_name_byte(char c);
 /* Whether the statement begins with one of the keywords, in any case. The list ends with NULL. */
 bool dr_sql_begins_with(const char *statement, const char *const *keywords);
 /* Whether `name` stands in the text as a whole word, outside of single quotes. */

@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "store/sql_selection.h"
 #include "store/sqltext.h"
 #include "support/asserts.h"
 #include "support/names.h"
@@ -181,6 +182,90 @@ static void random_texts_that_pass_are_safe_in_every_dialect(void **state)
     assert_true(accepted > 1000);
 }
 
+static const struct dr_sql_reading readings[] = {
+    {.dialect = DR_SQL_SQLITE},
+    {.dialect = DR_SQL_POSTGRES},
+    {.dialect = DR_SQL_POSTGRES, .has_escapes = true},
+    {.dialect = DR_SQL_MARIADB, .version = 101100, .sql_mode = ""},
+    {.dialect = DR_SQL_MARIADB,
+     .version = 80400,
+     .is_mysql = true,
+     .sql_mode = "PIPES_AS_CONCAT,ANSI_QUOTES,NO_BACKSLASH_ESCAPES,HIGH_NOT_PRECEDENCE"},
+};
+enum { SQLITE, POSTGRES, OLD_POSTGRES, MARIADB, ANSI_MYSQL };
+
+static void the_clients_forms_are_translated(void **state)
+{
+    (void)state;
+    static const struct {
+        int reading;
+        const char *text, *translated;
+    } cases[] = {
+        {SQLITE, "[a\"] = `b``` --)\n;;", "\"a\"\"\" = \"b`\"  \n"},
+        {SQLITE, "a = 'c:\\'", "a = ('c:' || char(92) || '')"},
+        {POSTGRES, "A$b = $x$'$$$x$/* /* */ ) */", "\"a$b\" =  '''$$' "},
+        {POSTGRES, "a = E'\\'\\n' OR b = '\\'", "a = E'''\\n' OR b =  E'\\\\'"},
+        {POSTGRES, "a = E'\\n'\n'\\''", "refused"},
+        {POSTGRES, "a = $1", "refused"},
+        {OLD_POSTGRES, "a = '\\''", "a = ''''"},
+        {MARIADB, "a--1 = \"'\\\"\" #)", "a- -1 = '''\\\"'  "},
+        {MARIADB, "a /*!OR b*//*!50700 OR c*//*M!100100 OR d*/", "a  OR b    OR d "},
+        {MARIADB, "a /*! ) OR (1 */", "refused"},
+        {MARIADB, "a /*! OR b", "refused"},
+        {ANSI_MYSQL, "t.a || f(b || 'x') = \"c\"", "CONCAT(t.a, f( CONCAT(b, 'x'))) = \"c\""},
+        {ANSI_MYSQL, "NOT a NOT LIKE '\\' /*M! OR 1 */", "! a NOT LIKE '\\\\\\\\'  "},
+        {ANSI_MYSQL, "a + b || c", "refused"},
+        {ANSI_MYSQL, "a->>'$.b' || c", "refused"},
+        {ANSI_MYSQL, "a || b COLLATE c", "refused"},
+    };
+    struct dr_arena *a = dr_arena_create(4096);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const char *out = NULL;
+        enum dr_code rc =
+            dr_sql_translate(&readings[cases[i].reading], "w", cases[i].text, a, &out, &err);
+        assert_string_equal(rc == DR_OK ? out : "refused", cases[i].translated);
+    }
+    dr_arena_destroy(a);
+}
+
+/* Read again as drover's own session would read it, a translation must have nothing to change. */
+static void random_translations_stay_inside(void **state)
+{
+    (void)state;
+    static const char *const pieces[] = {
+        "a", "1",  " ",  "(", ")", "'",  "\"", "`",   "[",  "]",  ";",  "-",    "-- ",   "#",
+        "$", "$$", "\\", "/", "*", "/*", "*/", "/*!", "\n", "E'", "||", "not ", " like "};
+    struct dr_arena *a = dr_arena_create(4096);
+    uint64_t seed = 20261226;
+    unsigned accepted = 0;
+    for (size_t i = 0; i < 300000; i++) {
+        const struct dr_sql_reading *reading =
+            &readings[i % (sizeof readings / sizeof readings[0])];
+        const struct dr_sql_reading own = {.dialect = reading->dialect,
+                                           .quotes_enclose_names = true};
+        const char *text = "";
+        const char *out = NULL;
+        const char *again = NULL;
+        dr_arena_reset(a);
+        for (size_t k = 0; k < 1 + i % 9; k++) {
+            seed = seed * 6364136223846793005U + 1442695040888963407U;
+            text = dr_arena_printf(a, "%s%s", text,
+                                   pieces[(seed >> 33) % (sizeof pieces / sizeof pieces[0])]);
+        }
+        if (dr_sql_translate(reading, "w", text, a, &out, &err) != DR_OK) {
+            continue;
+        }
+        accepted++;
+        if (!stays_inside(out, "'\"", false) || !stays_inside(out, "'\"", true) ||
+            dr_sql_translate(&own, "w", out, a, &again, &err) != DR_OK || strcmp(again, out) != 0) {
+            print_error("unsafe: %s\n%s\n", text, out);
+            fail();
+        }
+    }
+    assert_true(accepted > 10000);
+    dr_arena_destroy(a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -190,6 +275,8 @@ int main(void)
         cmocka_unit_test(operators_of_postgres_pass_only_there),
         cmocka_unit_test(a_subquery_on_the_table_itself_is_noticed),
         cmocka_unit_test(length_has_a_limit),
+        cmocka_unit_test(the_clients_forms_are_translated),
+        cmocka_unit_test(random_translations_stay_inside),
         cmocka_unit_test(random_texts_that_pass_are_safe_in_every_dialect),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

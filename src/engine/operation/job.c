@@ -386,6 +386,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .source_op = r->source_op,
         .by = put->by,
         .idempotency_key = put->key,
+        .slices = r->slices,
     };
     *place_out = DR_AT_DATA;
     rc = dr_queue_put(q, &fields, next_step, &feed, op_id_out, err);

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "engine/plan/builder.h"
+#include "engine/request/slices.h"
 
 enum { REHEARSED_PARTS_MAX = 25 }; /* a tenant may have hundreds of tables */
 
@@ -64,9 +65,9 @@ enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store, struct 
     if (store == NULL || p->request->irreversible) {
         return DR_OK;
     }
-    bool needs_spec = p->request->kind->needs_spec;
-    char *request = needs_spec ? dr_request_json_text(p->request) : NULL;
-    enum dr_code rc = needs_spec && request == NULL ? dr_fail_nomem(err) : DR_OK;
+    char *request = NULL;
+    enum dr_code rc =
+        p->request->kind->needs_spec ? dr_slices_spec(p->request, 0, &request, err) : DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < p->part_count; i++) {
         if (p->part[i]->first_range != NULL) {
             rc = check_part(p, store, request, p->part[i], &r, err);

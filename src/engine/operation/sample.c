@@ -9,6 +9,7 @@
 
 #include "base/json_build.h"
 #include "engine/custody/look.h"
+#include "engine/request/slices.h"
 #include "store/parts.h"
 
 enum { SCAN_MS = 1000, SCAN_BYTES = 4 * 1024 * 1024, BLOCK_BYTES = 16 * 1024 };
@@ -141,10 +142,27 @@ struct walk {
     struct dr_sample *sample;
     const struct dr_prepared *prepared;
     struct dr_arena *arena;
-    char *request;
     json_t *walked; /* the names of the collections that have erase steps, as keys */
     bool has_temporary;
 };
+
+/* A request without slices counts as one. */
+static enum dr_code add_slices(struct walk *w, struct dr_range range, struct dr_err *err)
+{
+    const struct dr_request *r = w->prepared->request;
+    enum dr_code rc = DR_OK;
+    uint64_t n = 0;
+    do {
+        char *spec = NULL;
+        rc = dr_slices_spec(r, n, &spec, err);
+        range.spec = spec;
+        if (rc == DR_OK) {
+            rc = add_range(w->sample, w->prepared->session.store, range, err);
+        }
+        dr_free(spec);
+    } while (rc == DR_OK && ++n < dr_spool_count(r->slices) && may_go_on(w->sample));
+    return rc;
+}
 
 static enum dr_code add_step(struct walk *w, const struct dr_plan_step *step, struct dr_err *err)
 {
@@ -161,12 +179,12 @@ static enum dr_code add_step(struct walk *w, const struct dr_plan_step *step, st
             return dr_fail_nomem(err);
         }
     }
-    range.spec = range.is_spec_of_request ? w->request : range.spec;
     if (w->has_temporary && range.access == DR_BY_INDEX) { /* the index may not exist yet */
         range.access = DR_BY_SCAN;
         range.index = NULL;
     }
-    return add_range(w->sample, w->prepared->session.store, range, err);
+    return range.is_spec_of_request ? add_slices(w, range, err)
+                                    : add_range(w->sample, w->prepared->session.store, range, err);
 }
 
 static enum dr_code add_steps(struct walk *w, struct dr_err *err)
@@ -215,18 +233,13 @@ static enum dr_code add_whole_tables(struct walk *w, struct dr_err *err)
 
 static enum dr_code add_plan(const struct dr_prepared *p, struct dr_sample *s, struct dr_err *err)
 {
-    struct walk w = {.sample = s,
-                     .prepared = p,
-                     .arena = dr_arena_create(BLOCK_BYTES),
-                     .request = dr_request_json_text(p->request),
-                     .walked = json_object()};
-    enum dr_code rc = w.arena == NULL || w.request == NULL || w.walked == NULL ? dr_fail_nomem(err)
-                                                                               : add_steps(&w, err);
+    struct walk w = {
+        .sample = s, .prepared = p, .arena = dr_arena_create(BLOCK_BYTES), .walked = json_object()};
+    enum dr_code rc = w.arena == NULL || w.walked == NULL ? dr_fail_nomem(err) : add_steps(&w, err);
     if (rc == DR_OK && !s->is_timed_out) {
         rc = add_whole_tables(&w, err);
     }
     dr_arena_destroy(w.arena);
-    dr_free(w.request);
     json_decref(w.walked);
     return rc;
 }

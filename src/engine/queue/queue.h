@@ -168,6 +168,7 @@ struct dr_step {
 };
 
 struct dr_queue;
+struct dr_spool;
 
 /* Open DIR/queue.db, making or migrating it. A newer schema than this build knows is DR_UNSUPPORTED
  * with a clear message and nothing touched; a damaged file is DR_CORRUPT; `must_exist` makes a
@@ -221,7 +222,11 @@ struct dr_put {
     int64_t source_op;
     const char *by;              /* user@host */
     const char *idempotency_key; /* or NULL: a second put with the same key gives the first's id */
+    const struct dr_spool *slices; /* engine/request/slices.h; or NULL */
 };
+/* Slice `n` of an operation, from 0. Free it with dr_free. DR_NOT_FOUND once it is removed. */
+DR_MUST enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,
+                                    struct dr_err *err);
 /* Put an operation and all steps that `next` gives, in one transaction: whole or not at all. Holds
  * one step in memory at a time. A step without rollback_query is DR_REFUSED unless is_irreversible;
  * wait_for may only name lower step numbers. Durable. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "base/spool.h"
 #include "base/str.h"
 #include "store/mongosh.h"
 
@@ -247,6 +248,7 @@ void dr_request_destroy(struct dr_request *r)
         return;
     }
     json_decref(r->json);
+    dr_spool_destroy(r->slices);
     dr_arena_destroy(r->arena); /* holds the request itself, too */
 }
 

@@ -15,6 +15,8 @@
 #include "store/filter.h"
 #include "store/store.h"
 
+struct dr_spool;
+
 enum { DR_COLLECTIONS_MAX = 5000, DR_PROTECT_MAX = 64 };
 
 struct dr_names {
@@ -42,6 +44,7 @@ struct dr_request {
     int64_t source_op; /* the operation whose archive it restores from; it has no undo itself */
     /* Set by `resolve`: why an unfinished operation on the same target must end first, or NULL. */
     const char *why_alone;
+    struct dr_spool *slices; /* slices.h; owned. Made by `parse` and filled by `survey`, or NULL */
 
     bool allow_scan;
     bool allow_triggers, allow_row_security, analyze; /* see dr_request_read_sql_consent */

@@ -42,7 +42,8 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
         memcpy(run->cursor.data, l->mark.cursor, l->mark.cursor_len);
     }
     dr_passes_init(&run->passes, &l->mark, run->spec.range.is_live && dr_step_is_key_store(run));
-    return DR_OK;
+    run->passes.is_fixed = run->slices.count > 0;
+    return dr_step_resume_slice(run, err);
 }
 
 /* The reply to an erase was lost. An archived batch is probed when the step begins again. Without
@@ -158,10 +159,11 @@ static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *repo
                             struct dr_err *err)
 {
     const struct dr_range *range = &run->spec.range;
-    const struct dr_batch *b = run->env->batch;
+    struct dr_batch *b = run->env->batch;
     run->cursor = b->after;
     if (b->is_end) {
         run->cursor.len = 0;
+        b->is_end = dr_step_leave_slice(run);
     }
     dr_step_note_cursor(run, false);
     if (b->is_layered) {
@@ -190,6 +192,9 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     own.with_values = run->spec.with_archive;
     enum dr_code rc = run->has_open_frame ? dr_step_resolve_open_frames(run, err) : DR_OK;
     bool is_taken = false;
+    if (rc == DR_OK) {
+        rc = dr_step_enter_slice(run, err);
+    }
     /* A take would hold its locks while the history table is written. */
     if (rc == DR_OK && !is_look && run->move == NULL) {
         rc = take_items(run, &own, report, &is_taken, err);

@@ -112,6 +112,7 @@ static void start_next_pass(struct passes *p)
     }
     dr_free(p->pending.hash);
     *p = (struct passes){.is_live_key_store = p->is_live_key_store,
+                         .is_fixed = p->is_fixed,
                          .number = (p->number + 1) & PASS_NUMBER_MASK,
                          .pending = p->left,
                          .is_whole = true,
@@ -123,7 +124,7 @@ static void start_next_pass(struct passes *p)
  * move, so a sweep could only find late writes. */
 static uint32_t passes_wanted(const struct passes *p, const struct dr_range *range)
 {
-    if (range->access == DR_BY_KEYS || p->is_live_key_store) {
+    if (range->access == DR_BY_KEYS || p->is_fixed || p->is_live_key_store) {
         return 1;
     }
     return range->is_live ? LIVE_PASSES : PASSES_MAX;

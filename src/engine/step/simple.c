@@ -22,6 +22,21 @@ static enum dr_code begin_verify(struct dr_step_run *run, struct dr_err *err)
     return dr_step_parse(run, err);
 }
 
+/* The count is not saved, so a new holder begins with the first slice. */
+static enum dr_code count_slice(struct dr_step_run *run, uint64_t *rows_out, bool *is_end_out,
+                                struct dr_err *err)
+{
+    enum dr_code rc = dr_step_enter_slice(run, err);
+    if (rc == DR_OK) {
+        rc = dr_store_count(run->env->session.store, &run->spec.range, rows_out, err);
+    }
+    if (rc == DR_OK) {
+        *rows_out = run->passes.skipped += *rows_out;
+        *is_end_out = dr_step_leave_slice(run);
+    }
+    return rc;
+}
+
 /* A key store can only count by reading, so it does that in batches, between which brakes and more
  * urgent work get their turn. The count is not saved, so the saved cursor stops at the first find.
  */
@@ -31,7 +46,7 @@ static enum dr_code count_some(struct dr_step_run *run, const struct dr_budget *
     struct dr_store *store = run->env->session.store;
     struct dr_batch *b = run->env->batch;
     if (!dr_step_is_key_store(run)) {
-        return dr_store_count(store, &run->spec.range, rows_out, err);
+        return count_slice(run, rows_out, is_end_out, err);
     }
     const struct dr_budget own = {.items_max = CHECK_ITEMS,
                                   .bytes_max = budget->bytes_max,

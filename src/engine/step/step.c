@@ -4,8 +4,10 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json.h"
 #include "base/json_scan.h"
+#include "engine/request/slices.h"
 #include "engine/step/step_private.h"
 
 enum { ARENA_BLOCK_BYTES = 16 * 1024 };
@@ -97,6 +99,10 @@ enum dr_code dr_step_parse(struct dr_step_run *run, struct dr_err *err)
                  ? dr_fail(err, DR_INTERNAL, "step %" PRId64 " needs its operation's request",
                            run->lease->step_id)
                  : run->env->request(run->env->arg, &range->spec, err);
+        run->slices.request = range->spec;
+    }
+    if (rc == DR_OK && range->is_spec_of_request) {
+        rc = dr_slices_count(range->spec, &run->slices.count, err);
     }
     return rc;
 }
@@ -151,6 +157,21 @@ enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease
     return DR_OK;
 }
 
+/* Fails if items were left because they could not have been put back. */
+static enum dr_code check_left(struct dr_step_run *run, struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    run->slices.at = 0;
+    do {
+        struct dr_undo_check left = {.is_erased = true};
+        rc = dr_step_enter_slice(run, err);
+        if (rc == DR_OK) {
+            rc = dr_store_check_undo(run->env->session.store, &run->spec.range, &left, err);
+        }
+    } while (rc == DR_OK && !dr_step_leave_slice(run));
+    return rc;
+}
+
 enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budget,
                            struct dr_step_report *report, struct dr_err *err)
 {
@@ -158,8 +179,7 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
     enum dr_code rc = run->way->batch(run, budget, report, err);
     if (rc == DR_OK && report->is_done && run->way == dr_step_way_erase() &&
         run->spec.with_archive) {
-        struct dr_undo_check left = {.is_erased = true};
-        rc = dr_store_check_undo(run->env->session.store, &run->spec.range, &left, err);
+        rc = check_left(run, err);
         report->is_done = rc == DR_OK;
     }
     return rc;
@@ -184,6 +204,7 @@ void dr_step_end(struct dr_step_run *run)
     dr_passes_fini(&run->passes);
     dr_free(run->seen.slot);
     dr_free(run->items);
+    dr_free(run->slices.spec);
     dr_free(run);
 }
 
@@ -197,15 +218,19 @@ bool dr_step_is_key_store(const struct dr_step_run *run)
 void dr_step_note_cursor(struct dr_step_run *run, bool is_end)
 {
     struct dr_progress_mark *m = &run->lease->mark;
-    if (is_end || run->cursor.len == 0) {
+    const unsigned lead = run->slices.count > 0 ? SLICE_NUMBER_BYTES : 0;
+    if (is_end || (run->cursor.len == 0 && run->slices.at == 0)) {
         m->cursor_len = 0;
         return;
     }
-    void *copy = dr_memdup(run->cursor.data, run->cursor.len);
+    uint8_t *copy =
+        lead + run->cursor.len > DR_CURSOR_BYTES_MAX ? NULL : dr_malloc(lead + run->cursor.len);
     if (copy == NULL) {
         return; /* the older cursor is still valid */
     }
+    dr_put_le(copy, run->slices.at, lead);
+    memcpy(copy + lead, run->cursor.data, run->cursor.len);
     dr_free(m->cursor);
     m->cursor = copy;
-    m->cursor_len = run->cursor.len;
+    m->cursor_len = lead + run->cursor.len;
 }

@@ -31,6 +31,8 @@ struct dr_step_env {
     /* The operation's request, for steps whose command refers to it; borrowed for the run's life.
      */
     enum dr_code (*request)(void *arg, const char **text_out, struct dr_err *err);
+    /* Slice `n` of a request that has slices (engine/request/slices.h). The caller frees it. */
+    enum dr_code (*slice)(void *arg, uint64_t n, char **text_out, struct dr_err *err);
     /* Asked between archiving and erasing: DR_OK, DR_LOST when the lease is no longer ours,
      * DR_STOPPED when the operation shall do no further batch. */
     enum dr_code (*still_mine)(void *arg, struct dr_err *err);

@@ -15,6 +15,7 @@ struct key_set {
 /* What the passes of an erase step have established (pass.c). */
 struct passes {
     bool is_live_key_store;   /* its items neither move nor are locked, and late ones may stay */
+    bool is_fixed;            /* the plan has fixed the keys */
     uint32_t number;          /* complete passes */
     uint32_t stalled;         /* passes in a row that did not shrink `pending` */
     struct key_set pending;   /* sorted; may have survived every complete pass */
@@ -49,6 +50,16 @@ DR_MUST enum dr_code dr_seen_add_newer(struct seen_keys *s, struct dr_archive_re
                                        uint64_t n, struct dr_err *err);
 bool dr_seen_has(const struct seen_keys *s, const struct dr_item *item);
 
+enum { SLICE_NUMBER_BYTES = 4 };
+
+/* Where a step is in a fixed selection (slices.c). */
+struct slices {
+    uint64_t count; /* 0: the selection is not fixed */
+    uint64_t at, entered;
+    const char *request;
+    char *spec; /* of slice `entered`, or NULL; dr_free */
+};
+
 struct dr_step_run {
     const struct dr_step_env *env;
     struct dr_lease *lease;
@@ -63,6 +74,7 @@ struct dr_step_run {
     uint64_t items_room;
     struct dr_cursor cursor;
     struct passes passes;
+    struct slices slices;
     bool has_open_frame; /* archived, outcome not known */
     /* restore */
     struct dr_archive_reader *reader;
@@ -96,6 +108,15 @@ const struct step_way *dr_step_way_copy(void);
  * layout's epoch now. DR_CONFLICT when the node no longer holds all of the range. */
 DR_MUST enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store,
                                      struct dr_range *range, bool is_undo, struct dr_err *err);
+
+/* --- slices.c: a range without slices counts as one slice --- */
+
+/* Makes the current slice the range's selection. */
+DR_MUST enum dr_code dr_step_enter_slice(struct dr_step_run *run, struct dr_err *err);
+/* Splits a saved cursor in run->cursor into the slice and the store's own part. */
+DR_MUST enum dr_code dr_step_resume_slice(struct dr_step_run *run, struct dr_err *err);
+/* Goes on to the next slice. After the last one it goes to the first, and returns true. */
+bool dr_step_leave_slice(struct dr_step_run *run);
 
 /* --- parts.c: frames that hold parts of big values --- */
 

@@ -127,6 +127,12 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
     return DR_OK;
 }
 
+static enum dr_code slice_of(void *arg, uint64_t n, char **text_out, struct dr_err *err)
+{
+    const struct ask *a = arg;
+    return dr_queue_slice(a->worker->pool->config->queue, a->lease->op_id, n, text_out, err);
+}
+
 /* The operation's request, read once for all steps of it that this thread does. */
 static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *err)
 {
@@ -410,6 +416,7 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
                               .archive = dr_custody_step_place(w->pool->config->queue, l),
                               .undo = undo,
                               .request = request_of,
+                              .slice = slice_of,
                               .still_mine = still_mine,
                               .wait = wait_in_batch,
                               .arg = &ask};

@@ -5,11 +5,10 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "engine/draft.h"
 #include "engine/option_shared.h"
 #include "jobs/redis_purge/names.h"
 #include "jobs/redis_purge/servers.h"
-
-enum { FILE_BYTES_MAX = 128 * 1024 * 1024 };
 
 static const struct dr_option options[] = {
     DR_OPTION_REDIS_URL,
@@ -72,12 +71,12 @@ static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
     if (json_object_set_new(job, "keys", keys) != 0) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = dr_text_load(path, FILE_BYTES_MAX, &text, err);
+    enum dr_code rc = dr_draft_load_list(path, &text, err);
     if (rc == DR_OK) {
         rc = add_lines(dr_text_source(path), text, keys, err);
     }
     dr_free(text);
-    return rc == DR_OK || rc == DR_NOMEM ? rc : DR_INPUT;
+    return rc;
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)

@@ -208,10 +208,17 @@ const char *fam_erasable(struct fam_db *db, const struct fam_table *t, const cha
                                      : fam_text(db, "(%s) AND %s", condition, t->restorable.sql);
 }
 
-static void choose(const struct fam_model *m, struct fam_table *t)
+static void choose(struct fam_model *m, struct fam_table *t)
 {
     struct fam_db *db = m->db;
     const char *erasable = fam_erasable(db, t, t->seed);
+    if (m->slices.count > 0) {
+        if (t->key.count > 0) {
+            create_set(m, t, CHOSEN);
+        }
+        fam_slices_choose(m, t);
+        return;
+    }
     if (t->key.count == 0 || m->is_whole) {
         t->chosen = fam_number(db, "SELECT count(*) FROM %s WHERE %s", t->quoted, erasable);
     } else {

@@ -1,18 +1,148 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The collected keys: an archive segment with frames of handles, and a last frame with the totals.
- * An item's key is its table's position in the model's order. */
+ * An item's key is its table's position in the model's order. If the plan has fixed the keys,
+ * the number of the frame's slice follows, and that slice is the seed while the frame is worked on.
+ */
 #include "jobs/sql_family/run_private.h"
+
+#include <inttypes.h>
 
 #include "base/bytes.h"
 #include "base/fault.h"
+#include "base/json_build.h"
+#include "jobs/sql_purge/kind.h"
+#include "store/sqltext.h"
 
-enum { NUMBER_BYTES = 8, POSITION_BYTES = 2 };
+enum { NUMBER_BYTES = 8, POSITION_BYTES = 2, SLICE_BYTES = 4 };
+
+/* ---- keys that the plan has fixed ---- */
+
+static void enter_slice(struct fam_model *m, struct fam_table *t, uint64_t n)
+{
+    struct fam_slices *s = &m->slices;
+    struct fam_db *db = m->db;
+    char *text = NULL;
+    if (!fam_ok(db) || (s->seed.len > 0 && s->loaded == n)) {
+        return;
+    }
+    db->rc = s->spool != NULL ? dr_spool_read(s->spool, n, &text, &db->err)
+                              : s->env->slice(s->env->arg, n, &text, &db->err);
+    if (fam_ok(db)) {
+        dr_str_clear(&s->seed);
+        dr_sql_add_where(&s->seed, text);
+        s->loaded = n;
+        t->seed = fam_view(db, &s->seed);
+    }
+    dr_free(text);
+}
+
+static void attach_stored(struct fam_run *r)
+{
+    r->model->slices.count = fam_count(r->job, "slices");
+    r->model->slices.env = r->env;
+}
+
+void fam_slices_attach(struct fam_model *m, const struct dr_spool *slices)
+{
+    m->slices.count = dr_spool_count(slices);
+    m->slices.spool = slices;
+}
+
+/* Goes backwards, so that the first slice stays the seed for a sample. */
+void fam_slices_choose(struct fam_model *m, struct fam_table *t)
+{
+    struct fam_db *db = m->db;
+    const char *set = t->key.count > 0 ? fam_census_chosen(m, t) : NULL;
+    const char *is_restorable = t->restorable.sql != NULL ? t->restorable.sql : "1 = 1";
+    for (uint64_t n = m->slices.count; fam_ok(db) && n-- > 0;) {
+        enter_slice(m, t, n);
+        t->chosen += set == NULL ? fam_number(db, "SELECT count(*) FROM %s WHERE %s AND %s",
+                                              t->quoted, t->seed, is_restorable)
+                                 : fam_exec(db, "INSERT INTO %s SELECT %s FROM %s WHERE %s AND %s",
+                                            set, t->handle.text, t->quoted, t->seed, is_restorable);
+        if (t->restorable.sql != NULL) {
+            t->unrestorable += fam_number(db, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
+                                          t->quoted, t->seed, is_restorable);
+        }
+    }
+    if (set != NULL && db->sql->engine == DR_SQL_POSTGRES) {
+        fam_exec(db, "ANALYZE %s", set);
+    }
+    t->kept = t->unrestorable;
+    t->chosen += t->unrestorable;
+}
+
+/* The only way to the child is one column that refers to the chosen rows, which have no parents. */
+static bool is_own_child(const struct fam_link *l)
+{
+    return l->action == FAM_DELETE && l->parent->seed != NULL && l->parent->links_up == NULL &&
+           l->child->links_up == l && l->next_up == NULL && l->from.count == 1;
+}
+
+void fam_slices_fix(struct fam_model *m, const struct dr_request *request, json_t *job,
+                    struct dr_collection *c)
+{
+    json_t *moment = json_object_get(job, "moment");
+    if (moment == NULL) {
+        return;
+    }
+    json_t *tables = json_array();
+    json_t *columns = json_array();
+    json_t *own = json_object();
+    struct fam_table *chosen = NULL;
+    for (size_t i = 0; i < m->order_count; i++) {
+        chosen = m->order[i]->seed != NULL ? m->order[i] : chosen;
+        for (const struct fam_link *l = m->order[i]->links; l != NULL; l = l->next) {
+            if (l->action != FAM_KEEP) {
+                dr_json_push(&tables, json_string(l->child->name));
+            }
+            for (size_t k = 0; l->action >= FAM_SET_NULL && k < l->reset.count; k++) {
+                dr_json_push(&columns, json_pack("[s, s]", l->child->name, l->reset.at[k]->name));
+            }
+            if (is_own_child(l)) {
+                dr_json_put(&own, l->child->name,
+                            json_pack("[s, s]", l->from.at[0]->name, l->to.at[0]->name));
+            }
+        }
+    }
+    struct dr_sql_selection s = {
+        .other_tables = tables, .reset_columns = columns, .own_children = own};
+    if (fam_have(m->db, tables != NULL && columns != NULL && own != NULL) && fam_ok(m->db)) {
+        m->db->rc = dr_sql_purge_fix(request, &s, moment, c, &m->db->err);
+    }
+    if (chosen != NULL && dr_sql_purge_of(request)->fixed.why != NULL) {
+        chosen->seed = fam_string(moment, "where");
+        fam_slices_attach(m, request->slices);
+    }
+    json_decref(tables);
+    json_decref(columns);
+    json_decref(own);
+}
+
+json_t *fam_selection_json(const struct fam_run *r)
+{
+    const json_t *moment = json_object_get(r->job, "moment");
+    const char *where =
+        fam_string(moment, fam_count(r->job, "slices") > 0 ? "fixed_where" : "where");
+    const uint64_t listed = fam_count(r->job, "listed_keys");
+    const char *table = fam_string(r->job, "table");
+    return listed == 0 ? json_sprintf("%s where %s", table, where)
+                       : json_sprintf("%s by a list of %" PRIu64 " keys%s%s", table, listed,
+                                      where != NULL ? ", where " : "", where != NULL ? where : "");
+}
+
+/* ---- the file ---- */
+
+static uint32_t position_bytes(const struct fam_run *r)
+{
+    return POSITION_BYTES + (r->model->slices.count > 0 ? SLICE_BYTES : 0);
+}
 
 struct collecting {
     struct fam_run *run;
     struct dr_archive_item *item;
     size_t count;
-    uint8_t position[POSITION_BYTES];
+    uint8_t position[POSITION_BYTES + SLICE_BYTES];
 };
 
 static void flush(struct collecting *c)
@@ -36,11 +166,35 @@ static void take_handle(void *arg, const struct dr_value *value, uint32_t count)
     fam_have(&r->db, copy != NULL);
     c->item[c->count++] = (struct dr_archive_item){.key = c->position,
                                                    .value = copy,
-                                                   .key_len = POSITION_BYTES,
+                                                   .key_len = position_bytes(r),
                                                    .value_len = (uint32_t)r->encoded.len};
     if (c->count == FAM_KEYS_PER_FRAME) {
         flush(c);
     }
+}
+
+static void write_slices(struct collecting *c, struct fam_table *t)
+{
+    struct fam_model *m = c->run->model;
+    struct fam_db *db = m->db;
+    fam_enter_zone(db, m->zone);
+    for (uint64_t n = 0; fam_ok(db) && n < m->slices.count; n++) {
+        enter_slice(m, t, n);
+        dr_put_le(c->position + POSITION_BYTES, n, SLICE_BYTES);
+        const char *is_free = t->held == 0
+                                  ? ""
+                                  : fam_text(db, " AND (%s) IN (SELECT %s FROM %s)", t->key.text,
+                                             t->key.text, fam_census_chosen(m, t));
+        if (t->key.count == 0) {
+            take_handle(c, NULL, 0);
+        } else {
+            fam_query(db, take_handle, c, "SELECT %s FROM %s WHERE %s%s ORDER BY %s",
+                      t->handle.text, t->quoted, fam_erasable(db, t, t->seed), is_free,
+                      t->key.text);
+        }
+        flush(c);
+    }
+    fam_leave_zone(db, m->zone);
 }
 
 static void write_keys(struct collecting *c)
@@ -50,11 +204,13 @@ static void write_keys(struct collecting *c)
     uint64_t chosen = 0;
     uint64_t kept = 0;
     for (size_t i = 0; i < m->order_count; i++) {
-        const struct fam_table *t = m->order[i];
+        struct fam_table *t = m->order[i];
         chosen += t->chosen;
         kept += t->kept;
         dr_put_le(c->position, i, POSITION_BYTES);
-        if (t->chosen > 0 && t->key.count == 0) {
+        if (t->chosen > 0 && m->slices.count > 0) {
+            write_slices(c, t);
+        } else if (t->chosen > 0 && t->key.count == 0) {
             take_handle(c, NULL, 0);
         } else if (t->chosen > 0) { /* in a chain, the newest rows have no children */
             fam_query(m->db, take_handle, c, "SELECT %s FROM %s ORDER BY %s%s", t->handle.text,
@@ -81,6 +237,7 @@ void fam_collect(struct fam_run *r)
     }
     db->rc =
         dr_archive_open(&r->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &r->writer, &db->err);
+    attach_stored(r);
     fam_census_choose(r->model);
     struct collecting c = {.run = r, .item = dr_calloc(FAM_KEYS_PER_FRAME, sizeof *c.item)};
     if (fam_have(db, c.item != NULL)) {
@@ -127,10 +284,15 @@ struct fam_rows fam_keys_next(struct fam_run *r, uint64_t count_max)
 {
     struct fam_db *db = &r->db;
     struct fam_rows rows = {0};
-    if (!read_frame(r, (uint64_t)r->state.frame, POSITION_BYTES)) {
+    attach_stored(r);
+    if (!read_frame(r, (uint64_t)r->state.frame, position_bytes(r))) {
         return rows;
     }
     rows.table = r->model->order[dr_get_le(r->key->key, POSITION_BYTES)]; /* the shape is checked */
+    if (r->model->slices.count > 0) {
+        enter_slice(r->model, rows.table,
+                    dr_get_le((const uint8_t *)r->key->key + POSITION_BYTES, SLICE_BYTES));
+    }
     for (uint64_t i = (uint64_t)r->state.offset;
          fam_ok(db) && i < r->key_count && rows.count < count_max; i++) {
         uint32_t count = (uint32_t)rows.table->handle.count;

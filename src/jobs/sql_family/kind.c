@@ -9,6 +9,8 @@ static const struct dr_kind_key selecting[] = {
     {.name = "table", .holds_names = true, .is_in_target = true},
     {.name = "where"},
     {.name = "where_timezone"},
+    {.name = "listed_keys"},
+    {.name = "keys_columns"},
     {.name = "tenant", .holds_names = true},
     {.name = "with_children"},
     {.name = "keep", .holds_names = true},

@@ -463,6 +463,7 @@ void fam_model_destroy(struct fam_model *m)
     }
     json_decref(m->entries);
     json_decref(m->links);
+    dr_str_fini(&m->slices.seed);
     dr_arena_destroy(m->arena);
     dr_free(m);
 }

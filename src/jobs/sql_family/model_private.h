@@ -7,6 +7,11 @@
 #include "store/sql_promise.h"
 #include "store/sql_rows.h"
 
+struct dr_collection;
+struct dr_request;
+struct dr_spool;
+struct dr_step_env;
+
 enum { FAM_TABLES_MAX = 2000 };
 
 struct fam_column {
@@ -87,11 +92,21 @@ struct fam_rows {
     struct fam_rows *next;
 };
 
+/* Keys that the plan has fixed (keys.c). The seed is then one of the slices, or selects nothing. */
+struct fam_slices {
+    uint64_t count;
+    const struct dr_spool *spool;  /* while planning, */
+    const struct dr_step_env *env; /* or in a step */
+    uint64_t loaded;
+    struct dr_str seed;
+};
+
 struct fam_model {
     struct fam_db *db;
     struct dr_arena *arena;
     const char *database;
     const char *zone; /* of the seeds; NULL: UTC */
+    struct fam_slices slices;
     struct fam_table *table[FAM_TABLES_MAX];
     size_t table_count;
     struct fam_table *order[FAM_TABLES_MAX]; /* the purged ones, children first */
@@ -232,5 +247,15 @@ void fam_add_in(const struct fam_db *db, const struct fam_columns *target,
 const char *fam_by_key(struct fam_db *db, const struct fam_rows *rows);
 /* Assignments, each after a comma, that keep an UPDATE from changing automatic timestamps. */
 void fam_add_unstamped(const struct fam_table *t, struct dr_str *out);
+
+/* ---- keys.c ---- */
+
+/* Fills the set of chosen rows from the slices, and counts them. */
+void fam_slices_choose(struct fam_model *m, struct fam_table *t);
+/* While planning: lets the model read the request's slices, if it has any. */
+void fam_slices_attach(struct fam_model *m, const struct dr_spool *slices);
+/* Fixes the keys of the job's table if necessary, and attaches them. */
+void fam_slices_fix(struct fam_model *m, const struct dr_request *request, json_t *job,
+                    struct dr_collection *c);
 
 #endif

@@ -7,6 +7,7 @@
 #include "engine/plan/builder.h"
 #include "engine/plan/columns.h"
 #include "jobs/sql_family/model_private.h"
+#include "jobs/sql_purge/kind.h"
 
 enum { INDENT_MAX = 16, TABLES_NAMED_MAX = 30 };
 
@@ -73,20 +74,12 @@ static void add_selection(struct dr_plan *p)
 {
     const json_t *job = p->request->json;
     const json_t *tenant = json_object_get(job, "tenant");
-    const json_t *moment = json_object_get(job, "moment");
-    const char *zone = fam_string(job, "where_timezone");
     if (tenant != NULL) {
         dr_plan_add_scope(p, "tenant", "%s = %s, in every table that has the column",
                           fam_string(tenant, "column"), fam_string(tenant, "value"));
         return;
     }
-    dr_plan_add_scope(p, "where", "%s", fam_string(job, "where"));
-    dr_plan_add_scope(p, "time zone", "%s", zone != NULL ? zone : fam_string(moment, "timezone"));
-    dr_plan_add_scope(p, "selected at", "%s; rows that fall due later belong to the next run",
-                      fam_string(moment, "local"));
-    if (strcmp(fam_string(moment, "where"), fam_string(job, "where")) != 0) {
-        dr_plan_add_scope(p, "evaluated as", "%s", fam_string(moment, "where"));
-    }
+    dr_sql_purge_tell_selection(p);
 }
 
 static void add_warnings(struct dr_plan *p)
@@ -177,7 +170,8 @@ static void add_steps(struct dr_plan *p, bool is_one_stage)
 
 enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"where", "where_timezone", "tenant", "relations", NULL};
+    static const char *const selecting[] = {"where",     "where_timezone", "tenant",
+                                            "relations", "list_hash",      NULL};
     p->facts = json_incref(json_object_get(p->extra, "layout"));
     json_t *tree = json_object_get(p->facts, "tree");
     dr_plan_select_by(p, selecting);

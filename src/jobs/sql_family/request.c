@@ -192,5 +192,5 @@ enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey 
         rc = guard_names(r, json_object_get(extra, "names"), err);
     }
     json_decref(extra);
-    return rc;
+    return rc == DR_OK ? dr_sql_purge_resolve_fixed(r, err) : rc;
 }

@@ -151,6 +151,8 @@ bool fam_witness_says_committed(struct fam_db *db, const json_t *witnesses);
 /* ---- keys.c ---- */
 
 void fam_collect(struct fam_run *r);
+/* The table and what selects its rows, as a text for the certificate. */
+json_t *fam_selection_json(const struct fam_run *r);
 /* True when r->state is past the last key. Opens the file, so call it first. */
 bool fam_keys_at_end(struct fam_run *r);
 /* The next handles, all of one table. A table without a key has one empty handle for all rows. */

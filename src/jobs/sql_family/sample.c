@@ -88,6 +88,7 @@ enum dr_code dr_sql_family_sample(const struct dr_prepared *p, struct dr_sample 
     fam_db_open(&db, p->request->store_url);
     struct fam_model *m = fam_model_create(&db, p->request->json);
     if (m != NULL) {
+        fam_slices_attach(m, p->request->slices);
         add_tables(m, sample);
     }
     enum dr_code rc = fam_result(&db, err);

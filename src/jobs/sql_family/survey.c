@@ -212,17 +212,18 @@ enum dr_code fam_survey_end(struct fam_run *r, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code survey_family(const char *url, json_t *job, struct dr_survey *s,
-                                  struct dr_err *err)
+static enum dr_code survey_family(const struct dr_request *request, json_t *job,
+                                  struct dr_survey *s, struct dr_err *err)
 {
     struct fam_run r = {.job = job, .step = FAM_ERASE};
     struct fam_db *db = &r.db;
-    fam_db_open(db, url);
+    fam_db_open(db, request->store_url);
     r.model = fam_model_create(db, job);
     if (r.model != NULL) {
         fam_model_guard(r.model, job);
     }
     if (r.model != NULL && fam_ok(db)) {
+        fam_slices_fix(r.model, request, job, s->collection);
         fam_census_choose(r.model);
         fam_census_count(r.model);
         fam_survey_keep(db, describe(r.model, job, fam_promise(&r)), s);
@@ -234,7 +235,7 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
                                   struct dr_survey **out, struct dr_err *err)
 {
     enum dr_code rc = dr_sql_purge_find_table(r, store, err);
-    json_t *job = rc == DR_OK ? json_copy(r->json) : NULL;
+    json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : NULL;
     *out = NULL;
     if (job == NULL) {
         return rc == DR_OK ? dr_fail_nomem(err) : rc;
@@ -242,7 +243,7 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     rc = json_object_get(job, "tenant") != NULL ? create_survey(out, err)
                                                 : survey_table(store, job, out, err);
     if (rc == DR_OK) {
-        rc = survey_family(r->store_url, job, *out, err);
+        rc = survey_family(r, job, *out, err);
     }
     if (rc != DR_OK) {
         dr_survey_destroy(*out);

@@ -59,12 +59,10 @@ static json_t *head_json(const struct fam_run *r)
     json_t *facts =
         json_pack("{s:I, s:s*, s:s, s:s*}", "operation", (json_int_t)r->lease->op_id, "note",
                   fam_string(r->job, "note"), "database", database, "schema", schema);
-    dr_json_put(
-        &facts, "selection",
-        tenant != NULL
-            ? json_sprintf("%s = %s", fam_string(tenant, "column"), fam_string(tenant, "value"))
-            : json_sprintf("%s where %s", fam_string(r->job, "table"),
-                           fam_string(json_object_get(r->job, "moment"), "where")));
+    dr_json_put(&facts, "selection",
+                tenant != NULL ? json_sprintf("%s = %s", fam_string(tenant, "column"),
+                                              fam_string(tenant, "value"))
+                               : fam_selection_json(r));
     dr_json_put(&facts, "started",
                 json_string(dr_wall_text(r->state.started_at, when, sizeof when)));
     dr_json_put(&facts, "ended", json_string(dr_wall_text(dr_wall_now(), when, sizeof when)));

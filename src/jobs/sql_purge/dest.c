@@ -77,16 +77,20 @@ enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *st
     if (rc != DR_OK) {
         return rc;
     }
-    char *spec = dr_request_json_text(r);
+    json_t *job = dr_sql_purge_first_spec(r);
+    char *spec = job == NULL ? NULL : dr_json_text(job);
     rc = spec == NULL ? dr_fail_nomem(err) : dr_store_survey_spec(store, spec, out, err);
     dr_free(spec);
+    json_decref(job);
     /* The plan says what is wrong with a missing table or a view. */
-    if (rc != DR_OK || !dr_sql_purge_is_move(r) || (*out)->collection_count == 0 ||
-        (*out)->collection[0].is_view) {
+    if (rc != DR_OK || (*out)->collection_count == 0 || (*out)->collection[0].is_view) {
         return rc;
     }
+    rc = dr_sql_purge_survey_fixed(r, store, out, err);
     p->move.source = (struct dr_dest_table){r->store_url, r->database, p->table};
-    rc = dr_dest_survey(&p->move, r->arena, err);
+    if (rc == DR_OK && dr_sql_purge_is_move(r)) {
+        rc = dr_dest_survey(&p->move, r->arena, err);
+    }
     if (rc != DR_OK) {
         dr_survey_destroy(*out);
         *out = NULL;

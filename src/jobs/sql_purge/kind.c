@@ -8,6 +8,8 @@ static const struct dr_kind_key selecting[] = {
     {.name = "key", .holds_names = true, .is_in_target = true},
     {.name = "where"},
     {.name = "where_timezone"},
+    {.name = "listed_keys"},
+    {.name = "keys_columns"},
     {.name = "mode"},
     {.name = "hold_days"},
     {.name = "dest", .is_in_target = true}, /* the plan says where the rows go */

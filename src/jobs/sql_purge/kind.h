@@ -5,6 +5,7 @@
 
 #include "engine/request/request.h"
 #include "store/dest.h"
+#include "store/sql_selection.h"
 
 enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
 
@@ -12,7 +13,10 @@ enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
  * "last_key", the greatest key at planning, which keeps later rows out. */
 struct dr_sql_purge {
     const char *table;
-    const char *where;
+    const char *where; /* as written; may be NULL with a list */
+    bool is_listed;
+    const json_t *list; /* the job's "keys", borrowed; NULL in a stored job */
+    struct dr_sql_fixed fixed;
     uint32_t key_count; /* as given; 0: to be chosen */
     const char *key[DR_KEY_PARTS_MAX];
     bool allow_no_key;
@@ -38,6 +42,22 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
 /* table_name.c. Before a survey: changes the request if its table turns out to be SCHEMA.NAME. */
 enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store *store,
                                      struct dr_err *err);
+
+/* fixed.c: a list of keys, and keys that the plan fixes. */
+enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+/* The job for the store's survey of the expression. NULL when memory is short. */
+json_t *dr_sql_purge_first_spec(const struct dr_request *r);
+/* After that survey, fixes the keys if necessary. It then fills r->slices, and changes `moment` and
+ * the count in `c`. The caller says in `s` what else the purge changes. */
+enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selection *s,
+                              json_t *moment, struct dr_collection *c, struct dr_err *err);
+/* The same for a table by itself. May replace the survey. */
+enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_store *store,
+                                       struct dr_survey **survey, struct dr_err *err);
+/* Call it when the request has its moment. */
+enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, struct dr_err *err);
+/* Adds the expression, its moment and the fixed keys to the plan's scope. */
+void dr_sql_purge_tell_selection(struct dr_plan *plan);
 
 /* dest.c: the keys "dest", "dest_database" and "dest_table". */
 enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);

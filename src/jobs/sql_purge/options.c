@@ -2,6 +2,9 @@
 /* Describes the command `drover sql purge`. Runs in the main thread. */
 #include <string.h>
 
+#include "base/str.h"
+#include "base/unicode.h"
+#include "engine/draft.h"
 #include "engine/option_shared.h"
 #include "jobs/sql_family/kind.h"
 
@@ -16,6 +19,12 @@ static const struct dr_option options[] = {
      .key = "where"},
     {"where-timezone", "ZONE", "evaluate --where in this time zone (default: the server's)",
      DR_OPT_TEXT, .key = "where_timezone"},
+    {"keys-from", "FILE",
+     "the rows whose keys are in this file: one a line, or CSV; - for standard input",
+     .type = DR_OPT_TEXT},
+    {"keys-column", "COL[=HEADING]",
+     "the column that the file lists (default: the table's key); may be repeated", DR_OPT_TEXT,
+     .key = "keys_columns", .is_many = true},
     {"key", "COL", "walk by this column (default: the best index); may be repeated", DR_OPT_TEXT,
      .key = "key", .is_many = true},
     {"order-by", "COL", "the same as --key", DR_OPT_TEXT, .key = "key", .is_many = true},
@@ -67,15 +76,46 @@ static enum dr_code add_columns(const char *option, const char *text, json_t *li
     }
 }
 
+/* The job holds the file's text, because only the table shows which column is meant. Bytes that
+ * are not UTF-8 become U+FFFD, which is refused in a key. */
+static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
+{
+    struct dr_str valid = {0};
+    char *text = NULL;
+    enum dr_code rc = dr_draft_load_list(path, &text, err);
+    for (size_t at = 0, len = rc == DR_OK ? strlen(text) : 0; at < len; at++) {
+        const size_t bytes = dr_unicode_valid_bytes(text + at, len - at);
+        dr_str_addn(&valid, text + at, bytes);
+        at += bytes;
+        dr_str_add(&valid, at < len ? "\xef\xbf\xbd" : "");
+    }
+    dr_free(text);
+    if (rc == DR_OK && (valid.is_short ||
+                        json_object_set_new(job, "keys", json_string(dr_str_text(&valid))) != 0)) {
+        rc = dr_fail_nomem(err);
+    }
+    dr_str_fini(&valid);
+    return rc;
+}
+
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     const char *mode = json_string_value(json_object_get(d->job, "mode"));
-    if ((mode == NULL || strcmp(mode, "rows") == 0) && json_object_get(d->job, "where") == NULL) {
-        return dr_fail(err, DR_USAGE, "drover sql purge needs --where; see drover help sql purge");
+    const char *list = json_string_value(json_object_get(d->given, "keys-from"));
+    if ((mode == NULL || strcmp(mode, "rows") == 0) && json_object_get(d->job, "where") == NULL &&
+        list == NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "drover sql purge needs --where or --keys-from; see drover help sql purge");
+    }
+    if (list == NULL && json_object_get(d->job, "keys_columns") != NULL) {
+        return dr_fail(err, DR_USAGE, "--keys-column needs --keys-from");
     }
     const char *option = json_object_get(d->given, "key") != NULL ? "key" : "order-by";
     const json_t *values = json_object_get(d->given, option);
     enum dr_code rc = dr_sql_family_adopt(d, "with-children", err);
+    if (rc == DR_OK && list != NULL) {
+        rc = load_keys(list, d->job, err);
+    }
     if (rc != DR_OK || values == NULL) {
         return rc;
     }
@@ -92,7 +132,8 @@ const struct dr_form dr_sql_purge_form = {
     .summary = "delete rows of an SQL table by an expression (short form of run)",
     .help =
         "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL and "
-        "SQLite. Needs --url, --table and --where. Rows are deleted in batches along a key, each "
+        "SQLite. Needs --url, --table, and --where or --keys-from. Rows are deleted in batches "
+        "along a key, each "
         "archived first; the server must show that it uses an index. With --mode truncate or drop, "
         "which need --irreversible, the whole table is emptied or dropped (docs/sql-purge.md). "
         "--dest moves the rows to a history table. --with-children follows foreign keys "

@@ -162,8 +162,8 @@ static const struct dr_index *find_better(const struct dr_plan *p, const struct 
     for (uint32_t i = 0; i < c->index_count; i++) {
         const struct dr_index *x = &c->index[i];
         bool is_walked = f->key_index != NULL && strcmp(x->name, f->key_index) == 0;
-        if (wants(p)->key_count > 0 && !is_walked && !x->is_partial && x->field_count > 0 &&
-            dr_sql_has_name(wants(p)->where, x->field[0])) {
+        if (wants(p)->key_count > 0 && wants(p)->where != NULL && !is_walked && !x->is_partial &&
+            x->field_count > 0 && dr_sql_has_name(wants(p)->where, x->field[0])) {
             return x;
         }
     }
@@ -214,27 +214,6 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
     w->part.why = dr_plan_text(p, "%s: %s, %s of %s rows (%s: %s)", walk, how, matched, rows,
                                f->dialect, f->plan);
     return w->part.strategy == DR_BY_FULL_SCAN ? need_consent(p, c, f, err) : DR_OK;
-}
-
-static void add_rows_scope(struct dr_plan *p, const struct facts *f)
-{
-    const json_t *moment = json_object_get(p->extra, "moment");
-    const char *named = text_of(p->request->json, "where_timezone", NULL);
-    const char *owner = strcmp(f->dialect, "sqlite") == 0 ? "this machine's" : "the server's";
-    dr_plan_add_scope(p, "where", "%s", wants(p)->where);
-    if (!json_is_object(moment)) {
-        return;
-    }
-    dr_plan_add_scope(p, "time zone", "%s (%s)",
-                      named != NULL ? named : text_of(moment, "timezone", "?"),
-                      named != NULL ? "named by the job" : owner);
-    dr_plan_add_scope(p, "selected at",
-                      "%s by %s clock; rows that fall due later belong to the next run",
-                      text_of(moment, "local", "?"), owner);
-    const char *fixed = text_of(moment, "where", wants(p)->where);
-    if (strcmp(fixed, wants(p)->where) != 0) {
-        dr_plan_add_scope(p, "evaluated as", "%s", fixed);
-    }
 }
 
 /* What is wrong with the table itself is refused even on a night when nothing is due. */
@@ -327,7 +306,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     if (rc != DR_OK) {
         return rc;
     }
-    add_rows_scope(p, f);
+    dr_sql_purge_tell_selection(p);
     plan_move(p, w);
     if (c->rows_matched == 0 && c->chunk[0].is_rows_known) {
         w->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
@@ -464,8 +443,8 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
 
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"where", "where_timezone", "key", "last_key",
-                                            "mode",  "allow_no_key",   NULL};
+    static const char *const selecting[] = {"where", "where_timezone", "key",       "last_key",
+                                            "mode",  "allow_no_key",   "list_hash", NULL};
     struct facts f = {.dialect = "?", .plan = "?"};
     const struct dr_collection *c = dr_plan_find(p, wants(p)->table);
     if (c == NULL || (c->chunk_count != 1 && !c->is_view)) {

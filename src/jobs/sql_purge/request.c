@@ -67,7 +67,7 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
     const char *text = NULL;
     struct dr_sql_purge *p = r->details;
     bool is_rows = p->mode == DR_SQL_ROWS;
-    if (!dr_jr_string(jr, "where", is_rows, &text)) {
+    if (!dr_jr_string(jr, "where", is_rows && !p->is_listed, &text)) {
         return jr->rc;
     }
     (void)snprintf(where, sizeof where, "%.460s.where", jr->path);
@@ -75,7 +75,10 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
         return dr_fail(err, DR_INPUT, "%s: mode \"%s\" applies to the whole table; leave it out",
                        where, p->mode == DR_SQL_DROP ? "drop" : "truncate");
     }
-    enum dr_code rc = dr_sql_check_where(where, text, has_engine(r->store_url, "postgres"), err);
+    const enum dr_dialect dialect = has_engine(r->store_url, "postgres") ? DR_SQL_POSTGRES
+                                    : has_engine(r->store_url, "mysql")  ? DR_SQL_MARIADB
+                                                                         : DR_SQL_SQLITE;
+    enum dr_code rc = dr_sql_translate_somehow(dialect, where, text, r->arena, &p->where, err);
     p->where = rc == DR_OK ? dr_arena_strdup(r->arena, text) : NULL;
     return rc == DR_OK && p->where == NULL ? dr_fail_nomem(err) : rc;
 }
@@ -252,7 +255,10 @@ static enum dr_code take_replicas(struct dr_jr *jr, struct dr_request *r, struct
 /* Builds the job as it is stored. The hold becomes a date, because planning reads no clock. */
 static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    r->json = json_deep_copy(jr->object);
+    json_t *shallow = json_copy((json_t *)jr->object);
+    (void)json_object_del(shallow, "keys"); /* they go into slices */
+    r->json = json_deep_copy(shallow);
+    json_decref(shallow);
     if (r->json == NULL) {
         return dr_fail_nomem(err);
     }
@@ -298,6 +304,9 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     }
     if (rc == DR_OK) {
         rc = dr_request_set_collection(r, &p->table, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_read_list(jr, r, err);
     }
     if (rc == DR_OK) {
         rc = read_where(jr, r, err);
@@ -353,6 +362,9 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
         }
     }
     json_decref(extra);
+    if (rc == DR_OK) {
+        rc = dr_sql_purge_resolve_fixed(r, err);
+    }
     const struct dr_dest_table *to = &dr_sql_purge_of(r)->move.dest;
     if (rc == DR_OK && to->schema != NULL &&
         (json_object_set_new(r->json, "dest_database", json_string(to->schema)) != 0 ||

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the server's time zone and clock once, for a survey, and fixes the expression at them. */
+#include <fnmatch.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "store/sql/sql_private.h"
+#include "store/sql_selection.h"
 #include "store/sqltext.h"
 
 struct asking {
@@ -95,6 +99,82 @@ static enum dr_code read_clock(struct sa_store *s, const struct sa_walk *w,
     return rc;
 }
 
+/* How a new session of the server's own client reads an expression. */
+static enum dr_code read_reading(struct sa_store *s, struct dr_arena *a, struct dr_sql_reading *out,
+                                 struct dr_err *err)
+{
+    struct dr_value setting;
+    bool is_found = false;
+    enum dr_code rc = dr_sqldb_value(s->db,
+                                     s->is_pg ? "SELECT reset_val FROM pg_catalog.pg_settings "
+                                                "WHERE name = 'standard_conforming_strings'"
+                                              : "SELECT @@global.sql_mode",
+                                     NULL, 0, a, &setting, &is_found, err);
+    const char *text = rc == DR_OK && is_found && setting.type == DR_V_TEXT ? setting.data : "";
+    *out = (struct dr_sql_reading){.dialect = s->info->dialect,
+                                   .is_mysql = s->info->is_mysql,
+                                   .version = s->info->version,
+                                   .sql_mode = s->is_pg ? NULL : text,
+                                   .has_escapes = s->is_pg && strcmp(text, "off") == 0};
+    return rc;
+}
+
+/* Whether the expression has a token that matches, and is followed by one of `next` if that is
+ * given. */
+static bool has_token(const char *where, const char *pattern, const char *next)
+{
+    char text[32];
+    for (struct dr_sql_token t = {where, 0}; (t = dr_sql_token_after(t)).len > 0;) {
+        (void)snprintf(text, sizeof text, "%.*s", (int)t.len, t.at);
+        if (fnmatch(pattern, text, FNM_EXTMATCH) == 0 &&
+            (next == NULL || dr_sql_token_is(dr_sql_token_after(t), next))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sets *out to the expression in the form of drover's session. Version 0.2 read "a" as a name on
+ * MariaDB too. That stays wherever it gave a result, and where the name begins a comparison: a
+ * column that was renamed must not turn into a text. */
+static enum dr_code translate(struct asking *asking, struct dr_arena *a, const char **out,
+                              const char **warning_out, struct dr_err *err)
+{
+    struct sa_store *s = asking->store;
+    const char *written = asking->walk->spec.written;
+    struct dr_sql_reading reading;
+    struct dr_err ignored = {0};
+    const bool was_allowed = dr_sql_check_where("where", written, s->is_pg, &ignored) == DR_OK;
+    enum dr_code rc = read_reading(s, a, &reading, err);
+    const bool is_in_doubt = was_allowed && !s->is_pg &&
+                             !dr_sql_has_mode(&reading, "ANSI_QUOTES") &&
+                             has_token(written, "\"*", NULL);
+    reading.quotes_enclose_names = is_in_doubt;
+    if (rc == DR_OK) {
+        rc = dr_sql_translate(&reading, "where", written, a, out, err);
+    }
+    if (rc == DR_OK && was_allowed && strcmp(*out, written) != 0) {
+        *warning_out = "the expression is read with the server's settings, unlike in drover 0.2; "
+                       "see \"evaluated as\"";
+    }
+    if (was_allowed && s->is_pg &&
+        has_token(written, "'[0-9]?([0-9])[-/.]+([0-9])[-/.][0-9][0-9][' ]*", NULL)) {
+        *warning_out = "a date with a two-digit year is read in the order of the server's "
+                       "DateStyle; write it as 2024-01-31";
+    }
+    if (rc == DR_OK && is_in_doubt &&
+        !has_token(written, "\"*", "= < > ! . is in not like between regexp rlike")) {
+        rc = accepts(asking, *out, &reading.quotes_enclose_names, err);
+    }
+    if (rc == DR_OK && is_in_doubt && !reading.quotes_enclose_names) {
+        return dr_sql_translate(&reading, "where", written, a, out, err);
+    }
+    *warning_out = is_in_doubt ? "double quotes enclose a name here, but a text in the server's "
+                                 "own client; write `name` or 'text'"
+                               : *warning_out;
+    return rc;
+}
+
 enum dr_code sa_fix_moment(struct sa_store *s, struct sa_walk *w, struct dr_arena *a,
                            json_t **moment_out, struct dr_err *err)
 {
@@ -120,12 +200,20 @@ enum dr_code sa_fix_moment(struct sa_store *s, struct sa_walk *w, struct dr_aren
     w->spec.must_not_sort = false;
     w->spec.last_row.parts = 0;
     rc = read_clock(s, w, &clock, err);
+    const char *translated = NULL;
+    const char *warning = NULL;
     if (rc == DR_OK) {
-        rc = dr_sql_clock_fix(&clock, w->spec.written, a, &w->spec.where, err);
+        rc = translate(&asking, a, &translated, &warning, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_sql_clock_fix(&clock, translated, a, &w->spec.where, err);
     }
     if (rc != DR_OK) {
         return rc;
     }
     *moment_out = dr_sql_clock_to_json(&clock, w->spec.where);
+    if (warning != NULL) {
+        dr_json_put(moment_out, "warning", json_string(warning));
+    }
     return *moment_out == NULL ? dr_fail_nomem(err) : DR_OK;
 }

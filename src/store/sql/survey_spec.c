@@ -556,9 +556,9 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     struct sa_vitals vitals;
     struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = text};
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
-    enum dr_code rc = c == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_purge_spec_parse(text, s->info->schema, s->is_pg, a, &spec, err);
+    enum dr_code rc =
+        c == NULL ? dr_fail_nomem(err)
+                  : dr_purge_spec_parse(text, s->info->schema, s->info->dialect, a, &spec, err);
     if (rc == DR_OK && spec.collection == NULL) {
         rc = dr_fail(err, DR_INPUT, "the request names no table");
     }

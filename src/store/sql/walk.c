@@ -192,7 +192,7 @@ enum dr_code sa_walk_plan(struct sa_store *s, const struct dr_range *r, struct d
     *out = (struct sa_walk){.filter = r->filter};
     enum dr_code rc = sa_table_get(s, r->collection, &out->table, err);
     if (rc == DR_OK) {
-        rc = dr_purge_spec_parse(r->spec, s->info->schema, s->is_pg, a, &out->spec, err);
+        rc = dr_purge_spec_parse(r->spec, s->info->schema, s->info->dialect, a, &out->spec, err);
     }
     if (rc == DR_OK && out->table->by_enum != NULL && !out->spec.allow_no_key) {
         out->table = out->table->by_enum;

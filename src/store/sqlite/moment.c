@@ -4,7 +4,10 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/bytes.h"
+#include "base/hash.h"
 #include "base/zone.h"
+#include "store/sql_selection.h"
 #include "store/sqlclock.h"
 #include "store/sqlite/moment.h"
 #include "store/sqltext.h"
@@ -63,6 +66,34 @@ static void convert(sqlite3_context *context, int count, sqlite3_value **argumen
     }
 }
 
+static uint64_t hash_number(uint64_t hash, uint64_t number)
+{
+    uint8_t bytes[sizeof number];
+    dr_put_le(bytes, number, sizeof bytes);
+    return dr_fnv1a(hash, bytes, sizeof bytes);
+}
+
+/* drover_hash(value, ...), for store/sql_selection. Stored slices hold its results. */
+static void hash_values(sqlite3_context *context, int count, sqlite3_value **argument)
+{
+    uint64_t hash = DR_FNV_START;
+    for (int i = 0; i < count; i++) {
+        const int type = sqlite3_value_type(argument[i]);
+        uint64_t number = 0;
+        if (type == SQLITE_INTEGER) {
+            number = (uint64_t)sqlite3_value_int64(argument[i]);
+        } else if (type == SQLITE_FLOAT) {
+            memcpy(&number, &(double){sqlite3_value_double(argument[i])}, sizeof number);
+        } else {
+            const void *data = sqlite3_value_blob(argument[i]);
+            number = (uint64_t)sqlite3_value_bytes(argument[i]);
+            hash = dr_fnv1a(hash, data, number);
+        }
+        hash = hash_number(hash_number(hash, number), (uint64_t)type);
+    }
+    sqlite3_result_int64(context, (int64_t)(hash >> 1));
+}
+
 enum dr_code sq_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
 {
     const int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_DIRECTONLY;
@@ -70,6 +101,10 @@ enum dr_code sq_add_zone_functions(struct dr_sql *sql, struct dr_err *err)
         sqlite3_create_function(sql->db, "drover_localtime", 2, flags, NULL, convert, NULL, NULL);
     if (rc == SQLITE_OK) {
         rc = sqlite3_create_function(sql->db, "drover_utc", 3, flags, NULL, convert, NULL, NULL);
+    }
+    if (rc == SQLITE_OK) {
+        rc = sqlite3_create_function(sql->db, "drover_hash", -1, flags, NULL, hash_values, NULL,
+                                     NULL);
     }
     return rc == SQLITE_OK ? DR_OK : dr_fail_nomem(err);
 }
@@ -79,7 +114,7 @@ enum dr_code sq_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
     const char *where = json_string_value(json_object_get(job, "where"));
     const char *named = json_string_value(json_object_get(job, "where_timezone"));
     struct dr_zone zone;
-    if (where == NULL) {
+    if (where == NULL || json_object_get(job, "slice") != NULL) {
         return DR_OK;
     }
     bool is_known = true;
@@ -99,7 +134,8 @@ enum dr_code sq_fix_moment(json_t *job, struct dr_arena *a, struct dr_err *err)
                                        .at_us = now * 1000,
                                        .offset_s = dr_zone_offset_s(&zone, now / DR_SECOND_MS),
                                        .zone = dr_zone_name(&zone)};
-    enum dr_code rc = dr_sql_check_expression("where", where, err);
+    const struct dr_sql_reading reading = {.dialect = DR_SQL_SQLITE};
+    enum dr_code rc = dr_sql_translate(&reading, "where", where, a, &where, err);
     if (rc == DR_OK) {
         rc = dr_sql_clock_fix(&clock, where, a, &where, err);
     }

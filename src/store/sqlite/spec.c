@@ -9,7 +9,7 @@
 enum dr_code sq_spec_parse(const char *text, struct dr_arena *a, struct dr_purge_spec *out,
                            struct dr_err *err)
 {
-    enum dr_code rc = dr_purge_spec_parse(text, "main", false, a, out, err);
+    enum dr_code rc = dr_purge_spec_parse(text, "main", DR_SQL_SQLITE, a, out, err);
     for (uint32_t i = 0; rc == DR_OK && i < out->last.parts; i++) {
         enum dr_value_type type = out->last.part[i].type;
         if (type == DR_V_NULL || type == DR_V_MIN || type == DR_V_MAX || type == DR_V_TAGGED) {

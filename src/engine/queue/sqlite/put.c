@@ -7,6 +7,7 @@
 
 #include "archive/manifest.h"
 #include "base/fault.h"
+#include "base/spool.h"
 #include "base/str.h"
 #include "engine/queue/sqlite/queue_private.h"
 
@@ -203,6 +204,21 @@ static enum dr_code insert_steps(struct dr_queue *q, struct put_work *w, struct 
                : rc;
 }
 
+static enum dr_code insert_slices(struct dr_queue *q, const struct put_work *w, struct dr_err *err)
+{
+    static const char add[] = "INSERT INTO slices(op_id, number, text) VALUES(?,?,?)";
+    enum dr_code rc = DR_OK;
+    for (uint64_t n = 0; rc == DR_OK && n < dr_spool_count(w->put->slices); n++) {
+        char *text = NULL;
+        rc = dr_spool_read(w->put->slices, n, &text, err);
+        if (rc == DR_OK) {
+            rc = dr_q_run(&q->w, err, add, "iis", w->op_id, (int64_t)n, text);
+        }
+        dr_free(text);
+    }
+    return rc;
+}
+
 static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char same[] = "SELECT id FROM operations WHERE idempotency_key=?";
@@ -225,6 +241,9 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
     }
     if (rc == DR_OK) {
         rc = insert_steps(q, w, err);
+    }
+    if (rc == DR_OK) {
+        rc = insert_slices(q, w, err);
     }
     if (rc == DR_OK) {
         rc = dr_q_audit(q, w->op_id, w->put->by,

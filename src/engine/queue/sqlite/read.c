@@ -325,6 +325,28 @@ enum dr_code dr_queue_steps(struct dr_queue *q, int64_t op_id, enum dr_step_stat
     return rc;
 }
 
+enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,
+                            struct dr_err *err)
+{
+    static const char sql[] = "SELECT text FROM slices WHERE op_id=? AND number=?";
+    sqlite3_stmt *st = NULL;
+    bool has_row = false;
+    (void)pthread_mutex_lock(&q->r_mutex);
+    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "ii", op_id, (int64_t)n);
+    if (rc == DR_OK) {
+        rc = dr_sql_step(&q->r.sql, st, &has_row, err);
+    }
+    *out = rc == DR_OK && has_row ? dr_strdup(dr_sql_text(st, 0)) : NULL;
+    (void)sqlite3_reset(st);
+    (void)pthread_mutex_unlock(&q->r_mutex);
+    if (rc == DR_OK && !has_row) {
+        return dr_fail(
+            err, DR_NOT_FOUND,
+            "the fixed keys of operation %" PRId64 " are no longer kept; run the job again", op_id);
+    }
+    return rc == DR_OK && *out == NULL ? dr_fail_nomem(err) : rc;
+}
+
 enum dr_code dr_queue_texts(struct dr_queue *q, int64_t op_id, char **request_json_out,
                             char **summary_json_out, char **tuning_json_out, struct dr_err *err)
 {

@@ -189,7 +189,7 @@ static enum dr_code forget_operation(struct dr_queue *q, struct retain_work *w, 
         "DELETE FROM stages WHERE op_id=?",   "DELETE FROM lanes WHERE op_id=?",
         "DELETE FROM notes WHERE op_id=?",    "DELETE FROM scans WHERE op_id=?",
         "DELETE FROM cleanups WHERE op_id=?", "DELETE FROM texts WHERE op_id=?",
-        "DELETE FROM operations WHERE id=?",
+        "DELETE FROM slices WHERE op_id=?",   "DELETE FROM operations WHERE id=?",
     };
     enum dr_code rc = dr_q_run(&q->w, err, note, "i", op_id);
     for (size_t i = 0; rc == DR_OK && i < sizeof rest / sizeof rest[0]; i++) {

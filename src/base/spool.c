@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps texts in a temporary file, and only their ends in memory. */
+#include "base/spool.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/array.h"
+#include "base/file.h"
+#include "base/mem.h"
+
+struct dr_spool {
+    int fd;
+    char *path; /* that the file had, for messages */
+    uint64_t *upto;
+    size_t count, room;
+};
+
+struct dr_spool *dr_spool_create(void)
+{
+    struct dr_spool *s = dr_calloc(1, sizeof *s);
+    if (s != NULL) {
+        s->fd = -1;
+    }
+    return s;
+}
+
+void dr_spool_destroy(struct dr_spool *s)
+{
+    if (s == NULL) {
+        return;
+    }
+    if (s->fd >= 0) {
+        (void)close(s->fd);
+    }
+    dr_free(s->path);
+    dr_free(s->upto);
+    dr_free(s);
+}
+
+uint64_t dr_spool_count(const struct dr_spool *s)
+{
+    return s == NULL ? 0 : s->count;
+}
+
+static enum dr_code open_file(struct dr_spool *s, struct dr_err *err)
+{
+    const char *folder = getenv("TMPDIR");
+    folder = folder == NULL || folder[0] == '\0' ? "/tmp" : folder;
+    dr_free(s->path);
+    s->path = dr_asprintf("%s/drover-XXXXXX", folder);
+    if (s->path == NULL) {
+        return dr_fail_nomem(err);
+    }
+    s->fd = mkostemp(s->path, O_CLOEXEC);
+    if (s->fd < 0) {
+        return dr_fail_errno(err, errno, "create a temporary file in", folder);
+    }
+    (void)unlink(s->path);
+    return DR_OK;
+}
+
+static uint64_t start_of(const struct dr_spool *s, uint64_t n)
+{
+    return n == 0 ? 0 : s->upto[n - 1];
+}
+
+enum dr_code dr_spool_add(struct dr_spool *s, const char *text, struct dr_err *err)
+{
+    const size_t bytes = strlen(text);
+    if (!DR_ARRAY_GROW(s->upto, s->count, s->room)) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = s->fd < 0 ? open_file(s, err) : DR_OK;
+    if (rc == DR_OK) {
+        rc = dr_file_write_all(s->fd, s->path, text, bytes, err);
+    }
+    if (rc == DR_OK) {
+        s->upto[s->count] = start_of(s, s->count) + bytes;
+        s->count++;
+    }
+    return rc;
+}
+
+enum dr_code dr_spool_read(const struct dr_spool *s, uint64_t n, char **out, struct dr_err *err)
+{
+    assert(n < s->count);
+    const size_t bytes = s->upto[n] - start_of(s, n);
+    size_t got = 0;
+    *out = dr_calloc(bytes + 1, 1);
+    if (*out == NULL) {
+        return dr_fail_nomem(err);
+    }
+    enum dr_code rc = dr_file_read_at(s->fd, s->path, start_of(s, n), *out, bytes, &got, err);
+    if (rc == DR_OK && got != bytes) {
+        rc = dr_fail(err, DR_CORRUPT, "the temporary file %s was cut short", s->path);
+    }
+    if (rc != DR_OK) {
+        dr_free(*out);
+        *out = NULL;
+    }
+    return rc;
+}

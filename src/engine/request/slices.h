@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A kind may fix its selection when it plans. It then cuts it into slices: texts in the store's own
+ * words that each name some thousand items. They are stored with the plan, and the request has
+ * their number as "slices". The store gets one at a time, as the member "slice" of the request.
+ * Without that member such a request must select nothing. Any thread. */
+#ifndef DR_ENGINE_REQUEST_SLICES_H
+#define DR_ENGINE_REQUEST_SLICES_H
+
+#include "base/spool.h"
+#include "engine/request/request.h"
+
+/* The number of slices of a stored request; 0 if its selection is not fixed. */
+DR_MUST enum dr_code dr_slices_count(const char *request, uint64_t *out, struct dr_err *err);
+/* The request with one slice. Free it with dr_free. */
+DR_MUST enum dr_code dr_slices_join(const char *request, const char *slice, char **out,
+                                    struct dr_err *err);
+/* The same while planning, for slice `n`. A request without slices is given as it is. */
+DR_MUST enum dr_code dr_slices_spec(const struct dr_request *r, uint64_t n, char **out,
+                                    struct dr_err *err);
+
+#endif
