@@ -271,6 +271,19 @@ def test_a_tenant_goes_and_others_stay(site):
     roll_back(site, before)
 
 
+@case("sqlite")
+def test_identical_rows_of_a_tenant_come_back_from_many_batches(site):
+    site.sql("CREATE TABLE audit (account int)")
+    site.insert("audit", [[42]] * 11 + [[0]])
+    before = site.content()
+    for more in {}, dict(code=KILLED, DROVER_FAULT="family.committed@2=kill"):
+        site.forget()
+        site.drover("tenant", "drop", "--store", site.url, "--yes", "--tenant-column", "account=42", "--batch-max", "3",
+                    **more)
+        site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT="family.committed@1=kill")
+        roll_back(site, before)
+
+
 @case(*ALL)
 def test_a_live_application_loses_nothing(site):
     create_shop(site, 200)

@@ -214,8 +214,8 @@ static enum dr_code add_whole_tables(struct walk *w, struct dr_err *err)
     for (uint32_t i = 0; rc == DR_OK && i < dr_plan_part_count(plan); i++) {
         const struct dr_plan_part *part = dr_plan_part_at(plan, i);
         const struct dr_collection *c = part->surveyed;
-        if ((part->steps > 0 || part->estimated > 0) && c != NULL && c->chunk_count == 1 &&
-            !c->is_view && json_object_get(w->walked, part->collection) == NULL) {
+        if (part->steps > 0 && c != NULL && c->chunk_count == 1 && !c->is_view &&
+            json_object_get(w->walked, part->collection) == NULL) {
             const struct dr_range range = {.node = c->chunk[0].node,
                                            .collection = c->name,
                                            .access = DR_BY_SCAN,

@@ -146,7 +146,7 @@ static void add_steps(struct dr_plan *p, bool is_one_stage)
         {.kind = DR_STEP_VERIFY,
          .query = command(p, "verify"),
          .rollback_query = DR_PLAN_UNDO_NOTHING,
-         .title = "verify and write the certificate"},
+         .title = is_one_stage ? "verify the linked tables" : "verify and write the certificate"},
     };
     int64_t before = 0;
     const bool is_dropped = json_is_true(json_object_get(p->request->json, "drop_when_empty"));

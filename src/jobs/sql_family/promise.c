@@ -101,8 +101,10 @@ static void erase_some(struct fam_run *r, struct fam_table *t)
     r->bytes_max = BYTES_MAX;
     fam_frame_begin(r);
     fam_rows_read(db, &keys,
-                  fam_text(db, "SELECT %s FROM %s LIMIT %d", t->handle.text,
-                           fam_census_chosen(r->model, t), FAMILIES_MAX));
+                  fam_text(db, "SELECT %s FROM %s%s LIMIT %d", t->handle.text,
+                           fam_census_chosen(r->model, t),
+                           t->is_cyclic ? fam_text(db, " ORDER BY %s DESC", t->key.text) : "",
+                           FAMILIES_MAX)); /* the end of a chain */
     fam_set(db, db->sql->use_indexes);
     fam_purge_rows(r, fam_handles(db, t, fam_by_key(db, &keys), db->sql->lock));
 }
@@ -140,7 +142,8 @@ static const char *rehearse(struct fam_run *r, struct fam_table *t)
 
 static struct fam_table *first_chosen(const struct fam_model *m)
 {
-    for (size_t i = m->order_count; i-- > 0;) {
+    for (size_t n = 0; n < m->order_count; n++) {
+        size_t i = m->is_whole ? n : m->order_count - 1 - n; /* whole tables have huge families */
         if (m->order[i]->chosen > m->order[i]->kept && m->order[i]->key.count > 0) {
             return m->order[i];
         }

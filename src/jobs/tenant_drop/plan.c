@@ -46,6 +46,7 @@ static enum dr_code plan_linked(struct dr_plan *p, struct dr_walk *w, struct lin
         rc = dr_walk_drop(p, w, err);
     }
     w->count = 0;
+    w->part.steps = c->rows_total > 0 || w->is_dropped; /* it shares them */
     w->part.why = "erased with the other linked tables, children before parents";
     w->part.is_dropped = w->is_dropped;
     dr_str_addf(&l->names, "%s%s%s", l->names.len > 0 ? ", " : "", c->name,
