@@ -97,7 +97,8 @@ static size_t peel(struct dr_sql_tree *t, uint32_t *gone, uint64_t *levels_out)
     return count;
 }
 
-static enum dr_code count_chained(struct dr_sql_tree *t, json_t *references, struct dr_err *err)
+static enum dr_code count_chained(struct dr_sql_tree *t, json_t *references, struct dr_chunk *chunk,
+                                  struct dr_err *err)
 {
     uint64_t levels = 0;
     uint32_t *gone = dr_calloc(t->row_count + 1, sizeof *gone);
@@ -110,16 +111,17 @@ static enum dr_code count_chained(struct dr_sql_tree *t, json_t *references, str
     }
     const size_t chained = t->row_count - peel(t, gone, &levels);
     dr_free(gone);
+    chunk->rows = chained > 0 ? t->row_count - chained : chunk->rows;
     json_t *found =
         json_pack("{s:I, s:I}", "chained", (json_int_t)chained, "levels", (json_int_t)levels);
     return json_object_update_new(references, found) == 0 ? DR_OK : dr_fail_nomem(err);
 }
 
 enum dr_code dr_sql_tree_finish(struct dr_sql_tree *tree, enum dr_code rc, const char *column,
-                                json_t *references, struct dr_err *err)
+                                json_t *references, struct dr_collection *c, struct dr_err *err)
 {
     if (rc == DR_OK) {
-        rc = count_chained(tree, references, err);
+        rc = count_chained(tree, references, (struct dr_chunk *)c->chunk, err);
     } else if (rc == DR_STOPPED || rc == DR_BUSY || rc == DR_UNREACHABLE) {
         dr_err_clear(err);
         rc = DR_OK;

@@ -5,7 +5,7 @@
 #define DR_STORE_SQL_TREE_H
 
 #include "base/json.h"
-#include "store/value.h"
+#include "store/store.h"
 
 /* About 250 MB. A larger tree is not counted. */
 enum { DR_SQL_TREE_ROWS_MAX = 8 * 1000 * 1000 };
@@ -24,9 +24,10 @@ enum dr_code dr_sql_tree_add_row(void *tree, const struct dr_value *key, uint32_
 enum dr_code dr_sql_tree_add_link(void *tree, const struct dr_value *keys, uint32_t count,
                                   struct dr_err *err);
 /* Empties the tree. If reading it has ended with DR_OK in `rc`, sets "chained" (the rows that stay)
- * and "levels" in `references`. Always sets "column". A tree that was too large or took too long is
- * not an error. */
+ * and "levels" in `references`, and lowers the count of c's chunk to the rows that can go. Always
+ * sets "column". A tree that was too large or took too long is not an error. */
 DR_MUST enum dr_code dr_sql_tree_finish(struct dr_sql_tree *tree, enum dr_code rc,
-                                        const char *column, json_t *references, struct dr_err *err);
+                                        const char *column, json_t *references,
+                                        struct dr_collection *c, struct dr_err *err);
 
 #endif

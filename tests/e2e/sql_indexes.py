@@ -215,5 +215,19 @@ def the_plan_counts_the_rows_that_a_chain_keeps(db):
     assert db.plan("kept", where)["estimated"] == 0  # a ring
 
 
+@case("postgres", long=ALL)
+def a_chain_of_texts_is_joined_again(db):
+    kind = "uuid" if db.kind == "postgres" else "varchar(40)"
+    text = {"postgres": "md5(({})::text)::uuid", "sqlite": "'é' || ({})"}.get(db.kind, "concat('é', {})")
+    fill(db, "texts", f"id {kind} PRIMARY KEY, up {kind}, at int, FOREIGN KEY (up) REFERENCES texts (id) ON DELETE CASCADE",
+         f"{text.format('n')}, CASE WHEN n > 1 THEN {text.format('n - 1')} END, n", 300)
+    whole = db.rows("texts")
+    purge(db, "texts", "at < 290", "--cut-chain", "up", "--with-children", batch=100)
+    assert db.number("SELECT count(*) FROM texts") == 11
+    db.drover("rollback", "1", "--dry-run")
+    db.drover("rollback", "1", "--yes")
+    assert db.rows("texts") == whole
+
+
 if __name__ == "__main__":
     sys.exit(run_cases(open_site))

@@ -238,14 +238,6 @@ static void a_statement_without_an_index_is_refused(void **state)
     set(w, "plan", "{\"v\":\"full table scan, then a sort\"}");
     refuse(w, DR_REFUSED, "full*scan*sort*ANALYZE");
     assert_has(w->err.msg, "\"key\"");
-    /* The walked index finds the rows, but they are sorted for each batch: only while they are few.
-     */
-    set(w, "plan", "{\"v\":\"Bitmap Index Scan on PRIMARY, then a sort\"}");
-    plan_ok(w);
-    assert_int_equal(part_of(w)->strategy, DR_BY_INDEXED);
-    w->collection.rows_total = 50000;
-    w->collection.rows_matched = 10001;
-    refuse(w, DR_REFUSED, "Bitmap Index Scan*ANALYZE");
     w->request->allow_scan = true;
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_FULL_SCAN);

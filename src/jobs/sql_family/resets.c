@@ -79,24 +79,56 @@ static const char *locate(const struct undoing *u, struct dr_sql_row *const *row
     return fam_take(u->db, &sql);
 }
 
-/* The parts of the statements for rows that had the same parent. */
 struct texts {
     struct dr_str set, is_unchanged, is_back;
 };
 
-static void write_texts(const struct undoing *u, const struct dr_sql_row *row, struct texts *t)
+static bool has_same_parent(const struct undoing *u, const struct dr_sql_row *a,
+                            const struct dr_sql_row *b)
+{
+    for (uint32_t k = 0; k < u->section->shape.column_count; k++) {
+        if (is_reset(u, k) && dr_value_compare(&a->value[k], &b->value[k]) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Adds the old value of column k, which differs from row to row in a chain. */
+static void add_old_value(const struct undoing *u, uint32_t k, struct dr_sql_row *const *row,
+                          size_t count, struct dr_str *sql)
+{
+    const struct dr_sql_column *c = u->place.column[k];
+    size_t same = 1;
+    while (same < count && has_same_parent(u, row[0], row[same])) {
+        same++;
+    }
+    if (same == count) {
+        dr_sql_table_add_literal(u->place.table, c, &row[0]->value[k], sql);
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        dr_str_addf(sql, "%s WHEN %s THEN ", i == 0 ? "CASE" : "", locate(u, &row[i], 1));
+        dr_sql_table_add_literal(u->place.table, c, &row[i]->value[k], sql);
+    }
+    dr_str_addf(sql, " ELSE %s END", c->quoted);
+}
+
+static void write_texts(const struct undoing *u, struct dr_sql_row *const *row, size_t count,
+                        struct texts *t)
 {
     const struct dr_sql_table *table = u->place.table;
     for (uint32_t k = 0; k < u->section->shape.column_count; k++) {
         if (!is_reset(u, k) || u->place.column[k] == NULL) {
             continue;
         }
-        dr_str_add(&t->set, t->set.len > 0 ? ", " : "");
-        add_equal(u, k, row, "=", &t->set);
-        dr_str_add(&t->is_back, " AND ");
-        add_equal(u, k, row, u->db->sql->same, &t->is_back);
-        dr_str_addf(&t->is_unchanged, " AND %s %s (%s)", u->place.column[k]->quoted,
-                    u->db->sql->same, fam_string(u->reset, u->section->shape.column[k].name));
+        const char *column = u->place.column[k]->quoted;
+        dr_str_addf(&t->set, "%s%s = ", t->set.len > 0 ? ", " : "", column);
+        add_old_value(u, k, row, count, &t->set);
+        dr_str_addf(&t->is_back, " AND %s %s ", column, u->db->sql->same);
+        add_old_value(u, k, row, count, &t->is_back);
+        dr_str_addf(&t->is_unchanged, " AND %s %s (%s)", column, u->db->sql->same,
+                    fam_string(u->reset, u->section->shape.column[k].name));
     }
     for (uint32_t k = 0; k < table->column_count; k++) {
         if (table->column[k].is_stamped) {
@@ -130,7 +162,7 @@ static struct dr_reject explain(const struct undoing *u, uint64_t updated)
                : (struct dr_reject){DR_REJECT_REFUSED, NULL, "the table refuses its reference"};
 }
 
-/* Gives all rows the old values of the first, or changes none and sets the first one's reject. A
+/* Gives all rows their old values, or changes none and sets the first one's reject. A
  * dry run cannot write a reference to a parent that it has not kept. */
 static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_t count)
 {
@@ -140,7 +172,7 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     uint64_t back = 0;
     fam_exec(db, "SAVEPOINT reset");
     const char *rows = locate(u, row, count);
-    write_texts(u, row[0], &t);
+    write_texts(u, row, count, &t);
     if (fam_has_assumed_parent(u->restorer, u->section, row[0])) {
         back = count_where(u, rows, fam_view(db, &t.is_unchanged));
     } else {
@@ -163,7 +195,7 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
 static bool is_back(const struct undoing *u, struct dr_sql_row *row)
 {
     struct texts t = {0};
-    write_texts(u, row, &t);
+    write_texts(u, &row, 1, &t);
     bool is_equal = count_where(u, locate(u, &row, 1), fam_view(u->db, &t.is_back)) == 1;
     dr_str_fini(&t.set);
     dr_str_fini(&t.is_unchanged);
@@ -183,15 +215,12 @@ static void update_all(const struct undoing *u, struct dr_sql_row *const *row, s
     }
 }
 
-static bool has_same_parent(const struct undoing *u, const struct dr_sql_row *a,
-                            const struct dr_sql_row *b)
+/* A dry run decides for each parent whether it can write. */
+static bool can_join(const struct undoing *u, const struct dr_sql_row *a,
+                     const struct dr_sql_row *b)
 {
-    for (uint32_t k = 0; k < u->section->shape.column_count; k++) {
-        if (is_reset(u, k) && dr_value_compare(&a->value[k], &b->value[k]) != 0) {
-            return false;
-        }
-    }
-    return u->section->identity.columns.count > 0;
+    return u->section->identity.columns.count > 0 &&
+           (u->restorer->assumed.count == 0 || has_same_parent(u, a, b));
 }
 
 /* Whether a row needs its UPDATE. One that was deleted later and stayed out is listed already. */
@@ -221,7 +250,7 @@ static void update_section(const struct undoing *u)
         if (!is_due(u, row)) {
             continue;
         }
-        if (count == ROWS_PER_STATEMENT || (count > 0 && !has_same_parent(u, due[0], row))) {
+        if (count == ROWS_PER_STATEMENT || (count > 0 && !can_join(u, due[0], row))) {
             update_all(u, due, count);
             count = 0;
         }

@@ -253,8 +253,6 @@ static void tell_tree(struct dr_plan *p, const struct facts *f, struct dr_plan_p
                                   "could not be counted; %s",
                                   remedy));
     } else if (chained > 0) {
-        const uint64_t staying = chained + f->referenced;
-        part->estimated -= staying < part->estimated ? staying : part->estimated;
         dr_plan_warn(p, part,
                      dr_plan_text(p,
                                   "%s of the selected rows will stay, because rows of the same "

@@ -169,7 +169,7 @@ static void add_selected_keys(struct sa_query *q, const struct sa_walk *w, bool 
 }
 
 static enum dr_code survey_tree(struct sa_store *s, const struct sa_walk *w, json_t *references,
-                                struct dr_err *err)
+                                struct dr_collection *c, struct dr_err *err)
 {
     const struct sa_table *t = w->table;
     struct dr_sql_tree tree = {0};
@@ -207,7 +207,7 @@ static enum dr_code survey_tree(struct sa_store *s, const struct sa_walk *w, jso
         rc = rc == DR_OK ? sa_query_rows(s, &q, dr_sql_tree_add_link, &tree, err) : rc;
     }
     sa_query_fini(&q);
-    return dr_sql_tree_finish(&tree, rc, column, references, err);
+    return dr_sql_tree_finish(&tree, rc, column, references, c, err);
 }
 
 /* ---- the JSON ---- */
@@ -594,7 +594,7 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
         rc = sa_survey_references(s, &f->walk, &f->references, &f->warning, err);
     }
     if (rc == DR_OK && f->references != NULL && f->walk.is_tree && f->walk.spec.where != NULL) {
-        rc = survey_tree(s, &f->walk, f->references, err);
+        rc = survey_tree(s, &f->walk, f->references, c, err);
     }
     if (rc == DR_OK) {
         warn_of_brake(s, &vitals, &f->warning);

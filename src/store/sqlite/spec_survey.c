@@ -395,7 +395,7 @@ static enum dr_code read_tree(struct evidence *e, const struct dr_str *sql, dr_s
     return rc == DR_OK ? dr_sqldb_query(e->node->db, sql->data, NULL, 0, row, tree, err) : rc;
 }
 
-static enum dr_code survey_tree(struct evidence *e, struct dr_err *err)
+static enum dr_code survey_tree(struct evidence *e, struct dr_collection *c, struct dr_err *err)
 {
     const struct sq_table *t = e->table;
     const char *elsewhere = e->walk.references.none_elsewhere;
@@ -432,7 +432,7 @@ static enum dr_code survey_tree(struct evidence *e, struct dr_err *err)
         rc = rc == DR_OK ? read_tree(e, &sql, dr_sql_tree_add_link, &tree, err) : rc;
     }
     dr_str_fini(&sql);
-    return dr_sql_tree_finish(&tree, rc, column, e->references, err);
+    return dr_sql_tree_finish(&tree, rc, column, e->references, c, err);
 }
 
 static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr_survey *survey,
@@ -464,7 +464,7 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
         rc = sq_survey_references(e->node, &e->walk, &e->references, err);
     }
     if (rc == DR_OK && e->walk.references.is_tree && e->walk.where != NULL) {
-        rc = survey_tree(e, err);
+        rc = survey_tree(e, c, err);
     }
     if (rc != DR_OK) {
         return rc;
