@@ -48,8 +48,9 @@ check_own_header() {
     esac
     case "$include" in
     store/*/*)
-        case "$path" in
-        store/adapters*.c | "${include%/*}"/*) ;;
+        case "$path:$include" in
+        store/adapters*.c:* | "${include%/*}"/*) ;;
+        jobs/qdrant_*:store/qdrant/*) ;; # kinds that manage Qdrant itself; it needs no client library
         *) complain "$file: adapters are reached through store/store.h, not \"$include\"" ;;
         esac
         ;;

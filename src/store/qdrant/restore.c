@@ -202,9 +202,12 @@ static enum dr_code insert(struct restore *r, const struct qdrant_group *g)
 static enum dr_code write_points(struct restore *r, struct qdrant_group g)
 {
     enum dr_code rc = insert(r, &g);
-    if (rc != DR_INPUT) {
-        rc = rc == DR_OK ? qdrant_look_up(r->store, &g, false, see_after, r, r->err) : rc;
+    if (rc == DR_OK) {
+        rc = qdrant_look_up(r->store, &g, false, see_after, r, r->err);
         return rc == DR_OK ? r->rc : rc;
+    }
+    if (rc != DR_INPUT) {
+        return rc;
     }
     if (g.count == 1) {
         const struct dr_err why = *r->err;
