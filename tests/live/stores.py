@@ -101,10 +101,13 @@ class MariaDb(Server):
     kind, client, database, time_type = "mariadb", sql_wire.MariaDb, "drover", "DATETIME"
     due = "created < NOW() - INTERVAL 2 DAY"
 
+    def zone_loader(self):
+        return "mariadb-tzinfo-to-sql"
+
     def set_zone(self, zone):
         root = self.client(self.server.port, "mysql", "root", self.server.password)
         if not root.query(f"SELECT 1 FROM time_zone_name WHERE Name = '{zone}'"):
-            rules = subprocess.check_output(["mariadb-tzinfo-to-sql", f"/usr/share/zoneinfo/{zone}", zone])
+            rules = subprocess.check_output([self.zone_loader(), f"/usr/share/zoneinfo/{zone}", zone])
             subprocess.run(["mariadb", "--no-defaults", "-S", self.server.folder / "sql.sock", "-uroot", "mysql"],
                            input=rules, check=True)
         root.query(f"SET GLOBAL time_zone = '{zone}'")
@@ -113,6 +116,9 @@ class MariaDb(Server):
 
 class MySql(MariaDb):
     kind = "mysql"
+
+    def zone_loader(self):
+        return pathlib.Path(self.server.shell[0]).with_name("mysql_tzinfo_to_sql")
 
 
 class Postgres(Server):
