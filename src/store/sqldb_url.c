@@ -411,7 +411,9 @@ static enum dr_code read_hosts(struct dr_sqldb_url *u, struct dr_url_part rest, 
     } else if (rc == DR_OK && count > 1) {
         rc = u->dialect == DR_SQL_POSTGRES ? pass_on(u, "host", hosts.data + 1, err)
                                            : fail_url(err, "MariaDB and MySQL take one host");
-        rc = rc == DR_OK ? pass_on(u, "port", ports.data + 1, err) : rc;
+    }
+    if (rc == DR_OK && count > 1) {
+        rc = pass_on(u, "port", ports.data + 1, err);
     }
     dr_free(host);
     dr_str_fini(&hosts);

@@ -363,7 +363,7 @@ def case_unreachable_database_is_one_clear_line():
     said = [line for line in e.log.splitlines() if line.startswith("drover: ")]
     truth("for people", e.code == STORE and len(said) == 1 and password not in e.log, e.log)
     for what, url in (("a wrong password", w.db.url.replace(w.db.password_url, password)),
-                      ("no such database", w.db.url.replace("/drover", "/nothing")),
+                      ("a missing database", w.db.url.replace("/drover", "/nothing")),
                       ("no database URL at all", "ftp://x/y")):
         e = once(url=url)
         truth(what, e.code not in (DONE, INTERRUPTED) and password not in e.log and e.lines() and

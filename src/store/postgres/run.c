@@ -405,7 +405,9 @@ static enum dr_code run_batch(struct pg_conn *c, const struct pg_batch *b, const
     }
     if (is_pipeline && !c->is_lost) {
         enum dr_code ended = end_pipeline(c, rc == DR_OK ? err : NULL);
-        rc = rc == DR_OK ? ended : rc;
+        if (rc == DR_OK) {
+            rc = ended;
+        }
     }
     return rc == DR_OK && c->is_lost ? pg_fail_conn(c, err) : rc;
 }
