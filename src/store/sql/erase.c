@@ -82,6 +82,10 @@ static bool is_span(const struct sa_change *c)
     for (uint32_t k = 0; is_plain && !c->store->is_pg && k + 1 < t->key_count; k++) {
         is_plain = dr_value_compare(&c->key[k], &c->key[(count - 1) * t->key_count + k]) == 0;
     }
+    /* MySQL's DELETE would wait for other rows in the range, and deadlock with their writer. */
+    is_plain = is_plain && (!c->store->info->is_mysql ||
+                            (t->key_count == 1 && c->key[0].type == DR_V_INT &&
+                             (uint64_t)c->key[count - 1].i - (uint64_t)c->key[0].i == count - 1));
     /* MySQL cannot delete from a table that the condition reads. */
     return is_plain && (c->store->is_pg || c->walk.spec.where == NULL ||
                         strcasestr(c->walk.spec.where, "select") == NULL);
