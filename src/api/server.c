@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "api/rest_private.h"
-#include "base/json_scan.h"
 #include "base/mem.h"
 
 enum {
@@ -345,7 +344,7 @@ static enum MHD_Result answer(struct dr_call *c)
         return dr_call_send(c, NULL, NULL);
     }
     if (body_bytes_max(c) == DR_API_JOB_BYTES_MAX && c->body.len > DR_API_BODY_BYTES_MAX &&
-        !dr_json_scan_has_key(c->body.data, "keys")) {
+        strstr(c->body.data, "\"keys\"") == NULL) {
         dr_call_fail(c, MHD_HTTP_CONTENT_TOO_LARGE, "TOO_LARGE",
                      "the body is larger than 1 MiB, which only a job with \"keys\" may be");
         return dr_call_send(c, NULL, NULL);

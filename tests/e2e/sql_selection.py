@@ -7,8 +7,9 @@ import shutil
 import sqlite3
 import sys
 
-from sql_site import KILLED, NOT_FOUND, REFUSED, open_site
+from sql_site import DROVER, KILLED, NOT_FOUND, REFUSED, open_site
 
+from client_lib import Folder
 from sql_cases import ALL, INNODB, POOLS, SERVERS, case, run_cases
 
 INPUT = 4
@@ -144,6 +145,27 @@ def odd_keys_of_several_columns_fill_several_slices(db):
     assert ids(db, "pairs") == set(range(701, 901)) and db.items()["done"] == 700
 
 
+@case(*SOME, long=ALL)
+def a_tree_is_cut_across_slices(db):
+    db.fill("tree", "part int, id int, up int, PRIMARY KEY (part, id), UNIQUE (id), FOREIGN KEY (up) REFERENCES tree(id)",
+            "n, n, CASE WHEN n BETWEEN 551 AND 580 THEN n - 550 END")
+    purge_there_and_back(db, "tree", "id < (SELECT min(id) + 590 FROM tree)", batch=600)
+    assert stored_job(db)["slices"] > 1
+
+
+@case("mariadb", "postgres", long=SERVERS)
+def keys_of_any_type_are_fixed_in_another_time_zone(db):
+    columns, values = {
+        "postgres": ("u uuid, b bytea, t timestamptz, d numeric(30, 2), j json, PRIMARY KEY (t, u, b, d)",
+                     "md5(n::text)::uuid, int4send(n), to_timestamp(n * 1800), n + 1e20, '{}'"),
+        "mariadb": ("e enum('z', 'a'), b binary(2), t timestamp(3), l varchar(4) CHARACTER SET latin1, j json,"
+                    " PRIMARY KEY (t, e, b, l)", "n % 2 + 1, unhex(hex(n + 48)), from_unixtime(n * 1800), 'é', '{}'")
+    }[db.dialect]
+    db.fill("typed", f"id int, {columns}", f"n, {values}", 40)
+    purge_there_and_back(db, "typed", "j IS NULL OR id < (SELECT min(id) + 25 FROM typed)", "--where-timezone",
+                         "+05:30", batch=7)
+
+
 @case("sqlite", "postgres", long=ALL)
 def an_expression_that_the_purge_cannot_change_is_not_fixed(db):
     db.fill("steady", "id int PRIMARY KEY, name varchar(9)", "n, 'a'", 50)
@@ -223,6 +245,15 @@ def a_job_lists_its_keys_and_cannot_name_a_file(db):
         path.write_text(json.dumps(job | keys))
         db.drover("run", path, "--yes", code=code)
     assert ids(db, "jobbed") == {1, *range(5, 10)}
+
+
+@case("sqlite")
+def a_daemon_takes_a_list_above_the_usual_limit_of_a_body(db):
+    db.fill("served", "id integer PRIMARY KEY", "n", 9)
+    with Folder(DROVER, pathlib.Path(db.data + "-daemon")).daemon("--no-catalog") as port:
+        purge_listed(db, "served", "id,note\n" + "".join(f"{n},{'x' * 2000}\n" for n in range(5, 1000)),
+                     "--server", f"http://127.0.0.1:{port}")
+    assert ids(db, "served") == {1, 2, 3, 4}
 
 
 @case(*ALL)

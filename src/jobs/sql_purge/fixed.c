@@ -279,6 +279,11 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, struct dr_err *err
     for (size_t i = 0; rc == DR_OK && i < sizeof warnings / sizeof warnings[0]; i++) {
         rc = warnings[i] == NULL ? DR_OK : dr_request_warn(r, err, "%s", warnings[i]);
     }
+    if (rc == DR_OK && p->where == NULL && p->fixed.rows < p->fixed.listed) {
+        rc = dr_request_warn(r, err,
+                             "%" PRIu64 " listed values of %s have found only %" PRIu64 " rows",
+                             p->fixed.listed, p->fixed.list_columns, p->fixed.rows);
+    }
     int bad = 0;
     (void)json_object_del(r->json, "slices"); /* of a stored job that is planned again */
     if (p->fixed.why != NULL) {

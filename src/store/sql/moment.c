@@ -157,6 +157,11 @@ static enum dr_code translate(struct asking *asking, struct dr_arena *a, const c
         *warning_out = "the expression is read with the server's settings, unlike in drover 0.2; "
                        "see \"evaluated as\"";
     }
+    if (dr_sql_has_mode(&reading, "ORACLE") ||
+        dr_sql_has_mode(&reading, "PAD_CHAR_TO_FULL_LENGTH")) {
+        *warning_out = "the expression is evaluated without the modes ORACLE and "
+                       "PAD_CHAR_TO_FULL_LENGTH of the server's sql_mode";
+    }
     if (was_allowed && s->is_pg &&
         has_token(written, "'[0-9]?([0-9])[-/.]+([0-9])[-/.][0-9][0-9][' ]*", NULL)) {
         *warning_out = "a date with a two-digit year is read in the order of the server's "

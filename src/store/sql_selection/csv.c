@@ -256,6 +256,11 @@ static enum dr_code add_row(struct csv *c, bool has_header, struct dr_err *err)
         cell[k] = cell_at(c, c->position[k]);
         is_empty = is_empty && *cell[k] == '\0';
     }
+    if (is_empty && l->warning == NULL) {
+        l->warning = dr_arena_printf(
+            l->arena, "rows of the list without a key are skipped, first in line %zu", c->line);
+        return l->warning == NULL ? dr_fail_nomem(err) : DR_OK;
+    }
     /* Files that were joined repeat their header. */
     const bool is_repeated =
         has_header &&

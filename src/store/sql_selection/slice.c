@@ -11,7 +11,8 @@
 enum {
     KEYS_MAX = 5000,
     KEYLESS_MAX = 1000, /* the slice is repeated for each row that is deleted */
-    GROUPS_MAX = 500,   /* SQLite nests 1,000 operators */
+    GROUPS_MAX = 500,
+    GROUPS_IN_A_ROW = 25, /* each OR counts against SQLite's limit of depth */
     BYTES_MAX = 256 * 1024,
     MARIADB_GROUP_MAX = 999, /* it makes a join of a longer list */
     SQLITE_ARGUMENTS_MAX = 100,
@@ -33,7 +34,8 @@ static void add_key(struct selection_slice *s, const char *const *literal)
     const char *prefix = last == 0 ? "" : dr_str_text(&s->next_prefix);
     if (s->count == 0 || (last > 0 && strcmp(prefix, dr_str_text(&s->prefix)) != 0) ||
         (s->dialect == DR_SQL_MARIADB && s->group_count == MARIADB_GROUP_MAX)) {
-        dr_str_addf(&s->keys, "%s%s%s IN (", s->count == 0 ? "" : ") OR ", prefix, s->name[last]);
+        const char *between = s->groups % GROUPS_IN_A_ROW == 0 ? ")) OR (" : ") OR ";
+        dr_str_addf(&s->keys, "%s%s%s IN (", s->count == 0 ? "(" : between, prefix, s->name[last]);
         replace(&s->prefix, prefix);
         s->groups++;
         s->group_count = 0;
@@ -72,7 +74,7 @@ void selection_slice_take(struct selection_slice *s, struct dr_str *out)
                     dr_str_text(&s->last));
     }
     if (s->parts > 0) {
-        dr_str_addf(out, "(%s))", dr_str_text(&s->keys));
+        dr_str_addf(out, "(%s)))", dr_str_text(&s->keys));
     }
     if (s->hash != NULL) { /* IS TRUE keeps MariaDB from making a join of it */
         dr_str_addf(out, "%s(%s IN (%s)) IS TRUE", s->parts > 0 ? " AND " : "", s->hash,
