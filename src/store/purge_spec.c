@@ -173,6 +173,7 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
             dr_wrap(err, "last_key");
         }
     }
+    out->drops_partitions = json_is_true(json_object_get(job, "drop_partitions"));
     out->allow_no_key = json_is_true(json_object_get(job, "allow_no_key"));
     return rc;
 }

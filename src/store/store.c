@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "store/partition.h"
 #include "store/store_private.h"
 
 enum { SURVEY_BLOCK_BYTES = 64 * 1024, COMMAND_BLOCK_BYTES = 4 * 1024 };
@@ -177,6 +178,16 @@ enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *range, str
     dr_batch_reset(take->batch);
     enum dr_code rc = check_range(s, range, err);
     return rc == DR_OK ? s->ops->take(s->impl, range, take, err) : rc;
+}
+
+enum dr_code dr_store_open_partition(struct dr_store *s, const struct dr_range *range,
+                                     const char *owner, const struct dr_partition_ops **ops_out,
+                                     struct dr_partition **out, struct dr_err *err)
+{
+    *ops_out = s->ops->partition;
+    return *ops_out == NULL
+               ? dr_fail(err, DR_UNSUPPORTED, "%s: this store has no partitions", s->shown_url)
+               : s->ops->partition->open(s->impl, range, owner, out, err);
 }
 
 enum dr_code dr_store_confirm(struct dr_store *s, struct dr_err *err)

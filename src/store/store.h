@@ -135,6 +135,9 @@ struct dr_range {
      * have deleted them, since their commit may still be on its way. */
     bool is_moved;
     bool allows_triggers; /* otherwise an erase that would run one is refused */
+    /* JSON text in the adapter's own words: the one partition that is erased, as a whole
+     * (store/partition.h); or NULL. */
+    const char *partition;
     /* Optional. An SQL store's erase calls it before a commit that may leave items, with has_stayed
      * as it will be then. */
     void (*before_partial_commit)(void *arg);
@@ -274,7 +277,8 @@ struct dr_health {
     uint64_t wait_hint_ms; /* when not ok: ask again after */
 };
 
-struct dr_shard_ops; /* store/shard.h */
+struct dr_shard_ops;     /* store/shard.h */
+struct dr_partition_ops; /* store/partition.h */
 
 struct dr_store; /* opaque handle */
 
@@ -329,7 +333,8 @@ struct dr_store_ops {
      * tell beforehand. */
     enum dr_code (*check)(void *impl, const char *node, const char *text, bool is_now,
                           struct dr_err *err);
-    const struct dr_shard_ops *shard; /* store/shard.h; NULL: this store holds no shards */
+    const struct dr_shard_ops *shard;         /* store/shard.h; NULL: this store holds no shards */
+    const struct dr_partition_ops *partition; /* optional */
 };
 
 /* Find the adapter by the URL's scheme and open it. DR_INPUT for a bad URL or an unknown scheme

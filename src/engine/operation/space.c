@@ -21,7 +21,7 @@ static enum dr_code measure_table(struct dr_plan *p, const struct dr_plan_table 
     /* Statistics can be missing or old, but the plan has counted at least the selected rows. */
     uint64_t rows = t->rows_total > 0 ? t->rows_total : size.rows;
     rows = size.is_sample ? size.rows : rows > t->rows ? rows : t->rows;
-    if (rc == DR_OK && size.bytes > 0) {
+    if (rc == DR_OK && size.bytes > 0 && t->rows > 0) {
         p->free_bytes += (uint64_t)((double)size.bytes * (double)t->rows / (double)rows);
         p->space_remedy = size.remedy;
     }

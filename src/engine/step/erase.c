@@ -18,6 +18,10 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
     enum dr_code rc = dr_step_parse(run, err);
+    if (rc == DR_OK && run->spec.range.partition != NULL) {
+        run->way = dr_step_way_partition();
+        return run->way->begin(run, err);
+    }
     if (rc == DR_OK && l->mark.cursor_len > DR_CURSOR_BYTES_MAX) {
         rc = dr_fail(err, DR_CORRUPT, "step %" PRId64 ": a stored cursor of %zu bytes", l->step_id,
                      l->mark.cursor_len);
@@ -79,7 +83,7 @@ static enum dr_code secure_batch(void *arg, struct dr_err *err)
     struct dr_step_run *run = arg;
     enum dr_code rc = DR_OK;
     if (run->spec.with_archive) {
-        rc = dr_step_archive_batch(run, err);
+        rc = dr_step_archive_batch(run, run->env->batch, err);
     }
     if (rc == DR_OK) {
         rc = run->env->still_mine(run->env->arg, err);

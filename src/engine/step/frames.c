@@ -75,10 +75,10 @@ enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
     return dr_step_load_items(reader, n, NULL, batch, err);
 }
 
-/* Fills run->items from the environment's batch. An item's outcome is what its mark says. */
-static enum dr_code list_items(struct dr_step_run *run, struct dr_err *err)
+/* Fills run->items. An item's outcome is what its mark says. */
+static enum dr_code list_items(struct dr_step_run *run, const struct dr_batch *b,
+                               struct dr_err *err)
 {
-    const struct dr_batch *b = run->env->batch;
     if (b->count > run->items_room) {
         struct dr_archive_item *grown =
             dr_realloc(run->items, (size_t)b->count * sizeof *run->items);
@@ -111,7 +111,7 @@ void dr_step_note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_cer
     for (uint64_t i = 0; i < b->count; i++) {
         stayed += b->item[i].has_stayed;
     }
-    if (gone + stayed == b->count && list_items(run, NULL) == DR_OK) {
+    if (gone + stayed == b->count && list_items(run, b, NULL) == DR_OK) {
         dr_archive_note(run->writer, n, certainty, run->items, b->count);
     }
 }
@@ -177,7 +177,7 @@ enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
                           : dr_archive_open(&run->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE,
                                             &run->writer, err);
     dr_free(context);
-    if (rc != DR_OK) {
+    if (rc != DR_OK || run->partition != NULL) {
         return rc;
     }
     /* Even a first holder may find frames, if the queue has come back from a backup. */
@@ -188,10 +188,10 @@ enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
     return rc;
 }
 
-enum dr_code dr_step_archive_batch(struct dr_step_run *run, struct dr_err *err)
+enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct dr_batch *b,
+                                   struct dr_err *err)
 {
-    const struct dr_batch *b = run->env->batch;
-    enum dr_code rc = list_items(run, err);
+    enum dr_code rc = list_items(run, b, err);
     if (rc != DR_OK) {
         return rc;
     }

@@ -221,7 +221,7 @@ enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally, stru
         rc = begin_part(run->move, run->env->batch, err);
     }
     if (rc == DR_OK) {
-        rc = dr_step_archive_batch(run, err);
+        rc = dr_step_archive_batch(run, run->env->batch, err);
     }
     if (rc != DR_OK) {
         return rc;

@@ -111,6 +111,9 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     if (rc == DR_OK && !run->spec.with_archive) {
         rc = dr_fail(err, DR_REFUSED, "step %" PRId64 " kept no archive", l->step_id);
     }
+    if (rc == DR_OK && run->spec.range.partition != NULL) {
+        rc = dr_step_remake_partition(run, err);
+    }
     if (rc == DR_OK) {
         rc = dr_step_open_reader(run, &run->reader, err);
     }
@@ -122,7 +125,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     }
     if (rc == DR_OK && dr_archive_frame_count(run->reader) > 0) {
         rc = choice != NULL && choice->aim.is_copy ? DR_OK : check_layout(run, err);
-        if (rc == DR_OK && !is_partial(run)) {
+        if (rc == DR_OK && !is_partial(run) && run->spec.range.partition == NULL) {
             rc = resolve_last_frames(run, err);
         }
     }
@@ -231,6 +234,10 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
 {
     const bool is_writing = run->env->undo->restore.mode == DR_RESTORE_WRITE;
     struct dr_tally tally = {0};
+    if (run->awaits_partition) {
+        c->back = c->written = run->env->batch->count;
+        return DR_OK;
+    }
     enum dr_code rc = run->env->still_mine(run->env->arg, err);
     if (rc == DR_OK && is_writing) {
         rc = dr_fault_pass("restore.before", err);
@@ -271,6 +278,10 @@ static enum dr_code load_chosen(struct dr_step_run *run, uint64_t n, struct dr_e
 static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_step_report *report, struct dr_err *err)
 {
+    if (run->spec.range.partition != NULL && dr_archive_frame_at(run->reader, n).deleted == 0 &&
+        run->lease->mark.done == 0) {
+        return DR_OK; /* its rows never left the table */
+    }
     enum dr_code rc = load_chosen(run, n, err);
     if (rc == DR_CORRUPT) {
         const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);

@@ -175,7 +175,8 @@ static enum dr_code check_left(struct dr_step_run *run, struct dr_err *err)
 enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budget,
                            struct dr_step_report *report, struct dr_err *err)
 {
-    *report = (struct dr_step_report){0};
+    *report = (struct dr_step_report){.note = run->note};
+    run->note = NULL;
     enum dr_code rc = run->way->batch(run, budget, report, err);
     if (rc == DR_OK && report->is_done && run->way == dr_step_way_erase() &&
         run->spec.with_archive) {
@@ -199,6 +200,10 @@ void dr_step_end(struct dr_step_run *run)
     if (run->reader != NULL) {
         dr_archive_read_close(run->reader);
     }
+    if (run->partition != NULL) {
+        run->partition_ops->close(run->partition);
+    }
+    dr_batch_destroy(run->spare);
     dr_move_end(run->move);
     dr_arena_destroy(run->arena);
     dr_passes_fini(&run->passes);

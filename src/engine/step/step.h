@@ -39,6 +39,8 @@ struct dr_step_env {
     /* Optional. Shows why the batch cannot end yet, and waits a moment. False if the step must be
      * given back instead. */
     bool (*wait)(void *arg, const char *reason);
+    /* Optional. Whether max_items allows so many more items. */
+    bool (*may_erase)(void *arg, uint64_t items);
     void *arg;
 };
 

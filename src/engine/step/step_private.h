@@ -4,6 +4,7 @@
 #define DR_STEP_PRIVATE_H
 
 #include "engine/step/step.h"
+#include "store/partition.h"
 #include "store/parts.h"
 
 struct key_set {
@@ -79,6 +80,15 @@ struct dr_step_run {
     /* restore */
     struct dr_archive_reader *reader;
     struct seen_keys seen;
+    const char *note; /* for the next report */
+    /* a whole partition */
+    const struct dr_partition_ops *partition_ops;
+    struct dr_partition *partition;
+    enum dr_partition_state partition_state;
+    struct dr_batch *spare;     /* takes turns with the environment's batch */
+    struct dr_batch *ahead;     /* the one of the two that has the rows after the cursor, or NULL */
+    bool is_partition_archived; /* an earlier try has noted its rows as deleted */
+    bool awaits_partition;      /* in a dry run: the rollback would make it first */
 };
 
 /* One way of doing a step. */
@@ -118,6 +128,12 @@ DR_MUST enum dr_code dr_step_resume_slice(struct dr_step_run *run, struct dr_err
 /* Goes on to the next slice. After the last one it goes to the first, and returns true. */
 bool dr_step_leave_slice(struct dr_step_run *run);
 
+/* --- partition.c: a range that is a whole partition --- */
+
+const struct step_way *dr_step_way_partition(void); /* for a run whose command is parsed */
+/* Call before the restore opens its reader. */
+DR_MUST enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *err);
+
 /* --- parts.c: frames that hold parts of big values --- */
 
 /* Lets the store use the run's writer or reader, whichever is open. */
@@ -150,8 +166,9 @@ DR_MUST enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
 /* Sets run->writer, and resolves the frames that the queue has not recorded. */
 DR_MUST enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err);
 DR_MUST enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err *err);
-/* Makes the environment's batch durable as an open frame. */
-DR_MUST enum dr_code dr_step_archive_batch(struct dr_step_run *run, struct dr_err *err);
+/* Makes the batch durable as an open frame. */
+DR_MUST enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct dr_batch *b,
+                                           struct dr_err *err);
 /* Notes that `gone` items of frame `n`, which is in the batch, are gone. The store's marks say
  * which, and are believed only if they add up. */
 void dr_step_note_frame(struct dr_step_run *run, uint64_t n, enum dr_archive_certainty certainty,

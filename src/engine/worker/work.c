@@ -133,6 +133,14 @@ static enum dr_code slice_of(void *arg, uint64_t n, char **text_out, struct dr_e
     return dr_queue_slice(a->worker->pool->config->queue, a->lease->op_id, n, text_out, err);
 }
 
+static bool may_erase(void *arg, uint64_t items)
+{
+    const struct ask *a = arg;
+    struct op_control o;
+    return dr_control_get(a->worker->pool->control, a->lease->op_id, &o) &&
+           (o.max_items == 0 || o.done + o.unseen + items <= o.max_items);
+}
+
 /* The operation's request, read once for all steps of it that this thread does. */
 static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *err)
 {
@@ -419,6 +427,7 @@ static enum dr_code run_step(struct worker *w, struct dr_lease *l, struct dr_und
                               .slice = slice_of,
                               .still_mine = still_mine,
                               .wait = wait_in_batch,
+                              .may_erase = may_erase,
                               .arg = &ask};
     uint64_t done_before = l->mark.done;
     rc = dr_step_begin(&env, l, &run, err);

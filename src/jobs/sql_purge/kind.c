@@ -12,6 +12,7 @@ static const struct dr_kind_key selecting[] = {
     {.name = "keys_columns"},
     {.name = "mode"},
     {.name = "hold_days"},
+    {.name = "drop_partitions"},
     {.name = "dest", .is_in_target = true}, /* the plan says where the rows go */
     {.name = "dest_database", .holds_names = true, .is_in_target = true},
     {.name = "dest_table", .holds_names = true, .is_in_target = true},

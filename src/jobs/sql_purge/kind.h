@@ -21,6 +21,7 @@ struct dr_sql_purge {
     const char *key[DR_KEY_PARTS_MAX];
     bool allow_no_key;
     bool has_database; /* the job names one */
+    bool drops_partitions;
     enum dr_sql_mode mode;
     uint32_t hold_days;
     int64_t hold_until; /* ms since 1970; 0: the table is dropped as soon as it is out of use */
@@ -65,6 +66,13 @@ enum dr_code dr_sql_purge_guard_dest(const struct dr_request *r, struct dr_err *
 enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *store,
                                  struct dr_survey **out, struct dr_err *err);
 bool dr_sql_purge_is_move(const struct dr_request *r);
+
+/* partitions.c: the key "drop_partitions". The second adds the steps of whole partitions and takes
+ * their rows out of the walk's estimate. It returns true if they leave the walk no row. */
+struct dr_walk;
+enum dr_code dr_sql_purge_read_partitions(struct dr_jr *jr, struct dr_request *r,
+                                          struct dr_err *err);
+bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w);
 
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err);
 

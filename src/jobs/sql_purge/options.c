@@ -42,6 +42,8 @@ static const struct dr_option options[] = {
      .key = "mode"},
     {"hold-days", "DAYS", "with --mode drop: keep the renamed table this long", DR_OPT_DAYS,
      .key = "hold_days"},
+    {"drop-partitions", NULL, "archive and drop the partitions that --where covers whole",
+     DR_OPT_FLAG, .key = "drop_partitions"},
     {"allow-no-key", NULL, "allow a table without a key (slow: one row at a time)", DR_OPT_FLAG,
      .key = "allow_no_key"},
     {"whole-table", NULL, "allow an expression that selects every row", DR_OPT_FLAG,

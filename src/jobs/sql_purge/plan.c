@@ -306,17 +306,22 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     }
     dr_sql_purge_tell_selection(p);
     plan_move(p, w);
-    if (c->rows_matched == 0 && c->chunk[0].is_rows_known) {
+    const bool is_all_dropped = dr_sql_purge_plan_partitions(p, w);
+    if (c->rows_matched == 0 && c->chunk[0].is_rows_known && !is_all_dropped) {
         w->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
         w->part.why = "no steps";
         w->part.warning = "no row matches"; /* warnings about the walk do not apply */
         return DR_OK;
     }
     rc = guard_all(p, c, f, err);
-    if (rc == DR_OK) {
+    if (is_all_dropped) {
+        w->part.strategy = DR_BY_CHUNK_RANGE;
+        w->part.why = "whole partitions are dropped; a walk takes what is written meanwhile";
+    }
+    if (rc == DR_OK && !is_all_dropped) {
         rc = guard_plan(p, c, f, err);
     }
-    if (rc == DR_OK) {
+    if (rc == DR_OK && !is_all_dropped) {
         rc = choose_strategy(p, c, f, w, err);
     }
     if (rc == DR_OK && f->key == NULL) {
@@ -333,6 +338,9 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     w->part.is_estimate_known = c->chunk[0].is_rows_known;
     tell_references(p, f, &w->part);
     dr_walk_add_steps(p, w, 1);
+    if (p->table_count > 0) {
+        p->table[0].rows = w->chunk->rows; /* a dropped partition leaves no free space */
+    }
     return rc;
 }
 

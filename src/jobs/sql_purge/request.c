@@ -318,6 +318,9 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
         rc = dr_sql_purge_read_dest(jr, r, err);
     }
     if (rc == DR_OK) {
+        rc = dr_sql_purge_read_partitions(jr, r, err);
+    }
+    if (rc == DR_OK) {
         rc = take_replicas(jr, r, err);
     }
     if (rc == DR_OK) {

@@ -420,6 +420,13 @@ enum dr_code sa_explain(struct sa_store *s, const struct sa_walk *w, const struc
 enum dr_code sa_create_text(struct sa_store *s, const struct sa_table *t, struct dr_arena *a,
                             const char **out, struct dr_str *warning, struct dr_err *err);
 
+/* ---- partition_*.c ---- */
+extern const struct dr_partition_ops sa_partition_ops;
+/* {"dropped": [{"rows", "partition"}], "kept": [{"name", "why"}], "why_none"}. The caller owns
+ * *out, also after a failure. */
+enum dr_code sa_survey_partitions(struct sa_store *s, const struct sa_walk *w, json_t **out,
+                                  struct dr_err *err);
+
 /* ---- command.c, identity.c ---- */
 
 /* Sets *out to dr_collection.drop_refusal, or leaves it alone. */

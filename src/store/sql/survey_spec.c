@@ -145,8 +145,8 @@ static enum dr_code add_partition_advice(struct sa_store *s, const struct sa_wal
         }
     }
     if (whole > 0) {
-        dr_str_add(advice, s->is_pg ? ": DETACH PARTITION and drop them instead of deleting rows"
-                                    : ": DROP PARTITION instead of deleting rows");
+        dr_str_add(advice, s->is_pg ? ": --drop-partitions runs DETACH PARTITION and drops them"
+                                    : ": --drop-partitions runs DROP PARTITION");
     }
     return rc;
 }
@@ -266,6 +266,7 @@ struct facts {
     struct end first, last;
     struct sa_explained explained;
     json_t *partitions;
+    json_t *whole_partitions; /* NULL unless they are to be dropped */
     struct dr_str advice;
     struct dr_str warning;
     json_t *references; /* NULL if a cascade cannot be ruled out */
@@ -289,7 +290,7 @@ static json_t *make_extra(const struct sa_store *s, const struct facts *f,
     const char *dialect = s->is_pg ? "postgres" : s->info->is_mysql ? "mysql" : "mariadb";
     return json_pack(
         "{s:s, s:o, s:o, s:s?, s:b, s:o, s:s, s:b, s:I, s:I, s:b, s:b, s:O, s:o, s:s?, "
-        "s:o, s:O?, s:b, s:O?}",
+        "s:o, s:O?, s:b, s:O?, s:O*}",
         "dialect", dialect, "version", version_text(s), "key", list_names(&f->walk), "key_index",
         x == NULL ? NULL : x->shown.name, "key_is_unique", f->is_unique, "last_key",
         list_values(&f->last), "plan", f->explained.plan, "uses_index", f->explained.uses_index,
@@ -297,7 +298,8 @@ static json_t *make_extra(const struct sa_store *s, const struct facts *f,
         "matches_all", f->matches_all, "partitioned", t->is_partitioned, "partitions",
         f->partitions, "cascades", list_cascades(t), "advice",
         f->advice.len > 0 ? dr_str_text(&f->advice) : NULL, "warnings", warnings, "moment",
-        f->moment, "serves", f->serves, "references", f->references);
+        f->moment, "serves", f->serves, "references", f->references, "whole_partitions",
+        f->whole_partitions);
 }
 
 /* ---- gathering ---- */
@@ -599,7 +601,9 @@ static enum dr_code gather(struct sa_store *s, const char *text, struct facts *f
     if (rc == DR_OK) {
         warn_of_brake(s, &vitals, &f->warning);
     }
-    if (rc == DR_OK && f->walk.table->is_partitioned) {
+    if (rc == DR_OK && f->walk.spec.drops_partitions && f->walk.spec.where != NULL) {
+        rc = sa_survey_partitions(s, &f->walk, &f->whole_partitions, err);
+    } else if (rc == DR_OK && f->walk.table->is_partitioned) {
         rc = read_partitions(s, f->walk.table, f->partitions, err);
         if (rc == DR_OK && f->walk.spec.where != NULL) {
             rc = add_partition_advice(s, &f->walk, f->partitions, &f->advice, err);
@@ -651,6 +655,7 @@ enum dr_code sa_survey_spec(void *impl, const char *spec, struct dr_survey *surv
     dr_str_fini(&f.advice);
     dr_str_fini(&f.warning);
     json_decref(f.partitions);
+    json_decref(f.whole_partitions);
     json_decref(f.moment);
     json_decref(f.references);
     return rc;

@@ -12,7 +12,7 @@ UNKNOWN = {"????????": 0}
 WITHOUT_EXAMPLE = {"table.hold": {"table": "t", "hold_s": 0}, "table.adopt": {"table": "t"},
                    **{f"table.node-{verb}": {"node": "n"} for verb in ("down", "up", "failover")}}
 # The purge of a family shares its parser with sql.purge, and then refuses these.
-REFUSED = {"sql.purge-family": {"mode", "key", "allow_no_key", "hold_days", "hold_until",
+REFUSED = {"sql.purge-family": {"mode", "key", "drop_partitions", "allow_no_key", "hold_days", "hold_until",
                                 "dest", "dest_table", "dest_database"}}
 
 

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Two of four partitions archived and dropped by `drover sql purge --drop-partitions`, against doing it by hand: detach,
+dump to zstd, drop. bench_partitions.py DROVER DIR ROWS ROUNDS [mariadb|postgres ...]"""
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+
+from bench_sql import COLUMNS, FILL, HALF, OPTIONS, drover
+from bench_sql_rollback import Cost, measure
+from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
+
+BOUNDS = [HALF // 2 * n for n in range(5)]
+TABLE = f"CREATE TABLE t ({COLUMNS.replace(' PRIMARY KEY', '')}, PRIMARY KEY (id, due)) PARTITION BY RANGE (due)"
+AGAIN = {
+    "mariadb": f"{TABLE} ({', '.join(f'PARTITION p{n} VALUES LESS THAN ({BOUNDS[n + 1]})' for n in range(4))});"
+               " INSERT INTO t SELECT * FROM base; ANALYZE TABLE t;",
+    "postgres": TABLE + "".join(f"; CREATE TABLE p{n} PARTITION OF t FOR VALUES FROM ({BOUNDS[n]}) TO ({BOUNDS[n + 1]})"
+                                for n in range(4)) + "; INSERT INTO t SELECT * FROM base; VACUUM ANALYZE t;",
+}
+BY_HAND = {
+    "mariadb": "ALTER TABLE t CONVERT PARTITION {0} TO TABLE {0}; SELECT * FROM {0};",
+    "postgres": "ALTER TABLE t DETACH PARTITION {0}; COPY {0} TO STDOUT;",
+}
+
+
+def by_hand(db: Database, top: str) -> float:
+    for name in ("p0", "p1"):
+        with open(os.path.join(top, "rows.zst"), "wb") as f:
+            with subprocess.Popen(["zstd", "-q"], stdin=subprocess.PIPE, stdout=f) as zstd:
+                subprocess.run([*db.shell, "-q"], input=BY_HAND[db.kind].format(name).encode(), stdout=zstd.stdin,
+                               env=db.env, check=True)
+            os.fsync(f.fileno())
+        db.sql(f"DROP TABLE {name};")
+    return 0
+
+
+def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
+    db = Database(kind, os.path.join(top, kind), OPTIONS[kind])
+
+    def purge(*options: str) -> float:
+        drover(program, db, top, *options)
+        return 0
+
+    contestants = {"by hand": lambda: by_hand(db, top), "drover --drop-partitions": lambda: purge("--drop-partitions"),
+                   "drover, row by row": purge}
+    costs: dict[str, list[Cost]] = {name: [] for name in contestants}
+    try:
+        db.sql(FILL[kind] % (COLUMNS, rows))
+        gone = db.number(f"SELECT COUNT(*) FROM base WHERE due < {HALF}")
+        for _ in range(rounds):
+            for name, work in contestants.items():
+                db.sql(f"DROP TABLE IF EXISTS t; {AGAIN[kind]}")
+                costs[name].append(measure(db.pid, work))
+                if db.number("SELECT COUNT(*) FROM t") != rows - gone:
+                    raise RuntimeError(f"{name} left something else")
+    finally:
+        db.stop()
+    median = {name: Cost._make(statistics.median(part) for part in zip(*found)) for name, found in costs.items()}
+    bare = median["by hand"]
+    print(f"{kind + f': {gone} of {rows} rows':34} {'seconds':>8} {'rows/s':>9} {'of by hand':>11} {'by processor time':>18}")
+    for name, cost in median.items():
+        print(f"{name:34} {cost.seconds:8.2f} {gone / cost.seconds:9.0f} {bare.seconds / cost.seconds:11.2f}"
+              f" {bare.processor_seconds / cost.processor_seconds:18.2f}", flush=True)
+
+
+def main() -> None:
+    program, top = sys.argv[1], os.path.realpath(sys.argv[2])
+    os.makedirs(top, exist_ok=True)
+    try:
+        for kind in sys.argv[5:] or ("mariadb", "postgres"):
+            contest(kind, program, top, int(sys.argv[3]), int(sys.argv[4]))
+    finally:
+        shutil.rmtree(os.path.join(top, "data"), ignore_errors=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,413 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Erases a whole partition, and makes it again for a rollback. Runs on the step's thread.
+ *
+ *   archive batch by batch -> detach -> compare -> note the frames as deleted + fsync -> drop
+ *
+ * A frame is first noted as "probably stayed". It becomes void ("stayed") if the cursor does not
+ * account for it, or if the rows have changed; they are then archived again from the detached
+ * table. All from the detaching on is one batch, so only a crash can leave that table behind.
+ * A partition that cannot be dropped after all is left to the steps that delete row by row. */
+#include "store/partition.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/fault.h"
+#include "engine/step/step_private.h"
+
+enum { COPY_ITEMS = 10000, COPY_BYTES = 8 * 1024 * 1024, COPY_MS = 1000, COPIES_MAX = 3 };
+
+/* The items of the segment's frames. */
+struct frame_sums {
+    uint64_t live; /* not void */
+    uint64_t deleted;
+    bool is_durable;
+};
+
+/* ---- frames ---- */
+
+static void seal(struct dr_step_run *run)
+{
+    dr_step_seal(run);
+    run->lease->mark.archive_frames = dr_archive_frames(run->writer);
+}
+
+static enum dr_code sum_frames(struct dr_step_run *run, struct frame_sums *out, struct dr_err *err)
+{
+    struct dr_archive_reader *reader = NULL;
+    *out = (struct frame_sums){0};
+    seal(run);
+    enum dr_code rc = dr_step_open_reader(run, &reader, err);
+    for (uint64_t n = 0; rc == DR_OK && n < dr_archive_frame_count(reader); n++) {
+        const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
+        out->live += frame.is_damaged ? 0 : frame.count - frame.stayed;
+        out->deleted += frame.is_damaged ? 0 : frame.deleted;
+    }
+    out->is_durable =
+        rc == DR_OK && dr_archive_summary(reader).bytes <= dr_archive_length(run->writer);
+    dr_archive_read_close(reader);
+    return rc;
+}
+
+/* Gives an outcome to the frames from `first` on that are not void. */
+static enum dr_code note_frames(struct dr_step_run *run, uint64_t first,
+                                enum dr_archive_outcome outcome, struct dr_err *err)
+{
+    struct dr_archive_reader *reader = NULL;
+    seal(run);
+    enum dr_code rc = dr_step_open_reader(run, &reader, err);
+    for (uint64_t n = first; rc == DR_OK && n < dr_archive_frame_count(reader); n++) {
+        if (dr_archive_frame_at(reader, n).stayed == 0) {
+            dr_archive_note_all(run->writer, n, DR_ARCHIVE_CERTAIN, outcome);
+        }
+    }
+    dr_archive_read_close(reader);
+    seal(run);
+    return rc;
+}
+
+struct read_ahead {
+    struct dr_step_run *run;
+    const struct dr_budget *budget;
+    const struct dr_cursor *from;
+    struct dr_batch *into;
+};
+
+/* After a failure the rows are read again in their turn. */
+static void *read_ahead(void *arg)
+{
+    const struct read_ahead *r = arg;
+    struct dr_step_run *run = r->run;
+    struct dr_err ignored = {0};
+    if (run->partition_ops->read(run->partition, r->budget, r->from, r->into, &ignored) == DR_OK) {
+        run->ahead = r->into;
+    }
+    return NULL;
+}
+
+/* A second thread has the store for the time of the writing, and reads the next batch. */
+static enum dr_code put_frame(struct dr_step_run *run, const struct dr_budget *budget,
+                              const struct dr_batch *b, struct dr_err *err)
+{
+    struct dr_progress_mark *m = &run->lease->mark;
+    enum dr_code rc = run->spare == NULL ? dr_batch_create(&run->spare, err) : DR_OK;
+    struct read_ahead next = {run, budget, &b->after,
+                              b == run->spare ? run->env->batch : run->spare};
+    pthread_t thread;
+    if (rc != DR_OK) {
+        return rc;
+    }
+    const bool has_thread = pthread_create(&thread, NULL, read_ahead, &next) == 0;
+    rc = dr_step_archive_batch(run, b, err);
+    if (has_thread) {
+        (void)pthread_join(thread, NULL);
+    }
+    if (rc == DR_OK) {
+        m->archive_frames = dr_archive_frames(run->writer);
+        m->archive_bytes = dr_archive_length(run->writer);
+        dr_archive_note_all(run->writer, m->archive_frames - 1, DR_ARCHIVE_PROBABLE,
+                            DR_ARCHIVE_STAYED);
+    }
+    return rc;
+}
+
+/* Reports no rows only at the end of the partition. */
+static enum dr_code archive_some(struct dr_step_run *run, const struct dr_budget *budget,
+                                 struct dr_step_report *report, struct dr_err *err)
+{
+    struct dr_batch *b = run->ahead != NULL ? run->ahead : run->env->batch;
+    enum dr_code rc = run->ahead != NULL
+                          ? DR_OK
+                          : run->partition_ops->read(run->partition, budget, &run->cursor, b, err);
+    run->ahead = NULL;
+    if (rc == DR_OK && b->count > 0) {
+        rc = put_frame(run, budget, b, err);
+    }
+    if (rc == DR_OK) {
+        run->cursor = b->after;
+        dr_step_note_cursor(run, false);
+        report->read = b->count;
+        report->bytes = b->bytes;
+        report->is_full = !b->is_end;
+    }
+    return rc;
+}
+
+/* ---- the detached rows ---- */
+
+static enum dr_code archive_again(struct dr_step_run *run, struct dr_err *err)
+{
+    static const struct dr_budget budget = {
+        .items_max = COPY_ITEMS, .bytes_max = COPY_BYTES, .ms_max = COPY_MS};
+    enum dr_code rc = note_frames(run, 0, DR_ARCHIVE_STAYED, err);
+    run->cursor.len = 0;
+    dr_step_note_cursor(run, false);
+    for (struct dr_step_report last = {.read = 1}; rc == DR_OK && last.read > 0;) {
+        rc = archive_some(run, &budget, &last, err);
+    }
+    return rc;
+}
+
+/* Ends when the frames that count as deleted are the detached rows, and that is durable. */
+static enum dr_code secure_detached(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_partition_ops *ops = run->partition_ops;
+    struct frame_sums before;
+    struct frame_sums after = {0};
+    bool is_same = false;
+    enum dr_code rc = DR_OK;
+    for (int copies = 1; rc == DR_OK; copies++) {
+        rc = sum_frames(run, &before, err);
+        if (rc == DR_OK) {
+            rc = ops->compare(run->partition, &run->cursor, before.live, &is_same, err);
+        }
+        if (rc != DR_OK || is_same || copies == COPIES_MAX) {
+            break;
+        }
+        rc = run->lease->is_undo ? DR_OK : ops->inspect(run->partition, NULL, err);
+        if (rc == DR_OK) {
+            rc = archive_again(run, err);
+        }
+    }
+    if (rc == DR_OK && is_same) {
+        rc = note_frames(run, 0, DR_ARCHIVE_DELETED, err);
+    }
+    if (rc == DR_OK) {
+        rc = sum_frames(run, &after, err);
+    }
+    if (rc == DR_OK && !(is_same && after.is_durable && after.deleted == before.live)) {
+        return dr_fail(err, DR_IO,
+                       "partition %s is detached, but is not dropped because its archive could "
+                       "not be confirmed",
+                       ops->name(run->partition));
+    }
+    return rc;
+}
+
+/* Without an archive the cursor holds the number of rows, in case drover dies after the drop. */
+static enum dr_code count_rows(struct dr_step_run *run, struct dr_err *err)
+{
+    uint64_t rows = 0;
+    enum dr_code rc = run->partition_ops->inspect(run->partition, &rows, err);
+    if (rc == DR_OK) {
+        dr_put_le(run->cursor.data, rows, sizeof rows);
+        run->cursor.len = sizeof rows;
+        dr_step_note_cursor(run, false);
+    }
+    return rc;
+}
+
+static uint64_t counted_rows(const struct dr_step_run *run)
+{
+    return run->cursor.len == 0 ? 0 : dr_get_le(run->cursor.data, sizeof(uint64_t));
+}
+
+/* Ends the step in any state. What is not noted as deleted by now has stayed. */
+static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
+{
+    const bool with_archive = run->spec.with_archive;
+    struct frame_sums sums = {0};
+    enum dr_code rc = DR_OK;
+    if (run->partition_state == DR_PARTITION_DETACHED) {
+        rc = run->partition_ops->detach(run->partition, err); /* it may be half done */
+        dr_fault_mark("partition.detached");
+        if (rc == DR_OK) {
+            rc = with_archive ? secure_detached(run, err) : count_rows(run, err);
+        }
+        dr_fault_mark("partition.secured");
+    }
+    if (rc == DR_OK && with_archive) {
+        rc = sum_frames(run, &sums, err);
+    }
+    if (rc == DR_OK && sums.deleted == 0 && sums.live > 0) {
+        rc = note_frames(run, 0, DR_ARCHIVE_STAYED, err);
+    }
+    if (rc == DR_OK) {
+        rc = run->partition_ops->drop(run->partition, err);
+    }
+    if (rc == DR_OK) {
+        rc = dr_fault_pass("partition.dropped", err);
+    }
+    if (rc == DR_OK) {
+        const bool is_gone = run->partition_state != DR_PARTITION_ATTACHED;
+        run->lease->mark.done = with_archive ? sums.deleted : is_gone ? counted_rows(run) : 0;
+    }
+    return rc;
+}
+
+/* ---- forward ---- */
+
+static enum dr_code find(struct dr_step_run *run, struct dr_err *err)
+{
+    return run->partition_ops->find(run->partition, &run->partition_state, err);
+}
+
+static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_progress_mark *m = &run->lease->mark;
+    if (m->cursor_len > 0 && m->cursor_len <= DR_CURSOR_BYTES_MAX) {
+        memcpy(run->cursor.data, m->cursor, m->cursor_len);
+        run->cursor.len = (uint32_t)m->cursor_len;
+    }
+    enum dr_code rc =
+        dr_store_open_partition(run->env->session.store, &run->spec.range, run->lease->op_uid,
+                                &run->partition_ops, &run->partition, err);
+    return rc == DR_OK ? find(run, err) : rc;
+}
+
+/* Frames that the saved cursor does not cover are read again, unless their rows are gone. */
+static enum dr_code open_segment(struct dr_step_run *run, struct dr_err *err)
+{
+    const uint64_t saved_frames = run->cursor.len == 0 ? 0 : run->lease->mark.archive_frames;
+    struct frame_sums sums;
+    enum dr_code rc = dr_step_open_writer(run, err);
+    if (rc == DR_OK) {
+        rc = sum_frames(run, &sums, err);
+    }
+    if (rc != DR_OK || sums.deleted == 0) {
+        return rc == DR_OK ? note_frames(run, saved_frames, DR_ARCHIVE_STAYED, err) : rc;
+    }
+    run->is_partition_archived = true;
+    return DR_OK;
+}
+
+static enum dr_code begin_partition(struct dr_step_run *run, struct dr_err *err)
+{
+    enum dr_code rc = open_partition(run, err);
+    if (rc == DR_OK && run->spec.with_archive) {
+        rc = open_segment(run, err);
+    }
+    run->lease->needs_probe = run->lease->needs_probe && rc != DR_OK;
+    return rc;
+}
+
+static enum dr_code check_limit(struct dr_step_run *run, struct dr_err *err)
+{
+    struct frame_sums sums = {.live = run->spec.with_archive ? 0 : counted_rows(run)};
+    enum dr_code rc = run->spec.with_archive ? sum_frames(run, &sums, err) : DR_OK;
+    if (rc == DR_OK && run->env->may_erase != NULL &&
+        !run->env->may_erase(run->env->arg, sums.live)) {
+        return dr_fail(err, DR_REFUSED, "max_items does not allow its %" PRIu64 " rows", sums.live);
+    }
+    return rc;
+}
+
+/* DR_REFUSED if it must stay. */
+static enum dr_code detach(struct dr_step_run *run, struct dr_err *err)
+{
+    enum dr_code rc = dr_fault_pass("partition.archived", err);
+    if (rc == DR_OK) {
+        rc = check_limit(run, err);
+    }
+    if (rc == DR_OK) {
+        rc = run->partition_ops->inspect(run->partition, NULL, err);
+    }
+    if (rc == DR_OK) {
+        rc = run->env->still_mine(run->env->arg, err);
+    }
+    if (rc == DR_OK) {
+        rc = run->partition_ops->detach(run->partition, err);
+    }
+    return rc == DR_OK ? find(run, err) : rc;
+}
+
+/* One batch while the partition is attached. *is_over_out: only finish() is left to do. */
+static enum dr_code advance(struct dr_step_run *run, const struct dr_budget *budget,
+                            struct dr_step_report *report, bool *is_over_out, struct dr_err *err)
+{
+    if (budget->items_max == 0) {
+        return dr_fail(err, DR_REFUSED, "max_items is used up");
+    }
+    if (!run->spec.with_archive && run->cursor.len == 0) {
+        return count_rows(run, err);
+    }
+    if (run->spec.with_archive) {
+        enum dr_code rc = archive_some(run, budget, report, err);
+        if (rc != DR_OK || report->read > 0) {
+            return rc;
+        }
+    }
+    *is_over_out = true;
+    return detach(run, err);
+}
+
+static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_budget *budget,
+                                    struct dr_step_report *report, struct dr_err *err)
+{
+    bool is_over = run->partition_state != DR_PARTITION_ATTACHED || run->is_partition_archived;
+    enum dr_code rc = is_over ? DR_OK : advance(run, budget, report, &is_over, err);
+    if (rc == DR_REFUSED || rc == DR_NOT_FOUND) {
+        report->note = dr_arena_printf(run->arena, "partition %s was not dropped: %.300s",
+                                       run->partition_ops->name(run->partition), err->msg);
+        dr_err_clear(err);
+        rc = find(run, err);
+        is_over = true;
+    }
+    if (rc != DR_OK || !is_over) {
+        return rc;
+    }
+    rc = finish(run, err);
+    report->items = run->lease->mark.done;
+    report->is_done = rc == DR_OK;
+    return rc;
+}
+
+const struct step_way *dr_step_way_partition(void)
+{
+    static const struct step_way way = {
+        .name = "partition", .begin = begin_partition, .batch = batch_partition};
+    return &way;
+}
+
+/* ---- back ---- */
+
+/* An interrupted try is first taken to its end, so that the archive has all that left the table. */
+static enum dr_code settle(struct dr_step_run *run, struct dr_err *err)
+{
+    enum dr_code rc = open_segment(run, err);
+    if (rc == DR_OK) {
+        rc = finish(run, err);
+    }
+    dr_archive_close(run->writer);
+    run->writer = NULL;
+    return rc == DR_OK ? find(run, err) : rc;
+}
+
+/* A copy goes elsewhere, and a restore of some items may need none of this step. */
+static bool needs_partition(const struct dr_choice *choice, int64_t step_id)
+{
+    bool is_so = !choice->is_partial;
+    for (size_t i = 0; i < choice->frame_count; i++) {
+        is_so = is_so || choice->frame[i].step_id == step_id;
+    }
+    return is_so && !choice->aim.is_copy;
+}
+
+enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_undo *undo = run->env->undo;
+    const struct dr_progress_mark *m = &run->lease->mark;
+    const bool is_writing = undo->restore.mode == DR_RESTORE_WRITE;
+    struct dr_err difference = {0};
+    if (undo->restore.mode == DR_RESTORE_COMPARE ||
+        (undo->choice != NULL && !needs_partition(undo->choice, run->lease->step_id))) {
+        return DR_OK;
+    }
+    enum dr_code rc = open_partition(run, err);
+    if (rc == DR_OK && is_writing && undo->choice == NULL && m->undo_position == 0 &&
+        (m->done == 0 || run->partition_state == DR_PARTITION_DETACHED)) {
+        rc = settle(run, err);
+    }
+    if (rc == DR_OK && is_writing && run->partition_state == DR_PARTITION_GONE) {
+        rc = run->partition_ops->remake(run->partition, &difference, err);
+        dr_fault_mark("partition.remade");
+    }
+    if (rc == DR_OK && difference.code != DR_OK) {
+        run->note = dr_arena_printf(run->arena, "partition %s is not back as it was: %.300s",
+                                    run->partition_ops->name(run->partition), difference.msg);
+    }
+    run->awaits_partition = !is_writing && run->partition_state != DR_PARTITION_ATTACHED;
+    return rc;
+}

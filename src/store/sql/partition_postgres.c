@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The partitions of PostgreSQL. Each change is one transaction with a short lock time-out. Runs on
+ * the store's thread. */
+#include <string.h>
+#include <text/store/sql/partition_default.sql.h>
+#include <text/store/sql/partition_definition.sql.h>
+#include <text/store/sql/partition_list.sql.h>
+#include <text/store/sql/partition_obstacles.sql.h>
+
+#include "base/json_build.h"
+#include "store/sql/partition_private.h"
+
+enum {
+    LOCK_MS = 200,    /* while drover waits for the table, the application waits too */
+    VACUUM_MS = 3000, /* autovacuum gives way to a lock after deadlock_timeout */
+};
+
+static const char *member(const struct dr_partition *p, const char *key)
+{
+    return partition_member(p->definition, key);
+}
+
+static void list(struct dr_partition *p, const char *id, struct partition_level *out)
+{
+    const struct partition_rows rows =
+        partition_ask(p, partition_list_sql, id != NULL ? id : p->table->quoted, NULL);
+    const char *key = partition_cell(&rows, 0, 4);
+    out->key = key[0] == '\0' ? NULL : partition_quote(p, key);
+    out->entry = dr_arena_alloc(p->arena, (rows.count + 1) * sizeof *out->entry);
+    p->rc = out->entry == NULL ? dr_fail_nomem(p->err) : p->rc;
+    for (size_t i = 0; out->entry != NULL && i < rows.count; i++) {
+        out->entry[out->count++] =
+            (struct partition_entry){.name = partition_cell(&rows, i, 0),
+                                     .id = partition_cell(&rows, i, 1),
+                                     .bound = partition_cell(&rows, i, 2),
+                                     .has_partitions = partition_cell(&rows, i, 3)[0] == '1'};
+    }
+}
+
+static json_t *define(struct dr_partition *p, const char *id, const char **obstacle_out)
+{
+    const struct partition_rows obstacle = partition_ask(p, partition_obstacles_sql, id, NULL);
+    const struct partition_rows rows = partition_ask(p, partition_definition_sql, id, NULL);
+    *obstacle_out = obstacle.count == 0 ? NULL : partition_cell(&obstacle, 0, 0);
+    json_t *out = json_pack("{s:s, s:[], s:[], s:[]}", "id", id, "create", "fit", "attach");
+    for (size_t i = 0; out != NULL && i < rows.count; i++) {
+        const char *key = partition_cell(&rows, i, 0);
+        json_t *lines = json_object_get(out, key);
+        json_t *line = json_string(partition_cell(&rows, i, 1));
+        if (lines == NULL) {
+            dr_json_put(&out, key, line);
+        } else if (json_array_append_new(lines, line) != 0) {
+            json_decref(out);
+            out = NULL;
+        }
+    }
+    return out;
+}
+
+static const char *held_name(struct dr_partition *p)
+{
+    return partition_text(p, "%s.%s", member(p, "schema"), p->hold);
+}
+
+static const char *source(struct dr_partition *p, size_t i)
+{
+    return i > 0 ? NULL : p->state == DR_PARTITION_ATTACHED ? member(p, "id") : held_name(p);
+}
+
+/* One statement, so that a detaching whose reply was lost is seen whole or not at all. */
+static void find(struct dr_partition *p)
+{
+    const struct partition_rows found = partition_ask(
+        p,
+        "SELECT count(*) FILTER (WHERE c.relispartition), count(*) FILTER (WHERE c.relname = "
+        "w.hold)"
+        " FROM (SELECT parse_ident(?::text) AS name, ?::text AS hold) w, pg_catalog.pg_class c"
+        " JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace"
+        " WHERE n.nspname = w.name[1] AND c.relname IN (w.name[2]::name, w.hold::name)",
+        member(p, "id"), p->hold);
+    p->state = partition_number(&found, 1) > 0   ? DR_PARTITION_DETACHED
+               : partition_number(&found, 0) > 0 ? DR_PARTITION_ATTACHED
+                                                 : DR_PARTITION_GONE;
+}
+
+static void begin(struct dr_partition *p, int lock_ms)
+{
+    if (p->rc == DR_OK) {
+        p->rc = dr_sqldb_begin(p->store->db, p->err);
+    }
+    partition_run(p, "SET LOCAL lock_timeout = %d", lock_ms);
+}
+
+static void end(struct dr_partition *p)
+{
+    if (p->rc == DR_OK) {
+        p->rc = dr_sqldb_commit(p->store->db, p->err);
+    }
+    dr_sqldb_rollback(p->store->db);
+}
+
+/* The tables are renamed, so that nothing can write to them by their names either. */
+static void detach(struct dr_partition *p)
+{
+    const char *id = member(p, "id");
+    if (p->state != DR_PARTITION_ATTACHED) {
+        return;
+    }
+    begin(p, VACUUM_MS);
+    partition_run(p, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", id);
+    partition_run(p, "SET LOCAL lock_timeout = %d", LOCK_MS);
+    const struct partition_rows renames = partition_ask(
+        p,
+        "SELECT format('ALTER TABLE %s RENAME TO %s', relid, ?::text || CASE WHEN level > 0 THEN "
+        "'_' || relid::oid ELSE '' END) FROM pg_catalog.pg_partition_tree(?::text::regclass)",
+        p->hold, id);
+    partition_run(p, "ALTER TABLE %s DETACH PARTITION %s", member(p, "parent"), id);
+    for (size_t i = 0; i < renames.count; i++) {
+        partition_run(p, "%s", partition_cell(&renames, i, 0));
+    }
+    end(p);
+}
+
+/* This locks the tables that its foreign keys refer to. */
+static void drop(struct dr_partition *p)
+{
+    if (p->state == DR_PARTITION_DETACHED) {
+        begin(p, LOCK_MS);
+        partition_run(p, "DROP TABLE IF EXISTS %s", held_name(p));
+        end(p);
+    }
+}
+
+static void run_lines(struct dr_partition *p, const char *key, struct dr_err *difference)
+{
+    const json_t *lines = json_object_get(p->definition, key);
+    for (size_t i = 0; p->rc == DR_OK && i < json_array_size(lines); i++) {
+        const char *line = json_string_value(json_array_get(lines, i));
+        if (difference != NULL) {
+            partition_run(p, "SAVEPOINT drover_fit");
+        }
+        partition_run(p, "%s", line == NULL ? "" : line);
+        if (difference != NULL) {
+            const bool has_failed = partition_forgive(p, difference);
+            partition_run(p, "%s SAVEPOINT drover_fit", has_failed ? "ROLLBACK TO" : "RELEASE");
+        }
+    }
+}
+
+/* Takes back what ALTER DEFAULT PRIVILEGES has granted on the tables of this transaction. */
+static void revoke_defaults(struct dr_partition *p)
+{
+    const struct partition_rows rows = partition_ask(
+        p,
+        "SELECT DISTINCT format('REVOKE ALL ON %s FROM %s', c.oid::regclass, CASE a.grantee WHEN 0 "
+        "THEN 'PUBLIC' ELSE a.grantee::regrole::text END) FROM pg_catalog.pg_class c, "
+        "aclexplode(c.relacl) a WHERE a.grantee <> c.relowner AND format('%s.%I', "
+        "c.relnamespace::regnamespace, c.relname) IN (SELECT jsonb_array_elements_text(?::jsonb))",
+        member(p, "tables"), NULL);
+    for (size_t i = 0; i < rows.count; i++) {
+        partition_run(p, "%s", partition_cell(&rows, i, 0));
+    }
+}
+
+/* A partition cannot be attached while the default partition has rows that belong in it. */
+static void take_from_default(struct dr_partition *p)
+{
+    const struct partition_rows found =
+        partition_ask(p, partition_default_sql, member(p, "parent"), NULL);
+    const char *columns = partition_cell(&found, 0, 1);
+    if (found.count > 0) {
+        partition_run(p,
+                      "WITH moved AS (DELETE FROM %s WHERE %s RETURNING %s) "
+                      "INSERT INTO %s (%s) SELECT %s FROM moved",
+                      partition_cell(&found, 0, 0), member(p, "condition"), columns,
+                      member(p, "id"), columns, columns);
+    }
+}
+
+static void remake(struct dr_partition *p, struct dr_err *difference)
+{
+    struct dr_err part = {0};
+    begin(p, LOCK_MS);
+    run_lines(p, "create", NULL);
+    revoke_defaults(p);
+    run_lines(p, "fit", &part);
+    run_lines(p, "attach", NULL);
+    take_from_default(p);
+    partition_run(p, "ALTER TABLE %s ATTACH PARTITION %s %s", member(p, "parent"), member(p, "id"),
+                  member(p, "bound"));
+    end(p);
+    if (!partition_forgive(p, difference)) {
+        *difference = part;
+    }
+}
+
+const struct partition_dialect partition_postgres = {list,   define, source, find,
+                                                     detach, drop,   remake};
