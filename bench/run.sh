@@ -52,6 +52,8 @@ echo "== points on three peers"
 python3 bench/bench_points.py build/bench/drover
 echo "== copying a collection of Qdrant"
 python3 bench/bench_qdrant_reshard.py build/bench/drover "$dir" "${BENCH_QDRANT_POINTS:-100000}" "${BENCH_QDRANT_ROUNDS:-3}"
+echo "== promoting a Qdrant collection in place"
+python3 bench/bench_qdrant_promote.py build/bench/drover "$dir" "${BENCH_QDRANT_POINTS:-100000}" 5
 echo "== watching a large drop on the page"
 cmake --build build/bench --target drover-sample >/dev/null
 bench/bench_page.sh build/bench

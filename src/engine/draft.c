@@ -41,7 +41,7 @@ bool dr_option_is_cli_only(const struct dr_option *o)
             return true;
         }
     }
-    return false;
+    return o->is_question;
 }
 
 static json_t *real_of(const char *text)

@@ -44,7 +44,8 @@ struct dr_option {
     /* Stands in for an option of a Python script: a unique beginning of its name is enough, the
      * last value wins, and an empty value is ignored. */
     bool is_optparse;
-    const char *key; /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
+    bool is_question; /* read only by the form's `answer` */
+    const char *key;  /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
 };
 
 /* A job that is being built from a command line. */

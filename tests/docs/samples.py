@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The data that the examples expect."""
+import pathlib
+
+import qdrant_folders
 import servers
 from page import ROOT
+from ports import reserve_ports
 from tokenserver_world import SECRET, World
 
 SHOP = """
@@ -74,6 +78,12 @@ def articles(host):
         {"id": n, "vector": [n, 0.5], "payload": {"tenant": "other" if n % 3 else "acme", "year": 2020 + n % 5}}
         for n in range(30)]})
     return server
+
+
+def stopped_peers(_):
+    """The folders qdrant1 to qdrant3, with the collection articles."""
+    qdrant_folders.write_cluster([pathlib.Path(f"qdrant{n}") for n in (1, 2, 3)], "articles",
+                                 [f"http://127.0.0.1:{port}/" for port in reserve_ports(3)], shards=2)
 
 
 def tokenserver(host):

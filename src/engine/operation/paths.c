@@ -79,6 +79,30 @@ static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *
     return rc == DR_OK ? resolve(object, key, sqlite_scheme, err) : rc;
 }
 
+/* A file's name, or a list of them. The list is replaced, because others may share it. */
+static enum dr_code resolve_files(json_t *job, const char *key, struct dr_err *err)
+{
+    const json_t *given = json_object_get(job, key);
+    if (!json_is_array(given)) {
+        return resolve(job, key, "", err);
+    }
+    json_t *list = json_array();
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(given); i++) {
+        json_t *one = json_pack("{s:O}", key, json_array_get(given, i));
+        rc = one == NULL ? dr_fail_nomem(err) : resolve(one, key, "", err);
+        if (rc == DR_OK && json_array_append(list, json_object_get(one, key)) != 0) {
+            rc = dr_fail_nomem(err);
+        }
+        json_decref(one);
+    }
+    if (rc == DR_OK && json_object_set(job, key, list) != 0) {
+        rc = dr_fail_nomem(err);
+    }
+    json_decref(list);
+    return rc;
+}
+
 static const struct dr_kind *kind_of(const json_t *job)
 {
     const char *name = json_string_value(json_object_get(job, "kind"));
@@ -107,7 +131,7 @@ enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
     if (rc == DR_OK) {
         rc = resolve_url(job, "dest", err);
     }
-    return rc == DR_OK && has_file ? resolve(job, kind->file_key, "", err) : rc;
+    return rc == DR_OK && has_file ? resolve_files(job, kind->file_key, err) : rc;
 }
 
 static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)

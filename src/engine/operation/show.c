@@ -268,6 +268,8 @@ static void add_undo(const struct dr_op *op, struct dr_str *out)
         dr_str_add(out, "none: the archive has expired\n");
     } else if (op->archive_until != 0) {
         dr_str_addf(out, "kept until %s\n", dr_show_when(op->archive_until, when, sizeof when));
+    } else if (op->is_atomic && op->ended_at != 0) {
+        dr_str_add(out, "by commands, without an archive\n");
     } else {
         dr_str_add(out, "kept from the first batch on\n");
     }

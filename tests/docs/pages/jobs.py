@@ -20,6 +20,7 @@ def prepare(host):
     samples.app_db(host)
     host.db, host.redis, host.mongodb = samples.shop(host), samples.stats(host), samples.acme(host)
     host.qdrant = samples.articles(host)
+    samples.stopped_peers(host)
     host.redis("MSET session:1 a cart:1 b")
     host.run("touch a.db b.db c.db")
 

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the tests of `drover qdrant promote` share: a list of cases, running it, and a filled collection."""
+import json
+import os
+import random
+import subprocess
+import sys
+import traceback
+import uuid
+
+import qdrant_server
+
+USAGE, REFUSED, INPUT, NO_ACCESS, DAMAGED, NOT_FOUND, KILLED = 2, 3, 4, 5, 7, 11, -9
+NAME = "articles"
+PATH = f"/collections/{NAME}"
+
+
+class Cases:
+    def __init__(self):
+        self.cases = []
+
+    def add(self, function):
+        self.cases.append((function, False))
+
+    def add_real(self, function):
+        self.cases.append((function, True))
+
+    def run(self, open_site):
+        """Runs the cases that the command line names, each in `with open_site(name)`. Returns the exit code."""
+        counts = dict.fromkeys(("passed", "failed", "skipped"), 0)
+        for function, needs_real in self.cases:
+            name = function.__name__
+            if not any(word in name for word in sys.argv[2:] or [""]):
+                continue
+            if needs_real and not qdrant_server.is_available():
+                print(f"SKIP {name}: qdrant is not on PATH")
+                counts["skipped"] += 1
+                continue
+            try:
+                with open_site(name) as site:
+                    function(site)
+                counts["passed"] += 1
+            except Exception:
+                counts["failed"] += 1
+                print(f"FAIL {name}\n{traceback.format_exc()}", flush=True)
+        print(", ".join(f"{count} {word}" for word, count in counts.items()))
+        return int(counts["failed"] > 0)
+
+
+def options(name, values):
+    return [word for value in values for word in (name, str(value))]
+
+
+class Operator:
+    """Runs drover with one data folder. Each call checks the exit code, and returns the JSON of a success."""
+
+    def __init__(self, drover, data, name=NAME):
+        self.drover, self.data, self.name, self.errors = drover, data, name, ""
+
+    def run(self, *words, code=0, naming=(), environment=None, **how):
+        done = subprocess.run([self.drover, "--data", self.data, "--json", "--yes", *map(str, words)], text=True,
+                              capture_output=True, env={**os.environ, **(environment or {})}, timeout=300, **how)
+        self.errors, self.code = done.stderr, done.returncode
+        assert code is None or done.returncode == code, (words, done.returncode, done.stdout, done.stderr)
+        assert all(str(name) in done.stdout + done.stderr for name in naming), (naming, done.stdout, done.stderr)
+        return json.loads(done.stdout) if done.returncode == 0 and done.stdout else None
+
+    def command(self, *words, **how):
+        return self.run("qdrant", "promote", "--collection", self.name, *words, **how)
+
+    def promote(self, storages, *words, **how):
+        return self.command(*options("--storage", storages), *words, **how)
+
+    def ask(self, urls, *words, **how):
+        return self.command(*options("--url", urls), *words, **how)
+
+
+def make_points(count, seed=5):
+    """Small numbers, the largest numbers and UUIDs as ids."""
+    chance = random.Random(seed)
+    ids = [2**64 - 1, 2**63] + [str(uuid.UUID(int=chance.getrandbits(128))) for _ in range(count // 4)]
+    ids += range(count - len(ids))
+    return [{"id": one, "vector": [chance.randrange(-4096, 4096) / 64 for _ in range(4)], "payload": {"n": n % 7}}
+            for n, one in enumerate(ids)]
+
+
+def fill(cluster, count=200, shards=3, replicas=2):
+    cluster.call("PUT", PATH, {"vectors": {"size": 4, "distance": "Dot"}, "shard_number": shards,
+                               "replication_factor": replicas, "write_consistency_factor": 1})
+    cluster.wait_for_shards(NAME)
+    cluster.call("PUT", PATH + "/points?wait=true", {"points": make_points(count)})
+    cluster.settle()
