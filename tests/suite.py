@@ -75,7 +75,7 @@ ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_s
 WITH_NPM = {"test_catalog", "test_cluster", "test_export_readers", "test_page"}
 # These start drover hundreds of times. The installed program loads only the libraries that it needs.
 ON_INSTALLED = re.compile("crash|test_(archive$|connecting|import|table|sql|released|restore|rollback|mongodb|"
-                          "passwords|redis|tokenserver|week)")
+                          "passwords|redis|tokenserver|week|qdrant_promote$)")
 INSTALLED = "build/test/as-installed"
 
 

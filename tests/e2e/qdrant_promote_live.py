@@ -83,7 +83,9 @@ class Site(Operator):
 
 
 def method_of(peer):
-    return peer.call("GET", PATH)["config"]["params"].get("sharding_method", "auto")
+    """From its file: the API may answer with the configuration of another peer."""
+    config = json.loads((peer.storage / "collections" / NAME / "config.json").read_text())
+    return config["params"].get("sharding_method", "auto")
 
 
 @contextlib.contextmanager
@@ -160,6 +162,7 @@ def a_promoted_cluster_answers_the_same_and_takes_keys_peers_and_moves(s):
 
     assert cluster.call("GET", "/cluster")["raft_info"]["commit"] < 128, "Qdrant itself has not compacted its log"
     s.move_a_shard_to(cluster.add_peer())
+    assert method_of(cluster.peers[3]) == "custom"
     assert s.ask(s.urls, "--verify", "--baseline", baseline)["peers_asked"] == 4
     cluster.kill()
     s.restart()
@@ -238,7 +241,7 @@ def a_rollback_keeps_what_was_written_and_set_since(s):
     s.promote(s.storages, "--confirm-rollback")
     s.restart()
     assert s.write(make_points(300, seed=3)) == 200 and (s.answers(), s.shard_counts()) == (before, counts)
-    assert cluster.add_peer().call("GET", PATH)["config"]["hnsw_config"]["m"] == 24
+    assert method_of(cluster.add_peer()) == "auto" and cluster.call("GET", PATH)["config"]["hnsw_config"]["m"] == 24
     assert s.ask(s.urls)["result"] == "ready"
 
 
@@ -271,7 +274,7 @@ def without_the_cut_a_new_peer_would_replay_automatic_sharding(s):
     write_log(s.storages[0], [entry(1)] + read_log(s.storages[0]))
     s.restart()
     assert [method_of(peer) for peer in (cluster.peers[0], cluster.add_peer())] == ["custom", "auto"]
-    s.ask(s.urls, code=REFUSED, naming=[peer.id for peer in cluster.peers])
+    s.ask(s.urls, code=REFUSED, naming=["auto", *(peer.id for peer in cluster.peers)])
     s.promote_cluster()
     assert s.ask(s.urls, "--verify")["points"] == 200
 

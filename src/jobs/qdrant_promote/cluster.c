@@ -89,6 +89,9 @@ static enum dr_code add_collection(const struct dr_qdrant_collection *c, json_t 
                                    struct dr_err *err)
 {
     const char *peer = promote_text(view, "peer");
+    /* A peer may answer with the configuration of another, but the shards' keys are its own. */
+    const bool is_custom = c->is_custom && (json_array_size(c->keys) > 0 ||
+                                            promote_number(c->cluster, "shard_count") == 0);
     if (json_array_size(json_object_get(c->cluster, "resharding_operations")) > 0) {
         return dr_fail(err, DR_REFUSED, "the collection is being resharded; wait for the end");
     }
@@ -96,7 +99,7 @@ static enum dr_code add_collection(const struct dr_qdrant_collection *c, json_t 
         return dr_fail(err, DR_REFUSED, "a shard is being transferred; wait for the end");
     }
     if (json_object_update_new(view, json_pack("{s:s, s:I, s:{}, s:{}}", "method",
-                                               c->is_custom ? "custom" : "auto", "shard_number",
+                                               is_custom ? "custom" : "auto", "shard_number",
                                                promote_number(c->params, "shard_number"), "shards",
                                                "replicas")) != 0) {
         return dr_fail_nomem(err);
@@ -187,7 +190,9 @@ static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view, js
     json_object_foreach(json_object_get(json_object_get(telemetry, "cluster"), "peers"), peer,
                         report)
     {
-        rc = rc == DR_OK ? check_reported(peer, report, view, err) : rc;
+        if (rc == DR_OK) {
+            rc = check_reported(peer, report, view, err);
+        }
         if (rc == DR_OK && json_object_set_new(reached, peer, json_true()) != 0) {
             rc = dr_fail_nomem(err);
         }

@@ -263,7 +263,9 @@ static enum dr_code check_versions(const struct promote_folder *f, struct dr_err
     enum dr_code rc = json_object_size(peers) > 0 ? DR_OK : promote_check_version("unknown", err);
     json_object_foreach(peers, id, metadata)
     {
-        rc = rc == DR_OK ? promote_check_version(promote_text(metadata, "version"), err) : rc;
+        if (rc == DR_OK) {
+            rc = promote_check_version(promote_text(metadata, "version"), err);
+        }
     }
     return rc;
 }

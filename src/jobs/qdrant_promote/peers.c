@@ -122,7 +122,9 @@ enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err)
     enum dr_code rc = dr_http_create(&config, &http, err);
     json_object_foreach((json_t *)peers, id, address)
     {
-        rc = rc == DR_OK ? start_probe(http, id, promote_text(peers, id), err) : rc;
+        if (rc == DR_OK) {
+            rc = start_probe(http, id, promote_text(peers, id), err);
+        }
     }
     while (rc == DR_OK && dr_http_open_count(http) > 0) {
         struct dr_http_answer answer;
