@@ -157,7 +157,7 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
     if (to_step != 0) {
         (void)snprintf(what, sizeof what, "This undoes the steps of %s after step %lld.",
                        op->target, (long long)to_step);
-    } else if (op->is_atomic) {
+    } else if (op->is_atomic || (op->archive_until == 0 && !op->is_irreversible)) {
         (void)snprintf(what, sizeof what, "This undoes %s of %s.", op->kind, op->target);
     } else {
         (void)snprintf(what, sizeof what, "This puts back %s %s of %s.",

@@ -113,8 +113,8 @@ void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *t
     *done_out = is_undo ? op->items_undone + dr_show_not_restored(op) : op->items_done;
     *total_out = is_undo ? op->items_done : op->items_estimated;
     *done_out += op->source_op != 0 ? dr_show_not_restored(op) : 0;
-    if (op->is_atomic &&
-        is_undo) { /* a rollback drops copies instead of restoring items, so count steps */
+    /* Without an archive, a rollback drops copies instead of restoring items, so count steps. */
+    if (is_undo && (op->is_atomic || (op->archive_until == 0 && !op->is_irreversible))) {
         *done_out = op->count[DR_S_UNDONE];
         *total_out = op->count[DR_S_UNDONE] + op->count[DR_S_UNDOING] +
                      op->count[DR_S_UNDO_FAILED] + op->count[DR_S_LEASED] +

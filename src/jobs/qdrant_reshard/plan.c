@@ -88,27 +88,26 @@ static void add_steps(struct dr_plan *p, const struct reshard_task *t)
     const bool is_live = !t->has_stopped_writes, is_held = t->hold_s > 0;
     const struct {
         bool is_planned;
-        enum dr_step_kind kind;
         const char *verb, *undo; /* "": nothing to undo; NULL: it cannot be undone */
         const char *title;
     } steps[] = {
-        {true, DR_STEP_COPY, "create", "discard", dr_plan_text(p, "create %s", new)},
-        {true, DR_STEP_COPY, "copy", "", "copy the points"},
-        {true, DR_STEP_VERIFY, "index", "", "wait until the vectors are indexed"},
-        {is_live, DR_STEP_VERIFY, "compare", "", "compare, and carry over the changes"},
-        {is_live, DR_STEP_VERIFY, "pause", "", "pause, for the application to stop writing"},
-        {true, DR_STEP_VERIFY, "switch", "return", "compare until nothing differs, then switch"},
-        {true, DR_STEP_VERIFY, "late", "", "carry over writes that crossed the switch"},
-        {is_held, DR_STEP_COMMAND, "hold", "", dr_plan_text(p, "hold %s", old)},
-        {is_held, DR_STEP_VERIFY, "check", "", dr_plan_text(p, "check that %s is unchanged", old)},
-        {true, DR_STEP_COPY, "drop", NULL, dr_plan_text(p, "drop %s", old)},
+        {true, "create", "discard", dr_plan_text(p, "create %s", new)},
+        {true, "copy", "", "copy the points"},
+        {true, "index", "", "wait until the vectors are indexed"},
+        {is_live, "compare", "", "compare, and carry over the changes"},
+        {is_live, "pause", "", "pause, for the application to stop writing"},
+        {true, "switch", "return", "compare until nothing differs, then switch"},
+        {true, "late", "", "carry over writes that crossed the switch"},
+        {is_held, "hold", "", dr_plan_text(p, "hold %s", old)},
+        {is_held, "check", "", dr_plan_text(p, "check that %s is unchanged", old)},
+        {true, "drop", NULL, dr_plan_text(p, "drop %s", old)},
     };
     bool is_switched = false;
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         const char *undo = steps[i].undo;
         const bool is_copy = strcmp(steps[i].verb, "copy") == 0;
         const struct dr_plan_step step = {
-            .kind = steps[i].kind,
+            .kind = strcmp(steps[i].verb, "hold") == 0 ? DR_STEP_COMMAND : DR_STEP_COPY,
             .node = is_switched ? new : old, /* the one in use, whose health is asked */
             .query = command_text(p, steps[i].verb),
             .rollback_query = undo == NULL      ? NULL

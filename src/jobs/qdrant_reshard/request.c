@@ -5,6 +5,7 @@
 #include "engine/request/parse.h"
 
 enum { HOLD_S = 24 * 3600, HOLD_S_MAX = 365 * 24 * 3600, SHARDS_MAX = 10000 };
+enum { BATCH_POINTS_MIN = 256, BATCH_TARGET_MS = 2000 };
 
 static void read_optional_name(struct dr_jr *jr, struct dr_request *r, const char *key,
                                const char **out)
@@ -56,6 +57,19 @@ static enum dr_code check_dedicated(const char *path, const json_t *list, const 
     return rc;
 }
 
+/* A batch takes several round trips and holds no lock, so the usual pace would make it too small.
+ */
+static void choose_pace(const json_t *given, struct dr_tuning *t)
+{
+    if (json_object_get(given, "batch_items_min") == NULL) {
+        t->batch_items_min =
+            t->batch_items_max < BATCH_POINTS_MIN ? t->batch_items_max : BATCH_POINTS_MIN;
+    }
+    if (json_object_get(given, "batch_target_ms") == NULL) {
+        t->batch_target_ms = BATCH_TARGET_MS;
+    }
+}
+
 enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct reshard_job *job = r->details;
@@ -80,6 +94,7 @@ enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     r->database = DR_QDRANT_DATABASE;
     r->target = job->collection;
     r->collections = (struct dr_names){.count = 1, .name = &job->collection};
+    choose_pace(json_object_get(jr->object, "tuning"), &r->tuning);
     r->archive_days = 0;
     r->has_hold = true;
     r->hold_s = (uint32_t)hold_s;
