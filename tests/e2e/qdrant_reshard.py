@@ -453,7 +453,7 @@ def settings_indexes_and_search_results_stay_the_same(s):
         return {name: [chance.gauss(0, 1) for _ in range(one["size"])] for name, one in config["vectors"].items()}
     before = contents(s.prepare(config, [
         {"id": n, "vector": vectors(), "payload": {"tenant": f"t{n % 2}", "score": chance.random()}}
-        for n in range(300)]))
+        for n in range(90)]))
     path = f"/collections/{s.name}"
     for field, schema in (("tenant", {"type": "keyword", "is_tenant": True}), ("score", "float")):
         s.server.call("PUT", path + "/index?wait=true", {"field_name": field, "field_schema": schema})

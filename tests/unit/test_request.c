@@ -169,7 +169,8 @@ static void the_list_of_kinds_is_true(void **state)
     (void)state;
     assert_string_equal(dr_kinds_names(),
                         "tenant.drop purge redis.purge redis.expire redis.purge-stats sql.purge "
-                        "sql.purge-family mongodb.drop mongodb.purge archive.restore "
+                        "sql.purge-family mongodb.drop mongodb.purge qdrant.purge qdrant.reshard "
+                        "qdrant.promote archive.restore "
                         "table.create table.rebalance table.drop table.exec "
                         "table.hold table.adopt table.node-down table.node-up table.node-failover");
     struct dr_err err = {0};

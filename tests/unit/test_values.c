@@ -179,9 +179,20 @@ static void messages_name_what_the_user_typed(void **state)
  * meaning there, with help that fits each store. */
 static bool has_own_wording(const char *name)
 {
-    static const char *const names[] = {
-        "collection", "database", "drop-when-empty", "dry-run", "filter",          "hold",
-        "note",       "table",    "temp-index",      "url",     "whole-collection"};
+    static const char *const names[] = {"collection",
+                                        "database",
+                                        "drop-when-empty",
+                                        "dry-run",
+                                        "filter",
+                                        "hold",
+                                        "note",
+                                        "table",
+                                        "temp-index",
+                                        "url",
+                                        "whole-collection",
+                                        "default-shard-key",
+                                        "into",
+                                        "keys-from"};
     for (size_t i = 0; i < COUNT(names); i++) {
         if (strcmp(names[i], name) == 0) {
             return true;
