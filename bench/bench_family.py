@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Deletes USERS users with 20 rows each in six tables, half of a shop, while an application uses it.
 
-Usage: bench_family.py BUILD DIR [USERS] [mariadb|postgres|sqlite ...]
+Usage: bench_family.py BUILD DIR [USERS] [mariadb|mysql|postgres|sqlite ...]
 Each contestant gets a fresh copy. Commits are durable. drover's time includes its plan, archive and verification.
 Its purge is then rolled back, without the application."""
 import os
@@ -59,6 +59,12 @@ def drover(site: Any) -> str:
                "--with-children")
 
 
+def drover_granted(site: Any) -> str:
+    """PostgreSQL, as a login that may set session_replication_role."""
+    with site.may_skip_checks():
+        return drover(site)
+
+
 def roll_back(site: Any, users: int) -> None:
     start = time.monotonic()
     details = run(site, "rollback", "1")
@@ -68,12 +74,12 @@ def roll_back(site: Any, users: int) -> None:
 
 def measure(site: Any, users: int) -> None:
     limit = 0.0
-    contestants: tuple[Any, ...] = (cascade, level_by_level, drover)
+    contestants: tuple[Any, ...] = (cascade, level_by_level, *[drover_granted] * (site.kind == "postgres"), drover)
     for contestant in contestants:
         site.reset()
         create_shop(site, 2 * users)
         site.sql({"mariadb": "ANALYZE TABLE " + ",".join(site.tables), "postgres": "VACUUM ANALYZE",
-                  "sqlite": "PRAGMA foreign_keys = ON; PRAGMA synchronous = FULL"}[site.kind])
+                  "sqlite": "PRAGMA foreign_keys = ON; PRAGMA synchronous = FULL"}[site.dialect])
         if contestant is cascade:
             with Application(site, 2 * users, 10 ** 9) as application:
                 time.sleep(1)

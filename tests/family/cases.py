@@ -299,6 +299,31 @@ def test_a_live_application_loses_nothing(site):
     same(site.numbers("SELECT id FROM items WHERE note = 'new'"), application.orders)
 
 
+@case("postgres")
+def test_a_login_that_may_skip_the_servers_checks_leaves_no_orphan(site):
+    def skipped(*options):
+        seen = []
+
+        class Watching(TcpProxy):
+            def choose(self, data):
+                seen.extend(re.findall(rb"session_replication_role = replica", data))
+        proxy = Watching(site.server.port)
+        site.forget()
+        site.drover("sql", "purge", "--url", site.url_through(proxy), "--yes", "--irreversible", *LEFT, *options)
+        proxy.close()
+        return len(seen) > 0
+
+    with site.may_skip_checks():
+        create_shop(site, 200)
+        with Application(site, 200):
+            assert skipped("--batch-max", "200", "--drift", "100")
+        for table, parent, _ in CHILDREN:
+            same(site.numbers(f"SELECT id FROM {table} WHERE parent NOT IN (SELECT id FROM {parent})"), [])
+        site.sql("UPDATE users SET has_left = 1 WHERE id = 2; CREATE TRIGGER t BEFORE UPDATE ON items FOR EACH ROW "
+                 "EXECUTE FUNCTION suppress_redundant_updates_trigger()")
+        assert not skipped()
+
+
 @case("mariadb", "postgres", long=SERVERS)
 def test_a_locked_family_does_not_hold_up_the_others(site):
     create_shop(site, 200)

@@ -57,6 +57,16 @@ class Site:
         with contextlib.closing(self.server.connect("root")) as root:
             return [root.query(statement) for statement in self.statements(text)][-1]
 
+    @contextlib.contextmanager
+    def may_skip_checks(self):
+        """PostgreSQL only."""
+        with contextlib.closing(self.server.connect("postgres")) as admin:
+            admin.query("GRANT SET ON PARAMETER session_replication_role TO drover")
+            try:
+                yield
+            finally:
+                admin.query("REVOKE SET ON PARAMETER session_replication_role FROM drover")
+
     def url_through(self, proxy):
         return self.url.replace(f":{self.server.port}/", f":{proxy.port}/")
 

@@ -116,6 +116,23 @@ static bool prevent_cascades(struct fam_run *r, const struct fam_table *t, const
     return true;
 }
 
+/* PostgreSQL looks for the children of each deleted parent once more, which takes as long as
+ * CASCADE. That can be left out unless a trigger may have written a child, or the foreign key may
+ * find one where a comparison with a literal does not. */
+static bool can_skip_checks(const struct fam_model *m, const struct fam_table *t)
+{
+    bool can_skip = m->db->may_skip_checks && t->described->child_count > 0;
+    for (size_t i = 0; can_skip && i < m->table_count; i++) {
+        can_skip = m->table[i]->described->trigger_count == 0;
+    }
+    for (const struct fam_link *l = t->links; can_skip && l != NULL; l = l->next) {
+        for (size_t i = 0; can_skip && l->is_declared && i < l->to.count; i++) {
+            can_skip = l->to.at[i]->is_number || l->to.at[i]->described->logical == DR_LOGICAL_UUID;
+        }
+    }
+    return can_skip;
+}
+
 static void delete_recorded(struct fam_db *db, const struct fam_table *t, const char *condition,
                             uint64_t count)
 {
@@ -130,6 +147,8 @@ uint64_t fam_delete_where(struct fam_run *r, struct fam_table *t, const char *co
     struct recording what = recording_of(r, t);
     uint64_t count = 0;
     bool is_unchecked = prevent_cascades(r, t, condition);
+    bool is_muted = can_skip_checks(r->model, t);
+    fam_set(db, is_muted ? "SET LOCAL session_replication_role = replica" : NULL);
     if (db->has_returning) {
         count = fam_query(db, record, &what, "DELETE FROM %s WHERE %s RETURNING %s", t->quoted,
                           condition, what.layout->reads);
@@ -137,6 +156,7 @@ uint64_t fam_delete_where(struct fam_run *r, struct fam_table *t, const char *co
         count = record_where(&what, condition);
         delete_recorded(db, t, condition, count);
     }
+    fam_set(db, is_muted ? "SET LOCAL session_replication_role = DEFAULT" : NULL);
     fam_set(db, is_unchecked ? db->sql->checks_on : NULL);
     add_section(&what, count, false, NULL);
     return count;

@@ -9,6 +9,7 @@
 #include "base/backoff.h"
 
 enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL = 80001 };
+enum { POSTGRES_GRANTS_SETTINGS = 150000 };
 enum { UNSHARED_TURN_MS = 150, WAKE_UP_MS = 2 };
 
 static void open_server(struct fam_db *db, const char *url)
@@ -24,6 +25,11 @@ static void open_server(struct fam_db *db, const char *url)
     db->names_temporary_once = info->is_mysql;
     db->has_skip_locked =
         is_postgres || info->version >= (info->is_mysql ? SKIP_LOCKED_MYSQL : SKIP_LOCKED_MARIADB);
+    db->may_skip_checks =
+        is_postgres && fam_number(db, "SELECT %s",
+                                  info->version >= POSTGRES_GRANTS_SETTINGS
+                                      ? "has_parameter_privilege('session_replication_role', 'SET')"
+                                      : "current_setting('is_superuser')::bool") > 0;
     /* Long lists of keys should be neither compiled nor turned into subqueries. */
     fam_set(db, is_postgres ? "SET jit = off"
                             : "SET eq_range_index_dive_limit = 10 /*M!100318 , "

@@ -27,6 +27,7 @@ struct fam_db {
     const struct fam_dialect *sql;
     struct dr_sqldb *server; /* or the SQLite file */
     bool has_returning, has_skip_locked;
+    bool may_skip_checks;      /* PostgreSQL: this login may switch its foreign keys off */
     bool names_temporary_once; /* MySQL: a statement cannot name a temporary table twice */
     struct dr_arena *arena;    /* of fam_alloc and fam_text; reset for each batch */
     struct dr_value *param;    /* of the next statement */

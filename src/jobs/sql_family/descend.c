@@ -250,6 +250,12 @@ static bool purge_leaves(struct fam_run *r, struct fam_table *t, const char *con
         }
         return true;
     }
+    if (r->is_hasty) {
+        if (fam_delete_where(r, t, condition) > room) {
+            stop(r, FAM_FULL);
+        }
+        return true;
+    }
     if (db->sql->engine == DR_SQL_SQLITE && !r->is_alone) {
         if (!fam_delete_if_few(r, t, condition, room)) {
             stop(r, FAM_FULL);

@@ -76,6 +76,9 @@ static void erase_families(struct fam_run *r, const struct fam_rows *keys)
 {
     r->stop = FAM_GOING;
     r->is_alone = keys->count == 1;
+    /* Its DELETE has no LIMIT. A time limit stands in for one, and a batch that overflows is rolled
+     * back. */
+    r->is_hasty = r->db.sql->engine == DR_SQL_POSTGRES && !r->is_alone && !r->has_met_obstacle;
     if (keys->table->key.count == 0) {
         fam_purge_where(r, keys->table, fam_erasable(&r->db, keys->table, keys->table->seed));
         return;
@@ -86,7 +89,10 @@ static void erase_families(struct fam_run *r, const struct fam_rows *keys)
     }
     fam_set(&r->db, is_insisting(r) ? NULL : r->db.sql->brief_wait);
     fam_set(&r->db, r->db.sql->use_indexes);
+    fam_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 500" : NULL);
     fam_purge_rows(r, locked);
+    fam_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 0" : NULL);
+    r->is_hasty = false;
     if (locked.count < keys->count) { /* the application may have deleted a chosen row itself */
         fam_orphans_erase(r, keys);
     }
@@ -142,6 +148,8 @@ static void give_way(struct fam_run *r, const struct fam_rows *keys)
     struct fam_db *db = &r->db;
     size_t roots = keys->count;
     bool is_locked = fam_result(db, NULL) == DR_BUSY;
+    r->has_met_obstacle |=
+        is_locked || r->stop == FAM_HEAVY || r->frame.rows > SHRINK_FACTOR * r->rows_max;
     fam_rollback(db);
     fam_leave_zone(db, r->model->zone); /* a failure may have left either setting behind */
     fam_set(db, db->sql->checks_on);

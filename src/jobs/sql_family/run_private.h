@@ -96,7 +96,9 @@ struct fam_run {
     struct dr_str encoded;
     /* erase */
     enum fam_stop stop;
-    bool is_alone; /* the batch has one family, so a part of it may be committed */
+    bool is_alone;         /* the batch has one family, so a part of it may be committed */
+    bool is_hasty;         /* PostgreSQL: leaves are deleted without being counted first */
+    bool has_met_obstacle; /* such as a lock or a huge family, so no later batch is hasty */
     uint64_t rows_max, bytes_max;
     uint64_t roots_max, rows_per_root, bytes_per_row; /* learnt from earlier batches */
     uint64_t unsaved_batches;                         /* of the sweep */
