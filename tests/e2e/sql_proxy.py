@@ -35,7 +35,7 @@ class ProxyTrial(SqlTrial):
         super().__init__(bench, kind)
         with open(self.job, encoding="utf-8") as f:
             job = json.load(f)
-        timeout = "?read_timeout=%d" % READ_SECONDS
+        timeout = "?sslmode=disable&read_timeout=%d" % READ_SECONDS  # TLS would hide the statements
         job["store"] = bench.db.url.replace(f":{bench.db.port}/", f":{proxy.port}/") + timeout
         with open(self.job, "w", encoding="utf-8") as f:
             json.dump(job, f)
