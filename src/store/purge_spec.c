@@ -86,7 +86,8 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
     const bool is_postgres = dialect == DR_SQL_POSTGRES;
     const json_t *moment = json_object_get(job, "moment");
     const char *written = json_string_value(json_object_get(job, "where"));
-    if (json_object_get(job, "slice") != NULL) {
+    out->is_slice = json_object_get(job, "slice") != NULL;
+    if (out->is_slice) {
         return read_where(job, "slice", is_postgres, a, &out->where, err);
     }
     out->written = written == NULL ? NULL : dr_arena_strdup(a, written);

@@ -11,6 +11,7 @@
 #include "engine/request/slices.h"
 #include "jobs/sql_purge/kind.h"
 #include "store/purge_spec.h"
+#include "store/sql_guard.h"
 
 enum { SCAN_ITEMS = 10000, SCAN_BYTES = 4 * 1024 * 1024, SCAN_MS = 1000 };
 
@@ -162,7 +163,7 @@ static enum dr_code count_unreferenced(struct dr_store *store, const struct dr_r
     return rc;
 }
 
-/* The survey has counted only the first slice. In a tree that number has to do. */
+/* The survey has counted only the first slice. A tree cannot be counted slice by slice. */
 static enum dr_code count_referenced(const struct dr_request *r, struct dr_store *store,
                                      const struct dr_collection *c, json_t *extra, bool names_key,
                                      struct dr_err *err)
@@ -225,6 +226,13 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     dr_json_put(&extra, "serves", json_boolean(dr_sql_purge_of(r)->fixed.has_key));
     dr_json_put(&extra, "matches_all",
                 json_boolean(c->rows_total > 0 && c->rows_matched >= c->rows_total));
+    if (dr_spool_count(r->slices) >
+        1) { /* what the first slice shows need not hold for the others */
+        (void)json_object_del(json_object_get(extra, "references"), "chained");
+        for (struct dr_sql_obstacle *o = c->obstacles; o != NULL; o = o->next) {
+            o->is_idle = false;
+        }
+    }
     if (rc == DR_OK) {
         rc = count_referenced(r, store, c, extra, names_key, err);
     }

@@ -36,14 +36,14 @@ static bool has_integer_key(const struct sa_table *t)
            strncmp(key->type, "year", 4) != 0;
 }
 
-/* A subquery would be evaluated again for every window. */
+/* A subquery or a list of keys would be evaluated again for every window. */
 static bool is_plain(const struct sa_change *c)
 {
     const struct sa_table *t = c->table;
     const char *where = c->walk.spec.where;
     return c->walk.is_by_key && has_integer_key(t) && sa_can_delete_first(c->store, t) &&
            t->epoch == c->range->epoch && !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) &&
-           !t->described->has_hidden_cascade && t->child_count == 0 &&
+           !t->described->has_hidden_cascade && t->child_count == 0 && !c->walk.spec.is_slice &&
            (where == NULL || !dr_sql_has_name(where, "select"));
 }
 

@@ -9,7 +9,7 @@
 #include "store/sql_selection/sql_selection_private.h"
 
 enum {
-    KEYS_MAX = 5000,
+    KEYS_MAX = 2500,    /* each batch sends its whole slice */
     KEYLESS_MAX = 1000, /* the slice is repeated for each row that is deleted */
     GROUPS_MAX = 500,
     GROUPS_IN_A_ROW = 25, /* each OR counts against SQLite's limit of depth */
