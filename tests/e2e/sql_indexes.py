@@ -66,7 +66,8 @@ def there_and_back(db, table, where, erase, scans=3, undo_scans=3):
     """`erase` removes exactly the selected rows. It and the rollback read the table only so many times."""
     whole, kept = db.rows(table), db.rows(table, f"({where}) IS NOT TRUE")
     assert kept != whole
-    for action, expected, most in ((erase, kept, scans), (lambda: db.drover("rollback", "1", "--yes"), whole, undo_scans)):
+    steps = (erase, kept, scans), (lambda: db.drover("rollback", "1", "--yes"), whole, undo_scans)
+    for action, expected, most in steps:
         before = rows_read(db, table)
         action()
         read = rows_read(db, table) - before
@@ -134,7 +135,8 @@ def keys_without_an_ascending_order_are_keys(db):
         columns = "tag varchar(20) NOT NULL, at int NOT NULL, age int"
         if db.kind == "sqlite":
             db.fill(f"{table}_rows", columns, f"{cased}, n % 7, n", 2000)
-            db.sql(f"CREATE TABLE {table} ({columns}, {key}) WITHOUT ROWID; INSERT INTO {table} SELECT * FROM {table}_rows;")
+            db.sql(f"CREATE TABLE {table} ({columns}, {key}) WITHOUT ROWID;"
+                   f"INSERT INTO {table} SELECT * FROM {table}_rows;")
         elif db.kind == "postgres":
             fill(db, table, columns, f"{cased}, n % 7, n", 2000)
             db.sql(f"CREATE UNIQUE INDEX ON {table} {key};")
@@ -176,10 +178,10 @@ def a_table_may_be_named_with_its_schema(db):
     assert len(db.rows(name)) == 50
 
 
-def make_chain(db, table, rows, rule=""):
+def make_chain(db, table, rows):
     """Three chains, as Home Assistant has one for each sensor."""
-    fill(db, table, f"id int PRIMARY KEY, previous_id int, at int, FOREIGN KEY (previous_id) REFERENCES {table} (id) {rule}",
-         "n, CASE WHEN n > 3 THEN n - 3 END, n", rows)
+    fill(db, table, f"id int PRIMARY KEY, at int, previous_id int, FOREIGN KEY (previous_id) REFERENCES {table} (id)",
+         "n, n, CASE WHEN n > 3 THEN n - 3 END", rows)
     db.sql(f"CREATE INDEX {table}_previous ON {table} (previous_id); CREATE INDEX {table}_at ON {table} (at);"
            f"ANALYZE {'TABLE' if db.kind in INNODB else ''} {table};")
 
@@ -219,7 +221,8 @@ def the_plan_counts_the_rows_that_a_chain_keeps(db):
 def a_chain_of_texts_is_joined_again(db):
     kind = "uuid" if db.kind == "postgres" else "varchar(40)"
     text = {"postgres": "md5(({})::text)::uuid", "sqlite": "'é' || ({})"}.get(db.kind, "concat('é', {})")
-    fill(db, "texts", f"id {kind} PRIMARY KEY, up {kind}, at int, FOREIGN KEY (up) REFERENCES texts (id) ON DELETE CASCADE",
+    fill(db, "texts",
+         f"id {kind} PRIMARY KEY, up {kind}, at int, FOREIGN KEY (up) REFERENCES texts (id) ON DELETE CASCADE",
          f"{text.format('n')}, CASE WHEN n > 1 THEN {text.format('n - 1')} END, n", 300)
     whole = db.rows("texts")
     purge(db, "texts", "at < 290", "--cut-chain", "up", "--with-children", batch=100)

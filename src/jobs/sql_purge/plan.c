@@ -246,7 +246,8 @@ static void tell_tree(struct dr_plan *p, const struct facts *f, struct dr_plan_p
         dr_plan_text(p, "--cut-chain %s sets the references to purged rows to NULL instead",
                      text_of(f->references, "column", "COLUMN"));
     dr_plan_add_scope(p, "order", "leaves first, one pass for each level");
-    if (counted == NULL) {
+    /* Of fixed keys, the survey has seen only the first slice. */
+    if (counted == NULL || json_integer_value(json_object_get(p->request->json, "slices")) > 1) {
         dr_plan_warn(p, part,
                      dr_plan_text(p,
                                   "rows in a cycle or above a row that stays will stay, and "

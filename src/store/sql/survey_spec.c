@@ -204,7 +204,9 @@ static enum dr_code survey_tree(struct sa_store *s, const struct sa_walk *w, jso
         dr_str_add(&q.text, ") IN (");
         add_selected_keys(&q, w, &is_first);
         dr_str_addc(&q.text, ')');
-        rc = rc == DR_OK ? sa_query_rows(s, &q, dr_sql_tree_add_link, &tree, err) : rc;
+        if (rc == DR_OK) {
+            rc = sa_query_rows(s, &q, dr_sql_tree_add_link, &tree, err);
+        }
     }
     sa_query_fini(&q);
     return dr_sql_tree_finish(&tree, rc, column, references, c, err);

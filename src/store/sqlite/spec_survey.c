@@ -429,7 +429,9 @@ static enum dr_code survey_tree(struct evidence *e, struct dr_collection *c, str
             dr_str_add(&sql, " = drover_child.");
             dr_sql_quote_name(&sql, column);
         }
-        rc = rc == DR_OK ? read_tree(e, &sql, dr_sql_tree_add_link, &tree, err) : rc;
+        if (rc == DR_OK) {
+            rc = read_tree(e, &sql, dr_sql_tree_add_link, &tree, err);
+        }
     }
     dr_str_fini(&sql);
     return dr_sql_tree_finish(&tree, rc, column, e->references, c, err);

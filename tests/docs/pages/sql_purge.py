@@ -11,7 +11,8 @@ def prepare(host):
         INSERT INTO sessions SELECT seq, NOW() + INTERVAL IF(seq % 2, 2, -2) HOUR FROM seq_1_to_100;
         CREATE TABLE orders (id INT PRIMARY KEY, placed DATE, KEY (placed));
         INSERT INTO orders SELECT seq, IF(seq % 4, '2024-01-01', '2019-01-01') FROM seq_1_to_100;
-        CREATE TABLE states (id INT PRIMARY KEY, previous_id INT REFERENCES states (id), updated DATETIME, KEY (updated));
+        CREATE TABLE states (id INT PRIMARY KEY, previous_id INT REFERENCES states (id), updated DATETIME,
+            KEY (updated));
         INSERT INTO states SELECT seq, NULLIF(seq - 1, 0), NOW() - INTERVAL IF(seq <= 20, 11, 9) DAY FROM seq_1_to_30;
         CREATE TABLE old_log (id INT PRIMARY KEY); INSERT INTO old_log VALUES (1);""")
 
