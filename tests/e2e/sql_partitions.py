@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import sys
 
-from sql_site import DROVER, KILLED, open_site
+from sql_site import DROVER, KILLED, open_site, running, until
 from sql_cases import INNODB, IS_LONG, POOLS, SERVERS, case, run_cases
 from tcp_proxy import Rule, TcpProxy
 
@@ -325,6 +325,22 @@ def lost_replies_change_nothing(db):
             m.check_purged()
             m.roll_back()
             assert rule.done == back.done == 1
+
+
+@case(long=("postgres",))
+def a_rollback_waits_for_a_late_commit(db):
+    m = Months(db)
+    m.run(code=KILLED, fault="partition.detached=kill")
+    held = leftovers(db)[0]
+    attach = f"ALTER TABLE {held} RENAME TO {m.table}p1; ALTER TABLE {m.table} ATTACH PARTITION {m.table}p1"
+    db.sql(f"{attach} FOR VALUES FROM (MINVALUE) TO ('2020-02-01');")
+    detach = f"ALTER TABLE {m.table} DETACH PARTITION {m.table}p1; ALTER TABLE {m.table}p1 RENAME TO {held}; SELECT 1"
+    with contextlib.ExitStack() as stack:
+        with db.transaction(detach):
+            rollback = stack.enter_context(running(DROVER, "--data", db.data, "rollback", "1", "--yes"))
+            until(lambda: db.rows("pg_locks", "NOT granted"))
+        assert rollback.wait() == 0
+    assert db.rows(m.table) == m.whole and not leftovers(db)
 
 
 @case(*TWO, long=SERVERS)

@@ -343,6 +343,7 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
                                        run->partition_ops->name(run->partition), err->msg);
         dr_err_clear(err);
         rc = find(run, err);
+        report->note = run->partition_state == DR_PARTITION_DETACHED ? NULL : report->note;
         is_over = true;
     }
     if (rc != DR_OK || !is_over) {

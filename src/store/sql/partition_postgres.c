@@ -67,8 +67,7 @@ static const char *source(struct dr_partition *p, size_t i)
     return i > 0 ? NULL : p->state == DR_PARTITION_ATTACHED ? member(p, "id") : held_name(p);
 }
 
-/* One statement, so that a detaching whose reply was lost is seen whole or not at all. */
-static void find(struct dr_partition *p)
+static void look(struct dr_partition *p)
 {
     const struct partition_rows found = partition_ask(
         p,
@@ -81,6 +80,17 @@ static void find(struct dr_partition *p)
     p->state = partition_number(&found, 1) > 0   ? DR_PARTITION_DETACHED
                : partition_number(&found, 0) > 0 ? DR_PARTITION_ATTACHED
                                                  : DR_PARTITION_GONE;
+}
+
+/* The query waits for a detaching whose commit is still on its way. */
+static void find(struct dr_partition *p)
+{
+    look(p);
+    if (p->state == DR_PARTITION_ATTACHED) {
+        partition_run(p, "SELECT FROM %s LIMIT 0", member(p, "id"));
+        (void)partition_forgive(p, NULL);
+        look(p);
+    }
 }
 
 static void begin(struct dr_partition *p, int lock_ms)
