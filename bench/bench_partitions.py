@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two of four partitions archived and dropped by `drover sql purge --drop-partitions`, against doing it by hand: detach,
-dump to zstd, drop. bench_partitions.py DROVER DIR ROWS ROUNDS [mariadb|postgres ...]"""
+"""Two of four partitions archived and dropped by `drover sql purge --drop-partitions`, against doing it by hand:
+detach, dump to zstd, drop. bench_partitions.py DROVER DIR ROWS ROUNDS [mariadb|postgres ...]"""
 import os
 import shutil
 import statistics
@@ -59,7 +59,8 @@ def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
         db.stop()
     median = {name: Cost._make(statistics.median(part) for part in zip(*found)) for name, found in costs.items()}
     bare = median["by hand"]
-    print(f"{kind + f': {gone} of {rows} rows':34} {'seconds':>8} {'rows/s':>9} {'of by hand':>11} {'by processor time':>18}")
+    print(f"{kind + f': {gone} of {rows} rows':34} {'seconds':>8} {'rows/s':>9} {'of by hand':>11}"
+          f" {'by processor time':>18}")
     for name, cost in median.items():
         print(f"{name:34} {cost.seconds:8.2f} {gone / cost.seconds:9.0f} {bare.seconds / cost.seconds:11.2f}"
               f" {bare.processor_seconds / cost.processor_seconds:18.2f}", flush=True)

@@ -27,18 +27,21 @@ def is_pg(db):
 def create(db, table, columns, key, bounds, sub=False):
     """`bounds` has each partition's upper bound in SQL. The last partition, pz, takes the rest."""
     if not is_pg(db):
-        parts = "".join(f"PARTITION {name} VALUES LESS THAN ({upto}) COMMENT 'it''s, (', " for name, upto in bounds.items())
+        parts = "".join(f"PARTITION {name} VALUES LESS THAN ({upto}) COMMENT 'it''s, (', "
+                        for name, upto in bounds.items())
         method = f"RANGE ({key})" if "(" in key else f"RANGE COLUMNS ({key})"
         db.sql(f"CREATE TABLE {table} ({columns}) PARTITION BY {method}"
                f" {'SUBPARTITION BY KEY (id) SUBPARTITIONS 2' if sub else ''}"
                f" ({parts} PARTITION pz VALUES LESS THAN (MAXVALUE));")
         return
-    text = f"CREATE TABLE {table} ({columns}) PARTITION BY RANGE ({key}); CREATE TABLE {table}pz PARTITION OF {table} DEFAULT;"
+    text = f"CREATE TABLE {table} ({columns}) PARTITION BY RANGE ({key});"
+    text += f"CREATE TABLE {table}pz PARTITION OF {table} DEFAULT;"
     for (name, upto), start in zip(bounds.items(), ("MINVALUE", *bounds.values())):
         text += f"CREATE TABLE {table}{name} PARTITION OF {table} FOR VALUES FROM ({start}) TO ({upto})"
         text += " PARTITION BY HASH (id);" if sub else ";"
         for i in range(2 * sub):
-            text += f"CREATE TABLE {table}{name}s{i} PARTITION OF {table}{name} FOR VALUES WITH (MODULUS 2, REMAINDER {i});"
+            text += f"CREATE TABLE {table}{name}s{i} PARTITION OF {table}{name}"
+            text += f" FOR VALUES WITH (MODULUS 2, REMAINDER {i});"
     db.sql(text)
 
 
@@ -47,8 +50,9 @@ class Months:
 
     def __init__(self, db, key="at", column="date", sub=False, has_key=True, bound="'{}'"):
         self.db, self.table = db, next(names)
-        create(db, self.table, f"id int NOT NULL, at {column} NOT NULL, v varchar(20){', PRIMARY KEY (id, at)' * has_key}",
-               key, {name: bound.format(day) for name, day in MONTHS.items() if "timestamp" not in key or name != "p4"}, sub)
+        columns = f"id int NOT NULL, at {column} NOT NULL, v varchar(20){', PRIMARY KEY (id, at)' * has_key}"
+        bounds = {name: bound.format(day) for name, day in MONTHS.items() if "timestamp" not in key or name != "p4"}
+        create(db, self.table, columns, key, bounds, sub)
         number = "seq" if has_key else "seq % 120 + 1"
         day = f"({number}) % 120" if is_pg(db) else f"INTERVAL ({number}) % 120 DAY"
         db.sql(f"INSERT INTO {self.table} SELECT {number}, DATE '2020-01-01' + {day}, 'a' FROM {db.series(360)};")
@@ -67,8 +71,10 @@ class Months:
 
     def partitions(self):
         if is_pg(self.db):
-            return [name[-2:] for name in self.db.rows("pg_inherits", f"inhparent = '{self.table}'::regclass", "inhrelid::regclass")]
-        return sorted(set(self.db.rows("information_schema.PARTITIONS", f"TABLE_NAME = '{self.table}'", "PARTITION_NAME")))
+            found = self.db.rows("pg_inherits", f"inhparent = '{self.table}'::regclass", "inhrelid::regclass")
+        else:
+            found = self.db.rows("information_schema.PARTITIONS", f"TABLE_NAME = '{self.table}'", "PARTITION_NAME")
+        return sorted({name[-2:] for name in found})
 
     def check_purged(self, dropped=("p1", "p2")):
         assert self.db.rows(self.table) == self.kept
@@ -98,8 +104,8 @@ def definition(db, table):
     if not is_pg(db):
         return db.sql(f"SHOW CREATE TABLE {table};")
     dump = pathlib.Path(db.shell[0]).resolve().with_name("pg_dump")
-    text = subprocess.run([dump, "-s", "-h127.0.0.1", f"-p{db.port}", "-Upostgres", "-t", f"{table}*", "drover"], env=db.env,
-                          check=True, stdout=subprocess.PIPE, text=True).stdout
+    text = subprocess.run([dump, "-s", "-h127.0.0.1", f"-p{db.port}", "-Upostgres", "-t", f"{table}*", "drover"],
+                          env=db.env, check=True, stdout=subprocess.PIPE, text=True).stdout
     return sorted(line for line in text.splitlines() if not line.startswith("\\"))
 
 
@@ -109,7 +115,8 @@ def leftovers(db):
 
 def planned(db, table, where, *options):
     """The partitions that a plan would drop, by the ends of their names."""
-    said = db.purge(table, where, "--drop-partitions", "--whole-table", "--allow-no-key", "--dry-run", "--json", *options)
+    said = db.purge(table, where, "--drop-partitions", "--whole-table", "--allow-no-key", "--dry-run", "--json",
+                    *options)
     steps = json.JSONDecoder().raw_decode(said)[0]["step_list"]
     ranges = (json.loads(step["query"])["range"] for step in steps)
     return " ".join(sorted(r["partition"]["name"].removeprefix(table) for r in ranges if "partition" in r))
@@ -186,9 +193,11 @@ def lists_are_dropped_but_not_the_last_one_nor_hashes(db):
     lists = {"pa": "'a', 'o''x,)'", "pb": "'b', NULL", "pc": "'c'"}
     if is_pg(db):
         db.sql(f"CREATE TABLE {table} (id int, k varchar(9)) PARTITION BY LIST (k);"
-               + "".join(f"CREATE TABLE {table}{name} PARTITION OF {table} FOR VALUES IN ({v});" for name, v in lists.items())
+               + "".join(f"CREATE TABLE {table}{name} PARTITION OF {table} FOR VALUES IN ({v});"
+                         for name, v in lists.items())
                + f"CREATE TABLE {hashed} (id int) PARTITION BY HASH (id);"
-               + "".join(f"CREATE TABLE {hashed}{i} PARTITION OF {hashed} FOR VALUES WITH (MODULUS 2, REMAINDER {i});" for i in (0, 1)))
+               + "".join(f"CREATE TABLE {hashed}{i} PARTITION OF {hashed} FOR VALUES WITH (MODULUS 2, REMAINDER {i});"
+                         for i in (0, 1)))
     else:
         db.sql(f"CREATE TABLE {table} (id int, k varchar(9)) PARTITION BY LIST COLUMNS (k)"
                f" ({', '.join(f'PARTITION {name} VALUES IN ({v})' for name, v in lists.items())});"
@@ -219,9 +228,12 @@ def a_partition_comes_back_with_all_that_was_its_own(db):
     db.sql(f"""CREATE TABLE kinds (v varchar(20) PRIMARY KEY); INSERT INTO kinds VALUES ('a');
         CREATE INDEX ON {m.table} (v); ALTER TABLE {m.table} ADD CHECK (id > 0), ADD FOREIGN KEY (v) REFERENCES kinds;
         CREATE INDEX "own ? index" ON {p1} (lower(v)) WHERE CASE WHEN id < 0 THEN v::jsonb END ? 'x';
-        ALTER TABLE {p1} ADD CONSTRAINT small CHECK (id < 999), ADD UNIQUE (id), ALTER v SET DEFAULT 'it''s \\', ALTER v SET NOT NULL,
-            ALTER v SET STATISTICS 7, SET (fillfactor = 70), REPLICA IDENTITY FULL, CLUSTER ON {p1}_pkey, OWNER TO keeper;
-        COMMENT ON TABLE {p1} IS 'old'; COMMENT ON COLUMN {p1}.v IS 'why?'; COMMENT ON CONSTRAINT small ON {p1} IS 'few';
+        ALTER TABLE {p1} ADD CONSTRAINT small CHECK (id < 999), ADD UNIQUE (id),
+            ALTER v SET DEFAULT 'it''s \\', ALTER v SET NOT NULL,
+            ALTER v SET STATISTICS 7, SET (fillfactor = 70), REPLICA IDENTITY FULL, CLUSTER ON {p1}_pkey,
+            OWNER TO keeper;
+        COMMENT ON TABLE {p1} IS 'old'; COMMENT ON COLUMN {p1}.v IS 'why?';
+        COMMENT ON CONSTRAINT small ON {p1} IS 'few';
         GRANT SELECT, UPDATE (v) ON {p1} TO reader WITH GRANT OPTION;
         ALTER TABLE {m.table}p2 RENAME TO "{m.table} ""odd"".p2";""")
     m.look()
@@ -240,7 +252,8 @@ def what_a_drop_would_break_keeps_a_partition(db):
     for make, remove, left in (
             (f"CREATE VIEW v AS TABLE {t}p1", "DROP VIEW v", "p2"),
             (f"CREATE TABLE c (id int, at date, FOREIGN KEY (id, at) REFERENCES {t})", "DROP TABLE c", ""),
-            (f"CREATE TRIGGER g AFTER DELETE ON {t}p2 FOR EACH ROW EXECUTE FUNCTION nothing()", f"DROP TRIGGER g ON {t}p2", "p1"),
+            (f"CREATE TRIGGER g AFTER DELETE ON {t}p2 FOR EACH ROW EXECUTE FUNCTION nothing()",
+             f"DROP TRIGGER g ON {t}p2", "p1"),
             (f"SET client_min_messages = error; CREATE PUBLICATION b FOR TABLE {t}", "DROP PUBLICATION b", ""),
             (f"ALTER TABLE {t}p1 OWNER TO postgres", f"ALTER TABLE {t}p1 OWNER TO drover", "p2")):
         db.admin(f"SET ROLE {'NONE' if 'OWNER' in make else 'drover'}; {make};")
@@ -279,8 +292,8 @@ def only_triggers_on_delete_keep_a_partition(db):
 
 def points(db):
     own = () if is_pg(db) else ("store.sql.partition.prepared", "store.sql.partition.exchanged")
-    return ("partition.detached", *own[1:], *(("erase.archived@2", "partition.archived", "partition.secured", "partition.dropped",
-                                               *own[:1]) if IS_LONG else ()))
+    more = ("erase.archived@2", "partition.archived", "partition.secured", "partition.dropped", *own[:1])
+    return ("partition.detached", *own[1:], *(more if IS_LONG else ()))
 
 
 @case(*TWO, long=(*SERVERS, *POOLS))
@@ -316,11 +329,12 @@ def writes_after_the_archiving_are_neither_lost_nor_undone(db):
 @case(long=TWO)
 def lost_replies_change_nothing(db):
     m = Months(db)
-    statements = (rb"DETACH PARTITION", rb"DROP TABLE") if is_pg(db) else (rb"EXCHANGE PARTITION \"", rb"DROP PARTITION",
-                                                                           rb"CREATE TABLE \S+detached")
+    statements = (rb"DETACH PARTITION", rb"DROP TABLE") if is_pg(db) else (
+        rb"EXCHANGE PARTITION \"", rb"DROP PARTITION", rb"CREATE TABLE \S+detached")
     with contextlib.closing(TcpProxy(db.port)) as proxy:
         for statement in statements:
-            proxy.set(rule := Rule("cut_after", statement), back := Rule("cut_after", rb"ATTACH PARTITION \w|REORGANIZE"))
+            proxy.set(rule := Rule("cut_after", statement),
+                      back := Rule("cut_after", rb"ATTACH PARTITION \w|REORGANIZE"))
             m.run(url=db.url.replace(f":{db.port}/", f":{proxy.port}/"))
             m.check_purged()
             m.roll_back()
@@ -350,7 +364,8 @@ def a_long_reader_delays_drover_and_not_the_application(db):
     limit = "SET lock_timeout = '20s'" if is_pg(db) else "SET lock_wait_timeout = 20"
     with contextlib.ExitStack() as stack:
         with db.transaction(f"SELECT count(*) FROM {m.table}"):
-            log = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True))
+            log = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
+                                                       text=True))
             assert any(" in_ms=" in line for line in log.stderr)
             assert db.number(f"{limit}; SELECT count(*) FROM {m.table}") == 360
         log.communicate()
@@ -367,7 +382,8 @@ def rows_come_back_when_the_layout_has_moved_on(db):
     m.whole = sorted([*m.whole, "0\t2020-01-02\tlate"])
     m.roll_back()
     m.run()
-    db.sql(f"CREATE TABLE {m.table}p0 PARTITION OF {m.table} FOR VALUES FROM (MINVALUE) TO ('2020-03-01');" if is_pg(db) else
+    db.sql(f"CREATE TABLE {m.table}p0 PARTITION OF {m.table} FOR VALUES FROM (MINVALUE) TO ('2020-03-01');"
+           if is_pg(db) else
            f"ALTER TABLE {m.table} REORGANIZE PARTITION p3 INTO (PARTITION p0 VALUES LESS THAN ('2020-03-01'),"
            " PARTITION p3 VALUES LESS THAN ('2020-04-01'));")
     db.drover("rollback", "1", "--yes")
@@ -403,6 +419,7 @@ def other_tables_are_purged_as_usual(db):
     db.fill("plain", "id integer PRIMARY KEY", "n", 20)
     db.there_and_back("plain", "id < 9", "--drop-partitions")
     db.purge("plain", "id < 9", "--drop-partitions", "--dest", db.url, "--dest-table", "old", code=INPUT)
+    db.purge("plain", "id < 9", "--drop-partitions", "--with-children", code=INPUT)
 
 
 if __name__ == "__main__":

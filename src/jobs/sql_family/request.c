@@ -127,6 +127,10 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct d
                        "\"skip_referenced\" or \"cut_chain\"; move the children first",
                        jr->path);
     }
+    if (rc == DR_OK && p->drops_partitions) {
+        return dr_fail(err, DR_INPUT, "%s.drop_partitions: applies only to a table by itself",
+                       jr->path);
+    }
     if (rc == DR_OK && (p->mode != DR_SQL_ROWS || p->key_count > 0 || p->allow_no_key)) {
         return dr_fail(err, DR_INPUT,
                        "%s: \"mode\", \"key\" and \"allow_no_key\" apply only to a table by itself",
