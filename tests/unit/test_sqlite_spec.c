@@ -218,7 +218,7 @@ static void children_are_told(void **state)
                    "CREATE TABLE kid(t REFERENCES t ON DELETE CASCADE);"
                    "CREATE TABLE aunt(t REFERENCES t);");
     struct dr_survey *v = survey_spec(s, "{\"table\":\"t\",\"where\":\"id = 1\"}", DR_OK);
-    assert_has(v->extra, "\"cascades\":[{\"rule\":\"CASCADE\",\"table\":\"kid\"}]");
+    assert_has(v->extra, "\"cascades\":[{\"rule\":\"cascade\",\"table\":\"kid\"}]");
     assert_has(v->extra, "\"is_tree\":true,\"levels\":0,\"rows\":0,\"tables\":\"aunt, kid\"}");
     assert_true(v->collection[0].has_reference);
     free_survey(v);
