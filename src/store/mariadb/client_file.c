@@ -169,7 +169,7 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
     size_t bytes = 0;
     bool is_ours = false;
     enum dr_code rc = dr_file_load(path, FILE_BYTES_MAX, &data, &bytes, err);
-    char *rest = rc != DR_OK ? NULL : data + (strncmp(data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
+    char *rest = data == NULL ? NULL : data + (strncmp(data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
     while (rc == DR_OK && rest != NULL) {
         char *line = trim(strsep(&rest, "\n"));
         if (strncmp(line, "!includedir", strlen("!includedir")) == 0) {
