@@ -299,14 +299,17 @@ def share_one_connection(db):
 
 def use_every_command(db):
     def content():
-        return db.sql("SET extra_float_digits = 3; TABLE parent ORDER BY 1; TABLE child ORDER BY 1; TABLE t ORDER BY 1")
+        return db.sql("SET extra_float_digits = 3;" + "".join(f"TABLE {t} ORDER BY 1;" for t in tables))
 
+    tables = "parent", "child", "parts"
     whole = content()
     small = ("--batch-min", "7", "--batch-max", "7", "--allow-scan", "--yes")
     commands = (
         ("child", "sql", "purge", "--table", "child", "--where", "at < '2020-01-20'", "--where-timezone", "Asia/Tokyo"),
         ("child", "sql", "purge", "--table", "child", "--where", "id < 30", "--dest", db.url, "--dest-table", "moved"),
-        ("parent", "sql", "purge", "--table", "parent", "--where", "id < 30", "--with-children"),
+        ("parent", "sql", "purge", "--table", "parent", "--with-children", "--analyze",
+         "--where", "id IN (SELECT id FROM parent ORDER BY id LIMIT 29)"),
+        ("parts", "sql", "purge", "--table", "parts", "--where", "id < 35", "--drop-partitions"),
         ("parent", "tenant", "drop", "--tenant-column", "tenant=1"),
         ("child", "purge", "--database", "public", "--collection", "child", "--filter", '{"size": {"lt": 9}}'))
     for table, *command in commands:
@@ -328,6 +331,9 @@ def a_pool_neither_changes_values_nor_keeps_anything(db):
     db.fill("child", "id int PRIMARY KEY, parent int REFERENCES parent, size float8, at timestamptz, data bytea,"
             " span interval",
             "n, n, n / 3.0::float8, '2020-01-01'::date + n, int4send(n), n * interval '-1 day 1 s'", 60)
+    db.sql("CREATE TABLE parts (LIKE child INCLUDING INDEXES) PARTITION BY RANGE (id);"
+           "CREATE TABLE low PARTITION OF parts FOR VALUES FROM (0) TO (30);"
+           "CREATE TABLE high PARTITION OF parts FOR VALUES FROM (30) TO (90); INSERT INTO parts TABLE child;")
     db.sql("".join(f"ALTER ROLE drover SET {setting};" for setting in (
         "extra_float_digits = -5", "DateStyle = 'SQL, DMY'", "bytea_output = escape", "IntervalStyle = sql_standard",
         "default_transaction_isolation = serializable", "TimeZone = 'Asia/Kolkata'")))
