@@ -12,7 +12,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/support"))
-import qdrant_server  # noqa: E402
+import qdrant_server  # type: ignore[import]  # noqa: E402
 
 PEERS, SHARDS, DIMENSIONS, BATCH = 3, 6, 64, 2000
 
