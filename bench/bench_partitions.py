@@ -6,6 +6,7 @@ import shutil
 import statistics
 import subprocess
 import sys
+from collections.abc import Callable
 
 from bench_sql import COLUMNS, FILL, HALF, OPTIONS, drover
 from bench_sql_rollback import Cost, measure
@@ -43,8 +44,9 @@ def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
         drover(program, db, top, *options)
         return 0
 
-    contestants = {"by hand": lambda: by_hand(db, top), "drover --drop-partitions": lambda: purge("--drop-partitions"),
-                   "drover, row by row": purge}
+    contestants: dict[str, Callable[[], float]] = {
+        "by hand": lambda: by_hand(db, top), "drover --drop-partitions": lambda: purge("--drop-partitions"),
+        "drover, row by row": purge}
     costs: dict[str, list[Cost]] = {name: [] for name in contestants}
     try:
         db.sql(FILL[kind] % (COLUMNS, rows))

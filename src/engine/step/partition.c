@@ -154,7 +154,7 @@ static enum dr_code archive_again(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code secure_detached(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_partition_ops *ops = run->partition_ops;
-    struct frame_sums before;
+    struct frame_sums before = {0};
     struct frame_sums after = {0};
     bool is_same = false;
     enum dr_code rc = DR_OK;
@@ -261,7 +261,7 @@ static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code open_segment(struct dr_step_run *run, struct dr_err *err)
 {
     const uint64_t saved_frames = run->cursor.len == 0 ? 0 : run->lease->mark.archive_frames;
-    struct frame_sums sums;
+    struct frame_sums sums = {0};
     enum dr_code rc = dr_step_open_writer(run, err);
     if (rc == DR_OK) {
         rc = sum_frames(run, &sums, err);
