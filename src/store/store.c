@@ -61,6 +61,13 @@ enum dr_code dr_store_survey(struct dr_store *s, const char *database,
                              const struct dr_filter *filter, struct dr_survey **out,
                              struct dr_err *err)
 {
+    return dr_store_survey_of(s, database, NULL, filter, out, err);
+}
+
+enum dr_code dr_store_survey_of(struct dr_store *s, const char *database, const char *only,
+                                const struct dr_filter *filter, struct dr_survey **out,
+                                struct dr_err *err)
+{
     *out = NULL;
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
     if (survey == NULL) {
@@ -68,6 +75,7 @@ enum dr_code dr_store_survey(struct dr_store *s, const char *database,
     }
     survey->arena = dr_arena_create(SURVEY_BLOCK_BYTES);
     survey->database = survey->arena == NULL ? NULL : dr_arena_strdup(survey->arena, database);
+    survey->only = only;
     enum dr_code rc = survey->database == NULL
                           ? dr_fail_nomem(err)
                           : s->ops->survey(s->impl, survey->database, filter, survey, err);

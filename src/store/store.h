@@ -107,6 +107,7 @@ struct dr_collection {
 struct dr_survey {
     struct dr_arena *arena; /* owns everything below */
     const char *database;
+    const char *only; /* if not NULL, an adapter may leave out the other collections */
     uint32_t node_count;
     const char **node;
     uint32_t collection_count;
@@ -353,6 +354,10 @@ const char *dr_store_schemes(void);
 DR_MUST enum dr_code dr_store_survey(struct dr_store *s, const char *database,
                                      const struct dr_filter *filter, struct dr_survey **out,
                                      struct dr_err *err);
+/* The same for a caller that needs only one collection, named without its database. */
+DR_MUST enum dr_code dr_store_survey_of(struct dr_store *s, const char *database, const char *only,
+                                        const struct dr_filter *filter, struct dr_survey **out,
+                                        struct dr_err *err);
 /* The same where the request's own JSON says what is looked for (DR_CAN_KEY_LIST stores).
  * DR_UNSUPPORTED when the adapter knows only filters. */
 DR_MUST enum dr_code dr_store_survey_spec(struct dr_store *s, const char *spec,

@@ -59,7 +59,8 @@ class Asker(Site):
 
     def trigger(self, name, event, table, statement):
         if self.kind == "postgres":
-            self.sql(f"CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {statement}; RETURN NULL; END';"
+            self.sql(f"CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql"
+                     f" AS 'BEGIN {statement}; RETURN NULL; END';"
                      f"CREATE TRIGGER {name} {event} ON {table} FOR EACH ROW EXECUTE FUNCTION {name}();")
         else:
             body = f"BEGIN {statement}; END" if self.kind == "sqlite" else statement
@@ -256,8 +257,10 @@ def row_security_that_may_hide_rows_needs_consent(db):
 def a_partition_without_the_foreign_key_of_its_siblings_gets_no_orphans(db):
     db.fill("cart", "id int PRIMARY KEY", "n", 8)
     db.sql("CREATE TABLE line (id int PRIMARY KEY, cart int) PARTITION BY RANGE (id);"
-           "CREATE TABLE line_1 PARTITION OF line FOR VALUES FROM (1) TO (2); ALTER TABLE line_1 ADD FOREIGN KEY (cart) REFERENCES cart;"
-           "CREATE TABLE line_2 (cart int, id int NOT NULL); ALTER TABLE line ATTACH PARTITION line_2 FOR VALUES FROM (2) TO (3);"
+           "CREATE TABLE line_1 PARTITION OF line FOR VALUES FROM (1) TO (2);"
+           "ALTER TABLE line_1 ADD FOREIGN KEY (cart) REFERENCES cart;"
+           "CREATE TABLE line_2 (cart int, id int NOT NULL);"
+           "ALTER TABLE line ATTACH PARTITION line_2 FOR VALUES FROM (2) TO (3);"
            "INSERT INTO line VALUES (1, 1), (2, 2);")
     db.accepts((FILTER, PLAIN), "cart", stays="id <= 2 OR id > 5")
     db.refuses((FAMILY, TENANT), "cart", ("line_2",))

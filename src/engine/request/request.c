@@ -320,7 +320,9 @@ enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *stor
         return r->kind->survey(r, store, out, err);
     }
     if (!r->kind->needs_spec) {
-        return dr_store_survey(store, r->database, r->filter, out, err);
+        bool is_one = r->filter != NULL && r->collections.count == 1;
+        return dr_store_survey_of(store, r->database, is_one ? r->collections.name[0] : NULL,
+                                  r->filter, out, err);
     }
     char *spec = dr_request_json_text(r);
     enum dr_code rc =

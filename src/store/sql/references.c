@@ -27,7 +27,8 @@ void sa_plan_references(struct sa_walk *w)
         bool is_checked = can_check(w, child);
         w->checks_references = w->checks_references || is_checked;
         w->is_tree = w->is_tree || (is_checked && child->is_self);
-        w->may_cascade = w->may_cascade || (!is_checked && child->rule != NULL);
+        bool is_unguarded = child->rule != NULL || w->table->described->child[i].is_implied;
+        w->may_cascade = w->may_cascade || (!is_checked && is_unguarded);
     }
 }
 

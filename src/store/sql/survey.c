@@ -355,6 +355,9 @@ enum dr_code sa_survey(void *impl, const char *database, const struct dr_filter 
         rc = survey->collection == NULL ? dr_fail_nomem(err) : DR_OK;
     }
     for (uint32_t i = 0; rc == DR_OK && i < l.count; i++) {
+        if (survey->only != NULL && strcmp(l.name[i] + strlen(database) + 1, survey->only) != 0) {
+            continue;
+        }
         struct dr_collection *c = &survey->collection[survey->collection_count];
         *c = (struct dr_collection){0};
         rc = survey_table(s, l.name[i], filter, survey, c, err);

@@ -60,8 +60,9 @@ static void add_unique(struct sql_reading *r, const struct dr_sql_index *x)
     if (x->is_primary && columns.count > 1 && last >= 0 && !t->column[last].is_archived) {
         columns.count--;
     }
+    (void)sql_table_have(r, columns.at != NULL);
     for (uint32_t k = 0; k < columns.count; k++) {
-        if (x->part[k].column < 0 || !sql_table_have(r, columns.at != NULL)) {
+        if (x->part[k].column < 0 || columns.at == NULL) {
             return;
         }
         const struct dr_sql_column *c = &t->column[x->part[k].column];

@@ -206,7 +206,10 @@ static enum dr_code survey_children(struct surveyor *v, struct sq_node *n, const
     uint64_t rows = 0;
     enum dr_code rc = sq_plan_references(&w, true, v->arena, err);
     c->has_reference = c->has_reference || w.references.tables != NULL;
-    if (rc == DR_OK && v->only == NULL && c->missing_field == NULL && c->filter_error == NULL) {
+    bool is_wanted = v->survey->only == NULL
+                         ? v->only == NULL
+                         : strcmp(v->survey->only, strchr(c->name, '.') + 1) == 0;
+    if (rc == DR_OK && is_wanted && c->missing_field == NULL && c->filter_error == NULL) {
         rc = sq_count_referenced(n, &w, c->filter != NULL ? c->filter : v->filter, &rows, err);
     }
     c->rows_referenced += rows;
