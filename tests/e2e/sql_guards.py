@@ -10,6 +10,7 @@ from sql_site import BLOCKED, KILLED, REFUSED, Site
 from sql_cases import ALL, INNODB, SERVERS, case, run_cases
 
 FILTER, PLAIN, FAMILY, TENANT = COMMANDS = ("purge", "sql purge", "with children", "tenant drop")
+DENIED = 5
 SELECTIVE = (FILTER, PLAIN, FAMILY)
 
 
@@ -37,10 +38,11 @@ class Asker(Site):
                  TENANT: ("tenant", "drop", *place, "--yes")}[command]
         return self.drover(*words, *options, **expected)
 
-    def refuses(self, commands, table, names, *options, url=None):
+    def refuses(self, commands, table, names, *options, url=None, denied=()):
+        """The commands in `denied` end with the code for a missing privilege."""
         whole = self.rows(table)
         for command in commands:
-            said = self.ask(command, table, *options, url=url, code=REFUSED)
+            said = self.ask(command, table, *options, url=url, code=DENIED if command in denied else REFUSED)
             assert all(name in said for name in names), f"{command}: {said}"
         assert self.rows(table) == whole
 
@@ -190,7 +192,8 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
     db.parents("CASCADE")
     db.fill("alone", "id int PRIMARY KEY", "n", 8)
     url = db.login("narrow", "SELECT, INSERT, UPDATE, DELETE ON cart", "SELECT, INSERT, UPDATE, DELETE ON alone")
-    db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "line",), url=url)
+    db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "line",), url=url,
+               denied=() if db.kind == "mariadb" else (FAMILY,))
     db.accepts((FILTER, PLAIN, TENANT), "alone", url=url)
     db.trigger("touch", "AFTER UPDATE", "alone", "INSERT INTO cart VALUES (0)")
     db.accepts((PLAIN,), "alone", url=url)
@@ -198,12 +201,13 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
         db.trigger("audit", "AFTER DELETE", "alone", "SET @seen = 1")
         db.refuses(COMMANDS, "alone", ("PROCESS",), "--allow-triggers", url=url)
         db.admin("GRANT PROCESS ON *.* TO narrow;")
-        db.refuses(COMMANDS, "cart", ("line",), url=url)
+        db.refuses(COMMANDS, "cart", ("line",), url=url, denied=(FAMILY,))
     db.admin("GRANT SELECT ON line TO narrow;")
     db.accepts((FILTER, PLAIN), "cart", url=url, stays="id <= 3 OR id > 5")
     db.fill("secret", "cart int, FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE CASCADE", "4", 1)
     db.admin("GRANT DELETE ON line TO narrow;" + "REVOKE PROCESS ON *.* FROM narrow;" * (db.kind == "mariadb"))
-    db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "secret",), url=url)
+    db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "secret",), url=url,
+               denied=() if db.kind == "mariadb" else (FAMILY,))
     assert len(db.rows("line")) == 3
 
 
@@ -214,7 +218,8 @@ def a_hidden_child_is_found_whatever_its_name(db):
              " FOREIGN KEY (cart) REFERENCES drover.`c@rt-é` (id) ON DELETE SET NULL);")
     url = db.login("watcher", "ALL ON drover.*", "PROCESS ON *.*")
     for command in COMMANDS:
-        assert "else-where.l/ne é" in db.ask(command, "c@rt-é", url=url, code=REFUSED)
+        assert "else-where.l/ne é" in db.ask(command, "c@rt-é", url=url,
+                                             code=DENIED if command == FAMILY else REFUSED)
     db.admin("DROP DATABASE `else-where`;")
 
 
@@ -224,9 +229,16 @@ def rows_of_tables_that_inherit_are_never_passed_over(db):
            "CREATE TABLE earliest (PRIMARY KEY (id), more text) INHERITS (early);"
            "CREATE TABLE late (PRIMARY KEY (id)) INHERITS (log);"
            "INSERT INTO earliest VALUES (1, 'a'), (9, 'b'); INSERT INTO late VALUES (7);")
-    db.refuses(COMMANDS, "log", ("earliest",))
-    db.sql("INSERT INTO log VALUES (0), (8);")  # the walk ends before the row that is due
-    db.refuses(COMMANDS, "log", ("earliest",))
+    for own_rows in ("", "INSERT INTO log VALUES (0), (1), (8);"):
+        db.sql(own_rows)
+        db.refuses((FILTER, PLAIN, TENANT), "log", ("earliest", "--with-children"))
+        whole = db.rows("log", columns="tableoid, id"), db.rows("earliest")
+        db.accepts((FAMILY,), "log")
+        assert (db.rows("log", columns="tableoid, id"), db.rows("earliest")) == whole
+    for where in ("id IN (SELECT min(id) FROM earliest)", "random() < 0.5"):
+        db.purge("log", where, "--with-children", code=REFUSED)
+    db.sql("CREATE TABLE remark (id int PRIMARY KEY, log int);")
+    db.refuses((FAMILY,), "log", ("earliest",), "--relation", "remark.log=log")
     db.accepts(COMMANDS, "earliest")
     db.sql("DELETE FROM earliest WHERE id = 1;")
     db.accepts((FILTER, PLAIN), "log")

@@ -137,7 +137,12 @@ static void delete_recorded(struct fam_db *db, const struct fam_table *t, const 
                             uint64_t count)
 {
     if (count > 0 && fam_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition) != count) {
-        fam_fail(db, DR_BUSY, "rows of %s changed while they were being archived", t->shown);
+        bool is_by_trigger =
+            db->sql->engine != DR_SQL_MARIADB && dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
+        fam_fail(db, is_by_trigger ? DR_REFUSED : DR_BUSY,
+                 is_by_trigger ? "a trigger of %s changes which rows a DELETE removes"
+                               : "rows of %s changed while they were being archived",
+                 t->shown);
     }
 }
 

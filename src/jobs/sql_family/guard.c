@@ -13,7 +13,8 @@ struct guarded {
     const struct fam_table *table;
 };
 
-/* Whether the job says what becomes of a partition that lacks its siblings' foreign key. */
+/* Whether the job says what becomes of an heir, or of a partition that lacks its siblings' foreign
+ * key. */
 static bool covers(const void *arg, const char *schema, const char *name)
 {
     const struct guarded *g = arg;
@@ -34,7 +35,7 @@ static bool covers(const void *arg, const char *schema, const char *name)
     for (const struct fam_link *l = g->table->links; l != NULL; l = l->next) {
         is_covered = is_covered || (!l->is_declared && (l->child == own || l->child == root));
     }
-    return is_implied && is_covered;
+    return (is_implied && is_covered) || fam_heirs_cover(g->table, own);
 }
 
 static void guard_table(const struct fam_model *m, const json_t *job, const struct fam_table *t,

@@ -90,7 +90,13 @@ void fam_slices_fix(struct fam_model *m, const struct dr_request *request, json_
     json_t *columns = json_array();
     json_t *own = json_object();
     struct fam_table *chosen = NULL;
+    bool has_heirs = false;
     for (size_t i = 0; i < m->order_count; i++) {
+        if (chosen != NULL && m->order[i]->seed != NULL) {
+            has_heirs = true;
+            dr_json_push(&tables, json_string(chosen->name));
+            dr_json_push(&tables, json_string(m->order[i]->name));
+        }
         chosen = m->order[i]->seed != NULL ? m->order[i] : chosen;
         for (const struct fam_link *l = m->order[i]->links; l != NULL; l = l->next) {
             if (l->action != FAM_KEEP) {
@@ -110,7 +116,11 @@ void fam_slices_fix(struct fam_model *m, const struct dr_request *request, json_
     if (fam_have(m->db, tables != NULL && columns != NULL && own != NULL) && fam_ok(m->db)) {
         m->db->rc = dr_sql_purge_fix(request, &s, moment, c, &m->db->err);
     }
-    if (chosen != NULL && dr_sql_purge_of(request)->fixed.why != NULL) {
+    if (has_heirs && dr_sql_purge_of(request)->fixed.why != NULL) {
+        fam_fail(m->db, DR_REFUSED,
+                 "a list of keys, or an expression whose keys must be fixed, cannot choose rows in "
+                 "tables that inherit; purge each of them under its own name");
+    } else if (chosen != NULL && dr_sql_purge_of(request)->fixed.why != NULL) {
         chosen->seed = fam_string(moment, "where");
         fam_slices_attach(m, request->slices);
     }

@@ -116,6 +116,7 @@ static void seed(struct fam_model *m, const json_t *job)
         dr_sql_add_where(&where, fam_string(moment, "where"));
         t->seed = fam_take(m->db, &where);
         m->zone = dr_purge_zone(fam_string(moment, "timezone"));
+        fam_heirs_seed(m, t);
     }
 }
 

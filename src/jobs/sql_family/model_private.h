@@ -180,6 +180,12 @@ void fam_model_guard(const struct fam_model *m, const json_t *job);
 /* A hash of the tables, their keys and their links. */
 const char *fam_model_shape(const struct fam_model *m);
 
+/* ---- heirs.c ---- */
+
+void fam_heirs_seed(struct fam_model *m, const struct fam_table *t);
+/* Whether `other`, which may be NULL, inherits from the table and the job deals with its rows. */
+bool fam_heirs_cover(const struct fam_table *t, const struct fam_table *other);
+
 /* ---- layout.c ---- */
 
 /* Whole rows or only handles; with `reset`, at least the columns of that link. Never NULL. */

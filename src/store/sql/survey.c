@@ -85,10 +85,7 @@ enum dr_code sa_describe(struct sa_store *s, struct sa_table *t, struct dr_arena
         rc = dr_sql_obstacles(t->described, a, &out->obstacles, err);
     }
     if (rc == DR_OK && !t->is_view && !t->is_system) {
-        rc = sa_create_text(s, t, a, &out->create_text, warning, err);
-        if (rc == DR_OK) {
-            rc = sa_find_drop_refusal(s, t, a, &out->drop_refusal, err);
-        }
+        rc = sa_find_drop_refusal(s, t, a, &out->drop_refusal, err);
         const struct dr_store_command drop = {
             .action = DR_DO_DROP_TABLE, .schema = t->schema, .table = t->name};
         out->drop_text = dr_store_command_text(&drop, a);
@@ -317,6 +314,9 @@ static enum dr_code survey_table(struct sa_store *s, const char *name,
     enum dr_code rc = sa_table_get(s, name, &t, err);
     if (rc == DR_OK) {
         rc = sa_describe(s, t, survey->arena, c, &warning, err);
+    }
+    if (rc == DR_OK && !t->is_view && !t->is_system && survey->only == NULL) {
+        rc = sa_create_text(s, t, survey->arena, &c->create_text, &warning, err);
     }
     if (rc == DR_OK && !t->is_view) {
         rc = count_rows(s, t, survey->arena, filter, c, &warning, err);

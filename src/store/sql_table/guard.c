@@ -188,7 +188,8 @@ static const char *explain(const struct dr_sql_obstacle *o, const struct dr_sql_
     }
     if (o->kind == DR_OBSTACLE_HEIR) {
         return "these tables inherit from it, and their rows would stay; purge each of them under "
-               "its own name first";
+               "its own name first, or all at once by naming their parent to drover sql purge "
+               "--with-children";
     }
     if (o->kind == DR_OBSTACLE_HIDDEN_CHILD) {
         return "these tables refer to it, and this login cannot read all of their rows; grant "
