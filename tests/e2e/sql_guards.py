@@ -12,6 +12,7 @@ from sql_cases import ALL, INNODB, SERVERS, case, run_cases
 FILTER, PLAIN, FAMILY, TENANT = COMMANDS = ("purge", "sql purge", "with children", "tenant drop")
 DENIED = 5
 SELECTIVE = (FILTER, PLAIN, FAMILY)
+LINKED = (FAMILY, TENANT)  # these must read and write the children
 
 
 class Asker(Site):
@@ -193,7 +194,7 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
     db.fill("alone", "id int PRIMARY KEY", "n", 8)
     url = db.login("narrow", "SELECT, INSERT, UPDATE, DELETE ON cart", "SELECT, INSERT, UPDATE, DELETE ON alone")
     db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "line",), url=url,
-               denied=() if db.kind == "mariadb" else (FAMILY,))
+               denied=() if db.kind == "mariadb" else LINKED)
     db.accepts((FILTER, PLAIN, TENANT), "alone", url=url)
     db.trigger("touch", "AFTER UPDATE", "alone", "INSERT INTO cart VALUES (0)")
     db.accepts((PLAIN,), "alone", url=url)
@@ -201,13 +202,13 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
         db.trigger("audit", "AFTER DELETE", "alone", "SET @seen = 1")
         db.refuses(COMMANDS, "alone", ("PROCESS",), "--allow-triggers", url=url)
         db.admin("GRANT PROCESS ON *.* TO narrow;")
-        db.refuses(COMMANDS, "cart", ("line",), url=url, denied=(FAMILY,))
+        db.refuses(COMMANDS, "cart", ("line",), url=url, denied=LINKED)
     db.admin("GRANT SELECT ON line TO narrow;")
     db.accepts((FILTER, PLAIN), "cart", url=url, stays="id <= 3 OR id > 5")
     db.fill("secret", "cart int, FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE CASCADE", "4", 1)
     db.admin("GRANT DELETE ON line TO narrow;" + "REVOKE PROCESS ON *.* FROM narrow;" * (db.kind == "mariadb"))
     db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "secret",), url=url,
-               denied=() if db.kind == "mariadb" else (FAMILY,))
+               denied=() if db.kind == "mariadb" else LINKED)
     assert len(db.rows("line")) == 3
 
 
@@ -219,7 +220,7 @@ def a_hidden_child_is_found_whatever_its_name(db):
     url = db.login("watcher", "ALL ON drover.*", "PROCESS ON *.*")
     for command in COMMANDS:
         assert "else-where.l/ne é" in db.ask(command, "c@rt-é", url=url,
-                                             code=DENIED if command == FAMILY else REFUSED)
+                                             code=DENIED if command in LINKED else REFUSED)
     db.admin("DROP DATABASE `else-where`;")
 
 

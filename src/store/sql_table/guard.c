@@ -93,10 +93,13 @@ static void list_triggers(struct listing *l, const struct dr_sql_table *t)
     }
 }
 
-static void list_children(struct listing *l, const struct dr_sql_table *t)
+static void list_children(struct listing *l, const struct dr_sql_table *t, bool are_readable)
 {
     for (uint32_t i = 0; i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
+        if (k->is_readable != are_readable) {
+            continue;
+        }
         if (k->is_to_partition) {
             add_reason(l, DR_OBSTACLE_FAMILY, "a foreign key refers to one of its partitions");
         }
@@ -121,7 +124,8 @@ enum dr_code dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
         add(&l, (struct dr_sql_obstacle){
                     .kind = DR_OBSTACLE_HEIR, .schema = heir->schema, .table = heir->name});
     }
-    list_children(&l, t);
+    list_children(&l, t, false);
+    list_children(&l, t, true);
     list_triggers(&l, t);
     if (t->may_miss_children && t->index_count > 0 && dr_sql_table_fires(t, DR_SQL_ON_DELETE)) {
         add_reason(&l, DR_OBSTACLE_DELETE,
