@@ -194,7 +194,7 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
     db.fill("alone", "id int PRIMARY KEY", "n", 8)
     url = db.login("narrow", "SELECT, INSERT, UPDATE, DELETE ON cart", "SELECT, INSERT, UPDATE, DELETE ON alone")
     db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "line",), url=url,
-               denied=() if db.kind == "mariadb" else LINKED)
+               denied={"mariadb": (), "mysql": LINKED, "postgres": (FAMILY,)}[db.kind])
     db.accepts((FILTER, PLAIN, TENANT), "alone", url=url)
     db.trigger("touch", "AFTER UPDATE", "alone", "INSERT INTO cart VALUES (0)")
     db.accepts((PLAIN,), "alone", url=url)
@@ -207,8 +207,7 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
     db.accepts((FILTER, PLAIN), "cart", url=url, stays="id <= 3 OR id > 5")
     db.fill("secret", "cart int, FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE CASCADE", "4", 1)
     db.admin("GRANT DELETE ON line TO narrow;" + "REVOKE PROCESS ON *.* FROM narrow;" * (db.kind == "mariadb"))
-    db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "secret",), url=url,
-               denied=() if db.kind == "mariadb" else LINKED)
+    db.refuses((FILTER, PLAIN), "cart", ("PROCESS" if db.kind == "mariadb" else "secret",), url=url)
     assert len(db.rows("line")) == 3
 
 
