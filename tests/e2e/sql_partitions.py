@@ -8,6 +8,7 @@ import re
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 from sql_site import DROVER, KILLED, open_site, running, until
 from sql_cases import INNODB, IS_LONG, POOLS, SERVERS, case, run_cases
@@ -323,6 +324,21 @@ def writes_after_the_archiving_are_neither_lost_nor_undone(db):
     m.run(code=KILLED, fault="partition.archived=kill")
     db.sql(f"DELETE FROM {m.table} WHERE id = 8;")
     m.look()
+    m.roll_back()
+
+
+@case(long=SERVERS)
+def a_steady_writer_loses_no_row(db):
+    m = Months(db, sub=True)
+    with ThreadPoolExecutor() as pool:
+        purge = pool.submit(m.run, "--rate", "100")
+        for n in itertools.takewhile(lambda _: not purge.done(), range(1000, 1400)):
+            db.sql(f"INSERT INTO {m.table} VALUES ({n}, '2020-0{n % 2 + 1}-02', 'late');")
+            m.whole.append(f"{n}\t2020-0{n % 2 + 1}-02\tlate")
+        purge.result()
+    m.whole.sort()
+    m.kept = db.rows(m.table)
+    m.check_archive()
     m.roll_back()
 
 
