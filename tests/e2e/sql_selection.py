@@ -38,9 +38,13 @@ def purge_there_and_back(db, table, where, *options, wanted=None, batch=100):
     return said
 
 
-def stored_job(db):
+def ask_queue(db, query):
     with contextlib.closing(sqlite3.connect(f"{db.data}/queue.db")) as queue:
-        return json.loads(queue.execute("SELECT request_json FROM texts").fetchone()[0])
+        return queue.execute(query).fetchone()[0]
+
+
+def stored_job(db):
+    return json.loads(ask_queue(db, "SELECT request_json FROM texts"))
 
 
 def interrupt(db, table, where, *options):
@@ -147,8 +151,8 @@ def odd_keys_of_several_columns_fill_several_slices(db):
 
 @case(*SOME, long=ALL)
 def a_tree_is_cut_across_slices(db):
-    db.fill("tree", "part int, id int, up int, PRIMARY KEY (part, id), UNIQUE (id), FOREIGN KEY (up) REFERENCES tree(id)",
-            "n, n, CASE WHEN n BETWEEN 551 AND 580 THEN n - 550 END")
+    db.fill("tree", "part int, id int, up int, PRIMARY KEY (part, id), UNIQUE (id),"
+            " FOREIGN KEY (up) REFERENCES tree(id)", "n, n, CASE WHEN n BETWEEN 551 AND 580 THEN n - 550 END")
     purge_there_and_back(db, "tree", "id < (SELECT min(id) + 590 FROM tree)", batch=600)
     assert stored_job(db)["slices"] > 1
 
@@ -240,11 +244,19 @@ def a_job_lists_its_keys_and_cannot_name_a_file(db):
     db.fill("jobbed", "id int PRIMARY KEY", "n", 9)
     path = pathlib.Path(db.folder + "-job.json")
     job = {"kind": "sql.purge", "store": db.url, "table": "jobbed"}
+    shutil.rmtree(db.data, ignore_errors=True)
     for keys, code in (({"keys_from": str(path)}, INPUT), ({"listed_keys": 2, "where": "id < 5"}, INPUT),
                        ({"keys": [1.5]}, INPUT), ({"keys": []}, 0), ({"keys": [2, "3", [4]]}, 0)):
         path.write_text(json.dumps(job | keys))
         db.drover("run", path, "--yes", code=code)
     assert ids(db, "jobbed") == {1, *range(5, 10)}
+    assert ask_queue(db, "SELECT count(*) FROM slices") == 1
+    db.drover("archive", "expire", "1", "--yes")
+    assert ask_queue(db, "SELECT count(*) FROM slices") == 0
+    for options in ((), (CHILDREN,)):
+        purge_listed(db, "jobbed", f"{5 + len(options)}\n", "--irreversible", *options)
+        assert ask_queue(db, "SELECT count(*) FROM slices") == 0
+    assert ids(db, "jobbed") == {1, 7, 8, 9}
 
 
 @case("sqlite")
@@ -303,7 +315,8 @@ def the_servers_sql_mode_applies(db):
     fill_texts(db, "moded")
     for mode, where in (("", "id = 3 || id = 4"), ("HIGH_NOT_PRECEDENCE", "NOT id - 5 AND id < 9 AND a IS NOT NULL"),
                         ("PIPES_AS_CONCAT", "a || '-' || b = '3-13' OR lower(moded.a)||(b || '') IN ('4' || '4')"),
-                        ("NO_BACKSLASH_ESCAPES", "a = 'x\\' OR id = 1"), ("NO_BACKSLASH_ESCAPES", "a LIKE 'x\\_' OR id = 1"),
+                        ("NO_BACKSLASH_ESCAPES", "a = 'x\\' OR id = 1"),
+                        ("NO_BACKSLASH_ESCAPES", "a LIKE 'x\\_' OR id = 1"),
                         ("ANSI", '"a" || "b" = \'33\'')):
         with sql_mode(db, mode):
             purge_there_and_back(db, "moded", where)

@@ -42,7 +42,7 @@ static DR_UNUSED void downgrade_to_4(struct rig *r)
                 "ALTER TABLE audit DROP COLUMN mark;"
                 "ALTER TABLE notes DROP COLUMN code;"
                 "ALTER TABLE rollbacks DROP COLUMN is_cleanup;"
-                "DROP TRIGGER slices_end; DROP TABLE slices;"
+                "DROP TABLE slices;"
                 "ALTER TABLE operations DROP COLUMN wanted_since;"
                 "PRAGMA user_version=4");
 }

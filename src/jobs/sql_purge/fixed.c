@@ -183,7 +183,9 @@ static enum dr_code count_referenced(const struct dr_request *r, struct dr_store
                                        .access = DR_BY_SCAN,
                                        .spec = spec,
                                        .epoch = c->epoch};
-        rc = rc == DR_OK ? count_unreferenced(store, &range, &free_rows, err) : rc;
+        if (rc == DR_OK) {
+            rc = count_unreferenced(store, &range, &free_rows, err);
+        }
         dr_free(spec);
     }
     const uint64_t rows = c->rows_matched > free_rows ? c->rows_matched - free_rows : 0;

@@ -331,7 +331,9 @@ static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
         selection_slice_add(&some, &l->literal[i]);
         if (selection_slice_is_full(&some) || i + l->parts == l->literal_count) {
             rc = take_condition(x, &some, where == NULL ? "" : where, &condition, err);
-            rc = rc == DR_OK ? collect(x, condition, err) : rc;
+            if (rc == DR_OK) {
+                rc = collect(x, condition, err);
+            }
         }
     }
     selection_slice_fini(&some);
@@ -379,7 +381,7 @@ static enum dr_code read_list(struct fixing *x, struct dr_err *err)
             dr_fnv1a(x->fixed->list_hash, l->literal[i], strlen(l->literal[i]) + 1);
     }
     x->verdict.why = "they are listed";
-    x->fixed->listed = l->literal_count / l->parts;
+    x->fixed->listed = l->parts == 0 ? 0 : l->literal_count / l->parts;
     x->fixed->warning = l->warning != NULL ? l->warning : x->fixed->warning;
     x->fixed->list_columns = names;
     return DR_OK;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns listed keys into literals of their columns. A value that the column cannot hold is refused
  * with its place, because MariaDB would read it as some other value. Pure. */
+#include <assert.h>
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -144,6 +145,7 @@ enum dr_code selection_list_add(struct selection_list *l, const char *const *cel
                        DR_SQL_LISTED_KEYS_MAX);
     }
     for (uint32_t k = 0; k < l->parts; k++) {
+        assert(cell[k] != NULL);
         const char *doubt = selection_list_doubt(l, k, cell[k]);
         if (doubt != NULL) {
             return dr_fail(err, DR_INPUT, "list of keys, %s %zu: %s \"%.60s\" %s", place, number,

@@ -309,7 +309,9 @@ enum dr_code dr_sql_translate(const struct dr_sql_reading *reading, const char *
     if (rc == DR_OK && reading->sql_mode != NULL) {
         dr_str_clear(&x.out);
         rc = selection_apply_mode(reading, name, *out, a, &x.out, err);
-        rc = rc == DR_OK ? keep_checked(reading, name, &x.out, a, out, err) : rc;
+        if (rc == DR_OK) {
+            rc = keep_checked(reading, name, &x.out, a, out, err);
+        }
     }
     dr_str_fini(&x.out);
     dr_str_fini(&x.content);

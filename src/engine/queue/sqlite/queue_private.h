@@ -126,6 +126,9 @@ DR_MUST enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish
 DR_MUST enum dr_code dr_q_recount(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Note or clear ended_at, and with it archive_until, by the counts as they are now. */
 DR_MUST enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err);
+/* For an operation that has ended. Fixed keys are users' data, so they go with the archive. Until
+ * then a step that was rolled back can run again. */
+enum dr_code dr_q_drop_slices(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* rollback.c: the history of a rollback, begun (after the steps were settled), worked on, ended. */
 DR_MUST enum dr_code dr_q_rollback_begin(struct dr_queue *q, int64_t op_id, int64_t to_step,
                                          enum queue_trigger trigger, const char *by,

@@ -148,6 +148,9 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
     if (rc == DR_OK) {
         rc = dr_q_run(&q->w, err, sql, "i", w->op_id);
     }
+    if (rc == DR_OK) {
+        rc = dr_q_drop_slices(q, w->op_id, err);
+    }
     return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, "archive expired", err) : rc;
 }
 

@@ -128,6 +128,13 @@ static enum dr_code end_partial(struct dr_queue *q, int64_t op_id, int64_t to, s
     return rc == DR_OK ? dr_q_settle(q, op_id, DR_WISH_STOP, err) : rc;
 }
 
+enum dr_code dr_q_drop_slices(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    static const char sql[] = "DELETE FROM slices WHERE op_id=?1 AND (SELECT archive_expired OR"
+                              " archive_days=0 FROM operations WHERE id=?1)";
+    return dr_q_run(&q->w, err, sql, "i", op_id);
+}
+
 enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     static const char get[] =
@@ -171,6 +178,9 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
         return DR_OK;
     }
     rc = dr_q_run(&q->w, err, set, "ii", is_final ? dr_wall_now() : (int64_t)0, op_id);
+    if (rc == DR_OK && is_final) {
+        rc = dr_q_drop_slices(q, op_id, err);
+    }
     return rc == DR_OK && status == DR_O_ROLLED_BACK ? dr_q_rollback_end(q, op_id, err) : rc;
 }
 
