@@ -118,8 +118,8 @@ def a_dot_in_a_name_and_a_backslash_in_a_pattern_work(db):
             "n, CASE n WHEN 1 THEN '_x1' WHEN 2 THEN 'ax2' ELSE '\\ax' END", 3)
     db.there_and_back("log.2024", r"name LIKE '\_x%'")
     if db.kind in SERVERS:
-        assert "ax2" in db.purge("log.2024", 'name = "ax2"', code=NOT_FOUND)
-        assert "database" in db.purge("drover.log", "id = 1", code=NOT_FOUND)
+        assert "ax2" in db.purge("log.2024", '"ax2" = name', code=NOT_FOUND)
+        assert "drover.log" in db.purge("drover.log", "id = 1", code=NOT_FOUND)
 
 
 @case("postgres")
