@@ -5,7 +5,7 @@ import shutil
 import sys
 
 from sql_site import KILLED, NOT_FOUND, REFUSED, open_site, until
-from sql_cases import ALL, INNODB, SERVERS, case, run_cases
+from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases
 
 ROWS, BATCH, INPUT = 8000, 10, 4
 # Of each kind of database: a name, the rest of CREATE INDEX, and an expression that selects 600 rows.
@@ -75,24 +75,26 @@ def there_and_back(db, table, where, erase, scans=3, undo_scans=3):
         assert most is None or read <= most * len(whole) + 10 * (len(whole) - len(kept)), f"{table}: {read} rows read"
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def every_kind_of_index_serves_an_expression(db):
     for name, index, where in INDEXES[db.kind]:
         make_indexed(db, name + "_t", "PRIMARY KEY", index)
         there_and_back(db, name + "_t", where, lambda: purge(db, name + "_t", where))
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def every_kind_of_index_serves_a_table_without_a_key(db):
-    for name, index, where in [("plain", "(tag)", "tag < 't10601'"), *INDEXES[db.kind][1:]]:
+    others = [index for index in INDEXES[db.kind] if IS_LONG or index[0] in ("mixed", "brin")]
+    for name, index, where in [("plain", "(tag)", "tag < 't10601'"), *others]:
         table = name + "_keyless"
         make_indexed(db, table, "", index)
         db.sql(f"INSERT INTO {table} SELECT * FROM {table} WHERE at % 50 = 0;")  # twins, in other batches
+        # Without an ordinary index, the rollback reads the table up to twice for each batch.
         there_and_back(db, table, where, lambda: purge(db, table, where, "--allow-no-key"), scans=5,
-                       undo_scans=3 if name in ("plain", "mixed", "prefix") else 1400 // BATCH)  # or twice a batch
+                       undo_scans=3 if name in ("plain", "descending", "mixed", "prefix") else 1400 // BATCH)
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def an_index_that_does_not_narrow_the_search_serves_nothing(db):
     make_indexed(db, "unserved", "PRIMARY KEY", "(at DESC, tag)")
     if db.kind not in INNODB:
@@ -101,7 +103,7 @@ def an_index_that_does_not_narrow_the_search_serves_nothing(db):
     purge(db, "unserved", "at + 0 <= 600", code=REFUSED)
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def a_descending_index_serves_a_filter(db):
     make_indexed(db, "filtered", "PRIMARY KEY", "(at DESC)")
     database = {"postgres": "public", "sqlite": "main"}.get(db.kind, "drover")
@@ -111,7 +113,7 @@ def a_descending_index_serves_a_filter(db):
         json.dumps({"at": {"le": 600}})))
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def a_listed_walk_goes_on_after_a_kill_in_the_order_that_was_asked_for(db):
     make_indexed(db, "killed", "PRIMARY KEY", "(at DESC)")
     whole = db.rows("killed")
@@ -125,7 +127,7 @@ def a_listed_walk_goes_on_after_a_kill_in_the_order_that_was_asked_for(db):
     assert db.rows("killed") == whole
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def keys_without_an_ascending_order_are_keys(db):
     keys = {"sqlite": ["PRIMARY KEY (tag COLLATE NOCASE)", "PRIMARY KEY (tag COLLATE NOCASE, at DESC)"],
             "postgres": ["(tag DESC, at)"]}.get(db.kind, ["PRIMARY KEY (tag(8))", "PRIMARY KEY (at DESC, tag)"])
@@ -154,7 +156,7 @@ def a_key_that_is_stricter_than_its_column_deletes_only_its_own_row(db):
     there_and_back(db, "strict", "age = 1", lambda: purge(db, "strict", "age = 1"))
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def a_table_may_be_named_with_its_schema(db):
     schema = {"postgres": "auth", "sqlite": "main"}.get(db.kind, "drover")
     quote = "`" if db.kind in INNODB else '"'
@@ -186,7 +188,7 @@ def make_chain(db, table, rows):
            f"ANALYZE {'TABLE' if db.kind in INNODB else ''} {table};")
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def a_chain_is_cut_and_joined_again(db):
     make_chain(db, "states", 2000)
     db.fill("notes", "id int PRIMARY KEY, state int, FOREIGN KEY (state) REFERENCES states (id)", "n, 700", 1)
@@ -203,7 +205,7 @@ def a_chain_is_cut_and_joined_again(db):
         assert db.rows("states") == whole
 
 
-@case(*ALL)
+@case("sqlite", "mariadb", "postgres", long=ALL)
 def the_plan_counts_the_rows_that_a_chain_keeps(db):
     make_chain(db, "kept", 60)
     db.sql("DELETE FROM kept WHERE id = 60;")
