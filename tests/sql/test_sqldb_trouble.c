@@ -471,7 +471,10 @@ static void opening_fails_by_name_and_without_the_password(void **state)
                          server[d].port),
              DR_NOT_FOUND},
             {dr_asprintf("%s://drover:s3cret@127.0.0.1:1/drover", scheme), DR_UNREACHABLE},
-            {dr_asprintf("%s?ssl-mode=required", server[d].url), DR_DENIED},
+            /* MySQL has TLS from the start, with a certificate of its own making. */
+            {dr_asprintf("%s?ssl-mode=%s", server[d].url,
+                         d == DR_SQL_MARIADB && sql_is_on_mysql() ? "verify_identity" : "required"),
+             DR_DENIED},
             {dr_asprintf("%s://drover:s3cret@127.0.0.1:%d", scheme, server[d].port), DR_DENIED},
             {dr_asprintf("%s://drover:s3cret%%2@127.0.0.1/d", scheme), DR_INPUT},
             {dr_asprintf("%s://drover:s3cret%%00@127.0.0.1/d", scheme), DR_INPUT},
