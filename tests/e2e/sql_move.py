@@ -110,7 +110,7 @@ def login(db, name, password, *grants):
 @contextlib.contextmanager
 def proxied(db):
     with contextlib.closing(TcpProxy(db.port)) as proxy:
-        yield proxy, db.url.replace(f":{db.port}/", f":{proxy.port}/")
+        yield proxy, db.url.replace(f":{db.port}/", f":{proxy.port}/") + "?sslmode=disable"
 
 
 @case(*THREE, long=ALL)
@@ -278,7 +278,7 @@ def a_silent_destination_holds_no_lock_of_the_source(db):
         m = Move(db)
         rule = Rule("hang", COMMIT, nth=3)
         proxy.set(rule)
-        job = (*db.job(m.table, "id <= 40"), "--dest", url + "?read_timeout=600", "--dest-table", m.history,
+        job = (*db.job(m.table, "id <= 40"), "--dest", url + "&read_timeout=600", "--dest-table", m.history,
                "--batch-max", "10")
         with running(DROVER, "--data", db.data, *job) as process:
             until(lambda: rule.done)
