@@ -305,6 +305,11 @@ def a_killed_run_goes_on_or_is_rolled_back(db):
         m.finish()
         m.run(code=KILLED, fault=f"{point}=kill")
         m.roll_back()
+    m.run(code=KILLED, fault="partition.detached=kill")
+    said = db.drover("sql", "purge", "--url", db.url, "--table", m.table, "--where", "at < '2019-01-01'",
+                     "--drop-partitions", "--dry-run")
+    assert leftovers(db)[0] in said
+    m.finish()
     m.run()
     db.drover("rollback", "1", "--yes", code=KILLED, fault="partition.remade=kill")
     m.roll_back()
@@ -371,6 +376,22 @@ def a_rollback_waits_for_a_late_commit(db):
             until(lambda: db.rows("pg_locks", "NOT granted"))
         assert rollback.wait() == 0
     assert db.rows(m.table) == m.whole and not leftovers(db)
+
+
+@case(long=("postgres",))
+def a_stop_waits_for_the_drop_of_a_detached_partition(db):
+    m = Months(db)
+    db.sql(f"CREATE TABLE {m.table}k (v varchar(20) PRIMARY KEY); INSERT INTO {m.table}k VALUES ('a');"
+           f"ALTER TABLE {m.table}p1 ADD FOREIGN KEY (v) REFERENCES {m.table}k;")
+    m.look()
+    with contextlib.ExitStack() as stack:
+        with db.transaction(f"SELECT count(*) FROM {m.table}k"):
+            purge = stack.enter_context(running(DROVER, "--data", db.data, *db.job(m.table, DUE), "--drop-partitions"))
+            until(lambda: leftovers(db))
+            db.drover("stop", "1")
+        purge.wait()
+    assert not leftovers(db) and db.items()["done"] >= 93
+    m.roll_back()
 
 
 @case(*TWO, long=SERVERS)

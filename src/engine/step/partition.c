@@ -13,11 +13,14 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/fault.h"
 #include "engine/step/step_private.h"
 
 enum { COPY_ITEMS = 10000, COPY_BYTES = 8 * 1024 * 1024, COPY_MS = 1000, COPIES_MAX = 3 };
+
+enum { LOCK_TRIES_MAX = 300, LOCK_PAUSE_MS = 2000 };
 
 /* The items of the segment's frames. */
 struct frame_sums {
@@ -204,6 +207,26 @@ static uint64_t counted_rows(const struct dr_step_run *run)
     return run->cursor.len == 0 ? 0 : dr_get_le(run->cursor.data, sizeof(uint64_t));
 }
 
+/* Waits for locks without giving the step back, since a stop would leave the detached table. */
+static enum dr_code insist(struct dr_step_run *run,
+                           enum dr_code (*change)(struct dr_partition *, struct dr_err *),
+                           struct dr_err *err)
+{
+    const int tries_max = run->partition_state == DR_PARTITION_DETACHED ? LOCK_TRIES_MAX : 1;
+    enum dr_code rc = change(run->partition, err);
+    for (int tries = 1; rc == DR_BUSY && tries < tries_max; tries++) {
+        if (run->env->wait == NULL || !run->env->wait(run->env->arg, err->msg)) {
+            (void)dr_wait_ms(LOCK_PAUSE_MS, NULL, NULL);
+        }
+        if (run->env->still_mine(run->env->arg, NULL) == DR_LOST) {
+            break;
+        }
+        dr_err_clear(err);
+        rc = change(run->partition, err);
+    }
+    return rc;
+}
+
 /* Ends the step in any state. What is not noted as deleted by now has stayed. */
 static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
 {
@@ -211,7 +234,7 @@ static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
     struct frame_sums sums = {0};
     enum dr_code rc = DR_OK;
     if (run->partition_state == DR_PARTITION_DETACHED) {
-        rc = run->partition_ops->detach(run->partition, err); /* it may be half done */
+        rc = insist(run, run->partition_ops->detach, err); /* it may be half done */
         dr_fault_mark("partition.detached");
         if (rc == DR_OK) {
             rc = with_archive ? secure_detached(run, err) : count_rows(run, err);
@@ -225,7 +248,7 @@ static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
         rc = note_frames(run, 0, DR_ARCHIVE_STAYED, err);
     }
     if (rc == DR_OK) {
-        rc = run->partition_ops->drop(run->partition, err);
+        rc = insist(run, run->partition_ops->drop, err);
     }
     if (rc == DR_OK) {
         rc = dr_fault_pass("partition.dropped", err);

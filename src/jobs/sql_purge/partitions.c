@@ -83,5 +83,11 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
                           why != NULL ? why : "the expression covers no partition's bounds");
     }
     tell_kept(p, w, kept);
+    if (text_of(survey, "detached") != NULL) {
+        dr_plan_add_scope(p, "warning",
+                          "%s holds the rows of a partition that an unfinished operation has "
+                          "detached; resume that operation, or roll it back",
+                          text_of(survey, "detached"));
+    }
     return json_array_size(dropped) > 0 && rest->rows == 0 && rest->is_rows_known;
 }

@@ -314,6 +314,17 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
     }
 }
 
+/* The first table of detached rows that any operation has left, or NULL. */
+static const char *find_detached(struct dr_partition *p)
+{
+    const struct partition_rows rows = partition_ask(
+        p,
+        "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE "
+        "table_name LIKE 'drover!_detached!_%' ESCAPE '!' ORDER BY 1 LIMIT 1",
+        NULL, NULL);
+    return rows.count == 0 ? NULL : partition_cell(&rows, 0, 0);
+}
+
 enum dr_code sa_survey_partitions(struct sa_store *s, const struct sa_walk *w, json_t **out,
                                   struct dr_err *err)
 {
@@ -325,8 +336,8 @@ enum dr_code sa_survey_partitions(struct sa_store *s, const struct sa_walk *w, j
     if (search.p.rc == DR_OK) {
         search_level(&search, NULL, NULL, 0);
     }
-    *out = json_pack("{s:o, s:o, s:s*}", "dropped", search.dropped, "kept", search.kept, "why_none",
-                     search.why_none);
+    *out = json_pack("{s:o, s:o, s:s*, s:s*}", "dropped", search.dropped, "kept", search.kept,
+                     "why_none", search.why_none, "detached", find_detached(&search.p));
     const enum dr_code rc = *out == NULL && search.p.rc == DR_OK ? dr_fail_nomem(err) : search.p.rc;
     partition_fini(&search.p);
     return rc;

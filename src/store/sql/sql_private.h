@@ -422,8 +422,8 @@ enum dr_code sa_create_text(struct sa_store *s, const struct sa_table *t, struct
 
 /* ---- partition_*.c ---- */
 extern const struct dr_partition_ops sa_partition_ops;
-/* {"dropped": [{"rows", "partition"}], "kept": [{"name", "why"}], "why_none"}. The caller owns
- * *out, also after a failure. */
+/* {"dropped": [{"rows", "partition"}], "kept": [{"name", "why"}], "why_none", "detached"}. The
+ * caller owns *out, also after a failure. */
 enum dr_code sa_survey_partitions(struct sa_store *s, const struct sa_walk *w, json_t **out,
                                   struct dr_err *err);
 
