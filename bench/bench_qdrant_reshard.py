@@ -65,7 +65,7 @@ def copy_by_drover(cluster: Any, drover: list[str]) -> tuple[float, float, float
     memory = run([*drover, "qdrant", "reshard", "--url", cluster.url, "--collection", "source", "--into", "target",
                   "--alias", "live", "--yes", "--quiet"], PAUSED)
     whole = time.monotonic() - begin
-    steps = json.loads(subprocess.check_output([*drover, "steps", "1", "--json"]))["steps"]
+    steps = json.loads(subprocess.check_output([*drover, "steps", "1", "--json"]))
     comparison = sum(step["duration_ms"] for step in steps[COPY_STEPS:]) / 1000
     return whole - comparison, comparison, memory
 

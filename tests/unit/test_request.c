@@ -184,6 +184,7 @@ static void the_list_of_kinds_is_true(void **state)
         bool is_table = strncmp(at, "table.", 6) == 0; /* they have no store of their own */
         bool is_node = strncmp(at, "table.node-", 11) == 0;
         const char *other = strncmp(at, "archive.", 8) == 0 ? "\"operation\"" : "\"store\"";
+        other = strncmp(at, "qdrant.promote", 14) == 0 ? "\"collection\"" : other;
         assert_has(err.msg, is_node ? "\"node\"" : is_table ? "\"table\"" : other);
         at += length + (at[length] == ' ' ? 1 : 0);
     }

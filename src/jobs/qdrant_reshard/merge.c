@@ -247,7 +247,7 @@ static enum dr_code record(struct reshard_run *run, struct reshard_page *page, s
         pass->read += row->point[run->from].state != 0;
         rc = reshard_ledger_put(&run->ledger, &row->id, &entry, err);
     }
-    pass->offset = page->is_last ? (struct reshard_id){0} : page->next;
+    pass->offset = page->next;
     return rc;
 }
 

@@ -94,7 +94,7 @@ enum dr_code reshard_find_repeats(struct reshard_run *run, enum reshard_side sid
         }
     }
     pass->key += page.is_last;
-    pass->offset = page.is_last ? (struct reshard_id){0} : page.next;
+    pass->offset = page.next;
     reshard_page_fini(&page);
     return rc;
 }

@@ -217,7 +217,7 @@ struct reshard_page {
     struct reshard_row *row; /* ordered by id */
     size_t count;
     bool is_last;
-    struct reshard_id next;                              /* unless it is the last */
+    struct reshard_id next;                              /* zeroed if it is the last */
     struct dr_qdrant_answer answer[RESHARD_ANSWERS_MAX]; /* own the texts of the points */
     size_t answer_count;
     uint64_t bytes[2]; /* fetched, by side */

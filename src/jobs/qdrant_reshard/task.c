@@ -79,7 +79,7 @@ struct dr_json_span reshard_key_of(const struct reshard_task *t, struct dr_json_
         return dr_json_scan_member(point, "shard_key");
     }
     const struct dr_json_span tenant =
-        t->field == NULL ? (struct dr_json_span){0} : reshard_tenant_of(t->field, point);
+        t->field == NULL ? reshard_span(NULL) : reshard_tenant_of(t->field, point);
     bool has_key = tenant.at != NULL && t->dedicated == NULL;
     for (size_t i = 0; tenant.at != NULL && !has_key && i < json_array_size(t->dedicated); i++) {
         has_key = reshard_is_named(tenant, json_string_value(json_array_get(t->dedicated, i)));
