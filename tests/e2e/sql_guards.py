@@ -7,7 +7,7 @@ import shutil
 import sys
 
 from sql_site import BLOCKED, KILLED, REFUSED, Site
-from sql_cases import ALL, INNODB, SERVERS, case, run_cases
+from sql_cases import ALL, INNODB, IS_LONG, SERVERS, case, run_cases
 
 FILTER, PLAIN, FAMILY, TENANT = COMMANDS = ("purge", "sql purge", "with children", "tenant drop")
 DENIED = 5
@@ -97,7 +97,7 @@ def a_trigger_that_cannot_fire_is_no_obstacle(db):
     assert db.rows("log") == []
 
 
-@case(*ALL)
+@case("sqlite", "postgres", long=ALL)
 def a_delete_trigger_runs_only_when_it_is_allowed(db):
     db.fill("note", "id int PRIMARY KEY", "n", 8)
     db.sql("CREATE TABLE log (id int);")
@@ -164,7 +164,7 @@ def a_full_text_index_stays_true(db):
 
 @case(*ALL)
 def no_cascade_runs_and_no_orphan_is_left(db):
-    for rule in ("CASCADE", "SET NULL", "RESTRICT"):
+    for rule in ("CASCADE", "RESTRICT") + ("SET NULL",) * IS_LONG:
         db.reset()
         db.parents(rule)
         children = db.rows("line")
@@ -175,13 +175,13 @@ def no_cascade_runs_and_no_orphan_is_left(db):
         assert db.rows("line") == children
 
 
-@case(*ALL)
+@case("sqlite", "postgres", long=ALL)
 def a_purge_that_could_delete_nothing_names_the_option(db):
     db.parents("CASCADE", children=8)
     db.refuses((FILTER, PLAIN), "cart", ("line", "--with-children"))
 
 
-@case(*ALL)
+@case("sqlite", "postgres", long=ALL)
 def a_filter_takes_a_tree_from_its_leaves(db):
     db.fill("node", "id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES node (id) ON DELETE CASCADE",
             "n, CASE n WHEN 3 THEN 2 WHEN 4 THEN 3 WHEN 7 THEN 5 END", 8)
