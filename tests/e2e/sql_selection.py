@@ -346,7 +346,7 @@ def a_text_that_is_compared_with_a_number_does_what_delete_does(db):
                 purge_there_and_back(db, "coded", "a = 0", batch=3)
 
 
-@case("postgres", long=POOLS)
+@case("postgres")
 def the_roles_settings_apply(db):
     db.sql("CREATE SCHEMA tools; CREATE FUNCTION tools.day_of(date) RETURNS date LANGUAGE sql AS 'SELECT $1';")
     db.fill("dated", "id int PRIMARY KEY, day date", "n, date '2024-01-01' + n", 60)
