@@ -207,7 +207,10 @@ struct change {
 
 static int compare_keys(struct dr_json_span a, struct dr_json_span b)
 {
-    return a.len != b.len ? (a.len < b.len ? -1 : 1) : a.len == 0 ? 0 : memcmp(a.at, b.at, a.len);
+    if (a.len != b.len) {
+        return a.len < b.len ? -1 : 1;
+    }
+    return a.at == NULL || b.at == NULL ? 0 : memcmp(a.at, b.at, a.len);
 }
 
 static int compare_changes(const void *a, const void *b)
