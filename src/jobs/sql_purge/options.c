@@ -11,8 +11,8 @@
 static const struct dr_option options[] = {
     {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT,
      .key = "store", .is_required = true, .is_url = true},
-    {"database", "NAME", "the database (PostgreSQL: the schema; default: the URL's, or public)", DR_OPT_TEXT,
-     .key = "database"},
+    {"database", "NAME", "the database (PostgreSQL: the schema; default: the URL's, or public)",
+     DR_OPT_TEXT, .key = "database"},
     {"table", "NAME", "the table to purge, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table",
      .is_required = true},
     {"where", "EXPR", "which rows: one SQL expression, \"expires < 1700000000\"", DR_OPT_TEXT,
