@@ -68,8 +68,10 @@ struct dr_json_span dr_json_scan_value(const char *text, size_t bytes)
                        : *at == '"'               ? skip_string(at, end)
                        : *at == '[' || *at == '{' ? skip_container(at, end)
                                                   : skip_word(at, end);
-    return upto == NULL || upto == at ? (struct dr_json_span){0}
-                                      : (struct dr_json_span){at, (size_t)(upto - at)};
+    if (upto == NULL || upto == at) {
+        return (struct dr_json_span){0};
+    }
+    return (struct dr_json_span){at, (size_t)(upto - at)};
 }
 
 /* Takes the value after the sign at the start of *rest, if the sign is one of `signs`. */

@@ -198,9 +198,10 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
     (void)parts;
     for (size_t i = 0; i < COLUMNS; i++) {
         const struct dr_json_span text = dr_json_scan_member(point, columns[i].name);
-        s->row[i] = text.at == NULL || dr_json_span_is(text, "null")
-                        ? (struct dr_value){.type = DR_V_NULL}
-                        : (struct dr_value){.type = DR_V_TEXT, .data = text.at, .len = text.len};
+        const bool is_null = text.at == NULL || dr_json_span_is(text, "null");
+        s->row[i] = (struct dr_value){.type = is_null ? DR_V_NULL : DR_V_TEXT,
+                                      .data = text.at,
+                                      .len = is_null ? 0 : text.len};
     }
     s->has_row = s->row[ID].type != DR_V_NULL;
     if (!s->has_row) {

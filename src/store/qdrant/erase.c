@@ -233,7 +233,8 @@ static enum dr_code compare(struct qdrant_store *s, struct qdrant_group *g, stru
                             struct dr_err *err)
 {
     struct sorting sorting = {tally, g->item};
-    enum dr_code rc = qdrant_look_up(s, g, g->item[0]->value == NULL, sort_item, &sorting, err);
+    const bool is_brief = g->count == 0 || g->item[0]->value == NULL;
+    enum dr_code rc = qdrant_look_up(s, g, is_brief, sort_item, &sorting, err);
     g->count = tally->same;
     return rc;
 }

@@ -32,6 +32,7 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
 {
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = g->collection, .path = "/points"};
+    const struct dr_json_span absent = {0};
     const char *whole = is_brief ? "false" : "true";
     struct dr_qdrant_answer answer;
     struct dr_str body = {0};
@@ -62,7 +63,7 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
     for (size_t i = 0; i < g->count; i++) {
         const struct dr_json_span id = qdrant_id_of(g->item[i]);
         const struct found *today = bsearch(&id, found, count, sizeof *found, compare_ids);
-        visit(arg, g->item[i], today == NULL ? (struct dr_json_span){0} : today->point);
+        visit(arg, g->item[i], today == NULL ? absent : today->point);
     }
 out:
     dr_free(found);
